@@ -35,6 +35,28 @@ func (x *chaos) cutPower() string {
 	return fmt.Sprintf("power cut of broker %d, which took %d bytes, with brokers %v killed", v+1, cut, ids(victims))
 }
 
+// removeSegments removes one completed segment from each log of a stopped broker.
+func (x *chaos) removeSegments() string {
+	v := x.r.IntN(3)
+	x.brokers[v].signal(syscall.SIGTERM) // after a kill, the newest segments may not be listed yet
+	<-x.brokers[v].Exited
+	dirs, err := filepath.Glob(filepath.Join(x.brokers[v].logDir(), "*-[0-9]"))
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	removed, place := 0, x.r.Float64() // one number for all logs keeps the seed's later faults the same
+	for _, dir := range dirs {
+		if logs, _ := filepath.Glob(filepath.Join(dir, "*.log")); len(logs) > 1 {
+			if err := os.Remove(logs[int(place*float64(len(logs)-1))]); err != nil {
+				x.t.Fatal(err)
+			}
+			removed++
+		}
+	}
+	x.start(v)
+	return fmt.Sprintf("SIGTERM of broker %d, %d of its segments removed", v+1, removed)
+}
+
 // cutToSynced removes a random part after the recovery points, which are synced, from the logs of a killed broker.
 func (x *chaos) cutToSynced(dir string) (cut int64) {
 	x.t.Helper()

@@ -45,6 +45,7 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).emptyLogDir,
 	(*chaos).emptyLogDirWhileAllAreDown,
 	(*chaos).putOldLogDirBack,
+	(*chaos).removeSegments,
 	(*chaos).restoreOldState,
 	(*chaos).registerWrongAddress,
 	(*chaos).cutPower, (*chaos).cutPower,

@@ -8,7 +8,7 @@ import (
 // MissingRecords describes which acknowledged records may be missing from a replica's log after a start of its broker.
 type MissingRecords int8
 
-// The values, in the order of growing loss.
+// The values, in the order of growing doubt.
 const (
 	// NothingMissing: the log has every record that the replica acknowledged.
 	NothingMissing MissingRecords = iota
@@ -20,6 +20,8 @@ const (
 	EndMissing
 	// AllMissing: the log was in a log dir that is gone.
 	AllMissing
+	// SegmentsMissing: files of the log are gone or too short. Its end does not show which records it has.
+	SegmentsMissing
 )
 
 // String describes the loss.
@@ -33,6 +35,8 @@ func (m MissingRecords) String() string {
 		return "may lack its last records"
 	case AllMissing:
 		return "lost with its log dir"
+	case SegmentsMissing:
+		return "has lost segments"
 	}
 	return fmt.Sprintf("unknown loss %d", int8(m))
 }

@@ -56,8 +56,7 @@ type cutOff struct {
 }
 
 // setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
-func (ld *loader) setAside(c cutOff) error {
-	l := ld.l
+func (l *Log) setAside(c cutOff) error {
 	now := time.Now()
 	a := &SetAside{log: l, name: asidePrefix + now.UTC().Format("20060102T150405.000000000Z"), Since: now, Offset: c.offset}
 	if err := l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm); err != nil {

@@ -60,7 +60,7 @@ func (m *Manager) dirtiest() (*Log, cleanJob) {
 	now := m.age.Millis()
 	for _, l := range m.Logs() {
 		cfg := l.cfg.Load()
-		if !cfg.Compact || !l.onDisk.Load() || l.kept.Load() || l.uncleanable.Load() || m.isMoving(l.tp) {
+		if !cfg.Compact || !l.onDisk.Load() || l.keepsAllRecords() || l.uncleanable.Load() || m.isMoving(l.tp) {
 			continue
 		}
 		j, overdue, err := l.cleanable(cfg, now)
@@ -190,6 +190,9 @@ func (l *Log) swapIn(cleaned *segment, group []*segment, truncations int64) (pla
 	if err := l.noteGap(); err != nil {
 		return false, err
 	}
+	if err := l.unlist(group, leaving); err != nil {
+		return false, err
+	}
 	if err := cleaned.rename(swapSuffix); err != nil {
 		return false, err
 	}
@@ -207,6 +210,7 @@ func (l *Log) swapIn(cleaned *segment, group []*segment, truncations int64) (pla
 		return true, err
 	}
 	l.namesDirty.Store(true)
+	l.listSegments()
 	gone := map[int64]bool{}
 	for _, s := range group[1:] {
 		gone[s.base] = true

@@ -205,6 +205,9 @@ func (h *history) check(t *testing.T, when string, end int64, disks ...vfs.FS) {
 	case !ok:
 		return
 	}
+	if l.HasLostSegments() {
+		t.Fatalf("%s: segments %v count as lost", when, l.lostEntries())
+	}
 	if l.LogEndOffset() < end || l.LogStartOffset() < h.start {
 		t.Fatalf("%s: a log from %d to %d, want %d to %d", when, l.LogStartOffset(), l.LogEndOffset(), h.start, end)
 	}

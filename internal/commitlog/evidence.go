@@ -100,7 +100,9 @@ func (d *logDir) markAllIncomplete(logs []*Log) error {
 
 // Missing returns which records the log may have lost before this start of the broker.
 func (l *Log) Missing() cluster.MissingRecords {
-	switch {
+	switch lost := l.lostEntries(); {
+	case len(lost) > 0 && lost[0].base < l.active().base: // otherwise only the end is missing
+		return cluster.SegmentsMissing
 	case l.lost.Load() && l.incomplete.Load() && l.LogEndOffset() == l.LogStartOffset():
 		return cluster.AllMissing
 	case l.incomplete.Load():

@@ -77,7 +77,7 @@ func (l *Log) load(at loadState) error {
 		l.start.Store((*l.segments.Load())[0].base)
 	} else if end < at.start {
 		// A client had deleted the records before the start, and a power cut has removed the end of the log.
-		if err := ld.setAside(cutOff{why: "the log ended before its start", offset: end, rest: *l.segments.Load()}); err != nil {
+		if err := l.setAside(cutOff{why: "the log ended before its start", offset: end, rest: *l.segments.Load()}); err != nil {
 			return err
 		}
 		if err := l.restartLocked(at.start); err != nil {
@@ -86,6 +86,9 @@ func (l *Log) load(at loadState) error {
 		end = at.start
 	}
 	ld.publish(end)
+	if err := ld.checkSegments(); err != nil {
+		return err
+	}
 	for _, s := range *l.segments.Load() {
 		s.suspendFiles() // thousands of logs may be loaded, and few of them used soon
 	}
@@ -117,6 +120,9 @@ func (ld *loader) list() error {
 			ld.l.hasGaps = true
 		case keepFile:
 			ld.l.kept.Store(true)
+		case segmentListFile:
+			ld.files[name] = -1
+			continue
 		}
 		if strings.HasSuffix(name, cleanedSuffix) {
 			if offset, _, ok := parseFileName(name); ok {
@@ -262,7 +268,7 @@ func (ld *loader) readPartitionMeta() error {
 // openSegments creates a segment for every .log file.
 func (ld *loader) openSegments() error {
 	l := ld.l
-	listed, err := ld.readAbortedCounts()
+	aborted, err := ld.readAbortedCounts()
 	if err != nil {
 		return err
 	}
@@ -300,7 +306,7 @@ func (ld *loader) openSegments() error {
 	l.start.Store(max(ld.at.start, list[0].base))
 	slices.Sort(l.producers.snapshots)
 	for _, s := range list[:ld.recoverFrom()] { // recovery builds the indexes of the others
-		ld.openIndexesOf(s, listed[s.base])
+		ld.openIndexesOf(s, aborted[s.base])
 	}
 	return nil
 }

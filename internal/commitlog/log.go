@@ -73,6 +73,9 @@ type Log struct {
 		lines  string
 		synced bool
 	}
+	segmentListStale bool // segmentListFile has to be written. Guarded by saving
+	// lostSegments is nil unless segments were missing when the log was loaded.
+	lostSegments atomic.Pointer[[]segmentEntry]
 
 	// namesDirty is set when file names appear or change. The flush that syncs the directory clears it.
 	namesDirty atomic.Bool

@@ -313,6 +313,9 @@ func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
 		if next := l.emptied.Load(); next != noOffset {
 			return next, true
 		}
+		if lost := l.lostEntries(); len(lost) > 0 && lost[0].base < (*l.segments.Load())[0].base {
+			return 0, false // the next start would take the lost records for deleted ones
+		}
 		start := l.LogStartOffset()
 		return start, start > (*l.segments.Load())[0].base || start > 0 && l.namesDirty.Load()
 	})
@@ -376,6 +379,9 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	m.ahead.Wait()
 	if err := flushCompleted(ctx, d, sound); err != nil {
 		return err
+	}
+	for _, l := range sound {
+		l.listSegments()
 	}
 	err := errors.Join(m.checkpointRecoveryPoints(d, logs), m.checkpointLogStarts(d, logs), m.checkpointHighWatermarks(d, logs), m.checkpointCleaned(d, logs))
 	if err := errors.Join(err, d.setWhole()); err != nil {

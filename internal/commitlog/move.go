@@ -34,6 +34,12 @@ type Move struct {
 // NewMove starts or continues the copy of a log. If the leader epochs show that the two have diverged, it truncates the
 // copy.
 func NewMove(from, to *Log) (*Move, error) {
+	if from.HasLostSegments() { // the copy would look complete
+		return nil, refuse(cluster.ReplicaNotAvailable, "partition %s has lost segments; move it again when it has a leader", from.tp)
+	}
+	if err := to.TruncateAtLostSegment(); err != nil {
+		return nil, err
+	}
 	mv := &Move{from: from, to: to, compacted: from.cleaned.Load()}
 	from.takeCut()
 	if err := mv.align(); err != nil {

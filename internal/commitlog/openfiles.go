@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -74,6 +75,16 @@ func (t *openFiles) add(f *segmentFile) {
 		if other != f && other.suspend() {
 			excess--
 		}
+	}
+}
+
+// suspendIdle closes all files that are not in use.
+func (t *openFiles) suspendIdle() {
+	t.mu.Lock()
+	open := slices.Collect(maps.Keys(t.open))
+	t.mu.Unlock()
+	for _, f := range open {
+		f.suspend()
 	}
 }
 

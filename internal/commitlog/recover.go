@@ -77,21 +77,14 @@ func (ld *loader) hole(end int64, s *segment) bool {
 
 // cut sets a part of the log aside and removes it from the log, which keeps the first segments.
 func (ld *loader) cut(list []*segment, keep int, c cutOff) error {
-	if err := ld.setAside(c); err != nil && !(errors.Is(err, syscall.ENOSPC) && c.isTorn()) {
+	if err := ld.l.setAside(c); err != nil && !(errors.Is(err, syscall.ENOSPC) && c.isTorn()) {
 		return err
 	}
 	ld.l.setSegments(list[:keep:keep])
 	if c.tail == nil {
 		return nil
 	}
-	f, err := c.tail.file(logSuffix, true)
-	if err != nil {
-		return err
-	}
-	if err := f.Truncate(c.from); err != nil {
-		return err
-	}
-	return f.Sync() // before other data is written there; see segment.truncateTo
+	return c.tail.truncateFile(c.from)
 }
 
 // isTorn reports whether the cut part is only the beginning of one batch.

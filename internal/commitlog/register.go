@@ -89,6 +89,13 @@ func registerLine(text string) string {
 	return fmt.Sprintf("%08x %s\n", crc32.Checksum([]byte(text), castagnoli), text)
 }
 
+// checkedLine returns the text of a line from registerLine, and reports whether its checksum is right.
+func checkedLine(line string) (text string, ok bool) {
+	sum, text, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+	want, err := strconv.ParseUint(sum, 16, 32)
+	return text, ok && err == nil && uint32(want) == crc32.Checksum([]byte(text), castagnoli)
+}
+
 func (s registerStart) line() string {
 	or := func(v string) string {
 		if v == "" {
@@ -116,9 +123,8 @@ func decodeRegister(data []byte) (start registerStart, held map[cluster.TopicPar
 	held = map[cluster.TopicPartition]heldReplica{}
 	begun := false
 	for line := range strings.Lines(string(data)) {
-		sum, text, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		want, err := strconv.ParseUint(sum, 16, 32)
-		if !ok || err != nil || uint32(want) != crc32.Checksum([]byte(text), castagnoli) {
+		text, ok := checkedLine(line)
+		if !ok {
 			damaged++
 			continue
 		}

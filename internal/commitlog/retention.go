@@ -48,7 +48,7 @@ func (l *Log) applyRetention(nowMs int64) (int, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.usable() != nil || !l.onDisk.Load() || l.kept.Load() {
+	if l.usable() != nil || !l.onDisk.Load() || l.keepsAllRecords() {
 		return 0, nil
 	}
 	cfg := l.cfg.Load()
@@ -81,6 +81,9 @@ func (l *Log) applyRetention(nowMs int64) (int, error) {
 	})
 	return deleted + n, l.ioError(err)
 }
+
+// keepsAllRecords reports whether retention and compaction must leave the log unchanged for now.
+func (l *Log) keepsAllRecords() bool { return l.kept.Load() || l.HasLostSegments() }
 
 // deleteOldest deletes the oldest segments for which give returns true and whose records are all below the high
 // watermark (Kafka: UnifiedLog.deleteOldSegments). If the active segment is among them, it rolls the log first.
@@ -156,7 +159,7 @@ func (l *Log) checkExpired(nowMs int64) error {
 func (l *Log) firstUnchecked(before int64) (*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.usable() != nil || !l.onDisk.Load() || l.kept.Load() {
+	if l.usable() != nil || !l.onDisk.Load() || l.keepsAllRecords() {
 		return nil, nil
 	}
 	for _, s := range *l.segments.Load() {

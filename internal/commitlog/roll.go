@@ -87,10 +87,11 @@ func (l *Log) flushTo(offset int64) error {
 	}
 	l.flushedMs.Store(clock.Millis())
 	l.marks.Lock()
-	defer l.marks.Unlock()
 	if l.truncations.Load() == truncations {
 		l.recovery.Store(max(l.recovery.Load(), min(offset, l.marks.end.Offset)))
 	}
+	l.marks.Unlock()
+	l.listSegments()
 	return nil
 }
 
@@ -195,6 +196,7 @@ func (l *Log) saveLater() error {
 	if err := l.saveCheckpoints(l.recovery.Load() > 0); err != nil {
 		return err
 	}
+	l.listSegments()
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	s := l.active()
@@ -207,6 +209,9 @@ func (l *Log) saveLater() error {
 
 // discard removes segments from use. Their files get the suffix ".deleted" and are deleted after file.delete.delay.ms.
 func (l *Log) discard(list []*segment) error {
+	if err := l.unlist(list, leaving); err != nil {
+		return err
+	}
 	delay := l.cfg.Load().FileDeleteDelay
 	for _, s := range list {
 		if l.onDisk.Load() {

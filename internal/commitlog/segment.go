@@ -32,6 +32,7 @@ type segment struct {
 
 	offsets index
 	times   index
+	listing listing // guarded by the log's saving
 
 	// Guarded by the log's mutex.
 	aborted         txnIndex
@@ -414,24 +415,29 @@ func (s *segment) truncateTo(offset int64) error {
 	if !found {
 		return nil
 	}
-	f, err := s.file(logSuffix, true)
-	if err != nil {
-		return err
-	}
-	s.size.Store(p.position)
-	if err := f.Truncate(p.position); err != nil {
-		return err
-	}
-	// The truncation must be durable before other data is written there. Otherwise, after a power cut, the block at the
-	// cut may still hold old batches while the next blocks have new ones, all of them valid. (Kafka does not sync
-	// here.)
-	if err := f.Sync(); err != nil {
+	if err := s.truncateFile(p.position); err != nil {
 		return err
 	}
 	if p.position == 0 {
 		s.createdMs, s.firstTimestamp = time.Now().UnixMilli(), noFirstTimestamp
 	}
 	return s.reloadMaxTimestamp()
+}
+
+// truncateFile durably shortens the .log file.
+func (s *segment) truncateFile(size int64) error {
+	f, err := s.file(logSuffix, true)
+	if err != nil {
+		return err
+	}
+	s.size.Store(size)
+	if err := f.Truncate(size); err != nil {
+		return err
+	}
+	// The truncation must be durable before other data is written there. Otherwise, after a power cut, the block at the
+	// cut may still hold old batches while the next blocks have new ones, all of them valid. (Kafka does not sync
+	// here.)
+	return f.Sync()
 }
 
 // reloadMaxTimestamp reads the largest timestamp from the time index and the batches after its last entry.

@@ -225,7 +225,27 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	if x == nil {
 		return nil
 	}
-	l = newLog(m, x.dir, tp, id, m.o.LogConfig(tp.Topic))
+	err := m.loadHeld(x, tp)
+	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
+		m.files.suspendIdle()
+		err = m.loadHeld(x, tp)
+	}
+	if err != nil {
+		m.removal.add(x)
+		m.log.Error("cannot load the records of a restored partition, they stay in their directory", "partition", tp.String(), "dir", x.dir.path,
+			"name", x.name, "errno", errno(err), "err", err)
+		return &StorageError{Dir: x.dir.path, Err: fmt.Errorf("restore %s: %w", x.name, err)}
+	}
+	return nil
+}
+
+// outOfFilesRetries limits the attempts to load a restored log after closing idle files. New connections can take the
+// free descriptors first.
+const outOfFilesRetries = 3
+
+// loadHeld makes a held directory the log of a partition.
+func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
+	l := newLog(m, x.dir, tp, x.held.id, m.o.LogConfig(tp.Topic))
 	l.name.Store(&x.name)
 	err := l.load(x.held.at)
 	if err == nil {
@@ -242,12 +262,8 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	}
 	if err != nil {
 		l.release()
-		m.removal.add(x)
-		m.log.Error("cannot load the records of a restored partition, they stay in their directory", "partition", tp.String(), "dir", x.dir.path,
-			"name", x.name, "errno", errno(err), "err", err)
-		return &StorageError{Dir: x.dir.path, Err: fmt.Errorf("restore %s: %w", x.name, err)}
 	}
-	return nil
+	return err
 }
 
 // giveName renames a held directory to the partition's name. It makes the start offset durable before, so that deleted

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"math"
 	"strings"
 	"syscall"
 	"testing"
@@ -256,5 +257,24 @@ func TestAHeldDirectoryIsFoundBesideAFailedLogDir(t *testing.T) {
 	later.dir.fail(syscall.EIO)
 	if l := b.returned("t", 0); l.LogEndOffset() != 3 {
 		t.Errorf("end %d", l.LogEndOffset())
+	}
+}
+
+// A restored partition stayed offline until a restart if the process had no descriptor left at that moment.
+func TestARestorationClosesIdleFilesIfThereAreTooMany(t *testing.T) {
+	var b *broker
+	limit := math.MaxInt
+	b = holding(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+		if op.Kind == vfs.OpReadDir && b != nil && b.OpenFiles().Open >= limit {
+			return syscall.EMFILE
+		}
+		return nil
+	}))
+	mustAppend(t, b.log("t", 0), batchOf(3, 10, nowMs))
+	b.deleteTopicOf(tp("t", 0))
+	mustAppend(t, b.log("other", 1), batchOf(1, 10, nowMs))
+	limit = b.OpenFiles().Open
+	if end := b.returned("t", 0).LogEndOffset(); end != 3 {
+		t.Errorf("the restored log ends at %d, want 3", end)
 	}
 }

@@ -24,15 +24,16 @@ func (l *Log) TruncateTo(offset int64) (bool, error) {
 		l.epochs.dropUnused(end)
 		return false, nil
 	}
-	if first := (*l.segments.Load())[0].base; offset < first {
+	keep := floorSegment(*l.segments.Load(), offset) + 1
+	if keep == 0 {
 		return true, l.ioError(l.restartLocked(offset))
 	}
-	return true, l.ioError(l.truncateLocked(offset))
+	return true, l.ioError(l.truncateLocked(keep, offset))
 }
 
-func (l *Log) truncateLocked(offset int64) error {
+// truncateLocked keeps the first n segments, and of these the records before an offset.
+func (l *Log) truncateLocked(n int, offset int64) error {
 	list := *l.segments.Load()
-	n := floorSegment(list, offset) + 1
 	last := list[n-1]
 	if err := l.lowerRecoveryPoint(offset); err != nil {
 		return err
@@ -42,6 +43,9 @@ func (l *Log) truncateLocked(offset int64) error {
 	}
 	l.touch(time.Now().UnixMilli())
 	l.setSegments(slices.Clone(list[:n]))
+	if err := l.unlist(list[n-1:], notListed); err != nil {
+		return err
+	}
 	// The removal of the later segments must be durable before this one is truncated. Otherwise a power cut in between
 	// could leave a hole that looks like one from compaction.
 	if err := l.discardDurably(list[n:]); err != nil {

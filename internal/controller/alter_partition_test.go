@@ -227,6 +227,7 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 		"UpdateFeatures":              UpdateFeatures{Updates: []FeatureUpdate{{"f", 1, UpgradeFeature}}},
 		"ListPartitionReassignments":  ListPartitionReassignments{All: true},
 		"AlterPartition":              alter,
+		"FinishDeletion":              FinishDeletion{Topic: "t", Without: 2},
 		"AllocateProducerIDs":         AllocateProducerIDs{Broker: 1, BrokerEpoch: 101},
 		"ControlledShutdown":          ControlledShutdown{Broker: 2, BrokerEpoch: 102},
 		"ElectLeaders":                ElectLeaders{Type: UncleanElection, Partitions: []cluster.TopicPartition{{Topic: "leaderless"}}},
@@ -263,7 +264,7 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 				return StoreResult{Outcome: outcome}
 			}
 			got, _ := r.request(req)
-			if name == "ListPartitionReassignments" { // it asks for nothing, so nothing can end it
+			if name == "ListPartitionReassignments" || name == "FinishDeletion" { // they do not use the store here
 				if err := r.do(func() error { r.c.resign("the test says so"); return nil }); err != nil {
 					t.Fatal(err)
 				}
@@ -285,6 +286,8 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 func code(v Reply) cluster.ErrorCode {
 	switch v := v.(type) {
 	case UpdateFeaturesResult:
+		return v.Err
+	case FinishDeletionResult:
 		return v.Err
 	case ListPartitionReassignmentsResult:
 		return v.Err

@@ -72,9 +72,6 @@ type Config struct {
 	// ReplicaWaitMs is how long a partition waits for absent replicas if its in-sync replicas may lack records. Default
 	// 5000.
 	ReplicaWaitMs int64
-	// MachineWaitMs is the same wait after a power cut of the in-sync replicas, when other machines may still be
-	// starting. Default 300000.
-	MachineWaitMs int64
 
 	// TrashRetentionMs is log.trash.retention.ms at start: how long a deleted topic can be restored, 0 for not at all.
 	// The event TrashRetention changes it. A topic's own trash.retention.ms takes precedence.
@@ -101,9 +98,6 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.ReplicaWaitMs <= 0 {
 		cfg.ReplicaWaitMs = 5000
-	}
-	if cfg.MachineWaitMs <= 0 {
-		cfg.MachineWaitMs = 300_000
 	}
 	if cfg.MinInSyncReplicas <= 0 {
 		cfg.MinInSyncReplicas = 1

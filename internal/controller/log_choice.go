@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"klamm/internal/cluster"
 )
 
@@ -27,9 +29,8 @@ type logView struct {
 	Replicas []replicaView // in the order of the assignment
 	// MinISR is min.insync.replicas, or 0 during a reassignment, which changes the replicas that have records.
 	MinISR int
-	// Late is set after enough time for brokers to answer and for killed processes to restart. OthersLate is set after
-	// enough time for machines to restart after a power cut.
-	Late, OthersLate bool
+	// Late is set after enough time for brokers to answer and for killed processes to restart.
+	Late bool
 	// Unclean allows losing records.
 	Unclean bool
 	// Restored is set if the coordination store was put back to an earlier state, so that the ISR is unknown.
@@ -44,7 +45,7 @@ const (
 	waitsForMembers waitReason = "an in-sync replica that is away may have records that the others lack"
 	waitsForOthers  waitReason = "a replica that is away may have more records than those that are here"
 	waitsForAll     waitReason = "the cluster's state was restored to an earlier one, and a replica that is away may have records that the others lack"
-	waitsForConsent waitReason = "the last in-sync replica has lost its log, and no other is known to have all its records"
+	waitsForConsent waitReason = "the last in-sync replica has lost its log or a part of it, and no other is known to have all its records"
 )
 
 // logChoice is a leader, or the reason to wait.
@@ -59,7 +60,37 @@ type logChoice struct {
 }
 
 // chooseByLogs chooses the leader of a partition after an in-sync replica has reported that its log may lack records.
-// The first match decides:
+// A log with lost segments counts as an empty one, with two exceptions. Its end shows whether another replica has all
+// records. And if records may be lost, it is better than a log that lacks the newest ones.
+func chooseByLogs(v logView) logChoice {
+	var partial, whole []replicaView
+	v.Replicas = slices.Clone(v.Replicas)
+	for i, r := range v.Replicas {
+		switch {
+		case !r.Online || !r.Answered || r.Log == nil:
+		case r.missing() == cluster.SegmentsMissing:
+			partial = append(partial, r)
+			v.Replicas[i].Log = &cluster.ReplicaLog{Missing: cluster.AllMissing, Epoch: cluster.NoLeaderEpoch}
+		case r.Log.End > 0:
+			whole = append(whole, r)
+		}
+	}
+	choice := chooseByLogEnds(v)
+	if len(partial) == 0 {
+		return choice
+	}
+	longest := mostComplete(partial)
+	replaceable := len(whole) > 0 && mostComplete(whole).Log.Has(*longest.Log)
+	switch {
+	case choice.Reason == waitsForConsent && longest.InSync && replaceable:
+		return choose(mostComplete(whole), false)
+	case choice.Unclean && !replaceable, choice.Chosen && len(whole) == 0:
+		return choose(longest, choice.Unclean)
+	}
+	return choice
+}
+
+// chooseByLogEnds chooses among logs that have all records up to their ends. The first match decides:
 //
 //	the store was put back to an earlier state    the most complete of all leads, once all are here, or as many as
 //	                                              have each acknowledged record by min.insync.replicas
@@ -69,7 +100,7 @@ type logChoice struct {
 //	                                              only not closed in order
 //	in-sync replicas were not closed in order     the most complete of all leads: a controller may have removed others
 //	                                              from the ISR in favour of a registration whose process was dead
-//	an in-sync replica may lack only its last     wait a while for the replicas outside of the ISR, then the most
+//	an in-sync replica may lack only its last     wait for the replicas outside of the ISR, then the most
 //	  records                                     complete of all leads
 //	enough complete replicas are here to have     the most complete of these leads
 //	  each acknowledged record, by
@@ -77,7 +108,7 @@ type logChoice struct {
 //	otherwise                                     wait until somebody allows losing records
 //
 // If records may be lost, the most complete replica leads as soon as all brokers have answered.
-func chooseByLogs(v logView) logChoice {
+func chooseByLogEnds(v logView) logChoice {
 	var complete, silent, membersAway, othersAway []cluster.BrokerID
 	var here, members, unproven, sound []replicaView
 	endMissing := false
@@ -128,7 +159,7 @@ func chooseByLogs(v logView) logChoice {
 		return choose(mostComplete(members), false)
 	case len(unproven) > 0:
 		return choose(mostComplete(here), false)
-	case len(othersAway) > 0 && !v.OthersLate && endMissing:
+	case len(othersAway) > 0 && endMissing:
 		return waitFor(waitsForOthers, othersAway)
 	case endMissing:
 		return choose(mostComplete(here), false)

@@ -20,6 +20,7 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 	}
 	away := func(id cluster.BrokerID, inSync bool) replicaView { return replicaView{ID: id, InSync: inSync} }
 	none, unproven, end, all := cluster.NothingMissing, cluster.EndUnproven, cluster.EndMissing, cluster.AllMissing
+	segments := cluster.SegmentsMissing
 	for _, c := range []struct {
 		name   string
 		view   logView
@@ -28,17 +29,23 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 	}{
 		{"a complete member leads", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), member(2, log(none, 5, 100)), away(3, true)}}, 2, ""},
 		{"a broker has not answered", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), {ID: 2, InSync: true, Online: true}}}, -1, waitsForAnswers},
-		{"a member is away", logView{Late: true, OthersLate: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, true)}}, -1, waitsForMembers},
+		{"a member is away", logView{Late: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, true)}}, -1, waitsForMembers},
 		{"a member is away for a while after a kill", logView{Replicas: []replicaView{member(1, log(unproven, 5, 50)), away(2, true)}}, -1, waitsForMembers},
 		{"a member is away for long after a kill", logView{Late: true, Replicas: []replicaView{member(1, log(unproven, 5, 50)), away(2, true)}}, 1, ""},
 		{"all were killed", logView{Replicas: []replicaView{member(1, log(unproven, 5, 50)), member(2, log(unproven, 5, 100)), member(3, log(unproven, 4, 200))}}, 2, ""},
 		{"another replica is away after a power cut", logView{Late: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, -1, waitsForOthers},
-		{"another replica is away for long after a power cut", logView{Late: true, OthersLate: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, 1, ""},
+		{"the records of a replica that is away are given up", logView{Late: true, Unclean: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, 1, ""},
 		{"another replica has more after a power cut", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), other(2, log(none, 5, 100))}}, 2, ""},
 		{"a member leads where another replica has as much", logView{Replicas: []replicaView{other(1, log(end, 5, 50)), member(2, log(end, 5, 50))}}, 2, ""},
 		{"the others have all records", logView{MinISR: 2, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 100)), other(3, log(none, 5, 90))}}, 2, ""},
 		{"the others need not have all records", logView{MinISR: 1, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 100)), other(3, log(none, 5, 100))}}, -1, waitsForConsent},
 		{"one of the others lacks records, too", logView{MinISR: 2, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 90)), other(3, log(end, 5, 100))}}, -1, waitsForConsent},
+		{"a member with lost segments is longer than one that was killed", logView{Replicas: []replicaView{member(1, log(segments, 5, 100)), member(2, log(unproven, 5, 90))}}, 2, ""},
+		{"a member with lost segments waits for one that is away", logView{Late: true, Replicas: []replicaView{member(1, log(segments, 5, 100)), away(2, true)}}, -1, waitsForMembers},
+		{"another replica reaches as far as the member with lost segments", logView{MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 100))}}, 2, ""},
+		{"no replica reaches as far as the member with lost segments", logView{MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 90))}}, -1, waitsForConsent},
+		{"the end of a replica outside the ISR proves nothing", logView{MinISR: 1, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(segments, 5, 90)), other(3, log(none, 5, 90))}}, -1, waitsForConsent},
+		{"lost segments are given up before the newest records", logView{Unclean: true, Replicas: []replicaView{other(1, log(none, 5, 90)), member(2, log(segments, 5, 100))}}, 2, ""},
 		{"records are given up", logView{Unclean: true, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(end, 5, 90)), other(3, log(end, 5, 100))}}, 3, ""},
 	} {
 		got := chooseByLogs(c.view)
@@ -58,7 +65,7 @@ func TestEveryChoiceByLogsIsALeaderThatIsHereOrAReason(t *testing.T) {
 	var replicas []replicaView
 	for _, inSync := range []bool{false, true} {
 		replicas = append(replicas, replicaView{InSync: inSync}, replicaView{InSync: inSync, Online: true}, replicaView{InSync: inSync, Online: true, Answered: true})
-		for _, missing := range []cluster.MissingRecords{cluster.NothingMissing, cluster.EndUnproven, cluster.EndMissing, cluster.AllMissing} {
+		for _, missing := range []cluster.MissingRecords{cluster.NothingMissing, cluster.EndUnproven, cluster.EndMissing, cluster.AllMissing, cluster.SegmentsMissing} {
 			replicas = append(replicas, replicaView{InSync: inSync, Online: true, Answered: true, Log: &cluster.ReplicaLog{Missing: missing}})
 		}
 	}
@@ -79,7 +86,7 @@ func TestEveryChoiceByLogsIsALeaderThatIsHereOrAReason(t *testing.T) {
 		if len(chosen) > 0 {
 			for flags := range 8 {
 				for minISR := range 5 {
-					check(logView{Replicas: chosen, MinISR: minISR, Late: flags&1 > 0, OthersLate: flags&2 > 0, Unclean: flags&4 > 0})
+					check(logView{Replicas: chosen, MinISR: minISR, Late: flags&1 > 0, Restored: flags&2 > 0, Unclean: flags&4 > 0})
 				}
 			}
 		}

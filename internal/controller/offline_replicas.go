@@ -119,6 +119,9 @@ func (m topicDeletionManager) canLeave(p *partitionContext, r *replicaContext, m
 	if m.c.ctx.isReplicaOnline(p, r.id) {
 		return mayLeave && r.lastError == cluster.KafkaStorageError && r.attempts >= storageAttempts
 	}
+	if slices.Contains(p.topic.deletion.without, r.id) {
+		return true
+	}
 	if at := m.offlineDeadline(r); at != 0 && at <= m.c.now {
 		return true
 	}

@@ -18,8 +18,8 @@ import (
 
 // recovery is the search for the leader of a partition whose in-sync replicas may lack records.
 type recovery struct {
-	// lateAt and othersLateAt are when the wait for absent replicas ends, see logView.
-	lateAt, othersLateAt Time
+	// lateAt is when the wait for answers and for killed processes ends, see logView.
+	lateAt Time
 	// outcome is the last result of chooseByLogs; its Leader is NoBroker.
 	outcome logChoice
 	// minISR is the least min.insync.replicas since the recovery began.
@@ -37,7 +37,7 @@ func (r *recovery) provenBy(now int) int {
 }
 
 func (c *Core) newRecovery() *recovery {
-	return &recovery{lateAt: c.now + Time(c.cfg.ReplicaWaitMs), othersLateAt: c.now + Time(c.cfg.MachineWaitMs)}
+	return &recovery{lateAt: c.now + Time(c.cfg.ReplicaWaitMs)}
 }
 
 // logReport is a broker's report about its log of a partition.
@@ -259,11 +259,8 @@ func (c *Core) recoverLate() error {
 	for p := range c.ctx.partitions() {
 		switch {
 		case p.recovery == nil || p.queued() || p.state != OfflinePartition:
-		case p.recovery.othersLateAt <= c.now:
-			ps = append(ps, p)
 		case p.recovery.lateAt <= c.now:
 			ps = append(ps, p)
-			next = earlier(next, p.recovery.othersLateAt)
 		default:
 			next = earlier(next, p.recovery.lateAt)
 		}
@@ -340,7 +337,7 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 func (c *Core) logView(p *partitionContext) logView {
 	v := logView{Restored: p.leadership.Restored}
 	if r := p.recovery; r != nil {
-		v.Late, v.OthersLate = r.lateAt <= c.now, r.othersLateAt <= c.now
+		v.Late = r.lateAt <= c.now
 	}
 	for _, id := range p.assignment.Replicas {
 		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id)}

@@ -196,6 +196,10 @@ func (s *script) command(d *datadriven.TestData) {
 		w.Ask(func(epoch cluster.BrokerEpoch) controller.Request {
 			return controller.ControlledShutdown{Broker: s.id(d), BrokerEpoch: epoch}
 		}, s.id(d))
+	case "finish-deletion":
+		finish := controller.FinishDeletion{Without: cluster.BrokerID(s.num(d, "without"))}
+		d.ScanArgs(s.t, "topic", &finish.Topic)
+		w.Ask(func(cluster.BrokerEpoch) controller.Request { return finish }, s.id(d))
 	case "producer-ids":
 		w.Ask(func(epoch cluster.BrokerEpoch) controller.Request {
 			return controller.AllocateProducerIDs{Broker: s.id(d), BrokerEpoch: epoch}

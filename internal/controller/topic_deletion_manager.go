@@ -52,6 +52,8 @@ type topicDeletion struct {
 	removing bool
 	// retryAt is the time of the next attempt; 0 if the deletion waits for something else.
 	retryAt Time
+	// without are the brokers whose offline replicas an operator does not want to wait for, see FinishDeletion.
+	without []cluster.BrokerID
 	// giveUpAt is the deadline for offline replicas; 0 for none.
 	giveUpAt  Time
 	attempts  int // failures so far

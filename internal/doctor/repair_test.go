@@ -98,7 +98,7 @@ func TestRepairMendsWhatIsSafeAndOnlyThat(t *testing.T) {
 	if err != nil || done != len(plan) {
 		t.Fatalf("%d of %d done, %v\n%s", done, len(plan), err, log.String())
 	}
-	if n := strings.Count(log.String(), "msg=repaired"); n != len(plan) {
+	if n := strings.Count(log.String(), `msg="made a repair"`); n != len(plan) {
 		t.Errorf("%d repairs were logged:\n%s", n, log.String())
 	}
 	left := map[string]bool{}

@@ -110,6 +110,10 @@ func (fm *fetcherManager) followed(s followStart) *followed {
 	}
 	part := &followed{tp: s.tp, p: s.p, topicID: id, epoch: s.epoch, offset: log.LogEndOffset(), lastEpoch: cluster.NoLeaderEpoch, lag: -1}
 	switch epoch, known := log.LatestEpoch(); {
+	case log.HasLostSegments():
+		// The log is truncated when the leader has answered. The leader may refuse to lead, and then this log may be
+		// the best one.
+		part.truncating = true
 	case known && fm.m.versions.TruncationOnFetch:
 		part.lastEpoch = epoch
 	case known:

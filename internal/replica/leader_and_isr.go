@@ -223,7 +223,9 @@ func (m *Manager) takeStep(s *step, now time.Time) {
 		s.refused = true
 		s.p.adoptLog(s.log)
 	case s.leader == m.cfg.ID:
-		s.out, s.err = s.p.makeLeader(s.transition, s.log, now)
+		if s.err = s.log.GiveUpLostSegments(); s.err == nil {
+			s.out, s.err = s.p.makeLeader(s.transition, s.log, now)
+		}
 	case s.orphan:
 		s.p.adoptLog(s.log)
 	default:

@@ -47,8 +47,8 @@ func (s *step) mustRefuse(self cluster.BrokerID) bool {
 	case missing == cluster.NothingMissing:
 		return false
 	case !s.comparesLogs:
-		return missing == cluster.AllMissing && len(s.isr) > 1
-	case missing == cluster.EndUnproven:
+		return missing >= cluster.AllMissing && len(s.isr) > 1
+	case missing == cluster.EndUnproven, missing == cluster.SegmentsMissing:
 		return len(s.assignment.Replicas) > 1 // the only replica cannot be compared with others
 	}
 	return true

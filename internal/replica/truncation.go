@@ -41,6 +41,9 @@ func (f *fetcher) truncate(part *followed, leader EpochEndOffset) {
 	var done, cut bool
 	var last cluster.LeaderEpoch
 	err := part.p.asFollower(part, func(log *commitlog.Log) (err error) {
+		if err := log.TruncateAtLostSegment(); err != nil {
+			return err
+		}
 		offset, done = truncationOffset(log, leader, log.HighWatermark())
 		if offset < log.HighWatermark() {
 			f.m.log.Warn("truncating a log below its high watermark: its leader has other records from there on", "topic", part.tp.Topic, "partition", part.tp.Partition, "offset", offset, "high_watermark", log.HighWatermark())

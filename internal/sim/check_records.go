@@ -35,8 +35,8 @@ func (k *checks) damaged() {
 }
 
 // electing checks before an election whether a replica that the controller must wait for has all records. Such a
-// replica is in the ISR, or it is running and has lost nothing. The controller waits for other replicas only for a
-// while.
+// replica is in the ISR, or it is running and has lost nothing. The controller waits for other replicas only if
+// it learns that the in-sync ones lack records.
 func (k *checks) electing(tp cluster.TopicPartition, id cluster.TopicID, isr []cluster.BrokerID) {
 	at := stray{tp: tp, id: id}
 	acked, ok := k.acked[at]

@@ -28,7 +28,9 @@ func (w *World) RestoreDisk(id cluster.BrokerID, d Disk) {
 	w.checks.damaged()
 	n.lostDisk = true
 	for tp, log := range n.logs {
-		log.missing = cluster.EndMissing
+		if log.missing != cluster.SegmentsMissing {
+			log.missing = cluster.EndMissing
+		}
 		n.logs[tp] = log
 		w.checks.restored[stray{id, tp, log.id}] = true
 	}

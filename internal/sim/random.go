@@ -221,6 +221,8 @@ func (w *World) askRandom(from *Node) {
 	}
 	token := w.nextToken()
 	switch w.rng.IntN(20) {
+	case 17:
+		w.ask(to, token, controller.FinishDeletion{Topic: w.names[w.rng.IntN(len(w.names))], Without: w.sorted[w.rng.IntN(len(w.sorted))].id})
 	case 16:
 		w.disturbForLong(from)
 	case 15:

@@ -68,6 +68,9 @@ func (w *World) fetch(leader, f *Node, tp cluster.TopicPartition) bool {
 	from := leader.logs[tp].records
 	w.checks.cut(f, tp, log, from)
 	log.records = slices.Clone(from)
+	if log.missing > cluster.EndMissing && len(from) > 0 {
+		log.missing = cluster.EndMissing
+	}
 	f.logs[tp] = log
 	return true
 }
@@ -102,6 +105,23 @@ func (w *World) PowerCut(id cluster.BrokerID) {
 	w.checks.damaged()
 }
 
+// lostRecord takes the place of a record in a lost segment.
+const lostRecord cluster.LeaderEpoch = -2
+
+// LoseSegments removes the first record from each longer log of a stopped broker. The logs keep their ends.
+func (w *World) LoseSegments(id cluster.BrokerID) {
+	n := w.nodes[id]
+	w.tracef(nil, "broker %d lost segments", id)
+	for tp, log := range n.logs {
+		if len(log.records) > 1 {
+			log.records = append([]cluster.LeaderEpoch{lostRecord}, log.records[1:]...)
+			log.missing = cluster.SegmentsMissing
+			n.logs[tp] = log
+		}
+	}
+	w.checks.damaged()
+}
+
 // checkLogs records which logs may lack records, as klamm's brokers do at start.
 func (n *Node) checkLogs() {
 	for tp, log := range n.logs {
@@ -118,7 +138,10 @@ func (n *Node) mustRefuse(log diskLog, p controller.LeaderAndISRPartition) bool 
 	if n.isKafka() || p.State.Leader != n.id || p.Chosen || p.IsNew {
 		return false
 	}
-	return log.missing > cluster.EndUnproven || log.missing == cluster.EndUnproven && len(p.Assignment.Replicas) > 1
+	if log.missing == cluster.EndUnproven || log.missing == cluster.SegmentsMissing {
+		return len(p.Assignment.Replicas) > 1
+	}
+	return log.missing != cluster.NothingMissing
 }
 
 // tells returns the log report in the broker's answer, for a partition that it does not lead.

@@ -13,8 +13,8 @@ var recordSeeds = flag.Int("sim.record-seeds", 200, "how many random courses of 
 var recordSeed = flag.Uint64("sim.record-seed", 0, "play this course of losses alone and print its trace")
 
 // TestNoAcknowledgedRecordIsLost writes records while brokers die, start, stop in order, have power cuts, and lose
-// their disks or get older copies of them. The coordination store is put back to an earlier state, the store has
-// faults, and connections break. As long as one disk has all records, none may be missing at the end.
+// segments or their disks, or get older copies of them. The coordination store is put back to an earlier state, the
+// store has faults, and connections break. As long as one disk has all records, none may be missing at the end.
 func TestNoAcknowledgedRecordIsLost(t *testing.T) {
 	t.Parallel()
 	if *recordSeed != 0 {
@@ -93,6 +93,8 @@ func (w *World) loseSomething() {
 		}
 	case k < 8 && !n.up && w.rng.IntN(3) == 0:
 		w.LoseDisk(n.id)
+	case k < 8 && !n.up && w.rng.IntN(2) == 0:
+		w.LoseSegments(n.id)
 	case k < 9:
 		if n.up {
 			n.backup = w.CopyDisk(n.id)
@@ -161,5 +163,36 @@ func TestTheLogsDecideTheLeaderAfterTheStoreWasRestored(t *testing.T) {
 			t.Errorf("all stopped %v: {%s}, %d records were acknowledged", stopped, state, acked)
 		}
 		w.Close()
+	}
+}
+
+// The controller gave up after five minutes, and the complete replica truncated its log when it returned.
+func TestAReplicaAfterAPowerCutWaitsForTheOthersWithoutALimit(t *testing.T) {
+	w := New(Options{MinISR: 2})
+	defer w.Close()
+	w.StartAll()
+	w.Settle()
+	w.CreateTopic("a", brokers(1, 2))
+	w.Settle()
+	tp := partition("a", 0)
+	for range 4 {
+		if !w.Produce(tp) {
+			t.Fatal("the partition accepts no records")
+		}
+	}
+	w.Kill(2)
+	w.ExpireDead()
+	w.Settle()
+	w.PowerCut(1)
+	w.ExpireDead()
+	w.Start(1)
+	w.SettleFor(3_600_000)
+	if leader := w.Leader(tp); leader != cluster.NoBroker {
+		t.Fatalf("broker %d leads while the complete replica is away", leader)
+	}
+	w.Start(2)
+	w.SettleFor(settleMs)
+	if leader := w.Leader(tp); leader != 2 {
+		t.Errorf("broker %d leads, want 2", leader)
 	}
 }

@@ -17,6 +17,7 @@ import (
 // requests has one request of each type.
 var requests = map[string]controller.Request{
 	"AlterPartition":      controller.AlterPartition{Broker: 1},
+	"FinishDeletion":      controller.FinishDeletion{Topic: "t", Without: 2},
 	"AllocateProducerIDs": controller.AllocateProducerIDs{Broker: 1},
 	"ControlledShutdown":  controller.ControlledShutdown{Broker: 2, BrokerEpoch: cluster.NoBrokerEpoch},
 	"AlterPartitionReassignments": controller.AlterPartitionReassignments{

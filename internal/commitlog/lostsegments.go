@@ -1,0 +1,169 @@
+package commitlog
+
+import (
+	"cmp"
+	"slices"
+
+	"klamm/internal/cluster"
+	"klamm/internal/record"
+	"klamm/internal/vfs"
+)
+
+// A segment is lost if segmentListFile lists it, and its file is missing or shorter at a start. Readers of such a log
+// would skip records that other replicas have. The log stays unchanged until its broker learns its role: a follower
+// calls TruncateAtLostSegment, and a leader calls GiveUpLostSegments.
+
+// HasLostSegments reports whether the log has lost segments.
+func (l *Log) HasLostSegments() bool { return l.lostSegments.Load() != nil }
+
+// lostEntries returns the lost segments, sorted by base offset.
+func (l *Log) lostEntries() []segmentEntry {
+	if lost := l.lostSegments.Load(); lost != nil {
+		return *lost
+	}
+	return nil
+}
+
+// checkSegments compares the segments of a loaded log with their list.
+func (ld *loader) checkSegments() error {
+	l := ld.l
+	list := *l.segments.Load()
+	var entries, lost []segmentEntry
+	if _, ok := ld.files[segmentListFile]; ok {
+		data, err := vfs.ReadFile(l.dir.fs, l.path(segmentListFile))
+		if err != nil {
+			return err
+		}
+		entries = decodeSegmentList(l.segmentListOwner(), data)
+	}
+	outdated := false
+	for _, e := range entries {
+		i := floorSegment(list, e.base)
+		switch whole := i >= 0 && list[i].base == e.base && list[i].size.Load() >= e.size; {
+		case whole && i+1 < len(list):
+			list[i].listing = listed
+		case whole: // it is the active segment again, and checkEnd has judged the end of the log
+			outdated = true
+		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
+			outdated = true
+		default:
+			lost = append(lost, e)
+		}
+	}
+	if len(lost) > 0 {
+		slices.SortFunc(lost, func(a, b segmentEntry) int { return cmp.Compare(a.base, b.base) })
+		l.lostSegments.Store(&lost)
+		l.incomplete.Store(true)
+		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+	}
+	if len(entries) < len(list)-1 {
+		l.m.later(l)
+	}
+	if outdated {
+		l.saving.Lock()
+		defer l.saving.Unlock()
+		return l.replaceSegmentList()
+	}
+	return nil
+}
+
+// TruncateAtLostSegment truncates the log at its first lost segment, so that a follower fetches from there. It sets
+// the later records aside if the volume has space for them. It does nothing if no segment is lost.
+func (l *Log) TruncateAtLostSegment() error {
+	return l.resolveLostSegments(func(lost []segmentEntry) error {
+		if !l.future.Load() { // afterwards only the log dir's register shows that records are missing
+			if err := l.dir.enter([]*Log{l}); err != nil {
+				return err
+			}
+		}
+		offset, list := lost[0].base, *l.segments.Load()
+		keep := floorSegment(list, offset-1) + 1
+		if err := l.lowerRecoveryPoint(offset); err != nil {
+			return err
+		}
+		if l.hasSpaceForCopy(list[keep:], lost) {
+			if err := l.setAside(cutOff{why: "segment " + fileName(offset, logSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
+				return err
+			}
+		}
+		if keep == 0 {
+			return l.restartLocked(offset)
+		}
+		return l.truncateLocked(keep, min(offset, l.LogEndOffset()))
+	})
+}
+
+// hasSpaceForCopy reports whether a second copy of segments, together with the lost ones, takes at most half of the
+// volume's free space.
+func (l *Log) hasSpaceForCopy(segments []*segment, lost []segmentEntry) bool {
+	var need int64
+	for _, s := range segments {
+		need += s.size.Load()
+	}
+	for _, e := range lost {
+		need += e.size
+	}
+	u, err := l.dir.fs.Usage()
+	return err != nil || need <= u.Usable/2
+}
+
+// GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment
+// is lost.
+func (l *Log) GiveUpLostSegments() error {
+	return l.resolveLostSegments(func(lost []segmentEntry) error {
+		list := *l.segments.Load()
+		for _, e := range lost {
+			if i := floorSegment(list, e.base); i >= 0 && list[i].base == e.base {
+				if err := list[i].dropTornBatch(); err != nil {
+					return err
+				}
+			}
+		}
+		l.m.log.Error("leading a partition without its lost segments: readers skip their records. If you have a backup, stop the broker and put the files back",
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+		return l.noteGap()
+	})
+}
+
+// dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.
+func (s *segment) dropTornBatch() error {
+	size, whole, next := s.size.Load(), int64(0), s.base
+	err := s.headers(0, size, func(at batchAt) bool {
+		if end := at.position + int64(at.header.Size()); end <= size {
+			whole, next = end, at.header.NextOffset()
+		}
+		return true
+	})
+	if err != nil && record.Code(err) == cluster.UnknownServerError || whole == size {
+		return err
+	}
+	if err := s.log.setAside(cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
+		return err
+	}
+	if err := s.truncateFile(whole); err != nil {
+		return err
+	}
+	s.wrongIndex.Store(true)
+	return s.log.repairLocked(s)
+}
+
+// resolveLostSegments calls resolve with mu held, and then removes the lost segments from the list.
+func (l *Log) resolveLostSegments(resolve func(lost []segmentEntry) error) error {
+	if !l.HasLostSegments() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil || !l.HasLostSegments() {
+		return err
+	}
+	if err := resolve(l.lostEntries()); err != nil {
+		return l.ioError(err)
+	}
+	l.saving.Lock()
+	l.lostSegments.Store(nil)
+	err := l.replaceSegmentList()
+	l.saving.Unlock()
+	return l.ioError(err)
+}
