@@ -210,7 +210,7 @@ func runDoctor(ctx context.Context, o doctorOptions, stdin io.Reader, stdout, st
 
 // show writes a report and returns the exit code of its worst finding.
 func show(report doctor.Report, output string, stdout io.Writer) (int, error) {
-	write := report.WriteText
+	write := func(w io.Writer) error { return report.WriteText(w, cli.OSEnv().Width) }
 	switch output {
 	case "json":
 		write = report.WriteJSON

@@ -19,8 +19,10 @@ import (
 const dumpHelp = `Show the records in segment files, without a broker. For a directory, it shows all
 *.log files. This can be a partition's directory, or one that recovery set aside.
 
-Usage: klamm dump [--batches] FILE|DIRECTORY ...
+Usage: klamm log dump [--batches] [--last N] FILE|DIRECTORY ...
 
+  --records    show the records; this is the default
+  --last N     show only the last N records of each file
   --batches    show only the headers of batches, not the records
 
 Each record is a line with offset, time, key and value. Only null has no quotes.
@@ -28,13 +30,20 @@ Each record is a line with offset, time, key and value. Only null has no quotes.
 Exit codes: 0 everything was read, 1 something could not be read, 2 wrong usage.
 `
 
-func dumpOptions(f *pflag.FlagSet, batches *bool) {
-	f.BoolVar(batches, "batches", false, "show only the headers of batches, not the records")
+type dumpOptions struct {
+	batches, records bool
+	last             int
+}
+
+func (o *dumpOptions) define(f *pflag.FlagSet) {
+	f.BoolVar(&o.batches, "batches", false, "show only the headers of batches, not the records")
+	f.BoolVar(&o.records, "records", true, "show the records")
+	f.IntVarP(&o.last, "last", "n", 0, "show only the last N records of each file")
 }
 
 func dumpMain(args []string, stdout, stderr io.Writer) int {
-	var batches bool
-	paths, help, err := cli.ParseOptions("log dump", func(f *pflag.FlagSet) { dumpOptions(f, &batches) }, args)
+	var o dumpOptions
+	paths, help, err := cli.ParseOptions("log dump", o.define, args)
 	if err == nil && !help && len(paths) == 0 {
 		err = errors.New("name a segment file or a directory; see `klamm dump --help`")
 	}
@@ -48,7 +57,7 @@ func dumpMain(args []string, stdout, stderr io.Writer) int {
 	}
 	code := 0
 	for _, p := range paths {
-		if err := dumpPath(stdout, p, !batches); err != nil {
+		if err := dumpPath(stdout, p, o); err != nil {
 			fmt.Fprintln(stderr, "klamm dump:", err)
 			code = 1
 		}
@@ -57,13 +66,13 @@ func dumpMain(args []string, stdout, stderr io.Writer) int {
 }
 
 // dumpPath prints a file, or all segments of a directory.
-func dumpPath(w io.Writer, name string, records bool) error {
+func dumpPath(w io.Writer, name string, o dumpOptions) error {
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
 	}
 	if !info.IsDir() {
-		return dumpFile(w, name, records)
+		return dumpFile(w, name, o)
 	}
 	files, err := filepath.Glob(filepath.Join(escapeGlob(name), "*.log"))
 	if err != nil {
@@ -75,7 +84,7 @@ func dumpPath(w io.Writer, name string, records bool) error {
 	slices.Sort(files)
 	var errs []error
 	for _, f := range files {
-		errs = append(errs, dumpFile(w, f, records))
+		errs = append(errs, dumpFile(w, f, o))
 	}
 	return errors.Join(errs...)
 }
@@ -86,17 +95,26 @@ func escapeGlob(name string) string {
 
 // dumpFile prints a segment up to its end, or to the first invalid batch. For a batch with a wrong checksum, it prints
 // the header.
-func dumpFile(w io.Writer, name string, records bool) error {
+func dumpFile(w io.Writer, name string, o dumpOptions) error {
 	data, err := os.ReadFile(name)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(w, "#", name)
 	var errs []error
+	skip := 0
+	if o.last > 0 {
+		skip = countRecords(data) - o.last
+	}
 	for at := 0; at < len(data); {
 		b, rest, err := record.NextBatch(data[at:])
 		if err != nil {
 			return errors.Join(append(errs, fmt.Errorf("%s: byte %d of %d: %w", name, at, len(data), err))...)
+		}
+		at = len(data) - len(rest)
+		if n := recordsOf(b); skip > 0 && skip >= n {
+			skip -= n
+			continue
 		}
 		fmt.Fprintf(w, "# offsets %d to %d, %d records, %d bytes, %s, leader epoch %d", b.BaseOffset, b.LastOffset(), b.NumRecords, b.Size(), b.Codec(), b.PartitionLeaderEpoch)
 		if b.HasProducerID() {
@@ -105,19 +123,42 @@ func dumpFile(w io.Writer, name string, records bool) error {
 		fmt.Fprintln(w)
 		if err := b.Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: offset %d: %w", name, b.BaseOffset, err))
-		} else if records {
-			errs = append(errs, dumpRecords(w, b))
+		} else if o.records && !o.batches {
+			errs = append(errs, dumpRecords(w, b, skip))
 		}
-		at = len(data) - len(rest)
+		skip = 0
 	}
 	return errors.Join(errs...)
 }
 
-func dumpRecords(w io.Writer, b record.Batch) error {
+// countRecords returns the number of records before the first invalid batch.
+func countRecords(data []byte) (n int) {
+	for {
+		b, rest, err := record.NextBatch(data)
+		if err != nil {
+			return n
+		}
+		n, data = n+recordsOf(b), rest
+	}
+}
+
+// recordsOf returns the number of records of clients in a batch.
+func recordsOf(b record.Batch) int {
+	if b.IsControl() {
+		return 0
+	}
+	return int(b.NumRecords)
+}
+
+// dumpRecords prints the records of a batch after the first skip ones.
+func dumpRecords(w io.Writer, b record.Batch, skip int) error {
 	if b.IsControl() {
 		return nil
 	}
 	return b.ForEach(0, func(r *record.Record) error {
+		if skip--; skip >= 0 {
+			return nil
+		}
 		_, err := fmt.Fprintln(w, r.Offset, time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z"), quoted(r.Key), quoted(r.Value))
 		return err
 	})

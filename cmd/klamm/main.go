@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -33,7 +34,6 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return func(a []string) int { return clusterMain(append([]string{word}, a...), stdout, stderr) }
 	}
 	state := func(f *pflag.FlagSet) { stateOptions(f, new(string), new(bool)) }
-	dump := func(f *pflag.FlagSet) { dumpOptions(f, new(bool)) }
 	externals := []cli.External{
 		{Name: "serve", Short: "Run a broker; takes a Kafka broker's own server.properties", Options: new(serveOptions).define, Run: func(a []string) int { return serve(a, stdout, stderr) }},
 		{Name: "dev", Short: "Run a whole cluster in one process, for development and CI", Options: new(devOptions).define, Run: func(a []string) int { return dev(a, stdout, stderr) }},
@@ -43,7 +43,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		{Name: "cluster recover", Short: "Continue with one etcd member after the majority is lost", Options: state, Run: cluster("recover")},
 		{Name: "cluster certificates", Short: "Create certificates for the etcd of the brokers", Options: state, Run: cluster("certificates")},
 		{Name: "doctor", Short: "Find problems in a cluster, and show the next steps", Options: new(doctorOptions).define, Run: func(a []string) int { return doctorMain(a, os.Stdin, stdout, stderr) }},
-		{Name: "log dump", Short: "Show the records in segment files, without a broker", Options: dump, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
+		{Name: "log dump", Short: "Show the records in segment files, without a broker", Options: new(dumpOptions).define, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
 		{Name: "dump", Hidden: true, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
 		{Name: "migrate", Short: "Copy the state of a stopped cluster to the other engine", Options: new(migrateOptions).define, Run: func(a []string) int { return migrateMain(a, stdout, stderr) }},
 	}
@@ -51,15 +51,29 @@ func run(args []string, stdout, stderr io.Writer) int {
 		externals = append(externals, cli.External{Name: name, Short: "Kafka's tool: " + does, Kafka: true,
 			Run: func(a []string) int { return kafkatool.Main(ctx, name, a, os.Stdin, stdout, stderr) }})
 	}
-	if len(args) > 1 && args[0] == "topics" && strings.HasPrefix(args[1], "-") { // `klamm topics --list` is Kafka's tool, `klamm topics list` is not
-		args[0] = "kafka-topics.sh"
-	}
+	args = resolvePlural(args)
 	if len(args) > 0 && kafkatool.Known(args[0]) { // also without the suffix .sh
 		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
 	}
 	env := cli.OSEnv()
 	env.Stdout, env.Stderr = stdout, stderr
 	return cli.Main(ctx, args, env, version(), externals...)
+}
+
+// resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --list" is Kafka's
+// tool. "klamm topics list" and "klamm topics" are klamm's command.
+func resolvePlural(args []string) []string {
+	if len(args) == 0 || args[0] != "topics" && args[0] != "transactions" {
+		return args
+	}
+	own := []string{"-b", "--brokers", "-c", "--context", "-o", "--output", "--watch"}
+	switch {
+	case len(args) == 1 || slices.Contains(own, args[1]) && len(args) <= 3:
+		return slices.Insert(args, 1, "list")
+	case strings.HasPrefix(args[1], "-") && !slices.Contains(own, args[1]):
+		return append([]string{"kafka-" + args[0] + ".sh"}, args[1:]...)
+	}
+	return args
 }
 
 // version returns the release, or the commit and its date.

@@ -28,17 +28,27 @@ func TestSessions(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: filepath.Join("testdata", "sessions"),
 		Setup: func(e *testscript.Env) error {
-			e.Setenv("KLAMM_BROKERS", cluster.BootstrapServers())
-			e.Setenv("ONE_BROKER", cluster.Bootstrap[0])
-			e.Setenv("WEB", cluster.Web[len("http://"):])
-			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
+			useCluster(e, cluster)
 			return nil
 		},
 	})
 }
 
+func useCluster(e *testscript.Env, cluster node.DevCluster) {
+	e.Setenv("KLAMM_BROKERS", cluster.BootstrapServers())
+	e.Setenv("ONE_BROKER", cluster.Bootstrap[0])
+	e.Setenv("WEB", cluster.Web[len("http://"):])
+	e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
+}
+
 // devCluster runs three brokers until the test ends.
 func devCluster(t *testing.T, settings map[string]string) node.DevCluster {
+	t.Helper()
+	c, _ := devClusterWithDir(t, settings)
+	return c
+}
+
+func devClusterWithDir(t *testing.T, settings map[string]string) (node.DevCluster, string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "klamm-sessions-") // not t.TempDir: the brokers' directories go in the background
 	if err != nil {
@@ -61,10 +71,10 @@ func devCluster(t *testing.T, settings map[string]string) node.DevCluster {
 	})
 	select {
 	case c := <-ready:
-		return c
+		return c, dir
 	case err := <-ended:
 		ended <- nil
 		t.Fatal(fmt.Errorf("the cluster did not start: %w", err))
-		return node.DevCluster{}
+		return node.DevCluster{}, ""
 	}
 }

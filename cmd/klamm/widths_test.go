@@ -41,7 +41,7 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	}
 	// These examples return an error here, because the thing does not exist, or exists already, or because the answer
 	// is no.
-	refused := []string{"txn show", "txn abort", "deletion why", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add"}
+	refused := []string{"txn show", "txn abort", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add"}
 	for _, e := range cli.Examples() {
 		args, line := e.Args, strings.Join(e.Args, " ")
 		if e.Changes {

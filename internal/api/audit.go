@@ -1,14 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
@@ -16,6 +19,8 @@ import (
 	"klamm/internal/group"
 	"klamm/internal/klammapi"
 	"klamm/internal/loglevel"
+	"klamm/internal/security/acl"
+	"klamm/internal/settings"
 	"klamm/internal/topics"
 	"klamm/internal/wire"
 )
@@ -51,6 +56,9 @@ func changeRequests() map[kmsg.Key]describeChange {
 		kmsg.DeleteGroups:              groupsDeleted,
 		kmsg.OffsetCommit:              offsetsMoved,
 		kmsg.AlterPartitionAssignments: partitionsMoved,
+		kmsg.ElectLeaders:              leadersElected,
+		kmsg.OffsetDelete:              offsetsDeleted,
+		kmsg.AlterReplicaLogDirs:       replicasMoved,
 	}
 }
 
@@ -92,8 +100,16 @@ func (h *Handlers) tellChange(r *wire.Request, item changeItem) {
 func (h *Handlers) tellAutoCreation(client topics.Client, topic string) {
 	if h.d.Audit != nil {
 		h.d.Audit(klammapi.Change{At: time.Now(), By: client.Principal, From: client.Remote, Client: client.ID, What: "create topic " + topic + " automatically",
-			Topic: topic, Undo: "klamm topic delete " + topic})
+			Topic: topic, Undo: undoOfCreation(topic)})
 	}
+}
+
+// undoOfCreation returns no command for an internal topic, because that holds the state of all clients.
+func undoOfCreation(topic string) string {
+	if cluster.IsInternalTopic(topic) {
+		return ""
+	}
+	return "klamm topic delete " + topic
 }
 
 func topicsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
@@ -111,7 +127,7 @@ func topicsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeIte
 			if restored[t.Topic] {
 				verb = "restore"
 			}
-			out = append(out, changeItem{what: verb + " topic " + t.Topic, topic: t.Topic, undo: "klamm topic delete " + t.Topic, code: t.ErrorCode})
+			out = append(out, changeItem{what: verb + " topic " + t.Topic, topic: t.Topic, undo: undoOfCreation(t.Topic), code: t.ErrorCode})
 		}
 		return out
 	}
@@ -160,12 +176,64 @@ func partitionsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []chang
 func recordsDeleted(*Handlers, *wire.Request) func(wire.Response) []changeItem {
 	return func(answer wire.Response) (out []changeItem) {
 		for _, t := range answer.(*kmsg.DeleteRecordsResponse).Topics {
-			codes := map[int16]int{}
-			for _, p := range t.Partitions {
-				codes[p.ErrorCode]++
-			}
-			for _, code := range slices.Sorted(maps.Keys(codes)) {
-				out = append(out, changeItem{what: fmt.Sprintf("delete records of topic %s in %d partitions", t.Topic, codes[code]), topic: t.Topic, code: code})
+			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, func(n int) string {
+				return fmt.Sprintf("delete records of topic %s in %d partitions", t.Topic, n)
+			})...)
+		}
+		return out
+	}
+}
+
+// byOutcome returns one change for each error code among the partitions of a topic. what describes the change of n
+// partitions.
+func byOutcome(topic string, partitions int, code func(i int) int16, what func(n int) string) (out []changeItem) {
+	codes := map[int16]int{}
+	for i := range partitions {
+		codes[code(i)]++
+	}
+	for _, code := range slices.Sorted(maps.Keys(codes)) {
+		out = append(out, changeItem{what: what(codes[code]), topic: topic, code: code})
+	}
+	return out
+}
+
+func leadersElected(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
+	kind := "preferred"
+	if r.Msg.(*kmsg.ElectLeadersRequest).ElectionType != 0 {
+		kind = "unclean"
+	}
+	return func(answer wire.Response) (out []changeItem) {
+		for _, t := range answer.(*kmsg.ElectLeadersResponse).Topics {
+			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, func(n int) string {
+				return fmt.Sprintf("elect %s leaders for %s of topic %s", kind, partitionCount(n), t.Topic)
+			})...)
+		}
+		return out
+	}
+}
+
+func replicasMoved(h *Handlers, _ *wire.Request) func(wire.Response) []changeItem {
+	return func(answer wire.Response) (out []changeItem) {
+		for _, t := range answer.(*kmsg.AlterReplicaLogDirsResponse).Topics {
+			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, func(n int) string {
+				return fmt.Sprintf("move %s of topic %s to another log dir of broker %d", partitionCount(n), t.Topic, h.d.BrokerID)
+			})...)
+		}
+		return out
+	}
+}
+
+func offsetsDeleted(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
+	name := r.Msg.(*kmsg.OffsetDeleteRequest).Group
+	what := "delete offsets of group " + loglevel.Clip(name, shownValueMax)
+	return func(answer wire.Response) (out []changeItem) {
+		resp := answer.(*kmsg.OffsetDeleteResponse)
+		if resp.ErrorCode != 0 {
+			return []changeItem{{what: what, code: resp.ErrorCode}}
+		}
+		for _, t := range resp.Topics {
+			if len(t.Partitions) > 0 {
+				out = append(out, changeItem{what: what + " in topic " + t.Topic, topic: t.Topic, code: t.Partitions[0].ErrorCode, shows: klammapi.ShowsOffsets, group: name})
 			}
 		}
 		return out
@@ -216,8 +284,15 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 			continue // the answer refuses it
 		}
 		var changes []configChange
+		removed := maps.Clone(h.ownSettings(res.ResourceType, res.ResourceName)) // the request replaces all
 		for _, c := range res.Configs {
 			changes = append(changes, configChange{c.Name, c.Value})
+			delete(removed, c.Name)
+		}
+		for _, key := range slices.Sorted(maps.Keys(removed)) {
+			if !config.IsOwnTopicKey(key) {
+				changes = append(changes, configChange{key: key})
+			}
 		}
 		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(res.ResourceType, res.ResourceName, changes)
 	}
@@ -240,21 +315,38 @@ func withCode(items []changeItem, code int16) []changeItem {
 	return items
 }
 
+// ownSettings returns the settings that are set for a topic, for this broker, or for all brokers. Secrets have no
+// value. The caller must not change the result.
+func (h *Handlers) ownSettings(kind kmsg.ConfigResourceType, name string) map[string]string {
+	var entries []config.Entry
+	switch {
+	case kind == kmsg.ConfigResourceTypeTopic:
+		return h.d.Config.TopicOverrides(name)
+	case kind == kmsg.ConfigResourceTypeBroker && name == "":
+		entries = h.d.Config.DescribeClusterDefault(nil)
+	case kind == kmsg.ConfigResourceTypeBroker && name == fmt.Sprint(h.d.BrokerID):
+		entries = slices.DeleteFunc(h.d.Config.DescribeBroker(nil), func(e config.Entry) bool {
+			return e.Source != config.DynamicBroker || len(e.Synonyms) > 0 && e.Synonyms[0].Name != e.Name
+		})
+	}
+	own := map[string]string{}
+	for _, e := range entries {
+		if own[e.Name] = ""; e.Value != nil {
+			own[e.Name] = *e.Value
+		}
+	}
+	return own
+}
+
 // settingChanges describes changes of settings, with the former values, so that they can be undone.
 func (h *Handlers) settingChanges(kind kmsg.ConfigResourceType, name string, changes []configChange) (out []changeItem) {
 	thing, address, topic := "broker "+name, "broker/"+name, ""
-	before := map[string]string{}
+	before := h.ownSettings(kind, name)
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
 		thing, address, topic = "topic "+name, "topic/"+name, name
-		before = h.d.Config.TopicOverrides(name)
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		thing, address = "all brokers", "brokers"
-		for _, e := range h.d.Config.DescribeClusterDefault(nil) {
-			if e.Value != nil {
-				before[e.Name] = *e.Value
-			}
-		}
 	case kind != kmsg.ConfigResourceTypeBroker:
 		thing, address = "log levels of broker "+name, ""
 	}
@@ -264,11 +356,11 @@ func (h *Handlers) settingChanges(kind kmsg.ConfigResourceType, name string, cha
 			item.what = fmt.Sprintf("set %s=%s of %s", c.key, shownValue(c.key, *c.value), thing)
 		}
 		was, had := before[c.key]
-		if c.value == nil && !had && address != "" && !strings.HasPrefix(address, "broker/") {
+		if c.value == nil && !had && address != "" {
 			continue // the setting does not exist
 		}
 		switch {
-		case address == "" || strings.HasPrefix(address, "broker/") || isSecret(c.key):
+		case address == "" || isSecret(c.key):
 		case had:
 			item.undo = fmt.Sprintf("klamm config set %s '%s=%s'", address, c.key, strings.ReplaceAll(was, "'", `'\''`))
 		default:
@@ -306,16 +398,18 @@ func rulesCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem
 				break
 			}
 			c := creations[i]
-			out = append(out, ruleChange("add", c.PermissionType, c.Principal, c.Operation, c.ResourceType, c.ResourceName, result.ErrorCode))
+			rule := klammapi.RuleOf(kadm.DescribedACL{Principal: c.Principal, Host: c.Host, Type: c.ResourceType, Name: c.ResourceName, Pattern: c.ResourcePatternType,
+				Operation: c.Operation, Permission: c.PermissionType})
+			out = append(out, ruleChange("add", rule, rule.RemoveCommand(), result.ErrorCode))
 		}
 		return out
 	}
 }
 
-func ruleChange(verb string, permission kmsg.ACLPermissionType, who string, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string, code int16) changeItem {
-	item := changeItem{code: code, shows: klammapi.ShowsRules, what: fmt.Sprintf("%s the rule: %s %s %s on %s %s", verb, strings.ToLower(permission.String()), who, strings.ToLower(op.String()), strings.ToLower(kind.String()), name)}
-	if kind == kmsg.ACLResourceTypeTopic {
-		item.topic = name
+func ruleChange(verb string, rule klammapi.Rule, undo string, code int16) changeItem {
+	item := changeItem{code: code, shows: klammapi.ShowsRules, what: verb + " the rule: " + rule.Sentence(), undo: undo}
+	if rule.Kind == "topic" && !rule.Prefix {
+		item.topic = rule.Name
 	}
 	return item
 }
@@ -327,42 +421,85 @@ func rulesDeleted(*Handlers, *wire.Request) func(wire.Response) []changeItem {
 				out = append(out, changeItem{what: "remove access rules", code: result.ErrorCode})
 			}
 			for _, a := range result.MatchingACLs {
-				out = append(out, ruleChange("remove", a.PermissionType, a.Principal, a.Operation, a.ResourceType, a.ResourceName, a.ErrorCode))
+				rule := klammapi.RuleOf(kadm.DescribedACL{Principal: a.Principal, Host: a.Host, Type: a.ResourceType, Name: a.ResourceName, Pattern: a.ResourcePatternType,
+					Operation: a.Operation, Permission: a.PermissionType})
+				out = append(out, ruleChange("remove", rule, rule.AddCommand(), a.ErrorCode))
 			}
 		}
 		return out
 	}
 }
 
-func quotasAltered(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
+func quotasAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
 	req := r.Msg.(*kmsg.AlterClientQuotasRequest)
 	if req.ValidateOnly {
 		return nil
 	}
+	before := h.quotasBefore(r, req)
 	return func(answer wire.Response) (out []changeItem) {
 		for i, result := range answer.(*kmsg.AlterClientQuotasResponse).Entries {
-			if i >= len(req.Entries) {
-				break
+			if i < len(req.Entries) {
+				out = append(out, withCode(quotaChanges(&req.Entries[i], before), result.ErrorCode)...)
 			}
-			var who, limits []string
-			for _, e := range req.Entries[i].Entity {
-				name := "<default>"
-				if e.Name != nil {
-					name = *e.Name
-				}
-				who = append(who, e.Type+" "+name)
-			}
-			for _, op := range req.Entries[i].Ops {
-				if op.Remove {
-					limits = append(limits, "no "+op.Key)
-				} else {
-					limits = append(limits, fmt.Sprintf("%s=%v", op.Key, op.Value))
-				}
-			}
-			out = append(out, changeItem{what: fmt.Sprintf("limit %s: %s", strings.Join(who, ", "), strings.Join(limits, ", ")), code: result.ErrorCode})
 		}
 		return out
 	}
+}
+
+// formerQuotasTimeout limits the wait for the former quotas. Without them, a change is reported without its undo.
+const formerQuotasTimeout = 2 * time.Second
+
+// quotasBefore reads the quotas that a request changes. It returns nil if they are not known.
+func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequest) map[settings.QuotaOwner]map[string]float64 {
+	if !h.allowedQuietly(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
+	before := map[settings.QuotaOwner]map[string]float64{}
+	for _, entry := range req.Entries {
+		if owner, e := quotaOwnerAsked(entry.Entity); !e.Failed() {
+			before[owner] = map[string]float64{}
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), formerQuotasTimeout)
+	defer cancel()
+	found, e := h.settings.QuotasOf(ctx, slices.Collect(maps.Keys(before)))
+	if e.Failed() {
+		return nil
+	}
+	for _, f := range found {
+		for _, q := range f.Quotas {
+			before[f.Owner][q.Key] = q.Value
+		}
+	}
+	return before
+}
+
+// quotaKeysMax limits the reported changes of one client. There are fewer kinds of quotas.
+const quotaKeysMax = 10
+
+// quotaChanges describes the changes of one client's quotas.
+func quotaChanges(entry *kmsg.AlterClientQuotasRequestEntry, before map[settings.QuotaOwner]map[string]float64) (out []changeItem) {
+	owner, _ := quotaOwnerAsked(entry.Entity) // the answer has the error
+	was := before[owner]
+	var parts []string
+	for _, p := range quotaParts(owner) {
+		if strings.ContainsAny(p.part.Name, ",*") { // the command cannot name such a client
+			was = nil
+		}
+		parts = append(parts, p.kind+"="+cmp.Or(p.part.Name, "*"))
+	}
+	who := strings.Join(parts, ",")
+	for _, op := range entry.Ops[:min(len(entry.Ops), quotaKeysMax)] {
+		item := changeItem{what: fmt.Sprintf("limit %s: %s=%s", who, op.Key, strconv.FormatFloat(op.Value, 'f', -1, 64))}
+		if op.Remove {
+			item.what = fmt.Sprintf("remove the limit %s of %s", op.Key, who)
+		}
+		if was != nil {
+			item.undo = klammapi.QuotaCommand(who, op.Key, was[op.Key])
+		}
+		out = append(out, item)
+	}
+	return out
 }
 
 func usersAltered(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
@@ -441,16 +578,27 @@ func (h *Handlers) committedBefore(r *wire.Request, req *kmsg.OffsetCommitReques
 }
 
 func partitionsMoved(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
-	var items []changeItem
+	cancelled := map[string]bool{}
 	for _, t := range r.Msg.(*kmsg.AlterPartitionAssignmentsRequest).Topics {
-		verb := "move"
-		if len(t.Partitions) > 0 && t.Partitions[0].Replicas == nil {
-			verb = "cancel moves of"
-		}
-		items = append(items, changeItem{what: fmt.Sprintf("%s %d partitions of topic %s", verb, len(t.Partitions), t.Topic), topic: t.Topic, undo: "klamm reassign cancel " + t.Topic})
+		cancelled[t.Topic] = len(t.Partitions) > 0 && t.Partitions[0].Replicas == nil
 	}
-	return func(answer wire.Response) []changeItem {
-		return withCode(items, answer.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode)
+	return func(answer wire.Response) (out []changeItem) {
+		resp := answer.(*kmsg.AlterPartitionAssignmentsResponse)
+		if resp.ErrorCode != 0 {
+			return []changeItem{{what: "move partitions", code: resp.ErrorCode}}
+		}
+		for _, t := range resp.Topics {
+			verb, undo := "move", "klamm reassign cancel "+t.Topic
+			if cancelled[t.Topic] {
+				verb, undo = "cancel moves of", ""
+			}
+			what := func(n int) string { return fmt.Sprintf("%s %d partitions of topic %s", verb, n, t.Topic) }
+			for _, item := range byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, what) {
+				item.undo = undo
+				out = append(out, item)
+			}
+		}
+		return out
 	}
 }
 
@@ -463,4 +611,11 @@ func (h *Handlers) CreateOwnTopic(ctx context.Context, topic topics.NewTopic) er
 		return fmt.Errorf("create topic %s: %s %s", topic.Name, item.Err.Code, item.Err.Message)
 	}
 	return nil
+}
+
+func partitionCount(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprint(n, " partitions")
 }

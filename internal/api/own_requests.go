@@ -20,16 +20,27 @@ type OwnRequest struct {
 	Alters     func() bool // reports whether it may ALTER the cluster
 	Principal  string
 	Client     string // address
+	ClientID   string
 }
 
 // OwnResources answers klamm's own requests with an HTTP status and JSON.
 type OwnResources func(ctx context.Context, r OwnRequest) (status int, json []byte)
 
+const (
+	ownBodyMax = 1 << 20
+	// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
+	ownBodyCost = 32
+)
+
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
 func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*klammapi.Request)
+	if len(req.Body) > ownBodyMax || !r.Take(ownBodyCost*len(req.Body)) {
+		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
+		return
+	}
 	status, json := h.d.Own(ctx, OwnRequest{
-		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(),
+		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
 		SeesCluster: h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
 		SeesChange:  func(c *klammapi.Change) bool { return h.seesChange(r, c) },
 		Sees:        func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },

@@ -53,7 +53,7 @@ var allowedImports = map[string][]string{
 	"clientprops":       {"config", "security/certs"},
 	"ops":               {"klammapi", "security/acl"},
 	"console":           {"klammapi", "ops"},
-	"cli":               {"clientprops", "config", "ops"},
+	"cli":               {"clientprops", "config", "klammapi", "ops"},
 	"kafkatool":         {"clientprops", "cluster", "config", "record"},
 	"doctor":            {"cluster", "coord", "loglevel"},
 	"migrate":           {"cluster", "coord"},

@@ -3,13 +3,13 @@ package cli
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
-	"strconv"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 )
 
@@ -40,7 +40,20 @@ names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
 		{path: "acl deny", args: ruleArgs, min: 3, max: 4, short: "Deny a user an operation, even if other rules allow it", long: ruleLong,
 			example: "klamm acl deny interns write topic '*'", changes: true, flags: ruleFlags, run: func(in *input) (*result, error) { return addRules(in, true) }},
 		{path: "acl remove", args: ruleArgs, min: 3, max: 4, short: "Remove access rules of a user", long: ruleLong,
-			example: "klamm acl remove billing read topic orders", changes: true, flags: ruleFlags, run: removeRules},
+			example: "klamm acl remove billing read topic orders", changes: true, run: removeRules, flags: func(f *pflag.FlagSet) {
+				ruleFlags(f)
+				f.String("only", "", "allow or deny (default: rules of both kinds)")
+			}},
+		{path: "acl role", args: "WHO ROLE", min: 2, max: 2, short: "Add the access rules of a viewer, a reader or an operator",
+			long: `A viewer sees everything except records. A reader also reads all topics. An operator also writes, and changes and deletes everything,
+including access rules. The result is ordinary rules, which klamm acl list shows.`,
+			example: "klamm acl role mira viewer", changes: true, run: func(in *input) (*result, error) {
+				rules, err := ops.RoleRules(principal(in.args[0]), in.args[1])
+				if err != nil {
+					return nil, err
+				}
+				return in.addRules(rules)
+			}},
 		{path: "acl check", args: ruleArgs, min: 3, max: 4, short: "Check whether the rules allow a user an operation, and show the deciding rule",
 			long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
 User:CN=app. Without --host, only rules for all addresses decide.`,
@@ -58,7 +71,7 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 			long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
 			flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
 		{path: "user password", args: "NAME", min: 1, max: 1, short: "Change the password of a user", example: "klamm user password billing", changes: true, complete: userNames, run: changePassword},
-		{path: "user delete", args: "NAME", min: 1, max: 1, short: "Delete the passwords of a user; access rules remain", example: "klamm user delete billing", changes: true,
+		{path: "user delete", args: "NAME", min: 1, max: 1, short: "Delete the passwords of a user; access rules remain", example: "klamm user delete billing", changes: true, complete: userNames,
 			run: func(in *input) (*result, error) {
 				if in.dryRun {
 					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
@@ -69,14 +82,7 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 				return done(said(in.args[0], "User:%s can no longer log in.", in.args[0]), in.client.DeleteUser(in, in.args[0]))
 			}},
 
-		{path: "quota list", short: "List the limits of clients", example: "klamm quota list", run: func(in *input) (*result, error) {
-			quotas, err := in.client.Quotas(in)
-			r := &result{data: quotas}
-			if len(quotas) == 0 {
-				r.head = []string{"There are no quotas."}
-			}
-			return done(r, err)
-		}},
+		{path: "quota list", short: "List the limits of clients", example: "klamm quota list", run: listQuotas},
 		{path: "quota set", args: "WHO LIMIT=VALUE...", min: 2, max: -1, short: "Set limits for clients", long: quotaLong,
 			example: "klamm quota set user=billing produce=10MB/s consume=50MB/s", changes: true, run: func(in *input) (*result, error) { return setQuota(in, false) }},
 		{path: "quota unset", args: "WHO LIMIT...", min: 2, max: -1, short: "Remove limits", long: quotaLong,
@@ -134,6 +140,10 @@ func addRules(in *input, deny bool) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return in.addRules(rules)
+}
+
+func (in *input) addRules(rules []ops.Rule) (*result, error) {
 	r := &result{data: rules, rows: []struct{}{}}
 	for _, rule := range rules {
 		r.head = append(r.head, rule.Sentence()+".")
@@ -151,10 +161,14 @@ func removeRules(in *input) (*result, error) {
 		return nil, err
 	}
 	deny, _ := ruleArguments(in, true) // the same arguments
-	if in.dryRun {
-		return said(allow, "Would remove these rules. Nothing has changed."), nil
+	rules := map[string][]ops.Rule{"": slices.Concat(allow, deny), "allow": allow, "deny": deny}[in.str("only")]
+	if rules == nil {
+		return nil, usageNext("Write allow or deny.", "--only %q is not a kind of rule", in.str("only"))
 	}
-	n, err := in.client.RemoveRules(in, append(allow, deny...))
+	if in.dryRun {
+		return said(rules, "Would remove these rules. Nothing has changed."), nil
+	}
+	n, err := in.client.RemoveRules(in, rules)
 	if err != nil {
 		return nil, err
 	}
@@ -173,29 +187,31 @@ func checkRule(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	allowed := true
+	decisions := []*ops.Decision{}
+	r := &result{rows: []struct{}{}}
+	var refusal error
 	for _, w := range want {
 		d, err := ops.Check(rules, w)
 		if err != nil {
 			return nil, err
 		}
-		allowed = allowed && d.Allowed
+		if decisions = append(decisions, d); !d.Allowed {
+			refusal = exit(exitCodes[ops.Denied])
+		}
 		switch {
 		case d.Allowed:
-			in.note("Yes: %s.", d.By.Sentence())
+			r.head = append(r.head, "Yes: "+d.By.Sentence()+".")
 		case d.By != nil:
-			in.note("No: %s.", d.By.Sentence())
+			r.head = append(r.head, "No: "+d.By.Sentence()+".")
 		default:
-			in.note("No: no rule allows it. Super users need none.")
+			r.head = append(r.head, "No: no rule allows it. Super users need none.")
 		}
 		if len(d.Elsewhere) > 0 {
-			in.note("The answer is different from %s. To check one address, add --host ADDRESS.", strings.Join(d.Elsewhere, ", "))
+			r.head = append(r.head, fmt.Sprintf("The answer is different from %s. To check one address, add --host ADDRESS.", strings.Join(d.Elsewhere, ", ")))
 		}
 	}
-	if !allowed {
-		return nil, exit(exitCodes[ops.Denied])
-	}
-	return nil, nil
+	r.data = decisions
+	return r, refusal
 }
 
 func userNames(in *input) []string {
@@ -227,7 +243,7 @@ func setPassword(in *input, sha256 bool, done string) (*result, error) {
 	if in.dryRun {
 		return said(name, "Would set the password of User:%s. Nothing has changed.", name), nil
 	}
-	password, err := in.password("Password for User:" + name + ", empty to generate one: ")
+	password, err := in.password("Password for User:" + name + ", empty to generate one:")
 	if err != nil {
 		return nil, err
 	}
@@ -246,53 +262,51 @@ func setPassword(in *input, sha256 bool, done string) (*result, error) {
 	return r, nil
 }
 
-// password reads a password without showing it. In a pipe it reads the first line of the input.
-func (in *input) password(question string) (string, error) {
-	if f, ok := in.Stdin.(*os.File); ok && in.Interactive {
-		fmt.Fprint(in.Stderr, question)
-		text, err := term.ReadPassword(int(f.Fd()))
-		fmt.Fprintln(in.Stderr)
-		return string(text), err
+// quotaRow is a quota with its effect.
+type quotaRow struct {
+	ops.Quota
+	Delay ops.Age `json:"delayMs,omitempty" col:"ANSWERS DELAYED BY,bad,drop=1"`
+}
+
+func listQuotas(in *input) (*result, error) {
+	quotas, err := in.client.Quotas(in)
+	if err != nil || len(quotas) == 0 {
+		return done(said([]quotaRow{}, "There are no quotas."), err)
 	}
-	line, _ := in.reader.next() // without input, the password is empty
-	return strings.TrimSpace(string(line)), nil
+	rows, uses := make([]quotaRow, len(quotas)), in.client.QuotaUses(in)
+	for i, q := range quotas {
+		rows[i].Quota = q
+		for key := range q.Limits {
+			if use := q.Use(key, quotas, uses); use != nil {
+				rows[i].Delay = max(rows[i].Delay, ops.Age(use.Throttle.Milliseconds()))
+			}
+		}
+	}
+	return &result{data: rows}, nil
 }
 
 func setQuota(in *input, remove bool) (*result, error) {
-	who, err := keyValues(strings.Split(in.args[0], ","))
+	client, texts := in.args[0], slices.Clone(in.args[1:])
+	for i, text := range texts {
+		if name, value, _ := strings.Cut(text, "="); remove {
+			texts[i] = name
+		} else if value == "" {
+			return nil, usageNext("For example: produce=10MB/s", "%q has no value", text)
+		}
+	}
+	who, limits, err := ops.ParseQuota(client, texts)
 	if err != nil {
-		return nil, usageNext("For example: klamm quota set user=billing produce=10MB/s", "%q is not a client", in.args[0])
-	}
-	limits := map[string]*float64{}
-	for _, arg := range in.args[1:] {
-		name, value, ok := strings.Cut(arg, "=")
-		key, known := ops.QuotaKey(name)
-		if !known {
-			return nil, usageNext("Limits are produce, consume, requests, changes and connections.", "%q is not a limit", name)
-		}
-		if remove {
-			limits[key] = nil
-			continue
-		}
-		if !ok {
-			return nil, usageNext("For example: produce=10MB/s", "%q has no value", arg)
-		}
-		value = strings.TrimSuffix(strings.TrimSuffix(value, "/s"), "%")
-		n, err := strconv.ParseFloat(value, 64)
-		if err != nil {
-			bytes, err := ops.ParseBytes(value)
-			if err != nil {
-				return nil, err
-			}
-			n = float64(bytes)
-		}
-		limits[key] = &n
-	}
-	if err := in.client.SetQuota(in, who, limits, in.dryRun); err != nil {
 		return nil, err
 	}
-	if in.dryRun {
-		return said(in.args[0], "Nothing has changed."), nil
+	before, unknown := in.client.QuotaOf(in, who)
+	if err := in.client.SetQuota(in, who, limits, in.dryRun); err != nil || in.dryRun {
+		return done(said(client, "Nothing has changed."), err)
 	}
-	return said(in.args[0], "Changed the limits of %s.", in.args[0]), nil
+	r := said(client, "Changed the limits of %s.", client)
+	for _, key := range slices.Sorted(maps.Keys(limits)) {
+		if unknown == nil {
+			r.tail = append(r.tail, "Undo: "+klammapi.QuotaCommand(client, key, before[key]))
+		}
+	}
+	return r, nil
 }

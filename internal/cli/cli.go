@@ -81,8 +81,11 @@ type command struct {
 type input struct {
 	context.Context
 	Env
-	args  []string
-	flags *pflag.FlagSet
+	// untimed only ends at Ctrl-C. Context also ends after --timeout, or by endTimeout.
+	untimed    context.Context
+	endTimeout context.CancelFunc
+	args       []string
+	flags      *pflag.FlagSet
 	globals
 	client *ops.Client
 	reader *lines // of Stdin
@@ -97,11 +100,16 @@ type globals struct {
 	yes, dryRun                                 bool
 }
 
-func (in *input) str(name string) string          { return must(in.flags.GetString(name)) }
-func (in *input) num(name string) int             { return must(in.flags.GetInt(name)) }
-func (in *input) on(name string) bool             { return must(in.flags.GetBool(name)) }
-func (in *input) list(name string) []string       { return must(in.flags.GetStringArray(name)) }
-func (in *input) note(format string, args ...any) { fmt.Fprintf(in.Stderr, format+"\n", args...) }
+func (in *input) str(name string) string    { return must(in.flags.GetString(name)) }
+func (in *input) num(name string) int       { return must(in.flags.GetInt(name)) }
+func (in *input) on(name string) bool       { return must(in.flags.GetBool(name)) }
+func (in *input) list(name string) []string { return must(in.flags.GetStringArray(name)) }
+
+// note writes a sentence to the standard error, folded to the width of the terminal.
+func (e Env) note(format string, args ...any) {
+	fmt.Fprintln(e.Stderr, strings.Join(fold(fmt.Sprintf(format, args...), e.Width), "\n"))
+}
+
 func usage(format string, args ...any) error {
 	return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf(format, args...)}
 }
@@ -167,11 +175,7 @@ func report(env Env, root *cobra.Command, err error) {
 		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": e.Next, "exitCode": exitCodes[e.Kind]}, false)
 		return
 	}
-	fmt.Fprintf(env.Stderr, "klamm: %s.", e.Text)
-	if e.Next != "" {
-		fmt.Fprintf(env.Stderr, " %s", e.Next)
-	}
-	fmt.Fprintln(env.Stderr)
+	env.note("%s", strings.TrimSpace("klamm: "+e.Text+". "+e.Next))
 }
 
 const rootLong = `klamm is a Kafka broker, its controller and its tools in one binary.
@@ -419,12 +423,25 @@ func (in *input) refresh(r *result, err error, last string) string {
 // once runs the command within --timeout. Commands that run until the user stops them have no timeout.
 func (in *input) once(c command) (*result, error) {
 	limited := *in
-	ctx, cancel := context.WithTimeout(in.Context, in.timeout)
-	defer cancel()
-	if c.path != "consume" && c.path != "produce" {
-		limited.Context = ctx
+	limited.untimed, limited.endTimeout = in.Context, func() {}
+	defer func() { limited.endTimeout() }()
+	if c.path == "consume" || c.path == "produce" {
+		return c.run(&limited)
 	}
-	return c.run(&limited)
+	limited.restartTimeout()
+	r, err := c.run(&limited)
+	if !c.changes && limited.completeName(err) {
+		return c.run(&limited)
+	}
+	return r, err
+}
+
+// restartTimeout gives the command the whole of --timeout from now on. The former Context stays valid until its own
+// deadline, because the client may still use it.
+func (in *input) restartTimeout() {
+	ctx, cancel := context.WithTimeout(in.untimed, in.timeout)
+	former := in.endTimeout
+	in.Context, in.endTimeout = ctx, func() { former(); cancel() }
 }
 
 func indent(text string) string {

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -20,6 +22,7 @@ func clusterCommands() []command {
 			long:    `With --unclean a partition whose in-sync copies are all gone is led by a copy that may lack records. Those records are lost.`,
 			example: "klamm partition elect", changes: true, complete: topicNames, run: electLeaders,
 			flags: func(f *pflag.FlagSet) {
+				f.Bool("preferred", false, "elect the first broker of each partition; this is the default")
 				f.Bool("unclean", false, "elect a copy that is not in sync if there is no other; loses records")
 			}},
 	}
@@ -54,23 +57,50 @@ func electLeaders(in *input) (*result, error) {
 		topic = in.args[0]
 	}
 	unclean := in.on("unclean")
+	if unclean && in.on("preferred") {
+		return nil, usageNext("Choose one of them.", "--preferred and --unclean are different elections")
+	}
 	parts, err := in.client.ToElect(in, topic, unclean)
 	if err != nil {
 		return nil, err
 	}
 	if len(parts) == 0 {
-		return said(parts, "Nothing to elect."), nil
+		return said(parts, "Nothing to elect."), in.waitingForPreferred(topic)
 	}
 	if in.dryRun {
 		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil
 	}
 	if unclean {
-		if err := in.confirmLoss(fmt.Sprintf("Elect copies that may lack records for %s? The missing records are lost.", ops.Plural(len(parts), "partition")), topic); err != nil {
+		if err := in.confirmLoss(fmt.Sprintf("Elect copies that may lack records for %s? The missing records are lost.", ops.Plural(len(parts), "partition")), cmp.Or(topic, "all")); err != nil {
 			return nil, err
 		}
 	}
 	moved, err := in.client.Elect(in, parts, unclean)
+	if err == nil {
+		err = in.waitingForPreferred(topic)
+	}
 	return said(moved, "%s: %d have a new leader.", ops.Plural(len(parts), "partition"), moved), err
+}
+
+// waitingForPreferred returns an error if a preferred election has left out partitions, because their preferred brokers
+// are not in sync.
+func (in *input) waitingForPreferred(topic string) error {
+	if in.on("unclean") {
+		return nil
+	}
+	parts, err := in.client.Partitions(in, topic)
+	var brokers ops.Brokers
+	for _, p := range parts {
+		if len(p.Copies) > 0 && (p.Leader < 0 || !slices.Contains(p.InSync, p.Copies[0])) {
+			brokers = append(brokers, p.Copies[0])
+		}
+	}
+	if err != nil || len(brokers) == 0 {
+		return err
+	}
+	waiting := ops.Plural(len(brokers), "partition")
+	slices.Sort(brokers)
+	return &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("%s must wait until broker %s is in sync", waiting, slices.Compact(brokers)), Next: "See them: klamm partition list --behind"}
 }
 
 func showCluster(in *input) (*result, error) {

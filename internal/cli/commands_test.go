@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/klammapi"
 )
 
 func testEnv(stdout, stderr *bytes.Buffer) Env {
@@ -37,7 +39,7 @@ func TestEveryExampleParses(t *testing.T) {
 		for _, line := range strings.Split(c.example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
-			args := words(call)
+			args := klammapi.ShellWords(call)
 			var out, errs bytes.Buffer
 			root := tree(testEnv(&out, &errs), "test", nil)
 			cmd, rest, err := root.Find(args)

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -15,10 +14,10 @@ const thingHelp = `THING is topic/NAME, broker/ID, or brokers for the settings t
 
 func configCommands() []command {
 	return []command{
-		{path: "config show", args: "THING [KEY]", min: 1, max: 2, short: "Show settings, their origin, and the values without them", long: thingHelp,
+		{path: "config show", args: "THING [KEY]", min: 1, max: 2, short: "Show settings, their origin, and the values without them", long: thingHelp, complete: configurables,
 			example: "klamm config show broker/2 --changed", run: showConfig,
 			flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
-		{path: "config set", args: "THING KEY=VALUE...", min: 2, max: -1, short: "Change settings", long: thingHelp,
+		{path: "config set", args: "THING KEY=VALUE...", min: 2, max: -1, short: "Change settings", long: thingHelp, complete: configurables,
 			example: "klamm config set topic/orders retention.ms=7d", changes: true, run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
@@ -26,47 +25,20 @@ func configCommands() []command {
 				}
 				return changeConfig(in, set, nil)
 			}},
-		{path: "config unset", args: "THING KEY...", min: 2, max: -1, short: "Remove settings, so that the default applies", long: thingHelp,
+		{path: "config unset", args: "THING KEY...", min: 2, max: -1, short: "Remove settings, so that the default applies", long: thingHelp, complete: configurables,
 			example: "klamm config unset brokers log.retention.ms", changes: true, run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
 		{path: "config diff", args: "THING THING", min: 2, max: 2, short: "Show the different settings of two topics or two brokers", long: thingHelp,
-			example: "klamm config diff topic/orders topic/orders-eu", run: diffConfig},
+			complete: func(in *input) []string { in.args = nil; return configurables(in) },
+			example:  "klamm config diff topic/orders topic/orders-eu", run: diffConfig},
 	}
-}
-
-// thing is a topic or a broker, or all brokers (-1).
-type thing struct {
-	topic  string
-	broker int32
-}
-
-func parseThing(text string) (thing, error) {
-	kind, name, _ := strings.Cut(text, "/")
-	switch {
-	case kind == "topic" && name != "":
-		return thing{topic: name}, nil
-	case text == "brokers":
-		return thing{broker: -1}, nil
-	case kind == "broker":
-		if id, err := strconv.ParseInt(name, 10, 32); err == nil && id >= 0 {
-			return thing{broker: int32(id)}, nil
-		}
-	}
-	return thing{}, usageNext("Write topic/NAME, broker/ID or brokers.", "%q has no settings", text)
-}
-
-func (t thing) settings(in *input) ([]ops.Setting, error) {
-	if t.topic != "" {
-		return in.client.TopicSettings(in, t.topic)
-	}
-	return in.client.BrokerSettings(in, t.broker)
 }
 
 func showConfig(in *input) (*result, error) {
-	t, err := parseThing(in.args[0])
+	t, err := ops.ParseConfigurable(in.args[0])
 	if err != nil {
 		return nil, err
 	}
-	all, err := t.settings(in)
+	all, err := in.client.Settings(in, t)
 	if err != nil {
 		return nil, err
 	}
@@ -96,18 +68,75 @@ func noSetting(key string, all []ops.Setting) error {
 }
 
 func changeConfig(in *input, set map[string]string, unset []string) (*result, error) {
-	t, err := parseThing(in.args[0])
+	t, err := ops.ParseConfigurable(in.args[0])
 	if err != nil {
 		return nil, err
 	}
-	if t.topic != "" {
-		return changeTopic(in, t.topic, set, unset)
+	return changeSettings(in, t, set, unset)
+}
+
+// changeSettings changes settings. If brokers would delete records because of that, it asks first.
+func changeSettings(in *input, t ops.Configurable, set map[string]string, unset []string) (*result, error) {
+	var changes []ops.Change
+	var loss string
+	var err error
+	if in.dryRun || !in.yes {
+		if changes, loss, err = in.client.PreviewSettings(in, t, set, unset); err != nil {
+			return nil, err
+		}
 	}
-	changes, err := in.client.ChangeBrokerSettings(in, t.broker, set, unset, in.dryRun)
-	if err != nil {
-		return nil, err
+	name, noun := t.String(), "config"
+	if t.Topic != "" {
+		name, noun = t.Topic, "topic"
 	}
-	return changed(in, changes, in.args[0], "klamm config set "+in.args[0], "klamm config unset "+in.args[0]), nil
+	if loss != "" {
+		in.note("%s", loss)
+	}
+	if loss != "" && !in.dryRun {
+		if err := in.confirmLoss("Continue?", name); err != nil {
+			return nil, err
+		}
+	}
+	if !in.dryRun {
+		if changes, err = in.client.ChangeSettings(in, t, set, unset, false); err != nil {
+			return nil, err
+		}
+	}
+	return changed(in, changes, name, "klamm "+noun+" set "+name, "klamm "+noun+" unset "+name), nil
+}
+
+// configurables completes the THING of a command, and after it the keys of its settings.
+func configurables(in *input) []string {
+	if len(in.args) > 0 {
+		t, _ := ops.ParseConfigurable(in.args[0])
+		return settingKeys(in, t)
+	}
+	all := []string{"brokers"}
+	for _, id := range brokerIDs(in) {
+		all = append(all, "broker/"+id)
+	}
+	for _, name := range topicNames(in) {
+		all = append(all, "topic/"+name)
+	}
+	return all
+}
+
+func topicThenKeys(in *input) []string {
+	if len(in.args) == 0 {
+		return topicNames(in)
+	}
+	return settingKeys(in, ops.Configurable{Topic: in.args[0]})
+}
+
+func settingKeys(in *input, t ops.Configurable) []string {
+	if in.client == nil {
+		return nil
+	}
+	if cluster, err := in.client.Cluster(in); err == nil && t.Broker < 0 {
+		t.Broker = cluster.Controller // the list for all brokers only has the keys that are set
+	}
+	all, _ := in.client.Settings(in, t) // no completion without an answer
+	return names(all)
 }
 
 type configDiff struct {
@@ -119,11 +148,11 @@ type configDiff struct {
 func diffConfig(in *input) (*result, error) {
 	var sides [2]map[string]string
 	for i := range sides {
-		t, err := parseThing(in.args[i])
+		t, err := ops.ParseConfigurable(in.args[i])
 		if err != nil {
 			return nil, err
 		}
-		all, err := t.settings(in)
+		all, err := in.client.Settings(in, t)
 		if err != nil {
 			return nil, err
 		}

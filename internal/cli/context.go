@@ -35,6 +35,8 @@ type clusterEntry struct {
 	Brokers       string `json:"brokers"`
 	CommandConfig string `json:"commandConfig,omitempty"`
 	Careful       bool   `json:"careful,omitempty"` // the user types the name before data is lost
+
+	name string // of the context; "" for none
 }
 
 func (e Env) contextsFile() string { return filepath.Join(e.ConfigDir, "contexts.yaml") }
@@ -94,6 +96,7 @@ func (in *input) cluster() (clusterEntry, error) {
 			return at, noContext(name, all)
 		}
 		at = entry
+		at.name = name
 	}
 	at.Brokers = cmp.Or(brokers, at.Brokers, defaultBroker)
 	at.CommandConfig = cmp.Or(in.commandConfig, at.CommandConfig)
@@ -154,7 +157,7 @@ func brokerList(text string) []string {
 }
 
 type contextRow struct {
-	Current string `json:"-" col:" "`
+	Current string `json:"-" col:" ,drop=2"`
 	Name    string `json:"name" col:"CONTEXT,name"`
 	Brokers string `json:"brokers" col:"BROKERS"`
 	Login   string `json:"commandConfig,omitempty" col:"COMMAND CONFIG,drop=1"`
@@ -164,6 +167,8 @@ type contextRow struct {
 func contextCommands() []command {
 	return []command{
 		{path: "context list", short: "List named clusters", example: "klamm context list", local: true, run: listContexts},
+		{path: "context show", args: "[NAME]", max: 1, short: "Show a named cluster, or the cluster that commands use now", example: "klamm context show prod", local: true,
+			complete: contextNames, run: showContext},
 		{path: "context add", args: "NAME", min: 1, max: 1, short: "Name a cluster, and check that it answers",
 			example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
 			flags: func(f *pflag.FlagSet) {
@@ -218,6 +223,18 @@ func listContexts(in *input) (*result, error) {
 		r.head = []string{"There are no named clusters. Commands use " + defaultBroker + ". Name a cluster: klamm context add NAME -b HOST:PORT"}
 	}
 	return r, nil
+}
+
+func showContext(in *input) (*result, error) {
+	if len(in.args) > 0 {
+		in.contextName = in.args[0]
+	}
+	at, err := in.cluster()
+	if err != nil {
+		return nil, err
+	}
+	row := contextRow{Name: at.name, Brokers: at.Brokers, Login: at.CommandConfig, Careful: at.Careful}
+	return &result{data: row, rows: []contextRow{row}}, nil
 }
 
 func addContext(in *input) (*result, error) {
@@ -323,39 +340,4 @@ func (l *lines) next() ([]byte, error) {
 		line = line[:len(line)-1]
 	}
 	return line, err
-}
-
-// confirm asks a yes-or-no question. In a pipe it cannot ask, so it requires --yes.
-func (in *input) confirm(question string) error {
-	if in.yes {
-		return nil
-	}
-	if !in.Interactive {
-		return usageNext("Add --yes to confirm, or --dry-run to see the effect.", "this needs a confirmation, and the input is not a terminal")
-	}
-	fmt.Fprintf(in.Stderr, "%s [y/N] ", question)
-	answer, _ := in.reader.next() // no answer is a no
-	switch strings.ToLower(strings.TrimSpace(string(answer))) {
-	case "y", "yes":
-		return nil
-	}
-	in.note("Nothing was changed.")
-	return exit(1)
-}
-
-// confirmLoss is confirm for changes that lose data. In a careful context, the user types the name.
-func (in *input) confirmLoss(question, name string) error {
-	at, err := in.cluster()
-	if err != nil {
-		return err
-	}
-	if !at.Careful || in.yes || !in.Interactive {
-		return in.confirm(question)
-	}
-	fmt.Fprintf(in.Stderr, "%s Type its name: ", question)
-	if answer, _ := in.reader.next(); strings.TrimSpace(string(answer)) == name {
-		return nil
-	}
-	in.note("That is not its name. Nothing was changed.")
-	return exit(1)
 }

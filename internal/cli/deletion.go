@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"klamm/internal/ops"
 )
 
@@ -14,6 +16,10 @@ func deletionCommands() []command {
 			long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", run: listDeletions},
 		{path: "deletion why", args: "TOPIC", min: 1, max: 1, short: "Show why the deletion of a topic waits, for each broker", example: "klamm deletion why orders",
 			long: "With -o wide it lists each replica.", complete: deletingNames, run: whyDeletion},
+		{path: "deletion finish", args: "TOPIC", min: 1, max: 1, short: "End a deletion without a broker that is away, or whose log dir has failed",
+			long: "The name of the topic is free afterwards. The broker's copies stay on its disk.", example: "klamm deletion finish orders --without 5",
+			changes: true, complete: deletingNames, run: finishDeletion,
+			flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
 		{path: "deletion leftovers", short: "List replicas that brokers must remove when they return", example: "klamm deletion leftovers", run: func(in *input) (*result, error) {
 			left, err := in.client.Leftovers(in)
 			r := &result{data: left}
@@ -43,7 +49,7 @@ type deletionRow struct {
 	For      string `col:"FOR"`
 	Gone     string `col:"DELETED"`
 	Attempts int    `col:"ATTEMPTS,drop=1"`
-	Waits    string `col:"WAITS FOR"`
+	Waits    string `col:"WAITS FOR,bad"`
 }
 
 // progressRow is the progress of one broker with one topic.
@@ -111,7 +117,7 @@ type replicaRow struct {
 	For       string `col:"FOR"`
 	Attempts  int    `col:"ATTEMPTS"`
 	Error     string `col:"LAST ERROR"`
-	Waits     string `col:"WAITS FOR"`
+	Waits     string `col:"WAITS FOR,bad"`
 }
 
 func whyDeletion(in *input) (*result, error) {
@@ -120,6 +126,31 @@ func whyDeletion(in *input) (*result, error) {
 		return nil, err
 	}
 	return in.explain(d), nil
+}
+
+func finishDeletion(in *input) (*result, error) {
+	if in.str("without") == "" {
+		return nil, usageNext("See which brokers it waits for: klamm deletion why "+in.args[0], "--without is missing")
+	}
+	without, err := brokerID(in.str("without"))
+	if err != nil {
+		return nil, err
+	}
+	d, err := in.client.Deletion(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	if d.EndedAt != nil {
+		return in.ended(d), nil
+	}
+	effect, err := d.FinishEffect(without)
+	if err != nil || in.dryRun {
+		return done(said(d, "%s Nothing has changed.", effect), err)
+	}
+	if err := in.confirm(effect + " Continue?"); err != nil {
+		return nil, err
+	}
+	return done(said(d, "The deletion of %s no longer waits for broker %d. See what is left: klamm deletion list", d.Topic, without), in.client.FinishDeletion(in, d.Topic, without))
 }
 
 // ended describes a completed deletion.
@@ -141,6 +172,9 @@ func (in *input) explain(d *ops.Deletion) *result {
 		if reason.RetryAt != nil {
 			r.head = append(r.head, "             by itself in "+ops.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
 		}
+	}
+	for _, id := range d.Absent() {
+		r.tail = append(r.tail, fmt.Sprintf("To end it without broker %d: klamm deletion finish %s --without %d", id, d.Topic, id))
 	}
 	if d.LastError != "" {
 		r.head = append(r.head, "  last error "+clean(d.LastError))

@@ -1,6 +1,10 @@
 package cli
 
-import "strings"
+import (
+	"strings"
+
+	"klamm/internal/klammapi"
+)
 
 // Example is a command line of the help.
 type Example struct {
@@ -16,35 +20,8 @@ func Examples() []Example {
 		for _, line := range strings.Split(c.example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
-			out = append(out, Example{Args: words(call), Changes: c.changes, Local: c.local})
+			out = append(out, Example{Args: klammapi.ShellWords(call), Changes: c.changes, Local: c.local})
 		}
-	}
-	return out
-}
-
-// words splits a line as a shell does, for single and double quotes.
-func words(line string) []string {
-	var out []string
-	var word strings.Builder
-	quote, open := rune(0), false
-	for _, r := range line {
-		switch {
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote == 0 && (r == '\'' || r == '"'):
-			quote, open = r, true
-		case quote == 0 && r == ' ':
-			if open || word.Len() > 0 {
-				out = append(out, word.String())
-			}
-			word.Reset()
-			open = false
-		default:
-			word.WriteRune(r)
-		}
-	}
-	if open || word.Len() > 0 {
-		out = append(out, word.String())
 	}
 	return out
 }

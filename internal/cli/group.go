@@ -32,8 +32,9 @@ func groupCommands() []command {
 		{path: "group show", args: "GROUP", min: 1, max: 1, short: "Show the progress of a group in each partition, and its members", example: "klamm group show billing",
 			complete: groupNames, run: showGroup},
 		{path: "group seek", args: "GROUP", min: 1, max: 1, short: "Move the offsets of a group, so that it reads records again or skips them",
-			long: `--to takes oldest, now, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one, or the name of a
-file that an earlier seek wrote with --save. The group must have no members. Afterwards it prints the command that restores the former offsets.`,
+			long: `--to takes oldest, now, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one, group:OTHER for the
+offsets of another group, or the name of a file that an earlier seek wrote with --save. The group must have no members.
+Afterwards it prints the command that restores the former offsets.`,
 			example: "klamm group seek billing --to 13:00 --save before.json", changes: true, complete: groupNames, run: seekGroup,
 			flags: func(f *pflag.FlagSet) {
 				f.String("to", "", "the new position (required)")
@@ -54,8 +55,12 @@ func showGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), behindText(g.Behind))
-	return &result{data: g, head: []string{head}, rows: g.Offsets}, nil
+	head := fmt.Sprintf("%s, %s, %s, %s", clean(g.Name), g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
+	r := &result{data: g, head: []string{head}, rows: g.Offsets}
+	if why := g.Why(); why != "" {
+		r.head = append(r.head, "  why       "+why)
+	}
+	return r, nil
 }
 
 type seekRow struct {
@@ -68,6 +73,11 @@ func seekGroup(in *input) (*result, error) {
 	to, err := seekTarget(in.str("to"), in.Now())
 	if err != nil {
 		return nil, err
+	}
+	if in.on("wait") && !in.dryRun { // before the plan, because members still commit
+		if err := in.awaitNoMembers(group); err != nil {
+			return nil, err
+		}
 	}
 	steps, err := in.client.PlanSeek(in, group, topics, to)
 	if err != nil {
@@ -82,11 +92,6 @@ func seekGroup(in *input) (*result, error) {
 		r.tail = []string{"Nothing has changed."}
 		return r, nil
 	}
-	if file := in.str("save"); file != "" {
-		if err := saveOffsets(file, steps); err != nil {
-			return nil, err
-		}
-	}
 	if in.Interactive && !in.yes {
 		t := tableOf(rows, false)
 		t.write(in.Stderr, in.Width)
@@ -94,14 +99,12 @@ func seekGroup(in *input) (*result, error) {
 	if err := in.confirm("Move the offsets?"); err != nil {
 		return nil, err
 	}
-	for {
-		err = in.client.Seek(in, group, steps)
-		if err == nil || !in.on("wait") || in.Err() != nil || !isTimedOut(err) {
-			break
+	if file := in.str("save"); file != "" {
+		if err := saveOffsets(file, steps); err != nil {
+			return nil, err
 		}
-		wait.Sleep(in, time.Second)
 	}
-	if err != nil {
+	if err := in.client.Seek(in, group, steps); err != nil {
 		return nil, err
 	}
 	r.tail = []string{fmt.Sprintf("Moved the offsets of %s in %s.", group, ops.Plural(len(steps), "partition"))}
@@ -113,9 +116,27 @@ func seekGroup(in *input) (*result, error) {
 	return r, nil
 }
 
-func isTimedOut(err error) bool {
-	e, ok := err.(*ops.Error)
-	return ok && e.Kind == ops.TimedOut
+// awaitNoMembers waits until a group has no members. It only has a time limit if --timeout is given.
+func (in *input) awaitNoMembers(group string) error {
+	for shown := 0; ; {
+		g, err := in.client.Group(in, group)
+		if ops.NotFound.Is(err) || err == nil && g.Members == 0 {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if g.Members != shown {
+			shown = g.Members
+			in.note("Waiting for %s of %s to stop. Ctrl-C ends the wait.", ops.Plural(shown, "member"), group)
+		}
+		if !wait.Sleep(in, time.Second) {
+			return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("group %s still has %s", group, ops.Plural(shown, "member")), Next: "Nothing was changed."}
+		}
+		if !in.flags.Changed("timeout") {
+			in.restartTimeout()
+		}
+	}
 }
 
 func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
@@ -128,6 +149,9 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 		return to, nil
 	case text == "now", text == "newest", text == "latest":
 		to.Newest = true
+		return to, nil
+	case strings.HasPrefix(text, "group:") && text != "group:":
+		to.Group = strings.TrimPrefix(text, "group:")
 		return to, nil
 	case text[0] == '+', text[0] == '-':
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -167,7 +167,7 @@ func startReassignment(in *input) (*result, error) {
 		if err != nil {
 			return r, err
 		}
-		r.tail = []string{"Undo: klamm reassign start " + shellWord(file)}
+		r.tail = []string{"Undo: klamm reassign start " + ops.ShellWord(file)}
 	}
 	return r, nil
 }

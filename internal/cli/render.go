@@ -81,6 +81,7 @@ func (in *input) write(r *result) {
 	default:
 		in.say(r.head)
 		t := tableOf(rows, in.output == "wide")
+		t.colour = in.Colour
 		t.write(in.Stdout, in.Width)
 		in.say(r.tail)
 	}
@@ -90,6 +91,9 @@ func (in *input) write(r *result) {
 func (in *input) say(lines []string) {
 	for _, line := range lines {
 		for _, part := range fold(line, in.Width) {
+			if in.Colour && strings.HasPrefix(line, "  problem ") {
+				part = amber + part + plain
+			}
 			fmt.Fprintln(in.Stdout, part)
 		}
 	}
@@ -114,24 +118,33 @@ func writeJSON(w io.Writer, v any, oneLine bool) {
 	}
 }
 
+// Escape sequences of terminals.
+const (
+	red   = "\x1b[31m"
+	amber = "\x1b[33m"
+	plain = "\x1b[0m"
+)
+
 // column is a column of a table.
 type column struct {
 	head  string
 	cells []string
-	drop  int // order in which columns are left out on a narrow terminal, 1 first; 0 for never
+	bad   bool // any value in it is a problem
+	drop  int  // order in which columns are left out on a narrow terminal, 1 first; 0 for never
 }
 
 // table is text in columns.
 type table struct {
 	columns []column
 	rows    int
+	colour  bool
 }
 
-// colTag is a parsed field tag `col:"HEAD,wide,name,drop=1"`.
+// colTag is a parsed field tag `col:"HEAD,wide,name,bad,drop=1"`.
 type colTag struct {
-	head       string
-	wide, name bool
-	drop       int
+	head            string
+	wide, name, bad bool
+	drop            int
 }
 
 func tagOf(f reflect.StructField) (colTag, bool) {
@@ -148,6 +161,8 @@ func tagOf(f reflect.StructField) (colTag, bool) {
 			t.wide = true
 		case "name":
 			t.name = true
+		case "bad":
+			t.bad = true
 		case "drop":
 			t.drop, _ = strconv.Atoi(value)
 		}
@@ -167,7 +182,7 @@ func tableOf(rows any, wide bool) table {
 		if !ok || tag.wide && !wide {
 			continue
 		}
-		c := column{head: tag.head, drop: tag.drop}
+		c := column{head: tag.head, drop: tag.drop, bad: tag.bad}
 		filled := false
 		for i := range v.Len() {
 			text := cell(v.Index(i).FieldByIndex(f.Index))
@@ -287,20 +302,24 @@ func (t *table) write(w io.Writer, width int) {
 	for i := range t.columns {
 		widths[i], heads[i] = t.columns[i].width(), t.columns[i].head
 	}
-	writeRow(w, heads, widths)
+	t.writeRow(w, heads, widths, false)
 	for row := range t.rows {
 		cells := make([]string, len(t.columns))
 		for i := range t.columns {
 			cells[i] = t.columns[i].cells[row]
 		}
-		writeRow(w, cells, widths)
+		t.writeRow(w, cells, widths, t.colour)
 	}
 }
 
-func writeRow(w io.Writer, cells []string, widths []int) {
+func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool) {
 	var line strings.Builder
 	for i, c := range cells {
-		line.WriteString(c)
+		if colour && (t.columns[i].bad && c != "-" || c == ops.AwayAddress) {
+			line.WriteString(amber + c + plain)
+		} else {
+			line.WriteString(c)
+		}
 		line.WriteString(strings.Repeat(" ", widths[i]-utf8.RuneCountInString(c)+gap))
 	}
 	fmt.Fprintln(w, strings.TrimRight(line.String(), " "))

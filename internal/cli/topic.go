@@ -32,16 +32,16 @@ func topicCommands() []command {
 				f.IntP("copies", "r", 0, "number of copies of each partition (default: default.replication.factor of the brokers)")
 			}},
 		{path: "topic set", args: "TOPIC KEY=VALUE...", min: 2, max: -1, short: "Change settings of a topic",
-			example: "klamm topic set orders retention.ms=14d", changes: true, complete: topicNames, run: func(in *input) (*result, error) {
+			example: "klamm topic set orders retention.ms=14d", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
 					return nil, err
 				}
-				return changeTopic(in, in.args[0], set, nil)
+				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, set, nil)
 			}},
 		{path: "topic unset", args: "TOPIC KEY...", min: 2, max: -1, short: "Remove settings of a topic, so that the brokers' settings apply",
-			example: "klamm topic unset orders retention.ms", changes: true, complete: topicNames, run: func(in *input) (*result, error) {
-				return changeTopic(in, in.args[0], nil, in.args[1:])
+			example: "klamm topic unset orders retention.ms", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
+				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, nil, in.args[1:])
 			}},
 		{path: "topic grow", args: "TOPIC PARTITIONS", min: 2, max: 2, short: "Increase the number of partitions of a topic",
 			long:    "The key of a record decides its partition. With more partitions, new records of many keys go to other partitions than before.",
@@ -63,8 +63,9 @@ func topicCommands() []command {
 				f.String("for", "", "protect it again after this time (default: never)")
 			}},
 		{path: "topic delete", args: "TOPIC|PATTERN...", min: 1, max: -1, short: "Delete topics with their records",
-			long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.",
-			example: "klamm topic delete orders", changes: true, complete: topicNames, run: deleteTopics},
+			long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.\nA pattern never matches internal topics.",
+			example: "klamm topic delete orders", changes: true, complete: topicNames, run: deleteTopics,
+			flags: func(f *pflag.FlagSet) { f.Bool("purge", false, "do not keep the topics in the trash") }},
 	}
 }
 
@@ -117,7 +118,7 @@ func showTopic(in *input) (*result, error) {
 		if i > 0 {
 			label = ""
 		}
-		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, ops.Plural(reader.Members, "member"), behindText(reader.Behind)))
+		add(label, fmt.Sprintf("%s, %s, %s", clean(reader.Group), ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
 	}
 	for i, key := range slices.Sorted(maps.Keys(t.Settings)) {
 		label := "settings"
@@ -148,11 +149,15 @@ func copies(n int) string {
 	return strconv.Itoa(n) + " copies"
 }
 
-func behindText(n ops.Count) string {
+func behindText(n ops.Count, age ops.Age) string {
 	if n == 0 {
 		return "up to date"
 	}
-	return ops.Plural(int(n), "record") + " behind"
+	text := ops.Plural(int(n), "record") + " behind"
+	if age > 0 {
+		text += " (" + age.String() + ")"
+	}
+	return text
 }
 
 // problems lists the problems of partitions, with the missing brokers.
@@ -258,14 +263,6 @@ func nearestSetting(key string, keys []string) string {
 	return ""
 }
 
-func changeTopic(in *input, topic string, set map[string]string, unset []string) (*result, error) {
-	changes, err := in.client.ChangeTopicSettings(in, topic, set, unset, in.dryRun)
-	if err != nil {
-		return nil, err
-	}
-	return changed(in, changes, topic, "klamm topic set "+topic, "klamm topic unset "+topic), nil
-}
-
 // changed reports changed settings, with the commands that undo them.
 func changed(in *input, changes []ops.Change, thing, set, unset string) *result {
 	r := &result{data: changes, rows: []struct{}{}}
@@ -283,8 +280,9 @@ func changed(in *input, changes []ops.Change, thing, set, unset string) *result 
 		switch {
 		case in.dryRun:
 			line += ". Nothing has changed."
+		case c.Was == ops.HiddenValue:
 		case c.WasOwn:
-			line += fmt.Sprintf(". Undo: %s %s=%s", set, c.Key, shellWord(c.Was))
+			line += fmt.Sprintf(". Undo: %s %s=%s", set, c.Key, ops.ShellWord(ops.Typed(c.Key, c.Was)))
 		case c.Value != "":
 			line += fmt.Sprintf(". Undo: %s %s", unset, c.Key)
 		}
@@ -292,9 +290,6 @@ func changed(in *input, changes []ops.Change, thing, set, unset string) *result 
 	}
 	return r
 }
-
-// shellWord quotes a value if a shell would split or change it.
-func shellWord(s string) string { return ops.ShellWord(s) }
 
 func growTopic(in *input) (*result, error) {
 	n, err := strconv.Atoi(in.args[1])
@@ -395,85 +390,4 @@ func unprotectTopic(in *input) (*result, error) {
 		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Format("15:04:05")), nil
 	}
 	return said(p, "%s is no longer protected. Undo: klamm topic protect %s", p.Topic, p.Topic), nil
-}
-
-// deleteTopics shows the topics, asks, and deletes them.
-func deleteTopics(in *input) (*result, error) {
-	var doomed []ops.Topic
-	pattern := false
-	for _, arg := range in.args {
-		topics, err := in.client.Topics(in, ops.TopicFilter{Pattern: arg, Lag: true})
-		if err != nil {
-			return nil, err
-		}
-		if len(topics) == 0 && !ops.IsPattern(arg) {
-			_, err := in.client.Topic(in, arg) // returns an error that suggests a name
-			return nil, err
-		}
-		pattern = pattern || ops.IsPattern(arg)
-		for _, t := range topics {
-			if !slices.ContainsFunc(doomed, func(d ops.Topic) bool { return d.Name == t.Name }) {
-				doomed = append(doomed, t)
-			}
-		}
-	}
-	if len(doomed) == 0 {
-		return said([]string{}, "No topic matches. Nothing has changed."), nil
-	}
-	names := make([]string, len(doomed))
-	for i, t := range doomed {
-		names[i] = t.Name
-	}
-	if kept, err := in.client.ProtectedTopics(in, names); err != nil {
-		return nil, err
-	} else if len(kept) > 0 {
-		return nil, ops.ProtectedError(kept)
-	}
-	restorable := in.client.Restorable(in, names)
-	if in.dryRun {
-		return &result{data: doomed, tail: []string{restorable.Text(itOrThem(names)), "Nothing has changed."}}, nil
-	}
-	if !in.yes && in.Interactive {
-		t := tableOf(doomed, false)
-		t.write(in.Stderr, in.Width)
-		in.noteWriters(names)
-	}
-	question := "Delete it? " + restorable.Text("it")
-	if len(doomed) > 1 || pattern {
-		question = fmt.Sprintf("Delete %s? %s", ops.Plural(len(doomed), "topic"), restorable.Text(itOrThem(names)))
-	}
-	if in.yes && (len(restorable.Lost) > 0 || restorable.Why != "") { // nobody sees the question
-		in.note("%s", restorable.Text(itOrThem(names)))
-	}
-	if err := in.confirmLoss(question, names[0]); err != nil {
-		return nil, err
-	}
-	gone, err := in.client.DeleteTopics(in, names)
-	if len(gone) == 0 {
-		return nil, err
-	}
-	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
-	if restorable.For > 0 && !slices.Contains(restorable.Final, gone[0]) {
-		r.tail = []string{fmt.Sprintf("Undo, for %s: klamm trash restore %s", ops.Duration(restorable.For), gone[0])}
-	}
-	return r, err
-}
-
-// topicsExamined limits the topics whose last clients are shown before a deletion.
-const topicsExamined = 5
-
-// noteWriters prints the clients that have written to topics.
-func (in *input) noteWriters(topics []string) {
-	for _, name := range topics[:min(len(topics), topicsExamined)] {
-		if t, err := in.client.Topic(in, name); err == nil && len(t.Writers) > 0 {
-			in.note("%s was written %s.", clean(name), in.writtenBy(t.Writers))
-		}
-	}
-}
-
-func itOrThem(names []string) string {
-	if len(names) == 1 {
-		return "it"
-	}
-	return "them"
 }

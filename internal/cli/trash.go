@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -68,18 +67,4 @@ func purgeTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	return said(d, "Removed %s permanently. This frees %s.", d.Topic, d.Bytes), nil
-}
-
-// confirmName asks the user to type the name of a thing that is lost permanently. In a pipe it cannot ask, so it
-// requires --yes.
-func (in *input) confirmName(loss, name string) error {
-	if in.yes || !in.Interactive {
-		return in.confirm("")
-	}
-	fmt.Fprintf(in.Stderr, "%s Type the name: ", loss)
-	if answer, _ := in.reader.next(); strings.TrimSpace(string(answer)) == name {
-		return nil
-	}
-	in.note("That is another name. Nothing was changed.")
-	return exit(1)
 }

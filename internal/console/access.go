@@ -8,17 +8,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 )
 
 type accessPage struct {
-	Rules  []ops.Rule
-	Users  []ops.User
-	Quotas []quotaRow
+	Rules      []ops.Rule
+	Users      []ops.User
+	Quotas     []quotaRow
+	Principals []*principalRow
 	// The reasons why a part is missing.
 	NoRules, NoUsers, NoQuotas string
 	Denied                     bool // because the user has no permission
+	Open                       bool // the brokers have no authorizer
 	Asked                      ops.Rule
 	Answer                     *answer // nil without a question
 	Remove                     *answer // the rule to remove, with its effect; nil for none
@@ -26,12 +30,13 @@ type accessPage struct {
 
 // answer is the answer to the question whether a rule would allow something, or the effect of a rule.
 type answer struct {
-	Rule    ops.Rule
-	Yes     bool
-	Text    string
-	Problem string   // the question makes no sense
-	Matches []string // existing topics or groups with the name
-	Count   int
+	Rule        ops.Rule
+	Yes         bool
+	Text        string
+	Problem     string   // the question makes no sense
+	Matches     []string // existing topics or groups with the name
+	Count       int
+	Connections int // that the principal has now
 }
 
 // sentenceOf returns a rule in words, with the name that the user types: "billing may read topic orders".
@@ -80,12 +85,20 @@ func access(r *request) (any, error) {
 	var errs [3]error
 	var quotas []ops.Quota
 	var uses []klammapi.QuotaUse
+	var connections []ops.Connections
+	var changes []klammapi.Change
 	form := r.url.Query()
 	a := &answer{Rule: ruleOf(form)}
 	together(
 		func() { p.Rules, errs[0] = r.client.Rules(r, "") },
 		func() { p.Users, errs[1] = r.client.Users(r) },
 		func() { quotas, errs[2] = r.client.Quotas(r) },
+		func() { changes, _ = r.client.Changes(r.part, 5*rowsShown) },
+		func() {
+			if cluster, err := r.client.Cluster(r); err == nil {
+				connections = r.client.Connections(r.part, cluster.Brokers...)
+			}
+		},
 		func() { uses = r.client.QuotaUses(r.part) },
 		func() {
 			if a.Rule.Principal != "" {
@@ -100,12 +113,18 @@ func access(r *request) (any, error) {
 			p.Denied = p.Denied || errors.As(errs[i], &e) && e.Kind == ops.Denied
 		}
 	}
-	p.Quotas = quotaRows(quotas, uses)
+	p.Open = errors.Is(errs[0], kerr.SecurityDisabled)
+	p.Quotas, p.Principals = quotaRows(quotas, uses), principalRows(&p, quotas, connections, changes, r.o.Now())
 	if a.Rule.Principal == "" {
 		return p, nil
 	}
 	if form.Get("remove") != "" {
 		p.Remove = a
+		for _, c := range connections {
+			if c.Principal == a.Rule.Principal {
+				a.Connections += c.Count
+			}
+		}
 		return p, nil
 	}
 	p.Asked, p.Answer = a.Rule, a
@@ -203,49 +222,14 @@ func (q quotaRow) Name() string {
 
 // quotaRows returns the limits, each with the client that uses most of it. uses has the busiest clients first.
 func quotaRows(quotas []ops.Quota, uses []klammapi.QuotaUse) []quotaRow {
-	named := map[string]bool{}
-	for _, q := range quotas {
-		named[q.Who] = true
-	}
 	var out []quotaRow
 	for _, q := range quotas {
 		for key, limit := range q.Limits {
-			row := quotaRow{Who: q.Who, What: key, Limit: limit}
-			at := slices.IndexFunc(uses, func(u klammapi.QuotaUse) bool { return u.Key == key && usesQuota(q.Who, u, named) })
-			if at >= 0 {
-				row.Use = &uses[at]
-			}
-			out = append(out, row)
+			out = append(out, quotaRow{Who: q.Who, What: key, Limit: limit, Use: q.Use(key, quotas, uses)})
 		}
 	}
 	slices.SortFunc(out, func(a, b quotaRow) int { return strings.Compare(a.Who+" "+a.Name(), b.Who+" "+b.Name()) })
 	return out
-}
-
-// usesQuota reports whether a client is limited by a quota, such as "user=billing client-id=*". The quota of a name
-// comes before that of all names.
-func usesQuota(quota string, u klammapi.QuotaUse, named map[string]bool) bool {
-	var exact []string
-	if u.User != "" {
-		exact = append(exact, "user="+u.User)
-	}
-	if u.Client != "" {
-		exact = append(exact, "client-id="+u.Client)
-	}
-	if text := strings.Join(exact, " "); text == quota || named[text] {
-		return text == quota
-	}
-	parts := strings.Split(quota, " ")
-	if len(parts) != len(exact) {
-		return false
-	}
-	for i, part := range parts {
-		kind, _, _ := strings.Cut(exact[i], "=")
-		if part != exact[i] && part != kind+"=*" {
-			return false
-		}
-	}
-	return true
 }
 
 func addRule(r *request, form url.Values) (string, string, error) {

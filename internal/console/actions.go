@@ -2,11 +2,11 @@ package console
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +26,12 @@ var actions = map[string]action{
 	"/topics/{topic}/delete":    deleteTopic,
 	"/trash/{id}/restore":       restoreTopic,
 	"/trash/{id}/purge":         purgeTopic,
-	"/topics/{topic}/settings":  changeSetting,
+	"/settings":                 changeSetting,
+	"/selected/protect":         protectSelected,
+	"/selected/delete":          deleteSelected,
+	finishPath:                  finishDeletion,
+	"/brokers/{broker}/level":   changeLogLevel,
+	"/access/quotas":            changeQuota,
 	"/topics/{topic}/protect":   protect,
 	"/topics/{topic}/unprotect": unprotect,
 	"/topics/{topic}/produce":   produce,
@@ -68,27 +73,49 @@ func (s *Server) changing(act action) http.Handler {
 			http.Error(w, "This form cannot be read.", http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
-		defer cancel()
-		req := &request{Context: ctx, Server: s, session: se, client: se.client, url: r.URL, path: r.PathValue}
-		se.client.Refresh()
-		said, next, err := act(req, r.PostForm)
+		req := &request{Server: s, session: se, url: r.URL, path: r.PathValue}
+		var said, next string
+		// The audit has the address of this broker for every change. The client id adds that of the browser.
+		err := withNewClient(r.Context(), se.client, "console for "+hostOf(r), func(ctx context.Context, c *ops.Client) (err error) {
+			req.Context, req.part, req.client = ctx, ctx, c
+			said, next, err = act(req, r.PostForm)
+			return err
+		})
 		se.client.Refresh()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
 		if err != nil {
-			said, next, req.undo = "Not done: "+err.Error(), backTo(r), note{}
+			said, next, req.undo = "Not done: "+err.Error(), backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
 		}
 		if said == "" { // the next page speaks for itself
 			http.Redirect(w, r, next, http.StatusSeeOther)
 			return
 		}
 		req.undo.Text = said
-		separator := "?"
-		if strings.Contains(next, "?") {
-			separator = "&"
-		}
-		http.Redirect(w, r, next+separator+"said="+se.say(&req.undo), http.StatusSeeOther)
+		http.Redirect(w, r, withQuery(next, "said="+se.say(&req.undo)), http.StatusSeeOther)
 	})
+}
+
+// withNewClient calls do with a client that logs in again like the given one, and with the time limit of a page.
+func withNewClient(ctx context.Context, like *ops.Client, id string, do func(context.Context, *ops.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	c, err := like.Again(id)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// typedMax limits the bytes of a refused form that a session keeps.
+const typedMax = 16 << 10
+
+// typedOf returns the fields of a refused form, so that the person need not type them again.
+func typedOf(form url.Values) url.Values {
+	if len(form.Encode()) > typedMax {
+		return nil
+	}
+	return form
 }
 
 func outcome(err error) string {
@@ -109,22 +136,26 @@ func backTo(r *http.Request) string {
 	return "/"
 }
 
-func createTopic(r *request, form url.Values) (string, string, error) {
-	t := ops.NewTopic{Name: strings.TrimSpace(form.Get("name")), Settings: map[string]string{}}
-	var err error
+// newTopicOf reads the form for a new topic.
+func newTopicOf(form url.Values) (t ops.NewTopic, err error) {
+	t = ops.NewTopic{Name: strings.TrimSpace(form.Get("name")), Settings: map[string]string{}}
 	for field, into := range map[string]*int{"partitions": &t.Partitions, "copies": &t.Copies} {
 		if text := form.Get(field); text != "" {
 			if *into, err = strconv.Atoi(text); err != nil {
-				return "", "", fmt.Errorf("%q is not a number of %s", text, field)
+				return t, fmt.Errorf("%q is not a number of %s", text, field)
 			}
 		}
 	}
 	if keep := strings.TrimSpace(form.Get("keep")); keep != "" {
-		raw, err := ops.Raw("retention.ms", keep)
-		if err != nil {
-			return "", "", err
-		}
-		t.Settings["retention.ms"] = raw
+		t.Settings["retention.ms"], err = ops.Raw("retention.ms", keep)
+	}
+	return t, err
+}
+
+func createTopic(r *request, form url.Values) (string, string, error) {
+	t, err := newTopicOf(form)
+	if err != nil {
+		return "", "", err
 	}
 	made, err := r.client.CreateTopic(r, t, false)
 	if err != nil {
@@ -138,15 +169,15 @@ func deleteTopic(r *request, form url.Values) (string, string, error) {
 	if form.Get("name") != name {
 		return "", "", errors.New("the typed name is different")
 	}
-	if _, err := r.client.DeleteTopics(r, []string{name}); err != nil {
+	id, _ := r.client.TopicID(r, name) // the deletion reports the error
+	said, err := r.deleteTopics([]string{name})
+	if err != nil {
 		return "", "", err
 	}
-	if deleted, err := r.client.DeletedTopics(r); err == nil {
-		if at := slices.IndexFunc(deleted, func(d ops.DeletedTopic) bool { return d.Topic == name }); at >= 0 {
-			r.undo.Undo = "/trash/" + deleted[at].TopicID + "/restore"
-		}
+	if _, err := r.deleted(id); err == nil { // by id, because the trash may only have an earlier topic of this name
+		r.undo.Undo = "/trash/" + id + "/restore"
 	}
-	return "Deleted " + name + ".", "/deletions", nil
+	return said, "/deletions", nil
 }
 
 func protect(r *request, _ url.Values) (string, string, error) {
@@ -193,36 +224,39 @@ func purgeTopic(r *request, form url.Values) (string, string, error) {
 	return fmt.Sprintf("Removed %s permanently. This frees %s.", d.Topic, d.Bytes), "/deletions", nil
 }
 
-func changeSetting(r *request, form url.Values) (string, string, error) {
-	name, key, value := r.path("topic"), strings.TrimSpace(form.Get("key")), strings.TrimSpace(form.Get("value"))
-	set, unset := map[string]string{key: value}, []string(nil)
-	if value == "" {
-		set, unset = nil, []string{key}
+// recordOf reads the form for a new record. It has a header on each line.
+func recordOf(form url.Values) (*kgo.Record, error) {
+	rec := &kgo.Record{Value: []byte(lineEnds.Replace(form.Get("value")))}
+	if key := form.Get("key"); key != "" {
+		rec.Key = []byte(key)
 	}
-	changes, err := r.client.ChangeTopicSettings(r, name, set, unset, false)
-	if err != nil {
-		return "", "", err
+	if form.Get("json") != "" {
+		if err := json.Unmarshal(rec.Value, new(json.RawMessage)); err != nil {
+			return nil, fmt.Errorf("the value is not JSON: %w", err)
+		}
 	}
-	r.undo = note{Undo: "/topics/" + name + "/settings", Fields: map[string]string{"key": key}}
-	if changes[0].WasOwn {
-		r.undo.Fields["value"] = changes[0].Was
+	for line := range strings.Lines(form.Get("headers")) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, "=")
+		if !ok {
+			return nil, fmt.Errorf("the header %q is not NAME=VALUE", cut(line, valueShown))
+		}
+		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	now := "the brokers' default"
-	if changes[0].Value != "" {
-		now = ops.Readable(key, changes[0].Value)
-	}
-	return fmt.Sprintf("%s is %s now, it was %s.", key, now, ops.Readable(key, changes[0].Was)), topicAddress(name) + "?tab=settings", nil
+	return rec, nil
 }
 
 func produce(r *request, form url.Values) (string, string, error) {
 	name := r.path("topic")
-	p, err := r.client.Producer(r, name, -1)
+	rec, err := recordOf(form)
 	if err != nil {
 		return "", "", err
 	}
-	rec := &kgo.Record{Value: []byte(form.Get("value"))}
-	if key := form.Get("key"); key != "" {
-		rec.Key = []byte(key)
+	p, err := r.client.Producer(r, name, -1)
+	if err != nil {
+		return "", "", err
 	}
 	outcome := make(chan error, 1)
 	p.Produce(r, rec, func(_ *kgo.Record, err error) { outcome <- err })
@@ -256,7 +290,7 @@ func elect(r *request, _ url.Values) (string, string, error) {
 	return ops.Plural(n, "partition") + " went back to their preferred brokers.", "/moves", err
 }
 
-func cancelMoves(r *request, _ url.Values) (string, string, error) {
-	n, err := r.client.CancelReassignments(r, "")
+func cancelMoves(r *request, form url.Values) (string, string, error) {
+	n, err := r.client.CancelReassignments(r, form.Get("topic"))
 	return "Cancelled the moves of " + ops.Plural(n, "partition") + ".", "/moves", err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"klamm/internal/ops"
@@ -22,6 +21,8 @@ type brokerPage struct {
 	Leads    []ledTopic
 	Topics   int // with a partition that this broker leads
 	Settings []ops.Setting
+	Clients  []ops.Connections
+	Loggers  []ops.Logger
 	Problems []string // why some of it is missing
 }
 
@@ -49,11 +50,10 @@ const (
 )
 
 func broker(r *request) (any, error) {
-	number, err := strconv.ParseInt(r.path("broker"), 10, 32)
+	id, err := r.brokerID()
 	if err != nil {
-		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%q is not the number of a broker", r.path("broker")), Next: "The page Brokers lists all."}
+		return nil, err
 	}
-	id := int32(number)
 	var list []ops.Broker
 	var parts []ops.PartitionState
 	var deletions []ops.Deletion
@@ -99,6 +99,8 @@ func (p *brokerPage) ask(r *request, parts []ops.PartitionState) {
 	var errs [2]error
 	together(
 		func() { p.Runs = r.client.Runs(r.part, p.ID) },
+		func() { p.Clients = r.client.Connections(r.part, p.ID) },
+		func() { p.Loggers, _ = r.client.Loggers(r.part, p.ID) }, // the settings have the same error
 		func() { p.Dirs, stored, errs[0] = r.client.Stored(r.part, p.ID) },
 		func() { p.Settings, errs[1] = r.client.BrokerSettings(r.part, p.ID) },
 	)

@@ -10,12 +10,14 @@ import (
 	"embed"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"html/template"
 	"io/fs"
 	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -34,6 +36,8 @@ type Options struct {
 	NeedsLogin bool // clients must log in, so users of the console must, too
 	// Changes allows changes. Without it, the console refuses every request that changes something.
 	Changes bool
+	// Masks are the entries of web.mask.
+	Masks []string
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
 	Engine   string // the coordination engine, in readable form
@@ -56,6 +60,8 @@ type Server struct {
 	pages    map[string]*template.Template
 	sessions sessions
 	links    links
+	levels   changedLevels
+	masks    []mask
 	tails    atomic.Int32 // open ones
 	logins   *turns.Turns // see logIn
 	provider *signIn      // nil without an identity provider
@@ -70,8 +76,12 @@ func New(o Options) (*Server, error) {
 	if o.Provider != nil && o.NeedsLogin {
 		s.provider = &signIn{Provider: o.Provider}
 	}
+	var err error
+	if s.masks, err = parseMasks(o.Masks); err != nil {
+		return nil, err
+	}
 	sum := sha256.New()
-	err := fs.WalkDir(files, "assets", func(path string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(files, "assets", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -105,8 +115,21 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run ends unused sessions. It returns when ctx ends.
-func (s *Server) Run(ctx context.Context) error { return s.sessions.run(ctx) }
+// Run calls Tidy every minute. When ctx ends, it ends all sessions and returns.
+func (s *Server) Run(ctx context.Context) error {
+	defer s.sessions.endAll()
+	for turns.Sleep(ctx, time.Minute) {
+		s.Tidy(ctx, time.Now())
+	}
+	return nil
+}
+
+// Tidy ends sessions that are old or whose login is no longer valid, and restores changed log levels.
+func (s *Server) Tidy(ctx context.Context, now time.Time) {
+	s.sessions.endOld(now)
+	s.sessions.endRefused(ctx)
+	s.restoreLevels(ctx, now)
+}
 
 // policy prevents a page from loading anything from other addresses.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
@@ -183,10 +206,20 @@ type request struct {
 	part    context.Context // for optional parts of the page; it ends earlier
 	url     *url.URL
 	path    func(string) string // values of the path's placeholders
+	stars   []string            // see starsCookie
 	undo    note                // of an action
 }
 
 func (r *request) query(name string) string { return r.url.Query().Get(name) }
+
+// brokerID returns the broker in the path.
+func (r *request) brokerID() (int32, error) {
+	id, err := strconv.ParseInt(r.path("broker"), 10, 32)
+	if err != nil {
+		return 0, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%q is not the number of a broker", r.path("broker")), Next: "The page Brokers lists all."}
+	}
+	return int32(id), nil
+}
 
 // frame has the data around the page.
 type frame struct {
@@ -198,18 +231,45 @@ type frame struct {
 	Version   string
 	User      string
 	CanChange bool
-	Waiting   int // deletions that wait
+	Waiting   int                  // deletions that wait
+	counts    *ops.PartitionCounts // nil if unknown
 	Now       time.Time
 	Note      *note
 	Stamp     string
 	Live      string // the address of this page for updates
 	Failed    *failed
+	Typed     url.Values // to fill a form again
+}
+
+// Health returns the CSS class for the state of the cluster.
+func (f *frame) Health() string {
+	switch {
+	case f.counts == nil:
+		return "off"
+	case f.counts.Leaderless > 0:
+		return "bad"
+	case f.counts.NotInSync > 0 || f.Waiting > 0:
+		return "warn"
+	}
+	return ""
+}
+
+// Needs returns why the user cannot make a change that needs an operation on a topic, or "".
+func (f *frame) Needs(t *ops.TopicReport, operation string) string {
+	switch {
+	case !f.CanChange:
+		return "This console is read-only."
+	case !t.Allows(operation):
+		return fmt.Sprintf("Needs the permission %s on topic %s.", operation, t.Name)
+	}
+	return ""
 }
 
 // failed is the data of an error page.
 type failed struct {
 	Title, Text string
 	Status      int
+	Back        string // the page with the form for a preview; "" for none
 }
 
 const (
@@ -237,8 +297,15 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
-	f := s.fill(ctx, se, v, r.URL, r.PathValue)
-	f.Note = se.takeNote(r.URL.Query().Get("said"))
+	f := s.fill(ctx, v, request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r)})
+	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
+		f.Typed, f.Live = f.Note.typed, "" // an update would empty the form
+	}
+	if v.template == "preview" {
+		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read
+			f.Failed.Back = withQuery(backTo(r), r.URL.RawQuery)
+		}
+	}
 	var out bytes.Buffer
 	if err := s.pages[v.template].ExecuteTemplate(&out, "frame.html", f); err != nil {
 		s.o.Log.Error("cannot render a page of the console", "page", r.URL.Path, "err", err)
@@ -252,17 +319,28 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	_, _ = w.Write(out.Bytes()) // the browser has disconnected
 }
 
-// fill collects the data of a page and its frame.
-func (s *Server) fill(ctx context.Context, se *session, v view, at *url.URL, path func(string) string) *frame {
-	f := &frame{Nav: v.nav, Engine: s.o.Engine, Version: s.o.Version, User: se.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp, Live: at.RequestURI()}
-	r := &request{Context: ctx, Server: s, session: se, client: se.client, url: at, path: path}
+// withQuery puts parameters before those of an address, so that they take precedence.
+func withQuery(address, query string) string {
+	path, rest, _ := strings.Cut(address, "?")
+	return path + "?" + strings.Trim(query+"&"+rest, "&")
+}
+
+// fill collects the data of a page and its frame. asked has the session, the address and the stars.
+func (s *Server) fill(ctx context.Context, v view, asked request) *frame {
+	r, se := &asked, asked.session
+	r.Context, r.Server, r.client = ctx, s, se.client
+	f := &frame{Nav: v.nav, Engine: s.o.Engine, Version: s.o.Version, User: se.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp, Live: r.url.RequestURI(), Typed: r.url.Query()}
 	var cancel context.CancelFunc
 	r.part, cancel = context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	cluster, err := se.client.Cluster(ctx)
 	if err == nil {
 		f.Cluster = *cluster
-		together(func() { f.Page, err = v.show(r) }, func() { f.Waiting = waiting(r) })
+		together(func() { f.Page, err = v.show(r) }, func() { f.Waiting = waiting(r) }, func() {
+			if counts, err := r.client.Counts(r.part); err == nil {
+				f.counts = counts
+			}
+		})
 	}
 	if err != nil {
 		f.Failed = failure(err)

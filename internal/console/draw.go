@@ -32,7 +32,7 @@ var functions = template.FuncMap{
 		release, _, _ := strings.Cut(version, " ")
 		return release
 	},
-	"topicLink": topicAddress, "groupLink": groupAddress, "topicRows": topicRows, "latest": latest, "figure": figure, "perSecond": func(v any) string { return ops.Bytes(number(v)).String() + "/s" },
+	"topicLink": topicAddress, "groupLink": groupAddress, "undo": undoAddress, "typed": ops.Typed, "latest": latest, "figure": figure, "perSecond": func(v any) string { return ops.Bytes(number(v)).String() + "/s" },
 	"count":  func(n any) string { return ops.Count(number(n)).String() },
 	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
 	"rate":   rate, "join": func(s []string) string { return strings.Join(s, ", ") },

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"html/template"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,7 +46,7 @@ type offsetMove struct {
 
 const (
 	movesShown = 5
-	movesKept  = 24 * time.Hour
+	movesKept  = 7 * 24 * time.Hour
 )
 
 // offsetMoves returns the recent moves of a group's offsets that can be undone.
@@ -89,7 +90,7 @@ func (r *request) groupsWith(name string) (any, error) {
 		if g.Behind > 0 && g.Members == 0 {
 			idle++
 		}
-		row := groupRow{g, trendOf(r.session.history.of(g.Name), now), g.Name == name}
+		row := groupRow{g, trendOf(r.session.history.of(g.Name)), g.Name == name}
 		if falls(row.Trend) {
 			behind++
 		}
@@ -99,17 +100,16 @@ func (r *request) groupsWith(name string) (any, error) {
 	}
 	if p.Sort == "name" {
 		slices.SortFunc(p.Groups, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
+	} else {
+		slices.SortStableFunc(p.Groups, func(a, b groupRow) int { return cmp.Compare(b.Age, a.Age) })
 	}
 	p.Lead = fmt.Sprintf("%s. %s falling further behind, %d with records to read and no members.", ops.Plural(len(all), "group"), capital(numberWord(behind)), idle)
 	if len(p.Groups) > rowsShown {
 		p.More, p.Groups = len(p.Groups)-rowsShown, p.Groups[:rowsShown]
 	}
 	if open != nil {
-		d := &groupDetail{GroupReport: open, Trend: trendOf(r.session.history.of(name), now), Moves: offsetMoves(changes, name, now)}
-		for _, o := range open.Offsets {
-			d.Most = max(d.Most, o.Behind)
-		}
-		d.Why, d.Spread = why(open, d.Trend), spread(open)
+		d := &groupDetail{GroupReport: open, Trend: trendOf(r.session.history.of(name)), Moves: offsetMoves(changes, name, now)}
+		d.Most, d.Why, d.Spread = open.Furthest().Behind, why(open, d.Trend), spread(open)
 		p.Group = d
 	}
 	return p, nil
@@ -146,12 +146,7 @@ func sum(values []float64) (s float64) {
 
 // spread returns how the unread records of a group are spread over its partitions; "" if there are few.
 func spread(g *ops.GroupReport) string {
-	var most ops.GroupOffset
-	for _, o := range g.Offsets {
-		if o.Behind > most.Behind {
-			most = o
-		}
-	}
+	most := g.Furthest()
 	switch n := ops.Count(len(g.Offsets)); {
 	case n < 3 || g.Behind < 10*n:
 		return ""
@@ -165,40 +160,28 @@ func spread(g *ops.GroupReport) string {
 
 // why returns the likely reason why a group is behind, or "" if there is none.
 func why(g *ops.GroupReport, t groupTrend) string {
-	var most ops.GroupOffset
-	for _, o := range g.Offsets {
-		if o.Behind > most.Behind {
-			most = o
-		}
+	if why := g.Why(); why != "" || g.Behind == 0 || !falls(t) {
+		return why
 	}
-	switch {
-	case g.Behind == 0:
-		return ""
-	case g.Members == 0:
-		return "It has no members. Start its consumers."
-	case strings.Contains(g.State, "rebalance"):
-		return "Its members are being assigned new partitions. They continue in a moment."
-	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
-		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
-	case falls(t):
-		read, arrive := sum(t.Read[len(t.Read)-fallsAfter:])/fallsAfter, sum(t.Arrive[len(t.Arrive)-fallsAfter:])/fallsAfter
-		if read < 1 {
-			return fmt.Sprintf("Its members have committed nothing for minutes, while %s records a second arrive. They may be unable to process one record.", rate(arrive))
-		}
-		return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %d members to keep up.", rate(read), rate(arrive), int(float64(g.Members)*arrive/read)+1)
+	read, arrive := sum(t.Read[len(t.Read)-fallsAfter:])/fallsAfter, sum(t.Arrive[len(t.Arrive)-fallsAfter:])/fallsAfter
+	if read < 1 {
+		return fmt.Sprintf("Its members have committed nothing for minutes, while %s records a second arrive. They may be unable to process one record.", rate(arrive))
 	}
-	return ""
+	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %d members to keep up.", rate(read), rate(arrive), int(float64(g.Members)*arrive/read)+1)
 }
 
 // late returns how far a group is behind, in time if that is known, otherwise in records.
-func late(t groupTrend, behind ops.Count) string {
+func late(age ops.Age, behind ops.Count) template.HTML {
+	records := ops.Plural(int(behind), "record")
 	switch {
-	case behind <= 0:
+	case behind < 0:
+		return "not known"
+	case behind == 0:
 		return "up to date"
-	case t.Late > 0:
-		return ops.Duration(t.Late.Truncate(time.Second))
+	case age > 0:
+		return template.HTML(`<span title="` + records + `">` + age.String() + `</span>`)
 	}
-	return ops.Plural(int(behind), "record")
+	return template.HTML(records)
 }
 
 type seekPage struct {
@@ -234,6 +217,9 @@ func seekTo(text string) (ops.SeekTo, error) {
 		return ops.SeekTo{Oldest: true}, nil
 	case "newest", "now":
 		return ops.SeekTo{Newest: true}, nil
+	}
+	if other, ok := strings.CutPrefix(text, "group:"); ok && other != "" {
+		return ops.SeekTo{Group: other}, nil
 	}
 	if strings.HasPrefix(text, "{") {
 		var to ops.SeekTo

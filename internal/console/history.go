@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -111,12 +110,9 @@ type groupTrend struct {
 	Behind       []float64 // records, oldest first
 	Arrive, Read []float64 // records a second
 	Since        time.Time
-	// Late is the age of the newest record that the group has read; 0 if it has read everything, -1 if it is older than
-	// the history.
-	Late time.Duration
 }
 
-func trendOf(samples []groupSample, now time.Time) groupTrend {
+func trendOf(samples []groupSample) groupTrend {
 	t := groupTrend{}
 	if len(samples) == 0 {
 		return t
@@ -131,15 +127,5 @@ func trendOf(samples []groupSample, now time.Time) groupTrend {
 			t.Read = append(t.Read, float64(max(s.next-before.next, 0))/seconds)
 		}
 	}
-	last := samples[len(samples)-1]
-	if last.next >= last.end {
-		return t
-	}
-	at, found := slices.BinarySearchFunc(samples, last.next, func(s groupSample, next int64) int { return cmp.Compare(s.end, next) })
-	if at == 0 && !found {
-		t.Late = -1
-		return t
-	}
-	t.Late = now.Sub(samples[min(at, len(samples)-1)].at)
 	return t
 }

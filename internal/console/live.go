@@ -31,8 +31,10 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	shared := se.live.open(at.RequestURI())
-	defer se.live.close(at.RequestURI())
+	asked := request{session: se, url: at, path: path, stars: starsOf(r)}
+	key := at.RequestURI() + " " + strings.Join(asked.stars, " ")
+	shared := se.live.open(key)
+	defer se.live.close(key)
 	events := newEvents(w, r)
 	var last []string
 	for pause := refreshEvery; ; {
@@ -46,7 +48,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 		if s.sessions.of(r) != se { // it has expired, or the person has signed out
 			return
 		}
-		now, err := shared.get(func() ([]byte, error) { return s.mainPart(r.Context(), se, v, at, path) })
+		now, err := shared.get(func() ([]byte, error) { return s.mainPart(r.Context(), v, asked) })
 		if err != nil {
 			if r.Context().Err() == nil {
 				s.o.Log.Error("cannot render a page of the console", "page", at.Path, "err", err)
@@ -85,10 +87,10 @@ func changed(from, to []string) (event, text string) {
 }
 
 // mainPart renders a page without its frame.
-func (s *Server) mainPart(ctx context.Context, se *session, v view, at *url.URL, path func(string) string) ([]byte, error) {
+func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	f := s.fill(limited, se, v, at, path)
+	f := s.fill(limited, v, asked)
 	if ctx.Err() != nil { // the window was closed, so the data is not complete
 		return nil, ctx.Err()
 	}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -45,6 +47,8 @@ type note struct {
 	Text   string
 	Undo   string // address; "" for none
 	Fields map[string]string
+	Failed bool
+	typed  url.Values // the form of a change that failed
 }
 
 // say stores a note for the next page and returns its key.
@@ -105,15 +109,20 @@ const loginsMax = 2
 
 // logIn opens a session when it is the visitor's turn. Visitors take turns by their address.
 func (s *Server) logIn(ctx context.Context, r *http.Request, l Login) (*session, error) {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		host = r.RemoteAddr
-	}
-	if !s.logins.Take(ctx, host) {
+	if !s.logins.Take(ctx, hostOf(r)) {
 		return nil, context.Cause(ctx)
 	}
 	defer s.logins.Give()
 	return s.sessions.open(ctx, l)
+}
+
+// hostOf returns the address of a browser.
+func hostOf(r *http.Request) string {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return r.RemoteAddr
+	}
+	return host
 }
 
 // of returns the session of a request, or nil if the user must sign in.
@@ -168,27 +177,41 @@ func (se *session) close() {
 	se.client.Close()
 }
 
-func (s *sessions) run(ctx context.Context) error {
-	defer func() {
-		close(s.done)
-		for _, se := range s.expired(func(*session) bool { return true }) {
-			se.close()
-		}
-	}()
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-tick.C:
-			for _, se := range s.expired(func(se *session) bool {
-				se.mu.Lock()
-				defer se.mu.Unlock()
-				return now.Sub(se.mu.began) > sessionLife || now.Sub(se.mu.used) > idleLife
-			}) {
-				se.close()
-			}
+// endAll ends all sessions, and their open pages.
+func (s *sessions) endAll() {
+	close(s.done)
+	for _, se := range s.expired(func(*session) bool { return true }) {
+		se.close()
+	}
+}
+
+// endOld ends the sessions that are too old or unused.
+func (s *sessions) endOld(now time.Time) {
+	for _, se := range s.expired(func(se *session) bool {
+		se.mu.Lock()
+		defer se.mu.Unlock()
+		return now.Sub(se.mu.began) > sessionLife || now.Sub(se.mu.used) > idleLife
+	}) {
+		se.close()
+	}
+}
+
+// endRefused ends the sessions whose login the broker now refuses, for example after a change of the password. Their
+// open connections would stay logged in.
+func (s *sessions) endRefused(ctx context.Context) {
+	s.mu.Lock()
+	all := maps.Clone(s.mu.byKey)
+	s.mu.Unlock()
+	for key, se := range all {
+		err := withNewClient(ctx, se.client, "console", func(ctx context.Context, c *ops.Client) error {
+			_, err := c.Cluster(ctx)
+			return err
+		})
+		if ops.Denied.Is(err) {
+			s.o.Log.Info("ended a session of the console, because its login is no longer valid", "user", se.user)
+			s.end(key)
+		} else if ops.TimedOut.Is(err) || ctx.Err() != nil {
+			return // the others would wait, too
 		}
 	}
 }

@@ -24,7 +24,8 @@ const (
 type tail struct {
 	mu    sync.Mutex
 	limit int
-	seen  int // records since the last take
+	as    string // see topicPage.As
+	seen  int    // records since the last take
 	kept  []*ops.Record
 }
 
@@ -65,16 +66,17 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.tails.Add(-1)
-	t := &tail{limit: tailShown}
+	t := &tail{limit: tailShown, as: r.URL.Query().Get("as")}
 	if r.URL.Query().Get("filter") != "" {
 		t.limit = tailMatches
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
 	defer cancel()
+	hidden := s.hiddenFields(ctx, se, r.PathValue("topic"))
 	ended := make(chan error, 1)
 	go func() {
 		ended <- se.client.Consume(ctx, ops.Read{Topic: r.PathValue("topic"), Partition: -1, Offset: -1, Follow: true, New: true}, func(rec *ops.Record) bool {
-			if keep(rec) {
+			if hidden.apply(rec); keep(rec) {
 				t.add(rec)
 			}
 			return true
@@ -94,7 +96,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 			return
 		case <-tick.C:
 		}
-		if s.sendTail(events, t) != nil {
+		if s.sessions.of(r) != se || s.sendTail(events, t) != nil { // the session may have ended
 			return
 		}
 	}
@@ -104,7 +106,7 @@ func (s *Server) sendTail(events *events, t *tail) error {
 	kept, seen := t.take()
 	var rows bytes.Buffer
 	for i := len(kept) - 1; i >= 0; i-- {
-		if err := s.pages["topic"].ExecuteTemplate(&rows, "message", messageOf(kept[i], tailOpened)); err != nil {
+		if err := s.pages["topic"].ExecuteTemplate(&rows, "message", messageOf(kept[i], tailOpened, t.as)); err != nil {
 			return err
 		}
 	}

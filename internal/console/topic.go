@@ -3,15 +3,16 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"html/template"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
@@ -25,20 +26,19 @@ type topicPage struct {
 	Filter   string
 	From     string    // newest, oldest, or a time
 	Part     string    // the partition with the messages; "" for all
+	As       string    // "text" or "hex" shows all values so; "" guesses
+	Hidden   bool      // web.mask hides fields
 	Reached  time.Time // of the last record that the filter has checked
 	Stopped  bool      // the filter took too long
 	Looked   int       // records that the filter has checked
 	Settings []ops.Setting
 	Rules    []ops.Rule
 	Changes  []klammapi.Change
-	Written  []float64 // bytes a second, by minute
-	Since    time.Time // of the first of them
-	Records  ops.Count
+	Written  []float64     // bytes a second, by minute
+	Since    time.Time     // of the first of them
 	Timeline *ops.Timeline // nil if the topic is empty
 	Problem  string
 	Command  string
-	// Restorable describes whether the topic can be restored after its deletion; only on the page that deletes it.
-	Restorable ops.Restorable
 }
 
 // message is a record as shown on the page: text, shortened if it is long.
@@ -54,6 +54,7 @@ type message struct {
 	Tombstone  bool
 	Producer   string // id and epoch of an idempotent producer; "" for others
 	Batch      string
+	Again      string // the query that fills the form for a new record with this one; "" if that is not possible
 	ReadBy     string // the groups that have read it, and those that have not; "" if unknown
 }
 
@@ -70,14 +71,13 @@ const (
 
 func topic(r *request) (any, error) {
 	name := r.path("topic")
-	p := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition")}
+	p := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
 	var err, tabErr error
 	together(func() { p.TopicReport, err = r.client.Topic(r, name) }, func() { p.Written = r.traffic().topicWritten[name] }, func() { tabErr = p.fillTab(r, name) })
 	if err != nil {
 		return nil, err
 	}
 	for _, part := range p.Partitions {
-		p.Records += max(part.Next-part.First, 0)
 		for _, b := range part.Copies {
 			if !slices.Contains(p.Brokers, b) {
 				p.Brokers = append(p.Brokers, b)
@@ -111,7 +111,9 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 		err = p.readMessages(r, name)
 	case "settings":
 		p.Command = "klamm config show topic/" + name
-		p.Settings, err = r.client.TopicSettings(r, name)
+		together(func() { p.Settings, err = r.client.TopicSettings(r, name) }, func() { p.Changes, _ = r.changesOf(name) })
+		own := slices.DeleteFunc(slices.Clone(p.Settings), func(s ops.Setting) bool { return !s.Own() })
+		p.Settings = append(own, slices.DeleteFunc(p.Settings, ops.Setting.Own)...)
 	case "access":
 		p.Command = "klamm acl list"
 		var all []ops.Rule
@@ -121,22 +123,44 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 		})
 	case "timeline":
 		p.Command = "klamm audit"
-		var all []klammapi.Change
-		all, err = r.client.Changes(r, 5*rowsShown)
-		p.Changes = slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Topic != name })
+		p.Changes, err = r.changesOf(name)
 	}
 	return err
 }
 
-// topicToDelete returns the topic, and whether it can be restored after its deletion.
+// deletionPage is the preview of a topic's deletion.
+type deletionPage struct {
+	*ops.TopicUse
+	Restorable ops.Restorable
+}
+
 func topicToDelete(r *request) (any, error) {
-	v, err := topic(r)
-	if err != nil {
-		return nil, err
+	var p deletionPage
+	var err error
+	name := r.path("topic")
+	together(func() { p.TopicUse, err = r.client.TopicUse(r, name) }, func() { p.Restorable = r.client.Restorable(r, []string{name}) })
+	return p, err
+}
+
+// changesOf returns the changes of a topic, the newest first.
+func (r *request) changesOf(topic string) ([]klammapi.Change, error) {
+	all, err := r.client.Changes(r, 5*rowsShown)
+	return slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Topic != topic }), err
+}
+
+// SetBy returns the change that gave a setting its value, or nil if the audit does not have it.
+func (p topicPage) SetBy(s ops.Setting) *klammapi.Change {
+	for i, c := range p.Changes {
+		if s.Own() && c.Refused == "" && strings.HasPrefix(c.What, "set "+s.Key+"="+s.Value+" ") {
+			return &p.Changes[i]
+		}
 	}
-	p := v.(topicPage)
-	p.Restorable = r.client.Restorable(r, []string{p.Name})
-	return p, nil
+	return nil
+}
+
+// HasJSON reports whether all shown values are JSON.
+func (p topicPage) HasJSON() bool {
+	return len(p.Messages) > 0 && !slices.ContainsFunc(p.Messages, func(m message) bool { return !m.JSON && !m.Tombstone })
 }
 
 // readMessages reads the newest or the oldest records, or those from a time on. Filter is a text that the record must
@@ -167,12 +191,17 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	if err != nil {
 		return err
 	}
+	hidden := r.hiddenFields(r, r.session, topic)
+	p.Hidden = hidden != nil
 	began, room := time.Now(), openedTogether
 	look := func(rec *ops.Record) bool { // returns false at a limit
 		p.Looked++
 		p.Reached = rec.Timestamp
-		if keep(rec) {
-			m := messageOf(rec, max(min(valueOpened, room), valueShown))
+		if hidden.apply(rec); keep(rec) {
+			m := messageOf(rec, max(min(valueOpened, room), valueShown), p.As)
+			if r.o.Changes && !p.Hidden {
+				m.Again = againOf(rec)
+			}
 			room -= len(m.Pretty)
 			p.Messages = append(p.Messages, m)
 		}
@@ -217,13 +246,37 @@ func expressionOf(text string) string {
 	return text
 }
 
-// messageOf returns a record with at most so many letters of its value.
-func messageOf(rec *ops.Record, opened int) message {
+// againMax limits the bytes of a record in an address.
+const againMax = 2000
+
+// againOf returns the query that fills the form for a new record, or "" if the form cannot hold the record unchanged.
+func againOf(rec *ops.Record) string {
+	var headers strings.Builder
+	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
+		fmt.Fprintf(&headers, "%s=%s\n", cut(h.Key, againMax), h.Value[:min(len(h.Value), againMax)])
+	}
+	if len(rec.Key)+len(rec.Value)+headers.Len() > againMax || len(rec.Headers) > headersShown || !isText(slices.Concat(rec.Key, rec.Value, []byte(headers.String()))) {
+		return ""
+	}
+	return "?" + queryOf(map[string]string{"key": string(rec.Key), "value": string(rec.Value), "headers": headers.String()})
+}
+
+// isText reports whether bytes are UTF-8 without control characters other than white space.
+func isText(b []byte) bool {
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
+}
+
+// messageOf returns a record with at most so many letters of its value. For as, see topicPage.As.
+func messageOf(rec *ops.Record, opened int, as string) message {
 	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: cut(string(rec.Key), valueShown), Value: cut(string(rec.Value), valueShown),
 		Bytes: ops.Bytes(len(rec.Key) + len(rec.Value)), Tombstone: rec.Value == nil}
-	if m.JSON = len(rec.Value) < valueOpened && json.Valid(rec.Value); m.JSON {
-		m.Pretty = cut(indented(string(rec.Value), opened), opened)
-	} else {
+	switch {
+	case as == "hex", as == "" && !isText(rec.Value):
+		m.Value = fmt.Sprintf("% x", rec.Value[:min(len(rec.Value), valueShown/3)])
+		m.Pretty = cut(hex.Dump(rec.Value[:min(len(rec.Value), opened/4)]), opened)
+	case as == "" && len(rec.Value) < valueOpened && json.Valid(rec.Value):
+		m.JSON, m.Pretty = true, cut(indented(string(rec.Value), opened), opened)
+	default:
 		m.Pretty = cut(string(rec.Value), opened)
 	}
 	if rec.ProducerID >= 0 {
@@ -270,18 +323,14 @@ func readBy(readers []ops.Reader, m message) string {
 
 // Address returns the address of the page with one parameter changed.
 func (p topicPage) Address(key, value string) string {
-	q := url.Values{}
-	for k, v := range map[string]string{"filter": p.Filter, "from": p.From, "partition": p.Part, key: value} {
-		if v != "" {
-			q.Set(k, v)
-		}
-	}
-	return topicAddress(p.Name) + "?" + q.Encode()
+	all := map[string]string{"filter": p.Filter, "from": p.From, "partition": p.Part, "as": p.As}
+	all[key] = value
+	return topicAddress(p.Name) + "?" + queryOf(all)
 }
 
 // Tail returns the address of the new records that pass the filter.
 func (p topicPage) Tail() string {
-	return "/topics/" + p.Name + "/tail?" + url.Values{"filter": {p.Filter}}.Encode()
+	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As})
 }
 
 // timeForm is the form of times in addresses and in inputs.

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 )
+
+const finishPath = "/deletions/{topic}/without/{broker}"
 
 // views are the pages by address.
 var views = map[string]view{
@@ -34,53 +35,17 @@ var views = map[string]view{
 	"/moves/plan":            {"plan", "moves", planMoves},
 	"/access":                {"access", "access", access},
 	"/audit":                 {"audit", "audit", audit},
+	"/settings":              {"preview", "topics", previewSetting},
+	"/topics/new/preview":    {"preview", "topics", previewTopic},
+	"/selected/protect":      {"preview", "topics", previewProtectSelected},
+	"/selected/delete":       {"preview", "topics", previewDeleteSelected},
+	finishPath:               {"preview", "deletions", previewFinish},
+	"/controller/move":       {"preview", "controller", previewHandOver},
+	"/moves/elect":           {"preview", "moves", previewElection},
+	"/moves/cancel":          {"preview", "moves", previewCancel},
+	"/access/rules":          {"preview", "access", previewRule},
+	"/access/quotas":         {"preview", "access", previewQuota},
 	"/more":                  {"more", "more", func(*request) (any, error) { return nil, nil }},
-}
-
-type topicsPage struct {
-	Topics []topicRow
-	Filter string
-	All    bool
-	Count  int
-	More   int // topics that are not shown
-	Sort   string
-}
-
-// rowsShown is the largest number of rows in a table. A filter finds the others.
-const rowsShown = 200
-
-func topics(r *request) (any, error) {
-	p := topicsPage{Filter: r.query("filter"), All: r.query("all") != "", Sort: r.query("sort")}
-	var t traffic
-	var behind map[string]*ops.Behind
-	var sizes []string
-	together(func() { t = r.traffic() }, func() { behind = r.client.FurthestBehind(r) }, func() {
-		if p.Sort == "size" {
-			sizes = r.client.LargestTopics(r)
-		}
-	})
-	q := ops.TopicQuery{Text: p.Filter, Internal: p.All, Limit: rowsShown}
-	switch p.Sort {
-	case "size":
-		q.First = sizes
-	case "written":
-		q.First = t.mostWritten()
-	case "behind":
-		q.First = slices.SortedFunc(maps.Keys(behind), func(a, b string) int {
-			return cmp.Or(cmp.Compare(behind[b].Records, behind[a].Records), strings.Compare(a, b))
-		})
-	}
-	q.First = slices.DeleteFunc(q.First, func(name string) bool { return !q.Matches(name, false) })
-	q.First = q.First[:min(len(q.First), rowsShown)]
-	rows, selected, err := r.topicRows(q, t)
-	if err != nil {
-		return nil, err
-	}
-	for i := range rows {
-		rows[i].Behind = behind[rows[i].Name]
-	}
-	p.Topics, p.Count, p.More = rows, selected.All, selected.Matches-len(rows)
-	return p, nil
 }
 
 type deletionsPage struct {
@@ -123,6 +88,7 @@ type deletionRow struct {
 	Brokers []brokerProgress
 	Reason  string
 	Ends    string
+	Without []int32 // brokers that it could finish without
 }
 
 // Copies is the number of replicas.
@@ -288,6 +254,7 @@ func progressOf(d ops.Deletion, now time.Time) deletionRow {
 	row := deletionRow{Deletion: d}
 	if d.IsStuck(now) {
 		row.Reason, row.Ends = d.Reasons[0].Sentences()
+		row.Without = d.Absent()
 	}
 	at := map[int32]int{}
 	for _, replica := range d.Replicas {

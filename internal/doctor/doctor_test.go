@@ -38,7 +38,7 @@ func TestFindings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var out strings.Builder
-			if err := NewReport(name, readObservation(t, file)).WriteText(&out); err != nil {
+			if err := NewReport(name, readObservation(t, file)).WriteText(&out, 0); err != nil {
 				t.Fatal(err)
 			}
 			golden := strings.TrimSuffix(file, ".tree") + ".want"

@@ -237,7 +237,7 @@ func FuzzAnalyse(f *testing.F) {
 		o := Observation{First: &Snapshot{Taken: looked, Nodes: nodes}, Second: &Snapshot{Taken: looked, Nodes: nodes}, Brokers: &Answers{Brokers: []BrokerAnswer{{ID: 1}}}}
 		r := NewReport("fuzz", o)
 		var text, js strings.Builder
-		if err := errors.Join(r.WriteText(&text), r.WriteJSON(&js)); err != nil {
+		if err := errors.Join(r.WriteText(&text, 0), r.WriteJSON(&js)); err != nil {
 			t.Fatal(err)
 		}
 		if strings.ContainsAny(text.String(), "\x1b\x00") {

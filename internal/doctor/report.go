@@ -60,51 +60,49 @@ func (r Report) WriteJSON(w io.Writer) error {
 }
 
 const (
-	lineWidth     = 100
 	valueWidthMax = 160 // in the text; the JSON output has all
 	evidenceMax   = 6
 	sameKindMax   = 5
 )
 
-// WriteText writes the report for people.
-func (r Report) WriteText(w io.Writer) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s, %s registered, controller: %s\n", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller)
+// WriteText writes the report for people. columns is the width of the terminal, or 0 for a pipe.
+func (r Report) WriteText(w io.Writer, columns int) error {
+	p := &page{columns: columns}
+	p.line("", fmt.Sprintf("%s: %s, %s registered, controller: %s", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller))
 	counts, kinds := map[Severity]int{}, map[string]int{}
 	for i, f := range r.Findings {
 		counts[f.Severity]++
 		if kinds[f.Code]++; kinds[f.Code] <= sameKindMax {
-			b.WriteByte('\n')
-			f.writeText(&b, i > 0 && r.Findings[i-1].Code == f.Code && r.Findings[i-1].Why == f.Why)
+			f.writeText(p, i > 0 && r.Findings[i-1].Code == f.Code && r.Findings[i-1].Why == f.Why)
 		}
 		if last := i+1 == len(r.Findings) || r.Findings[i+1].Code != f.Code; last && kinds[f.Code] > sameKindMax {
-			fmt.Fprintf(&b, "\n%-8s %s: %d more; -o json lists all\n", strings.ToUpper(string(f.Severity)), f.Code, kinds[f.Code]-sameKindMax)
+			p.heading(f.Severity, fmt.Sprintf("%s: %d more; -o json lists all", f.Code, kinds[f.Code]-sameKindMax))
 		}
 	}
 	if len(r.Findings) == 0 {
-		b.WriteString("\nNothing found.\n")
+		p.WriteString("\nNothing found.\n")
 	} else {
-		fmt.Fprintf(&b, "\n%s, %s, %d for information\n", count(counts[Error], "error"), count(counts[Warning], "warning"), counts[Info])
+		fmt.Fprintf(p, "\n%s, %s, %d for information\n", count(counts[Error], "error"), count(counts[Warning], "warning"), counts[Info])
 	}
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, p.String())
 	return err
 }
 
 // writeText writes a finding. It leaves out the reason if the previous finding has the same.
-func (f Finding) writeText(b *strings.Builder, sameWhy bool) {
-	fmt.Fprintf(b, "%-8s %s [%s]\n", strings.ToUpper(string(f.Severity)), f.Code, f.Subject)
-	wrap(b, "", f.What)
+func (f Finding) writeText(p *page, sameWhy bool) {
+	p.heading(f.Severity, fmt.Sprintf("%s [%s]", f.Code, f.Subject))
+	p.paragraph(indent, f.What)
 	for i, e := range f.Evidence {
 		if i == evidenceMax && len(f.Evidence) > evidenceMax+1 {
-			fmt.Fprintf(b, "           ... and %d more; -o json lists all\n", len(f.Evidence)-i)
+			p.line(indent+"  ", fmt.Sprintf("... and %d more; -o json lists all", len(f.Evidence)-i))
 			break
 		}
-		fmt.Fprintf(b, "         | %s: %s\n", e.Where, loglevel.Clip(printable(e.Value), valueWidthMax))
+		p.line(indent+"| ", e.Where+": "+loglevel.Clip(printable(e.Value), valueWidthMax))
 	}
 	if !sameWhy {
-		wrap(b, "why:  ", f.Why)
+		p.paragraph(indent+"why:  ", f.Why)
 	}
-	wrap(b, "next: ", f.Next)
+	p.paragraph(indent+"next: ", f.Next)
 }
 
 // printable replaces bytes that would change the terminal.
@@ -115,24 +113,6 @@ func printable(s string) string {
 		}
 		return c
 	}, strings.ToValidUTF8(s, "?"))
-}
-
-// wrap writes text in indented lines, with the label before the first.
-func wrap(b *strings.Builder, label, text string) {
-	const indent = "         "
-	line := indent + label
-	empty := true
-	for _, word := range strings.Fields(printable(text)) {
-		if !empty && len(line)+1+len(word) > lineWidth {
-			b.WriteString(line + "\n")
-			line, empty = indent+strings.Repeat(" ", len(label)), true
-		}
-		if !empty {
-			line += " "
-		}
-		line, empty = line+word, false
-	}
-	b.WriteString(line + "\n")
 }
 
 // WritePlan writes repairs in readable form, each with the old content.

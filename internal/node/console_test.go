@@ -61,7 +61,7 @@ func TestTheConsoleShowsAClusterWithoutRunningWhatClientsSent(t *testing.T) {
 	for path, want := range map[string]string{
 		"/": "All is well", "/brokers": "Broker 1 is the controller", "/topics": "orders", "/topics/orders": "&lt;script&gt;alert(1)", "/topics/orders?tab=partitions": "leads partition 1", "/topics/orders?filter=offset+%3D%3D+0": "1 record checked, up to", "/topics/orders?filter=offset+%3D%3D+7": "Checked 1 record: none matches.", "/topics/orders?filter=all%28tags,true%29": "does not evaluate all()",
 		"/topics/orders?tab=settings": "retention.ms", "/topics/orders?tab=groups": "&lt;script&gt;", "/topics/orders/delete": "Delete orders?", "/groups": "&lt;script&gt;",
-		"/groups/" + url.PathEscape(hostile): "1 record", "/deletions": "Nothing is being deleted", "/controller": "Broker 1 is the controller", "/moves": "No partition is being moved", "/access": "Rules", "/topics/new": "New topic", "/audit": "move the offsets of group &lt;script&gt;", "/more": "Reassignments",
+		"/groups/" + url.PathEscape(hostile): "1 record", "/deletions": "Nothing is being deleted", "/controller": "Broker 1 is the controller", "/moves": "No partition is being moved", "/access": "Every client may do everything.", "/topics/new": "New topic", "/audit": "move the offsets of group &lt;script&gt;", "/more": "Reassignments",
 	} {
 		status, body, header := get(t, c.web+path)
 		if status != http.StatusOK || !strings.Contains(body, want) {
@@ -70,6 +70,9 @@ func TestTheConsoleShowsAClusterWithoutRunningWhatClientsSent(t *testing.T) {
 		if strings.Contains(body, hostile) || strings.Contains(body, "style=") || !strings.Contains(header.Get("Content-Security-Policy"), "script-src 'self'") {
 			t.Errorf("%s runs what a client has sent, or has a style that its policy forbids", path)
 		}
+	}
+	if _, body, _ := get(t, c.web+"/audit"); strings.Contains(body, "delete __consumer_offsets") {
+		t.Error("the audit offers to delete the offsets of all groups")
 	}
 	if status, body, _ := get(t, c.web+"/topics/ordres"); status != http.StatusNotFound || !strings.Contains(body, "Did you mean orders?") {
 		t.Errorf("a topic that is not there: %d %s", status, mainPart(body))
@@ -101,7 +104,15 @@ func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
 	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
 	post := func(path string, form url.Values) string {
 		t.Helper()
-		resp, err := http.PostForm(c.web+path, form)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.web+path, strings.NewReader(form.Encode()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		if page, ok := strings.CutSuffix(path, "/produce"); ok {
+			req.Header.Set("Referer", c.web+page)
+		}
+		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,8 +130,14 @@ func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
 	}{
 		{"/topics", url.Values{"name": {"orders"}, "partitions": {"3"}, "keep": {"7d"}}, "Created orders with 3 partitions."},
 		{"/topics", url.Values{"name": {"orders"}}, "Not done: topic orders exists already"},
-		{"/topics/orders/settings", url.Values{"key": {"retention.ms"}, "value": {"1d"}}, `name="value" value="604800000"`},
+		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.ms"}, "value": {"1d"}}, `name="value" value="604800000"`},
 		{"/topics/orders/produce", url.Values{"key": {"k"}, "value": {"v"}}, "at offset 0."},
+		{"/topics/orders/produce", url.Values{"value": {"{typed"}, "json": {"1"}}, `name="value">{typed</textarea>`},
+		// Without the confirmation, a change that deletes records leads to its preview.
+		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"cleanup.policy"}, "value": {"compact"}}, "will delete all records of orders except"},
+		{"/access/quotas", url.Values{"client": {"nora"}, "limit": {"produce"}, "value": {"1MB"}}, "user=nora has produce=1.0MB/s now, it had no limit."},
+		{"/brokers/1/level", url.Values{"logger": {"kafka.controller"}, "level": {"TRACE"}}, "kafka.controller is TRACE for 10 min."},
+		{"/selected/delete", url.Values{"topic": {"orders"}}, "Not done: the typed words are different"},
 		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[9]}]}`}}, "The plan moves partition 0 of orders to broker 9, which is not running"},
 		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":7,"replicas":[1]}]}`}}, "Topic orders has no partition 7"},
 		{"/moves/plan", url.Values{"plan": {`{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1]}]}`}}, "Nothing has to move."},
@@ -201,10 +218,10 @@ func TestTheConsoleLogsPeopleInAsKafkaDoes(t *testing.T) {
 	if status, _ := login("mira", "wrong"); status != http.StatusForbidden {
 		t.Errorf("a wrong password: %d", status)
 	}
-	if status, body := login("mira", "m"); status != http.StatusSeeOther || !strings.Contains(body, "mira") || !strings.Contains(body, "rules do not allow it") {
+	if status, body := login("mira", "m"); status != http.StatusSeeOther || !strings.Contains(body, "mira") || !strings.Contains(body, "needs the permission describe on the cluster") {
 		t.Errorf("a user without rights: %d %s", status, body)
 	}
-	if status, body := login("admin", "a"); status != http.StatusSeeOther || strings.Contains(body, "rules do not allow it") {
+	if status, body := login("admin", "a"); status != http.StatusSeeOther || strings.Contains(body, "needs the permission describe on the cluster") {
 		t.Errorf("a super user: %d %s", status, body)
 	}
 }

@@ -348,13 +348,17 @@ func (b *broker) buildController(context.Context) error {
 // buildHandlers creates the handlers of requests, and the parts that only they use.
 func (b *broker) buildHandlers(context.Context) error {
 	c := b.cfg
-	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version}
+	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version,
+		Protected: func(topic string) bool {
+			return b.dynamic.Broker().Protection(topic, b.dynamic.TopicOverrides(topic), time.Now()) != ""
+		}}
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dial: b.dialBroker,
 		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
 	})
 	b.history = web.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	own := &ownRequests{audit: b.audit, history: b.history, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
+		started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
 	b.table = wire.NewAPITable()

@@ -15,33 +15,43 @@ import (
 	"klamm/internal/commitlog"
 	"klamm/internal/controller/driver"
 	"klamm/internal/klammapi"
+	"klamm/internal/loglevel"
 	"klamm/internal/ops"
 	"klamm/internal/quota"
 	"klamm/internal/trash"
 	"klamm/internal/web"
+	"klamm/internal/wire"
 )
 
 // ownRequests answers the requests of klamm's own protocol. They read data that only this broker has, and make changes
 // for which Kafka's protocol has no request.
 type ownRequests struct {
-	audit      *audit.Audit
-	history    *web.History
-	logs       *commitlog.Manager
-	trash      *trash.Trash
-	controller *driver.Driver
-	resources  *web.Resources // answers all other paths, which are those of the web API
-	webAddress string         // for other brokers
-	writers    func(topic string) []klammapi.Writer
-	quotas     func() []quota.Usage
-	throttle   func() int64                       // of replicas, in bytes a second; 0 for none
-	held       func() (unknown, earlier []string) // see settings.Held
+	audit       *audit.Audit
+	history     *web.History
+	logs        *commitlog.Manager
+	trash       *trash.Trash
+	controller  *driver.Driver
+	resources   *web.Resources // answers all other paths, which are those of the web API
+	webAddress  string         // for other brokers
+	started     time.Time
+	connections func() []*wire.Conn
+	writers     func(topic string) []klammapi.Writer
+	quotas      func() []quota.Usage
+	throttle    func() int64                       // of replicas, in bytes a second; 0 for none
+	held        func() (unknown, earlier []string) // see settings.Held
 }
 
 // answer returns an HTTP status and JSON.
 func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int, answer []byte) {
-	switch {
-	case web.IsChange(r.Path):
-		return o.change(ctx, r)
+	switch change := o.resources.Change(r.Path); {
+	case change != nil:
+		return o.change(ctx, r, change)
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections"}, r.Path):
+		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
+	case r.Path == "/ages":
+		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
+	case r.Path == "/connections":
+		return klammapi.Answer(o.clients(), nil)
 	case r.Path == "/trash/purge":
 		return klammapi.Answer(o.purge(ctx, r))
 	case r.Path == "/audit":
@@ -53,20 +63,16 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/topics":
 		return klammapi.Answer(o.resources.SelectTopics(r.Body, r.Sees))
 	case r.Path == "/status":
-		if !r.SeesCluster {
-			return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
-		}
 		status := web.Status(o.logs)
-		status.Throttle = ops.Bytes(o.throttle())
+		release, _, _ := strings.Cut(o.resources.Version, " ")
+		status.Throttle, status.Runs, status.Started = ops.Bytes(o.throttle()), "klamm "+release, o.started
+		status.In, status.Out = o.history.Rates()
 		return klammapi.Answer(status, nil)
 	case r.Path == "/history":
 		h := o.history.Report(r.Sees)
 		h.Members = o.controller.MemberChanges()
 		return klammapi.Answer(h, nil)
 	case r.Path == "/quotas":
-		if !r.SeesCluster {
-			return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
-		}
 		return klammapi.Answer(o.quotaUses(), nil)
 	case r.Path == "/held":
 		return klammapi.Answer(o.heldTopics(r.Sees), nil)
@@ -97,8 +103,27 @@ func (o *ownRequests) heldTopics(sees func(topic string) bool) ops.HeldTopics {
 	return ops.HeldTopics{Unknown: slices.DeleteFunc(unknown, hidden), Earlier: slices.DeleteFunc(earlier, hidden)}
 }
 
-// quotaUsesMax limits the clients in an answer.
-const quotaUsesMax = 500
+// Limits of the clients in an answer, and of the names that they give their software.
+const (
+	clientsMax  = 500
+	softwareMax = 100
+)
+
+// clients counts the open connections by client.
+func (o *ownRequests) clients() []ops.Connections {
+	counts := map[ops.Connections]int{}
+	for _, c := range o.connections() {
+		name, version := c.ClientSoftware()
+		counts[ops.Connections{Principal: c.Principal(), Host: c.RemoteHost(), Software: loglevel.Clip(strings.TrimSpace(name+" "+version), softwareMax)}]++
+	}
+	out := []ops.Connections{}
+	for c, n := range counts {
+		c.Count = n
+		out = append(out, c)
+	}
+	ops.SortConnections(out)
+	return out[:min(len(out), clientsMax)]
+}
 
 // quotaUses returns the clients under a quota, the slowed down and busiest ones first.
 func (o *ownRequests) quotaUses() []klammapi.QuotaUse {
@@ -107,7 +132,7 @@ func (o *ownRequests) quotaUses() []klammapi.QuotaUse {
 		return cmp.Or(cmp.Compare(b.Throttle, a.Throttle), cmp.Compare(b.Rate, a.Rate))
 	})
 	out := []klammapi.QuotaUse{}
-	for _, u := range all[:min(len(all), quotaUsesMax)] {
+	for _, u := range all[:min(len(all), clientsMax)] {
 		out = append(out, klammapi.QuotaUse{Key: u.Kind.Key(), User: u.Who.User, Client: u.Who.ID, Rate: u.Rate, Throttle: u.Throttle})
 	}
 	return out
@@ -121,12 +146,12 @@ func writersPath(path string) (topic string, ok bool) {
 }
 
 // change makes a change to the cluster for which Kafka's protocol has no request.
-func (o *ownRequests) change(ctx context.Context, r api.OwnRequest) (status int, answer []byte) {
-	noted := klammapi.Change{At: time.Now(), By: r.Principal, From: r.Client, What: web.DescribeChange(r.Path)}
+func (o *ownRequests) change(ctx context.Context, r api.OwnRequest, change *web.Change) (status int, answer []byte) {
+	noted := klammapi.Change{At: time.Now(), By: r.Principal, From: r.Client, Client: r.ClientID, What: change.What, Topic: change.Topic}
 	if !r.Alters() {
 		noted.Refused = "it needs the right to alter the cluster"
 		status, answer = http.StatusForbidden, []byte(`{"error":"this needs the right to alter the cluster"}`)
-	} else if status, answer = o.resources.Change(ctx, r.Path); status != http.StatusOK {
+	} else if status, answer = klammapi.Answer(struct{}{}, change.Do(ctx)); status != http.StatusOK {
 		return status, answer
 	}
 	o.audit.Note(noted)
@@ -145,7 +170,7 @@ func (o *ownRequests) purge(ctx context.Context, r api.OwnRequest) (any, error) 
 	if topic == "" {
 		return nil, err
 	}
-	noted := klammapi.Change{At: time.Now(), By: r.Principal, From: r.Client, What: "remove deleted topic " + topic + " for good", Topic: topic}
+	noted := klammapi.Change{At: time.Now(), By: r.Principal, From: r.Client, Client: r.ClientID, What: "remove deleted topic " + topic + " for good", Topic: topic}
 	if err != nil {
 		noted.Refused = err.Error()
 	}

@@ -13,75 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
 )
 
 // Rule is one access rule.
-type Rule struct {
-	Principal string `json:"principal" col:"WHO"`
-	Deny      bool   `json:"deny"`
-	May       string `json:"-" col:"MAY"`
-	Operation string `json:"operation"` // lower case: read, write, describe, all, ...
-	Kind      string `json:"kind"`      // topic, group, cluster, transactional-id, delegation-token, user
-	Name      string `json:"name"`
-	Prefix    bool   `json:"prefix"` // Name is the beginning of the names
-	On        string `json:"-" col:"ON"`
-	Host      string `json:"host" col:"FROM,drop=1"` // "*": from everywhere
-}
-
-// Sentence returns the rule in words: "User:billing may read topic orders".
-func (r Rule) Sentence() string {
-	may := " may "
-	if r.Deny {
-		may = " may not "
-	}
-	on := r.Kind + " " + r.Name
-	switch {
-	case r.Kind == "cluster":
-		on = "the cluster"
-	case r.Prefix:
-		on = "every " + r.Kind + " whose name begins with " + r.Name
-	case r.Name == "*":
-		on = "every " + r.Kind
-	}
-	text := r.Principal + may + strings.ReplaceAll(r.Operation, "-", " ") + " " + on
-	if r.Host != "*" && r.Host != "" {
-		text += " from " + r.Host
-	}
-	return text
-}
-
-var resourceKinds = map[string]kmsg.ACLResourceType{
-	"topic": kmsg.ACLResourceTypeTopic, "group": kmsg.ACLResourceTypeGroup, "cluster": kmsg.ACLResourceTypeCluster,
-	"transactional-id": kmsg.ACLResourceTypeTransactionalId, "delegation-token": kmsg.ACLResourceTypeDelegationToken, "user": kmsg.ACLResourceTypeUser,
-}
-
-func kindOf(t kmsg.ACLResourceType) string {
-	for name, k := range resourceKinds {
-		if k == t {
-			return name
-		}
-	}
-	return strings.ToLower(t.String())
-}
-
-// complete fills the fields for tables.
-func (r Rule) complete() Rule {
-	r.May = r.Operation
-	if r.Deny {
-		r.May = "not " + r.Operation
-	}
-	r.On = r.Kind + " " + r.Name
-	switch {
-	case r.Kind == "cluster":
-		r.On = "the cluster"
-	case r.Prefix:
-		r.On += "*"
-	case r.Name == "*":
-		r.On = "every " + r.Kind
-	}
-	return r
-}
+type Rule = klammapi.Rule
 
 // Rules returns the access rules, of one principal ("User:billing") if it is not "".
 func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
@@ -102,8 +39,7 @@ func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
 			if principal != "" && d.Principal != principal {
 				continue
 			}
-			rules = append(rules, Rule{Principal: d.Principal, Deny: d.Permission == kmsg.ACLPermissionTypeDeny, Operation: operationName(d.Operation),
-				Kind: kindOf(d.Type), Name: d.Name, Prefix: d.Pattern == kadm.ACLPatternPrefixed, Host: d.Host}.complete())
+			rules = append(rules, klammapi.RuleOf(d))
 		}
 	}
 	slices.SortFunc(rules, func(a, b Rule) int {
@@ -112,12 +48,8 @@ func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
 	return slices.Compact(rules), nil // the filters for allow and deny may both return a rule
 }
 
-func operationName(o kadm.ACLOperation) string {
-	return strings.ToLower(strings.ReplaceAll(o.String(), "_", "-"))
-}
-
-func (r Rule) wire() (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern kadm.ACLPattern, perm kmsg.ACLPermissionType, err error) {
-	kind, ok := resourceKinds[r.Kind]
+func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern kadm.ACLPattern, perm kmsg.ACLPermissionType, err error) {
+	kind, ok := klammapi.ResourceKinds[r.Kind]
 	if !ok {
 		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a resource type for access rules", r.Kind),
 			Next: "Write topic, group, cluster, transactional-id, delegation-token or user."}
@@ -140,7 +72,7 @@ func (r Rule) wire() (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern k
 func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range rules {
-		op, kind, pattern, perm, err := r.wire()
+		op, kind, pattern, perm, err := ruleOnWire(r)
 		if err != nil {
 			return err
 		}
@@ -165,7 +97,7 @@ func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
 func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, r := range rules {
-		op, kind, pattern, perm, err := r.wire()
+		op, kind, pattern, perm, err := ruleOnWire(r)
 		if err != nil {
 			return 0, err
 		}
@@ -191,17 +123,17 @@ func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
 
 // Decision is the answer to the question whether the rules let a client do something.
 type Decision struct {
-	Allowed bool
-	By      *Rule // the rule that decides; nil if no rule allows or denies it
+	Allowed bool  `json:"allowed"`
+	By      *Rule `json:"by,omitempty"` // the rule that decides; nil if no rule allows or denies it
 	// Elsewhere are the hosts of rules from which the answer is the opposite. It is only set for a question about no
 	// particular host.
-	Elsewhere []string
+	Elsewhere []string `json:"elsewhere,omitempty"`
 }
 
 // Check decides by the rules as the brokers do. want.Host is the client's address, or "*" to consider only rules for
 // all hosts. Check does not know super users and allow.everyone.if.no.acl.found.
 func Check(rules []Rule, want Rule) (*Decision, error) {
-	op, kind, _, _, err := want.wire()
+	op, kind, _, _, err := ruleOnWire(want)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +153,7 @@ func Check(rules []Rule, want Rule) (*Decision, error) {
 	}
 	byPattern, ruleOf := map[acl.Pattern][]acl.Entry{}, map[acl.Binding]*Rule{}
 	for i, r := range rules {
-		b, err := r.binding()
+		b, err := bindingOf(r)
 		if err != nil {
 			return nil, err
 		}
@@ -249,9 +181,9 @@ func Check(rules []Rule, want Rule) (*Decision, error) {
 	return d, nil
 }
 
-// binding returns the rule as the authorizer has it. Both use the numbers of the protocol.
-func (r Rule) binding() (acl.Binding, error) {
-	op, kind, pattern, perm, err := r.wire()
+// bindingOf returns the rule as the authorizer has it. Both use the numbers of the protocol.
+func bindingOf(r Rule) (acl.Binding, error) {
+	op, kind, pattern, perm, err := ruleOnWire(r)
 	return acl.Binding{
 		Pattern: acl.Pattern{Type: acl.ResourceType(kind), Name: r.Name, Kind: acl.PatternType(pattern)},
 		Entry:   acl.Entry{Principal: r.Principal, Host: cmp.Or(r.Host, acl.Wildcard), Operation: acl.Operation(op), Permission: acl.Permission(perm)},

@@ -15,8 +15,7 @@ import (
 // BrokerReport is the output of `broker show`.
 type BrokerReport struct {
 	Broker
-	Runs    string   `json:"runs,omitempty"` // "klamm" or "Kafka 3.9"; "" while the broker is down
-	Behind  int      `json:"notInSync"`      // copies on this broker that are not in sync
+	Behind  int      `json:"notInSync"` // copies on this broker that are not in sync
 	LogDirs []LogDir `json:"logDirs"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -117,10 +118,14 @@ func countAll(all *kmsg.MetadataResponse) *PartitionCounts {
 
 // BrokerStatus is the answer of a klamm broker about itself. Negative sizes are unknown.
 type BrokerStatus struct {
-	Bytes      Bytes    `json:"bytes"` // of all logs
-	Free       Bytes    `json:"free"`
-	Total      Bytes    `json:"total"`
-	FailedDirs []string `json:"failedDirs,omitempty"`
+	Bytes      Bytes     `json:"bytes"` // of all logs
+	Free       Bytes     `json:"free"`
+	Total      Bytes     `json:"total"`
+	Runs       string    `json:"runs,omitempty"`
+	Started    time.Time `json:"started,omitzero"`
+	In         Rate      `json:"in,omitempty"`
+	Out        Rate      `json:"out,omitempty"`
+	FailedDirs []string  `json:"failedDirs,omitempty"`
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes `json:"throttle,omitempty"`
 }
@@ -142,6 +147,7 @@ func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error)
 	if err := c.AskBroker(ctx, broker, "/status", &s); !isNotKlamm(err) {
 		return s, err
 	}
+	s.Runs = "Kafka"
 	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return s, err
@@ -206,5 +212,6 @@ func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
 func (b *Broker) set(s BrokerStatus, err error) {
 	b.Silent = errors.Is(err, context.DeadlineExceeded)
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
+	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
 	b.Dirs = strings.Join(s.FailedDirs, ", ")
 }

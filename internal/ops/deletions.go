@@ -185,3 +185,29 @@ func (d *Deletion) ByBroker() []BrokerDeletion {
 	}
 	return out
 }
+
+// FinishDeletion ends the deletion of a topic without the offline replicas of a broker.
+func (c *Client) FinishDeletion(ctx context.Context, topic string, without int32) error {
+	return c.change(ctx, fmt.Sprintf("/deletions/%s/without/%d", topic, without), nil)
+}
+
+// Absent returns the brokers that the deletion could finish without, by id.
+func (d *Deletion) Absent() (ids []int32) {
+	for _, b := range d.ByBroker() {
+		if d.TopicID != "" && (b.WaitsFor == "broker is offline" || b.WaitsFor == "log dir is offline") {
+			ids = append(ids, b.Broker)
+		}
+	}
+	return ids
+}
+
+// FinishEffect describes the effect of FinishDeletion.
+func (d *Deletion) FinishEffect(without int32) (string, error) {
+	for _, b := range d.ByBroker() {
+		if b.Broker == without && slices.Contains(d.Absent(), without) {
+			return fmt.Sprintf("This leaves %s of %s on the disk of broker %d. A klamm broker removes them when it returns. On a Kafka broker, remove them by hand before it starts.",
+				Plural(b.All-b.Gone, "copy"), d.Topic, without), nil
+		}
+	}
+	return "", &Error{Kind: Usage, Text: fmt.Sprintf("the deletion of %s cannot finish without broker %d", d.Topic, without), Next: "See what it waits for: klamm deletion why " + d.Topic}
+}

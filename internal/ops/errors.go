@@ -32,6 +32,9 @@ type Error struct {
 	Text  string // one sentence without a full stop
 	Next  string // the next step; "" for none
 	Cause error  // for programs; its text is not repeated
+	// Asked is a name that does not exist. Longer are the existing names that begin with it.
+	Asked  string
+	Longer []string
 }
 
 // Error returns the text and the next step.
@@ -44,6 +47,12 @@ func (e *Error) Error() string {
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
+
+// Is reports whether err is an Error of this kind.
+func (k Kind) Is(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Kind == k
+}
 
 // refused returns the error for a refused action on a thing ("topic orders"). message is the broker's own text; "" for
 // none.
@@ -61,11 +70,9 @@ func refused(action, thing string, err error, message string) error {
 		reason = lastCause(err)
 	}
 	switch {
-	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed),
-		errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TransactionalIDAuthorizationFailed),
-		errors.Is(err, kerr.DelegationTokenAuthorizationFailed):
-		e.Kind, e.Next = Denied, "Ask an administrator of the cluster for an access rule. klamm acl list shows the present rules."
-		reason = "the brokers' rules do not allow it"
+	case deniedKind(err) != "":
+		e.Kind = Denied
+		reason, e.Next = missingPermission(action, thing, deniedKind(err))
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID), errors.Is(err, kerr.GroupIDNotFound):
 		e.Kind = NotFound
 	case errors.Is(err, kerr.PolicyViolation):
@@ -114,8 +121,11 @@ func loginRefusal(code *kerr.Error, err error) string {
 
 // missing returns the error for a name that does not exist, with the nearest existing one.
 func missing(noun, name string, existing []string) error {
-	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name)}
-	if near := Nearest(name, existing); near != "" {
+	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name), Asked: name}
+	e.Longer = slices.DeleteFunc(slices.Sorted(slices.Values(existing)), func(s string) bool { return !strings.HasPrefix(s, name) })
+	if n := len(e.Longer); n > 0 && n <= someNames {
+		e.Next = fmt.Sprintf("Did you mean %s?", strings.Join(e.Longer, " or "))
+	} else if near := Nearest(name, existing); near != "" {
 		e.Next = fmt.Sprintf("Did you mean %s?", near)
 	}
 	return e

@@ -1,10 +1,12 @@
 package ops
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/ast"
@@ -21,7 +23,13 @@ func Filter(text string) (func(*Record) bool, error) {
 		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the filter cannot be read: %v", err), Next: filterExample}
 	}
 	var machine vm.VM
+	needed := neededTexts(program.Node())
 	return func(r *Record) bool {
+		for _, text := range needed {
+			if !bytes.Contains(r.Value, text) && bytes.IndexByte(r.Value, '\\') < 0 { // JSON can escape any letter
+				return false
+			}
+		}
 		env := map[string]any{}
 		if len(r.Value) > 0 && r.Value[0] == '{' {
 			_ = json.Unmarshal(r.Value, &env) // then there are no fields
@@ -35,6 +43,25 @@ func Filter(text string) (func(*Record) bool, error) {
 		ok, err := machine.Run(program, env)
 		return err == nil && ok == true // a record without the fields does not match
 	}, nil
+}
+
+// neededTexts returns texts that the value of every matching record contains. Searching for them is much faster than
+// parsing the value.
+func neededTexts(node ast.Node) [][]byte {
+	n, ok := node.(*ast.BinaryNode)
+	if !ok {
+		return nil
+	}
+	if n.Operator == "&&" || n.Operator == "and" {
+		return append(neededTexts(n.Left), neededTexts(n.Right)...)
+	}
+	field, isField := n.Left.(*ast.IdentifierNode)
+	text, isText := n.Right.(*ast.StringNode)
+	if !isField || !isText || field.Value == "key" || strings.ContainsRune(text.Value, utf8.RuneError) ||
+		!slices.Contains([]string{"==", "contains", "startsWith", "endsWith"}, n.Operator) {
+		return nil
+	}
+	return [][]byte{[]byte(text.Value)}
 }
 
 // Limits of expressions that a broker evaluates, in letters.

@@ -29,3 +29,15 @@ func TestABrokerRefusesFiltersWithoutBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSearchForTextsSkipsNoMatch(t *testing.T) {
+	for filter, value := range map[string]string{
+		`name == "anna" && n > 1`: `{"name":"\u0061nna","n":2}`, `name == "bert" || n > 1`: `{"n":2}`, `!(name == "bert")`: `{}`, `key == "k"`: `{}`,
+		`name not contains "b"`: `{"name":"anna"}`,
+	} {
+		keep, err := Filter(filter)
+		if err != nil || !keep(&Record{Key: []byte("k"), Value: []byte(value)}) {
+			t.Errorf("%s does not match %s: %v", filter, value, err)
+		}
+	}
+}

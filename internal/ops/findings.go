@@ -176,7 +176,7 @@ func (s State) partitionFindings() []Finding {
 		case missing == 0:
 		case slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id && b.Address == AwayAddress }):
 			out = append(out, Finding{Code: "broker-down", Severity: SeverityWarning, Subject: subject, What: fmt.Sprintf("Broker %d is away.", id),
-				Means: "One copy is missing of " + Plural(missing, "partition") + ". Clients can still write to the others.", Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
+				Means: "It has copies of " + Plural(missing, "partition") + ". Clients use the copies on other brokers.", Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
 		default:
 			out = append(out, Finding{Code: "replicas-behind", Severity: SeverityWarning, Subject: subject, What: fmt.Sprintf("Broker %d is behind with %s.", id, Plural(missing, "partition")),
 				Means: "These partitions lack one complete copy.", Ends: "It normally ends by itself. If it does not, the broker's disk or network is too slow.", Next: "klamm partition list --behind"})

@@ -23,7 +23,8 @@ type Group struct {
 	State   string   `json:"state" col:"STATE"` // in lower case: stable, empty, preparingrebalance, ...
 	Members int      `json:"members" col:"MEMBERS"`
 	Topics  []string `json:"topics" col:"READS,drop=1"`
-	Behind  Count    `json:"behind" col:"BEHIND"` // records; -1 if not known
+	Behind  Count    `json:"behind" col:"BEHIND"`               // records; -1 if not known
+	Age     Age      `json:"ageMs,omitempty" col:"TIME,drop=2"` // of the oldest unread record
 	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
 	Next Count `json:"next"`
@@ -36,7 +37,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	if err != nil && len(lags) == 0 {
 		return nil, c.failed("list groups", err)
 	}
-	groups := []Group{}
+	groups, ages := []Group{}, c.lagAges(ctx, lags)
 	for _, l := range lags.Sorted() {
 		if !Matches(cmp.Or(pattern, "*"), l.Group) {
 			continue
@@ -45,6 +46,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 		for _, t := range l.Lag.TotalByTopic().Sorted() {
 			g.Topics = append(g.Topics, t.Topic)
 			g.Behind += Count(max(t.Lag, 0))
+			g.Age = max(g.Age, ages.oldest(l.Lag[t.Topic]))
 		}
 		for _, p := range l.Lag.Sorted() {
 			if p.Err == nil && p.Commit.At >= 0 {
@@ -68,6 +70,7 @@ type GroupReport struct {
 	Coordinator int32         `json:"coordinator"`
 	Members     int           `json:"members"`
 	Behind      Count         `json:"behind"`
+	Age         Age           `json:"ageMs,omitempty"` // of the oldest unread record
 	Offsets     []GroupOffset `json:"offsets"`
 	Consumers   []Member      `json:"-"`
 }
@@ -132,6 +135,7 @@ type GroupOffset struct {
 	Next      Count  `json:"next" col:"NEXT"` // the committed offset; -1 without a commit
 	End       Count  `json:"end" col:"END"`
 	Behind    Count  `json:"behind" col:"BEHIND"`
+	Age       Age    `json:"ageMs,omitempty" col:"TIME,drop=2"`
 	Member    string `json:"member,omitempty" col:"MEMBER,drop=1"`
 }
 
@@ -142,18 +146,44 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 		return nil, err
 	}
 	r := &GroupReport{Name: name, State: strings.ToLower(l.State), Protocol: l.Protocol, Coordinator: l.Coordinator.NodeID, Members: len(l.Members), Offsets: []GroupOffset{}, Consumers: membersOf(l)}
+	ages := c.agesOf(ctx, unread(l))
 	for _, p := range l.Lag.Sorted() {
-		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag)}
+		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
 		if p.End.Err == nil {
 			o.End = Count(p.End.Offset)
 		}
 		if p.Member != nil {
 			o.Member = fmt.Sprintf("%s (%s)", cmp.Or(deref(p.Member.InstanceID), p.Member.ClientID), strings.TrimPrefix(p.Member.ClientHost, "/"))
 		}
-		r.Behind += max(o.Behind, 0)
+		r.Behind, r.Age = r.Behind+max(o.Behind, 0), max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
 	return r, nil
+}
+
+// Furthest returns the partition with the most unread records.
+func (g *GroupReport) Furthest() (most GroupOffset) {
+	for _, o := range g.Offsets {
+		if o.Behind > most.Behind {
+			most = o
+		}
+	}
+	return most
+}
+
+// Why returns the likely reason why the group is behind, or "" if its present state shows none.
+func (g *GroupReport) Why() string {
+	switch most := g.Furthest(); {
+	case g.Behind == 0:
+		return ""
+	case g.Members == 0:
+		return "It has no members. Start its consumers."
+	case strings.Contains(g.State, "rebalance"):
+		return "Its members are being assigned new partitions. They continue in a moment."
+	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
+		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
+	}
+	return ""
 }
 
 func deref(s *string) string {
@@ -180,7 +210,7 @@ func notYet(errs ...error) bool {
 // name.
 func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroupLag, error) {
 	lags, err := c.adm.Lag(ctx, name)
-	for try := 0; try < coordinatorTries && notYet(err, lags[name].DescribeErr); try++ {
+	for try := 0; try < coordinatorTries && notYet(err, lags[name].DescribeErr, lags[name].FetchErr); try++ {
 		if !wait.Sleep(ctx, coordinatorPause) {
 			return kadm.DescribedGroupLag{}, c.failed("look up the group", ctx.Err())
 		}
@@ -190,6 +220,9 @@ func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroup
 		return kadm.DescribedGroupLag{}, c.failed("look up the group", err)
 	}
 	l := lags[name]
+	if l.DescribeErr == nil && l.FetchErr != nil { // without its offsets, the group would seem to have none
+		return l, refused("read the offsets of", "group "+name, l.FetchErr, "")
+	}
 	if l.DescribeErr != nil && !errors.Is(l.DescribeErr, kerr.GroupIDNotFound) {
 		return l, refused("look up", "group "+name, l.DescribeErr, "")
 	}
@@ -207,6 +240,7 @@ type SeekTo struct {
 	Offset         *int64           // this offset in every partition
 	By             int64            // records to go back or ahead from the present offset
 	Offsets        klammapi.Offsets // of each partition, as OffsetsBefore returns them; others stay
+	Group          string           // the committed offsets of this group, if set
 }
 
 // SeekStep is the change of a seek for one partition.
@@ -236,38 +270,41 @@ func (s SeekStep) Effect() string {
 
 // PlanSeek returns the changes of a seek, for the given topics, or for all topics in which the group has offsets.
 func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to SeekTo) ([]SeekStep, error) {
+	if to.Group != "" {
+		offsets, err := c.committed(ctx, to.Group)
+		if err != nil {
+			return nil, err
+		}
+		to.Offsets = offsets
+	}
 	l, err := c.groupLag(ctx, group)
-	var e *Error
-	if errors.As(err, &e) && e.Kind == NotFound && (len(topics) > 0 || to.Offsets != nil) {
+	if NotFound.Is(err) && (len(topics) > 0 || to.Offsets != nil) {
 		err = nil // a seek can set the first offsets of a group
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(topics) == 0 {
-		for _, t := range l.Lag.TotalByTopic().Sorted() {
-			if _, named := to.Offsets[t.Topic]; named || to.Offsets == nil {
-				topics = append(topics, t.Topic)
-			}
-		}
-	}
-	if len(topics) == 0 { // the group has no offsets any more
+	switch {
+	case len(topics) > 0:
+	case to.Offsets != nil:
 		topics = slices.Sorted(maps.Keys(to.Offsets))
+	default:
+		topics = slices.Sorted(maps.Keys(l.Lag))
 	}
 	if len(topics) == 0 {
-		return nil, &Error{Kind: NotFound, Text: "group " + group + " has no offsets", Next: "Name the topics with --topic."}
+		return nil, &Error{Kind: NotFound, Text: "group " + cmp.Or(to.Group, group) + " has no offsets", Next: "Name the topics with --topic."}
 	}
 	starts, err := c.adm.ListStartOffsets(ctx, topics...)
-	if err != nil && len(starts) == 0 {
+	if err != nil {
 		return nil, c.failed("list offsets", err)
 	}
 	ends, err := c.adm.ListEndOffsets(ctx, topics...)
-	if err != nil && len(ends) == 0 {
+	if err != nil {
 		return nil, c.failed("list offsets", err)
 	}
 	var after kadm.ListedOffsets
 	if !to.Time.IsZero() {
-		if after, err = c.adm.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics...); err != nil && len(after) == 0 {
+		if after, err = c.adm.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics...); err != nil { // without an answer, a partition would move to its end
 			return nil, c.failed("list offsets", err)
 		}
 	}
@@ -278,14 +315,15 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			return nil, cmp.Or(err, error(&Error{Kind: NotFound, Text: "no offsets of topic " + topic}))
 		}
 		for p, end := range ends[topic] {
-			if end.Err != nil {
-				return nil, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), end.Err, "")
+			start, _ := starts.Lookup(topic, p)
+			then, _ := after.Lookup(topic, p)
+			if err := cmp.Or(end.Err, start.Err, then.Err); err != nil {
+				return nil, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, "")
 			}
 			s := SeekStep{Topic: topic, Partition: p, Was: -1}
 			if lag, ok := l.Lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
 				s.Was = Count(lag.Commit.At)
 			}
-			start, _ := starts.Lookup(topic, p)
 			if to.Offsets != nil && to.target(s, start.Offset, end.Offset, after) == klammapi.NoOffset {
 				s.Next = klammapi.NoOffset
 			} else {
@@ -298,6 +336,18 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return steps, nil
+}
+
+// committed returns the committed offsets of a group.
+func (c *Client) committed(ctx context.Context, group string) (klammapi.Offsets, error) {
+	l, err := c.groupLag(ctx, group)
+	offsets := klammapi.Offsets{}
+	for _, p := range l.Lag.Sorted() {
+		if p.Commit.At >= 0 {
+			offsets.Add(p.Topic, p.Partition, p.Commit.At)
+		}
+	}
+	return offsets, err
 }
 
 func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) int64 {

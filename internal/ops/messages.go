@@ -84,6 +84,30 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	if len(from) == 0 {
 		return nil
 	}
+	if r.Last == 0 {
+		return c.read(ctx, r, from, until, yield)
+	}
+	present := maps.Clone(until)
+	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
+	newest, bytes := &byTime{}, 0
+	err = c.read(ctx, r, from, present, func(rec *Record) bool {
+		bytes = newest.add(rec, bytes, r)
+		return true
+	})
+	for newest.Len() > 0 && err == nil {
+		if !yield(heap.Pop(newest).(*Record)) {
+			return nil
+		}
+	}
+	if err != nil || !r.Follow {
+		return err
+	}
+	r.Last = 0
+	return c.read(ctx, r, until, nil, yield)
+}
+
+// read is poll with a new consumer, which begins at the given offsets.
+func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
 	at := map[int32]kgo.Offset{}
 	for p, o := range from {
 		at[p] = kgo.NewOffset().At(o)
@@ -98,39 +122,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 		return err
 	}
 	defer client.Close()
-	if r.Last > 0 {
-		newest, bytes := &byTime{}, 0
-		err := c.poll(ctx, client, r, until, func(rec *Record) bool {
-			bytes = newest.add(rec, bytes, r)
-			return true
-		})
-		for newest.Len() > 0 && err == nil {
-			if !yield(heap.Pop(newest).(*Record)) {
-				return nil
-			}
-		}
-		if err != nil || !r.Follow {
-			return err
-		}
-		rest := r
-		rest.Last = 0
-		return c.follow(ctx, rest, until, yield)
-	}
 	return c.poll(ctx, client, r, until, yield)
-}
-
-// follow reads from the given offsets and continues at the end.
-func (c *Client) follow(ctx context.Context, r Read, from map[int32]int64, yield func(*Record) bool) error {
-	at := map[int32]kgo.Offset{}
-	for p, o := range from {
-		at[p] = kgo.NewOffset().At(o)
-	}
-	client, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}))...)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return c.poll(ctx, client, r, nil, yield)
 }
 
 // span returns the first offset to read for each partition with records to read, and the present end offsets.

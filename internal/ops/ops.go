@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ type Client struct {
 	metadata  recent[*kmsg.MetadataResponse]
 	logDirs   recent[[]brokerDirs]
 	lags      recent[kadm.DescribedGroupLags]
+	ages      recent[ages]
 	histories recent[map[int32]BrokerHistory]
 	deletions recent[[]Deletion]
 	greeted   greetings
@@ -68,6 +70,19 @@ func Open(ctx context.Context, brokers []string, opts ...kgo.Opt) (*Client, erro
 	}
 	opts = append(append(withOwnRequests(), kgo.ClientID("klamm"), kgo.SeedBrokers(brokers...), kgo.DisableClientMetrics(),
 		kgo.RequestRetries(5), kgo.RetryTimeout(10*time.Second), kgo.RequestTimeoutOverhead(silentBroker), kgo.MetadataMinAge(100*time.Millisecond)), opts...)
+	return newClient(brokers, opts)
+}
+
+// Again returns another client with the same login and new connections. Brokers show its id in their audit.
+func (c *Client) Again(clientID string) (*Client, error) {
+	other, err := newClient(c.brokers, append(slices.Clone(c.opts), kgo.ClientID(clientID)))
+	if err == nil {
+		other.brokerTimeout = c.brokerTimeout
+	}
+	return other, err
+}
+
+func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
 	first := &firstAnswer{addr: brokers[0]}
 	conn, err := kgo.NewClient(append(opts, kgo.WithHooks(first))...)
 	if err != nil {

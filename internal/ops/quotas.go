@@ -3,8 +3,10 @@ package ops
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -24,17 +26,11 @@ type Quota struct {
 // Limits is a set of limits in readable form.
 type Limits map[string]float64
 
-// quotaNames are the short names of Kafka's quota keys.
-var quotaNames = map[string]string{
-	"producer_byte_rate": "produce", "consumer_byte_rate": "consume", "request_percentage": "requests",
-	"controller_mutation_rate": "changes", "connection_creation_rate": "connections",
-}
-
 // String returns the limits as name=value, by name.
 func (l Limits) String() string {
 	var parts []string
 	for key, v := range l {
-		name, ok := quotaNames[key]
+		name, ok := klammapi.QuotaNames[key]
 		if !ok {
 			name = key
 		}
@@ -109,9 +105,9 @@ func (c *Client) QuotaUses(ctx context.Context) []klammapi.QuotaUse {
 	})
 }
 
-// QuotaKey returns Kafka's key for a short name or for the key itself. ok is false for an unknown name.
-func QuotaKey(name string) (key string, ok bool) {
-	for key, short := range quotaNames {
+// quotaKey returns Kafka's key for a short name or for the key itself. ok is false for an unknown name.
+func quotaKey(name string) (key string, ok bool) {
+	for key, short := range klammapi.QuotaNames {
 		if name == short || name == key {
 			return key, true
 		}
@@ -151,4 +147,87 @@ func (c *Client) SetQuota(ctx context.Context, who map[string]string, limits map
 		}
 	}
 	return nil
+}
+
+// Use returns the busiest client under one limit of the quota, or nil. all are the cluster's quotas, and uses is the
+// answer of QuotaUses.
+func (q Quota) Use(key string, all []Quota, uses []klammapi.QuotaUse) *klammapi.QuotaUse {
+	named := func(who string) bool { return slices.ContainsFunc(all, func(o Quota) bool { return o.Who == who }) }
+	for i, u := range uses {
+		if u.Key == key && usesQuota(q.Who, u, named) {
+			return &uses[i]
+		}
+	}
+	return nil
+}
+
+// usesQuota reports whether a client is limited by a quota, such as "user=billing client-id=*". The quota of a name
+// comes before that of all names.
+func usesQuota(quota string, u klammapi.QuotaUse, named func(who string) bool) bool {
+	var exact []string
+	if u.User != "" {
+		exact = append(exact, "user="+u.User)
+	}
+	if u.Client != "" {
+		exact = append(exact, "client-id="+u.Client)
+	}
+	parts := strings.Split(quota, " ")
+	if len(parts) != len(exact) {
+		return false
+	}
+	for i, part := range parts {
+		kind, _, _ := strings.Cut(exact[i], "=")
+		if part != exact[i] && part != kind+"=*" {
+			return false
+		}
+	}
+	text := strings.Join(exact, " ")
+	return text == quota || !named(text)
+}
+
+// ParseQuota reads a client, such as user=billing,client-id=app, and limits, such as produce=10MB/s, for SetQuota. A
+// limit without a value is removed.
+func ParseQuota(client string, texts []string) (who map[string]string, limits map[string]*float64, err error) {
+	who, limits = map[string]string{}, map[string]*float64{}
+	for part := range strings.SplitSeq(client, ",") {
+		kind, name, ok := strings.Cut(part, "=")
+		if !ok || kind == "" {
+			return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a client", client), Next: "For example: klamm quota set user=billing produce=10MB/s"}
+		}
+		who[kind] = name
+	}
+	for _, text := range texts {
+		name, value, _ := strings.Cut(text, "=")
+		key, known := quotaKey(name)
+		if !known {
+			return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a limit", name), Next: "Limits are produce, consume, requests, changes and connections."}
+		}
+		if limits[key] = nil; value == "" {
+			continue
+		}
+		value = strings.TrimSuffix(strings.TrimSuffix(value, "/s"), "%")
+		n, err := strconv.ParseFloat(value, 64)
+		if err != nil {
+			bytes, err := ParseBytes(value)
+			if err != nil {
+				return nil, nil, err
+			}
+			n = float64(bytes)
+		}
+		limits[key] = &n
+	}
+	return who, limits, nil
+}
+
+// QuotaOf returns the limits that are set for exactly this client.
+func (c *Client) QuotaOf(ctx context.Context, who map[string]string) (Limits, error) {
+	var parts []string
+	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(who))) {
+		parts = append(parts, kind+"="+who[kind])
+	}
+	all, err := c.Quotas(ctx)
+	if at := slices.IndexFunc(all, func(q Quota) bool { return q.Who == strings.Join(parts, " ") }); at >= 0 {
+		return all[at].Limits, nil
+	}
+	return nil, err
 }

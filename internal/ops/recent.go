@@ -60,6 +60,7 @@ func (c *Client) Refresh() {
 	c.metadata.forget()
 	c.logDirs.forget()
 	c.lags.forget()
+	c.ages.forget()
 	c.histories.forget()
 	c.deletions.forget()
 }
@@ -67,6 +68,7 @@ func (c *Client) Refresh() {
 // allLags returns all groups with their offsets. The caller must not change them.
 func (c *Client) allLags(ctx context.Context) (kadm.DescribedGroupLags, error) {
 	return c.lags.get(c.reuse, func() (kadm.DescribedGroupLags, error) {
+		defer c.ages.forget() // they belong to the former offsets
 		lags, err := c.adm.Lag(ctx)
 		if len(lags) > 0 { // some coordinators have answered
 			err = nil

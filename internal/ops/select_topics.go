@@ -13,11 +13,14 @@ import (
 
 // TopicQuery selects topics for a page.
 type TopicQuery struct {
-	Text     string   `json:"text,omitempty"`     // in the name, in any case; "" for all
-	Patterns []string `json:"patterns,omitempty"` // the name matches one of them; none for all
-	Internal bool     `json:"internal,omitempty"` // include internal topics
-	First    []string `json:"first,omitempty"`    // names that come first, in this order; the others follow by name
-	Limit    int      `json:"limit"`
+	Text       string   `json:"text,omitempty"`       // in the name, in any case; "" for all
+	Patterns   []string `json:"patterns,omitempty"`   // the name matches one of them; none for all
+	Internal   bool     `json:"internal,omitempty"`   // include internal topics
+	First      []string `json:"first,omitempty"`      // names that come first, in this order; the others follow by name
+	OnlyFirst  bool     `json:"onlyFirst,omitempty"`  // no others follow
+	Incomplete bool     `json:"incomplete,omitempty"` // only topics with a partition that lacks its leader or a copy
+	Skip       int      `json:"skip,omitempty"`       // topics to leave out at the beginning
+	Limit      int      `json:"limit"`
 }
 
 // Matches reports whether the query selects a topic.

@@ -21,7 +21,12 @@ type Setting struct {
 	Meaning string `json:"-" col:"THAT IS,drop=2"` // the value in readable form; "" if it is the same
 	Source  Source `json:"source" col:"FROM"`
 	Before  string `json:"before,omitempty" col:"ELSE,drop=1"` // the value that would apply without this one
+
+	below string // that value in Kafka's units, if it has the same key
 }
+
+// HiddenValue stands for a secret. Brokers do not report those.
+const HiddenValue = "(hidden)"
 
 // Own reports whether the setting was made for this topic or broker, and is not a default.
 func (s Setting) Own() bool { return s.Source == "topic" || s.Source == "broker" }
@@ -77,10 +82,13 @@ func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing stri
 	for _, s := range r.Configs {
 		set := Setting{Key: s.Key, Value: s.MaybeValue(), Source: sourceOf(s.Source)}
 		if s.Sensitive {
-			set.Value = "(hidden)"
+			set.Value = HiddenValue
 		}
 		if len(s.Synonyms) > 1 && s.Synonyms[1].Value != nil {
-			set.Before = Readable(s.Key, *s.Synonyms[1].Value)
+			next := s.Synonyms[1]
+			if set.Before = Readable(next.Key, *next.Value); next.Key == s.Key {
+				set.below = *next.Value
+			}
 		}
 		if m := Readable(s.Key, set.Value); m != set.Value {
 			set.Meaning = m
@@ -124,7 +132,7 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 		return nil, err
 	}
 	if broker < 0 {
-		before = nil // the broker lists only changed settings, so the former values are unknown
+		before = withUnset(before, slices.Concat(slices.Collect(maps.Keys(set)), unset))
 	}
 	changes, alter, err := plan(before, set, unset)
 	if err != nil {
@@ -142,6 +150,19 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 	return changes, c.altered(resp, err, "the brokers")
 }
 
+// withUnset prepares the settings for all brokers for plan. A broker lists only those that are set, so withUnset adds
+// the other keys without a value.
+func withUnset(set []Setting, keys []string) (all []Setting) {
+	for _, key := range keys {
+		all = append(all, Setting{Key: key})
+	}
+	for _, s := range set {
+		s.Source = "broker" // an undo has to set it again
+		all = append(all, s)
+	}
+	return all
+}
+
 func (c *Client) altered(resp kadm.AlterConfigsResponses, err error, thing string) error {
 	if err != nil {
 		return c.failed("change settings", err)
@@ -154,7 +175,7 @@ func (c *Client) altered(resp kadm.AlterConfigsResponses, err error, thing strin
 	return nil
 }
 
-// plan compares the requested with the present settings. before is nil if these are unknown.
+// plan compares the requested with the present settings. The last entry of a key in before counts.
 func plan(before []Setting, set map[string]string, unset []string) ([]Change, []kadm.AlterConfig, error) {
 	var changes []Change
 	var alter []kadm.AlterConfig
@@ -166,7 +187,7 @@ func plan(before []Setting, set map[string]string, unset []string) ([]Change, []
 	}
 	was := func(key string) (Setting, error) {
 		s, ok := known[key]
-		if !ok && before != nil {
+		if !ok {
 			return s, missing("setting", key, keys)
 		}
 		return s, nil
@@ -259,6 +280,21 @@ func Raw(key, value string) (string, error) {
 		}
 	}
 	return value, nil // the broker checks the value
+}
+
+// Typed returns a value as people type it: 604800000 of retention.ms is 7d. Raw returns the same value again.
+func Typed(key, value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	if err != nil || n <= 0 || keyUnit(key) != time.Millisecond {
+		return value
+	}
+	for _, unit := range []string{"d", "h", "m", "s"} {
+		text := fmt.Sprint(n/durationUnits[unit].Milliseconds(), unit)
+		if raw, _ := Raw(key, text); raw == value {
+			return text
+		}
+	}
+	return value
 }
 
 // IsDuration reports whether the value of a setting is a duration.

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,8 +25,10 @@ type Topic struct {
 	Partitions int       `json:"partitions" col:"PARTITIONS"`
 	Copies     int       `json:"copies" col:"COPIES"`
 	Bytes      Bytes     `json:"bytes" col:"SIZE"` // of the largest copy of each partition; -1 if no broker reports it
-	Behind     *Behind   `json:"behind,omitempty" col:"BEHIND,drop=1"`
-	Problems   *Problems `json:"problems,omitempty" col:"PROBLEM,drop=2"`
+	Written    Rate      `json:"writtenPerSecond,omitempty" col:"WRITTEN,drop=1"`
+	Protected  bool      `json:"protected,omitempty"` // only set by SelectTopics
+	Behind     *Behind   `json:"behind,omitempty" col:"BEHIND,drop=2"`
+	Problems   *Problems `json:"problems,omitempty" col:"PROBLEM,bad,drop=3"`
 	Internal   bool      `json:"internal" col:"INTERNAL,wide"`
 	ID         string    `json:"id,omitempty" col:"ID,wide"`
 }
@@ -34,10 +37,16 @@ type Topic struct {
 type Behind struct {
 	Group   string `json:"group"`
 	Records Count  `json:"records"`
+	Age     Age    `json:"ageMs,omitempty"` // of its oldest unread record
 }
 
-// String returns the group and its records.
-func (b *Behind) String() string { return b.Group + " " + b.Records.String() }
+// String returns the group, its records and their age.
+func (b *Behind) String() string {
+	if b.Age > 0 {
+		return fmt.Sprintf("%s %s (%s)", b.Group, b.Records, b.Age)
+	}
+	return b.Group + " " + b.Records.String()
+}
 
 // Problems is the number of partitions with problems.
 type Problems struct {
@@ -75,40 +84,25 @@ func (f TopicFilter) match(name string, internal bool) bool {
 // IsPattern reports whether text can match several names.
 func IsPattern(text string) bool { return strings.ContainsAny(text, "*?") }
 
-// Matches reports whether a pattern matches a name: * for any characters, ? for one. Names may have slashes.
+// Matches reports whether a pattern matches a name: * for any characters, ? for one. Names may have slashes. After a
+// mismatch it only returns to the last *, so that no pattern of a client takes exponential time.
 func Matches(pattern, name string) bool {
-	for pattern != "" {
-		head, rest, star := strings.Cut(pattern, "*")
-		if !star {
-			return len(pattern) == len(name) && begins(name, pattern)
-		}
-		if !begins(name, head) {
-			return false
-		}
-		name, pattern = name[len(head):], rest
-		if pattern == "" {
-			return true
-		}
-		for ; name != ""; name = name[1:] {
-			if Matches(pattern, name) {
-				return true
-			}
-		}
-	}
-	return name == ""
-}
-
-// begins reports whether s begins with prefix. A ? in the prefix matches any character.
-func begins(s, prefix string) bool {
-	if len(s) < len(prefix) {
-		return false
-	}
-	for i := range len(prefix) {
-		if prefix[i] != '?' && prefix[i] != s[i] {
+	p, star, retry := 0, -1, 0
+	for n := 0; n < len(name); {
+		switch {
+		case p < len(pattern) && pattern[p] == '*':
+			star, retry = p, n
+			p++
+		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
+			p, n = p+1, n+1
+		case star >= 0:
+			retry++
+			p, n = star+1, retry
+		default:
 			return false
 		}
 	}
-	return true
+	return strings.Trim(pattern[p:], "*") == ""
 }
 
 // fewTopics is the highest number of topics for which brokers are asked for the sizes of these topics only.
@@ -142,7 +136,10 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
 		for i := range topics {
 			shown[i] = &topics[i]
 		}
+		var both sync.WaitGroup
+		both.Go(func() { c.addRates(ctx, shown) })
 		c.AddSizes(ctx, shown)
+		both.Wait()
 	}
 	<-lag
 	for i := range topics {
@@ -156,6 +153,21 @@ func (c *Client) AddSizes(ctx context.Context, topics []*Topic) {
 	sizes := c.sizes(ctx, few(topics))
 	for _, t := range topics {
 		t.Bytes = sizes.total(t.Name)
+	}
+}
+
+// addRates sets how fast topics were written in the last minute, as far as klamm's brokers know it.
+func (c *Client) addRates(ctx context.Context, topics []*Topic) {
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return
+	}
+	for _, h := range c.Histories(ctx, cluster.Brokers) {
+		for _, t := range topics {
+			if written := h.Topics[t.Name].Written; len(written) > 0 {
+				t.Written += Rate(written[len(written)-1])
+			}
+		}
 	}
 }
 
@@ -174,12 +186,21 @@ func few(topics []*Topic) kadm.TopicsSet {
 	return set
 }
 
+// TopicID returns the id of a topic.
+func (c *Client) TopicID(ctx context.Context, name string) (string, error) {
+	detail, err := c.topicDetail(ctx, name)
+	return idText(detail.ID), err
+}
+
+// idText returns a topic id as Kafka's tools and the trash show it.
+func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
 // topicOf returns a topic without its size.
 func topicOf(m *kmsg.MetadataResponseTopic) Topic {
 	t := Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
 	t.Internal = m.IsInternal || t.Name == AuditTopic
 	if m.TopicID != [16]byte{} {
-		t.ID = kadm.TopicID(m.TopicID).String()
+		t.ID = idText(m.TopicID)
 	}
 	var p Problems
 	for _, part := range m.Partitions {
@@ -206,6 +227,7 @@ func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
 	if err != nil && len(lags) == 0 {
 		return most
 	}
+	ages := c.lagAges(ctx, lags)
 	for _, g := range lags.Sorted() {
 		for topic, partitions := range g.Lag {
 			var records int64
@@ -213,7 +235,7 @@ func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
 				records += max(p.Lag, 0)
 			}
 			if records > 0 && (most[topic] == nil || Count(records) > most[topic].Records) {
-				most[topic] = &Behind{Group: g.Group, Records: Count(records)}
+				most[topic] = &Behind{Group: g.Group, Records: Count(records), Age: ages.oldest(partitions)}
 			}
 		}
 	}
@@ -233,13 +255,27 @@ type TopicReport struct {
 	Partitions []Partition       `json:"partitions"`
 	// Writers are the last clients that have written to the topic since the brokers started, the latest first.
 	Writers []klammapi.Writer `json:"writers,omitempty"`
+
+	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
+}
+
+// Allows reports whether the access rules allow the user an operation on the topic, such as "alter-configs".
+func (t *TopicReport) Allows(operation string) bool {
+	return t.allowed == nil || slices.ContainsFunc(t.allowed, func(o kadm.ACLOperation) bool { return klammapi.OperationName(o) == operation })
+}
+
+// Allows is TopicReport.Allows without the rest of the report. It is false if the topic cannot be looked up.
+func (c *Client) Allows(ctx context.Context, topic, operation string) bool {
+	detail, err := c.topicDetail(ctx, topic)
+	return err == nil && (&TopicReport{allowed: detail.AuthorizedOperations}).Allows(operation)
 }
 
 // Reader is a group that has offsets in a topic.
 type Reader struct {
 	Group   string `json:"group"`
 	Members int    `json:"members"`
-	Behind  Count  `json:"behind"` // records
+	Behind  Count  `json:"behind"`          // records
+	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
 	// Next has the committed offset of each partition with a commit.
 	Next map[int32]int64 `json:"-"`
 }
@@ -262,9 +298,9 @@ func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &TopicReport{Name: name, Settings: map[string]string{}, Bytes: -1, Readers: []Reader{}}
+	r := &TopicReport{Name: name, Settings: map[string]string{}, Bytes: -1, Readers: []Reader{}, allowed: detail.AuthorizedOperations}
 	if detail.ID != (kadm.TopicID{}) {
-		r.ID = detail.ID.String()
+		r.ID = idText(detail.ID)
 	}
 	if r.Partitions, err = c.partitions(ctx, detail); err != nil {
 		return nil, err
@@ -299,7 +335,7 @@ func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
 
 func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail, error) {
 	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	asked.Topic = &name
+	asked.Topic, req.IncludeTopicAuthorizedOperations = &name, true
 	req.Topics = append(req.Topics, asked)
 	resp, err := c.askSeeds(ctx, req)
 	if err != nil {
@@ -308,6 +344,7 @@ func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail
 	var d kadm.TopicDetail
 	for _, t := range resp.Topics {
 		d = detailOf(t)
+		d.AuthorizedOperations = kadm.DecodeACLOperations(t.AuthorizedOperations)
 	}
 	switch {
 	case errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "":
@@ -362,11 +399,12 @@ func (c *Client) readers(ctx context.Context, topic string) []Reader {
 	if err != nil && len(lags) == 0 {
 		return readers
 	}
+	ages := c.lagAges(ctx, lags)
 	for _, g := range lags.Sorted() {
 		if len(g.Lag[topic]) == 0 {
 			continue
 		}
-		r := Reader{Group: g.Group, Members: len(g.Members), Next: map[int32]int64{}}
+		r := Reader{Group: g.Group, Members: len(g.Members), Age: ages.oldest(g.Lag[topic]), Next: map[int32]int64{}}
 		for _, p := range g.Lag[topic] {
 			if p.Err == nil && p.Commit.At >= 0 {
 				r.Next[p.Partition] = p.Commit.At
@@ -413,7 +451,7 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 		made.Partitions, made.Copies = t.Partitions, t.Copies
 	}
 	if r.ID != (kadm.TopicID{}) {
-		made.ID = r.ID.String()
+		made.ID = idText(r.ID)
 	}
 	return made, nil
 }
@@ -437,34 +475,6 @@ func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry
 		return before, c.failed("add partitions", err)
 	}
 	return before, refused("add partitions to", "topic "+name, resp[name].Err, resp[name].ErrMessage)
-}
-
-// DeleteTopics deletes topics. The error names the refused ones. Its kind is Partial if others were deleted.
-func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []string, err error) {
-	resp, err := c.adm.DeleteTopics(ctx, names...)
-	if err != nil {
-		return nil, c.failed("delete topics", err)
-	}
-	var first error
-	failures := 0
-	for _, r := range resp.Sorted() {
-		if r.Err == nil {
-			gone = append(gone, r.Topic)
-			continue
-		}
-		failures++
-		if first == nil {
-			if first = refused("delete", "topic "+r.Topic, r.Err, r.ErrMessage); errors.Is(r.Err, kerr.PolicyViolation) && strings.Contains(r.ErrMessage, protectionKey) {
-				first = ProtectedError([]string{r.Topic})
-			}
-		}
-	}
-	var e *Error
-	if errors.As(first, &e) && len(gone) > 0 {
-		e.Kind = Partial
-		e.Text = fmt.Sprintf("%d of %d topics were not deleted; the first: %s", failures, len(names), e.Text)
-	}
-	return gone, first
 }
 
 // TruncateTopic removes the records before an offset in each partition; -1 for the end. It returns the first remaining

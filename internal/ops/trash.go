@@ -160,9 +160,9 @@ const swapTries = 5
 // swap deletes the topic with a name and restores another one under that name. First it checks that both can be
 // restored.
 func (c *Client) swap(ctx context.Context, name, id string, dry bool) (*Topic, error) {
-	if c.TrashRetention(ctx) == 0 {
+	if r := c.Restorable(ctx, []string{name}); r.For == 0 || len(r.Lost) > 0 {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
-			Next: "Restore it with another name by --as, or set log.trash.retention.ms first."}
+			Next: r.Text("it") + " Restore the deleted one with another name by --as."}
 	}
 	free := name[:min(len(name), 200)] + "-restored"
 	if t, err := c.restore(ctx, free, id, true); err != nil || dry {
@@ -205,4 +205,16 @@ func (c *Client) PurgeTopic(ctx context.Context, topic string, dry bool) (*Delet
 		return d, nil
 	}
 	return d, c.change(ctx, "/trash/purge", map[string]string{"topicId": d.TopicID})
+}
+
+// PurgeDeleted permanently removes topics that have just been deleted. It finds them by id, so that earlier topics with
+// the same names stay in the trash.
+func (c *Client) PurgeDeleted(ctx context.Context, topics []Topic) error {
+	for _, t := range topics {
+		err := c.change(ctx, "/trash/purge", map[string]string{"topicId": t.ID})
+		if err != nil && !NotFound.Is(err) {
+			return &Error{Kind: Partial, Text: fmt.Sprintf("%s is deleted, but still in the trash: %v", t.Name, err), Next: "Try again: klamm trash purge -- " + t.ID, Cause: err}
+		}
+	}
+	return nil
 }

@@ -30,6 +30,17 @@ func (b Bytes) String() string {
 	return fmt.Sprintf("%.0f %s", v, unit)
 }
 
+// Rate is a number of bytes a second.
+type Rate int64
+
+// String returns the rate with a unit, or - for 0.
+func (r Rate) String() string {
+	if r <= 0 {
+		return "-"
+	}
+	return Bytes(r).String() + "/s"
+}
+
 // Count is a number of records, or an offset. It is a plain number in JSON. Negative means unknown.
 type Count int64
 

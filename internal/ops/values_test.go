@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -88,6 +89,21 @@ func TestPatterns(t *testing.T) {
 	}{{"*", "a/b", true}, {"ord*", "orders", true}, {"ord*", "words", false}, {"*-dlq", "a-dlq-dlq", true}, {"a?c", "abc", true}, {"a?c", "ac", false}, {"orders", "orders", true}, {"orders", "orders2", false}, {"*a*b*", "xxaxxbxx", true}, {"*a*b", "ab-", false}} {
 		if got := Matches(c.pattern, c.name); got != c.want {
 			t.Errorf("%q for %q: %v", c.pattern, c.name, got)
+		}
+	}
+}
+
+// A client could keep a processor of the broker busy for ever with such a pattern.
+func TestPatternsWithManyStarsEnd(t *testing.T) {
+	if Matches(strings.Repeat("*a", 40)+"b", strings.Repeat("a", 249)) {
+		t.Error("the pattern matches a name without b")
+	}
+}
+
+func TestTypedValuesMeanTheSame(t *testing.T) {
+	for value, want := range map[string]string{"604800000": "7d", "5400000": "90m", "1500": "1500", "-1": "-1", "9223372036854775807": "9223372036854775807"} {
+		if got := Typed("retention.ms", value); got != want {
+			t.Errorf("%s is typed as %s, want %s", value, got, want)
 		}
 	}
 }

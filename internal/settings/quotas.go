@@ -90,8 +90,7 @@ func (m *Manager) Quotas(ctx context.Context, match func(QuotaOwner) bool) ([]Ow
 		return nil, coord.APIError(err)
 	}
 	var owners []QuotaOwner
-	var reads coord.Reads
-	var nodes []*coord.Found[map[string]string]
+	var matching []Entity
 	for _, e := range entities {
 		o, err := ownerOf(e)
 		if err != nil {
@@ -99,8 +98,27 @@ func (m *Manager) Quotas(ctx context.Context, match func(QuotaOwner) bool) ([]Ow
 			continue
 		}
 		if match(o) {
-			owners, nodes = append(owners, o), append(nodes, e.read(&reads))
+			owners, matching = append(owners, o), append(matching, e)
 		}
+	}
+	return m.readQuotas(ctx, owners, matching)
+}
+
+// QuotasOf returns the quotas of some owners, without listing all.
+func (m *Manager) QuotasOf(ctx context.Context, owners []QuotaOwner) ([]OwnedQuotas, cluster.APIError) {
+	entities := make([]Entity, len(owners))
+	for i, o := range owners {
+		entities[i] = o.entity()
+	}
+	return m.readQuotas(ctx, owners, entities)
+}
+
+// readQuotas reads the quotas of each owner from the node of its entity.
+func (m *Manager) readQuotas(ctx context.Context, owners []QuotaOwner, entities []Entity) ([]OwnedQuotas, cluster.APIError) {
+	var reads coord.Reads
+	nodes := make([]*coord.Found[map[string]string], len(entities))
+	for i, e := range entities {
+		nodes[i] = e.read(&reads)
 	}
 	if err := reads.Do(ctx, m.Store); err != nil {
 		m.Log.Error("cannot read quotas in the coordination store", "err", err)

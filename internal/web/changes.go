@@ -7,39 +7,66 @@ import (
 	"net/http"
 	"strings"
 
+	"klamm/internal/cluster"
+	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
 )
 
-// IsChange reports whether Change handles the path.
-func IsChange(path string) bool {
-	return path == "/controller/move" || strings.HasPrefix(path, "/brokers/")
+// Change is a change for which Kafka's protocol has no request.
+type Change struct {
+	What  string // for the audit
+	Topic string // "" if it is not about a topic
+	// Do makes the change. The caller must check that the client may alter the cluster.
+	Do func(context.Context) error
 }
 
-// DescribeChange returns the description of a change for the audit.
-func DescribeChange(path string) string {
-	if path == "/controller/move" {
-		return "move the controller"
-	}
-	return "forget broker " + strings.TrimSuffix(strings.TrimPrefix(path, "/brokers/"), "/leftovers")
-}
-
-// Change makes a change for which Kafka's protocol has no request. It returns an HTTP status and JSON. The caller must
-// check that the client may alter the cluster.
-func (s *Resources) Change(ctx context.Context, path string) (status int, answer []byte) {
-	return klammapi.Answer(struct{}{}, s.change(ctx, path))
-}
-
-func (s *Resources) change(ctx context.Context, path string) error {
-	broker, isBroker := strings.CutPrefix(path, "/brokers/")
-	broker, isLeftovers := strings.CutSuffix(broker, "/leftovers")
-	switch {
+// Change returns the change at a path, or nil if the path is not that of a change.
+func (s *Resources) Change(path string) *Change {
+	switch p := strings.Split(path, "/"); {
 	case path == "/controller/move":
-		return s.moveController(ctx)
-	case isBroker && isLeftovers:
-		return s.forgetLeftovers(ctx, broker)
+		return &Change{What: "move the controller", Do: s.moveController}
+	case len(p) == 4 && p[1] == "brokers" && p[3] == "leftovers":
+		return &Change{What: "forget broker " + p[2], Do: withBroker(p[2], s.forgetLeftovers)}
+	case len(p) == 5 && p[1] == "deletions" && p[3] == "without":
+		finish := func(ctx context.Context, id cluster.BrokerID) error { return s.finishDeletion(ctx, p[2], id) }
+		return &Change{What: "finish the deletion of topic " + p[2] + " without broker " + p[4], Topic: p[2], Do: withBroker(p[4], finish)}
 	}
-	return &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("this broker does not know the change %q; it may be older than the client", path)}
+	return nil
+}
+
+// withBroker passes the broker id from a path to a change.
+func withBroker(name string, do func(context.Context, cluster.BrokerID) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		id, ok := coord.ParseBrokerName(name)
+		if !ok {
+			return &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is not the id of a broker", name)}
+		}
+		return do(ctx, id)
+	}
+}
+
+// finishDeletion asks the controller to end a deletion without the offline replicas of a broker.
+func (s *Resources) finishDeletion(ctx context.Context, topic string, without cluster.BrokerID) error {
+	answered := make(chan cluster.ErrorCode, 1)
+	s.Controller.Ask(controller.FinishDeletion{Topic: topic, Without: without}, func(r controller.Reply) { answered <- r.(controller.FinishDeletionResult).Err })
+	var code cluster.ErrorCode
+	select {
+	case code = <-answered:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	switch code {
+	case cluster.None:
+		return nil
+	case cluster.UnknownTopicOrPartition:
+		return &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("topic %q is not being deleted", topic)}
+	case cluster.UnknownTopicID:
+		return &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("topic %s has no id, so its deletion has to wait for every broker", topic)}
+	case cluster.InvalidRequest:
+		return &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("the deletion of %s does not wait for an offline replica of broker %d", topic, without)}
+	}
+	return &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is no longer the controller", s.Broker)}
 }
 
 // moveController ends this broker's term as controller. Every broker then takes part in the election.
@@ -56,11 +83,7 @@ func (s *Resources) moveController(ctx context.Context) error {
 
 // forgetLeftovers deletes the list of replicas that an absent broker must remove. If the broker returns later, it keeps
 // their files, because the store does not know their topics.
-func (s *Resources) forgetLeftovers(ctx context.Context, name string) error {
-	id, ok := coord.ParseBrokerName(name)
-	if !ok {
-		return &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is not the id of a broker", name)}
-	}
+func (s *Resources) forgetLeftovers(ctx context.Context, id cluster.BrokerID) error {
 	if _, err := s.Store.Get(ctx, coord.BrokerPath(id)); err == nil {
 		return &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is running, and removes its leftovers by itself", id)}
 	} else if !errors.Is(err, coord.ErrNoNode) {

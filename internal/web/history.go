@@ -127,3 +127,13 @@ func (h *History) Report(sees func(topic string) bool) ops.BrokerHistory {
 	}
 	return out
 }
+
+// Rates returns the bytes a second that clients have written and read in the last sample.
+func (h *History) Rates() (in, out ops.Rate) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if n := len(h.mu.samples); n > 0 {
+		return ops.Rate(h.mu.samples[n-1].Written), ops.Rate(h.mu.samples[n-1].Read)
+	}
+	return 0, 0
+}

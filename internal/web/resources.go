@@ -23,7 +23,8 @@ type Resources struct {
 	Controller *driver.Driver
 	Store      coord.Store
 	Topics     *metadata.Cache
-	Version    string // of klamm
+	Version    string                  // of klamm
+	Protected  func(topic string) bool // reports whether the topic cannot be deleted now
 	groups     trashedGroups
 }
 

@@ -3,6 +3,7 @@ package web
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
@@ -11,40 +12,48 @@ import (
 	"klamm/internal/ops"
 )
 
-// selectedMax limits the topics in one answer.
-const selectedMax = 1000
+// Limits of one query, which is compared with every topic.
+const (
+	selectedMax      = 1000
+	patternsBytesMax = 4 << 10
+)
 
 // SelectTopics answers an ops.TopicQuery in JSON with the topics that pass sees.
 func (s *Resources) SelectTopics(query []byte, sees func(topic string) bool) (*ops.TopicSelection, error) {
 	var q ops.TopicQuery
-	if err := json.Unmarshal(query, &q); err != nil || q.Limit < 0 {
-		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics"}
+	if err := json.Unmarshal(query, &q); err != nil || q.Limit < 0 || len(q.Text)+len(strings.Join(q.Patterns, ",")) > patternsBytesMax {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
-	return selectTopics(s.Topics.Image(), q, sees), nil
+	out := selectTopics(s.Topics.Image(), q, sees)
+	for i := range out.Topics {
+		out.Topics[i].Protected = s.Protected(out.Topics[i].Name)
+	}
+	return out, nil
 }
 
 func selectTopics(image *metadata.Image, q ops.TopicQuery, sees func(topic string) bool) *ops.TopicSelection {
 	out := &ops.TopicSelection{Topics: []ops.Topic{}}
-	limit := min(q.Limit, selectedMax)
-	first := map[string]bool{}
-	for _, name := range q.First {
-		if t, ok := image.Topic(name); ok && len(out.Topics) < limit && !first[name] && q.Matches(name, isInternal(t)) && sees(name) {
-			first[name] = true
+	add := func(t *metadata.Topic) {
+		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil {
+			return
+		}
+		if out.Matches++; out.Matches > q.Skip && len(out.Topics) < min(q.Limit, selectedMax) {
 			out.Topics = append(out.Topics, topicRow(t))
 		}
 	}
+	first := map[string]bool{}
+	for _, name := range q.First {
+		if t, ok := image.Topic(name); ok && !first[name] && sees(name) {
+			first[name] = true
+			add(t)
+		}
+	}
 	for t := range image.Topics() {
-		internal := isInternal(t)
-		if !q.Internal && internal || !sees(t.Name) {
+		if !q.Internal && isInternal(t) || !sees(t.Name) {
 			continue
 		}
-		out.All++
-		if !q.Matches(t.Name, internal) {
-			continue
-		}
-		out.Matches++
-		if len(out.Topics) < limit && !first[t.Name] {
-			out.Topics = append(out.Topics, topicRow(t))
+		if out.All++; !q.OnlyFirst && !first[t.Name] {
+			add(t)
 		}
 	}
 	return out

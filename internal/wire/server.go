@@ -167,7 +167,7 @@ func (s *Server) Run(ctx context.Context) error {
 // stopConnections drains and closes all connections and waits for their goroutines.
 func (s *Server) stopConnections() {
 	close(s.draining)
-	for _, c := range s.snapshot() {
+	for _, c := range s.Connections() {
 		c.drain()
 	}
 	done := make(chan struct{})
@@ -182,7 +182,7 @@ func (s *Server) stopConnections() {
 		return
 	case <-timeout.C:
 	}
-	for _, c := range s.snapshot() {
+	for _, c := range s.Connections() {
 		c.close()
 	}
 	<-done
@@ -192,7 +192,7 @@ func (s *Server) stopConnections() {
 // read the cluster's features when they connect. These clients repeat unanswered requests, and brokers detect
 // duplicates.
 func (s *Server) ReconnectProducers() {
-	for _, c := range s.snapshot() {
+	for _, c := range s.Connections() {
 		if c.ofProducer.Load() {
 			c.ending.Store(true)
 			c.drain()
@@ -209,7 +209,8 @@ func (s *Server) isDraining() bool {
 	}
 }
 
-func (s *Server) snapshot() []*Conn {
+// Connections returns the open connections.
+func (s *Server) Connections() []*Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make([]*Conn, 0, len(s.mu.conns))
@@ -345,7 +346,7 @@ func (s *Server) protected(l *Listener) bool {
 // evict closes the client connection that was idle for the longest time.
 func (s *Server) evict() {
 	var oldest *Conn
-	for _, c := range s.snapshot() {
+	for _, c := range s.Connections() {
 		if !s.protected(c.listener) && c.ctx.Err() == nil && (oldest == nil || c.lastActive.Load() < oldest.lastActive.Load()) {
 			oldest = c
 		}

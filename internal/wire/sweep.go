@@ -33,7 +33,7 @@ func (s *Server) sweep(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			login, short := s.limits.Load().LoginTimeout, s.budget.Waiting() > 0
-			for _, c := range s.snapshot() {
+			for _, c := range s.Connections() {
 				if reason := c.overdue(now, login, short); reason != "" && c.ctx.Err() == nil {
 					s.stats.ConnectionsOverdue.Add(1)
 					c.logClose(reason, nil, -1, 0, "")
@@ -81,7 +81,7 @@ func (s *Server) makeRoom(host string) {
 		return
 	}
 	var oldest *Conn
-	for _, c := range s.snapshot() {
+	for _, c := range s.Connections() {
 		if c.host == crowded && !s.protected(c.listener) && c.ctx.Err() == nil && c.idle() &&
 			(oldest == nil || c.lastActive.Load() < oldest.lastActive.Load()) {
 			oldest = c

@@ -70,7 +70,7 @@ func TestAClientThatTakesNoAnswersGivesItsMemoryToThoseWhoWait(t *testing.T) {
 		p := h.dial()
 		p.send(metadataFrame(1))
 		p.correlations(1)
-		c := h.srv.snapshot()[0]
+		c := h.srv.Connections()[0]
 		c.memory().Add(1 << 20)
 		c.writing.Store(clock.Nanos())
 		time.Sleep(time.Minute)

@@ -7,7 +7,8 @@ const [modules, web, pictures, hostile] = process.argv.slice(2);
 const { chromium } = createRequire(modules + '/')('playwright-core');
 const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics/orders', '/topics/orders?tab=partitions', '/topics/orders?tab=settings', '/topics/orders?tab=groups',
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/controller', '/moves', '/moves/plan',
-  '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more', '/topics/nothing-of-this-name'];
+  '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
+  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/moves/elect', '/topics/nothing-of-this-name'];
 const problems = [];
 const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'] });
 try {
@@ -55,6 +56,54 @@ try {
   await page.locator('[role=status] button').focus();
   await page.keyboard.press('Enter');
   await page.locator('[role=status]', { hasText: 'Restored email-outbox' }).waitFor();
+  const press = async (selector, hasText, key = 'Enter') => { await page.locator(selector, { hasText }).first().focus(); await page.keyboard.press(key); };
+  const said = hasText => page.locator('[role=status]', { hasText }).waitFor();
+  const type = async (selector, text) => { await page.locator(selector).focus(); await page.keyboard.type(text); await page.keyboard.press('Enter'); };
+  // Create a topic, change a setting, and undo that from the audit.
+  await page.goto(web + '/topics');
+  await page.keyboard.press('c');
+  await type('[name=name]', 'zebra');
+  await press('button', 'Create');
+  await said('Created zebra');
+  await page.goto(web + '/topics/zebra?tab=settings&key=retention.ms');
+  await type('[name=value]', '3d');
+  await press('button', 'Change');
+  await said('retention.ms is 3 days now');
+  await page.goto(web + '/audit');
+  await press('td a', 'Undo');
+  await press('button', 'Change');
+  await said('it was 3 days');
+  // Sort a table, put a topic on top, select it, and delete it.
+  await press('th', 'Setting');
+  await press('th', 'Setting');
+  await page.locator('tbody tr:first-child', { hasText: 'unclean.leader' }).waitFor();
+  await page.goto(web + '/topics');
+  await press('[data-star=zebra]', '');
+  await page.locator('tbody tr:first-child', { hasText: 'zebra' }).waitFor();
+  await press('[type=checkbox][value=zebra]', '', 'Space');
+  await press('.selected button', 'Delete');
+  await type('[name=confirm]', 'delete 1');
+  await said('Deleted zebra');
+  // Write a record, move offsets, and set a quota.
+  await page.goto(web + '/topics/orders?value={}');
+  await press('button', 'Write');
+  await said('Written to partition');
+  await page.goto(web + '/groups/billing/seek?to=now');
+  await press('button', 'Move offsets');
+  await said('Moved the offsets');
+  await page.goto(web + '/access?client=billing');
+  await type('[name=value]', '1MB');
+  await press('button', 'Change');
+  await said('user=billing has produce=');
+  await page.waitForLoadState();
+  await page.keyboard.press('?');
+  await page.locator('#keys[open]').waitFor();
+  // Only controls that the keyboard reaches can do something.
+  for (const path of pages) {
+    await page.goto(web + (at = path));
+    const unreachable = await page.locator('.btn:not(a[href], button), main :is(a, button, input, select)[tabindex="-1"]:not(svg *)').count();
+    if (unreachable) problems.push(`${at}: the keyboard does not reach ${unreachable} controls`);
+  }
 } finally {
   await browser.close();
 }

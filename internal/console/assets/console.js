@@ -31,7 +31,7 @@ function morph(from, to) {
 function update(o, n) {
   if (o.isEqualNode(n)) return;
   if (o.nodeName !== n.nodeName || o.nodeType !== 1) return o.replaceWith(n.cloneNode(true));
-  if (o.contains(document.activeElement) && o.matches('form, input, select, textarea')) return;
+  if (o.contains(document.activeElement) && o.matches('form:not(.selection), input, select, textarea')) return;
   const open = o.open;
   for (const a of [...o.attributes]) if (!n.hasAttribute(a.name)) o.removeAttribute(a.name);
   for (const a of n.attributes) if (o.getAttribute(a.name) !== a.value) o.setAttribute(a.name, a.value);
@@ -56,7 +56,12 @@ function show() {
     if (held || !lines.length) return;
     const t = document.createElement('template');
     t.innerHTML = lines.join('\n');
+    arrange(t.content);
+    const { health, waiting, brokers } = $('[data-health]', t.content).dataset; // for the frame
     morph(main, t.content);
+    $('.cluster .dot').className = 'dot ' + health;
+    $('.cluster b').textContent = brokers;
+    for (const count of document.querySelectorAll('[data-waits]')) { count.textContent = waiting; count.hidden = waiting === '0'; }
   });
 }
 if (live && main && main.dataset.live) {
@@ -112,6 +117,45 @@ function follow(button) {
 }
 document.addEventListener('click', e => { const b = e.target.closest('[data-tail]'); if (b) follow(b); });
 
+// A click on the head of a table sorts it, unless the server does. The order stays when the page is updated.
+const orders = {}, units = { kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12, µs: 1e-6, ms: 1e-3, min: 60, h: 3600, day: 86400, days: 86400 };
+function amount(text) {
+  const m = text.match(/^([\d,.]+) ?([a-zµ]*)/i);
+  return m ? parseFloat(m[1].replaceAll(',', '')) * (units[m[2]] || 1) : -1;
+}
+function arrange(page) {
+  for (const table of page.querySelectorAll('table:not([data-sorted])')) {
+    const heads = [...table.rows[0].cells], [at, sign] = orders[table.rows[0].textContent] || [], body = table.tBodies[0];
+    heads.forEach((h, i) => { if (h.textContent) h.tabIndex = 0; h.ariaSort = i !== at ? null : sign > 0 ? 'ascending' : 'descending'; });
+    if (!sign) continue;
+    const text = row => row.cells[at].textContent, compare = heads[at].matches('.n') ? (a, b) => amount(a) - amount(b) : new Intl.Collator('en', { numeric: true }).compare;
+    body.append(...[...body.rows].sort((a, b) => sign * compare(text(a), text(b))));
+  }
+}
+arrange(document);
+document.addEventListener('click', e => {
+  const head = e.target.closest('th[tabindex]'), star = e.target.dataset.star;
+  if (head) {
+    orders[head.parentNode.textContent] = [head.cellIndex, (head.ariaSort ? head.ariaSort === 'ascending' : head.matches('.n')) ? -1 : 1];
+    arrange(document);
+  }
+  if (!star) return;
+  const stars = new Set(document.cookie.match(/klamm_stars=([^;]+)/)?.[1].split(':'));
+  if (!stars.delete(star)) stars.add(star);
+  document.cookie = `klamm_stars=${[...stars].join(':')};path=/;max-age=31536000;samesite=strict`;
+  location.reload();
+});
+
+// The last filter of a topic is offered again.
+const kept = $('[data-keep]');
+if (kept) {
+  const key = 'filter ' + kept.dataset.keep;
+  if (new URLSearchParams(location.search).has('filter')) localStorage[key] = kept.value;
+  else if (localStorage[key]) {
+    document.body.appendChild(Object.assign(document.createElement('datalist'), { id: 'filters' })).append(new Option(localStorage[key]));
+  }
+}
+
 // A click anywhere in a row opens its page.
 document.addEventListener('click', e => {
   const row = e.target.closest('tr.pick');
@@ -127,9 +171,11 @@ document.addEventListener('keydown', e => {
   if (go && pages[e.key]) { location = pages[e.key]; return; }
   go = e.key === 'g';
   if (e.key === '/') { e.preventDefault(); finder(); }
-  if (e.key === 't' && $('[data-tail]')) follow($('[data-tail]'));
+  if (e.key === '?') $('#keys').showModal();
+  if (e.key === 'Enter' && e.target.matches('th')) e.target.click();
+  $(`[data-key="${CSS.escape(e.key)}"]`)?.click();
   if (e.key === '.') { held = !held; state(); show(); }
-  if (e.key === 'f') { const f = $('.tools input'); if (f) { f.focus(); e.preventDefault(); } }
+  if (e.key === 'f') { const f = $('.tools input.field'); if (f) { f.focus(); e.preventDefault(); } }
   if (e.key === 'j' || e.key === 'k') {
     const rows = [...document.querySelectorAll('tbody a.name, .finding a')], at = rows.indexOf(document.activeElement);
     const next = rows[e.key === 'j' ? at + 1 : Math.max(at - 1, 0)];

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"klamm/internal/config"
+	"klamm/internal/coord/etcdstore"
+	"klamm/internal/loglevel"
+	"klamm/internal/node"
+	"klamm/internal/wait"
+)
+
+// The tour goes through all commands in a pipe, and on terminals of three widths.
+func TestTheTourFitsEveryTerminal(t *testing.T) {
+	for _, columns := range []int{0, 60, 100, 160} {
+		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {
+			t.Parallel()
+			cluster, dir := devClusterWithDir(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+				"topic.deletion.offline.replicas": "wait", "log.trash.retention.ms": "86400000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"})
+			var stop func()
+			testscript.Run(t, testscript.Params{
+				Files: []string{filepath.Join("testdata", "tour.txtar")},
+				Setup: func(e *testscript.Env) error {
+					useCluster(e, cluster)
+					e.Setenv("DATA", dir)
+					return nil
+				},
+				Condition: func(name string) (bool, error) { return name == "terminal" && columns > 0, nil },
+				Cmds: map[string]func(*testscript.TestScript, bool, []string){
+					"exits": func(ts *testscript.TestScript, _ bool, args []string) { exits(ts, columns, args) },
+					"broker5": func(ts *testscript.TestScript, _ bool, args []string) {
+						if args[0] == "start" {
+							stop = joinBroker5(ts, dir)
+						} else {
+							stop()
+						}
+						awaitBrokers(ts, cluster, map[string]int{"start": 4, "stop": 3}[args[0]])
+					},
+				},
+			})
+		})
+	}
+}
+
+// joinBroker5 adds a broker to the development cluster in dir.
+func joinBroker5(ts *testscript.TestScript, dir string) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	settings, _, err := config.FromProperties(map[string]string{"broker.id": "5", "listeners": "PLAINTEXT://127.0.0.1:0", "web.listen": "",
+		"log.dirs": filepath.Join(dir, "broker-5")})
+	ts.Check(err)
+	settings.Etcd.Endpoints = []string{etcdstore.LocalEndpoint(ctx, filepath.Join(dir, "etcd"))}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- node.Run(ctx, node.Options{Config: settings, LogLevels: loglevel.New(slog.DiscardHandler, slog.LevelError), Version: "test"})
+	}()
+	stop = sync.OnceFunc(func() { cancel(); ts.Logf("broker 5 has ended: %v", <-ended) })
+	ts.Defer(stop)
+	return stop
+}
+
+// awaitBrokers waits until each broker of the development cluster knows n brokers.
+func awaitBrokers(ts *testscript.TestScript, cluster node.DevCluster, n int) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...))
+	ts.Check(err)
+	defer client.Close()
+	for _, broker := range client.SeedBrokers() {
+		for known := 0; known != n; wait.Sleep(ctx, 10*time.Millisecond) {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+			ts.Check(err)
+			known = len(resp.Brokers)
+		}
+	}
+}
+
+var colours = regexp.MustCompile("\x1b\\[[0-9]+m")
+
+// exits is the script command "exits CODE [answer=TEXT] klamm ARGS...". In a pipe, the answer becomes --yes. The script
+// sees both outputs as one line with single spaces, so that its patterns hold for every width.
+func exits(ts *testscript.TestScript, columns int, args []string) {
+	answer, answers := strings.CutPrefix(args[1], "answer=")
+	cmd := exec.Command("klamm", args[slices.Index(args, "klamm")+1:]...)
+	cmd.Dir = ts.Getenv("WORK")
+	cmd.Env = []string{"KLAMM_BROKERS=" + ts.Getenv("KLAMM_BROKERS"), "XDG_CONFIG_HOME=" + ts.Getenv("XDG_CONFIG_HOME"), "NO_COLOR=" + ts.Getenv("NO_COLOR")}
+	var out []byte
+	if columns > 0 {
+		out = onTerminal(ts, cmd, columns, answer+"\n")
+	} else {
+		if answers {
+			cmd.Args = append(cmd.Args, "--yes")
+		}
+		out, _ = cmd.CombinedOutput() // the exit code is checked below
+	}
+	if code := strconv.Itoa(cmd.ProcessState.ExitCode()); code != args[0] {
+		ts.Fatalf("exit code %s:\n%s", code, out)
+	}
+	if colours.Match(out) && (columns == 0 || ts.Getenv("NO_COLOR") != "") {
+		ts.Fatalf("the output has colours: %q", out)
+	}
+	// Records, plans and commands must stay on one line, so that people can copy them.
+	isData := slices.Contains(args, "consume") || slices.Contains(args, "dump") || slices.Contains(args, "json")
+	for line := range strings.Lines(colours.ReplaceAllString(questionEnds.ReplaceAllString(string(out), "$1\n"), "")) {
+		line = strings.TrimRight(line, "\r\n")
+		if columns > 0 && utf8.RuneCountInString(line) > columns && !isData && !strings.HasPrefix(strings.TrimSpace(line), "klamm ") {
+			ts.Fatalf("a line is wider than %d columns:\n%s", columns, line)
+		}
+	}
+	fmt.Fprintln(ts.Stdout(), strings.Join(strings.Fields(string(out)), " "))
+}
+
+// questionEnds finds the places where a terminal with echo would show an answer and begin a new line.
+var questionEnds = regexp.MustCompile("((?:\\[y/N\\]|confirm:|orders-eu\\?)(?:\x1b\\[0m)?) ")
+
+// onTerminal runs a command on a new pseudo-terminal without echo, and returns its output.
+func onTerminal(ts *testscript.TestScript, cmd *exec.Cmd, columns int, typed string) []byte {
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	ts.Check(err)
+	defer func() { _ = screen.Close() }()
+	fd := int(screen.Fd())
+	ts.Check(unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	ts.Check(unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: uint16(columns)}))
+	modes, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	ts.Check(err)
+	modes.Lflag &^= unix.ECHO
+	ts.Check(unix.IoctlSetTermios(fd, unix.TCSETS, modes))
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	ts.Check(err)
+	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	ts.Check(err)
+	_, err = screen.WriteString(typed)
+	ts.Check(err)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
+	ts.Check(cmd.Start())
+	ts.Check(tty.Close())
+	out, _ := io.ReadAll(screen) // ends with EIO when the process has ended
+	_ = cmd.Wait()               // the caller checks the exit code
+	return out
+}

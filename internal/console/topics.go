@@ -1,0 +1,155 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"html/template"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/ops"
+)
+
+type topicsPage struct {
+	Topics             []topicRow
+	Filter, Sort, Only string
+	All                bool // with internal topics
+	Count, Matches     int
+	Skip               int // matches before the first row
+	stars              []string
+}
+
+const (
+	// rowsShown is the largest number of rows in a table.
+	rowsShown = 200
+	// namesAsked limits the names in a query for the broker.
+	namesAsked = 3000
+	unusedFor  = 30 * 24 * time.Hour
+)
+
+func topics(r *request) (any, error) {
+	p := topicsPage{Filter: r.query("filter"), All: r.query("all") != "", Sort: r.query("sort"), Only: r.query("only"), stars: r.stars}
+	skip, _ := strconv.Atoi(r.query("skip")) // another text skips none
+	p.Skip = max(skip, 0)
+	var t traffic
+	var behind map[string]*ops.Behind
+	together(func() { t = r.traffic() }, func() { behind = r.client.FurthestBehind(r) })
+	q, err := p.query(r, t, behind)
+	if err != nil {
+		return nil, err
+	}
+	rows, selected, err := r.topicRows(q, t)
+	if err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		rows[i].Behind = behind[rows[i].Name]
+	}
+	p.Topics, p.Count, p.Matches = rows, selected.All, selected.Matches
+	return p, nil
+}
+
+// query returns the selection and the order of the page's topics.
+func (p *topicsPage) query(r *request, t traffic, behind map[string]*ops.Behind) (q ops.TopicQuery, err error) {
+	q = ops.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
+	switch p.Sort {
+	case "size":
+		q.First = r.client.LargestTopics(r)
+	case "written":
+		q.First = t.mostWritten()
+	case "behind":
+		q.First = slices.SortedFunc(maps.Keys(behind), func(a, b string) int {
+			return cmp.Or(cmp.Compare(behind[b].Age, behind[a].Age), cmp.Compare(behind[b].Records, behind[a].Records), strings.Compare(a, b))
+		})
+	}
+	var only []string // sorted
+	switch p.Only {
+	case "behind":
+		only = slices.Sorted(maps.Keys(behind))
+	case "unused":
+		only, err = r.client.UnusedTopics(r, r.o.Now().Add(-unusedFor))
+	}
+	q.First = slices.DeleteFunc(slices.Concat(p.stars, q.First, only), func(name string) bool {
+		_, wanted := slices.BinarySearch(only, name)
+		return q.OnlyFirst && !wanted || !q.Matches(name, false)
+	})
+	q.First = q.First[:min(len(q.First), namesAsked)]
+	return q, err
+}
+
+// With returns the address of the page with one parameter changed.
+func (p topicsPage) With(key string, value any) string {
+	all := map[string]string{"filter": p.Filter, "sort": p.Sort, "only": p.Only}
+	if p.All {
+		all["all"] = "1"
+	}
+	all[key] = fmt.Sprint(value)
+	return "/topics?" + queryOf(all)
+}
+
+// queryOf encodes the parameters that have a value.
+func queryOf(parameters map[string]string) string {
+	q := url.Values{}
+	for key, value := range parameters {
+		if value != "" {
+			q.Set(key, value)
+		}
+	}
+	return q.Encode()
+}
+
+// End returns the number of matches up to the last row.
+func (p topicsPage) End() int { return p.Skip + len(p.Topics) }
+
+// Rows returns the rows of the table. A template would take several times as long for hundreds of rows.
+func (p topicsPage) Rows(selectable bool) template.HTML {
+	esc := template.HTMLEscapeString
+	var b strings.Builder
+	b.Grow(600 * len(p.Topics))
+	write := func(parts ...string) {
+		for _, part := range parts {
+			b.WriteString(part)
+		}
+	}
+	for _, t := range p.Topics {
+		name := esc(t.Name)
+		write(`<tr class="pick" id="t-`, name, `"><td class="break">`)
+		if selectable {
+			write(`<input type="checkbox" name="topic" value="`, name, `" aria-label="Select `, name, `"> `)
+		}
+		write(`<a class="name" href="`, topicAddress(t.Name), `">`, name, `</a> <button type="button" class="star" data-star="`, name,
+			`" aria-label="Keep on top" aria-pressed="`, strconv.FormatBool(slices.Contains(p.stars, t.Name)), `"></button>`)
+		if t.Protected {
+			write(` <span class="tag">protected</span>`)
+		}
+		if t.Problems != nil {
+			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
+		}
+		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies), `</td><td class="desk gauge">`, string(spark(t.Written, "c1")),
+			`</td><td class="n">`, ops.Rate(latest(t.Written)).String(), `</td><td class="n desk">`, ops.Rate(t.Read).String(), `</td><td class="n">`, t.Bytes.String(), `</td><td class="desk">`)
+		if t.Behind != nil {
+			write(`<a class="link" href="`, esc(groupAddress(t.Behind.Group)), `">`, esc(cut(t.Behind.Group, valueShown)), `</a> <small>`, string(late(t.Behind.Age, t.Behind.Records)), `</small>`)
+		} else {
+			write(`<span class="dim">-</span>`)
+		}
+		write("</td></tr>\n")
+	}
+	return template.HTML(b.String())
+}
+
+// starsCookie has the topics that a person keeps on top, with colons between them. The script of the page sets it.
+const starsCookie = "klamm_stars"
+
+func starsOf(r *http.Request) []string {
+	c, err := r.Cookie(starsCookie)
+	if err != nil {
+		return nil
+	}
+	stars := strings.Split(c.Value, ":")
+	return stars[:min(len(stars), rowsShown)]
+}

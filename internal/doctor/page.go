@@ -1,0 +1,60 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	paragraphWidth = 100
+	indent         = "         " // of the text after a severity
+)
+
+// page collects the text of a report.
+type page struct {
+	strings.Builder
+	columns int // of the terminal; 0 for a pipe
+}
+
+func (p *page) heading(s Severity, text string) {
+	p.WriteByte('\n')
+	p.line(fmt.Sprintf("%-8s ", strings.ToUpper(string(s))), text)
+}
+
+// line writes text that is one line in a pipe, so that grep finds all of it. For a terminal it also splits long words,
+// such as the content of a node.
+func (p *page) line(label, text string) {
+	text = printable(text)
+	if p.columns <= len(label) {
+		p.WriteString(label + text + "\n")
+		return
+	}
+	var words []string
+	for word := range strings.FieldsSeq(text) {
+		for part := range slices.Chunk([]rune(word), p.columns-len(label)) {
+			words = append(words, string(part))
+		}
+	}
+	p.wrap(label, words, p.columns)
+}
+
+func (p *page) paragraph(label, text string) {
+	p.wrap(label, strings.Fields(printable(text)), min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
+}
+
+// wrap writes words in indented lines, with the label before the first.
+func (p *page) wrap(label string, words []string, width int) {
+	line := label
+	for i, word := range words {
+		if i > 0 && len(line)+1+len(word) > width {
+			p.WriteString(line + "\n")
+			line = strings.Repeat(" ", len(label))
+		} else if i > 0 {
+			line += " "
+		}
+		line += word
+	}
+	p.WriteString(line + "\n")
+}

@@ -1,0 +1,115 @@
+package klammapi
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Rule is one access rule.
+type Rule struct {
+	Principal string `json:"principal" col:"WHO"`
+	Deny      bool   `json:"deny"`
+	May       string `json:"-" col:"MAY"`
+	Operation string `json:"operation"` // lower case: read, write, describe, all, ...
+	Kind      string `json:"kind"`      // topic, group, cluster, transactional-id, delegation-token, user
+	Name      string `json:"name"`
+	Prefix    bool   `json:"prefix"` // Name is the beginning of the names
+	On        string `json:"-" col:"ON"`
+	Host      string `json:"host" col:"FROM,drop=1"` // "*": from everywhere
+}
+
+// Sentence returns the rule in words: "User:billing may read topic orders".
+func (r Rule) Sentence() string {
+	may := " may "
+	if r.Deny {
+		may = " may not "
+	}
+	on := r.Kind + " " + r.Name
+	switch {
+	case r.Kind == "cluster":
+		on = "the cluster"
+	case r.Prefix:
+		on = "every " + r.Kind + " whose name begins with " + r.Name
+	case r.Name == "*":
+		on = "every " + r.Kind
+	}
+	text := r.Principal + may + strings.ReplaceAll(r.Operation, "-", " ") + " " + on
+	if r.Host != "*" && r.Host != "" {
+		text += " from " + r.Host
+	}
+	return text
+}
+
+// ResourceKinds has the types of resources by their names in commands.
+var ResourceKinds = map[string]kmsg.ACLResourceType{
+	"topic": kmsg.ACLResourceTypeTopic, "group": kmsg.ACLResourceTypeGroup, "cluster": kmsg.ACLResourceTypeCluster,
+	"transactional-id": kmsg.ACLResourceTypeTransactionalId, "delegation-token": kmsg.ACLResourceTypeDelegationToken, "user": kmsg.ACLResourceTypeUser,
+}
+
+func kindOf(t kmsg.ACLResourceType) string {
+	for name, k := range ResourceKinds {
+		if k == t {
+			return name
+		}
+	}
+	return strings.ToLower(t.String())
+}
+
+// RuleOf returns a rule of Kafka's protocol.
+func RuleOf(d kadm.DescribedACL) Rule {
+	return Rule{Principal: d.Principal, Deny: d.Permission == kmsg.ACLPermissionTypeDeny, Operation: OperationName(d.Operation),
+		Kind: kindOf(d.Type), Name: d.Name, Prefix: d.Pattern == kadm.ACLPatternPrefixed, Host: d.Host}.complete()
+}
+
+func (r Rule) permission() string {
+	if r.Deny {
+		return "deny"
+	}
+	return "allow"
+}
+
+// AddCommand returns the command that adds the rule, or "" if no command can name it.
+func (r Rule) AddCommand() string { return r.command(r.permission(), "") }
+
+// RemoveCommand returns the command that removes the rule, or "" if no command can name it.
+func (r Rule) RemoveCommand() string { return r.command("remove", " --only "+r.permission()) }
+
+func (r Rule) command(verb, options string) string {
+	name := r.Name
+	if r.Prefix {
+		name += "*"
+	}
+	if !r.Prefix && name != "*" && strings.HasSuffix(name, "*") || strings.HasPrefix(name, "-") {
+		return ""
+	}
+	if r.Host != "*" && r.Host != "" {
+		options += " --host " + ShellWord(r.Host)
+	}
+	return fmt.Sprintf("klamm acl %s %s %s %s %s%s", verb, ShellWord(r.Principal), r.Operation, r.Kind, ShellWord(name), options)
+}
+
+// complete fills the fields for tables.
+func (r Rule) complete() Rule {
+	r.May = r.Operation
+	if r.Deny {
+		r.May = "not " + r.Operation
+	}
+	r.On = r.Kind + " " + r.Name
+	switch {
+	case r.Kind == "cluster":
+		r.On = "the cluster"
+	case r.Prefix:
+		r.On += "*"
+	case r.Name == "*":
+		r.On = "every " + r.Kind
+	}
+	return r
+}
+
+// OperationName returns the name of an operation in commands.
+func OperationName(o kadm.ACLOperation) string {
+	return strings.ToLower(strings.ReplaceAll(o.String(), "_", "-"))
+}

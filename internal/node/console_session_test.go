@@ -1,0 +1,149 @@
+package node
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"klamm/internal/console"
+	"klamm/internal/ops"
+)
+
+// signedIn is a console in which anna is signed in. She may read topic orders, and change the brokers' settings.
+type signedIn struct {
+	t       *testing.T
+	admin   *ops.Client
+	console *console.Server
+	url     string
+	browser *http.Client
+}
+
+func (s *signedIn) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func signIn(t *testing.T) *signedIn {
+	r := start(t, configure(t, t.TempDir(), map[string]string{
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:admin",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="a" user_admin="a";`,
+	}))
+	s, addr, asAdmin := &signedIn{t: t}, []string{strings.TrimPrefix(r.listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
+	var err error
+	s.admin, err = ops.Open(t.Context(), addr, asAdmin)
+	s.check(err)
+	t.Cleanup(s.admin.Close)
+	_, err = s.admin.CreateTopic(t.Context(), ops.NewTopic{Name: "orders"}, false)
+	s.check(err)
+	p, err := s.admin.Producer(t.Context(), "orders", -1)
+	s.check(err)
+	p.Produce(t.Context(), kgo.StringRecord(`{"card":"visa4111","total":7}`), func(*kgo.Record, error) {})
+	s.check(p.Close(t.Context()))
+	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "orders"},
+		{Principal: "User:anna", Operation: "alter-configs", Kind: "cluster", Name: "kafka-cluster"}}))
+	s.check(s.admin.SetPassword(t.Context(), "anna", "first", false))
+	s.console, err = console.New(console.Options{NeedsLogin: true, Changes: true, Masks: []string{"ord*:card"}, Log: slog.New(slog.DiscardHandler), Now: time.Now,
+		Connect: func(ctx context.Context, l console.Login) (*ops.Client, error) {
+			return ops.Open(ctx, addr, kgo.SASL(scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()))
+		}})
+	s.check(err)
+	go func() { _ = s.console.Run(t.Context()) }()
+	web := httptest.NewServer(s.console)
+	t.Cleanup(web.Close)
+	jar, _ := cookiejar.New(nil)
+	s.url, s.browser = web.URL, &http.Client{Jar: jar}
+	if !within(30*time.Second, func() bool {
+		return strings.Contains(s.post("/login", url.Values{"user": {"anna"}, "password": {"first"}}), "Sign out")
+	}) {
+		t.Fatal("anna cannot sign in")
+	}
+	return s
+}
+
+func (s *signedIn) body(resp *http.Response, err error) string {
+	s.t.Helper()
+	s.check(err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	s.check(err)
+	return string(text)
+}
+
+func (s *signedIn) get(path string) string { return s.body(s.browser.Get(s.url + path)) }
+
+func (s *signedIn) post(path string, form url.Values) string {
+	return s.body(s.browser.PostForm(s.url+path, form))
+}
+
+// The connections of a session stayed logged in for twelve hours, and its live tail also after a sign-out.
+func TestASessionAndItsLiveTailEndWithThePassword(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	tail, err := s.browser.Get(s.url + "/topics/orders/tail")
+	s.check(err)
+	defer tail.Body.Close()
+	if s.console.Tidy(t.Context(), time.Now()); !strings.Contains(s.get("/"), "Sign out") {
+		t.Fatal("a valid session has ended")
+	}
+	s.check(s.admin.SetPassword(t.Context(), "anna", "second", false))
+	if !within(30*time.Second, func() bool {
+		s.console.Tidy(t.Context(), time.Now())
+		return strings.Contains(s.get("/"), `name="password"`)
+	}) {
+		t.Fatal("anna is still signed in")
+	}
+	_, _ = io.Copy(io.Discard, tail.Body) // returns at the end of the stream, which has no gzip trailer
+}
+
+func TestAReaderSeesNoMaskedFieldsAndNoWorkingButtons(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	if page := s.get("/topics/orders"); strings.Contains(page, "visa") || !strings.Contains(page, "(hidden)") || !strings.Contains(page, `disabled title="Needs the permission delete on topic orders."`) {
+		t.Error(mainPart(page))
+	}
+	if page := s.get("/topics/orders?filter=visa4"); !strings.Contains(page, "none matches") {
+		t.Errorf("a filter reveals the field: %s", mainPart(page))
+	}
+	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter", Kind: "topic", Name: "orders"}}))
+	if !within(30*time.Second, func() bool { return strings.Contains(s.get("/topics/orders"), "visa4111") }) {
+		t.Error("a user who may alter the topic does not see the field")
+	}
+}
+
+func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	level := func() string {
+		all, err := s.admin.Loggers(t.Context(), 1)
+		s.check(err)
+		return all[0].Name + " " + all[0].Level
+	}
+	before := level()
+	for _, to := range []string{"WARN", "FATAL"} {
+		s.post("/brokers/1/level", url.Values{"logger": {strings.Fields(before)[0]}, "level": {to}})
+	}
+	if changes, err := s.admin.Changes(t.Context(), 1); err != nil || changes[0].By != "User:anna" || changes[0].Client != "console for 127.0.0.1" {
+		t.Errorf("the audit has %+v, %v", changes, err)
+	}
+	s.post("/logout", nil)
+	if s.console.Tidy(t.Context(), time.Now().Add(9*time.Minute)); level() == before {
+		t.Error("the level is back too early")
+	}
+	if s.console.Tidy(t.Context(), time.Now().Add(10*time.Minute)); level() != before {
+		t.Errorf("%s, want %s", level(), before)
+	}
+}

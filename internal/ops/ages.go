@@ -1,0 +1,121 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/klammapi"
+)
+
+// Age is the time since a record was written, in milliseconds. It is 0 if it is unknown.
+type Age int64
+
+// Duration returns the age, in whole seconds from one second on.
+func (a Age) Duration() time.Duration {
+	d := time.Duration(a) * time.Millisecond
+	if d >= time.Second {
+		d = d.Truncate(time.Second)
+	}
+	return d
+}
+
+// String returns the age in readable form, or - if it is unknown.
+func (a Age) String() string {
+	if a <= 0 {
+		return "-"
+	}
+	return Duration(a.Duration())
+}
+
+// Position is the place of a record.
+type Position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// PositionsMax limits the positions whose ages a broker looks up for one request. Each can be a read from its disk.
+const PositionsMax = 1000
+
+// ages has the ages of records.
+type ages map[Position]Age
+
+// nextOf returns the first record that a group has not read in a partition.
+func nextOf(p kadm.GroupMemberLag) Position {
+	return Position{p.Topic, p.Partition, max(p.Commit.At, 0)}
+}
+
+// oldest returns the age of the oldest unread record in some partitions.
+func (a ages) oldest(partitions map[int32]kadm.GroupMemberLag) (age Age) {
+	for _, p := range partitions {
+		if p.Lag > 0 {
+			age = max(age, a[nextOf(p)])
+		}
+	}
+	return age
+}
+
+// unread returns the first unread records of groups. Each group and topic gets its partition with the longest lag in
+// first, because the list is cut at PositionsMax.
+func unread(groups ...kadm.DescribedGroupLag) []Position {
+	var first, rest []Position
+	for _, g := range groups {
+		for _, partitions := range g.Lag {
+			var longest kadm.GroupMemberLag
+			for _, p := range partitions {
+				if p.Lag > longest.Lag {
+					longest, p = p, longest
+				}
+				if p.Lag > 0 && len(rest) < PositionsMax {
+					rest = append(rest, nextOf(p))
+				}
+			}
+			if longest.Lag > 0 {
+				first = append(first, nextOf(longest))
+			}
+		}
+	}
+	all := append(first, rest...)
+	return all[:min(len(all), PositionsMax)]
+}
+
+// agesOf asks the leaders for the ages of records. Brokers of Apache Kafka do not report them.
+func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
+	if len(positions) == 0 {
+		return nil
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil
+	}
+	body, _ := json.Marshal(positions) // strings and numbers have no errors
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	out, mu := ages{}, sync.Mutex{}
+	var all sync.WaitGroup
+	for _, id := range cluster.Brokers {
+		all.Go(func() {
+			var found []Age
+			if c.ownRequest(ctx, id, &klammapi.Request{Path: "/ages", Body: body}, &found) != nil || len(found) != len(positions) {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for i, age := range found {
+				out[positions[i]] = max(out[positions[i]], age)
+			}
+		})
+	}
+	all.Wait()
+	return out
+}
+
+// lagAges returns the ages of the unread records in the answer of allLags.
+func (c *Client) lagAges(ctx context.Context, lags kadm.DescribedGroupLags) ages {
+	out, _ := c.ages.get(c.reuse, func() (ages, error) { return c.agesOf(ctx, unread(lags.Sorted()...)), ctx.Err() })
+	return out
+}

@@ -1,0 +1,89 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// TopicUse shows whether a topic is still needed. People see it before they delete the topic.
+type TopicUse struct {
+	*TopicReport
+	LastWrite time.Time // zero if there is no record, or if it is not known
+	Rules     int       // access rules that name only this topic
+}
+
+// Records returns the number of offsets between the start and the end of all partitions.
+func (t *TopicReport) Records() (n Count) {
+	for _, p := range t.Partitions {
+		n += max(p.Next-p.First, 0)
+	}
+	return n
+}
+
+// TopicUse reports on the use of a topic. It leaves out the parts that the user may not see.
+func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
+	u := &TopicUse{}
+	var err error
+	var all sync.WaitGroup
+	brief, cancel := c.soon(ctx)
+	defer cancel()
+	all.Go(func() { u.TopicReport, err = c.Topic(ctx, name) })
+	all.Go(func() {
+		rules, _ := c.Rules(brief, "")
+		u.Rules = len(slices.DeleteFunc(rules, func(r Rule) bool { return r.Kind != "topic" || r.Prefix || r.Name != name }))
+	})
+	all.Go(func() {
+		newest, _ := c.adm.ListMaxTimestampOffsets(brief, name)
+		newest.Each(func(o kadm.ListedOffset) {
+			if at := time.UnixMilli(o.Timestamp); o.Err == nil && o.Timestamp > 0 && at.After(u.LastWrite) {
+				u.LastWrite = at
+			}
+		})
+	})
+	all.Wait()
+	if err != nil {
+		return nil, err
+	}
+	if len(u.Writers) > 0 { // clients choose the timestamps of records
+		u.LastWrite = u.Writers[0].At
+	}
+	return u, nil
+}
+
+// Written describes the last write, and the clients that write.
+func (u *TopicUse) Written(now time.Time) string {
+	switch {
+	case u.LastWrite.IsZero() && u.Records() == 0:
+		return "no records"
+	case u.LastWrite.IsZero():
+		return "not known"
+	}
+	text := Age(max(now.Sub(u.LastWrite).Milliseconds(), 1)).String() + " ago"
+	var names []string
+	for _, w := range u.Writers {
+		names = append(names, WriterName(w))
+	}
+	if len(names) > 0 {
+		text += ", by " + strings.Join(names, ", ")
+	}
+	return text
+}
+
+// ReadBy describes the groups of the topic.
+func (u *TopicUse) ReadBy() string {
+	if len(u.Readers) == 0 {
+		return "no group"
+	}
+	active := len(slices.DeleteFunc(slices.Clone(u.Readers), func(r Reader) bool { return r.Members == 0 }))
+	text := fmt.Sprintf("%s, %d with members", Plural(len(u.Readers), "group"), active)
+	if furthest := u.Readers[0]; furthest.Behind > 0 {
+		text += fmt.Sprintf("; %s has %s still to read", furthest.Group, Plural(int(furthest.Behind), "record"))
+	}
+	return text
+}

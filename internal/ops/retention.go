@@ -1,0 +1,212 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// retentionKeys are the settings of a topic that decide which records it keeps. Brokers have their defaults under the
+// same keys with the prefix "log.".
+var retentionKeys = []string{"retention.ms", "retention.bytes", "cleanup.policy"}
+
+// retention has the values of retentionKeys.
+type retention map[string]string
+
+func (r retention) has(policy string) bool { return strings.Contains(r["cleanup.policy"], policy) }
+
+// limit returns retention.ms or retention.bytes, or a negative number if it does not apply.
+func (r retention) limit(key string) int64 {
+	n, err := strconv.ParseInt(r[key], 10, 64)
+	if err != nil || !r.has("delete") {
+		return -1
+	}
+	return n
+}
+
+// lowers reports whether a limit is lower than it was before.
+func (r retention) lowers(key string, before retention) bool {
+	return r.limit(key) >= 0 && (before.limit(key) < 0 || r.limit(key) < before.limit(key))
+}
+
+// retentionChange is the retention of a topic before and after a change of settings.
+type retentionChange struct{ before, after retention }
+
+// lossBySettings describes the records that brokers would delete after changes of a topic's settings, or of the
+// brokers' settings if topic is "". It returns "" if they would delete none now.
+func (c *Client) lossBySettings(ctx context.Context, topic string, changes []Change) (string, error) {
+	values, err := c.retentionAfter(ctx, topic == "", changes)
+	if err != nil || len(values) == 0 {
+		return "", err
+	}
+	topics := []string{topic}
+	if topic == "" {
+		if topics, err = c.TopicNames(ctx); err != nil || len(topics) == 0 {
+			return "", c.failed("list topics", err)
+		}
+	}
+	described, err := c.adm.DescribeTopicConfigs(ctx, topics...)
+	if err != nil {
+		return "", c.failed("read the settings of the topics", err)
+	}
+	changed := map[string]retentionChange{}
+	for _, t := range described {
+		x := retentionChange{retention{}, retention{}}
+		for _, s := range t.Configs {
+			if !slices.Contains(retentionKeys, s.Key) {
+				continue
+			}
+			x.before[s.Key], x.after[s.Key] = s.MaybeValue(), s.MaybeValue()
+			if value, ok := values[s.Key]; ok && (topic != "" || sourceOf(s.Source) != "topic") {
+				x.after[s.Key] = value
+			}
+		}
+		if !maps.Equal(x.before, x.after) {
+			changed[t.Name] = x
+		}
+	}
+	return c.describeLoss(ctx, changed)
+}
+
+// retentionAfter returns the new values of the retentionKeys that changes affect.
+func (c *Client) retentionAfter(ctx context.Context, ofBrokers bool, changes []Change) (retention, error) {
+	values := retention{}
+	for _, change := range changes {
+		key := strings.TrimPrefix(change.Key, "log.")
+		if !slices.Contains(retentionKeys, key) || change.Value == "" && !change.WasOwn {
+			continue
+		}
+		if values[key] = change.Value; change.Value != "" {
+			continue
+		}
+		var err error
+		if values[key], err = c.retentionDefault(ctx, key, ofBrokers); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// retentionDefault returns the brokers' value for one of the retentionKeys. With removed, it returns the value that
+// applies without the present one.
+func (c *Client) retentionDefault(ctx context.Context, key string, removed bool) (string, error) {
+	cluster, err := c.Cluster(ctx)
+	if err != nil || len(cluster.Brokers) == 0 {
+		return "", err
+	}
+	all, err := c.BrokerSettings(ctx, cluster.Brokers[0])
+	values := map[string]string{}
+	for _, s := range all {
+		if values[s.Key] = s.Value; removed && s.Key == "log."+key {
+			values[s.Key] = s.below
+		}
+	}
+	if key != "retention.ms" {
+		return values["log."+key], err
+	}
+	for _, key := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} { // in Kafka's order
+		if n, err := strconv.ParseInt(values[key], 10, 64); err == nil {
+			return strconv.FormatInt(n*keyUnit(key).Milliseconds(), 10), nil
+		}
+	}
+	return "", err
+}
+
+// describeLoss compares the records of topics with their new retention.
+func (c *Client) describeLoss(ctx context.Context, changed map[string]retentionChange) (string, error) {
+	byAge := map[int64][]string{}
+	var sized, compacted []string
+	for _, topic := range slices.Sorted(maps.Keys(changed)) {
+		x := changed[topic]
+		if age := x.after.limit("retention.ms"); x.after.lowers("retention.ms", x.before) {
+			byAge[age] = append(byAge[age], topic)
+		}
+		if x.after.lowers("retention.bytes", x.before) {
+			sized = append(sized, topic)
+		}
+		if x.after.has("compact") && !x.before.has("compact") {
+			compacted = append(compacted, topic)
+		}
+	}
+	var losses []string
+	now := time.Now() // retention compares the timestamps of records with the wall clock
+	for _, ms := range slices.Sorted(maps.Keys(byAge)) {
+		records, topics, err := c.recordsBefore(ctx, byAge[ms], max(now.UnixMilli()-ms, 0))
+		if err != nil {
+			return "", err
+		}
+		if records > 0 {
+			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", Plural(int(records), "record"), some(topics), Duration(time.Duration(ms)*time.Millisecond)))
+		}
+	}
+	if bytes, topics := c.bytesAbove(ctx, sized, changed); bytes > 0 {
+		losses = append(losses, fmt.Sprintf("up to %s of the oldest records of %s", bytes, some(topics)))
+	}
+	records, topics, err := c.recordsBefore(ctx, compacted, latestTimestamp)
+	if records > 0 {
+		losses = append(losses, "all records of "+some(topics)+" except the newest one of each key")
+	}
+	if err != nil || len(losses) == 0 {
+		return "", err
+	}
+	return "Within minutes, the brokers will delete " + strings.Join(losses, ", and ") + ". Changing the setting back does not restore them.", nil
+}
+
+// latestTimestamp stands for the end of a partition in ListOffsets.
+const latestTimestamp = -1
+
+// recordsBefore counts the records before a time, and returns the topics that have some.
+func (c *Client) recordsBefore(ctx context.Context, topics []string, ms int64) (records int64, with []string, err error) {
+	if len(topics) == 0 {
+		return 0, nil, nil
+	}
+	starts, startErr := c.adm.ListStartOffsets(ctx, topics...)
+	kept, err := c.adm.ListOffsetsAfterMilli(ctx, ms, topics...)
+	if err := cmp.Or(startErr, err, starts.Error(), kept.Error()); err != nil {
+		return 0, nil, c.failed("list offsets", err)
+	}
+	kept.Each(func(o kadm.ListedOffset) {
+		if start, ok := starts.Lookup(o.Topic, o.Partition); ok && o.Offset > start.Offset {
+			records += o.Offset - start.Offset
+			with = append(with, o.Topic)
+		}
+	})
+	slices.Sort(with)
+	return records, slices.Compact(with), nil
+}
+
+// bytesAbove returns the size of partitions above their new retention.bytes, and the topics with such partitions.
+func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[string]retentionChange) (bytes Bytes, with []string) {
+	if len(topics) == 0 {
+		return 0, nil
+	}
+	sizes := c.sizes(ctx, nil)
+	for _, topic := range topics {
+		before := bytes
+		for _, p := range sizes[topic] {
+			bytes += Bytes(max(p.bytes-changed[topic].after.limit("retention.bytes"), 0))
+		}
+		if bytes > before {
+			with = append(with, topic)
+		}
+	}
+	return bytes, with
+}
+
+// UnusedTopics returns the topics without a record from a time on, by name.
+func (c *Client) UnusedTopics(ctx context.Context, since time.Time) ([]string, error) {
+	found, err := c.adm.ListOffsetsAfterMilli(ctx, since.UnixMilli())
+	if err != nil {
+		return nil, c.failed("list offsets", err)
+	}
+	used := map[string]bool{}
+	found.Each(func(o kadm.ListedOffset) { used[o.Topic] = used[o.Topic] || o.Err != nil || o.Timestamp >= 0 })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(topic string) bool { return used[topic] }), nil
+}
