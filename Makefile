@@ -1,7 +1,7 @@
 # klamm: build, image, test, check, interop, bench. Every target works from a clean checkout.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: attack authorization fuzz build test race check sim mutants disasters interop mixed cluster chaos chaos-mixed bench image
+.PHONY: attack authorization fuzz build test race check sim mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
 
 build:
 	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o bin/klamm ./cmd/klamm
@@ -62,6 +62,11 @@ authorization:
 # The long form of the attacks of one client on a broker that serves another (docs/limits.md). KLAMM_ATTACK_KEY and KLAMM_ATTACK_CROWD choose one.
 attack:
 	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders' ./interop
+
+# klamm's copies of Kafka's tools must print the recorded output of the originals. PEERS has the recordings.
+PEERS ?= ../shared/peers
+recorded-tools: build
+	bash interop/recorded-tools.sh bin/klamm $(PEERS)
 
 # Clusters of Kafka's and klamm's brokers, with every release and protocol between which klamm's requests differ.
 mixed:

@@ -1,5 +1,7 @@
 package kafkatool
 
+import "slices"
+
 // api is a request that Kafka 3.9.1's tools know, with its highest version there.
 type api struct {
 	key  int16
@@ -23,4 +25,28 @@ var knownAPIs = []api{
 	{68, "ConsumerGroupHeartbeat", 0}, {69, "ConsumerGroupDescribe", 0}, {71, "GetTelemetrySubscriptions", 0}, {72, "PushTelemetry", 0}, {74, "ListClientMetricsResources", 0},
 	{75, "DescribeTopicPartitions", 0}, {76, "ShareGroupHeartbeat", 0}, {77, "ShareGroupDescribe", 0}, {78, "ShareFetch", 0}, {79, "ShareAcknowledge", 0}, {80, "AddRaftVoter", 0},
 	{81, "RemoveRaftVoter", 0}, {83, "InitializeShareGroupState", 0}, {84, "ReadShareGroupState", 0}, {85, "WriteShareGroupState", 0}, {86, "DeleteShareGroupState", 0}, {87, "ReadShareGroupStateSummary", 0},
+}
+
+// kafka4Versions has the highest versions that differ in Kafka 4.1.0; -1 for a removed request.
+var kafka4Versions = map[int16]int16{
+	0: 13, 1: 18, 2: 10, 3: 13, 4: -1, 5: -1, 6: -1, 7: -1, 8: 10, 9: 10, 15: 6, 22: 6, 26: 5, 28: 5, 45: 1, 57: 2, 60: 2, 66: 2, 68: 1, 69: 1, 74: 1, 76: 1, 77: 1, 78: 1, 79: 1,
+}
+
+// apisOfRelease returns the requests that the tools of the chosen release know.
+func apisOfRelease() []api {
+	if !likeKafka4() {
+		return knownAPIs
+	}
+	all := slices.Concat(knownAPIs, []api{
+		{88, "StreamsGroupHeartbeat", 0}, {89, "StreamsGroupDescribe", 0}, {90, "DescribeShareGroupOffsets", 0}, {91, "AlterShareGroupOffsets", 0}, {92, "DeleteShareGroupOffsets", 0},
+	})
+	for i, a := range all {
+		if version, ok := kafka4Versions[a.key]; ok {
+			all[i].max = version
+		}
+		if a.name == "ListClientMetricsResources" {
+			all[i].name = "ListConfigResources"
+		}
+	}
+	return all
 }

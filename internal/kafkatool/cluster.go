@@ -86,7 +86,7 @@ func electLeaders(c *call) error {
 		c.printf("Error completing leader election (%s) for partition: %s: %s\n", kind, f.partition, f.text)
 	}
 	text := fmt.Sprintf("%d replica(s) could not be elected", len(failed))
-	c.errorf("%s\norg.apache.kafka.server.common.AdminCommandFailedException: %s\n", text, text)
+	c.errorf("%s\n%s: %s\n", text, serverError("AdminCommandFailedException"), text)
 	for _, f := range failed {
 		c.errorf("\tSuppressed: %s\n", f.text)
 	}
@@ -120,20 +120,24 @@ func apiVersions(c *call) error {
 		if b.Rack != nil {
 			rack = *b.Rack
 		}
-		c.printf("%s:%d (id: %d rack: %s) -> ", b.Host, b.Port, b.NodeID, rack)
+		c.printf("%s:%d (id: %d rack: %s%s) -> ", b.Host, b.Port, b.NodeID, rack, byRelease("", " isFenced: false"))
 		if !ok || v.Err != nil {
 			c.printf("ERROR: %s\n", exception(v.Err, ""))
 			continue
 		}
 		var lines []string
-		for _, x := range knownAPIs {
+		for _, x := range apisOfRelease() {
 			line := fmt.Sprintf("\t%s(%d): UNSUPPORTED", x.name, x.key)
 			if low, high, ok := v.KeyVersions(x.key); ok {
 				span := strconv.Itoa(int(low))
 				if high > low {
 					span += " to " + strconv.Itoa(int(high))
 				}
-				line = fmt.Sprintf("\t%s(%d): %s [usable: %d]", x.name, x.key, span, min(high, x.max))
+				usable := fmt.Sprint("usable: ", min(high, x.max))
+				if low > x.max {
+					usable = "unusable: node too new"
+				}
+				line = fmt.Sprintf("\t%s(%d): %s [%s]", x.name, x.key, span, usable)
 			}
 			lines = append(lines, line)
 		}
@@ -223,6 +227,7 @@ func describeTransaction(c *call) error {
 		return err
 	}
 	id := c.value("transactional-id")
+	awaitCoordinators(c, c.adm.FindTxnCoordinators, id)
 	all, err := c.adm.DescribeTransactions(c, id)
 	t, ok := all[id]
 	if err != nil && !ok {

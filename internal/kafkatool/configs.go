@@ -410,6 +410,12 @@ func describeResources(c *call, e entity) error {
 
 func printResource(c *call, kind, name string) error {
 	all := c.has("all") || kind == "broker-loggers"
+	if likeKafka4() && kind == "topics" {
+		if found, err := c.adm.ListTopicsWithInternal(c, name); err == nil && !found.Has(name) {
+			c.printf("The topic '%s' doesn't exist and doesn't have dynamic config.\n", name)
+			return nil
+		}
+	}
 	what := "Dynamic"
 	if all {
 		what = "All"

@@ -22,8 +22,10 @@ func (f *failure) Error() string { return f.message }
 
 func (f *failure) Unwrap() error { return f.cause }
 
-func kafkaError(name string) string  { return "org.apache.kafka.common.errors." + name }
-func serverError(name string) string { return "org.apache.kafka.server.common." + name }
+func kafkaError(name string) string { return "org.apache.kafka.common.errors." + name }
+func serverError(name string) string {
+	return byRelease("org.apache.kafka.server.common.", "org.apache.kafka.tools.") + name
+}
 
 func illegalArgument(format string, args ...any) error {
 	return &failure{class: "java.lang.IllegalArgumentException", message: fmt.Sprintf(format, args...)}

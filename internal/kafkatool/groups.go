@@ -124,6 +124,7 @@ func describeGroups(c *call) error {
 	if len(names) == 0 {
 		return nil
 	}
+	awaitCoordinators(c, c.adm.FindGroupCoordinators, names...)
 	lags, err := c.adm.Lag(c, names...)
 	if err != nil && len(lags) == 0 {
 		return err
@@ -214,7 +215,9 @@ func printMembers(c *call, g kadm.DescribedGroupLag) {
 			c.printf("%s", assigned)
 		}
 	}
-	row("GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "ASSIGNMENT")
+	const epochs = "%-15s %-20s %-15s %s" // only groups of the new protocol have epochs and targets
+	row("GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS",
+		byRelease("ASSIGNMENT", fmt.Sprintf(epochs, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT")))
 	for _, m := range g.Members {
 		n, assigned := 0, "-"
 		if a, ok := m.Assigned.AsConsumer(); ok && len(a.Topics) > 0 {
@@ -225,11 +228,11 @@ func printMembers(c *call, g kadm.DescribedGroupLag) {
 				for i, p := range slices.Sorted(slices.Values(t.Partitions)) {
 					ids[i] = strconv.Itoa(int(p))
 				}
-				parts = append(parts, t.Topic+"("+strings.Join(ids, ",")+")")
+				parts = append(parts, fmt.Sprintf(byRelease("%s(%s)", "%s:%s"), t.Topic, strings.Join(ids, ",")))
 			}
-			assigned = strings.Join(parts, ", ")
+			assigned = strings.Join(parts, byRelease(", ", ";"))
 		}
-		row(g.Group, m.MemberID, deref(m.InstanceID), m.ClientHost, m.ClientID, strconv.Itoa(n), assigned)
+		row(g.Group, m.MemberID, deref(m.InstanceID), m.ClientHost, m.ClientID, strconv.Itoa(n), byRelease(assigned, fmt.Sprintf(epochs, "-", assigned, "-", "-")))
 	}
 	c.printf("\n")
 }
@@ -240,7 +243,7 @@ func printState(c *call, g kadm.DescribedGroupLag) {
 	group := max(wideGroup, len(g.Group))
 	row := func(a, b, x, d, e string) { c.printf("\n%-*s %-*s %-20s %-15s %s", group, a, width, b, x, d, e) }
 	row("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS")
-	row(g.Group, coordinator, g.Protocol, g.State, strconv.Itoa(len(g.Members)))
+	row(g.Group, coordinator, cmp.Or(g.Protocol, byRelease("", "-")), g.State, strconv.Itoa(len(g.Members)))
 	c.printf("\n")
 }
 
@@ -251,12 +254,13 @@ func deleteGroups(c *call) error {
 	}
 	var gone, failed []string
 	for _, name := range names {
+		awaitCoordinators(c, c.adm.FindGroupCoordinators, name)
 		resp, err := c.adm.DeleteGroup(c, name)
 		if err != nil && resp.Err == nil {
 			resp.Err = err
 		}
 		if resp.Err != nil {
-			failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: java.util.concurrent.ExecutionException: %s", name, exception(resp.Err, "")))
+			failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: %s%s", name, byRelease("java.util.concurrent.ExecutionException: ", ""), exception(resp.Err, "")))
 			continue
 		}
 		gone = append(gone, fmt.Sprintf("'%s'", name))
@@ -312,8 +316,10 @@ func deleteOffsets(c *call) error {
 		c.printf("\nError: Deletion of offsets failed due to %s\n", exception(err, ""))
 		return nil
 	}
-	if resp.Error() == nil {
-		c.printf("Request succeed for deleting offsets with topic %s group %s\n", strings.Join(topicsOf(set), ","), group)
+	if resp.Error() == nil && likeKafka4() {
+		c.printf("Request succeeded for deleting offsets from group %s.\n", group)
+	} else if resp.Error() == nil {
+		c.printf("Request succeed for deleting offsets with topic %s group %s\n", strings.Join(set.Topics(), ","), group)
 	} else {
 		c.printf("\nError: Encountered some partition level error, see the follow-up details:\n")
 	}
@@ -324,14 +330,20 @@ func deleteOffsets(c *call) error {
 			if err := resp[t.Topic][p]; err != nil {
 				status = "Error: " + exception(err, "")
 			}
-			c.printf("\n%-*s %-15d %-15s", 30, t.Topic, p, status)
+			c.printf("%s%-*s %-15d %-15s", c.rowStart(), 30, t.Topic, p, status)
 		}
 	}
 	c.printf("\n")
 	return nil
 }
 
-func topicsOf(set kadm.TopicsSet) []string { return set.Topics() }
+// rowStart returns the text before each row of changed offsets. Kafka 3.9.1 prints all rows on one line.
+func (c *call) rowStart() string {
+	if keepsMistakes(c.stdout) {
+		return ""
+	}
+	return "\n"
+}
 
 // resetRow is a new offset.
 type resetRow struct {
@@ -356,6 +368,7 @@ func resetOffsets(c *call) error {
 	}
 	var rows []resetRow
 	for _, group := range groups {
+		awaitCoordinators(c, c.adm.FindGroupCoordinators, group)
 		described, err := c.adm.DescribeGroups(c, group)
 		if err != nil && len(described) == 0 {
 			return err
@@ -391,7 +404,7 @@ func resetOffsets(c *call) error {
 	}
 	c.printf("\n%-30s %-30s %-10s %-15s", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
 	for _, r := range rows {
-		c.printf("\n%-30s %-30s %-10d %-15d", r.group, r.topic, r.partition, r.offset)
+		c.printf("%s%-30s %-30s %-10d %-15d", c.rowStart(), r.group, r.topic, r.partition, r.offset)
 	}
 	c.printf("\n")
 	return nil
@@ -441,8 +454,12 @@ func planReset(c *call, group, scenario string) ([]resetRow, error) {
 				return nil, says("Error: Executing consumer group command failed due to partition %s-%d does not exist", t.Topic, p)
 			}
 			now := int64(-1)
-			if o, ok := committed.Lookup(t.Topic, p); ok {
+			o, ok := committed.Lookup(t.Topic, p)
+			if ok {
 				now = o.At
+			}
+			if err := cmp.Or(start.Err, end.Err, o.Err); err != nil { // a commit of -1 would discard the group's offset
+				return nil, says("Error: Executing consumer group command failed due to %s", exception(err, ""))
 			}
 			offset, checked := target(t.Topic, p, start.Offset, end.Offset, now)
 			if checked {
@@ -494,7 +511,7 @@ func (c *call) target(scenario string, topics []string) (func(topic string, p in
 			return o.Offset, false
 		}
 		return end, false
-	}, err
+	}, cmp.Or(err, after.Error())
 }
 
 var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)

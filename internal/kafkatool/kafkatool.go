@@ -1,6 +1,6 @@
 // Package kafkatool has Kafka's command line tools under their own names, such as kafka-configs.sh. They accept the
 // options of the tools of Apache Kafka 3.9, print the same text and return the same exit codes. So scripts need no
-// change.
+// change. An environment variable selects the texts of Kafka 4.1 instead.
 package kafkatool
 
 import (
@@ -34,7 +34,7 @@ type tool struct {
 
 // tools lists all tools.
 func tools() []tool {
-	return []tool{topicsCommand, configsTool, groupsTool, getOffsetsTool, electionTool, deleteRecordsTool, logDirsTool, apiVersionsTool, aclsTool,
+	return []tool{topicsCommand, configsTool, groupsTool, allGroupsTool, getOffsetsTool, electionTool, deleteRecordsTool, logDirsTool, apiVersionsTool, aclsTool,
 		reassignTool, consoleProducerTool, consoleConsumerTool, transactionsTool, clusterTool,
 		dumpLogTool, producerPerfTool, consumerPerfTool, tokensTool, featuresTool, quorumTool, clientMetricsTool}
 }
@@ -96,6 +96,10 @@ const defaultTimeout = 60 * time.Second
 
 // Main runs a tool with its arguments and returns the exit code.
 func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	if err := checkRelease(); err != nil {
+		fmt.Fprintln(stderr, err)
+		return 1
+	}
 	t := find(name)
 	if t.main != nil {
 		return t.main(ctx, args, stdin, stdout, stderr)
@@ -107,7 +111,7 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 		return 0
 	}
 	if err == nil && parsed.has("version") {
-		fmt.Fprintln(stdout, "3.9.1")
+		fmt.Fprintln(stdout, byRelease("3.9.1", "4.1.0"))
 		return 0
 	}
 	if err == nil && !t.local {

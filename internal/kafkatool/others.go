@@ -181,7 +181,7 @@ var (
 		return exit(1)
 	}, options: []option{bootstrapOption, configOption, {name: "status", help: "Accepted."}, {name: "replication", help: "Accepted."}}}
 	clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
-		const text = "The node does not support LIST_CLIENT_METRICS_RESOURCES"
+		text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
 		c.printf("Error while executing client metrics command : %s\n", text)
 		c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
 		return exit(1)

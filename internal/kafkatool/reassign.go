@@ -66,7 +66,7 @@ func reassign(c *call) error {
 	if err == nil || errors.As(err, &code) || errors.As(err, &wrong) {
 		return err
 	}
-	c.printf("Error: %v\norg.apache.kafka.server.common.AdminCommandFailedException: %v\n", err, err)
+	c.printf("Error: %v\n%s: %v\n", err, serverError("AdminCommandFailedException"), err)
 	return exit(1)
 }
 

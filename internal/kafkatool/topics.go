@@ -162,8 +162,11 @@ func (t *topicsTool) matching(ctx context.Context) ([]string, error) {
 func (t *topicsTool) matchingOrFail(ctx context.Context) ([]string, error) {
 	names, err := t.matching(ctx)
 	if err == nil && len(names) == 0 && t.opts.value("topic") != "" && !t.opts.has("if-exists") {
-		// Kafka 3.9 prints "Topic 'Optional[name]' ..." here by mistake.
-		err = illegalArgument("Topic '%s' does not exist as expected", t.opts.value("topic"))
+		name := t.opts.value("topic")
+		if keepsMistakes(t.stdout) {
+			name = "Optional[" + name + "]"
+		}
+		err = illegalArgument("Topic '%s' does not exist as expected", name)
 	}
 	return names, err
 }

@@ -130,19 +130,9 @@ func runOn(t *testing.T, f *fakeCluster, args []string) outcome {
 	return outcome{exit, stdout.String(), stderr.String()}
 }
 
-// want is the recorded outcome in our form: with the fixed quirk of 3.9, and the time of the test's clock.
+// want returns the recorded outcome with the time of the test's clock.
 func (r recorded) want() outcome {
-	plain := func(s string) string {
-		for {
-			before, rest, found := strings.Cut(s, "Optional[")
-			if !found {
-				return s
-			}
-			name, after, _ := strings.Cut(rest, "]'")
-			s = before + name + "'" + after
-		}
-	}
-	o := outcome{r.Exit, plain(r.Stdout), plain(r.Stderr)}
+	o := outcome{r.Exit, r.Stdout, r.Stderr}
 	if r.Stderr != "" {
 		o.stderr = "[1970-01-01 00:00:00,000] " + o.stderr + "\n (org.apache.kafka.tools.TopicCommand)\n"
 	}

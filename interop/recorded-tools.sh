@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Runs the recorded steps of Kafka's tools 3.9.1 and 4.1.0 with klamm's tools, against Kafka 3.9.1 and against klamm.
+# Usage: recorded-tools.sh KLAMM PEERS. PEERS is the folder with the recordings and the script that starts clusters.
+set -euo pipefail
+klamm=$(realpath "$1") peers=$(realpath "$2") port=${PORT:-21000} dir=$(mktemp -d) failed=0
+trap 'bash "$peers/cluster.sh" stop "$dir/cluster" >/dev/null; rm -rf "$dir"' EXIT
+mkdir "$dir/bin"
+"$klamm" links "$dir/bin" >/dev/null
+printf '#!/bin/bash\nexec bash %q "$@"\n' "$peers/tools/kafka-bin/bin/zookeeper-shell.sh" >"$dir/bin/zookeeper-shell.sh"
+chmod +x "$dir/bin/zookeeper-shell.sh"
+
+# compare BROKERS RELEASE RECORDING ZOOKEEPER DIFFERENT runs the steps. Exactly the steps in DIFFERENT must differ.
+compare() {
+	local recording=$peers/baseline/GOLDEN.$3.txt different
+	: >"$dir/rows"
+	KLAMM_KAFKA_TOOLS=$2 KV=$3 ZK=$4 K=$dir/bin OUT=$dir/out EXPECT=$recording TSV=$dir/rows LOG=$dir/log \
+		BOOT=127.0.0.1:$((port + 10)),127.0.0.1:$((port + 20)),127.0.0.1:$((port + 30)) python3 "$peers/run/cli_golden.py"
+	different=$(awk -F '\t' '$1 != "PASS" { print $2 }' "$dir/rows" | paste -sd ,)
+	echo "texts of $2 against $1: $(grep -c ^PASS "$dir/rows") of $(wc -l <"$dir/rows") steps are equal. Different: ${different:-none}"
+	if [ "$different" != "$5" ]; then
+		diff -U1 -F '^###' "$recording" "$dir/out" || true
+		failed=1
+	fi
+}
+
+KLAMM= bash "$peers/cluster.sh" start cli-golden "$dir/cluster" "$port" >/dev/null
+compare Kafka 3.9 39 "127.0.0.1:$port" ""
+compare Kafka 4.1 43 "" ""
+bash "$peers/cluster.sh" stop "$dir/cluster" wipe >/dev/null
+
+# These steps show the brokers' intended differences (docs/compatibility.md), also with Kafka's own tools.
+KLAMM=$klamm KLAMM_ZK=1 bash "$peers/cluster.sh" start cli-golden "$dir/cluster" "$port" >/dev/null
+compare klamm 3.9 39 "127.0.0.1:$port" "api-versions,zk /brokers/ids/B"
+compare klamm 4.1 43 "" "api-versions"
+exit $failed
