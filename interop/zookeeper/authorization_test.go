@@ -156,6 +156,12 @@ func (p *authorizerPair) changeRules(rng *rand.Rand) string {
 			r.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
 		}
 		create.Creations = append(create.Creations, r)
+		if r.ResourceType == kmsg.ACLResourceTypeCluster && r.Operation == kmsg.ACLOperationAlter && r.PermissionType == kmsg.ACLPermissionTypeDeny {
+			// Beside a rule that allows ALL, CLUSTER_ACTION alone would decide about WriteTxnMarkers; see supported.
+			also := r
+			also.Operation = kmsg.ACLOperationClusterAction
+			create.Creations = append(create.Creations, also)
+		}
 		fmt.Fprintln(&text, r.PermissionType, r.Principal, r.Host, r.Operation, r.ResourceType, r.ResourcePatternType, r.ResourceName)
 	}
 	for _, c := range p.clusters {
