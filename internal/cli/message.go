@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -44,6 +45,7 @@ a JSON value.`,
 				f.Int("limit", 0, "stop after this many records")
 				f.String("filter", "", "only records for which this expression is true")
 				f.String("format", "", "text for each record")
+				f.String("registry", "", "show Avro and Protobuf as JSON, with the schema registry at this URL")
 				f.Bool("committed", false, "leave out records of open and aborted transactions")
 			}},
 	}
@@ -192,6 +194,10 @@ func consume(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
+	decoder, err := newDecoder(in)
+	if err != nil {
+		return nil, err
+	}
 	out := bufio.NewWriterSize(in.Stdout, 64<<10)
 	write, err := recordWriter(in, out)
 	if err != nil {
@@ -200,7 +206,7 @@ func consume(in *input) (*result, error) {
 	limit, looked, shown := in.num("limit"), 0, 0
 	err = in.client.Consume(in, read, func(r *ops.Record) bool {
 		looked++
-		if !keep(r) {
+		if decoder.decode(r); !keep(r) {
 			return true
 		}
 		write(r)
@@ -213,7 +219,7 @@ func consume(in *input) (*result, error) {
 		return limit == 0 || shown < limit
 	})
 	if flushErr := out.Flush(); err == nil {
-		err = flushErr
+		err = cmp.Or(flushErr, decoder.err())
 	}
 	if err == nil && in.Terminal && shown == 0 {
 		if looked > 0 {

@@ -36,6 +36,7 @@ type answer struct {
 	Problem     string   // the question makes no sense
 	Matches     []string // existing topics or groups with the name
 	Count       int
+	Uses        ops.RuleUses
 	Connections int // that the principal has now
 }
 
@@ -120,6 +121,9 @@ func access(r *request) (any, error) {
 	}
 	if form.Get("remove") != "" {
 		p.Remove = a
+		if cluster, err := r.client.Cluster(r); err == nil {
+			a.Uses = r.client.RuleUses(r.part, a.Rule, cluster.Brokers)
+		}
 		for _, c := range connections {
 			if c.Principal == a.Rule.Principal {
 				a.Connections += c.Count

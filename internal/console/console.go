@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"klamm/internal/ops"
+	"klamm/internal/schemas"
 	turns "klamm/internal/wait" // the templates have a function wait
 )
 
@@ -38,6 +39,8 @@ type Options struct {
 	Changes bool
 	// Masks are the entries of web.mask.
 	Masks []string
+	// Registry is the address of a schema registry, or "".
+	Registry string
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
 	Engine   string // the coordination engine, in readable form
@@ -61,6 +64,7 @@ type Server struct {
 	sessions sessions
 	links    links
 	levels   changedLevels
+	registry *schemas.Registry // nil for none
 	masks    []mask
 	tails    atomic.Int32 // open ones
 	logins   *turns.Turns // see logIn
@@ -77,6 +81,9 @@ func New(o Options) (*Server, error) {
 		s.provider = &signIn{Provider: o.Provider}
 	}
 	var err error
+	if s.registry, err = schemas.NewRegistry(o.Registry); err != nil {
+		return nil, fmt.Errorf("web.schema.registry.url: %w", err)
+	}
 	if s.masks, err = parseMasks(o.Masks); err != nil {
 		return nil, err
 	}

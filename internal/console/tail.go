@@ -26,11 +26,12 @@ type tail struct {
 	limit int
 	as    string // see topicPage.As
 	seen  int    // records since the last take
-	kept  []*ops.Record
+	kept  []*shownRecord
 }
 
 // add keeps the newest records, so a topic that is written fast needs no memory.
-func (t *tail) add(rec *ops.Record) {
+func (t *tail) add(rec *shownRecord) {
+	rec.trim()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.seen++
@@ -40,7 +41,7 @@ func (t *tail) add(rec *ops.Record) {
 	t.kept = append(t.kept, rec)
 }
 
-func (t *tail) take() (kept []*ops.Record, seen int) {
+func (t *tail) take() (kept []*shownRecord, seen int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	kept, seen = t.kept, t.seen
@@ -76,8 +77,8 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- se.client.Consume(ctx, ops.Read{Topic: r.PathValue("topic"), Partition: -1, Offset: -1, Follow: true, New: true}, func(rec *ops.Record) bool {
-			if hidden.apply(rec); keep(rec) {
-				t.add(rec)
+			if shown := s.decode(ctx, rec, hidden, t.as); keep(&shown.Record) {
+				t.add(shown)
 			}
 			return true
 		})

@@ -54,6 +54,7 @@ type message struct {
 	Tombstone  bool
 	Producer   string // id and epoch of an idempotent producer; "" for others
 	Batch      string
+	Schema     string
 	Again      string // the query that fills the form for a new record with this one; "" if that is not possible
 	ReadBy     string // the groups that have read it, and those that have not; "" if unknown
 }
@@ -197,9 +198,9 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	look := func(rec *ops.Record) bool { // returns false at a limit
 		p.Looked++
 		p.Reached = rec.Timestamp
-		if hidden.apply(rec); keep(rec) {
-			m := messageOf(rec, max(min(valueOpened, room), valueShown), p.As)
-			if r.o.Changes && !p.Hidden {
+		if shown := r.decode(r, rec, hidden, p.As); keep(&shown.Record) {
+			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
+			if r.o.Changes && !p.Hidden && shown.schema == "" {
 				m.Again = againOf(rec)
 			}
 			room -= len(m.Pretty)
@@ -267,9 +268,9 @@ func isText(b []byte) bool {
 }
 
 // messageOf returns a record with at most so many letters of its value. For as, see topicPage.As.
-func messageOf(rec *ops.Record, opened int, as string) message {
+func messageOf(rec *shownRecord, opened int, as string) message {
 	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: cut(string(rec.Key), valueShown), Value: cut(string(rec.Value), valueShown),
-		Bytes: ops.Bytes(len(rec.Key) + len(rec.Value)), Tombstone: rec.Value == nil}
+		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil}
 	switch {
 	case as == "hex", as == "" && !isText(rec.Value):
 		m.Value = fmt.Sprintf("% x", rec.Value[:min(len(rec.Value), valueShown/3)])

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/console"
 	"klamm/internal/ops"
@@ -52,11 +54,15 @@ func signIn(t *testing.T) *signedIn {
 	p, err := s.admin.Producer(t.Context(), "orders", -1)
 	s.check(err)
 	p.Produce(t.Context(), kgo.StringRecord(`{"card":"visa4111","total":7}`), func(*kgo.Record, error) {})
+	p.Produce(t.Context(), kgo.StringRecord("\x00\x00\x00\x00\x01\x0avisa5\x54"), func(*kgo.Record, error) {})
+	registry := srfake.New()
+	t.Cleanup(registry.Close)
+	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type":"record","name":"Order","fields":[{"name":"card","type":"string"},{"name":"total","type":"int"}]}`})
 	s.check(p.Close(t.Context()))
 	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "orders"},
 		{Principal: "User:anna", Operation: "alter-configs", Kind: "cluster", Name: "kafka-cluster"}}))
 	s.check(s.admin.SetPassword(t.Context(), "anna", "first", false))
-	s.console, err = console.New(console.Options{NeedsLogin: true, Changes: true, Masks: []string{"ord*:card"}, Log: slog.New(slog.DiscardHandler), Now: time.Now,
+	s.console, err = console.New(console.Options{NeedsLogin: true, Changes: true, Masks: []string{"ord*:card"}, Registry: registry.URL(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
 		Connect: func(ctx context.Context, l console.Login) (*ops.Client, error) {
 			return ops.Open(ctx, addr, kgo.SASL(scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()))
 		}})
@@ -145,5 +151,33 @@ func TestTheConsoleRestoresALogLevelAfterASignOut(t *testing.T) {
 	}
 	if s.console.Tidy(t.Context(), time.Now().Add(10*time.Minute)); level() != before {
 		t.Errorf("%s, want %s", level(), before)
+	}
+}
+
+func TestTheConsoleFiltersAndMasksTheFieldsOfAvroRecords(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	if page := s.get("/topics/orders?filter=total%3D%3D42"); !strings.Contains(page, "Avro schema 1") || strings.Contains(page, "visa") {
+		t.Error(mainPart(page))
+	}
+	if page := s.get("/topics/orders?as=text"); strings.Contains(page, "visa") {
+		t.Errorf("the stored bytes reveal the field: %s", mainPart(page))
+	}
+}
+
+func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	const removal = "/access?remove=1&who=anna&may=read&kind=topic&name="
+	if page := s.get(removal + "orders"); !strings.Contains(page, "Not all brokers report") {
+		t.Errorf("without DESCRIBE on the cluster: %s", mainPart(page))
+	}
+	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "describe", Kind: "cluster", Name: "kafka-cluster"},
+		{Principal: "User:anna", Operation: "read", Kind: "topic", Name: "other"}}))
+	s.get("/topics/orders")
+	for topic, want := range map[string]string{"orders": "It was last used by anna just now.", "other": "Nobody has used it since"} {
+		if page := s.get(removal + topic); !strings.Contains(page, want) {
+			t.Errorf("%s: %s", topic, mainPart(page))
+		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"klamm/internal/loglevel"
 	"klamm/internal/ops"
 	"klamm/internal/quota"
+	"klamm/internal/security/acl"
+	"klamm/internal/security/authorizer"
 	"klamm/internal/trash"
 	"klamm/internal/web"
 	"klamm/internal/wire"
@@ -31,8 +33,9 @@ type ownRequests struct {
 	logs        *commitlog.Manager
 	trash       *trash.Trash
 	controller  *driver.Driver
-	resources   *web.Resources // answers all other paths, which are those of the web API
-	webAddress  string         // for other brokers
+	resources   *web.Resources         // answers all other paths, which are those of the web API
+	webAddress  string                 // for other brokers
+	rules       *authorizer.Authorizer // nil for none
 	started     time.Time
 	connections func() []*wire.Conn
 	writers     func(topic string) []klammapi.Writer
@@ -46,12 +49,14 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	switch change := o.resources.Change(r.Path); {
 	case change != nil:
 		return o.change(ctx, r, change)
-	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections"}, r.Path):
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses"}, r.Path):
 		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
 	case r.Path == "/ages":
 		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
 	case r.Path == "/connections":
 		return klammapi.Answer(o.clients(), nil)
+	case r.Path == "/rule-uses" && o.rules != nil:
+		return klammapi.Answer(o.ruleUses(r.Body))
 	case r.Path == "/trash/purge":
 		return klammapi.Answer(o.purge(ctx, r))
 	case r.Path == "/audit":
@@ -94,6 +99,12 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		return klammapi.Answer(o.writers(topic), nil)
 	}
 	return o.resources.Answer(ctx, r.Path, r.Sees)
+}
+
+func (o *ownRequests) ruleUses(body []byte) (ops.RuleUses, error) {
+	var rule acl.Binding
+	err := json.Unmarshal(body, &rule)
+	return ops.RuleUses{Ago: o.rules.Uses(rule), Known: time.Since(o.started)}, err
 }
 
 // heldTopics returns the topics that keep all their records and pass sees.

@@ -26,6 +26,7 @@ type Console struct {
 	Mechanisms []string
 	TLS        func() *tls.Config // makes the configuration of a client; nil without TLS
 	Changes    bool               // people may change topics and groups
+	Registry   string             // web.schema.registry.url
 	Masks      []string           // the entries of web.mask
 	Provider   *Provider          // where people can sign in instead; nil for none
 }
@@ -42,7 +43,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 		s.o.Log.Warn("everybody who can connect to the web address can change topics and groups, because clients need no login and web.access is full", "web", addr)
 	}
 	return console.New(console.Options{
-		Connect: c.connect, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Provider: c.Provider,
+		Connect: c.connect, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider,
 		Engine: s.o.Broker.Coordination, Version: s.o.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }

@@ -8,11 +8,17 @@ import (
 
 // Rules is every rule of a cluster, indexed for decisions. It is immutable; the zero value has none.
 type Rules struct {
+	// NewObserver returns the observer of a new rule. It may be nil.
+	NewObserver func() Observer
+
 	entries map[Pattern][]Entry
 	index   map[ruleKey][]rule
 	// lengths are the distinct lengths, in bytes, of the prefixed patterns' names of each type, ascending.
 	lengths [resourceTypesEnd][]int
 }
+
+// Observer is notified when Decide follows a rule.
+type Observer interface{ Decided(principal string) }
 
 type ruleKey struct {
 	pattern   Pattern
@@ -21,22 +27,27 @@ type ruleKey struct {
 
 // rule is an Entry, prepared for decisions.
 type rule struct {
-	host  hostMatcher
-	op    Operation
-	deny  bool
-	entry *Entry
+	host     hostMatcher
+	op       Operation
+	deny     bool
+	entry    *Entry
+	observer Observer
 }
 
 // With returns rules in which each of the given patterns has the given entries and no others. A pattern without entries
 // is removed.
 func (r *Rules) With(changed map[Pattern][]Entry) *Rules {
-	next := &Rules{entries: maps.Clone(r.entries), index: maps.Clone(r.index), lengths: r.lengths}
+	next := &Rules{NewObserver: r.NewObserver, entries: maps.Clone(r.entries), index: maps.Clone(r.index), lengths: r.lengths}
 	if next.entries == nil {
 		next.entries, next.index = map[Pattern][]Entry{}, map[ruleKey][]rule{}
 	}
 	prefixesChanged := false
 	for p, entries := range changed {
+		observers := map[Entry]Observer{}
 		for _, e := range next.entries[p] {
+			for _, x := range next.index[ruleKey{p, e.Principal}] {
+				observers[*x.entry] = x.observer
+			}
 			delete(next.index, ruleKey{p, e.Principal})
 		}
 		prefixesChanged = prefixesChanged || p.Kind == Prefixed
@@ -49,7 +60,10 @@ func (r *Rules) With(changed map[Pattern][]Entry) *Rules {
 		for i := range entries {
 			e := &entries[i]
 			k := ruleKey{p, e.Principal}
-			next.index[k] = append(next.index[k], rule{newHostMatcher(e.Host), e.Operation, e.Permission == Deny, e})
+			if observers[*e] == nil && r.NewObserver != nil {
+				observers[*e] = r.NewObserver()
+			}
+			next.index[k] = append(next.index[k], rule{newHostMatcher(e.Host), e.Operation, e.Permission == Deny, e, observers[*e]})
 		}
 	}
 	if prefixesChanged {
@@ -74,6 +88,16 @@ func (r *Rules) indexPrefixes() {
 // Entries returns the rules of one pattern. The caller must not change them.
 func (r *Rules) Entries(p Pattern) []Entry { return r.entries[p] }
 
+// ObserverOf returns the observer of a rule, or nil.
+func (r *Rules) ObserverOf(b Binding) Observer {
+	for _, x := range r.index[ruleKey{b.Pattern, b.Principal}] {
+		if *x.entry == b.Entry {
+			return x.observer
+		}
+	}
+	return nil
+}
+
 // Patterns returns the patterns that have rules, in no particular order.
 func (r *Rules) Patterns() []Pattern { return slices.Collect(maps.Keys(r.entries)) }
 
@@ -94,7 +118,11 @@ const (
 // rules that allow. Some operations imply DESCRIBE or DESCRIBE_CONFIGS. Decide does not allocate.
 func (r *Rules) Decide(principal, host string, op Operation, t ResourceType, name string) Verdict {
 	d := decision{rules: r, principal: principal, client: client{host: host}, op: op}
-	return d.decide(t, name)
+	verdict := d.decide(t, name)
+	if o := d.by().observer; o != nil {
+		o.Decided(principal)
+	}
+	return verdict
 }
 
 // Explain returns the verdict of Decide and the rule that it follows from. The rule is nil if no rule allows or denies
@@ -102,10 +130,7 @@ func (r *Rules) Decide(principal, host string, op Operation, t ResourceType, nam
 func (r *Rules) Explain(principal, host string, op Operation, t ResourceType, name string) (Verdict, *Binding) {
 	d := decision{rules: r, principal: principal, client: client{host: host}, op: op}
 	verdict := d.decide(t, name)
-	by := d.allowed
-	if d.denied.entry != nil {
-		by = d.denied
-	}
+	by := d.by()
 	if by.entry == nil {
 		return verdict, nil
 	}
@@ -123,8 +148,16 @@ type decision struct {
 
 // reason is the first rule that allows or denies; entry is nil for none.
 type reason struct {
-	pattern Pattern
-	entry   *Entry
+	pattern  Pattern
+	entry    *Entry
+	observer Observer
+}
+
+func (d *decision) by() *reason {
+	if d.denied.entry != nil {
+		return &d.denied
+	}
+	return &d.allowed
 }
 
 func (d *decision) decide(t ResourceType, name string) Verdict {
@@ -168,7 +201,7 @@ func (d *decision) apply(p Pattern, rules []rule) {
 			applies, result = x.op == d.op || x.op == All, &d.denied
 		}
 		if applies && result.entry == nil && x.host.matches(&d.client) {
-			*result = reason{p, x.entry}
+			*result = reason{p, x.entry, x.observer}
 		}
 	}
 }

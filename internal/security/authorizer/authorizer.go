@@ -43,11 +43,11 @@ func New(o Options) *Authorizer {
 	for _, u := range o.SuperUsers {
 		a.superUsers[u] = true
 	}
-	a.rules.Store(&acl.Rules{})
+	a.rules.Store(&acl.Rules{NewObserver: func() acl.Observer { return new(ruleUses) }})
 	return a
 }
 
-// Allows reports whether a principal at a host may do an operation on a resource. It does not allocate.
+// Allows reports whether a principal at a host may do an operation on a resource. It rarely allocates.
 func (a *Authorizer) Allows(principal, host string, op acl.Operation, t acl.ResourceType, name string) bool {
 	if a.superUsers[principal] {
 		return true

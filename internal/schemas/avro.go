@@ -1,0 +1,107 @@
+package schemas
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+// compileAvro compiles the last source. The others are its references.
+func compileAvro(sources []source) (*schema, error) {
+	var cache avro.SchemaCache
+	var compiled *avro.Schema
+	g := avroGrowth{named: map[string]avroCost{}}
+	for _, s := range sources {
+		var err error
+		if compiled, err = cache.Parse(s.text); err != nil {
+			return nil, err
+		}
+		g.repeated(compiled.Root(), 1)
+	}
+	return &schema{format: "Avro", growth: g.most, toJSON: func(data []byte) ([]byte, error) {
+		var value any
+		rest, err := compiled.Decode(data, &value, avro.TaggedUnions()) // keeps the branch that the producer chose
+		if err != nil {
+			return nil, err
+		}
+		if len(rest) > 0 {
+			return nil, fmt.Errorf("%d bytes are left over", len(rest))
+		}
+		return compiled.EncodeJSON(value)
+	}}, nil
+}
+
+// avroCost has the memory for a decoded value, and the least bytes that encode it. Both exclude the contents of
+// arrays, maps and unions.
+type avroCost struct{ memory, bytes int }
+
+// avroGrowth determines schema.growth. Avro encodes null, records and names without any bytes, so a small record can
+// become very large.
+type avroGrowth struct {
+	named  map[string]avroCost // the worst case of all types with a name, in any namespace
+	inside []string            // the records around the present type, up to an array, a map or a union
+	most   int
+}
+
+// repeated notes a type of which the data decides how often it occurs. Each occurrence has a prefix of some bytes.
+func (g *avroGrowth) repeated(n *avro.SchemaNode, prefix int) {
+	defer func(inside []string) { g.inside = inside }(g.inside)
+	g.inside = nil
+	if c := g.cost(n); c.bytes+prefix == 0 || c.memory >= maxDecoded {
+		g.most = maxDecoded
+	} else {
+		g.most = max(g.most, c.memory/(c.bytes+prefix)+1)
+	}
+}
+
+func (g *avroGrowth) cost(n *avro.SchemaNode) avroCost {
+	c := avroCost{valueCost + max(n.Scale, 0), 1}
+	switch n.Type {
+	case "null":
+		c.bytes = 0
+	case "array":
+		g.repeated(n.Items, 0)
+	case "map":
+		g.repeated(n.Values, 1)
+	case "union":
+		for i := range n.Branches {
+			g.repeated(&n.Branches[i], 1)
+		}
+	case "fixed":
+		c.bytes = min(n.Size, 1)
+		g.define(n.Name, c)
+	case "enum":
+		for _, symbol := range n.Symbols {
+			c.memory = max(c.memory, valueCost+len(symbol))
+		}
+		g.define(n.Name, c)
+	case "record", "error":
+		c.bytes, g.inside = 0, append(g.inside, shortName(n.Name))
+		for i := range n.Fields {
+			field := g.cost(&n.Fields[i].Type)
+			c = avroCost{min(c.memory+len(n.Fields[i].Name)+field.memory, maxDecoded), min(c.bytes+field.bytes, maxDecoded)}
+		}
+		g.inside = g.inside[:len(g.inside)-1]
+		g.define(n.Name, c)
+		g.most = max(g.most, c.memory/max(c.bytes, 1)) // the record may contain itself
+	default:
+		if slices.Contains(g.inside, shortName(n.Type)) { // such a record has no end
+			return avroCost{memory: maxDecoded}
+		}
+		if known, ok := g.named[shortName(n.Type)]; ok {
+			return known
+		}
+	}
+	return c
+}
+
+func (g *avroGrowth) define(name string, c avroCost) {
+	if other, ok := g.named[shortName(name)]; ok {
+		c = avroCost{max(c.memory, other.memory), min(c.bytes, other.bytes)}
+	}
+	g.named[shortName(name)] = c
+}
+
+func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }

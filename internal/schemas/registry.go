@@ -1,0 +1,212 @@
+// Package schemas converts records in Avro or Protobuf to JSON, with the schemas of a schema registry.
+//
+// Such a record begins with a zero byte and the id of its schema, as Confluent's serializers write it. Brokers run this
+// code for the console, and clients choose both records and schemas. So all sizes are limited.
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+const (
+	maxSchemaBytes = 1 << 20 // of the text of a schema with its references, and of all schemas in the cache
+	minSchemaBytes = 1 << 10 // that an entry of the cache counts as
+	maxReferences  = 100
+	maxDecoded     = 32 << 20 // the estimated memory for one record
+	valueCost      = 64       // the estimated memory for one decoded value, without its name
+
+	fetchTimeout = 2 * time.Second
+	// Other binary data can look like a schema id. After maxFailures, the registry is not asked until failuresKept has
+	// passed since the first one.
+	maxFailures  = 20
+	failuresKept = 10 * time.Second
+)
+
+// schema decodes the records of one schema id.
+type schema struct {
+	format string
+	growth int // the most memory that one byte of a record needs when it is decoded
+	toJSON func(data []byte) ([]byte, error)
+}
+
+// Registry is a client of a schema registry, with a cache. It is safe for concurrent use.
+type Registry struct {
+	client *sr.Client
+	host   string
+
+	busy        chan struct{} // a lock for the fields below; it is held during IO
+	known       map[int]*schema
+	knownBytes  int
+	failed      map[int]error
+	paused      error // the reason why the registry is not asked now
+	failedSince time.Time
+}
+
+// NewRegistry returns a client for an address, which may have a user and a password. It returns nil for "".
+func NewRegistry(address string) (*Registry, error) {
+	if address == "" {
+		return nil, nil
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("the address of the schema registry must look like http://registry:8081") // err may have the password
+	}
+	opts := []sr.ClientOpt{sr.UserAgent("klamm"), sr.HTTPClient(&http.Client{Transport: limitedAnswers{}})}
+	if password, ok := u.User.Password(); ok {
+		opts = append(opts, sr.BasicAuth(u.User.Username(), password))
+	}
+	if u.User = nil; u.Path == "/" {
+		u.Path = ""
+	}
+	client, err := sr.NewClient(append(opts, sr.URLs(u.String()))...)
+	return &Registry{client: client, host: u.Host, busy: make(chan struct{}, 1), known: map[int]*schema{}, failed: map[int]error{}}, err
+}
+
+type limitedAnswers struct{}
+
+func (limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := http.DefaultTransport.RoundTrip(req)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaBytes)
+	}
+	return resp, err
+}
+
+// Decode returns a key or a value as JSON, and a description of its schema. It returns data unchanged if that names no
+// schema, if r is nil, and with an error.
+func (r *Registry) Decode(ctx context.Context, data []byte) (decoded []byte, description string, err error) {
+	if r == nil {
+		return data, "", nil
+	}
+	id, rest, err := new(sr.ConfluentHeader).DecodeID(data)
+	if err != nil || id == 0 { // small numbers in binary begin with zeros, too
+		return data, "", nil
+	}
+	defer func() {
+		if p := recover(); p != nil { // a mistake in a parser must not end a broker
+			decoded, description, err = data, "", fmt.Errorf("cannot decode with schema %d: %v", id, p)
+		}
+	}()
+	s, err := r.schema(ctx, id)
+	if err != nil {
+		return data, "", fmt.Errorf("cannot use schema %d of the registry at %s: %w", id, r.host, err)
+	}
+	description = fmt.Sprintf("%s schema %d", s.format, id)
+	if most := maxDecoded / s.growth; len(data) > most {
+		return data, "", fmt.Errorf("klamm decodes at most %d bytes with %s", most, description)
+	}
+	if decoded, err = s.toJSON(rest); err != nil {
+		return data, "", fmt.Errorf("cannot decode with %s: %w", description, err)
+	}
+	return decoded, description, nil
+}
+
+// schema returns a schema from the cache or the registry. The schema of an id never changes.
+func (r *Registry) schema(ctx context.Context, id int) (*schema, error) {
+	select {
+	case r.busy <- struct{}{}:
+		defer func() { <-r.busy }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if s := r.known[id]; s != nil {
+		return s, nil
+	}
+	if time.Since(r.failedSince) > failuresKept {
+		clear(r.failed)
+		r.paused = nil
+	}
+	if err := r.failed[id]; err != nil {
+		return nil, err
+	}
+	if r.paused != nil {
+		return nil, r.paused
+	}
+	s, size, err := r.fetch(ctx, id)
+	if err != nil {
+		if ctx.Err() == nil {
+			r.noteFailure(id, err)
+		}
+		return nil, err
+	}
+	if r.knownBytes += size; r.knownBytes > maxSchemaBytes {
+		clear(r.known)
+		r.knownBytes = size
+	}
+	r.known[id] = s
+	return s, nil
+}
+
+func (r *Registry) noteFailure(id int, err error) {
+	if len(r.failed) == 0 {
+		r.failedSince = time.Now()
+	}
+	r.failed[id] = err
+	if _, unreachable := errors.AsType[*url.Error](err); unreachable {
+		r.paused = err
+	} else if len(r.failed) >= maxFailures {
+		r.paused = errors.New("many other schemas have just failed; try again in some seconds")
+	}
+}
+
+// source is the text of a schema, and the name by which others refer to it.
+type source struct{ name, text string }
+
+// fetch reads and compiles a schema. It also returns its size for the cache.
+func (r *Registry) fetch(ctx context.Context, id int) (s *schema, size int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	found, err := r.client.SchemaByID(ctx, id)
+	if err != nil {
+		return nil, 0, err
+	}
+	if found.Type == sr.TypeJSON {
+		return &schema{format: "JSON", growth: 1, toJSON: func(data []byte) ([]byte, error) { return data, nil }}, minSchemaBytes, nil
+	}
+	c := collector{client: r.client, seen: map[string]bool{}}
+	if err := c.add(ctx, fmt.Sprint("schema-", id), found); err != nil {
+		return nil, 0, err
+	}
+	if found.Type == sr.TypeProtobuf {
+		s, err = compileProtobuf(ctx, c.sources)
+	} else {
+		s, err = compileAvro(c.sources)
+	}
+	return s, max(c.size, minSchemaBytes), err
+}
+
+// collector reads the references of a schema.
+type collector struct {
+	client  *sr.Client
+	seen    map[string]bool
+	sources []source // each after its references
+	size    int
+}
+
+func (c *collector) add(ctx context.Context, name string, s sr.Schema) error {
+	c.seen[name] = true
+	if c.size += len(s.Schema); c.size > maxSchemaBytes || len(c.seen) > maxReferences {
+		return fmt.Errorf("it has more than %d bytes or %d references", maxSchemaBytes, maxReferences)
+	}
+	for _, ref := range s.References {
+		if c.seen[ref.Name] {
+			continue
+		}
+		found, err := c.client.SchemaByVersion(ctx, ref.Subject, ref.Version)
+		if err != nil {
+			return err
+		}
+		if err := c.add(ctx, ref.Name, found.Schema); err != nil {
+			return err
+		}
+	}
+	c.sources = append(c.sources, source{name, s.Schema})
+	return nil
+}
