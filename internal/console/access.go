@@ -94,7 +94,9 @@ func access(r *request) (any, error) {
 		func() { p.Rules, errs[0] = r.client.Rules(r, "") },
 		func() { p.Users, errs[1] = r.client.Users(r) },
 		func() { quotas, errs[2] = r.client.Quotas(r) },
-		func() { changes, _ = r.client.Changes(r.part, 5*rowsShown) },
+		func() {
+			changes, _ = r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Refused: true})
+		},
 		func() {
 			if cluster, err := r.client.Cluster(r); err == nil {
 				connections = r.client.Connections(r.part, cluster.Brokers...)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -31,11 +32,9 @@ func wantText(t *testing.T, page string, texts ...string) {
 
 func TestABrokerThatIsAwayShowsWhatWaitsForIt(t *testing.T) {
 	three, other := int32(3), int32(1)
-	parts := []ops.PartitionState{
-		{Topic: "only-here", Leader: -1, Copies: ops.Brokers{3}, InSync: ops.Brokers{3}},
-		{Topic: "orders", Partition: 7, Leader: 1, Copies: ops.Brokers{3, 1}, InSync: ops.Brokers{1}},
-		{Topic: "elsewhere", Leader: 1, Copies: ops.Brokers{1, 2}, InSync: ops.Brokers{1}},
-	}
+	var parts ops.Waiting
+	parts.Offline.Add("only-here", 0)
+	parts.Behind.Add("orders", 7)
 	deletions := []ops.Deletion{{Topic: "going", Reasons: []ops.DeletionReason{{Broker: &three}}}, {Topic: "not-for-this-one", Reasons: []ops.DeletionReason{{Broker: &other}}}}
 	waits := waitsFor(3, parts, deletions, []ops.Leftover{{Broker: 3, Topic: "left"}})
 	if len(waits) != 4 || !waits[0].Bad || waits[1].Bad {
@@ -43,7 +42,7 @@ func TestABrokerThatIsAwayShowsWhatWaitsForIt(t *testing.T) {
 	}
 	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 3, Address: ops.AwayAddress, Copies: 2}}, Waits: waits}, false)
 	wantText(t, page, "only-here-0.", "orders-7.", "going.", "left.", "klamm broker forget 3")
-	for _, no := range []string{"elsewhere", "not-for-this-one", "Log dirs"} {
+	for _, no := range []string{"not-for-this-one", "Log dirs"} {
 		if strings.Contains(page, no) {
 			t.Errorf("the page has %q", no)
 		}
@@ -51,13 +50,21 @@ func TestABrokerThatIsAwayShowsWhatWaitsForIt(t *testing.T) {
 }
 
 func TestABrokerShowsItsPartitionsAndSettings(t *testing.T) {
-	parts := []ops.PartitionState{{Topic: "small", Leader: 1}, {Topic: "orders", Leader: 1}, {Topic: "orders", Partition: 1, Leader: 2}, {Topic: "orders", Partition: 2, Leader: 1}}
-	stored := []ops.StoredPartition{{Topic: "orders", Partition: 2, Bytes: 3 << 20}, {Topic: "orders", Bytes: 1 << 20}, {Topic: "orders", Partition: 1, Bytes: 1 << 20}, {Topic: "small", Bytes: 10}}
-	leads := led(1, parts, stored)
-	if len(leads) != 2 || leads[0].Topic != "orders" || leads[0].Partitions.String() != "0,2" || leads[0].Bytes != 4<<20 {
+	stored := ops.Storage{Dirs: []ops.LogDir{{Dir: "/data/a", Error: "disk failed"}}}
+	for i := range 40 {
+		stored.Add(ops.StoredPartition{Topic: fmt.Sprint("small-", i), Bytes: ops.Bytes(i)}, true)
+	}
+	for i := range int32(3) {
+		stored.Add(ops.StoredPartition{Topic: "orders", Partition: i, Bytes: ops.Bytes(i+1) << 20}, i != 1)
+	}
+	stored.Finish()
+	if largest := stored.Largest; len(largest) != 10 || largest[0].Partition != 2 || largest[9].Topic != "small-33" {
+		t.Errorf("largest: %+v", largest)
+	}
+	if leads := stored.Leads; leads[1].Topic != "small-39" || leads[0].Topic != "orders" || leads[0].Partitions.String() != "0,2" || leads[0].Bytes != 4<<20 {
 		t.Fatalf("leads: %+v", leads)
 	}
-	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 1, Address: "127.0.0.1:9092"}}, Runs: "klamm 1.0", Leads: leads, Largest: stored,
-		Dirs: []ops.LogDir{{Dir: "/data/a", Error: "disk failed"}}, Settings: []ops.Setting{{Key: "log.retention.ms", Value: "60000", Source: "file"}}}, false)
-	wantText(t, page, "klamm 1.0", "/data/a", "disk failed", "log.retention.ms", "file")
+	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 1, Address: "127.0.0.1:9092"}}, Runs: "klamm 1.0", Stored: stored,
+		Settings: []ops.Setting{{Key: "log.retention.ms", Value: "60000", Source: "file"}}}, false)
+	wantText(t, page, "klamm 1.0", "the largest 25 of 41 topics", "/data/a", "disk failed", "log.retention.ms", "file")
 }

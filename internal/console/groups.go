@@ -76,7 +76,7 @@ func (r *request) groupsWith(name string) (any, error) {
 		}
 	}, func() {
 		if name != "" {
-			changes, _ = r.client.Changes(r.part, 5*rowsShown) // the page is useful without them
+			changes, _ = r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: "group"}) // the page is useful without them
 		}
 	})
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -226,8 +227,8 @@ func protectPatterns(r *request, form url.Values) (string, string, error) {
 }
 
 func refusedDeletions(r *request) []klammapi.Change {
-	all, _ := r.client.Changes(r.part, rowsShown)
-	all = slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Refused == "" || !strings.HasPrefix(c.What, "delete topic") })
+	all, _ := r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
+	all = slices.DeleteFunc(all, func(c klammapi.Change) bool { return !strings.HasPrefix(c.What, "delete topic") })
 	return all[:min(len(all), refusedShown)]
 }
 
@@ -352,7 +353,11 @@ func moves(r *request) (any, error) {
 	return p, nil
 }
 
+// The numbers of rows on the page of the audit.
+const firstChanges, mostChanges = 30, 1000
+
 type auditPage struct {
+	More    string // the address of a longer list, or ""
 	Changes []klammapi.Change
 	Filter  string
 	Refused bool // only refused changes
@@ -361,13 +366,12 @@ type auditPage struct {
 
 func audit(r *request) (any, error) {
 	p := auditPage{Filter: r.query("filter"), Refused: r.query("refused") != "", Stored: r.client.AuditStored(r)}
-	all, err := r.client.Changes(r, 5*rowsShown)
-	for _, c := range all {
-		if (!p.Refused || c.Refused != "") && strings.Contains(strings.ToLower(c.By+" "+c.From+" "+c.Client+" "+c.What), strings.ToLower(p.Filter)) {
-			p.Changes = append(p.Changes, c)
-		}
+	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
+	shown = min(max(shown, firstChanges), mostChanges)
+	all, err := r.client.SelectChanges(r, klammapi.ChangeQuery{Last: shown + 1, Refused: p.Refused, Text: p.Filter})
+	if p.Changes = all[:min(len(all), shown)]; len(all) > shown && shown < mostChanges {
+		p.More = "/audit?" + queryOf(map[string]string{"filter": p.Filter, "refused": r.query("refused"), "last": strconv.Itoa(4 * shown)})
 	}
-	p.Changes = p.Changes[:min(len(p.Changes), rowsShown)]
 	return p, err
 }
 

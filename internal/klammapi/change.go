@@ -1,8 +1,13 @@
 package klammapi
 
-import "time"
+import (
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
 
-// LastChanges is the path of the newest changes that a broker remembers, without their number at the end.
+// LastChanges begins the path of a ChangeQuery.
 const LastChanges = "/audit?last="
 
 // Change is a change of the cluster that a client has made or tried to make.
@@ -37,3 +42,40 @@ const (
 	ShowsOffsets               // offsets of a group
 	ShowsRules                 // access rules
 )
+
+// ChangeQuery selects the newest changes.
+type ChangeQuery struct {
+	Last    int    // their number
+	Refused bool   // only refused ones
+	Text    string // only those with this text in the user, the origin or the description, in any case
+}
+
+// Matches reports whether a change passes the filters.
+func (q ChangeQuery) Matches(c *Change) bool {
+	return (!q.Refused || c.Refused != "") &&
+		(q.Text == "" || strings.Contains(strings.ToLower(c.By+" "+c.From+" "+c.Client+" "+c.What), strings.ToLower(q.Text)))
+}
+
+// Path returns the path of the request.
+func (q ChangeQuery) Path() string {
+	path := LastChanges + strconv.Itoa(q.Last)
+	if q.Refused {
+		path += "&refused"
+	}
+	if q.Text != "" {
+		path += "&text=" + url.QueryEscape(q.Text[:min(len(q.Text), textMax)])
+	}
+	return path
+}
+
+// textMax limits the text that a broker compares with each change. The client applies the whole text afterwards.
+const textMax = 1000
+
+// ParseChangeQuery is the reverse of Path. A malformed path selects no changes.
+func ParseChangeQuery(path string) ChangeQuery {
+	_, query, _ := strings.Cut(path, "?")
+	values, _ := url.ParseQuery(query)
+	last, _ := strconv.Atoi(values.Get("last"))
+	text := values.Get("text")
+	return ChangeQuery{Last: last, Refused: values.Has("refused"), Text: text[:min(len(text), textMax)]}
+}

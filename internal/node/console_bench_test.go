@@ -27,7 +27,7 @@ func BenchmarkConsolePage(b *testing.B) {
 		b.Run(fmt.Sprint("partitions=", size.topics*size.partitions), func(b *testing.B) {
 			c := start(b, configure(b, b.TempDir(), nil))
 			createTopics(b, c, size.topics, size.partitions)
-			for _, page := range []string{"/", "/topics", "/topics?sort=size", "/brokers", "/controller", "/deletions", "/moves", "/groups"} {
+			for _, page := range []string{"/", "/topics", "/topics?sort=size", "/topics/orders-00001", "/brokers", "/brokers/1", "/controller", "/deletions", "/moves", "/groups", "/access", "/audit"} {
 				b.Run(page, func(b *testing.B) { benchmarkPage(b, c.web+page) })
 			}
 		})

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -49,10 +48,12 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	switch change := o.resources.Change(r.Path); {
 	case change != nil:
 		return o.change(ctx, r, change)
-	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses"}, r.Path):
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage"}, r.Path):
 		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
 	case r.Path == "/ages":
 		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
+	case r.Path == "/storage":
+		return klammapi.Answer(o.resources.Storage(o.logs, r.Sees), nil)
 	case r.Path == "/connections":
 		return klammapi.Answer(o.clients(), nil)
 	case r.Path == "/rule-uses" && o.rules != nil:
@@ -62,9 +63,9 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/audit":
 		return klammapi.Answer(o.audit.SeenBy(r.SeesChange), nil)
 	case strings.HasPrefix(r.Path, klammapi.LastChanges):
-		all := o.audit.SeenBy(r.SeesChange)
-		n, _ := strconv.Atoi(strings.TrimPrefix(r.Path, klammapi.LastChanges)) // another text asks for none
-		return klammapi.Answer(all[:max(min(n, len(all)), 0)], nil)
+		q := klammapi.ParseChangeQuery(r.Path)
+		all := o.audit.SeenBy(func(c *klammapi.Change) bool { return q.Matches(c) && r.SeesChange(c) })
+		return klammapi.Answer(all[:max(min(q.Last, len(all)), 0)], nil)
 	case r.Path == "/topics":
 		return klammapi.Answer(o.resources.SelectTopics(r.Body, r.Sees))
 	case r.Path == "/status":

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -89,12 +88,24 @@ const AuditTopic = "__klamm_audit"
 // Changes returns at most n changes that clients made in the cluster, or that were refused, the newest first. It reads
 // the lists of the brokers and, if it exists, the audit topic.
 func (c *Client) Changes(ctx context.Context, n int) ([]klammapi.Change, error) {
+	return c.SelectChanges(ctx, klammapi.ChangeQuery{Last: n})
+}
+
+// changesSearched is the least number of records of the audit topic to which a filter is applied.
+const changesSearched = 1000
+
+// SelectChanges is Changes with filters.
+func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]klammapi.Change, error) {
+	n := q.Last
+	if q.Refused || q.Text != "" {
+		n = max(n, changesSearched)
+	}
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	out, answered, mu := []klammapi.Change{}, 0, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, fmt.Sprint(klammapi.LastChanges, n), func(_ int32, answer func(any) error) {
+	c.askEach(ctx, cluster.Brokers, q.Path(), func(_ int32, answer func(any) error) {
 		var some []klammapi.Change
 		if answer(&some) == nil {
 			mu.Lock()
@@ -113,7 +124,8 @@ func (c *Client) Changes(ctx context.Context, n int) ([]klammapi.Change, error) 
 		}
 	}
 	slices.SortStableFunc(out, func(a, b klammapi.Change) int { return b.At.Compare(a.At) })
-	return out[:min(len(out), n)], nil
+	out = slices.DeleteFunc(out, func(c klammapi.Change) bool { return !q.Matches(&c) })
+	return out[:min(len(out), q.Last)], nil
 }
 
 func sameChange(a, b klammapi.Change) bool {

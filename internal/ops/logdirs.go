@@ -53,37 +53,6 @@ func logDirOf(d kadm.DescribedLogDir) LogDir {
 	return l
 }
 
-// StoredPartition is a partition in a log dir of a broker.
-type StoredPartition struct {
-	Topic     string
-	Partition int32
-	Dir       string
-	Bytes     Bytes
-}
-
-// Stored returns the log dirs of one broker, by name, and the partitions in them, the largest first. It asks only this
-// broker.
-func (c *Client) Stored(ctx context.Context, broker int32) ([]LogDir, []StoredPartition, error) {
-	all, err := c.adm.DescribeBrokerLogDirs(ctx, broker, nil)
-	if err != nil {
-		return nil, nil, c.failed(fmt.Sprintf("ask broker %d for its log dirs", broker), err)
-	}
-	var dirs []LogDir
-	var parts []StoredPartition
-	for _, d := range all.Sorted() {
-		dirs = append(dirs, logDirOf(d))
-		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			if !p.IsFuture {
-				parts = append(parts, StoredPartition{p.Topic, p.Partition, d.Dir, Bytes(p.Size)})
-			}
-		})
-	}
-	slices.SortFunc(parts, func(a, b StoredPartition) int {
-		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return dirs, parts, nil
-}
-
 // MoveToLogDir makes a broker move partitions of a topic to another of its log dirs; nil for all partitions that it
 // has. It returns the number of partitions to move. With dry it only counts them.
 func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []int32, broker int32, dir string, dry bool) (int, error) {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/cluster"
@@ -26,6 +28,7 @@ type Resources struct {
 	Version    string                  // of klamm
 	Protected  func(topic string) bool // reports whether the topic cannot be deleted now
 	groups     trashedGroups
+	counted    atomic.Pointer[countedImage]
 }
 
 // Answer returns the JSON value at a path of the web API, for klamm's own requests. Only the controller can answer for
@@ -41,7 +44,11 @@ func (s *Resources) read(ctx context.Context, path string, sees func(topic strin
 	case path == "/broker":
 		return ops.Software{Version: s.Version}, nil
 	case path == "/partitions":
-		return countPartitions(s.Topics.Image(), sees), nil
+		return s.counts(sees), nil
+	case strings.HasPrefix(path, "/waiting/"):
+		if id, err := strconv.ParseInt(strings.TrimPrefix(path, "/waiting/"), 10, 32); err == nil {
+			return waitingFor(s.Topics.Image(), cluster.BrokerID(id), sees), nil
+		}
 	case path == "/brokers":
 		return s.klammBrokers(ctx)
 	case path == "/leftovers":

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"weak"
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
@@ -77,6 +78,28 @@ func topicRow(t *metadata.Topic) ops.Topic {
 		row.Problems = &p
 	}
 	return row
+}
+
+// countedImage has the numbers of all partitions of an image.
+type countedImage struct {
+	image  weak.Pointer[metadata.Image]
+	counts *ops.PartitionCounts
+}
+
+// counts is countPartitions with a cache for users who see all topics. Every page of the console needs the result.
+func (s *Resources) counts(sees func(topic string) bool) *ops.PartitionCounts {
+	image := s.Topics.Image()
+	for t := range image.Topics() {
+		if !sees(t.Name) {
+			return countPartitions(image, sees)
+		}
+	}
+	last := s.counted.Load()
+	if last == nil || last.image.Value() != image {
+		last = &countedImage{weak.Make(image), countPartitions(image, func(string) bool { return true })}
+		s.counted.Store(last)
+	}
+	return last.counts
 }
 
 // countPartitions counts the partitions of the topics that pass sees.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -36,7 +37,20 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 			t.Errorf("%+v: %s, %d of %d", c.query, names, got.Matches, got.All)
 		}
 	}
-	if n := countPartitions(cache.Image(), sees); n.Topics != 3 || n.All != 4 || n.NotInSync != 4 || n.Brokers[2].Behind != 4 {
+	s, all := &Resources{Topics: cache}, func(string) bool { return true }
+	if n := s.counts(all); n.All != 5 || n.Leaderless != 0 {
+		t.Errorf("counts of all: %+v", n)
+	}
+	update.TopicStates[2].PartitionStates[0].Leader = -1
+	cache.Apply(update)
+	if n := s.counts(all); n.Leaderless != 1 {
+		t.Errorf("counts after a change: %+v", n)
+	}
+	got := fmt.Sprint(waitingFor(cache.Image(), 1, sees), waitingFor(cache.Image(), 2, sees).Behind.Count, waitingFor(cache.Image(), 3, sees))
+	if got != "{{1 [payments-0]} {0 []}} 4 {{0 []} {0 []}}" {
+		t.Errorf("waiting: %s", got)
+	}
+	if n := s.counts(sees); n.Topics != 3 || n.All != 4 || n.NotInSync != 4 || n.Brokers[2].Behind != 4 {
 		t.Errorf("counts: %+v", n)
 	}
 }
