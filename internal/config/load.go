@@ -181,7 +181,7 @@ func openSecret(path string, s settings) []Warning {
 
 // notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
 // them.
-var notSettings = regexp.MustCompile(`^KLAMM_(BROKERS|CONTEXT)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
+var notSettings = regexp.MustCompile(`^KLAMM_(BROKERS|CONTEXT|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
 
 // environmentKeys finds the key by the name that its variable has: without prefix, lower case, every separator a dot.
 var environmentKeys = func() map[string]string {

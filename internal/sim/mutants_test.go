@@ -106,6 +106,9 @@ func (m mutant) failure(t *testing.T, pkg string, flags ...string) string {
 	if failed := failedTest.FindAllStringSubmatch(string(out), -1); failed != nil {
 		return pkg + "." + deepest(failed)
 	}
+	if strings.Contains(string(out), "panic: test timed out") { // also happens without a mutant, on a busy machine
+		t.Fatalf("the tests of %s have timed out, which does not show that they find the mutant", pkg)
+	}
 	if strings.Contains(string(out), "panic:") {
 		return pkg + ": " + regexp.MustCompile(`panic: [^\n]*`).FindString(string(out))
 	}
