@@ -46,6 +46,9 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		{"no replica reaches as far as the member with lost segments", logView{MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 90))}}, -1, waitsForConsent},
 		{"the end of a replica outside the ISR proves nothing", logView{MinISR: 1, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(segments, 5, 90)), other(3, log(none, 5, 90))}}, -1, waitsForConsent},
 		{"lost segments are given up before the newest records", logView{Unclean: true, Replicas: []replicaView{other(1, log(none, 5, 90)), member(2, log(segments, 5, 100))}}, 2, ""},
+		{"the ISR of a restored store decides nothing", logView{Restored: true, Replicas: []replicaView{member(1, log(none, 5, 50)), other(2, log(none, 6, 100))}}, 2, ""},
+		{"a replica is away after the store was restored", logView{Restored: true, Late: true, MinISR: 1, Replicas: []replicaView{member(1, log(none, 5, 50)), away(2, false)}}, -1, waitsForAll},
+		{"enough replicas are here after the store was restored", logView{Restored: true, Late: true, MinISR: 2, Replicas: []replicaView{member(1, log(none, 5, 50)), other(2, log(none, 6, 100)), away(3, false)}}, 2, ""},
 		{"records are given up", logView{Unclean: true, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(end, 5, 90)), other(3, log(end, 5, 100))}}, 3, ""},
 	} {
 		got := chooseByLogs(c.view)
@@ -108,6 +111,23 @@ func TestAHigherMinISRProvesNothingAboutEarlierRecords(t *testing.T) {
 	for _, c := range []struct{ now, want int }{{0, 0}, {2, 2}, {3, 2}, {0, 0}, {1, 1}, {2, 1}} {
 		if got := r.provenBy(c.now); got != c.want {
 			t.Errorf("min.insync.replicas is %d now: %d, want %d", c.now, got, c.want)
+		}
+	}
+}
+
+// The controller's memory no longer describes a restored store, so a new term must read everything again.
+func TestATermEndsWhenAWriteFindsThatTheStoreWasRestored(t *testing.T) {
+	for _, restored := range []bool{false, true} {
+		r := newRig(t, 1, 2)
+		r.topic("t", ids(1, 2), &cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: ids(1, 2), PartitionEpoch: 7, ControllerEpoch: 4})
+		found := cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: ids(1, 2), PartitionEpoch: 9, ControllerEpoch: 4, Restored: restored}
+		r.answer = func(Store) StoreResult {
+			return StoreResult{Outcome: Applied, Value: Written{Items: []ItemResult{{Status: ItemConflict, State: found, HasState: true}}}}
+		}
+		r.request(AlterPartition{Broker: 1, BrokerEpoch: 101, Version: 1, Topics: []AlterPartitionTopic{{Name: "t",
+			Partitions: []AlterPartitionPartition{{ISR: ids(1), LeaderEpoch: 3, PartitionEpoch: 7}}}}})
+		if r.c.IsActive() == restored {
+			t.Errorf("restored %v: active %v", restored, r.c.IsActive())
 		}
 	}
 }
