@@ -27,6 +27,9 @@ func (h *Handlers) aclRefusal(r *wire.Request, op acl.Operation) cluster.APIErro
 	return cluster.APIError{}
 }
 
+// describedRuleBytes is the memory for one rule while the answer is built, without its texts.
+const describedRuleBytes = 200
+
 // DescribeAcls, key 29, versions 0-3. It needs DESCRIBE on the cluster. Without an authorizer the answer is
 // SECURITY_DISABLED. A filter with an unknown element is INVALID_REQUEST.
 //
@@ -48,6 +51,9 @@ func (h *Handlers) handleDescribeACLs(_ context.Context, r *wire.Request) {
 	}
 	if resp.ErrorCode, resp.ErrorMessage = int16(e.Code), nullable(e.Message); e.Failed() {
 		r.Respond(resp, 0)
+		return
+	}
+	if rules, text := h.d.Authorizer.Measure(f); !r.AwaitMemory(rules*describedRuleBytes + text) {
 		return
 	}
 	for _, b := range h.d.Authorizer.Find(f) {

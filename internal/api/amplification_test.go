@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/record"
+	"klamm/internal/security/acl"
 )
 
 // An answer with the settings of every new topic is a hundred times as large as the request.
@@ -116,4 +117,29 @@ func TestRefusedTopicsAreNotRead(t *testing.T) {
 			t.Errorf("%d store calls", n)
 		}
 	})
+}
+
+// Requests of a few bytes ask for all rules or all replicas. Their answers were built before they were counted.
+func TestListsOfAllRulesAndReplicasWaitForMemory(t *testing.T) {
+	rules := &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
+	for _, req := range []kmsg.Request{rules, &kmsg.DescribeLogDirsRequest{}} {
+		inBubble(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"}, func(b *testBroker) {
+			b.topic("t", slices.Repeat([][]cluster.BrokerID{{0}}, 3000)...)
+			for i := range 30 {
+				b.grant(acl.Read, acl.Group, fmt.Sprintf("%010000d", i))
+			}
+			b.memory.SetMax(8 << 20)
+			other, held := b.memory.Client("other"), int64(8<<20-200<<10)
+			defer other.Close()
+			other.Add(held)
+			answered := make(chan kmsg.Response, 1)
+			go func() { answered <- b.do(1, req) }()
+			if synctest.Wait(); len(answered) > 0 {
+				t.Errorf("%T was answered without memory", req)
+			}
+			other.Give(held)
+			<-answered
+		})
+	}
 }

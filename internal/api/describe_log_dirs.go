@@ -60,3 +60,14 @@ func logDirTopics(replicas []replica.LogDirReplica) []kmsg.DescribeLogDirsRespon
 	}
 	return out
 }
+
+// describedReplicaBytes is the memory for one replica while the answer is built.
+const describedReplicaBytes = 100
+
+// admitDescribeLogDirs waits for the memory of an answer about all replicas, which a worker must not do.
+func (h *Handlers) admitDescribeLogDirs(_ context.Context, r *wire.Request) {
+	all := r.Msg.(*kmsg.DescribeLogDirsRequest).Topics == nil
+	if !all || r.AwaitMemory(h.d.Cache.Image().PartitionCount()*describedReplicaBytes) {
+		h.onWorker(r, bounded(h.handleDescribeLogDirs, r))
+	}
+}

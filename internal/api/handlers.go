@@ -227,7 +227,7 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.DescribeClientQuotas, 0, 1, wire.AllListeners, h.inOrder(h.handleDescribeClientQuotas)},
 		{kmsg.AlterClientQuotas, 0, 1, wire.AllListeners, h.inOrder(h.handleAlterClientQuotas)},
 		{kmsg.AlterReplicaLogDirs, 0, 2, wire.AllListeners, h.inOrder(h.handleAlterReplicaLogDirs)},
-		{kmsg.DescribeLogDirs, 0, 5, wire.AllListeners, h.inOrder(h.handleDescribeLogDirs)},
+		{kmsg.DescribeLogDirs, 0, 5, wire.AllListeners, h.admitDescribeLogDirs},
 		{kmsg.DescribeUserSCRAMCredentials, 0, 0, wire.AllListeners, h.inOrder(h.handleDescribeUserSCRAM)},
 		{kmsg.AlterUserSCRAMCredentials, 0, 0, wire.AllListeners, h.inOrder(h.handleAlterUserSCRAM)},
 		{kmsg.CreateDelegationToken, 0, 3, wire.AllListeners, h.inOrder(h.handleCreateToken)},

@@ -286,6 +286,21 @@ func (r *Rules) Find(f Filter) []Binding {
 	return out
 }
 
+// Measure returns the number of rules that a filter matches, and the length of their texts. It does not allocate.
+func (r *Rules) Measure(f Filter) (rules, text int) {
+	for p, entries := range r.entries {
+		if !f.matchesPattern(p) {
+			continue
+		}
+		for _, e := range entries {
+			if f.matchesEntry(e) {
+				rules, text = rules+1, text+len(p.Name)+len(e.Principal)+len(e.Host)
+			}
+		}
+	}
+	return rules, text
+}
+
 func comparePatterns(a, b Pattern) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 }

@@ -68,6 +68,9 @@ func (a *Authorizer) AllowsAny(principal, host string, op acl.Operation, t acl.R
 // Find returns the rules that a filter matches.
 func (a *Authorizer) Find(f acl.Filter) []acl.Binding { return a.rules.Load().Find(f) }
 
+// Measure returns the size of the result of Find: the number of rules, and the length of their texts.
+func (a *Authorizer) Measure(f acl.Filter) (rules, text int) { return a.rules.Load().Measure(f) }
+
 // PatternsNaming returns the number of rules that name a resource literally.
 func (a *Authorizer) PatternsNaming(t acl.ResourceType, name string) int {
 	return len(a.rules.Load().Entries(acl.Pattern{Type: t, Name: name, Kind: acl.Literal}))
