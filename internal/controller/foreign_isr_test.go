@@ -16,8 +16,10 @@ func TestAFailoverTakesBrokersThatAreNotAssignedOutOfTheISR(t *testing.T) {
 	w.StartAll()
 	w.Settle()
 	w.CreateTopic("t", ids(2, 3))
+	w.CreateTopic("u", ids(2))
 	w.Settle()
 	w.WriteStateByHand(cluster.TopicPartition{Topic: "t"}, ids(2, 3, 1)...)
+	w.WriteStateByHand(cluster.TopicPartition{Topic: "u"}, ids(2, 3)...) // unlike broker 1, broker 3 does not restart
 	w.Bounce(w.Active().ID())
 	w.Settle()
 	endWell(t, w, "after the failover", w.TopicID("t"))

@@ -121,13 +121,17 @@ func TestATermEndsWhenAWriteFindsThatTheStoreWasRestored(t *testing.T) {
 		r := newRig(t, 1, 2)
 		r.topic("t", ids(1, 2), &cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: ids(1, 2), PartitionEpoch: 7, ControllerEpoch: 4})
 		found := cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: ids(1, 2), PartitionEpoch: 9, ControllerEpoch: 4, Restored: restored}
-		r.answer = func(Store) StoreResult {
+		writes := 0
+		r.answer = func(s Store) StoreResult {
+			if _, isWrite := s.Op.(SetPartitionStates); isWrite {
+				writes++
+			}
 			return StoreResult{Outcome: Applied, Value: Written{Items: []ItemResult{{Status: ItemConflict, State: found, HasState: true}}}}
 		}
 		r.request(AlterPartition{Broker: 1, BrokerEpoch: 101, Version: 1, Topics: []AlterPartitionTopic{{Name: "t",
 			Partitions: []AlterPartitionPartition{{ISR: ids(1), LeaderEpoch: 3, PartitionEpoch: 7}}}}})
-		if r.c.IsActive() == restored {
-			t.Errorf("restored %v: active %v", restored, r.c.IsActive())
+		if r.c.IsActive() == restored || restored && writes != 1 {
+			t.Errorf("restored %v: active %v after %d writes", restored, r.c.IsActive(), writes)
 		}
 	}
 }
