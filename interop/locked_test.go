@@ -39,7 +39,7 @@ func TestTheWayFromOpenToLockedWorksByCopying(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	_, proof, found := strings.Cut(string(out), "TLS connection failed")
 	refused, read, allowed := strings.Cut(proof, "User:billing may read topic orders")
-	if err != nil || !found || !allowed || !strings.Contains(refused, "do not allow it") || !strings.Contains(read, "\nhello\n") {
+	if err != nil || !found || !allowed || !strings.Contains(refused, "needs the permission describe on topic orders") || !strings.Contains(read, "\nhello\n") {
 		log, _ := os.ReadFile(filepath.Join(dir, "locked", "broker.log"))
 		t.Errorf("the commands end with %v and print:\n%s\nthe broker says:\n%s", err, out, log)
 	}
