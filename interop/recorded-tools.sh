@@ -28,8 +28,21 @@ compare Kafka 3.9 39 "127.0.0.1:$port" ""
 compare Kafka 4.1 43 "" ""
 bash "$peers/cluster.sh" stop "$dir/cluster" wipe >/dev/null
 
-# These steps show the brokers' intended differences (docs/compatibility.md), also with Kafka's own tools.
+# describe BIN RELEASE RECORDING prints the requests and the features of klamm's brokers.
+describe() {
+	export KLAMM_KAFKA_TOOLS=$2 KV=$3
+	"$1/kafka-broker-api-versions.sh" --bootstrap-server "127.0.0.1:$((port + 10))" | sort
+	"$1/kafka-features.sh" --bootstrap-server "127.0.0.1:$((port + 10))" describe
+}
+
+# Three steps show the brokers' intended differences (docs/compatibility.md). One of them runs ZooKeeper's own shell. For
+# the other two, klamm's tools are compared with the originals.
 KLAMM=$klamm KLAMM_ZK=1 bash "$peers/cluster.sh" start cli-golden "$dir/cluster" "$port" >/dev/null
-compare klamm 3.9 39 "127.0.0.1:$port" "api-versions,zk /brokers/ids/B"
-compare klamm 4.1 43 "" "api-versions"
+for _ in $(seq 120); do
+	[[ $(describe "$dir/bin" 3.9 39) == *"FinalizedVersionLevel: 2"* ]] && break || sleep 1
+done
+compare klamm 3.9 39 "127.0.0.1:$port" "api-versions,features describe,zk /brokers/ids/B"
+compare klamm 4.1 43 "" "api-versions,features describe"
+diff <(describe "$peers/tools/kafka-bin/bin" 3.9 39) <(describe "$dir/bin" 3.9 39) || failed=1
+diff <(describe "$peers/tools/kafka-bin/bin" 4.1 43) <(describe "$dir/bin" 4.1 43) || failed=1
 exit $failed

@@ -32,6 +32,9 @@ var kafka4Versions = map[int16]int16{
 	0: 13, 1: 18, 2: 10, 3: 13, 4: -1, 5: -1, 6: -1, 7: -1, 8: 10, 9: 10, 15: 6, 22: 6, 26: 5, 28: 5, 45: 1, 57: 2, 60: 2, 66: 2, 68: 1, 69: 1, 74: 1, 76: 1, 77: 1, 78: 1, 79: 1,
 }
 
+// notOfKafka4Brokers has the requests that the tool of Kafka 4.1.0 only lists if a broker supports them.
+var notOfKafka4Brokers = []int16{4, 5, 6, 7, 56, 58, 67}
+
 // apisOfRelease returns the requests that the tools of the chosen release know.
 func apisOfRelease() []api {
 	if !likeKafka4() {

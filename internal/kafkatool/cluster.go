@@ -138,6 +138,8 @@ func apiVersions(c *call) error {
 					usable = "unusable: node too new"
 				}
 				line = fmt.Sprintf("\t%s(%d): %s [%s]", x.name, x.key, span, usable)
+			} else if likeKafka4() && slices.Contains(notOfKafka4Brokers, x.key) {
+				continue
 			}
 			lines = append(lines, line)
 		}
