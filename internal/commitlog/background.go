@@ -205,6 +205,7 @@ func (m *Manager) leaveDir(d *logDir) {
 			if l.dir == d {
 				dropped = append(dropped, l)
 				delete(in, tp)
+				m.indexLocked(tp)
 			}
 		}
 	}

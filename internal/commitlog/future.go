@@ -188,6 +188,7 @@ func (m *Manager) place(l *Log) (loser *Log, err error) {
 		other.dir.logs--
 	}
 	in[l.tp] = l
+	m.indexLocked(l.tp)
 	l.dir.logs++
 	return loser, nil
 }

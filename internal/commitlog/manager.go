@@ -27,6 +27,7 @@ type Manager struct {
 
 	mu        sync.RWMutex // guards the fields below and logDir.logs; not held during IO
 	logs      map[cluster.TopicPartition]*Log
+	topics    map[string][]*Log                 // the same logs by topic, sorted by partition
 	futures   map[cluster.TopicPartition]*Log   // copies that are moving to another dir
 	preferred map[cluster.TopicPartition]string // desired dirs of logs that do not exist yet
 	loaded    []*Log                            // filled by Open, emptied by placeLoaded
@@ -158,6 +159,7 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 
 func (m *Manager) addLocked(l *Log) {
 	m.logs[l.tp] = l
+	m.indexLocked(l.tp)
 	l.dir.logs++
 }
 
@@ -168,6 +170,7 @@ func (m *Manager) forget(l *Log) {
 	for _, in := range []map[cluster.TopicPartition]*Log{m.logs, m.futures} {
 		if in[l.tp] == l {
 			delete(in, l.tp)
+			m.indexLocked(l.tp)
 			l.dir.logs--
 		}
 	}
@@ -178,12 +181,15 @@ func (m *Manager) Logs() []*Log { return m.LogsOf(nil) }
 
 // LogsOf returns the logs of some partitions in online dirs, sorted by partition; nil for all.
 func (m *Manager) LogsOf(want func(cluster.TopicPartition) bool) []*Log {
-	out := m.liveLogs()
-	if want != nil {
-		out = slices.DeleteFunc(out, func(l *Log) bool { return !want(l.tp) })
+	m.mu.RLock()
+	out := make([]*Log, 0, len(m.logs))
+	for _, topic := range slices.Sorted(maps.Keys(m.topics)) {
+		out = append(out, m.topics[topic]...)
 	}
-	slices.SortFunc(out, func(a, b *Log) int { return a.tp.Compare(b.tp) })
-	return out
+	m.mu.RUnlock()
+	return slices.DeleteFunc(out, func(l *Log) bool {
+		return want != nil && !want(l.tp) || l.broken.Load() != nil || l.gone.Load() || !l.dir.online()
+	})
 }
 
 // Size returns the number of bytes in all logs in online dirs.
@@ -256,7 +262,12 @@ func (m *Manager) HasOfflineDir() bool {
 // UpdateConfig reads the configuration of one topic's logs again.
 func (m *Manager) UpdateConfig(topic string) {
 	cfg := m.o.LogConfig(topic)
-	for _, l := range append(m.liveLogs(), m.Futures()...) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, l := range m.topics[topic] {
+		l.cfg.Store(cfg)
+	}
+	for _, l := range m.futures {
 		if l.tp.Topic == topic {
 			l.cfg.Store(cfg)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -419,5 +420,19 @@ func TestALogOfADeletedTopicGivesWayToTheOneInAnotherDir(t *testing.T) {
 		b.close()
 		b = newBroker(t, dirs...).open() // the other one does not come back
 		b.close()
+	}
+}
+
+func TestLogsStaySortedWhileTheyComeAndGo(t *testing.T) {
+	b := newBroker(t).open()
+	u, t2, t0, t1 := b.log("u", 0), b.log("t", 2), b.log("t", 0), b.log("t", 1)
+	if !slices.Equal(b.Logs(), []*Log{t0, t1, t2, u}) {
+		t.Error("the logs are not sorted")
+	}
+	if failed := b.Delete([]cluster.TopicPartition{t1.tp, u.tp}); len(failed) > 0 {
+		t.Fatal(failed)
+	}
+	if again := b.log("t", 1); !slices.Equal(b.Logs(), []*Log{t0, again, t2}) || len(b.topics) != 1 {
+		t.Errorf("after a deletion: %d logs of %d topics", len(b.Logs()), len(b.topics))
 	}
 }

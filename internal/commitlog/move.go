@@ -330,6 +330,7 @@ func (m *Manager) exchange(from, to *Log) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.logs[to.tp] = to
+	m.indexLocked(to.tp)
 	delete(m.futures, to.tp)
 	from.dir.logs--
 }

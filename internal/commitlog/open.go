@@ -28,7 +28,7 @@ import (
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	o.setDefaults()
 	m := &Manager{
-		o: o, log: o.Log, steady: clock.NewSteady(),
+		o: o, log: o.Log, steady: clock.NewSteady(), topics: map[string][]*Log{},
 		logs: map[cluster.TopicPartition]*Log{}, futures: map[cluster.TopicPartition]*Log{}, preferred: map[cluster.TopicPartition]string{},
 	}
 	m.age = clock.NewSettled(lastWrite(o.Dirs), func(step time.Duration) {
