@@ -210,7 +210,7 @@ func (k klammOnZooKeeper) startCluster(ctx context.Context, dir string) (*trio, 
 	}
 	t := &trio{extra: []string{filepath.Join(dir, "zk", "pid")}, registry: zooKeeperRegistry(port),
 		stop: func() error { return s.run(context.Background(), "stop", dir) }}
-	return t, klammCluster{k.bin, k.args}.startMembers(ctx, t, dir, port, func(int) string {
+	return t, klammCluster(k).startMembers(ctx, t, dir, port, func(int) string {
 		return fmt.Sprintf("zookeeper.connect=127.0.0.1:%d\nzookeeper.session.timeout.ms=6000\n", port)
 	})
 }
