@@ -378,6 +378,9 @@ func (c *testController) reconcile(ctx context.Context, w coord.Watcher) {
 		}
 		states = append(states, c.state(name, topic, isMarked))
 	}
+	if !c.announces.Load() { // the test may have cleared it and changed the store since the first check
+		return
+	}
 	if len(states) > 0 {
 		c.announce(states)
 	}
