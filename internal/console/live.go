@@ -15,7 +15,14 @@ import (
 const (
 	refreshEvery = 2 * time.Second
 	refreshShare = 100 // an open page takes at most this part of the time for rendering
+	// refreshLatest limits the pause. A page that waits for a silent broker would otherwise pause for minutes.
+	refreshLatest = 10 * time.Second
 )
+
+// refreshPause returns the pause after a version of a page whose rendering took some time.
+func refreshPause(took time.Duration) time.Duration {
+	return min(max(refreshEvery, refreshShare*took), refreshLatest)
+}
 
 // live sends the main part of a page, and then the lines that change. Nothing is queued, so a browser that reads slowly
 // gets the newest version next.
@@ -55,7 +62,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 			}
 			return
 		}
-		pause = max(refreshEvery, refreshShare*now.took)
+		pause = refreshPause(now.took)
 		if events.send(changed(last, now.lines)) != nil {
 			return
 		}
@@ -146,7 +153,7 @@ func (l *livePages) close(path string) {
 func (p *livePage) get(render func() ([]byte, error)) (liveVersion, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.at.IsZero() && time.Since(p.at) < max(refreshEvery, refreshShare*p.now.took)/2 {
+	if !p.at.IsZero() && time.Since(p.at) < refreshPause(p.now.took)/2 {
 		return p.now, nil
 	}
 	began := time.Now()

@@ -115,3 +115,10 @@ func TestCompressedEventsArriveAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAPageThatWaitedForABrokerIsRenderedAgainSoon(t *testing.T) {
+	p := livePage{at: time.Now().Add(-refreshLatest), now: liveVersion{[]string{"old"}, partTimeout}}
+	if got, err := p.get(func() ([]byte, error) { return []byte("new"), nil }); err != nil || got.lines[0] != "new" {
+		t.Error(got, err)
+	}
+}

@@ -23,20 +23,29 @@ type recent[T any] struct {
 	mu    sync.Mutex
 	at    time.Time
 	value T
+
+	err      error // of the last request that failed
+	failedAt time.Time
 }
 
 func (r *recent[T]) get(life time.Duration, ask func() (T, error)) (T, error) {
 	if life == 0 {
 		return ask()
 	}
+	began := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.at.IsZero() && time.Since(r.at) < life {
 		return r.value, nil
 	}
 	value, err := ask()
-	if err == nil {
+	switch {
+	case err == nil:
 		r.value, r.at = value, time.Now()
+	case r.failedAt.After(began):
+		err = r.err // the caller has spent its time waiting for that request, so its own error does not have the reason
+	default:
+		r.err, r.failedAt = err, time.Now()
 	}
 	return value, err
 }

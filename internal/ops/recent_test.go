@@ -1,7 +1,10 @@
 package ops
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -25,5 +28,15 @@ func TestTheSizeOfAPartitionIsThatOfItsLargestCopy(t *testing.T) {
 	}
 	if got := sizes.total("unknown"); got != -1 {
 		t.Errorf("an unknown topic has %d bytes, want -1", got)
+	}
+}
+
+func TestACallerGetsTheErrorOfTheRequestThatItWaitedFor(t *testing.T) {
+	silent := errors.New("the controller does not answer")
+	for afterTheCall, want := range map[time.Duration]error{time.Hour: silent, -time.Hour: context.DeadlineExceeded} {
+		r := recent[int]{err: silent, failedAt: time.Now().Add(afterTheCall)}
+		if _, err := r.get(time.Second, func() (int, error) { return 0, context.DeadlineExceeded }); err != want {
+			t.Errorf("after a failure at %v: %v", afterTheCall, err)
+		}
 	}
 }
