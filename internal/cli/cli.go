@@ -349,6 +349,10 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		if len(args) < c.min || c.max >= 0 && len(args) > c.max {
 			return usageNext(fmt.Sprintf("For example: %s", firstLine(c.example)), "klamm %s takes %s", c.path, strings.TrimSpace(c.args+" as its arguments"))
 		}
+		// Operations take an empty name for all topics, or for a broker. An unset variable of a script must not select them.
+		if len(args) > 0 && args[0] == "" && strings.HasPrefix(strings.TrimPrefix(c.args, "["), "TOPIC") {
+			return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
+		}
 		return nil
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
