@@ -1,9 +1,13 @@
 package api
 
 import (
+	"context"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/klammapi"
+	"klamm/internal/wire"
 )
 
 func audited(b *testBroker) *[]klammapi.Change {
@@ -11,7 +15,7 @@ func audited(b *testBroker) *[]klammapi.Change {
 	b.h.d.Audit = func(c klammapi.Change) { *told = append(*told, c) }
 	for _, a := range b.h.apis() {
 		if changeRequests()[a.key] != nil {
-			b.h.serve[a.key.Int16()] = b.h.audited(a.key, a.handle)
+			b.h.serve[a.key.Int16()] = b.h.handlerOf(a)
 		}
 	}
 	return told
@@ -56,5 +60,24 @@ func TestRefusedChangesAreRecorded(t *testing.T) {
 		told := audited(b)
 		b.deletes(3, "orders")
 		same(t, []string{"delete topic orders | refused: the access rules do not allow it"}, whats(told))
+	})
+}
+
+func TestAnUndoRestoresTheValueOfTheRequestBefore(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		told, arrived := audited(b), make(chan struct{})
+		// The first request holds back the others until all have arrived.
+		b.h.serve[kmsg.DescribeClientQuotas.Int16()] = b.h.inOrder(func(ctx context.Context, r *wire.Request) {
+			<-arrived
+			b.h.handleDescribeClientQuotas(ctx, r)
+		})
+		limit := func(rate float64) kmsg.Request {
+			return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{
+				{Entity: quotaEntity("user", "u"), Ops: []kmsg.AlterClientQuotasRequestEntryOp{quotaOp("producer_byte_rate", rate)}}}}
+		}
+		answer := b.behind(kmsg.NewPtrDescribeClientQuotasRequest(), limit(100), limit(200))
+		close(arrived)
+		answer(2)
+		same(t, klammapi.QuotaCommand("user=u", "producer_byte_rate", 100), (*told)[1].Undo)
 	})
 }

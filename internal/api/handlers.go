@@ -176,10 +176,7 @@ func New(d Deps) *Handlers {
 	h.autoTopics = topics.NewAutoCreation(h.topics)
 	h.autoTopics.OnCreated = h.tellAutoCreation
 	for _, a := range h.apis() {
-		if a.scope == wire.InterBrokerOnly {
-			a.handle = h.betweenBrokers(a.handle)
-		}
-		h.serve[a.key.Int16()] = h.audited(a.key, a.handle)
+		h.serve[a.key.Int16()] = h.handlerOf(a)
 		d.serve(a)
 	}
 	if d.Own != nil {
@@ -195,6 +192,19 @@ type servedAPI struct {
 	min, max int16
 	scope    wire.Scope
 	handle   func(ctx context.Context, r *wire.Request)
+}
+
+// handlerOf returns the complete handler of a request. The audit runs on the same worker as the change, so that it
+// reads the former state after earlier requests have changed it.
+func (h *Handlers) handlerOf(a servedAPI) func(context.Context, *wire.Request) {
+	handle := h.audited(a.key, a.handle)
+	switch {
+	case a.scope == wire.InterBrokerOnly:
+		return h.betweenBrokers(handle)
+	case effects[a.key] == administers && a.key != kmsg.DescribeLogDirs: // DescribeLogDirs waits for memory first
+		return h.inOrder(handle)
+	}
+	return handle
 }
 
 // apis returns the served requests.
@@ -216,27 +226,27 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.DeleteGroups, 0, 2, wire.AllListeners, h.handleDeleteGroups},
 		{kmsg.OffsetDelete, 0, 0, wire.AllListeners, h.handleOffsetDelete},
 		{kmsg.OffsetForLeaderEpoch, 0, 4, wire.AllListeners, h.handleOffsetForLeaderEpoch},
-		{kmsg.CreateTopics, 0, 7, wire.AllListeners, h.inOrder(h.handleCreateTopics)},
-		{kmsg.DeleteTopics, 0, 6, wire.AllListeners, h.inOrder(h.handleDeleteTopics)},
+		{kmsg.CreateTopics, 0, 7, wire.AllListeners, h.handleCreateTopics},
+		{kmsg.DeleteTopics, 0, 6, wire.AllListeners, h.handleDeleteTopics},
 		{kmsg.DeleteRecords, 0, 2, wire.AllListeners, h.handleDeleteRecords},
 		{kmsg.InitProducerID, 0, 5, wire.AllListeners, h.handleInitProducerID},
-		{kmsg.CreatePartitions, 0, 3, wire.AllListeners, h.inOrder(h.handleCreatePartitions)},
-		{kmsg.DescribeConfigs, 0, 4, wire.AllListeners, h.inOrder(h.handleDescribeConfigs)},
-		{kmsg.AlterConfigs, 0, 2, wire.AllListeners, h.inOrder(h.handleAlterConfigs)},
-		{kmsg.IncrementalAlterConfigs, 0, 1, wire.AllListeners, h.inOrder(h.handleIncrementalAlterConfigs)},
-		{kmsg.DescribeClientQuotas, 0, 1, wire.AllListeners, h.inOrder(h.handleDescribeClientQuotas)},
-		{kmsg.AlterClientQuotas, 0, 1, wire.AllListeners, h.inOrder(h.handleAlterClientQuotas)},
-		{kmsg.AlterReplicaLogDirs, 0, 2, wire.AllListeners, h.inOrder(h.handleAlterReplicaLogDirs)},
+		{kmsg.CreatePartitions, 0, 3, wire.AllListeners, h.handleCreatePartitions},
+		{kmsg.DescribeConfigs, 0, 4, wire.AllListeners, h.handleDescribeConfigs},
+		{kmsg.AlterConfigs, 0, 2, wire.AllListeners, h.handleAlterConfigs},
+		{kmsg.IncrementalAlterConfigs, 0, 1, wire.AllListeners, h.handleIncrementalAlterConfigs},
+		{kmsg.DescribeClientQuotas, 0, 1, wire.AllListeners, h.handleDescribeClientQuotas},
+		{kmsg.AlterClientQuotas, 0, 1, wire.AllListeners, h.handleAlterClientQuotas},
+		{kmsg.AlterReplicaLogDirs, 0, 2, wire.AllListeners, h.handleAlterReplicaLogDirs},
 		{kmsg.DescribeLogDirs, 0, 5, wire.AllListeners, h.admitDescribeLogDirs},
-		{kmsg.DescribeUserSCRAMCredentials, 0, 0, wire.AllListeners, h.inOrder(h.handleDescribeUserSCRAM)},
-		{kmsg.AlterUserSCRAMCredentials, 0, 0, wire.AllListeners, h.inOrder(h.handleAlterUserSCRAM)},
-		{kmsg.CreateDelegationToken, 0, 3, wire.AllListeners, h.inOrder(h.handleCreateToken)},
-		{kmsg.RenewDelegationToken, 0, 2, wire.AllListeners, h.inOrder(h.handleRenewToken)},
-		{kmsg.ExpireDelegationToken, 0, 2, wire.AllListeners, h.inOrder(h.handleExpireToken)},
+		{kmsg.DescribeUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleDescribeUserSCRAM},
+		{kmsg.AlterUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleAlterUserSCRAM},
+		{kmsg.CreateDelegationToken, 0, 3, wire.AllListeners, h.handleCreateToken},
+		{kmsg.RenewDelegationToken, 0, 2, wire.AllListeners, h.handleRenewToken},
+		{kmsg.ExpireDelegationToken, 0, 2, wire.AllListeners, h.handleExpireToken},
 		{kmsg.DescribeDelegationToken, 0, 3, wire.AllListeners, h.handleDescribeTokens},
 		{kmsg.DescribeACLs, 0, 3, wire.AllListeners, h.handleDescribeACLs},
-		{kmsg.CreateACLs, 0, 3, wire.AllListeners, h.inOrder(h.handleCreateACLs)},
-		{kmsg.DeleteACLs, 0, 3, wire.AllListeners, h.inOrder(h.handleDeleteACLs)},
+		{kmsg.CreateACLs, 0, 3, wire.AllListeners, h.handleCreateACLs},
+		{kmsg.DeleteACLs, 0, 3, wire.AllListeners, h.handleDeleteACLs},
 		{kmsg.DescribeCluster, 0, 2, wire.AllListeners, h.handleDescribeCluster},
 		{kmsg.DescribeProducers, 0, 0, wire.AllListeners, h.handleDescribeProducers},
 		{kmsg.DescribeTopicPartitions, 0, 0, wire.AllListeners, h.handleDescribeTopicPartitions},
