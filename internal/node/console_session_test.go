@@ -181,3 +181,12 @@ func TestTheConsoleNamesTheUsersOfARuleBeforeItsRemoval(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownSizesDoNotCountAsNoLoss(t *testing.T) {
+	s := signIn(t) // anna may not describe the cluster, so she gets no sizes
+	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter-configs", Kind: "topic", Name: "orders"}}))
+	page := s.post("/settings", url.Values{"of": {"topic/orders"}, "key": {"retention.bytes"}, "value": {"1"}})
+	if !strings.Contains(page, "The brokers may delete records because of this change.") {
+		t.Errorf("no warning in %s", mainPart(page))
+	}
+}

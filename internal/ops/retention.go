@@ -146,7 +146,11 @@ func (c *Client) describeLoss(ctx context.Context, changed map[string]retentionC
 			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", Plural(int(records), "record"), some(topics), Duration(time.Duration(ms)*time.Millisecond)))
 		}
 	}
-	if bytes, topics := c.bytesAbove(ctx, sized, changed); bytes > 0 {
+	bytes, topics, err := c.bytesAbove(ctx, sized, changed)
+	if err != nil {
+		return "", err
+	}
+	if bytes > 0 {
 		losses = append(losses, fmt.Sprintf("up to %s of the oldest records of %s", bytes, some(topics)))
 	}
 	records, topics, err := c.recordsBefore(ctx, compacted, latestTimestamp)
@@ -183,12 +187,15 @@ func (c *Client) recordsBefore(ctx context.Context, topics []string, ms int64) (
 }
 
 // bytesAbove returns the size of partitions above their new retention.bytes, and the topics with such partitions.
-func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[string]retentionChange) (bytes Bytes, with []string) {
+func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[string]retentionChange) (bytes Bytes, with []string, err error) {
 	if len(topics) == 0 {
-		return 0, nil
+		return 0, nil, nil
 	}
 	sizes := c.sizes(ctx, nil)
 	for _, topic := range topics {
+		if len(sizes[topic]) == 0 {
+			return 0, nil, fmt.Errorf("no broker reports the size of topic %s", topic)
+		}
 		before := bytes
 		for _, p := range sizes[topic] {
 			bytes += Bytes(max(p.bytes-changed[topic].after.limit("retention.bytes"), 0))
@@ -197,7 +204,7 @@ func (c *Client) bytesAbove(ctx context.Context, topics []string, changed map[st
 			with = append(with, topic)
 		}
 	}
-	return bytes, with
+	return bytes, with, nil
 }
 
 // UnusedTopics returns the topics without a record from a time on, by name.
