@@ -23,7 +23,7 @@ type Change struct {
 
 // Change returns the change at a path, or nil if the path is not that of a change.
 func (s *Resources) Change(path string) *Change {
-	switch p := strings.Split(path, "/"); {
+	switch p := strings.SplitN(path, "/", 6); { // a client can send any number of slashes
 	case path == "/controller/move":
 		return &Change{What: "move the controller", Do: s.moveController}
 	case len(p) == 4 && p[1] == "brokers" && p[3] == "leftovers":
