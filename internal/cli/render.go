@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -34,16 +33,10 @@ func said(data any, format string, args ...any) *result {
 
 // done returns the outcome of an operation. r reports success, so done drops it if the operation failed as a whole.
 func done(r *result, err error) (*result, error) {
-	if err != nil && !isPartial(err) {
+	if err != nil && !ops.Partial.Is(err) {
 		return nil, err
 	}
 	return r, err
-}
-
-// isPartial reports whether an operation has a result that lacks some things.
-func isPartial(err error) bool {
-	var e *ops.Error
-	return errors.As(err, &e) && e.Kind == ops.Partial
 }
 
 func (in *input) print(r *result) {

@@ -98,7 +98,7 @@ func showTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := fmt.Sprintf("%s, %s, %s", t.Name, ops.Plural(len(t.Partitions), "partition"), copies(t.Copies))
+	head := fmt.Sprintf("%s, %s, %s", t.Name, ops.Plural(len(t.Partitions), "partition"), ops.Plural(t.Copies, "copy"))
 	if t.Bytes >= 0 {
 		head += ", " + t.Bytes.String()
 	}
@@ -140,13 +140,6 @@ func (in *input) writtenBy(writers []ops.Writer) string {
 		names[i] = clean(ops.WriterName(w))
 	}
 	return fmt.Sprintf("%s ago, by %s", in.age(writers[0].At), strings.Join(names, ", "))
-}
-
-func copies(n int) string {
-	if n == 1 {
-		return "1 copy"
-	}
-	return strconv.Itoa(n) + " copies"
 }
 
 func behindText(n ops.Count, age ops.Age) string {
@@ -213,7 +206,7 @@ func createTopic(in *input) (*result, error) {
 	}
 	shape := ""
 	if t.Partitions > 0 {
-		shape = fmt.Sprintf(": %s, %s", ops.Plural(t.Partitions, "partition"), copies(t.Copies))
+		shape = fmt.Sprintf(": %s, %s", ops.Plural(t.Partitions, "partition"), ops.Plural(t.Copies, "copy"))
 		if t.Partitions > 1 {
 			shape += " each"
 		}

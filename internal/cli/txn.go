@@ -84,7 +84,7 @@ func hangingTransactions(in *input) (*result, error) {
 		topic = in.args[0]
 	}
 	found, err := in.client.HangingTransactions(in, topic, age)
-	if err != nil && !isPartial(err) {
+	if err != nil && !ops.Partial.Is(err) {
 		return nil, err
 	}
 	r := &result{data: found}
@@ -133,7 +133,7 @@ func abortHanging(in *input, producer int64) (*result, error) {
 		return nil, err
 	}
 	found, incomplete := in.client.HangingTransactions(in, "", age)
-	if incomplete != nil && !isPartial(incomplete) {
+	if incomplete != nil && !ops.Partial.Is(incomplete) {
 		return nil, incomplete
 	}
 	found = slices.DeleteFunc(found, func(h ops.HangingTransaction) bool { return h.Producer != producer })

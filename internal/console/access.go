@@ -112,8 +112,7 @@ func access(r *request) (any, error) {
 	for i, into := range []*string{&p.NoRules, &p.NoUsers, &p.NoQuotas} {
 		if errs[i] != nil {
 			*into = sentence(errs[i])
-			var e *ops.Error
-			p.Denied = p.Denied || errors.As(errs[i], &e) && e.Kind == ops.Denied
+			p.Denied = p.Denied || ops.Denied.Is(errs[i])
 		}
 	}
 	p.Open = errors.Is(errs[0], kerr.SecurityDisabled)

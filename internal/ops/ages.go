@@ -93,24 +93,18 @@ func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
 		return nil
 	}
 	body, _ := json.Marshal(positions) // strings and numbers have no errors
-	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
-	defer cancel()
 	out, mu := ages{}, sync.Mutex{}
-	var all sync.WaitGroup
-	for _, id := range cluster.Brokers {
-		all.Go(func() {
-			var found []Age
-			if c.ownRequest(ctx, id, &klammapi.Request{Path: "/ages", Body: body}, &found) != nil || len(found) != len(positions) {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for i, age := range found {
-				out[positions[i]] = max(out[positions[i]], age)
-			}
-		})
-	}
-	all.Wait()
+	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
+		var found []Age
+		if answer(&found) != nil || len(found) != len(positions) {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for i, age := range found {
+			out[positions[i]] = max(out[positions[i]], age)
+		}
+	})
 	return out
 }
 

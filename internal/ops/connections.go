@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"klamm/internal/klammapi"
 )
 
 // Connections is the number of open connections of one kind of client.
@@ -25,7 +27,7 @@ func SortConnections(all []Connections) {
 // Connections returns the clients of brokers. It lacks brokers that do not answer soon, and those of Apache Kafka.
 func (c *Client) Connections(ctx context.Context, brokers ...int32) (out []Connections) {
 	var mu sync.Mutex
-	c.askEach(ctx, brokers, "/connections", func(_ int32, answer func(any) error) {
+	c.askEach(ctx, brokers, klammapi.Request{Path: "/connections"}, func(_ int32, answer func(any) error) {
 		var some []Connections
 		if answer(&some) == nil {
 			mu.Lock()

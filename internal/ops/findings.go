@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"klamm/internal/klammapi"
 )
 
 // Severity ranks findings.
@@ -60,7 +62,7 @@ func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 		}
 	}
 	var mu sync.Mutex
-	c.askEach(ctx, ids, "/held", func(_ int32, answer func(any) error) {
+	c.askEach(ctx, ids, klammapi.Request{Path: "/held"}, func(_ int32, answer func(any) error) {
 		var some HeldTopics
 		if answer(&some) == nil {
 			mu.Lock()

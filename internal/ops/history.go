@@ -60,7 +60,7 @@ func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]Broke
 
 func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
 	out, mu := map[int32]BrokerHistory{}, sync.Mutex{}
-	c.askEach(ctx, brokers, "/history", func(id int32, answer func(any) error) {
+	c.askEach(ctx, brokers, klammapi.Request{Path: "/history"}, func(id int32, answer func(any) error) {
 		var h BrokerHistory
 		if answer(&h) == nil {
 			mu.Lock()
@@ -72,12 +72,13 @@ func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]Br
 }
 
 // askEach asks several brokers at once. It calls then for each answer, on a new goroutine.
-func (c *Client) askEach(ctx context.Context, brokers []int32, path string, then func(broker int32, answer func(into any) error)) {
+func (c *Client) askEach(ctx context.Context, brokers []int32, req klammapi.Request, then func(broker int32, answer func(into any) error)) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, id := range brokers {
-		all.Go(func() { then(id, func(into any) error { return c.AskBroker(ctx, id, path, into) }) })
+		own := req // sending sets the version
+		all.Go(func() { then(id, func(into any) error { return c.ownRequest(ctx, id, &own, into) }) })
 	}
 	all.Wait()
 }
@@ -105,7 +106,7 @@ func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]k
 		return nil, err
 	}
 	out, answered, mu := []klammapi.Change{}, 0, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, q.Path(), func(_ int32, answer func(any) error) {
+	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: q.Path()}, func(_ int32, answer func(any) error) {
 		var some []klammapi.Change
 		if answer(&some) == nil {
 			mu.Lock()

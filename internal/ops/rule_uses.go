@@ -32,22 +32,18 @@ func (c *Client) RuleUses(ctx context.Context, rule Rule, brokers []int32) RuleU
 	body, _ := json.Marshal(binding) // strings and numbers
 	all := RuleUses{Ago: map[string]time.Duration{}, Known: usePeriod}
 	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for _, id := range brokers {
-		asking.Go(func() {
-			var some RuleUses
-			_ = c.ownRequest(ctx, id, &klammapi.Request{Path: "/rule-uses", Body: body}, &some) // Known stays 0
-			mu.Lock()
-			defer mu.Unlock()
-			all.Known = min(all.Known, some.Known)
-			for principal, ago := range some.Ago {
-				if other, ok := all.Ago[principal]; ago < usePeriod && (!ok || ago < other) {
-					all.Ago[principal] = ago
-				}
+	c.askEach(ctx, brokers, klammapi.Request{Path: "/rule-uses", Body: body}, func(_ int32, answer func(any) error) {
+		var some RuleUses
+		_ = answer(&some) // Known stays 0
+		mu.Lock()
+		defer mu.Unlock()
+		all.Known = min(all.Known, some.Known)
+		for principal, ago := range some.Ago {
+			if other, ok := all.Ago[principal]; ago < usePeriod && (!ok || ago < other) {
+				all.Ago[principal] = ago
 			}
-		})
-	}
-	asking.Wait()
+		}
+	})
 	return all
 }
 
