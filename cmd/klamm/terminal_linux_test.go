@@ -29,7 +29,7 @@ import (
 	"klamm/internal/wait"
 )
 
-// The tour goes through all commands in a pipe, and on terminals of three widths.
+// The tour runs the commands of testdata/tour.txtar in a pipe, and on terminals of three widths.
 func TestTheTourFitsEveryTerminal(t *testing.T) {
 	for _, columns := range []int{0, 60, 100, 160} {
 		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {

@@ -409,13 +409,13 @@ func TestTheStateOfAMemberCountsUntilItLeaves(t *testing.T) {
 		beat := kmsg.NewPtrHeartbeatRequest()
 		beat.Group, beat.MemberID, beat.Generation = "g", j.MemberID, j.Generation
 		for range 40 {
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // advances synctest's clock
 			b.wantCode("heartbeat", b.do(3, beat).(*kmsg.HeartbeatResponse).ErrorCode, cluster.None)
 		}
 		if used := b.memory.Used(); used < size*3/2 || used > size*2 {
 			t.Errorf("a member with %d bytes counts as %d", size*3/2, used)
 		}
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // advances synctest's clock
 		if used := b.memory.Used(); used > 1000 {
 			t.Errorf("%d bytes count after the end of its session", used)
 		}

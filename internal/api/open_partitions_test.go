@@ -43,12 +43,12 @@ func TestManyPartitionsOfATransactionCountUntilItEnds(t *testing.T) {
 				t.Errorf("100 partitions count for %d bytes", got)
 			}
 			add(fewOpenPartitions, 100)
-			time.Sleep(5 * time.Minute)
+			time.Sleep(5 * time.Minute) // advances synctest's clock
 			if got := used(); got != open {
 				t.Errorf("%d bytes are in use after five minutes, want %d", got, open)
 			}
 			b.wantCode("end", c.end(3, true).ErrorCode, cluster.None)
-			time.Sleep(2 * openPartitionsCheck)
+			time.Sleep(2 * openPartitionsCheck) // advances synctest's clock
 			if got := used(); got != before {
 				t.Errorf("%d bytes count after the end", got-before)
 			}

@@ -58,7 +58,7 @@ func TestASuspendedProtectionReturnsByItself(t *testing.T) {
 		for _, topic := range []string{"t", "u"} {
 			b.alter(1, changes(topicResource, topic, set(protection, "true"), set("deletion.protection.suspended.until", until)))
 		}
-		time.Sleep(9 * time.Minute)
+		time.Sleep(9 * time.Minute) // advances synctest's clock
 		same(t, "NONE", b.deletes(6, "t"))
 		time.Sleep(time.Minute)
 		wantProtected(t, b.deletes(6, "u"), protection)

@@ -222,7 +222,7 @@ func TestTheConsoleLogsPeopleInAsKafkaDoes(t *testing.T) {
 	if status, body := login("mira", "m"); status != http.StatusSeeOther || !strings.Contains(body, "mira") || !strings.Contains(body, "needs the permission describe on the cluster") {
 		t.Errorf("a user without rights: %d %s", status, body)
 	}
-	if status, body := login("admin", "a"); status != http.StatusSeeOther || strings.Contains(body, "needs the permission describe on the cluster") {
+	if status, body := login("admin", "a"); status != http.StatusSeeOther || strings.Contains(body, "needs the permission") || strings.Contains(body, "rules do not allow it") {
 		t.Errorf("a super user: %d %s", status, body)
 	}
 }
