@@ -102,6 +102,7 @@ func crowds() []*crowd {
 		{name: "an old consumer's fetches of them", connections: 12, frames: func(int, int) [][]byte { return [][]byte{fetchFrame(2, "mallory", 12)} }},
 		{name: "small requests", connections: 50, frames: func(int, int) [][]byte { return repeat(small, 50) }},
 		{name: "small requests before the login", connections: 50, anonymous: true, frames: func(int, int) [][]byte { return repeat(versions, 50) }},
+		{name: "invalid requests after the login", connections: 50, frames: func(int, int) [][]byte { return [][]byte{[]byte("GET ")} }},
 		{name: "new groups", connections: 20, frames: func(c, n int) [][]byte { return [][]byte{join(c, n)} }},
 		{name: "producer ids", connections: 20, frames: func(int, int) [][]byte {
 			r := kmsg.NewPtrInitProducerIDRequest()

@@ -46,6 +46,7 @@ type Conn struct {
 	frameDue   atomic.Int64           // deadline of the frame that is being received, by clock.Nanos; 0 if there is none
 	ofProducer atomic.Bool            // a producer has sent a request whose version depends on transaction.version
 	ending     atomic.Bool            // no more requests are read
+	violated   atomic.Bool            // closed because of the client's behaviour
 	fromBroker atomic.Bool            // see FromBroker
 	proof      atomic.Pointer[[]byte] // of a broker, as long as it was not accepted
 	writing    atomic.Int64           // start of the present write, by clock.Nanos; 0 if there is none
@@ -156,12 +157,18 @@ func (c *Conn) Done() <-chan struct{} { return c.ctx.Done() }
 
 // serve runs the connection until it is closed and both goroutines have ended. It runs on the reader goroutine.
 func (c *Conn) serve() {
-	defer func() { c.memory().Close() }()
+	defer func() {
+		c.memory().Close()
+		if c.violated.Load() || !c.loggedIn() {
+			c.srv.reconnects.fail(c.origin(), time.Now())
+		}
+	}()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		c.write()
 	}()
+	c.awaitStart()
 	c.read()
 	// Reading has ended. Send the remaining responses, with the same time limit as when the server stops.
 	c.seal()
@@ -308,6 +315,7 @@ func (c *Conn) touch(now time.Time) { c.lastActive.Store(clock.NanosAt(now)) }
 
 // logClose logs that a connection is closed because of the client's behaviour.
 func (c *Conn) logClose(reason string, err error, key, version int16, clientID string) {
+	c.violated.Store(true)
 	c.srv.stats.ProtocolErrors.Add(1)
 	suppressed, ok := c.srv.logs.allow(logSubject{c.host, c.listener.Name, reason}, time.Now())
 	if !ok {

@@ -95,6 +95,8 @@ type Server struct {
 	nextID    atomic.Uint64
 	held      atomic.Int64 // number of connections in holdAndClose
 
+	reconnects reconnects
+
 	conns sync.WaitGroup
 	mu    struct {
 		sync.Mutex

@@ -27,6 +27,7 @@ func (e emitter) network(server *wire.Server, memory *budget.Budget) {
 	e.gauge("klamm_network_connections_max", "limit on open connections: max.connections, or half of the open files that the system allows", float64(most))
 	e.counter("klamm_network_connections_overdue_total", "connections closed because a login, a request or a response took too long", float64(s.ConnectionsOverdue.Load()))
 	e.counter("klamm_network_connections_refused_total", "connections refused by a limit", float64(s.ConnectionsRefused.Load()))
+	e.counter("klamm_network_connections_delayed_total", "connections that waited because many earlier ones of their address failed", float64(s.ConnectionsDelayed.Load()))
 	e.counter("klamm_network_connections_throttled_total", "connections closed because their address opened too many per second", float64(s.ConnectionsThrottled.Load()))
 	e.counter("klamm_network_throttle_milliseconds_total", "time for which connections were muted by quotas", float64(s.ThrottledTimeMs.Load()))
 	e.counter("klamm_network_protocol_errors_total", "connections closed because of an invalid request", float64(s.ProtocolErrors.Load()))
