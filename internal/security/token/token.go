@@ -68,6 +68,9 @@ type Manager struct {
 	mu struct {
 		sync.RWMutex
 		byID map[string]*entry
+		// Any client can ask for these, so they need no search through all tokens.
+		bySecret  map[[sha512.Size]byte]*entry // by digest, so that the time of a lookup reveals nothing
+		requested map[string]int               // by requester
 	}
 	// refreshing is a lock that is held while nodes are read and applied, so that older content never replaces newer
 	// content. It is a channel because it is held during IO.
@@ -84,7 +87,7 @@ type entry struct {
 // New returns a manager without tokens. Load reads them.
 func New(o Options, store coord.Store) *Manager {
 	m := &Manager{o: o, store: store, refreshing: make(chan struct{}, 1), age: clock.NewSettled(time.Time{}, func(time.Duration) {})}
-	m.mu.byID = map[string]*entry{}
+	m.mu.byID, m.mu.bySecret, m.mu.requested = map[string]*entry{}, map[[sha512.Size]byte]*entry{}, map[string]int{}
 	return m
 }
 
@@ -148,15 +151,26 @@ func (m *Manager) refresh(ctx context.Context, ids []string) (refused, err error
 			}
 			e = m.entryOf(n.Value)
 		}
-		m.mu.Lock()
-		if e == nil {
-			delete(m.mu.byID, ids[i])
-		} else {
-			m.mu.byID[ids[i]] = e
-		}
-		m.mu.Unlock()
+		m.put(ids[i], e)
 	}
 	return refused, nil
+}
+
+// put replaces the token with an id, or removes it if e is nil.
+func (m *Manager) put(id string, e *entry) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if old := m.mu.byID[id]; old != nil {
+		delete(m.mu.byID, id)
+		delete(m.mu.bySecret, sha512.Sum512(old.HMAC))
+		if m.mu.requested[old.Requester]--; m.mu.requested[old.Requester] == 0 {
+			delete(m.mu.requested, old.Requester)
+		}
+	}
+	if e != nil {
+		m.mu.byID[id], m.mu.bySecret[sha512.Sum512(e.HMAC)] = e, e
+		m.mu.requested[e.Requester]++
+	}
 }
 
 // decoderOf returns the decoder for the node of a token.
@@ -235,7 +249,10 @@ func (m *Manager) Create(ctx context.Context, owner, requester string, renewers 
 	for _, r := range renewers {
 		names += len(r)
 	}
-	if len(renewers) > renewersMax || names > nameBytesMax || len(m.List(func(t *Token) bool { return t.Requester == requester })) >= tokensMax {
+	m.mu.RLock()
+	requested := m.mu.requested[requester]
+	m.mu.RUnlock()
+	if len(renewers) > renewersMax || names > nameBytesMax || requested >= tokensMax {
 		return Token{}, ErrTooMany
 	}
 	var id [16]byte
@@ -293,16 +310,19 @@ func (m *Manager) moveEnd(ctx context.Context, principal string, secret []byte, 
 
 // changeable returns the token with a secret if the client may change it.
 func (m *Manager) changeable(principal string, secret []byte) (*Token, error) {
-	found := m.List(func(t *Token) bool { return hmac.Equal(t.HMAC, secret) })
+	digest := sha512.Sum512(secret)
+	m.mu.RLock()
+	found := m.mu.bySecret[digest]
+	m.mu.RUnlock()
 	switch {
-	case len(found) == 0:
+	case found == nil:
 		return nil, ErrNotFound
-	case !found[0].OwnerOrRenewer(principal):
+	case !found.OwnerOrRenewer(principal):
 		return nil, ErrNotAllowed
-	case found[0].expiredAt(time.Now().UnixMilli()):
+	case found.expiredAt(time.Now().UnixMilli()):
 		return nil, ErrExpired
 	}
-	return &found[0], nil
+	return &found.Token, nil
 }
 
 func (m *Manager) remove(ctx context.Context, id string) error {
