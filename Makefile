@@ -1,7 +1,7 @@
 # klamm: build, image, test, check, interop, bench. Every target works from a clean checkout.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: attack authorization fuzz build test race check sim mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
+.PHONY: attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
 
 build:
 	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o bin/klamm ./cmd/klamm
@@ -33,6 +33,10 @@ SCENARIOS ?= 1
 sim:
 	go test ./internal/sim -count=1 -timeout 0 -v -run RandomSchedules -sim.first=$(FIRST) -sim.seeds=$(SEEDS)
 	[ $(SCENARIOS) = 0 ] || go test ./internal/sim -count=1 -timeout 0 -v -run Scenarios -sim.complete | grep -v '^=== RUN'
+
+# Transactions simulated for long: random schedules of SEEDS seeds from FIRST on, and every pair of faults.
+sim-transactions:
+	go test ./internal/txn -count=1 -timeout 0 -txn.first=$(FIRST) -txn.seeds=$(SEEDS) -txn.pairs=0
 
 # The core with one small fault at a time (internal/sim/mutants): every one must be found by the tests. Writes docs/mutants.md.
 mutants:
@@ -69,8 +73,9 @@ recorded-tools: build
 	bash interop/recorded-tools.sh bin/klamm $(PEERS)
 
 # Clusters of Kafka's and klamm's brokers, with every release and protocol between which klamm's requests differ.
+RELEASES = 2.4.1@2.4 2.8.2@2.8 3.4.1@3.4 3.9.1@2.6 3.9.1@2.8 3.9.1@3.0 3.9.1@3.4 3.9.1@3.9
 mixed:
-	env=$$(bash interop/setup.sh) && eval "$$env" && INTEROP_MIXED="2.4.1@2.4 2.8.2@2.8 3.4.1@3.4 3.9.1@2.8 3.9.1@3.0 3.9.1@3.4 3.9.1@3.9" INTEROP_TXN="2.4.1@2.4 2.8.2@2.8 3.4.1@3.4 3.9.1@3.9" \
+	env=$$(bash interop/setup.sh) && eval "$$env" && INTEROP_MIXED="$(RELEASES)" INTEROP_TXN="$(RELEASES)" \
 		go test -tags interop -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
 
 # The long form of interop's random faults and cut links on three broker processes: SEEDS runs of ROUNDS each.
@@ -86,7 +91,7 @@ chaos:
 
 # The same load in clusters of klamm and Kafka 3.9.1, with the faults that Kafka bears.
 chaos-mixed:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run TestChaosBesideKafka ./interop
+	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
 
 # Figures beside Apache Kafka's from the same run: single brokers, clusters of three, and 10,000 partitions on ZooKeeper.
 bench:

@@ -23,6 +23,25 @@ import (
 // TestChaosBesideKafka is like TestThreeBrokersBearChaosOnZooKeeper, in a cluster of klamm and Kafka 3.9.1. Both kinds
 // are the controller, and both coordinate groups and transactions. make chaos-mixed runs it.
 func TestChaosBesideKafka(t *testing.T) {
+	c, faults := newMixedTrio(t)
+	c.brokers[1].jars = env(t, "KAFKA_JARS_3_9_1")
+	(&chaos{trio: c, faults: []func(*chaos) string{
+		faults.restart, faults.restart, faults.restart, faults.freeze, faults.freeze, faults.moveController, faults.moveController, faults.exchange,
+	}}).run()
+}
+
+// Under the same load, three brokers of klamm become Kafka's one by one, and then klamm's again. Each keeps its disk.
+func TestAClusterIsSwappedWhileTransactionsRun(t *testing.T) {
+	c, faults := newMixedTrio(t)
+	t.Setenv("KLAMM_INTEROP_ROUNDS", "6")
+	next := 0
+	(&chaos{trio: c, faults: []func(*chaos) string{func(x *chaos) string {
+		next++
+		return faults.swap(x, next%3)
+	}}}).run()
+}
+
+func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
 	if os.Getenv("KLAMM_INTEROP_ROUNDS") == "" {
 		t.Skip("make chaos-mixed runs it")
 	}
@@ -32,16 +51,12 @@ func TestChaosBesideKafka(t *testing.T) {
 		"leader.imbalance.check.interval.seconds=5", "leader.imbalance.per.broker.percentage=0", // all lead again after a fault
 	}, chaosProperties...)...)
 	c.patience = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
-	c.brokers[1].jars = env(t, "KAFKA_JARS_3_9_1")
 	store, err := zkstore.Open(t.Context(), zkstore.Options{Connect: z.addr, SessionTimeout: c.session, ConnectionTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = store.Close() })
-	faults := mixedFaults{store}
-	(&chaos{trio: c, faults: []func(*chaos) string{
-		faults.restart, faults.restart, faults.restart, faults.freeze, faults.freeze, faults.moveController, faults.moveController, faults.exchange,
-	}}).run()
+	return c, mixedFaults{store}
 }
 
 // mixedFaults are the faults of clusters with Kafka. One broker fails at a time, and keeps its disk: Kafka elects a
@@ -106,16 +121,23 @@ func (f mixedFaults) exchange(x *chaos) string {
 	for i := range x.brokers {
 		byKind[x.kind(i)] = append(byKind[x.kind(i)], i)
 	}
-	from, to, jars := "klamm", "Kafka", env(x.t, "KAFKA_JARS_3_9_1")
-	if len(byKind["Kafka"]) > 1 {
-		from, to, jars = to, from, ""
+	two := byKind["klamm"]
+	if len(two) < 2 {
+		two = byKind["Kafka"]
 	}
-	v := byKind[from][x.r.IntN(2)]
+	return f.swap(x, two[x.r.IntN(2)])
+}
+
+func (f mixedFaults) swap(x *chaos, v int) string {
+	from, jars := x.kind(v), ""
+	if from == "klamm" {
+		jars = env(x.t, "KAFKA_JARS_3_9_1")
+	}
 	x.brokers[v].signal(syscall.SIGTERM)
 	<-x.brokers[v].Exited
 	x.brokers[v].jars = jars
 	f.start(x, v)
-	return fmt.Sprintf("broker %d changed from %s to %s", v+1, from, to)
+	return fmt.Sprintf("broker %d changed from %s to %s", v+1, from, x.kind(v))
 }
 
 // moveController lets brokers of one kind elect a controller. The others are stopped meanwhile, because klamm is

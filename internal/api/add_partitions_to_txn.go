@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,8 +46,9 @@ func (h *Handlers) handleAddPartitionsToTxn(ctx context.Context, r *wire.Request
 func (h *Handlers) answerBroker(t *kmsg.AddPartitionsToTxnRequestTransaction, out *kmsg.AddPartitionsToTxnResponseTransaction, version int16, done func()) {
 	var parts []txn.Partition
 	for _, topic := range t.Topics {
+		id := cmp.Or(wire.TaggedTopicID(&topic.UnknownTags), h.d.Cache.Image().TopicID(topic.Topic))
 		for _, p := range topic.Partitions {
-			parts = append(parts, h.txnPartition(cluster.TopicPartition{Topic: topic.Topic, Partition: p}))
+			parts = append(parts, txn.Partition{TopicPartition: cluster.TopicPartition{Topic: topic.Topic, Partition: p}, TopicID: id})
 		}
 	}
 	answer := func(code cluster.ErrorCode, codes []cluster.ErrorCode) {

@@ -69,7 +69,10 @@ func (h *Handlers) verifyTransaction(ctx context.Context, req *kmsg.ProduceReque
 		part := &parts[b.at]
 		guard, needed, code := h.d.Replicas.GuardTxn(part.TP, q.TransactionalID, b.ProducerID, b.ProducerEpoch, b.BaseSequence)
 		if code == cluster.None && needed { // otherwise the append returns the error
-			part.Guard = guard
+			if q.TopicIDs == nil {
+				q.TopicIDs = map[string]cluster.TopicID{}
+			}
+			part.Guard, q.TopicIDs[part.TP.Topic] = guard, guard.TopicID()
 			q.Partitions = append(q.Partitions, part.TP)
 			asked = append(asked, b.at)
 		}

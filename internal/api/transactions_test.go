@@ -98,7 +98,8 @@ func TestTheCoordinatorIsAskedOnceForEachPartitionOfATransaction(t *testing.T) {
 		same(t, []cluster.ErrorCode{0, 0}, b.produceTxn(9, 0, 0, 1))
 		same(t, []cluster.ErrorCode{0, 0}, b.produceTxn(9, 1, 0, 1))
 		t0, t1 := cluster.TopicPartition{Topic: "t"}, cluster.TopicPartition{Topic: "t", Partition: 1}
-		q := verifier.Question{TransactionalID: "tx", ProducerID: testPID, ProducerEpoch: 1, Partitions: []cluster.TopicPartition{t0, t1}}
+		q := verifier.Question{TransactionalID: "tx", ProducerID: testPID, ProducerEpoch: 1, Partitions: []cluster.TopicPartition{t0, t1},
+			TopicIDs: map[string]cluster.TopicID{"t": b.h.d.Cache.Image().TopicID("t")}}
 		same(t, []verifier.Question{q}, v.asked)
 		if b.stable(0) != 0 || b.stable(1) != 0 {
 			t.Errorf("readers get %d and %d records of the open transaction", b.stable(0), b.stable(1))

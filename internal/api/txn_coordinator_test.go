@@ -258,3 +258,47 @@ func TestOffsetsOfATransactionCountWhenItCommits(t *testing.T) {
 		}
 	})
 }
+
+func TestLateOffsetsDoNotJoinTheNextTransaction(t *testing.T) {
+	inCoordinatorBubble(t, func(b *testBroker) {
+		c := b.begin("a")
+		later := b.dial("b0:9092", "a")
+		b.closers = append(b.closers, later)
+		begin := func() {
+			req := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "tx", ProducerID: c.id, ProducerEpoch: c.epoch, Group: "g"}
+			b.wantCode("AddOffsetsToTxn", b.doOn(c.conn, 3, req).(*kmsg.AddOffsetsToTxnResponse).ErrorCode, cluster.None)
+		}
+		commit := func(conn *wire.ClientConn) int16 {
+			req := &kmsg.TxnOffsetCommitRequest{TransactionalID: "tx", ProducerID: c.id, ProducerEpoch: c.epoch, Group: "g", Generation: -1,
+				Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}}}}}
+			return b.doOn(conn, 3, req).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		}
+		begin()
+		b.wantCode("on a new connection", commit(later), cluster.None)
+		b.wantCode("abort", c.end(3, false).ErrorCode, cluster.None)
+		begin()
+		b.wantCode("late, on the old one", commit(c.conn), cluster.CoordinatorLoadInProgress)
+		b.wantCode("repeated by a client that still uses it", commit(c.conn), cluster.None)
+	})
+}
+
+// The other broker already, or still, knows another topic under the name.
+func TestBrokersDistinguishTheTopicsOfATransactionByID(t *testing.T) {
+	inCoordinatorBubble(t, func(b *testBroker) {
+		c := b.begin("a")
+		same(t, []cluster.ErrorCode{0}, c.add("t", 0))
+		for id, want := range map[cluster.TopicID][2]cluster.ErrorCode{
+			b.h.d.Cache.Image().TopicID("t"): {},
+			{9}:                              {cluster.TransactionAbortable, cluster.UnknownTopicOrPartition},
+		} {
+			var tags kmsg.Tags
+			wire.TagTopicID(&tags, id)
+			verify := &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{TransactionalID: "tx", ProducerID: c.id, ProducerEpoch: c.epoch,
+				VerifyOnly: true, Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{0}, UnknownTags: tags}}}}}
+			b.wantCode("verification", b.doOn(b.inner(), 5, verify).(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics[0].Partitions[0].ErrorCode, want[0])
+			marker := &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: c.id,
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}, UnknownTags: tags}}}}}
+			b.wantCode("marker", b.doOn(b.inner(), 1, marker).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode, want[1])
+		}
+	})
+}

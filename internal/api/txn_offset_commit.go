@@ -28,6 +28,9 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.TxnOffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	txn := &group.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	if req.Version < 5 {
+		txn.Conn = r.Conn.ID()
+	}
 	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation, Txn: txn}, h: h, r: r}
 	if !h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		c.refused = cluster.TransactionalIDAuthorizationFailed

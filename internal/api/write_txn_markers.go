@@ -42,7 +42,7 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 		if !isCoordinator {
 			m.CoordinatorEpoch = min(m.CoordinatorEpoch, max(h.coordinatorEpoch(m.tp, m.ProducerID), 0))
 		}
-		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, Records: m.Batch(), RaisesEpoch: m.raisesEpoch})
+		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch})
 	}
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
 		var left atomic.Int32
@@ -72,6 +72,7 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 type marker struct {
 	record.EndTxnMarker
 	tp                       cluster.TopicPartition
+	topicID                  cluster.TopicID // zero if the sender has named none
 	producer, topic, ordinal int
 	raisesEpoch              bool
 }
@@ -100,7 +101,7 @@ func markersOf(req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse,
 			m.Type = record.Commit
 		}
 		for _, t := range in.Topics {
-			m.topic = len(resp.Markers[at].Topics)
+			m.topic, m.topicID = len(resp.Markers[at].Topics), wire.TaggedTopicID(&t.UnknownTags)
 			out := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
 			for i, p := range t.Partitions {
 				out.Partitions = append(out.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p})

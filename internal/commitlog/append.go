@@ -29,6 +29,8 @@ type AppendOptions struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Origin      Origin
 	APIVersion  int16 // of the produce request; 0 if there is none
+	// TopicID, if set, makes the log of another topic with the same name refuse the append.
+	TopicID cluster.TopicID
 	// Guard is required for a batch that begins its producer's transaction in this log; see GuardTxn.
 	Guard TxnGuard
 	// RaisesEpoch is set if a marker has a later epoch than the transaction that it ends (KIP-890, transaction.version
@@ -112,6 +114,9 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 // writes the batch with a single write. It does not retain the batch. It returns an *Error or a *StorageError if it
 // refuses the batch; see Code.
 func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
+	if !o.TopicID.IsZero() && o.TopicID != l.TopicID() && !l.TopicID().IsZero() {
+		return AppendInfo{}, refuse(cluster.UnknownTopicOrPartition, "Partition %s belongs to topic id %s, not %s", l.TopicPartition(), l.TopicID(), o.TopicID)
+	}
 	b, info, cfg, now := c.batch, &c.info, c.cfg, c.now
 	appendTime := int64(-1)
 	if cfg.MessageTimestampType == record.LogAppendTime {

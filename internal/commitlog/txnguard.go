@@ -13,10 +13,16 @@ import (
 //
 // Without it a late batch could open a transaction that never ends: the coordinator confirms the partition, the
 // transaction is aborted, and only then the append arrives (KIP-890). With the zero TxnGuard no transaction can begin.
-type TxnGuard struct{ id uint64 }
+type TxnGuard struct {
+	id      uint64
+	topicID cluster.TopicID
+}
+
+// TopicID returns the topic of the log in which the guard is valid.
+func (g TxnGuard) TopicID() cluster.TopicID { return g.topicID }
 
 // Unverified is a guard that is always valid, for appends without a coordinator to ask.
-var Unverified = TxnGuard{math.MaxUint64}
+var Unverified = TxnGuard{id: math.MaxUint64}
 
 // txnGuard is the guard of one producer until its transaction begins in this log or a marker arrives.
 type txnGuard struct {
@@ -30,6 +36,7 @@ type txnGuard struct {
 // GuardTxn returns the guard for a producer's transactional batch with this epoch and first sequence number. needed is
 // false if the producer's transaction is already open in this log (Kafka: maybeStartTransactionVerification).
 func (l *Log) GuardTxn(transactionalID string, producerID int64, epoch int16, firstSequence int32, nowMs int64) (guard TxnGuard, needed bool) {
+	topicID := l.TopicID()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := &l.producers
@@ -42,7 +49,7 @@ func (l *Log) GuardTxn(transactionalID string, producerID int64, epoch int16, fi
 			p.guards = map[int64]*txnGuard{}
 		}
 		p.lastGuard++
-		g = &txnGuard{TxnGuard: TxnGuard{p.lastGuard}, transactionalID: transactionalID, epoch: epoch, lowestSequence: firstSequence}
+		g = &txnGuard{TxnGuard: TxnGuard{p.lastGuard, topicID}, transactionalID: transactionalID, epoch: epoch, lowestSequence: firstSequence}
 		p.guards[producerID] = g
 	}
 	g.seenMs = nowMs

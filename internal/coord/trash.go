@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -237,6 +238,10 @@ func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, dam
 	return topics, damaged, nil
 }
 
+// purgedAtOnce keeps a write below the default limit of etcd. A deleted topic has a node for each transaction that
+// was open in it.
+const purgedAtOnce = 100
+
 // PurgeTrash removes a deleted topic permanently, and reports whether it did. If the node has changed since it was
 // read, the topic stays.
 func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err error) {
@@ -244,8 +249,14 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 	for {
 		reports, err := s.Children(ctx, path)
 		var ops []Op
+		slices.Sort(reports) // those of brokers are first, and are deleted last
 		for _, r := range reports {
 			ops = append(ops, Delete(path+"/"+r, AnyVersion))
+		}
+		if len(ops) > purgedAtOnce {
+			if _, err = s.Multi(ctx, append(ops[len(ops)-purgedAtOnce:], Check(path, t.Version))...); err == nil {
+				continue
+			}
 		}
 		if err == nil {
 			_, err = s.Multi(ctx, append(ops, Delete(path, t.Version))...)

@@ -39,6 +39,8 @@ type Core struct {
 	// groups. It may contain groups that have none any more.
 	staged map[int64]map[string]struct{}
 	owed   map[string]owed // by the key of the record
+
+	senders senders
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.

@@ -199,6 +199,9 @@ type Assignment struct {
 type Producer struct {
 	ID    int64
 	Epoch int16
+	// Conn is the number of the client's connection, which is higher for later ones. It is 0 if the epoch identifies
+	// the transaction.
+	Conn uint64
 	// Guard belongs to the runtime. The Append effect of a Commit returns it.
 	Guard any
 }

@@ -141,6 +141,10 @@ func commitError(e Commit, code cluster.ErrorCode) CommitResult {
 
 // handleCommit follows Kafka's GroupCoordinator.doCommitOffsets and doTxnCommitOffsets.
 func (c *Core) handleCommit(e Commit) {
+	if c.senders.isLate(e.Txn) {
+		c.reply(e.Token, commitError(e, cluster.CoordinatorLoadInProgress)) // all clients repeat the request
+		return
+	}
 	g := c.groups[e.Group]
 	if g == nil {
 		if e.Generation >= 0 && e.Txn == nil {

@@ -299,7 +299,7 @@ func (b *broker) buildStorage(context.Context) error {
 	}
 	b.leftovers = lifecycle.NewLeftovers(b.self(), b.replicas)
 	b.trash = trash.New(trash.Options{
-		Broker: c.ID, Store: b.store, Logs: b.logs, Topics: b.cache, Settings: b.dynamic, Log: b.log, Locked: c.TrashLocked,
+		Broker: c.ID, Store: b.store, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Settings: b.dynamic, Log: b.log, Locked: c.TrashLocked,
 		IsController:   func() bool { return b.driver.IsActive() },
 		RestoreOffsets: func(p int32, o []group.DroppedOffset, done func(bool)) { b.groups.RestoreOffsets(p, o, done) },
 	})
@@ -315,7 +315,7 @@ func (b *broker) buildCoordinators(context.Context) error {
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas,
-		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, SharedWithKafka: c.ZooKeeper.Connect != "",
+		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, KeepMarker: b.trash.KeepMarker, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			return b.dialBroker(ctx, id)
 		}})
@@ -402,6 +402,7 @@ func (b *broker) replicaOptions() replica.Options {
 		Logs: b.logs, Metadata: b.cache, BrokerEpoch: b.registration.Epoch, Registered: b.registration.Alive, Controller: b.channel, States: lifecycle.ISRWriter{Store: b.store}, Log: b.log,
 		LogDirMoveRate: func() int64 { return b.dynamic.Broker().ReplicaAlterLogDirsIOMaxBytesPerSecond },
 		Dial:           func(ctx context.Context, id cluster.BrokerID) (replica.Conn, error) { return b.dialBroker(ctx, id) },
+		AwaitsMarkers:  func(id cluster.TopicID, p int32) bool { return b.trash.AwaitsMarkers(id, p) },
 		Hooks: replica.Hooks{
 			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) {
 				b.groups.LeadershipChanged(elected, resigned)

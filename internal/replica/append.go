@@ -19,6 +19,8 @@ type AppendRequest struct {
 	APIVersion int16
 	// InternalTopicsAllowed permits appends to __consumer_offsets and __transaction_state.
 	InternalTopicsAllowed bool
+	// FromTrash marks the markers that Options.AwaitsMarkers is about.
+	FromTrash bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
 	Pace       func()
 	Partitions []AppendPartition
@@ -27,6 +29,7 @@ type AppendRequest struct {
 // AppendPartition holds one partition's records: one batch, or several from a coordinator.
 type AppendPartition struct {
 	TP      cluster.TopicPartition
+	TopicID cluster.TopicID // may be zero; see commitlog.AppendOptions
 	Records []byte
 	// Guard is the result of GuardTxn if the records begin a transaction.
 	Guard commitlog.TxnGuard
@@ -147,7 +150,14 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 		return r, appended{}
 	}
 	p.stats.produceRequests.Add(1)
-	info, note, code, err := p.appendAsLeader(part.Records, req.Acks, commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, Guard: part.Guard, RaisesEpoch: part.RaisesEpoch, Pace: req.Pace})
+	if m.awaitsMarkers != nil && !req.FromTrash && record.IsTransactional(part.Records) {
+		if log, code := p.logToAppend(req.Acks); code == cluster.None && m.awaitsMarkers(log.TopicID(), part.TP.Partition) {
+			// All producers and coordinators retry after this code.
+			return appendFailed(cluster.NotEnoughReplicas, "The broker is checking for transactions that ended while this topic was deleted. Try again."), appended{}
+		}
+	}
+	info, note, code, err := p.appendAsLeader(part.Records, req.Acks, commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion,
+		TopicID: part.TopicID, Guard: part.Guard, RaisesEpoch: part.RaisesEpoch, Pace: req.Pace})
 	if code != cluster.None {
 		r := m.appendError(p, code, err)
 		r.CurrentLeader = m.leaderHint(code, part.TP)

@@ -44,7 +44,7 @@ type Hooks struct {
 	LogFailed func()
 }
 
-// Options configure a Manager. All fields except Hooks, States, the throttles and LogDirMoveRate are required.
+// Options configure a Manager. Hooks is optional. Other fields are required unless their comments say otherwise.
 type Options struct {
 	Config      *config.Broker
 	Versions    Versions // zero: derived from Config.InterBrokerProtocol
@@ -65,6 +65,9 @@ type Options struct {
 	LeaderThrottle, FollowerThrottle *quota.Replication
 	// LogDirMoveRate returns the current limit for moves between log dirs, in bytes per second. nil means no limit.
 	LogDirMoveRate func() int64
+	// AwaitsMarkers reports whether a partition must refuse transactional batches, because it lacks the markers of
+	// transactions that ended while its topic was deleted. It may be nil.
+	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
 }
 
 // Manager manages all partitions of this broker. It is safe for concurrent use.
@@ -82,7 +85,8 @@ type Manager struct {
 	counters counters
 	topics   topicTable
 
-	unannounced unannounced
+	unannounced   unannounced
+	awaitsMarkers func(cluster.TopicID, int32) bool
 
 	timers   *timerQueue
 	produces *purgatory
@@ -146,7 +150,7 @@ func New(o Options) (*Manager, error) {
 	}
 	m := &Manager{
 		throttle: o.FollowerThrottle,
-		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, log: o.Log,
+		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, awaitsMarkers: o.AwaitsMarkers, log: o.Log,
 		timers: newTimerQueue(), isr: newAlterPartitions(o),
 	}
 	m.topics.topics = map[string]*topicStats{}

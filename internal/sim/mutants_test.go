@@ -21,7 +21,7 @@ const (
 )
 
 // coreTests are the packages whose tests look for faults in a core.
-var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}}
+var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"txn"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
@@ -231,7 +231,7 @@ func writeTable(t *testing.T, all []mutant, table map[string]string) {
 	var b strings.Builder
 	b.WriteString(`# Mutants: small faults in the cores, and what finds them
 
-Each is a patch in [internal/sim/mutants](../internal/sim/mutants): one line or two of [internal/controller](../internal/controller) or [internal/txn](../internal/txn) changed to something wrong. "make mutants"
+Each is a patch in [internal/sim/mutants](../internal/sim/mutants): one line or two of the controller or of the code for transactions, changed to something wrong. "make mutants"
 builds the core with one at a time, runs its tests and simulator, and writes this table. A mutant that no test finds
 would show what the tests lack. That every patch still applies is checked with all other tests.
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/cluster"
@@ -17,14 +18,15 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/group"
 	"klamm/internal/metadata"
+	"klamm/internal/replica"
 	"klamm/internal/wait"
 )
 
 // checkEvery is the interval between checks of the deleted topics if nothing changes. Their retention may have ended.
 const checkEvery = 30 * time.Second
 
-// checkCrowded replaces checkEvery while a disk is too full.
-const checkCrowded = time.Second
+// checkSoon replaces checkEvery while a disk is too full, or a restored topic lacks transaction markers.
+const checkSoon = time.Second
 
 // checkPause combines deletions and restorations that happen together into one check.
 const checkPause = 20 * time.Millisecond
@@ -34,6 +36,7 @@ type Options struct {
 	Broker   cluster.BrokerID
 	Store    coord.Store
 	Logs     *commitlog.Manager
+	Replicas *replica.Manager
 	Topics   *metadata.Cache
 	Settings *config.Dynamic
 	Log      *slog.Logger
@@ -56,6 +59,9 @@ type Trash struct {
 	empty    emptyTopics
 	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
 	crowded  bool            // a log dir is too full, so the next check is soon
+
+	awaiting  atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
+	unwritten bool                                 // the last check found saved markers of restored topics
 }
 
 // New returns a Trash.
@@ -90,8 +96,9 @@ func (t *Trash) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for failing := false; ; {
 		err := t.look(ctx)
-		if t.crowded {
-			tick.Reset(checkCrowded)
+		t.awaiting.CompareAndSwap(nil, &map[partitionID]bool{}) // an unreadable trash must not stop all transactions
+		if t.crowded || t.unwritten {
+			tick.Reset(checkSoon)
 		} else {
 			tick.Reset(checkEvery)
 		}
@@ -120,8 +127,13 @@ func (t *Trash) Run(ctx context.Context) error {
 func (t *Trash) look(ctx context.Context) error {
 	dropped := t.dropped.take()
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
+	leaders := t.o.Topics.Image()
 	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
-	if err != nil {
+	var markers []savedMarker
+	if err == nil {
+		markers, err = t.readMarkers(ctx, topics, held)
+	}
+	if t.unwritten = len(markers) > 0; err != nil {
 		for _, list := range dropped {
 			t.dropped.add(list.partition, list.offsets)
 		}
@@ -145,7 +157,7 @@ func (t *Trash) look(ctx context.Context) error {
 		}
 	}
 	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, topics), t.report(ctx, topics, held),
-		t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
+		t.restoreMarkers(ctx, markers, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
 }
 
 // withoutTopic returns the logs whose topic does not exist, or is being deleted. A store that was restored from a

@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -127,4 +128,52 @@ func TestNoDataIsRemovedWhileItsTopicCannotBeRead(t *testing.T) {
 	if free, err := tr.withoutTopic(t.Context(), held()); err == nil || len(free) != 0 {
 		t.Errorf("the store does not answer: %v, %v", free, err)
 	}
+}
+
+func TestOnlyTheFirstOutcomeFromThePresentCoordinatorIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, store := t.Context(), memstore.New().Client()
+		topic, state := coord.TrashedTopic{Topic: "t", TopicID: cluster.TopicID{1}}, cluster.TopicPartition{Topic: cluster.TransactionStateTopic}
+		path := coord.TrashedTopicPath(topic.TopicID)
+		if err := errors.Join(coord.EnsurePath(ctx, store, path, coord.EncodeTrashedTopic(topic)),
+			coord.EnsurePath(ctx, store, coord.PartitionStatePath(state), coord.EncodePartitionState(cluster.LeaderAndISR{LeaderEpoch: 5}))); err != nil {
+			t.Fatal(err)
+		}
+		tr := New(Options{Store: store})
+		keep := func(when string, producer int64, commit bool, epoch cluster.LeaderEpoch, want bool) {
+			t.Helper()
+			m := coord.TrashedMarker{ProducerID: producer, Commit: commit, Partitions: []int32{1}}
+			if got, err := tr.KeepMarker(ctx, topic.TopicID, m, state, epoch); got != want || err != nil {
+				t.Fatalf("%s: the transaction may complete: %v, %v", when, got, err)
+			}
+		}
+		read := func(held ...commitlog.HeldLog) []savedMarker {
+			saved, err := tr.readMarkers(ctx, []coord.TrashNode{{TrashedTopic: topic}}, held)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return saved
+		}
+		keep("a deposed coordinator", 0, false, 4, false)
+		for producer := range int64(250) {
+			keep("the present one", producer, true, 5, true)
+		}
+		keep("a later transaction", 0, false, 5, true)
+		if read(commitlog.HeldLog{TopicID: topic.TopicID}); !tr.AwaitsMarkers(topic.TopicID, 0) {
+			t.Error("a replica in the trash accepts transactions")
+		}
+
+		topic.RestoredAs = "t"
+		if _, err := store.Multi(ctx, coord.Set(path, coord.EncodeTrashedTopic(topic), 0)); err != nil {
+			t.Fatal(err)
+		}
+		keep("after the restoration", 1000, true, 5, false)
+		if saved := read(); len(saved) != 250 || !saved[0].Value.Commit || tr.AwaitsMarkers(topic.TopicID, 0) || !tr.AwaitsMarkers(topic.TopicID, 1) {
+			t.Errorf("%d markers, and these partitions wait: %v", len(saved), tr.awaiting.Load())
+		}
+		if purged, err := coord.PurgeTrash(ctx, store, coord.TrashNode{TrashedTopic: topic, Version: 1}); !purged {
+			t.Fatal(err)
+		}
+		keep("after the purge", 1000, true, 5, true)
+	})
 }

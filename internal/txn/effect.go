@@ -43,7 +43,10 @@ type (
 	SendMarker struct{ Marker Marker }
 
 	// AskTopic asks the coordination store whether the marker's topic exists. The result is a TopicAnswer event.
-	AskTopic struct{ Marker Marker }
+	AskTopic struct {
+		Marker     Marker
+		Partitions []cluster.TopicPartition // all of the transaction; shared with the core
+	}
 
 	// AskProducer asks the partition's leader for the state of the marker's producer. The result is a ProducerAnswer
 	// event.

@@ -158,3 +158,18 @@ func TestOffsetsPauseBetweenTransactionsBesideKafka(t *testing.T) {
 		})
 	}
 }
+
+// The partition reports the epoch of the next coordinator, and the producer's next transaction.
+func TestADeposedCoordinatorDoesNotAdoptTheEpochOfItsSuccessor(t *testing.T) {
+	for _, refusal := range []cluster.ErrorCode{cluster.TransactionCoordinatorFenced, cluster.InvalidProducerEpoch} {
+		s := newScript(t)
+		s.open()
+		s.end(1, 0, true)
+		m := s.markers[0]
+		s.complete(refusal)
+		s.hold = true // no more records are committed
+		s.step(ProducerAnswer{Marker: m, Open: true, CoordinatorEpoch: 6})
+		s.fire(TimerRetry, retryMaxMs)
+		s.want("markers after "+refusal.String(), len(s.markers), 0)
+	}
+}

@@ -77,13 +77,13 @@ func (c *Core) markerDone(d MarkerDone) {
 	case cluster.None, cluster.UnsupportedForMessageFormat, cluster.UnsupportedVersion: // old message formats have no transactions
 		c.markerWritten(e, d.Marker)
 	case cluster.UnknownTopicOrPartition:
-		c.effects = append(c.effects, AskTopic{d.Marker})
+		c.effects = append(c.effects, AskTopic{d.Marker, e.partitions})
 	case cluster.TransactionCoordinatorFenced:
 		if d.Marker.CoordinatorEpoch < int32(c.epoch) {
 			c.sendMarker(e, d.Marker.Partition.TopicPartition) // this broker was elected again in the meantime
 			return
 		}
-		c.proveLeadership(e, d.Marker)
+		c.effects = append(c.effects, AskProducer{d.Marker})
 	case cluster.InvalidProducerEpoch, cluster.ProducerFenced:
 		// The producer has a later epoch there, so the transaction should have ended.
 		c.effects = append(c.effects, AskProducer{d.Marker})
@@ -110,10 +110,10 @@ func (c *Core) markerFailed(e *entry, marker Marker, code cluster.ErrorCode) {
 	c.startRetryTimer(e)
 }
 
-// proveLeadership writes the decision again. That fails if there is a later coordinator, and this one then ends. If it
-// succeeds, the partition has a marker of a coordinator epoch that never existed. The core then asks the partition's
-// leader for that epoch.
-func (c *Core) proveLeadership(e *entry, m Marker) {
+// adoptEpoch sends a marker with the coordinator epoch that its partition has reported. It first writes the decision
+// again, which fails if there is a later coordinator. If it succeeds, no coordinator ever had that epoch. The proof
+// must follow the report: with the epoch of its successor, a deposed coordinator would end a later transaction.
+func (c *Core) adoptEpoch(e *entry, m Marker, epoch int32) {
 	if e.writing {
 		c.markerFailed(e, m, cluster.TransactionCoordinatorFenced)
 		return
@@ -123,8 +123,10 @@ func (c *Core) proveLeadership(e *entry, m Marker) {
 			c.markerFailed(e, m, code)
 			return
 		}
-		c.effects = append(c.effects, AskProducer{m})
-		c.maybeComplete(e) // other markers may have been written in the meantime
+		c.effects = append(c.effects, Problem{ID: e.id, Partition: m.Partition.TopicPartition, Err: cluster.TransactionCoordinatorFenced,
+			Reason: "the partition has a marker of a later coordinator epoch, ending the transaction with that epoch"})
+		e.markers[m.Partition.TopicPartition].coordinatorEpoch = epoch
+		c.sendMarker(e, m.Partition.TopicPartition)
 	})
 }
 
@@ -136,11 +138,8 @@ func (c *Core) producerAnswered(a ProducerAnswer) {
 		c.markerFailed(e, a.Marker, a.Err)
 	case !a.Open:
 		c.markerWritten(e, a.Marker)
-	case a.CoordinatorEpoch > int32(c.epoch):
-		c.effects = append(c.effects, Problem{ID: e.id, Partition: a.Marker.Partition.TopicPartition, Err: cluster.TransactionCoordinatorFenced,
-			Reason: "the partition has a marker of a later coordinator epoch, ending the transaction with that epoch"})
-		m.coordinatorEpoch = a.CoordinatorEpoch
-		c.sendMarker(e, a.Marker.Partition.TopicPartition)
+	case a.CoordinatorEpoch > max(int32(c.epoch), m.coordinatorEpoch):
+		c.adoptEpoch(e, a.Marker, a.CoordinatorEpoch)
 	default:
 		c.markerFailed(e, a.Marker, cluster.InvalidProducerEpoch)
 	}

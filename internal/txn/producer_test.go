@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"klamm/internal/cluster"
+	"klamm/internal/record"
 )
 
 // producer is a client with its own view of its state. It has one request or write at a time, like Java's and
@@ -17,15 +18,18 @@ type producer struct {
 	version int16
 	conn    uint64
 
-	phase   phase
-	keeps   bool // the next InitProducer names the present id and epoch
-	txn     *transaction
-	parts   []Partition // to be written
-	request int         // the request in flight; answers to others are not heard
-	waits   bool
-	sent    Time
-	last    func() // sends the request again
-	since   int32  // the coordinator's epoch when it got its own
+	phase     phase
+	keeps     bool // the next InitProducer names the present id and epoch
+	txn       *transaction
+	parts     []cluster.TopicPartition // to be written, in this order
+	sequences map[cluster.TopicPartition]int32
+	failed    bool // a write of this epoch has failed, so the next transaction needs another epoch
+	retries   int  // since the last success
+	request   int  // the request in flight; answers to others are not heard
+	waits     bool
+	sent      Time
+	last      func() // sends the request again
+	since     int32  // the coordinator's epoch when it got its own
 }
 
 type phase int
@@ -43,36 +47,62 @@ func (p *producer) String() string {
 	return fmt.Sprintf("producer %d (%s %d/%d)", p.name, p.tid, p.id, p.epoch)
 }
 
-// ask sends a request to the coordinator. If the response is lost, the producer closes the connection and repeats the
-// request on another one. The first request may still arrive.
-func (p *producer) ask(make func(conn uint64) Request, done func(any)) {
+// written lists the partitions of transactions.
+var written = []cluster.TopicPartition{{Topic: "a"}, offsetsPartition, {Topic: "a", Partition: 1}, {Topic: "b"}}
+
+// A route selects the receiver of a request when it is sent, and returns the function that delivers it.
+type route func() func(conn uint64, answer func(any))
+
+// call sends a request. If the response is lost, the producer closes the connection and repeats the request on another
+// one. The first request may still arrive.
+func (p *producer) call(to route, done func(any)) {
 	w := p.w
 	p.request++
+	p.retries++
 	request := p.request
-	send := func() {
+	p.last = func() {
 		if p.conn == 0 {
 			w.conns++
 			p.conn = w.conns
 		}
-		conn, t := p.conn, w.leader()
+		conn, deliver := p.conn, to()
 		p.waits, p.sent = true, w.now
-		deliver := func() {
-			t.ask(make(conn), func(v any) {
-				if w.rnd.IntN(12) == 0 {
-					return // lost
+		answer := func(v any) {
+			if w.often(12, "network", "loses a response") {
+				return
+			}
+			w.send(false, func() {
+				if p.request == request && p.waits && p.conn == conn {
+					p.waits = false
+					done(v)
 				}
-				w.send(false, func() {
-					if p.request == request && p.waits && p.conn == conn {
-						p.waits = false
-						done(v)
-					}
-				})
 			})
 		}
-		w.send(w.rnd.IntN(12) == 0, deliver)
+		w.send(w.often(12, "network", "delays a request"), func() { deliver(conn, answer) })
 	}
-	p.last = send
-	send()
+	p.last()
+}
+
+// ask sends a request to the coordinator.
+func (p *producer) ask(request func(conn uint64) Request, done func(any)) {
+	p.call(func() func(uint64, func(any)) {
+		t := p.w.leader()
+		return func(conn uint64, answer func(any)) { t.ask(request(conn), answer) }
+	}, done)
+}
+
+// backoff returns the pause before the next request. It is long after many requests without a decided transaction.
+func (p *producer) backoff() Time {
+	if p.retries > 12 {
+		return 1000
+	}
+	return 1
+}
+
+func (p *producer) die() {
+	p.w.note("%v dies", p)
+	p.phase, p.waits, p.txn = dead, false, nil
+	p.request++
 }
 
 // act takes the next step, or repeats a request without a response.
@@ -80,6 +110,10 @@ func (p *producer) act() {
 	if p.waits {
 		if p.w.now-p.sent > 3000 {
 			p.conn = 0 // gives the connection up
+			if p.phase == writes && p.w.often(2, "producer", "aborts without the answer to a write") {
+				p.phase, p.txn.wants, p.failed, p.waits = ends, "abort", true, false
+				return
+			}
 			p.last()
 		}
 		return
@@ -136,6 +170,7 @@ func (p *producer) own(id int64, epoch int16) {
 	owner := *p
 	p.w.owners[key] = &owner
 	p.id, p.epoch, p.keeps, p.since = id, epoch, true, p.w.epoch
+	p.sequences, p.failed = map[cluster.TopicPartition]int32{}, false
 }
 
 // fenced ends the producer, because there must be another instance.
@@ -145,7 +180,7 @@ func (p *producer) fenced() {
 		rival = rival || o != p && o.tid == p.tid
 	}
 	// State records of version 0 do not say that the owner of an epoch may ask for the next one.
-	if !rival && (p.w.version > 0 || p.since == p.w.epoch) {
+	if !rival && (p.w.leader().core.layout() != plain || p.since == p.w.epoch) {
 		p.w.fail("%v is fenced, and there is no other instance", p)
 	}
 	p.phase = dead
@@ -153,12 +188,13 @@ func (p *producer) fenced() {
 
 func (p *producer) start() {
 	w := p.w
-	p.txn = &transaction{id: len(w.txns), ended: map[Partition]string{}, acknowledged: map[Partition]int{}}
+	p.txn = &transaction{id: len(w.txns), tid: p.tid, ended: map[Partition]string{}, acknowledged: map[Partition]int{}}
 	w.txns = append(w.txns, p.txn)
-	p.parts = nil
-	for _, tp := range []cluster.TopicPartition{{Topic: "a"}, {Topic: "a", Partition: 1}, {Topic: "b"}} {
-		if w.rnd.IntN(3) > 0 {
-			p.parts = append(p.parts, Partition{tp, w.idOf(tp.Topic)})
+	p.parts = written[:3]
+	if w.plan == nil {
+		p.parts = nil
+		for range w.rnd.IntN(5) {
+			p.parts = append(p.parts, written[w.rnd.IntN(len(written))])
 		}
 	}
 	w.note("%v begins transaction %d in %d partitions", p, p.txn.id, len(p.parts))
@@ -173,7 +209,15 @@ func (p *producer) start() {
 }
 
 func (p *producer) add() {
-	r := AddPartitions{ID: p.tid, ProducerID: p.id, Epoch: p.epoch, Partitions: p.parts}
+	r := AddPartitions{ID: p.tid, ProducerID: p.id, Epoch: p.epoch}
+	for _, tp := range p.parts {
+		known := p.w.topics.atCoordinator.resolve(tp)
+		if known.TopicID.IsZero() {
+			p.retries++
+			return // UNKNOWN_TOPIC_OR_PARTITION
+		}
+		r.Partitions = append(r.Partitions, known)
+	}
 	p.ask(func(conn uint64) Request {
 		r.Conn = conn
 		return r
@@ -196,43 +240,43 @@ func (p *producer) add() {
 
 // startOver does what clients do after abortable errors: it requests the next epoch.
 func (p *producer) startOver() {
-	p.txn.timedOut = true
 	p.phase, p.keeps = begins, true
 }
 
 func (p *producer) write() {
-	w := p.w
-	if len(p.parts) == 0 || w.rnd.IntN(4) == 0 && len(p.txn.acknowledged) > 0 {
-		p.phase, p.txn.wants = ends, []string{"commit", "commit", "abort"}[w.rnd.IntN(3)]
-		return
+	w, tp := p.w, p.parts[0]
+	r := write{txn: p.txn, id: p.id, epoch: p.epoch, sequence: p.sequences[tp], version: p.version}
+	if tp == offsetsPartition {
+		r.sequence = record.NoSequence
 	}
-	part := p.parts[w.rnd.IntN(len(p.parts))]
-	if part.TopicID != w.idOf(part.Topic) {
-		part = Partition{part.TopicPartition, w.idOf(part.Topic)} // created again: the client does not know
-	}
-	p.waits, p.sent = true, w.now+1_000_000 // the write ends by itself
-	txn := p.txn
-	w.partition(part.TopicPartition).write(txn, p.id, p.epoch, p.tid, p.version, func(err error) {
-		if p.txn != txn {
-			return
-		}
-		p.waits = false
-		switch err {
-		case nil:
-			if w.rnd.IntN(2) == 0 {
-				for i, q := range p.parts {
-					if q.TopicPartition == part.TopicPartition {
-						p.parts = append(p.parts[:i:i], p.parts[i+1:]...)
-						break
-					}
-				}
-			}
-		case errFenced:
+	var last *dataPartition
+	p.call(func() func(uint64, func(any)) {
+		last = w.partition(tp)
+		return last.connect(r)
+	}, func(v any) {
+		switch code := v.(cluster.ErrorCode); {
+		case code == cluster.None:
+			p.txn.acknowledged[last.Partition]++
+			p.sequences[tp]++
+			p.parts = p.parts[1:]
+			p.maybeEnd()
+		case code == cluster.InvalidProducerEpoch || code == cluster.ProducerFenced:
 			p.startOver() // INVALID_PRODUCER_EPOCH is abortable for Produce
-		case errAbortable:
-			p.phase, p.txn.wants = ends, "abort"
+		case !isRetriable(code):
+			p.phase, p.txn.wants, p.failed = ends, "abort", true
 		}
 	})
+}
+
+// maybeEnd decides about the transaction after its last write. In a random schedule, it may omit some writes.
+func (p *producer) maybeEnd() {
+	w, outcomes := p.w, []string{"commit", "abort", "commit"}
+	switch {
+	case w.plan != nil && len(p.parts) == 0:
+		p.phase, p.txn.wants = ends, outcomes[w.decided%3]
+	case w.plan == nil && (len(p.parts) == 0 || w.rnd.IntN(4) == 0):
+		p.phase, p.txn.wants = ends, outcomes[w.rnd.IntN(3)]
+	}
 }
 
 func (p *producer) end() {
@@ -258,7 +302,9 @@ func (p *producer) end() {
 			if p.version >= 2 {
 				p.own(r.ProducerID, r.Epoch)
 			}
-			p.phase = ready
+			if p.phase, p.retries = ready, 0; p.failed {
+				p.startOver()
+			}
 		case r.Err == cluster.InvalidProducerIDMapping:
 			p.startOver()
 		case r.Err == cluster.TransactionAbortable && commit:

@@ -3,6 +3,7 @@ package txn
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -13,16 +14,18 @@ var (
 	firstFlag = flag.Uint64("txn.first", 0, "the first seed")
 )
 
-// TestRandomSchedulesEndEveryTransactionOnce runs producers, partitions and coordinators that crash. It checks three
-// rules after each step. A transaction has the same outcome in all its partitions and in the response. Each epoch
-// belongs to one producer. Every request gets one reply. At the end no partition has an open transaction.
+// Three producers, two of them with the same id, work while messages arrive in random order and random faults happen.
 func TestRandomSchedulesEndEveryTransactionOnce(t *testing.T) {
 	decided := 0
 	for seed := *firstFlag; seed < *firstFlag+*seedsFlag; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			w := newWorld(t, seed)
-			for range 1500 {
+			w := newWorld(t, seed, setups[seed%uint64(len(setups))], nil)
+			for _, tid := range []string{"t0", "t1", "t0"} {
+				w.addProducer(tid)
+			}
+			for range 5000 {
 				w.act()
+				w.check()
 			}
 			w.settle()
 			decided += w.decided
@@ -37,7 +40,7 @@ func TestRandomSchedulesEndEveryTransactionOnce(t *testing.T) {
 func (w *world) act() {
 	switch n := w.rnd.IntN(100); {
 	case n < 40:
-		w.deliver()
+		w.deliverAny()
 	case n < 65:
 		w.producers[w.rnd.IntN(len(w.producers))].act()
 	case n < 85:
@@ -54,12 +57,11 @@ func (w *world) act() {
 func (w *world) rarely() {
 	switch w.rnd.IntN(12) {
 	case 0, 1, 2:
-		w.elect()
+		w.elect(w.hw + w.rnd.IntN(len(w.log)-w.hw+1))
 	case 3, 4:
 		w.terms[w.rnd.IntN(len(w.terms))].notice()
 	case 5:
-		w.topicID++
-		w.note("topic a is deleted and created again with id %d", w.topicID)
+		w.recreateTopic(w.rnd.IntN(2) == 0, w.rnd.IntN(2) == 0)
 	case 6:
 		w.leader().step(Expire{})
 	case 7:
@@ -69,10 +71,11 @@ func (w *world) rarely() {
 			t.step(Reelected{cluster.LeaderEpoch(w.epoch)})
 		}
 	case 8:
-		p := w.producers[w.rnd.IntN(len(w.producers))]
-		w.note("%v dies", p)
-		p.phase, p.waits, p.txn = dead, false, nil
-		p.request++
+		w.producers[w.rnd.IntN(len(w.producers))].die()
+	case 9:
+		if p := w.partition(written[w.rnd.IntN(len(written))]); p != nil {
+			p.elect(p.hw + w.rnd.IntN(len(p.batches)-p.hw+1))
+		}
 	}
 }
 
@@ -83,40 +86,42 @@ func (t *term) notice() {
 	}
 }
 
-// deliver delivers one message. Late ones wait for a long time.
-func (w *world) deliver() {
+// deliverAny delivers one message. Late ones wait for a long time.
+func (w *world) deliverAny() {
 	if len(w.messages) == 0 {
 		return
 	}
-	i := w.rnd.IntN(len(w.messages))
-	m := w.messages[i]
-	if m.late && w.rnd.IntN(20) > 0 {
-		return
+	if i := w.rnd.IntN(len(w.messages)); !w.messages[i].late || w.rnd.IntN(20) == 0 {
+		w.deliver(i)
 	}
-	w.messages = append(w.messages[:i], w.messages[i+1:]...)
+}
+
+func (w *world) deliver(i int) {
+	m := w.messages[i]
+	w.messages = slices.Delete(w.messages, i, i+1)
 	m.deliver()
 }
 
 // settle lets everything end: producers stop, timeouts pass, and every message arrives.
 func (w *world) settle() {
 	w.note("the producers stop")
-	for round := 0; round < 200; round++ {
-		for len(w.messages) > 0 {
-			m := w.messages[0]
-			w.messages = w.messages[1:]
-			m.deliver()
+	w.settling = true
+	for range 50 {
+		for n := 0; len(w.messages) > 0; n++ {
+			if w.deliver(0); n > 10_000 {
+				w.fail("messages are repeated without a pause")
+			}
 		}
 		w.replicate(true)
 		w.advance(1000)
+		w.check()
 	}
 	for _, t := range w.terms {
 		t.notice()
 	}
-	for key, p := range w.partitions {
-		for id, s := range p.producers {
-			if len(s.open) > 0 && key.TopicID == w.idOf(key.Topic) {
-				w.fail("%v still has an open transaction of producer %d/%d", key, id, s.epoch)
-			}
+	for _, p := range w.partitions {
+		if !w.isGone(p.Partition) {
+			p.checkEnd()
 		}
 	}
 	for id, e := range w.leader().core.entries {
@@ -131,13 +136,6 @@ func (w *world) settle() {
 	for id, e := range next.entries {
 		if e.isPrepared() {
 			w.fail("%s is complete, but %v in the log", id, e.state)
-		}
-	}
-	for _, x := range w.txns {
-		for part := range x.acknowledged {
-			if x.answered && x.ended[part] != x.wants && part.TopicID == w.idOf(part.Topic) {
-				w.fail("transaction %d: %s is answered, %v has %q", x.id, x.wants, part, x.ended[part])
-			}
 		}
 	}
 	w.leader().end()

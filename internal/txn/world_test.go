@@ -1,50 +1,75 @@
 package txn
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/commitlog"
 )
 
-// world is a cluster in one goroutine: coordinators with their replicated log, leaders of partitions, and producers. A
-// seed determines the order of their messages. Coordinators crash or are replaced between any two steps, responses are
-// lost, and requests on closed connections arrive late.
+// world is a cluster in one goroutine: transaction coordinators with their replicated log, leaders of partitions, a
+// group coordinator, and producers. Each of them can crash between any two of its effects. Responses are lost, and
+// requests on closed connections arrive late. A seed or a plan determines the faults.
 type world struct {
-	t    *testing.T
-	seed uint64
-	rnd  *rand.Rand
-	now  Time
+	setup
+	t        *testing.T
+	seed     uint64
+	rnd      *rand.Rand
+	plan     *faultPlan // nil in a random schedule
+	settling bool       // no more faults happen
+	now      Time
 
-	version    int16 // transaction.version
-	shared     bool  // with Kafka: see Config.SharedWithKafka
 	log        []Record
 	hw         int // records below it are committed
 	terms      []*term
 	epoch      int32
 	lastID     int64
 	messages   []message
-	partitions map[Partition]*dataPartition
-	topicID    byte // of topic a, which is deleted and created again
+	partitions []*dataPartition
+	logs       *commitlog.Manager
+	lastLog    int32
+	topics     topicViews
 	producers  []*producer
 	conns      uint64
 
 	txns    []*transaction
 	owners  map[string]*producer // who got a producer id and epoch
+	epochs  map[int64]int16      // the latest one in the committed log, by producer id
 	trace   []string
 	decided int
 }
+
+// setup is a kind of cluster with a kind of clients.
+type setup struct {
+	name    string
+	config  Config
+	clients int16 // their transaction.version
+}
+
+var setups = []setup{
+	{"old clients", Config{Version: 2}, 0},
+	{"new clients", Config{Version: 2}, 2},
+	{"beside Kafka", Config{SharedWithKafka: true}, 0},
+	{"records of Kafka", Config{CommitVisible: true}, 0},
+	{"new clients on ZooKeeper", Config{Version: 2, SharedWithKafka: true, CommitVisible: true}, 2},
+}
+
+const expirationMs = 300_000
 
 // message is a message in flight. If late is set, it may be delivered at any later time, or never. Others are delivered
 // in time.
 type message struct {
 	deliver func()
 	late    bool
+	sent    Time
+	decided int // transactions at that time
 }
 
 // term is a coordinator while it leads the state partition, or assumes that it does.
@@ -58,9 +83,9 @@ type term struct {
 	pending []pendingAppend
 	loadEnd int // it serves once its log is committed up to here
 	loaded  bool
-	topicID byte // of topic a at its end
-	over    bool // deposed or dead: nothing of it is committed any more
-	ended   bool // it has noticed
+	topicA  topicState // at its end
+	over    bool       // deposed or dead: nothing of it is committed any more
+	ended   bool       // it has noticed
 }
 
 type pendingAppend struct {
@@ -68,30 +93,33 @@ type pendingAppend struct {
 	end int
 }
 
-// transaction is a producer's transaction: its batches and their outcomes.
-type transaction struct {
-	id           int
-	wants        string // "commit" or "abort" once the producer has asked for it
-	answered     bool
-	ended        map[Partition]string
-	acknowledged map[Partition]int
-	timedOut     bool
+func newWorld(t *testing.T, seed uint64, s setup, plan *faultPlan) *world {
+	s.config.MaxTimeoutMs, s.config.ExpirationMs = 100_000, expirationMs
+	w := &world{setup: s, t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), plan: plan, now: 1_000_000, lastID: 4000,
+		owners: map[string]*producer{}, epochs: map[int64]int16{}}
+	w.elect(0)
+	return w
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), now: 1_000_000, version: int16(seed % 2 * 2), shared: seed%4 == 3, partitions: map[Partition]*dataPartition{},
-		owners: map[string]*producer{}, topicID: 1}
-	w.lastID = 4000
-	w.elect()
-	for i := range 3 {
-		w.producers = append(w.producers, &producer{w: w, tid: fmt.Sprint("t", i%2), id: NoProducerID, epoch: NoEpoch, version: w.version, name: i})
-	}
-	return w
+func (w *world) addProducer(tid string) *producer {
+	p := &producer{w: w, tid: tid, id: NoProducerID, epoch: NoEpoch, version: w.clients, name: len(w.producers)}
+	w.producers = append(w.producers, p)
+	return p
 }
 
 func (w *world) fail(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("seed %d at %d: %s\n%s", w.seed, w.now, fmt.Sprintf(format, args...), strings.Join(w.trace[max(0, len(w.trace)-80):], "\n"))
+	run := fmt.Sprint("seed ", w.seed)
+	if w.plan != nil {
+		run = fmt.Sprint("faults ", w.plan.at)
+	}
+	w.t.Fatalf("%s, %s, at %d: %s\n%s", w.name, run, w.now, fmt.Sprintf(format, args...), strings.Join(w.trace[max(0, len(w.trace)-80):], "\n"))
+}
+
+func (w *world) must(err error) {
+	if err != nil {
+		w.fail("%v", err)
+	}
 }
 
 func (w *world) note(format string, args ...any) {
@@ -99,35 +127,48 @@ func (w *world) note(format string, args ...any) {
 }
 
 func (w *world) send(late bool, deliver func()) {
-	w.messages = append(w.messages, message{deliver, late})
+	w.messages = append(w.messages, message{deliver, late, w.now, w.decided})
 }
 
 func (w *world) leader() *term { return w.terms[len(w.terms)-1] }
 
-// elect ends the present term. Committed records stay. The rest of the log may be lost.
-func (w *world) elect() {
+// elect ends the present term. The next coordinator has the first n records, which include the committed ones.
+func (w *world) elect(n int) {
 	if len(w.terms) > 0 {
-		w.leader().over, w.leader().topicID = true, w.topicID
+		w.leader().over, w.leader().topicA = true, w.topics.atLeaders
 	}
-	cut := w.hw + w.rnd.IntN(len(w.log)-w.hw+1)
-	w.log = w.log[:cut:cut]
+	w.log = w.log[:n:n]
 	w.epoch++
-	w.note("epoch %d begins with %d records, %d of them committed", w.epoch, cut, w.hw)
-	t := &term{w: w, epoch: w.epoch, timers: map[Timer]Time{}, open: map[Token]func(any){},
-		core: New(Config{MaxTimeoutMs: 100_000, ExpirationMs: 300_000, Version: w.version, SharedWithKafka: w.shared, CommitVisible: w.seed%8 > 4})}
+	w.note("epoch %d begins with %d records, %d of them committed", w.epoch, n, w.hw)
+	t := &term{w: w, epoch: w.epoch, timers: map[Timer]Time{}, open: map[Token]func(any){}, core: New(w.config), loadEnd: n}
 	w.terms = append(w.terms, t)
 	for i, r := range w.log {
 		t.step(LoadRecord(r))
-		if w.rnd.IntN(50) == 0 { // the disk fails in the middle
-			w.note("load fails after %d", i)
+		if w.often(50, "coordinator", "fails to read its log") {
 			t.core = t.core.Again()
 			for _, again := range w.log[:i+1] {
 				t.step(LoadRecord(again))
 			}
 		}
 	}
-	t.loadEnd = cut
-	w.finishLoad()
+	t.mayCrash("while it loads")
+}
+
+// mayCrash is a crash point of the coordinator. A deposed one continues, but its records are not committed.
+func (t *term) mayCrash(when string) {
+	w, n := t.w, len(t.w.log)
+	switch {
+	case t.over:
+		return
+	case w.happens("coordinator", "is deposed", when):
+	case w.happens("coordinator", "dies", when):
+		t.ended = true
+	case w.hw < n && w.happens("coordinator", "dies with its last record", when):
+		t.ended, n = true, n-1
+	default:
+		return
+	}
+	w.elect(n)
 }
 
 func (w *world) finishLoad() {
@@ -137,14 +178,22 @@ func (w *world) finishLoad() {
 	}
 }
 
-// replicate moves the high watermark.
+// progress returns the next high watermark of a log.
+func (w *world) progress(hw, end int, all bool) int {
+	if all || hw == end {
+		return end
+	}
+	return hw + 1 + w.rnd.IntN(end-hw)
+}
+
+// replicate moves the high watermarks.
 func (w *world) replicate(all bool) {
-	if w.hw < len(w.log) {
-		w.hw += 1 + w.rnd.IntN(len(w.log)-w.hw)
+	for _, p := range w.partitions {
+		if all || w.rnd.IntN(2) == 0 {
+			p.replicate(all)
+		}
 	}
-	if all {
-		w.hw = len(w.log)
-	}
+	w.hw = w.progress(w.hw, len(w.log), all)
 	w.finishLoad()
 	t := w.leader()
 	for len(t.pending) > 0 && t.pending[0].end <= w.hw && !t.over {
@@ -160,7 +209,12 @@ func (t *term) ask(r Request, done func(any)) {
 		return
 	}
 	t.tokens++
-	t.open[t.tokens] = done
+	t.open[t.tokens] = func(v any) {
+		if v == nil {
+			v = Refusal(r, cluster.NotCoordinator)
+		}
+		done(v)
+	}
 	t.step(r.WithToken(t.tokens))
 }
 
@@ -174,52 +228,90 @@ func (t *term) end() {
 	}
 }
 
+// step carries out the effects of an event. The coordinator can crash before the first one, and after each one that
+// other processes notice.
 func (t *term) step(ev Event) {
 	if t.ended {
 		return
 	}
-	w := t.w
-	for _, e := range t.core.Step(w.now, ev) {
+	effects := t.core.Step(t.w.now, ev)
+	if _, isTimer := ev.(TimerFired); t.loaded && !isTimer {
+		t.mayCrash("at " + reflect.TypeOf(ev).Name())
+	}
+	for _, e := range effects {
+		if t.ended {
+			break
+		}
 		switch e := e.(type) {
-		case Reply:
-			done := t.open[e.Token]
-			if done == nil {
-				w.fail("token %d is answered again: %+v", e.Token, e.Value)
-			}
-			delete(t.open, e.Token)
-			done(e.Value)
-		case Append:
-			t.append(e)
-		case TakeProducerID:
-			w.send(false, func() {
-				if w.rnd.IntN(10) == 0 {
-					t.step(ProducerIDTaken{ID: e.ID, ProducerID: NoProducerID, Err: cluster.CoordinatorLoadInProgress})
-					return
-				}
-				w.lastID++
-				t.step(ProducerIDTaken{ID: e.ID, ProducerID: w.lastID})
-			})
-		case SendMarker:
-			w.sendMarker(t, e.Marker)
-		case AskTopic:
-			w.send(false, func() {
-				id := w.idOf(e.Marker.Partition.Topic)
-				t.step(TopicAnswer{e.Marker, !e.Marker.Partition.TopicID.IsZero() && e.Marker.Partition.TopicID != id})
-			})
-		case AskProducer:
-			w.send(false, func() {
-				p := w.partition(e.Marker.Partition.TopicPartition)
-				a := ProducerAnswer{Marker: e.Marker, CoordinatorEpoch: -1}
-				if s := p.producers[e.Marker.ProducerID]; s != nil {
-					a.Open, a.CoordinatorEpoch = len(s.open) > 0, s.coordinatorEpoch
-				}
-				t.step(a)
-			})
 		case StartTimer:
 			t.timers[e.Timer] = e.At
 		case StateChange:
-			w.note("epoch %d: %s %v -> %v producer %d/%d %s", t.epoch, e.ID, e.From, e.To, e.ProducerID, e.Epoch, e.Reason)
+			t.changed(e)
+		default:
+			t.carryOut(e)
+			t.mayCrash("after " + t.describe(e))
 		}
+	}
+	if t.ended { // its connections are closed
+		for _, token := range slices.Sorted(maps.Keys(t.open)) {
+			t.open[token](nil)
+		}
+	}
+}
+
+// describe names an effect, and for an append the state in its record.
+func (t *term) describe(e Effect) string {
+	a, ok := e.(Append)
+	if !ok {
+		return reflect.TypeOf(e).Name()
+	}
+	reader := New(t.w.config)
+	reader.Step(t.w.now, LoadRecord(a.Records[0]))
+	for _, loaded := range reader.entries {
+		return "Append of " + loaded.state.String()
+	}
+	return "Append of a tombstone"
+}
+
+func (t *term) changed(e StateChange) {
+	w := t.w
+	w.note("epoch %d: %s %v -> %v producer %d/%d %s", t.epoch, e.ID, e.From, e.To, e.ProducerID, e.Epoch, e.Reason)
+	if t.over {
+		return
+	}
+	if e.Epoch < w.epochs[e.ProducerID] {
+		w.fail("the epoch of producer %d falls from %d to %d", e.ProducerID, w.epochs[e.ProducerID], e.Epoch)
+	}
+	w.epochs[e.ProducerID] = e.Epoch
+}
+
+func (t *term) carryOut(e Effect) {
+	w := t.w
+	switch e := e.(type) {
+	case Reply:
+		done := t.open[e.Token]
+		if done == nil {
+			w.fail("token %d is answered again: %+v", e.Token, e.Value)
+		}
+		delete(t.open, e.Token)
+		done(e.Value)
+	case Append:
+		t.append(e)
+	case TakeProducerID:
+		w.send(false, func() {
+			if w.often(10, "controller", "gives no producer ids") {
+				t.step(ProducerIDTaken{ID: e.ID, ProducerID: NoProducerID, Err: cluster.CoordinatorLoadInProgress})
+				return
+			}
+			w.lastID++
+			t.step(ProducerIDTaken{ID: e.ID, ProducerID: w.lastID})
+		})
+	case SendMarker:
+		w.sendMarker(t, e.Marker)
+	case AskTopic:
+		w.send(false, func() { t.step(TopicAnswer{e.Marker, w.isGone(e.Marker.Partition)}) })
+	case AskProducer:
+		w.send(false, func() { t.step(w.describeProducer(e.Marker)) })
 	}
 }
 
@@ -229,7 +321,7 @@ func (t *term) append(a Append) {
 	switch {
 	case t.over:
 		return
-	case w.rnd.IntN(30) == 0:
+	case w.often(30, "coordinator", "has too few replicas"):
 		w.send(false, func() { t.step(Appended{a.ID, cluster.NotEnoughReplicas}) })
 		return
 	}
@@ -245,9 +337,9 @@ func (w *world) advance(d Time) {
 		var timer Timer
 		at := end + 1
 		for _, t := range w.terms {
-			for _, k := range slices.SortedFunc(maps.Keys(t.timers), func(a, b Timer) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }) {
-				if !t.ended && t.timers[k] < at {
-					next, timer, at = t, k, t.timers[k]
+			for k, due := range t.timers {
+				if !t.ended && (due < at || due == at && next == t && cmp.Or(cmp.Compare(k.Kind, timer.Kind), cmp.Compare(k.ID, timer.ID)) < 0) {
+					next, timer, at = t, k, due
 				}
 			}
 		}
@@ -261,176 +353,10 @@ func (w *world) advance(d Time) {
 	}
 }
 
-// idOf returns the present id of a topic.
-func (w *world) idOf(topic string) cluster.TopicID {
-	if topic == "a" {
-		return cluster.TopicID{w.topicID}
-	}
-	return cluster.TopicID{200}
-}
-
-func (w *world) partition(tp cluster.TopicPartition) *dataPartition {
-	key := Partition{tp, w.idOf(tp.Topic)}
-	if w.partitions[key] == nil {
-		w.partitions[key] = &dataPartition{w: w, Partition: key, producers: map[int64]*producerState{}}
-	}
-	return w.partitions[key]
-}
-
-// dataPartition is a partition's leader with the rules for transactions of package commitlog.
-type dataPartition struct {
-	Partition
-	w         *world
-	producers map[int64]*producerState
-	guards    int
-}
-
-type producerState struct {
-	epoch            int16
-	coordinatorEpoch int32
-	guard            int // 0: none
-	open             []*transaction
-}
-
-func (p *dataPartition) producer(id int64) *producerState {
-	if p.producers[id] == nil {
-		p.producers[id] = &producerState{epoch: NoEpoch, coordinatorEpoch: -1}
-	}
-	return p.producers[id]
-}
-
-// sendMarker delivers a marker and the response. A broken connection loses either of them, and the marker may still
-// arrive later.
-func (w *world) sendMarker(t *term, m Marker) {
-	answer := func(code cluster.ErrorCode) {
-		w.send(false, func() { t.step(MarkerDone{m, code}) })
-	}
-	if w.rnd.IntN(8) == 0 {
-		answer(cluster.NetworkException)
-		return
-	}
-	present := w.idOf(m.Partition.Topic)
-	w.send(false, func() {
-		code := cluster.UnknownTopicOrPartition
-		// The request names no topic id, nor do state records of version 0. A marker of a deposed coordinator could end
-		// another transaction in a topic that was created again since; nothing in the protocol prevents it.
-		isStray := t.over && m.Partition.TopicID.IsZero() && m.Partition.Topic == "a" && t.topicID != w.topicID
-		if present == w.idOf(m.Partition.Topic) && !isStray {
-			code = w.writeMarker(m)
-		}
-		if w.rnd.IntN(8) == 0 {
-			code = cluster.NetworkException
-		}
-		answer(code)
-	})
-}
-
-func (w *world) writeMarker(m Marker) cluster.ErrorCode {
-	if id := m.Partition.TopicID; !id.IsZero() && id != w.idOf(m.Partition.Topic) {
-		return cluster.UnknownTopicOrPartition
-	}
-	p := w.partition(m.Partition.TopicPartition)
-	s := p.producer(m.ProducerID)
-	switch {
-	case m.Epoch < s.epoch:
-		return cluster.InvalidProducerEpoch
-	case m.CoordinatorEpoch < s.coordinatorEpoch:
-		return cluster.TransactionCoordinatorFenced
-	case m.Version >= 2 && m.Epoch == s.epoch && len(s.open) > 0:
-		return cluster.InvalidProducerEpoch
-	}
-	outcome := "abort"
-	if m.Commit {
-		outcome = "commit"
-	}
-	w.note("marker %s of %d/%d in %v-%d ends %d batches", outcome, m.ProducerID, m.Epoch, m.Partition.Topic, m.Partition.Partition, len(s.open))
-	for _, txn := range s.open {
-		txn.end(w, p.Partition, outcome)
-	}
-	s.epoch, s.coordinatorEpoch, s.open, s.guard = m.Epoch, m.CoordinatorEpoch, nil, 0
-	return cluster.None
-}
-
-// end records the outcome of a transaction in a partition.
-func (x *transaction) end(w *world, p Partition, outcome string) {
-	if outcome == "commit" && x.wants != "commit" {
-		w.fail("transaction %d is committed in %v, its producer wants %q", x.id, p, x.wants)
-	}
-	if outcome == "abort" && x.answered && x.wants == "commit" {
-		w.fail("transaction %d is aborted in %v after its commit was answered", x.id, p)
-	}
-	x.ended[p] = outcome
-	for other, o := range x.ended {
-		if o != outcome {
-			w.fail("transaction %d: %s in %v, %s in %v", x.id, outcome, p, o, other)
-		}
-	}
-}
-
-var errFenced = errors.New("fenced")
-
-// write appends a batch. For the first one of a transaction, the coordinator must have confirmed the partition.
-func (p *dataPartition) write(x *transaction, id int64, epoch int16, tid string, version int16, done func(error)) {
-	w := p.w
-	s := p.producer(id)
-	appendNow := func() {
-		s.epoch = epoch
-		s.open = append(s.open, x)
-		x.acknowledged[p.Partition]++
-		done(nil)
-	}
-	switch {
-	case epoch < s.epoch:
-		done(errFenced)
-		return
-	case len(s.open) > 0 && epoch == s.epoch:
-		appendNow()
-		return
-	}
-	p.guards++
-	guard := p.guards
-	s.guard = guard
-	answered := func(code cluster.ErrorCode) {
-		w.send(false, func() {
-			switch {
-			case code == cluster.None && s.guard == guard && epoch >= s.epoch && p.TopicID == w.idOf(p.Topic):
-				s.guard = 0
-				appendNow()
-			case code == cluster.None:
-				done(errAbortable)
-			case code == cluster.ProducerFenced:
-				done(errFenced)
-			case isRetriable(code):
-				done(errRetry)
-			default:
-				done(errAbortable)
-			}
-		})
-	}
-	w.send(false, func() {
-		t := w.leader()
-		if version >= 2 {
-			t.ask(AddPartitions{ID: tid, ProducerID: id, Epoch: epoch, Partitions: []Partition{p.Partition}, Version: 2}, func(v any) { answered(v.(ErrorResult).Err) })
-			return
-		}
-		t.ask(Verify{ID: tid, ProducerID: id, Epoch: epoch, Partitions: []Partition{p.Partition}}, func(v any) {
-			r := v.(VerifyResult)
-			if r.Err == cluster.None {
-				r.Err = r.Errs[0]
-			}
-			answered(r.Err)
-		})
-	})
-}
-
-var (
-	errRetry     = errors.New("retriable")
-	errAbortable = errors.New("abortable")
-)
-
 func isRetriable(code cluster.ErrorCode) bool {
 	switch code {
-	case cluster.ConcurrentTransactions, cluster.CoordinatorLoadInProgress, cluster.CoordinatorNotAvailable, cluster.NotCoordinator:
+	case cluster.ConcurrentTransactions, cluster.CoordinatorLoadInProgress, cluster.CoordinatorNotAvailable, cluster.NotCoordinator,
+		cluster.NotLeaderOrFollower, cluster.UnknownTopicOrPartition:
 		return true
 	}
 	return false

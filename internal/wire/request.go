@@ -44,7 +44,8 @@ type Request struct {
 	ClientID      string // empty if the client sent null
 	Conn          *Conn
 	// Msg has its version set. Its strings are copies. The Records of a Produce request alias a pooled frame and are
-	// valid until Respond or Close. The byte slices of all other requests may be kept. UnknownTags must not be read.
+	// valid until Respond or Close. The byte slices of all other requests may be kept. The values of UnknownTags must not
+	// be read, except with TaggedTopicID.
 	Msg      kmsg.Request
 	Received time.Time // when the frame had arrived completely
 	Size     int       // size of the frame in bytes, without its length field
@@ -266,6 +267,7 @@ var hasByteFields = func() (has [kmsg.MaxKey + 1]bool) {
 			has[key] = holdsBytes(reflect.TypeOf(req).Elem())
 		}
 	}
+	has[kmsg.AddPartitionsToTxn], has[kmsg.WriteTxnMarkers] = true, true // see topicIDTag
 	return has
 }()
 

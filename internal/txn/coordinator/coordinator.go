@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/config"
+	"klamm/internal/coord"
 	"klamm/internal/metadata"
 	"klamm/internal/replica"
 	"klamm/internal/shard"
@@ -38,6 +39,9 @@ type Options struct {
 	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is
 	// zero, it reports whether there is no topic with that name. It may block until ctx ends.
 	TopicGone func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
+	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
+	// complete. state and epoch identify the coordinator.
+	KeepMarker func(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error)
 	// SharedWithKafka is passed to txn.Config.
 	SharedWithKafka bool
 }

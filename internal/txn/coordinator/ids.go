@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/coord"
 	"klamm/internal/record"
 	"klamm/internal/replica"
 	"klamm/internal/shard"
@@ -127,7 +128,7 @@ func (s *ids) step(ev txn.Event) {
 		case txn.SendMarker:
 			markers = append(markers, e.Marker)
 		case txn.AskTopic:
-			s.askTopic(e.Marker)
+			s.askTopic(e.Marker, e.Partitions)
 		case txn.AskProducer:
 			s.askProducer(e.Marker)
 		case txn.StateChange:
@@ -170,13 +171,22 @@ const storeTimeout = 10 * time.Second
 
 // askTopic asks the coordination store whether a marker's topic still exists. The metadata is not sufficient, because a
 // broker may become coordinator before it knows all topics.
-func (s *ids) askTopic(m txn.Marker) {
+func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 	s.c.tasks.start(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		gone, err := s.c.o.TopicGone(ctx, m.Partition.Topic, m.Partition.TopicID)
+		if err == nil && gone && !m.Partition.TopicID.IsZero() {
+			kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}
+			for _, tp := range partitions {
+				if tp.Topic == m.Partition.Topic {
+					kept.Partitions = append(kept.Partitions, tp.Partition)
+				}
+			}
+			gone, err = s.c.o.KeepMarker(ctx, m.Partition.TopicID, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
+		}
 		if err != nil {
-			s.Log().Warn("cannot read from the coordination store whether a topic exists; its transaction stays open until it answers",
+			s.Log().Warn("cannot end a transaction in a topic that may be deleted, retrying until the coordination store answers",
 				"transactional_id", m.ID, "data_topic", m.Partition.Topic, "err", err)
 		}
 		s.post(txn.TopicAnswer{Marker: m, Gone: err == nil && gone})

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/config"
 	"klamm/internal/txn"
+	"klamm/internal/wire"
 )
 
 const (
@@ -37,6 +39,14 @@ func newMarkerSender(c *Coordinator) *markerSender {
 type outgoing struct {
 	from   *ids
 	marker txn.Marker
+	name   string // of the topic in the metadata, if known. It differs after a restoration under another name.
+}
+
+// addressed returns the marker with the present name of its topic.
+func (o outgoing) addressed() txn.Marker {
+	m := o.marker
+	m.Partition.Topic = cmp.Or(o.name, m.Partition.Topic)
+	return m
 }
 
 func (o outgoing) done(code cluster.ErrorCode) {
@@ -48,7 +58,9 @@ func (s *markerSender) send(from *ids, markers []txn.Marker) {
 	im := s.c.o.Cache.Image()
 	byLeader := map[cluster.BrokerID][]outgoing{}
 	for _, m := range markers {
-		o := outgoing{from, m}
+		name, _ := im.TopicName(m.Partition.TopicID)
+		o := outgoing{from, m, name}
+		m = o.addressed()
 		p, known := im.Partition(m.Partition.TopicPartition)
 		id := im.TopicID(m.Partition.Topic)
 		switch {
@@ -131,7 +143,7 @@ func (ch *markerChannel) send(ctx context.Context, batch []outgoing) {
 	}
 	codes := markerCodes(resp)
 	for _, o := range batch {
-		code, answered := codes[markerKey{o.marker.ProducerID, o.marker.Partition.TopicPartition}]
+		code, answered := codes[markerKey{o.marker.ProducerID, o.addressed().Partition.TopicPartition}]
 		if !answered {
 			code = cluster.UnknownServerError
 		}
@@ -203,7 +215,7 @@ func markerRequest(batch []outgoing, version int16) *kmsg.WriteTxnMarkersRequest
 	}
 	at := map[group]int{}
 	for _, o := range batch {
-		m := o.marker
+		m := o.addressed()
 		g := group{m.ProducerID, m.Epoch, m.Commit, m.CoordinatorEpoch, m.Version}
 		i, ok := at[g]
 		if !ok {
@@ -218,6 +230,7 @@ func markerRequest(batch []outgoing, version int16) *kmsg.WriteTxnMarkersRequest
 		if n := len(*topics); n == 0 || (*topics)[n-1].Topic != m.Partition.Topic { // markers are sorted by topic
 			t := kmsg.NewWriteTxnMarkersRequestMarkerTopic()
 			t.Topic = m.Partition.Topic
+			wire.TagTopicID(&t.UnknownTags, m.Partition.TopicID)
 			*topics = append(*topics, t)
 		}
 		t := &(*topics)[len(*topics)-1]
@@ -255,6 +268,9 @@ func (s *ids) askProducer(m txn.Marker) {
 
 func (c *Coordinator) producerState(ctx context.Context, m txn.Marker) txn.ProducerAnswer {
 	answer := txn.ProducerAnswer{Marker: m, CoordinatorEpoch: -1}
+	if name, known := c.o.Cache.Image().TopicName(m.Partition.TopicID); known {
+		m.Partition.Topic = name
+	}
 	p, known := c.o.Cache.Image().Partition(m.Partition.TopicPartition)
 	if !known || p.Leader < 0 {
 		answer.Err = cluster.LeaderNotAvailable

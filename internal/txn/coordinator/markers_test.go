@@ -9,6 +9,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/config"
 	"klamm/internal/txn"
+	"klamm/internal/wire"
 )
 
 func toPartition(id int64, commit bool, topic string, partition int32) outgoing {
@@ -73,5 +74,14 @@ func TestMarkersAreSentInAVersionThatAllBrokersKnow(t *testing.T) {
 		if got := markerVersion(tc.protocol, tc.version); got != tc.want {
 			t.Errorf("%v with transaction.version %d: version %d, want %d", tc.protocol, tc.version, got, tc.want)
 		}
+	}
+}
+
+func TestAMarkerHasTheIDAndThePresentNameOfItsTopic(t *testing.T) {
+	o := toPartition(1, true, "deleted", 0)
+	o.name, o.marker.Partition.TopicID = "restored", cluster.TopicID{7}
+	topic := markerRequest([]outgoing{o}, 1).Markers[0].Topics[0]
+	if id := wire.TaggedTopicID(&topic.UnknownTags); topic.Topic != "restored" || id != (cluster.TopicID{7}) {
+		t.Errorf("topic %s with id %v", topic.Topic, id)
 	}
 }

@@ -2,10 +2,12 @@ package verifier
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/wire"
 )
 
 // waiting is a question without an answer.
@@ -35,6 +37,16 @@ type transaction struct {
 	codes map[cluster.TopicPartition]cluster.ErrorCode // filled in from the response
 }
 
+// fits reports whether a question has the same producer and kind, and means the same topics by their names.
+func (t *transaction) fits(q Question) bool {
+	for topic, id := range q.TopicIDs {
+		if other, known := t.TopicIDs[topic]; known && other != id {
+			return false
+		}
+	}
+	return t.ProducerID == q.ProducerID && t.ProducerEpoch == q.ProducerEpoch && t.Add == q.Add
+}
+
 // merge selects the questions for the next request and returns the others as rest. A request may contain a
 // transactional id only once. So questions about another producer with the same id, or of the other kind, have to wait.
 func merge(queue []*waiting) (b *batch, rest []*waiting) {
@@ -43,14 +55,15 @@ func merge(queue []*waiting) (b *batch, rest []*waiting) {
 		t := b.byID[w.TransactionalID]
 		if t == nil {
 			t = &transaction{Question: w.Question, codes: map[cluster.TopicPartition]cluster.ErrorCode{}}
-			t.Partitions = nil
+			t.Partitions, t.TopicIDs = nil, map[string]cluster.TopicID{}
 			b.byID[w.TransactionalID] = t
 			b.transactions = append(b.transactions, t)
-		} else if t.ProducerID != w.ProducerID || t.ProducerEpoch != w.ProducerEpoch || t.Add != w.Add {
+		} else if !t.fits(w.Question) {
 			rest = append(rest, w)
 			continue
 		}
 		b.waiting = append(b.waiting, w)
+		maps.Copy(t.TopicIDs, w.TopicIDs)
 		for _, tp := range w.Partitions {
 			if _, known := t.codes[tp]; !known {
 				t.codes[tp] = cluster.CoordinatorNotAvailable // until the response has another code
@@ -70,7 +83,9 @@ func (b *batch) request(version int16) *kmsg.AddPartitionsToTxnRequest {
 		var topics cluster.Grouped[kmsg.AddPartitionsToTxnRequestTransactionTopic]
 		for _, tp := range t.Partitions {
 			topic := topics.Topic(tp.Topic, func() kmsg.AddPartitionsToTxnRequestTransactionTopic {
-				return kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: tp.Topic}
+				topic := kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: tp.Topic}
+				wire.TagTopicID(&topic.UnknownTags, t.TopicIDs[tp.Topic])
+				return topic
 			})
 			topic.Partitions = append(topic.Partitions, tp.Partition)
 		}

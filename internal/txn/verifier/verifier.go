@@ -37,6 +37,8 @@ type Question struct {
 	// not do so.
 	Add        bool
 	Partitions []cluster.TopicPartition
+	// TopicIDs has the ids of the logs that will get the records. It may lack topics.
+	TopicIDs map[string]cluster.TopicID
 }
 
 // Answer is the coordinator's response to a Question.

@@ -170,3 +170,13 @@ func TestQuestionsThatNobodyAnswersEnd(t *testing.T) {
 		w.want("no leader", w.ask("a", 1, 0), cluster.CoordinatorNotAvailable)
 	})
 }
+
+func TestARequestHasOneIDForEachTopic(t *testing.T) {
+	about := func(id byte) *waiting {
+		return &waiting{Question: Question{Partitions: []cluster.TopicPartition{{Topic: "t"}}, TopicIDs: map[string]cluster.TopicID{"t": {id}}}}
+	}
+	b, rest := merge([]*waiting{about(1), about(2), about(1)})
+	if id := wire.TaggedTopicID(&b.request(5).Transactions[0].Topics[0].UnknownTags); id != (cluster.TopicID{1}) || len(rest) != 1 {
+		t.Errorf("the request has id %v, and %d questions wait", id, len(rest))
+	}
+}

@@ -1,0 +1,179 @@
+package trash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"klamm/internal/cluster"
+	"klamm/internal/commitlog"
+	"klamm/internal/coord"
+	"klamm/internal/metadata"
+	"klamm/internal/record"
+	"klamm/internal/replica"
+)
+
+// A transaction can end while one of its topics is in the trash. Its coordinator then saves the marker in the store,
+// and the leaders of the restored topic write it. Until then their partitions refuse transactional batches. Otherwise
+// the old records would get the outcome of the producer's next transaction.
+
+// markerTimeout limits the wait for the followers of a restored partition.
+const markerTimeout = 2 * time.Second
+
+// partitionID identifies a partition under any name of its topic.
+type partitionID struct {
+	topic     cluster.TopicID
+	partition int32
+}
+
+// KeepMarker saves a marker for a deleted topic. state and epoch identify the coordinator. It reports whether the
+// transaction may complete. It must not if the topic was restored, or the coordinator was replaced.
+func (t *Trash) KeepMarker(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error) {
+	var reads coord.Reads
+	topic, coordinator := reads.TrashedTopic(id), reads.PartitionState(state)
+	switch err := reads.Do(ctx, t.o.Store); {
+	case err != nil:
+		return false, fmt.Errorf("read the record of a deleted topic: %w", err)
+	case topic.Err != nil: // it cannot be restored
+		return true, nil
+	case topic.Value.RestoredAs != "", coordinator.Err != nil, coordinator.Value.LeaderEpoch > epoch:
+		return false, nil
+	}
+	// Only the first outcome of a producer counts, because its later transactions have no records in the topic.
+	_, err := t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(coord.TrashedMarkerPath(topic.Value, m.ProducerID), coord.EncodeTrashedMarker(m)))
+	if err != nil && !errors.Is(err, coord.ErrNodeExists) {
+		return false, fmt.Errorf("save a transaction marker for the deleted topic %s: %w", topic.Value.Topic, err)
+	}
+	return true, nil
+}
+
+// AwaitsMarkers reports whether a partition may lack saved markers. All do until the first check of the trash.
+func (t *Trash) AwaitsMarkers(id cluster.TopicID, partition int32) bool {
+	awaiting := t.awaiting.Load()
+	return awaiting == nil || (*awaiting)[partitionID{id, partition}]
+}
+
+// savedMarker is a marker of a restored topic in the store.
+type savedMarker struct {
+	*coord.Found[coord.TrashedMarker]
+	topic cluster.TopicID
+}
+
+// readMarkers returns the saved markers of restored topics, and updates the result of AwaitsMarkers. A replica in the
+// trash awaits markers, too: it can lead before this broker has read that its topic was restored.
+func (t *Trash) readMarkers(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) ([]savedMarker, error) {
+	var reads coord.Reads
+	var saved []savedMarker
+	deleted := map[cluster.TopicID]bool{}
+	for _, topic := range topics {
+		if deleted[topic.TopicID] = topic.RestoredAs == ""; deleted[topic.TopicID] {
+			continue
+		}
+		names, err := coord.List(ctx, t.o.Store, coord.TrashedTopicPath(topic.TopicID))
+		if err != nil {
+			return nil, fmt.Errorf("list the transaction markers of topic %s: %w", topic.RestoredAs, err)
+		}
+		for _, name := range slices.Sorted(slices.Values(names)) {
+			if coord.IsTrashedMarker(name) {
+				saved = append(saved, savedMarker{reads.TrashedMarker(topic.TopicID, name), topic.TopicID})
+			}
+		}
+	}
+	if err := reads.Do(ctx, t.o.Store); err != nil {
+		return nil, fmt.Errorf("read the transaction markers of restored topics: %w", err)
+	}
+	saved = slices.DeleteFunc(saved, func(m savedMarker) bool { return m.Err != nil })
+	awaiting := map[partitionID]bool{}
+	for _, h := range held {
+		awaiting[partitionID{h.TopicID, h.Partition}] = deleted[h.TopicID]
+	}
+	for _, m := range saved {
+		for _, p := range m.Value.Partitions {
+			awaiting[partitionID{m.topic, p}] = true
+		}
+	}
+	t.awaiting.Store(&awaiting)
+	return saved, nil
+}
+
+// restoreMarkers writes saved markers to the partitions that this broker leads, and removes these from their nodes.
+// leaders must be older than saved: an earlier leader may have written a marker, and accepted the next transaction.
+func (t *Trash) restoreMarkers(ctx context.Context, saved []savedMarker, leaders *metadata.Image) error {
+	if len(saved) == 0 {
+		return nil
+	}
+	klamm, err := coord.List(ctx, t.o.Store, coord.KlammBrokersPath)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	failed := map[cluster.TopicPartition]bool{} // keeps the order of markers, and waits for slow followers only once
+	for _, m := range saved {
+		name, _ := leaders.TopicName(m.topic)
+		var led []cluster.TopicPartition
+		done := map[int32]bool{}
+		for _, n := range m.Value.Partitions {
+			tp := cluster.TopicPartition{Topic: name, Partition: n}
+			switch p, known := leaders.Partition(tp); {
+			case !known || failed[tp] || !leaders.HasBroker(p.Leader):
+			case p.Leader == t.o.Broker:
+				led = append(led, tp)
+			case !slices.Contains(klamm, strconv.Itoa(int(p.Leader))):
+				done[n] = true // Kafka's broker accepts new transactions, which this marker must not end later
+			}
+		}
+		for i, written := range t.writeMarker(ctx, m, led) {
+			done[led[i].Partition], failed[led[i]] = written, !written
+		}
+		errs = append(errs, t.removePartitions(ctx, m, done))
+	}
+	return errors.Join(errs...)
+}
+
+// writeMarker reports for each partition whether its in-sync replicas have the marker now.
+func (t *Trash) writeMarker(ctx context.Context, m savedMarker, partitions []cluster.TopicPartition) []bool {
+	req := replica.AppendRequest{Acks: -1, Timeout: markerTimeout, Origin: record.Coordinator, FromTrash: true}
+	for _, tp := range partitions {
+		marker := record.EndTxnMarker{ProducerID: m.Value.ProducerID, ProducerEpoch: m.Value.Epoch, Type: record.Abort, TimestampMs: time.Now().UnixMilli()}
+		if m.Value.Commit {
+			marker.Type = record.Commit
+		}
+		if log, _, code := t.o.Replicas.LeaderLog(tp); code == cluster.None {
+			known, _ := log.Producer(marker.ProducerID)
+			marker.CoordinatorEpoch = max(known.CoordinatorEpoch, 0) // a higher one could fence the coordinator
+		}
+		req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: m.topic, Records: marker.Batch()})
+	}
+	written, answered := make([]bool, len(partitions)), make(chan []replica.AppendResult, 1)
+	t.o.Replicas.Append(req, func(results []replica.AppendResult) { answered <- results })
+	select {
+	case <-ctx.Done():
+	case results := <-answered:
+		for i, r := range results {
+			written[i] = r.Err == cluster.None || r.Err == cluster.InvalidProducerEpoch // it has a later marker
+		}
+	}
+	return written
+}
+
+// removePartitions removes partitions from the node of a marker, and the node with the last one.
+func (t *Trash) removePartitions(ctx context.Context, m savedMarker, done map[int32]bool) error {
+	left := m.Value
+	left.Partitions = slices.DeleteFunc(slices.Clone(left.Partitions), func(n int32) bool { return done[n] })
+	op := coord.Set(m.Path, coord.EncodeTrashedMarker(left), m.Stat.Version)
+	switch len(left.Partitions) {
+	case 0:
+		op = coord.Delete(m.Path, m.Stat.Version)
+	case len(m.Value.Partitions):
+		return nil
+	}
+	// The second write notifies all brokers. If another one was faster, this one repeats its markers, which does no harm.
+	_, err := t.o.Store.Multi(ctx, op, coord.Set(coord.TrashPath, nil, coord.AnyVersion))
+	if errors.Is(err, coord.ErrBadVersion) || errors.Is(err, coord.ErrNoNode) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,47 @@
+package txn
+
+import "klamm/internal/cluster"
+
+// topicState counts the deletions and creations of topic a. The topic exists while the number is even.
+type topicState byte
+
+// resolve adds the topic's id to a partition. The id is zero while the topic does not exist.
+func (s topicState) resolve(tp cluster.TopicPartition) Partition {
+	switch {
+	case tp.Topic != "a":
+		return Partition{tp, cluster.TopicID{0, 1}}
+	case s%2 == 1:
+		return Partition{TopicPartition: tp}
+	}
+	return Partition{tp, cluster.TopicID{byte(s/2 + 1)}}
+}
+
+// topicViews holds the state of topic a in the coordination store, and the states that brokers were told. A
+// controller that crashes, or cannot reach a broker, tells it late.
+type topicViews struct{ inStore, atCoordinator, atLeaders topicState }
+
+// recreateTopic deletes topic a and creates it again.
+func (w *world) recreateTopic(coordinatorLate, leadersLate bool) {
+	v := &w.topics
+	change := func() {
+		v.inStore++
+		state := v.inStore
+		w.note("topic a has state %d in the store", state)
+		tell := func(who string, view *topicState, late bool) {
+			w.send(late, func() {
+				*view = max(*view, state)
+				w.note("topic a has state %d at %s", *view, who)
+			})
+		}
+		tell("the coordinator", &v.atCoordinator, coordinatorLate)
+		tell("the leaders", &v.atLeaders, leadersLate)
+	}
+	change()
+	w.send(false, change)
+}
+
+// isGone reports whether the store says that the topic of a partition was deleted.
+func (w *world) isGone(p Partition) bool {
+	stored := w.topics.inStore.resolve(p.TopicPartition)
+	return stored.TopicID.IsZero() || !p.TopicID.IsZero() && p != stored
+}
