@@ -21,6 +21,8 @@ import (
 type Reads struct {
 	paths []string
 	nodes []interface{ take(ReadResult) }
+	// states holds decoded partition states by their data. Most partitions share theirs with many others.
+	states map[string]cluster.LeaderAndISR
 }
 
 // Found is a node of a known type. Its fields are set by Reads.Do.
@@ -100,7 +102,22 @@ func (r *Reads) PartitionState(tp cluster.TopicPartition) *Found[cluster.LeaderA
 }
 
 func (r *Reads) partitionState(path string) *Found[cluster.LeaderAndISR] {
-	return read(r, path, func(n Node) (cluster.LeaderAndISR, error) { return DecodePartitionState(n.Data, n.Stat.Version) })
+	return read(r, path, r.decodeState)
+}
+
+func (r *Reads) decodeState(n Node) (s cluster.LeaderAndISR, err error) {
+	s, known := r.states[string(n.Data)]
+	if !known {
+		if s, err = DecodePartitionState(n.Data, 0); err != nil {
+			return s, err
+		}
+		if r.states == nil {
+			r.states = map[string]cluster.LeaderAndISR{}
+		}
+		r.states[string(n.Data)] = s
+	}
+	s.ISR, s.PartitionEpoch = slices.Clone(s.ISR), cluster.PartitionEpoch(n.Stat.Version)
+	return s, nil
 }
 
 // Controller adds the node of the elected controller.

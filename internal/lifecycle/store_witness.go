@@ -108,15 +108,15 @@ func (w *StoreWitness) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			w.note()
 			return nil
 		case <-tick.C:
-			w.note()
+			w.Note()
 		}
 	}
 }
 
-func (w *StoreWitness) note() {
+// Note writes the latest change of the store to storeFile. A broker also calls it when it stops.
+func (w *StoreWitness) Note() {
 	teller, ok := w.b.Store.(coord.LastChanger)
 	if !ok {
 		return
@@ -124,8 +124,8 @@ func (w *StoreWitness) note() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := storeMoment{w.seen.origin, teller.LastChange()}
-	if now.change <= w.seen.change {
-		return // no later change, or a store that was restored: the next registration compares
+	if now.origin == 0 || now.change <= w.seen.change {
+		return // not compared yet, no later change, or a store that was restored: the next registration compares
 	}
 	if err := w.files.rememberMoment(now); err != nil {
 		w.warn(err)

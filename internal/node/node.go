@@ -16,6 +16,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"klamm/internal/api"
@@ -513,6 +514,10 @@ func (b *broker) stopInOrder() error {
 	// remaining partitions while it closes its logs. The locks of the log dirs keep its next process out until it is
 	// done.
 	left := b.leave(ctx)
+	var noting sync.WaitGroup
+	if b.storeWitness != nil {
+		noting.Go(b.storeWitness.Note)
+	}
 	if b.replicas != nil {
 		errs = append(errs, b.replicas.CheckpointHighWatermarks())
 	}
@@ -522,6 +527,7 @@ func (b *broker) stopInOrder() error {
 		}
 	}
 	errs = append(errs, <-left)
+	noting.Wait()
 	logs := time.Since(began) - parts
 	errs = append(errs, b.close.run())
 	if b.logs == nil {

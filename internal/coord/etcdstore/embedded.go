@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
 
 	"klamm/internal/coord"
@@ -91,12 +92,8 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	}
 	e.server = server
 	e.server.Start()
-	select {
-	case <-e.server.ReadyNotify():
-	case <-e.server.StopNotify():
-		return errors.New("etcd stopped during its start")
-	case <-ctx.Done():
-		return fmt.Errorf("etcd did not become ready: %w", ctx.Err())
+	if err := e.electSelf(ctx); err != nil {
+		return err
 	}
 	e.client = v3client.New(e.server)
 	if err := e.revokeLeftLeases(ctx); err != nil {
@@ -111,6 +108,28 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	}
 	e.watchSpace()
 	return nil
+}
+
+// electSelf waits until the single member serves. It need not wait for an election timeout, which was half of a
+// broker's start. Raft ignores the request until the member has applied its own configuration, so it is repeated.
+func (e *Engine) electSelf(ctx context.Context) error {
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for self := uint64(e.server.MemberID()); ; {
+		select {
+		case <-e.server.ReadyNotify():
+			return nil
+		case <-e.server.StopNotify():
+			return errors.New("etcd stopped during its start")
+		case <-ctx.Done():
+			return fmt.Errorf("etcd did not become ready: %w", ctx.Err())
+		case <-tick.C:
+			if e.server.Lead() != self {
+				// After an error, the timeout starts the election.
+				_ = e.server.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self})
+			}
+		}
+	}
 }
 
 // watchSpace starts to watch the free disk space and the unused space in the database, until the member is closed.
@@ -176,7 +195,6 @@ func serverConfig(dir string, zapLog *zapLogger) config.ServerConfig {
 	return config.ServerConfig{
 		Name: memberName, DataDir: dir, NewCluster: true, Logger: zapLog.logger(),
 		InitialPeerURLsMap: urls, PeerURLs: urls[memberName], InitialClusterToken: memberName,
-		// A single member waits for an election at every start.
 		TickMs: 20, ElectionTicks: 5, InitialElectionTickAdvance: true, PreVote: true,
 		StrictReconfigCheck: true, MaxLearners: d.MaxLearners,
 		// The entries that etcd keeps in memory and replays at its start account for most of its memory and start time.
