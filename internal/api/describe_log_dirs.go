@@ -25,15 +25,14 @@ func (h *Handlers) handleDescribeLogDirs(_ context.Context, r *wire.Request) {
 		r.Respond(resp, 0)
 		return
 	}
-	var want func(cluster.TopicPartition) bool
+	var want map[cluster.TopicPartition]bool
 	if req.Topics != nil {
-		asked := map[cluster.TopicPartition]bool{}
+		want = map[cluster.TopicPartition]bool{}
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
-				asked[cluster.TopicPartition{Topic: t.Topic, Partition: p}] = true
+				want[cluster.TopicPartition{Topic: t.Topic, Partition: p}] = true
 			}
 		}
-		want = func(tp cluster.TopicPartition) bool { return asked[tp] }
 	}
 	for _, dir := range h.d.Replicas.DescribeLogDirs(want) {
 		out := kmsg.NewDescribeLogDirsResponseDir()

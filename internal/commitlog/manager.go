@@ -177,20 +177,30 @@ func (m *Manager) forget(l *Log) {
 }
 
 // Logs returns all logs in online dirs, sorted by partition.
-func (m *Manager) Logs() []*Log { return m.LogsOf(nil) }
-
-// LogsOf returns the logs of some partitions in online dirs, sorted by partition; nil for all.
-func (m *Manager) LogsOf(want func(cluster.TopicPartition) bool) []*Log {
+func (m *Manager) Logs() []*Log {
 	m.mu.RLock()
 	out := make([]*Log, 0, len(m.logs))
 	for _, topic := range slices.Sorted(maps.Keys(m.topics)) {
 		out = append(out, m.topics[topic]...)
 	}
 	m.mu.RUnlock()
-	return slices.DeleteFunc(out, func(l *Log) bool {
-		return want != nil && !want(l.tp) || l.broken.Load() != nil || l.gone.Load() || !l.dir.online()
-	})
+	return slices.DeleteFunc(out, (*Log).isUnavailable)
 }
+
+// LogsOf is like Logs for some partitions. Its cost does not depend on the number of other logs.
+func (m *Manager) LogsOf(want map[cluster.TopicPartition]bool) (out []*Log) {
+	m.mu.RLock()
+	for tp := range want {
+		if l := m.logs[tp]; l != nil {
+			out = append(out, l)
+		}
+	}
+	m.mu.RUnlock()
+	slices.SortFunc(out, func(a, b *Log) int { return a.tp.Compare(b.tp) })
+	return slices.DeleteFunc(out, (*Log).isUnavailable)
+}
+
+func (l *Log) isUnavailable() bool { return l.broken.Load() != nil || l.gone.Load() || !l.dir.online() }
 
 // Size returns the number of bytes in all logs in online dirs.
 func (m *Manager) Size() int64 {

@@ -48,12 +48,14 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	switch change := o.resources.Change(r.Path); {
 	case change != nil:
 		return o.change(ctx, r, change)
-	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage"}, r.Path):
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes"}, r.Path):
 		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
 	case r.Path == "/ages":
 		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
 	case r.Path == "/storage":
 		return klammapi.Answer(o.resources.Storage(o.logs, r.Sees), nil)
+	case r.Path == "/sizes":
+		return klammapi.Answer(o.resources.LedSizes(o.logs, r.Sees), nil)
 	case r.Path == "/connections":
 		return klammapi.Answer(o.clients(), nil)
 	case r.Path == "/rule-uses" && o.rules != nil:

@@ -27,7 +27,7 @@ type LogDirReplica struct {
 
 // DescribeLogDirs describes all log dirs and their replicas, sorted by partition. want selects the replicas; nil
 // selects all.
-func (m *Manager) DescribeLogDirs(want func(cluster.TopicPartition) bool) []LogDirInfo {
+func (m *Manager) DescribeLogDirs(want map[cluster.TopicPartition]bool) []LogDirInfo {
 	dirs := m.logs.Dirs()
 	out := make([]LogDirInfo, len(dirs))
 	at := make(map[string]*LogDirInfo, len(dirs))
@@ -39,10 +39,13 @@ func (m *Manager) DescribeLogDirs(want func(cluster.TopicPartition) bool) []LogD
 		}
 		at[d.Path] = &out[i]
 	}
-	futures := m.logs.Futures()
-	for _, log := range append(m.logs.LogsOf(want), futures...) {
+	logs, futures := m.logs.LogsOf(want), m.logs.Futures()
+	if want == nil {
+		logs = m.logs.Logs()
+	}
+	for _, log := range append(logs, futures...) {
 		tp := log.TopicPartition()
-		if dir := at[log.Dir()]; dir != nil && (want == nil || want(tp)) {
+		if dir := at[log.Dir()]; dir != nil && (want == nil || want[tp]) {
 			r := LogDirReplica{TP: tp, Size: log.Size(), Future: slices.Contains(futures, log)}
 			r.OffsetLag = m.offsetLag(log, r.Future)
 			dir.Replicas = append(dir.Replicas, r)

@@ -181,7 +181,7 @@ func TestDescribeLogDirs(t *testing.T) {
 	b.alive(1)
 	b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true}, leadState{topic: "u", leader: 1, isr: []int32{1}, isNew: true})
 	b.produce(1, tpT, "a")
-	got := b.DescribeLogDirs(func(tp cluster.TopicPartition) bool { return tp.Topic == "t" })
+	got := b.DescribeLogDirs(map[cluster.TopicPartition]bool{tpT: true, {Topic: "none"}: true})
 	for i := range got {
 		if got[i].Err == cluster.None {
 			got[i].TotalBytes, got[i].UsableBytes = 0, 0

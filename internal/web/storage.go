@@ -1,6 +1,7 @@
 package web
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,6 +42,21 @@ func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) boo
 	}
 	slices.SortFunc(out.Dirs, func(a, b ops.LogDir) int { return strings.Compare(a.Dir, b.Dir) })
 	return out
+}
+
+// LedSizes returns the bytes in the partitions that this broker leads, for the topics with records that pass sees.
+func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) map[string]ops.Bytes {
+	image, sizes := s.Topics.Image(), map[string]ops.Bytes{}
+	for _, log := range logs.Logs() {
+		tp := log.TopicPartition()
+		if size := log.Size(); size > 0 {
+			if p, known := image.Partition(tp); known && p.Leader == s.Broker {
+				sizes[tp.Topic] += ops.Bytes(size)
+			}
+		}
+	}
+	maps.DeleteFunc(sizes, func(topic string, _ ops.Bytes) bool { return !sees(topic) })
+	return sizes
 }
 
 // waitingFor returns the partitions that wait for a broker, of the topics that pass sees.

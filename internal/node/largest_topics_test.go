@@ -1,0 +1,37 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/ops"
+)
+
+func TestTopicsAreOrderedByTheSizeOfOneCopy(t *testing.T) {
+	t.Parallel()
+	c, stop := runDevCluster(t, t.TempDir(), 3)
+	defer stop()
+	tools, err := ops.Open(t.Context(), c.Bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tools.Close()
+	producer := (&running{addr: c.Bootstrap[0]}).client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for _, topic := range []ops.NewTopic{{Name: "copied", Partitions: 1, Copies: 3}, {Name: "spread", Partitions: 2, Copies: 1}} {
+		if _, err := tools.CreateTopic(t.Context(), topic, false); err != nil {
+			t.Fatal(err)
+		}
+		for p := range int32(topic.Partitions) {
+			if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic.Name, Partition: p}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	got := slices.DeleteFunc(tools.LargestTopics(t.Context()), func(name string) bool { return strings.HasPrefix(name, "_") })
+	if want := []string{"spread", "copied"}; !slices.Equal(got, want) {
+		t.Errorf("the order is %v, want %v", got, want)
+	}
+}
