@@ -35,6 +35,9 @@ func deleteTopics(in *input) (*result, error) {
 		return nil, err
 	}
 	gone, err := in.client.DeleteTopics(in, all)
+	if purge && err != nil && !ops.Denied.Is(err) {
+		in.note("Nothing was purged, so deleted topics go to the trash. See them: klamm trash list")
+	}
 	if len(gone) == 0 {
 		return nil, err
 	}
