@@ -3,8 +3,9 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 .PHONY: attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
 
+STAMP = $(shell test -e .git && git log -1 --format='-X main.stamp=%H,%cI' 2>/dev/null)
 build:
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o bin/klamm ./cmd/klamm
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w $(STAMP)' -o bin/klamm ./cmd/klamm
 
 # The image of Dockerfile, by docker, podman or buildah.
 CONTAINER ?= docker

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"klamm/internal/cli"
 	"klamm/internal/kafkatool"
+	"klamm/internal/lazy"
 )
 
 func main() {
@@ -24,6 +24,9 @@ func main() {
 	}
 	os.Exit(run(args, os.Stdout, os.Stderr))
 }
+
+// observe is set by tests; see cli.Env.
+var observe func(data any)
 
 // run selects the command. Package cli has the commands that use Kafka's protocol. Those that run brokers, or work on
 // their files and their store, have help and exit codes of their own. Their options are defined here too, so that the
@@ -56,7 +59,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
 	}
 	env := cli.OSEnv()
-	env.Stdout, env.Stderr = stdout, stderr
+	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
 	return cli.Main(ctx, args, env, version(), externals...)
 }
 
@@ -76,11 +79,17 @@ func resolvePlural(args []string) []string {
 	return args
 }
 
+// stamp is the commit and its time, for builds in which Go does not record them. make build and git archive set it.
+var stamp = "$Format:%H,%cI$"
+
 // version returns the release, or the commit and its date.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
+	}
+	if commit, date, _ := strings.Cut(stamp, ","); !strings.HasPrefix(stamp, "$") {
+		info.Settings = append([]debug.BuildSetting{{Key: "vcs.revision", Value: commit}, {Key: "vcs.time", Value: date}}, info.Settings...)
 	}
 	return versionOf(info)
 }
@@ -92,7 +101,7 @@ func versionOf(info *debug.BuildInfo) string {
 	}
 	commit, date := vcs["vcs.revision"], vcs["vcs.time"]
 	v := info.Main.Version
-	if v == "" || v == "(devel)" || pseudoVersion.MatchString(v) {
+	if v == "" || v == "(devel)" || pseudoVersion().MatchString(v) {
 		v = "devel"
 	}
 	if commit == "" {
@@ -110,4 +119,4 @@ func versionOf(info *debug.BuildInfo) string {
 
 // pseudoVersion matches Go's version of a commit without a tag: v0.0.0-20261217101112-0123456789ab, optionally with
 // +dirty.
-var pseudoVersion = regexp.MustCompile(`-(0\.)?\d{14}-[0-9a-f]{12}(\+dirty)?$`)
+var pseudoVersion = lazy.Regexp(`-(0\.)?\d{14}-[0-9a-f]{12}(\+dirty)?$`)

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/loglevel"
 	"klamm/internal/node"
+	"klamm/internal/startup"
 )
 
 const serveUsage = `Run a klamm broker until SIGTERM or SIGINT (a second signal exits at once).
@@ -100,7 +101,8 @@ func serve(args []string, stdout, stderr io.Writer) int {
 	}
 	ctx, stop := stopOnSignal()
 	defer stop()
-	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: stdout, Version: version(), Pprof: opts.pprof})
+	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: stdout, Version: version(), Pprof: opts.pprof,
+		Ready: func(node.Endpoint) { startup.End() }})
 	if err != nil && !errors.Is(err, context.Canceled) {
 		fmt.Fprintf(stderr, "klamm serve: %v\n", err)
 		if errors.Is(err, node.ErrInUse) || errors.Is(err, syscall.EADDRINUSE) {

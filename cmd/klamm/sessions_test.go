@@ -18,7 +18,7 @@ import (
 
 // TestMain lets scripts run klamm in a separate process.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"klamm": main})
+	testscript.Main(m, map[string]func(){"klamm": checkedMain})
 }
 
 // TestSessions runs the sessions in testdata/sessions like a user, with three brokers. Each script has its own topics,

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -11,6 +13,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/cli"
 )
@@ -39,9 +43,17 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	if err := os.WriteFile("plan.json", []byte(`{"version":1,"partitions":[{"topic":"payments","partition":0,"replicas":[1,2,3]}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...), kgo.TransactionalID("billing-7"), kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "payments"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
 	// These examples return an error here, because the thing does not exist, or exists already, or because the answer
-	// is no.
-	refused := []string{"txn show", "txn abort", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add"}
+	// is no. The sessions run these commands.
+	refused := []string{"txn abort --producer", "deletion why", "deletion finish", "trash restore", "trash purge", "broker forget", "log move", "topic create", "user create", "acl check", "context add"}
 	for _, e := range cli.Examples() {
 		args, line := e.Args, strings.Join(e.Args, " ")
 		if e.Changes {
@@ -68,7 +80,9 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 			if code != 0 || data == nil {
 				return // it writes records or a plan, which have a form of their own
 			}
-			readsBack(t, data, out+errs)
+			if err := readBack(data, out+errs); err != nil {
+				t.Error(err)
+			}
 		})
 	}
 	if _, err := os.Stat(filepath.Join(dir, "contexts.yaml")); err != nil {
@@ -76,19 +90,31 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 	}
 }
 
-func readsBack(t *testing.T, data any, text string) {
-	t.Helper()
+// readBack returns an error unless text decodes to the same data.
+func readBack(data any, text string) error {
 	back := reflect.New(reflect.TypeOf(data))
 	dec := json.NewDecoder(strings.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(back.Interface()); err != nil {
-		t.Fatalf("%v\n%s", err, text)
+		return fmt.Errorf("%w\n%s", err, text)
 	}
 	again, err := json.Marshal(back.Interface())
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	if want, err := json.Marshal(data); err != nil || !bytes.Equal(again, want) {
-		t.Errorf("%s\nread back as\n%s", want, again)
+		return fmt.Errorf("%s\nread back as\n%s", want, again)
 	}
+	return nil
+}
+
+// checkedMain is the command of the sessions. It fails if the JSON of a result does not read back.
+func checkedMain() {
+	observe = func(data any) {
+		text, err := json.Marshal(data)
+		if err = errors.Join(err, readBack(data, string(text))); err != nil {
+			panic(err)
+		}
+	}
+	main()
 }

@@ -25,6 +25,8 @@ const (
 var allowedImports = map[string][]string{
 	"clock":             {},
 	"wait":              {},
+	"lazy":              {},
+	"startup":           {},
 	"cluster":           {},
 	"record":            {"cluster"},
 	"vfs":               {},
@@ -103,7 +105,7 @@ var forbiddenImports = map[string][]string{
 }
 
 // rootEntries are the only names allowed in the root folder.
-var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitignore", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "bench", "bin", "cmd", "compose.yaml", "docs", "go.mod", "go.sum", "internal", "interop", "klamm-data"}
+var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitattributes", ".gitignore", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "bench", "bin", "cmd", "compose.yaml", "docs", "go.mod", "go.sum", "internal", "interop", "klamm-data"}
 
 // The wall clock can be set by hours at any moment. A duration is the difference of two time.Time values that come from
 // time.Now, or of two readings of package clock; never of numbers of the wall clock.
@@ -209,7 +211,7 @@ func TestImportsOnlyPointDown(t *testing.T) {
 					t.Errorf("%s imports %q, which internal/%s must not", path, name, pkg)
 				}
 				inner, isOurs := strings.CutPrefix(name, module+"/internal/")
-				if (inner == "clock" || inner == "wait") && !slices.Contains(forbiddenImports[pkg], "time") {
+				if inner == "lazy" || (inner == "clock" || inner == "wait") && !slices.Contains(forbiddenImports[pkg], "time") {
 					continue // they stand beside the standard library's time
 				}
 				if isOurs && !slices.Contains(allowed, inner) && !slices.Contains(allowed, "*") {

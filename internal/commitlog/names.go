@@ -3,11 +3,11 @@ package commitlog
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"klamm/internal/cluster"
+	"klamm/internal/lazy"
 )
 
 // Suffixes of the files in a partition's directory (Kafka: LogFileUtils).
@@ -32,7 +32,7 @@ const (
 const maxFileName = 255
 
 // Kafka: LocalLog.DeleteDirPattern and its siblings.
-var specialDirPattern = regexp.MustCompile(`^(\S+)-(\S+)\.(\S+)-(delete|future|stray)$`)
+var specialDirPattern = lazy.Regexp(`^(\S+)-(\S+)\.(\S+)-(delete|future|stray)$`)
 
 // fileName returns the 20-digit name of a segment's or snapshot's file.
 func fileName(offset int64, suffix string) string {
@@ -95,5 +95,5 @@ func parseFutureDir(name string) (cluster.TopicPartition, bool) {
 }
 
 func isSpecialDir(name, suffix string) bool {
-	return strings.HasSuffix(name, suffix) && specialDirPattern.MatchString(name)
+	return strings.HasSuffix(name, suffix) && specialDirPattern().MatchString(name)
 }

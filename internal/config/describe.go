@@ -183,7 +183,7 @@ func (s *brokerState) layers(name string, hidden bool) []Synonym {
 
 // brokerDefinition returns the definition of a key. Keys of one listener have that of the general key.
 func brokerDefinition(name string) *Definition {
-	if m := listenerKey.FindStringSubmatch(name); m != nil {
+	if m := listenerKey().FindStringSubmatch(name); m != nil {
 		name = m[1]
 	}
 	if d, ok := brokerIndex[name]; ok {

@@ -3,12 +3,12 @@ package config
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"klamm/internal/cluster"
+	"klamm/internal/lazy"
 )
 
 // Dynamic holds the present configuration. Settings of this broker override those of all brokers, which override the
@@ -238,12 +238,12 @@ func differences(a, b *Broker) []string {
 		}
 	}
 	for k := range a.explicit {
-		if listenerKey.MatchString(k) && a.explicit[k] != b.explicit[k] {
+		if listenerKey().MatchString(k) && a.explicit[k] != b.explicit[k] {
 			out = append(out, k)
 		}
 	}
 	for k := range b.explicit {
-		if _, known := a.explicit[k]; !known && listenerKey.MatchString(k) {
+		if _, known := a.explicit[k]; !known && listenerKey().MatchString(k) {
 			out = append(out, k)
 		}
 	}
@@ -268,7 +268,7 @@ func brokerSynonyms(name string) []string {
 			return g
 		}
 	}
-	if m := listenerKey.FindStringSubmatch(name); m != nil {
+	if m := listenerKey().FindStringSubmatch(name); m != nil {
 		return []string{name, m[1]}
 	}
 	return []string{name}
@@ -276,14 +276,14 @@ func brokerSynonyms(name string) []string {
 
 // fixedAtStart are keys that Kafka can change while it runs, but klamm cannot. DescribeConfigs returns them as
 // read-only.
-var fixedAtStart = regexp.MustCompile(`^(listeners|advertised\.listeners|listener\.security\.protocol\.map|principal\.builder\.class|metric\.reporters|sasl\..*|ssl\..*)$`)
+var fixedAtStart = lazy.Regexp(`^(listeners|advertised\.listeners|listener\.security\.protocol\.map|principal\.builder\.class|metric\.reporters|sasl\..*|ssl\..*)$`)
 
 // ofOtherMechanisms are keys that klamm only reads at the start, or not at all, because its brokers do not log in with
 // GSSAPI and OAUTHBEARER. They may be set while the broker runs, for a Kafka broker that replaces it.
-var ofOtherMechanisms = regexp.MustCompile(`^sasl\.(kerberos|login\.refresh)\.`)
+var ofOtherMechanisms = lazy.Regexp(`^sasl\.(kerberos|login\.refresh)\.`)
 
 // isFixed reports whether a key, one listener's or the general one, is fixed at start. Key and trust stores of a
 // listener are not.
 func isFixed(name string, def *Definition) bool {
-	return fixedAtStart.MatchString(def.Name) && !ofOtherMechanisms.MatchString(def.Name) && !(def.Name != name && listenerOnly[def.Name])
+	return fixedAtStart().MatchString(def.Name) && !ofOtherMechanisms().MatchString(def.Name) && !(def.Name != name && listenerOnly[def.Name])
 }

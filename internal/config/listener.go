@@ -3,10 +3,11 @@ package config
 import (
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 // Endpoint is an address with the name and security protocol it has in listeners.
@@ -23,7 +24,7 @@ func (l Endpoint) Address() string { return net.JoinHostPort(l.Host, strconv.Ito
 // String returns Kafka's spelling.
 func (l Endpoint) String() string { return l.Name + "://" + l.Address() }
 
-var endpointForm = regexp.MustCompile(`^([^:/,\s]+)://(?:\[([0-9a-fA-F:.%]+)\]|([0-9a-zA-Z\-%._]*)):(\d+)$`)
+var endpointForm = lazy.Regexp(`^([^:/,\s]+)://(?:\[([0-9a-fA-F:.%]+)\]|([0-9a-zA-Z\-%._]*)):(\d+)$`)
 
 const endpointAllowed = "NAME://host:port, where host may be empty or an IPv6 address in brackets, separated by commas"
 
@@ -31,7 +32,7 @@ const endpointAllowed = "NAME://host:port, where host may be empty or an IPv6 ad
 func parseEndpoints(text string) ([]Endpoint, error) {
 	var out []Endpoint
 	for _, part := range splitList(text) {
-		m := endpointForm.FindStringSubmatch(part)
+		m := endpointForm().FindStringSubmatch(part)
 		if m == nil {
 			return nil, fmt.Errorf("%q is not of the form %s", part, endpointAllowed)
 		}

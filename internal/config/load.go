@@ -5,9 +5,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 // Fault is one error in a configuration.
@@ -172,7 +173,7 @@ func openSecret(path string, s settings) []Warning {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(s)) {
-		if d := brokerDefinition(key); d != nil && d.Type == Password && reference.ReplaceAllString(s[key].value, "") != "" {
+		if d := brokerDefinition(key); d != nil && d.Type == Password && reference().ReplaceAllString(s[key].value, "") != "" {
 			return []Warning{{key, fmt.Sprintf("%s holds a password (%s), and every account of this machine can read it: run chmod o-r %s", path, key, path)}}
 		}
 	}
@@ -181,7 +182,7 @@ func openSecret(path string, s settings) []Warning {
 
 // notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
 // them.
-var notSettings = regexp.MustCompile(`^KLAMM_(BROKERS|CONTEXT|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
+var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
 
 // environmentKeys finds the key by the name that its variable has: without prefix, lower case, every separator a dot.
 var environmentKeys = func() map[string]string {
@@ -214,9 +215,9 @@ func (s settings) addEnvironment(env []string) (warnings []Warning, clusterID st
 		key := keyOfVariable(rest)
 		if known, ok := environmentKeys[key]; ok {
 			s[known] = setting{value, "environment " + name}
-		} else if kafka && listenerKey.MatchString(key) {
+		} else if kafka && listenerKey().MatchString(key) {
 			s[key] = setting{value, "environment " + name}
-		} else if !notSettings.MatchString(name) {
+		} else if !notSettings().MatchString(name) {
 			warnings = append(warnings, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
 		}
 	}
@@ -228,7 +229,7 @@ func keyOfVariable(name string) string {
 }
 
 // listenerKey is a key of one listener only, like listener.name.internal.ssl.keystore.location.
-var listenerKey = regexp.MustCompile(`^listener\.name\.[^.]+\.(.+)$`)
+var listenerKey = lazy.Regexp(`^listener\.name\.[^.]+\.(.+)$`)
 
 // pluginKeys belong to Kafka's own plugins, not to its table of keys.
 var pluginKeys = []string{superUsersKey, allowEveryoneIfNoACLKey, "zookeeper.client.cnxn.socket", allowedURLsKey}
@@ -266,7 +267,7 @@ func (c *checker) warnings(listIdle bool) []Warning {
 	var idle []string
 	for _, k := range slices.Sorted(maps.Keys(c.set)) {
 		base := k
-		if m := listenerKey.FindStringSubmatch(k); m != nil {
+		if m := listenerKey().FindStringSubmatch(k); m != nil {
 			base = m[1]
 		}
 		_, known := brokerIndex[base]

@@ -2,10 +2,11 @@ package config
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
+
+	"klamm/internal/lazy"
 )
 
 // The keys that protect topics against deletion.
@@ -16,12 +17,12 @@ const (
 	ProtectedTopicsKey     = "deletion.protection.topics"          // of all brokers
 )
 
-var topicPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
+var topicPattern = lazy.Regexp(`^[a-zA-Z0-9._*-]+$`)
 
 // topicPatterns allows topic names, with * for any characters.
 func topicPatterns(_ string, v any) (bad, allowed string) {
 	for _, p := range v.([]string) {
-		if !topicPattern.MatchString(p) {
+		if !topicPattern().MatchString(p) {
 			return p, "Patterns consist of the characters of topic names and *"
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 // A value in a file, a variable or an override may refer to another place: ${file:/path:key} is a key of a properties
@@ -18,7 +20,7 @@ import (
 //
 // References in settings that clients send are never resolved. Otherwise a client could read the broker's files
 // (CVE-2024-31141).
-var reference = regexp.MustCompile(`\$\{([^}:]+):(?:([^}]*):)?([^}:]*)\}`)
+var reference = lazy.Regexp(`\$\{([^}:]+):(?:([^}]*):)?([^}:]*)\}`)
 
 const providersKey = "config.providers"
 
@@ -76,8 +78,8 @@ func newResolver(props map[string]string) (*resolver, error) {
 // resolve replaces the references in a value. References to providers that do not exist stay as they are.
 func (r *resolver) resolve(value string) (string, error) {
 	var errs []error
-	out := reference.ReplaceAllStringFunc(value, func(ref string) string {
-		m := reference.FindStringSubmatch(ref)
+	out := reference().ReplaceAllStringFunc(value, func(ref string) string {
+		m := reference().FindStringSubmatch(ref)
 		p, known := r.providers[m[1]]
 		if !known {
 			return ref

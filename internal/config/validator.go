@@ -1,10 +1,11 @@
 package config
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 func number(v any) float64 {
@@ -89,7 +90,7 @@ func minusOneOrPositive(_ string, v any) (string, string) {
 	return "", ""
 }
 
-var throttledReplica = regexp.MustCompile(`^\d+:\d+$`)
+var throttledReplica = lazy.Regexp(`^\d+:\d+$`)
 
 func throttledReplicas(name string, v any) (string, string) {
 	list := v.([]string)
@@ -97,7 +98,7 @@ func throttledReplicas(name string, v any) (string, string) {
 		return "", ""
 	}
 	for _, e := range list {
-		if !throttledReplica.MatchString(e) {
+		if !throttledReplica().MatchString(e) {
 			return "[" + strings.Join(list, ", ") + "]", name +
 				" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],..."
 		}

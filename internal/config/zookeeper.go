@@ -1,8 +1,9 @@
 package config
 
 import (
-	"regexp"
 	"time"
+
+	"klamm/internal/lazy"
 )
 
 // ZooKeeper configures the connection to ZooKeeper. Connect is "" if the state is in etcd.
@@ -97,19 +98,19 @@ func (c *checker) checkZooKeeper() {
 }
 
 var (
-	digestLogin = regexp.MustCompile(`^\s*org\.apache\.zookeeper\.server\.auth\.DigestLoginModule\s+(?:required|requisite|sufficient|optional)((?:\s+[A-Za-z]+\s*=\s*"(?:[^"\\]|\\.)*")*)\s*;\s*$`)
-	jaasOption  = regexp.MustCompile(`([A-Za-z]+)\s*=\s*"((?:[^"\\]|\\.)*)"`)
-	jaasEscape  = regexp.MustCompile(`\\(.)`)
+	digestLogin = lazy.Regexp(`^\s*org\.apache\.zookeeper\.server\.auth\.DigestLoginModule\s+(?:required|requisite|sufficient|optional)((?:\s+[A-Za-z]+\s*=\s*"(?:[^"\\]|\\.)*")*)\s*;\s*$`)
+	jaasOption  = lazy.Regexp(`([A-Za-z]+)\s*=\s*"((?:[^"\\]|\\.)*)"`)
+	jaasEscape  = lazy.Regexp(`\\(.)`)
 )
 
 // parseDigestLogin reads the one login module that ZooKeeper's DIGEST-MD5 has.
 func parseDigestLogin(text string) (user, password string, ok bool) {
-	m := digestLogin.FindStringSubmatch(text)
+	m := digestLogin().FindStringSubmatch(text)
 	if m == nil {
 		return "", "", false
 	}
-	for _, o := range jaasOption.FindAllStringSubmatch(m[1], -1) {
-		value := jaasEscape.ReplaceAllString(o[2], "$1")
+	for _, o := range jaasOption().FindAllStringSubmatch(m[1], -1) {
+		value := jaasEscape().ReplaceAllString(o[2], "$1")
 		switch o[1] {
 		case "username":
 			user = value

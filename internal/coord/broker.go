@@ -2,11 +2,11 @@ package coord
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"klamm/internal/cluster"
+	"klamm/internal/lazy"
 )
 
 // brokerVersion is the version that brokers write since 2.7-IV0.
@@ -170,10 +170,10 @@ func formatEndpoint(e cluster.Endpoint) string {
 }
 
 // endpointPattern is the same as in Kafka (EndPoint.scala).
-var endpointPattern = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)
+var endpointPattern = lazy.Regexp(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)$`)
 
 func parseEndpoint(s string, protocols map[string]string) (cluster.Endpoint, error) {
-	m := endpointPattern.FindStringSubmatch(s)
+	m := endpointPattern().FindStringSubmatch(s)
 	if m == nil {
 		return cluster.Endpoint{}, fmt.Errorf("%q is not an endpoint", s)
 	}

@@ -6,12 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/lazy"
 )
 
 // LogDir has the contents of a log dir on this machine.
@@ -159,11 +159,11 @@ func latestEpoch(text string) cluster.LeaderEpoch {
 }
 
 // suffixed matches directories that are not used as replicas (Kafka: LocalLog.DeleteDirPattern and similar ones).
-var suffixed = regexp.MustCompile(`^(\S+)\.\S+-(delete|stray|future)$`)
+var suffixed = lazy.Regexp(`^(\S+)\.\S+-(delete|stray|future)$`)
 
 // kindOf parses a directory's name. kind is "" for a replica. ok is false if Kafka makes no such directory.
 func kindOf(name string) (tp cluster.TopicPartition, kind string, ok bool) {
-	if m := suffixed.FindStringSubmatch(name); m != nil {
+	if m := suffixed().FindStringSubmatch(name); m != nil {
 		name, kind = m[1], m[2]
 	}
 	dash := strings.LastIndexByte(name, '-')

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/lazy"
 )
 
 var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe and delete consumer groups, reset their offsets", run: runGroups, options: []option{
@@ -514,12 +515,12 @@ func (c *call) target(scenario string, topics []string) (func(topic string, p in
 	}, cmp.Or(err, after.Error())
 }
 
-var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)
+var isoDuration = lazy.Regexp(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)
 
 func (c *call) resetTime(scenario string) (time.Time, error) {
 	text := c.value(scenario)
 	if scenario == "by-duration" {
-		m := isoDuration.FindStringSubmatch(text)
+		m := isoDuration().FindStringSubmatch(text)
 		if m == nil {
 			return time.Time{}, says("Text cannot be parsed to a Duration: %s", text)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/clientprops"
 	"klamm/internal/config"
+	"klamm/internal/lazy"
 )
 
 // kafkaVersion is the release of Kafka whose tools these replace. --version prints it, because scripts may check it.
@@ -186,14 +187,14 @@ func (o *topicsOptions) includeList() (func(string) bool, error) {
 	return re.MatchString, nil
 }
 
-var configParts = regexp.MustCompile(`\s*=\s*`)
+var configParts = lazy.Regexp(`\s*=\s*`)
 
 // configs parses --config, and checks names and values like the broker.
 func (o *topicsOptions) configs() ([]kmsg.CreateTopicsRequestTopicConfig, error) {
 	set := map[string]*string{}
 	var out []kmsg.CreateTopicsRequestTopicConfig
 	for _, text := range o.values["config"] {
-		parts := configParts.Split(text, -1)
+		parts := configParts().Split(text, -1)
 		for len(parts) > 0 && parts[len(parts)-1] == "" {
 			parts = parts[:len(parts)-1]
 		}

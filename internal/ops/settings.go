@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/lazy"
 )
 
 // Setting is a setting of a topic or of a broker, with its value in effect.
@@ -216,8 +217,8 @@ func plan(before []Setting, set map[string]string, unset []string) ([]Change, []
 }
 
 var (
-	durationText = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*(ms|s|m|min|h|d|w|days?|hours?|minutes?|seconds?|weeks?)$`)
-	bytesText    = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([kKMGT]i?)?B$`)
+	durationText = lazy.Regexp(`^(\d+(?:\.\d+)?)\s*(ms|s|m|min|h|d|w|days?|hours?|minutes?|seconds?|weeks?)$`)
+	bytesText    = lazy.Regexp(`^(\d+(?:\.\d+)?)\s*([kKMGT]i?)?B$`)
 )
 
 var durationUnits = map[string]time.Duration{
@@ -227,7 +228,7 @@ var durationUnits = map[string]time.Duration{
 
 // ParseDuration reads durations as people write them: 7d, 90s, "2 hours".
 func ParseDuration(text string) (time.Duration, error) {
-	m := durationText.FindStringSubmatch(strings.TrimSpace(text))
+	m := durationText().FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return 0, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a duration", text), Next: "Write 30s, 10m, 12h or 7d."}
 	}
@@ -244,7 +245,7 @@ func ParseBytes(text string) (int64, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, nil
 	}
-	m := bytesText.FindStringSubmatch(strings.TrimSpace(text))
+	m := bytesText().FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return 0, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not an amount of data", text), Next: "Write 512MiB, 1GB or a number of bytes."}
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 // Mapper maps the subject of a client's certificate to a principal by ssl.principal.mapping.rules.
@@ -22,7 +24,7 @@ type mappingRule struct {
 	fold        byte // 'L', 'U' or 0
 }
 
-var groupReference = regexp.MustCompile(`\$(\d+)`)
+var groupReference = lazy.Regexp(`\$(\d+)`)
 
 // ParseMapper parses the rules: DEFAULT, or RULE:pattern/replacement/ with L or U behind, separated by commas.
 func ParseMapper(text string) (*Mapper, error) {
@@ -57,7 +59,7 @@ func parseRule(text string) (rule mappingRule, rest string, err error) {
 	if rule.pattern, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
 		return rule, "", fmt.Errorf("rule %q: %w", pattern, err)
 	}
-	rule.replacement = groupReference.ReplaceAllString(replacement, `$${$1}`)
+	rule.replacement = groupReference().ReplaceAllString(replacement, `$${$1}`)
 	if text != "" && (text[0] == 'L' || text[0] == 'U') {
 		rule.fold, text = text[0], text[1:]
 	}

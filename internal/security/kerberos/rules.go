@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"klamm/internal/lazy"
 )
 
 // rule maps principals to user names (Kafka: KerberosRule). Without a format it is DEFAULT: the first component of a
@@ -22,9 +24,9 @@ type rule struct {
 }
 
 var (
-	ruleForm       = regexp.MustCompile(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?$`)
-	parameter      = regexp.MustCompile(`\$(\d)`)
-	groupReference = regexp.MustCompile(`\$(\d+)`)
+	ruleForm       = lazy.Regexp(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?$`)
+	parameter      = lazy.Regexp(`\$(\d)`)
+	groupReference = lazy.Regexp(`\$(\d+)`)
 )
 
 func parseRule(text string) (rule, error) {
@@ -32,11 +34,11 @@ func parseRule(text string) (rule, error) {
 	if text == "DEFAULT" {
 		return rule{description: text}, nil
 	}
-	m := ruleForm.FindStringSubmatch(text)
+	m := ruleForm().FindStringSubmatch(text)
 	if m == nil {
 		return rule{}, fmt.Errorf("rule %q is neither DEFAULT nor RULE:[n:format](pattern)s/from/to/", text)
 	}
-	r := rule{isRule: true, description: text, format: m[2], to: groupReference.ReplaceAllString(m[5], `$${$1}`), all: m[6] != "", fold: m[7]}
+	r := rule{isRule: true, description: text, format: m[2], to: groupReference().ReplaceAllString(m[5], `$${$1}`), all: m[6] != "", fold: m[7]}
 	r.components, _ = strconv.Atoi(m[1])
 	var err error
 	if m[3] != "" {
@@ -61,7 +63,7 @@ func (r rule) apply(components []string, realm, ownRealm string) (string, bool) 
 		return "", false
 	}
 	parameters := append([]string{realm}, components...)
-	name := parameter.ReplaceAllStringFunc(r.format, func(p string) string {
+	name := parameter().ReplaceAllStringFunc(r.format, func(p string) string {
 		if i := int(p[1] - '0'); i < len(parameters) {
 			return parameters[i]
 		}
