@@ -44,7 +44,7 @@ var allowedImports = map[string][]string{
 	"coord":             {"cluster"},
 	"coord/coordtest":   {"cluster", "coord"},
 	"coord/memstore":    {"cluster", "coord"},
-	"coord/etcdstore":   {"cluster", "connlimit", "coord"},
+	"coord/etcdstore":   {"cluster", "connlimit", "coord", "vfs"},
 	"coord/notify":      {"cluster", "coord"},
 	"coord/zkstore":     {"cluster", "coord"},
 	"commitlog":         {"cluster", "record", "vfs", "config"},

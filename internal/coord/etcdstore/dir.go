@@ -9,6 +9,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"klamm/internal/vfs"
 )
 
 // Files of klamm beside etcd's directory "member".
@@ -116,23 +118,24 @@ func (d *dataDir) readMarker() error {
 		return fmt.Errorf("coordination data dir: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != lockName && e.Name() != socketName && e.Name() != markerName+".new" {
+		if e.Name() != lockName && e.Name() != socketName && e.Name() != markerName+".tmp" {
 			return fmt.Errorf("coordination data dir %s contains %q but no %s, so it does not belong to klamm; configure an empty directory", d.path, e.Name(), markerName)
 		}
 	}
 	return nil
 }
 
-// mark writes the kind of the directory's data to the marker file.
+// mark writes the kind of the directory's data to the marker file. It must be durable before etcd writes, because
+// a start refuses data without it.
 func (d *dataDir) mark(k kind) error {
 	if d.kind == k {
 		return nil
 	}
-	marker := filepath.Join(d.path, markerName)
-	if err := os.WriteFile(marker+".new", []byte(k), 0o600); err != nil {
-		return fmt.Errorf("coordination data dir: %w", err)
+	dir, err := vfs.OpenOS(d.path)
+	if err == nil {
+		err = errors.Join(vfs.WriteFileAtomic(dir, markerName, []byte(k)), dir.Close())
 	}
-	if err := os.Rename(marker+".new", marker); err != nil {
+	if err != nil {
 		return fmt.Errorf("coordination data dir: %w", err)
 	}
 	d.kind = k
