@@ -18,6 +18,7 @@ func (f writerFunc) Write(b []byte) (int, error) { f(); return len(b), nil }
 
 // Brokers that were killed, or stopped together with the etcd, stay registered until their sessions expire. This only
 // happens while the source is open.
+// Regression test for L2.
 func TestAMigrationWaitsForTheSessionsOfStoppedBrokers(t *testing.T) {
 	s := memstore.New().Client()
 	if err := coord.EnsurePersistentPaths(t.Context(), s); err != nil {

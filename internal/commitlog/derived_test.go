@@ -60,6 +60,7 @@ func compactedOnce(t *testing.T) (*broker, []int64) {
 }
 
 // A single missing index of such a topic made recovery cut the log at the first gap: 86 of 778 records were left.
+// Regression test for D2.
 func TestAMissingIndexCostsNoRecordOfALogWithGaps(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		b, kept := compactedOnce(t)
@@ -80,6 +81,7 @@ func TestAMissingIndexCostsNoRecordOfALogWithGaps(t *testing.T) {
 }
 
 // A follower without a stored recovery point had the same loss after kill -9 and after a power cut.
+// Regression test for D3.
 func TestACopyOfALogWithGapsIsWholeAfterACrash(t *testing.T) {
 	leader, kept := compactedOnce(t)
 	source := leader.log("t", 0)
@@ -122,6 +124,7 @@ func TestACopyOfALogWithGapsIsWholeAfterACrash(t *testing.T) {
 }
 
 // A missing index and one flipped bit in another segment used to delete all records after the bit.
+// Regression test for D4.
 func TestAMissingIndexDoesNotHaveDamageElsewhereCutTheLog(t *testing.T) {
 	b := newBroker(t)
 	b.opts.Log = quiet
@@ -263,6 +266,7 @@ func TestADamagedCheckpointOfLogStartsCostsNoRecord(t *testing.T) {
 }
 
 // An unreadable topic id used to stop the start of the whole broker.
+// Regression test for D11.
 func TestADamagedPartitionMetadataConcernsNoOtherPartition(t *testing.T) {
 	for name, hurt := range map[string]func(fsys vfs.FS, name string) error{
 		"damaged": func(fsys vfs.FS, name string) error {

@@ -14,12 +14,14 @@ import (
 
 // The nodes of klamm's own. They are all below one root, which Kafka's brokers and tools do not read:
 //
-//	/klamm/brokers/N               exists if a broker with id N has run klamm (see OwnPaths); names of the last starts of its log dirs (KlammBroker):
+//	/klamm/brokers/N               exists if a broker with id N has run klamm (see OwnPaths); names of the last
+//	                               starts of its log dirs (KlammBroker):
 //	                               {"version":1,"log_dirs":[s]}
 //	/klamm/leftovers/N/<topic id>  replicas that broker N must remove, of a topic whose deletion ended without it:
 //	                               {"version":1,"topic":s,"topic_id":"<22-char base64url>","partitions":[i],"timestamp":"ms"}
 //	/klamm/config/topics/T         settings of a topic that only klamm knows, see TopicSettings
-//	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it a report of each broker about its data
+//	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it the reports of
+//	                               brokers, the offsets of groups and the markers of transactions
 //	/klamm/secret                  see SecretPath
 //
 // A broker creates its node below /klamm/brokers before it registers. The controller writes the leftovers under its

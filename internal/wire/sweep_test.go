@@ -11,6 +11,7 @@ import (
 	"klamm/internal/wire/wiretest"
 )
 
+// Regression test for S4.
 func TestAClientThatDoesNotLogInIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, func(cfg *ServerConfig, n *wiretest.Net) {

@@ -392,6 +392,7 @@ func TestOnlyABrokerThatMayBeTheControllerReadsTheNodeWhenItStops(t *testing.T) 
 }
 
 // An operator, or a tool, has removed the permission to write the nodes of one topic.
+// Regression test for C3.
 func TestATopicWhoseNodesCannotBeDeletedDelaysNoOther(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)
@@ -506,6 +507,7 @@ func TestAControllerThatMayNotReadWhatItNeedsLeavesItToAnother(t *testing.T) {
 }
 
 // A broker with a wrong port in advertised.listeners is registered, and the controller cannot reach it.
+// Regression test for C4.
 func TestABrokerThatCannotBeReachedDoesNotBlockTheDeletionsOfOthers(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)

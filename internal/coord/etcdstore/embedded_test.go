@@ -103,6 +103,15 @@ func TestAForeignDirectoryIsRefused(t *testing.T) {
 	wantRefusal(t, other, other, "another version of klamm")
 }
 
+// Regression test for L5.
+func TestTheDirectoryOfAClusterMemberNamesTheOptionForIt(t *testing.T) {
+	dir := t.TempDir()
+	if err := (&dataDir{path: dir}).mark(clusterKind); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, dir, dir, "--etcd-config")
+}
+
 func TestCorruptDataIsRefused(t *testing.T) {
 	t.Parallel()
 	damage := map[string]func(t *testing.T, dir string){
