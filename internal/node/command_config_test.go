@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"klamm/internal/clientprops"
 	"klamm/internal/doctor"
 	"klamm/internal/kafkatool"
+	"klamm/internal/ops"
 )
 
 // klamm's own tools read the same client properties as Kafka's tools.
@@ -59,6 +61,15 @@ func TestToolsConnectAsTheirClientPropertiesSay(t *testing.T) {
 			short := writeProperties(t, with(client, map[string]string{"default.api.timeout.ms": "300", "security.protocol": "PLAINTEXT"}))
 			if exit := kafkatool.Main(context.Background(), "kafka-topics.sh", []string{"--bootstrap-server", addr, "--command-config", short, "--list"}, nil, &stdout, &stderr); exit == 0 {
 				t.Error("a tool gets in without")
+			}
+			bare, err := ops.Open(t.Context(), []string{addr})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer bare.Close()
+			_, err = bare.Topics(t.Context(), ops.TopicFilter{})
+			if e, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(e.Next, "security.protocol") {
+				t.Errorf("without properties, the error does not name the protocol: %v", err)
 			}
 		})
 	}

@@ -159,9 +159,13 @@ func lastCause(err error) string {
 func (c *Client) wrongProtocol(err error) error {
 	text := err.Error()
 	addr := strings.Join(c.brokers, ",")
+	var closed *kgo.ErrFirstReadEOF
 	switch {
 	case strings.Contains(text, "'HTTP' in ascii"), errors.Is(err, kgo.ErrClientClosed) && c.first.wrong.Load():
 		return &Error{Kind: Failed, Text: addr + " is an HTTP server, not a Kafka broker", Next: "That may be the web address; clients use 9092 by default.", Cause: err}
+	case errors.As(err, &closed) && strings.Contains(text, "SASL missing"): // the reason is not exported
+		return &Error{Kind: Failed, Text: addr + " closed the connection at the first request, so it probably requires a login",
+			Next: "Pass --command-config FILE with security.protocol and the sasl.* settings.", Cause: err}
 	case strings.Contains(text, "tls"), strings.Contains(text, "TLS"), strings.Contains(text, "handshake"):
 		return &Error{Kind: Failed, Text: addr + ": the TLS connection failed: " + lastCause(err),
 			Next: "Check security.protocol and the ssl.* settings of --command-config.", Cause: err}
