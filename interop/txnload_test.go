@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"sync"
@@ -425,10 +426,31 @@ func (l *txnLoad) awaitProgress(within time.Duration) {
 
 func (l *txnLoad) awaitReaders(within time.Duration, m ledger.Mark) {
 	l.c.t.Helper()
+	defer func() {
+		if l.c.t.Failed() {
+			l.describe()
+		}
+	}()
 	eventually(l.c.t, within, "readers see all transactions and their copies", func() (bool, string) {
 		open := l.book.Open(m)
 		return open == "", open
 	})
+}
+
+// describe logs the state that shows whether readers wait for a transaction, for their group, or for a client.
+func (l *txnLoad) describe() {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	log, admin := func(state any, err error) { l.c.t.Logf("%T: %+v, %v", state, state, err) }, kadm.NewClient(l.admin)
+	ends, err := admin.ListEndOffsets(ctx, l.source, l.target)
+	log(ends, err)
+	log(admin.ListCommittedOffsets(ctx, l.source, l.target))
+	log(admin.DescribeProducers(ctx, ends.Offsets().TopicsSet()))
+	log(admin.DescribeTransactions(ctx))
+	log(admin.DescribeGroups(ctx, copyGroup))
+	log(admin.FetchOffsets(ctx, copyGroup))
+	log(admin.FetchOffsets(kadm.RequireStable(ctx), copyGroup))
+	_ = pprof.Lookup("goroutine").WriteTo(l.c.t.Output(), 1)
 }
 
 // finish stops the producers, and then the copiers when all is copied. It checks every transaction.
