@@ -19,7 +19,7 @@ type AppendRequest struct {
 	APIVersion int16
 	// InternalTopicsAllowed permits appends to __consumer_offsets and __transaction_state.
 	InternalTopicsAllowed bool
-	// FromTrash marks the markers that Options.AwaitsMarkers is about.
+	// FromTrash is set for the saved markers of a restored topic. Options.AwaitsMarkers does not apply to them.
 	FromTrash bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
 	Pace       func()

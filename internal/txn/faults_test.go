@@ -167,7 +167,7 @@ func TestADeposedCoordinatorDoesNotAdoptTheEpochOfItsSuccessor(t *testing.T) {
 		s.end(1, 0, true)
 		m := s.markers[0]
 		s.complete(refusal)
-		s.hold = true // no more records are committed
+		s.hold = true // a deposed coordinator cannot commit records
 		s.step(ProducerAnswer{Marker: m, Open: true, CoordinatorEpoch: 6})
 		s.fire(TimerRetry, retryMaxMs)
 		s.want("markers after "+refusal.String(), len(s.markers), 0)

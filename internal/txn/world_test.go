@@ -23,7 +23,7 @@ type world struct {
 	seed     uint64
 	rnd      *rand.Rand
 	plan     *faultPlan // nil in a random schedule
-	settling bool       // no more faults happen
+	settling bool       // disables faults at the end of a run
 	now      Time
 
 	log        []Record

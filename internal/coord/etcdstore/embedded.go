@@ -110,8 +110,8 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	return nil
 }
 
-// electSelf waits until the single member serves. It need not wait for an election timeout, which was half of a
-// broker's start. Raft ignores the request until the member has applied its own configuration, so it is repeated.
+// electSelf starts an election without waiting for its timeout, and waits until the single member serves.
+// Raft ignores the request until the member has applied its own configuration, so it is repeated.
 func (e *Engine) electSelf(ctx context.Context) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
