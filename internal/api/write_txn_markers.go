@@ -40,7 +40,7 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	for i := range markers {
 		m := &markers[i]
 		if !isCoordinator {
-			m.CoordinatorEpoch = min(m.CoordinatorEpoch, max(h.coordinatorEpoch(m.tp, m.ProducerID), 0))
+			m.CoordinatorEpoch = min(m.CoordinatorEpoch, h.d.Replicas.CoordinatorEpoch(m.tp, m.ProducerID))
 		}
 		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch})
 	}
@@ -112,17 +112,6 @@ func markersOf(req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse,
 		}
 	}
 	return resp, markers
-}
-
-// coordinatorEpoch returns the coordinator epoch of the producer's last marker in the partition, or -1. An
-// administrator's marker must not raise it, or the transaction coordinator's own markers would be refused afterwards.
-func (h *Handlers) coordinatorEpoch(tp cluster.TopicPartition, producerID int64) int32 {
-	if log, _, code := h.d.Replicas.LeaderLog(tp); code == cluster.None {
-		if p, ok := log.Producer(producerID); ok {
-			return p.CoordinatorEpoch
-		}
-	}
-	return -1
 }
 
 // markerCode returns the code for a marker's append. If Kafka's coordinators get an unexpected code, they forget this

@@ -35,6 +35,9 @@ type TrashedTopic struct {
 	Marker int64
 	// RestoredAs is the name of the restored topic. It is empty if the topic was not restored.
 	RestoredAs string
+	// Purging reports that the permanent removal has begun. Offsets and markers may be missing, so the topic cannot be
+	// restored.
+	Purging    bool
 	Config     map[string]string
 	Partitions map[int32]cluster.DeletedPartition
 }
@@ -63,6 +66,7 @@ type trashedTopicJSON struct {
 	Until      looseInt                   `json:"until,string"`
 	Marker     looseInt                   `json:"marker,string"`
 	RestoredAs string                     `json:"restored_as,omitempty"`
+	Purging    bool                       `json:"purging,omitempty"`
 	Config     map[string]string          `json:"config"`
 	Partitions map[int32]trashedStateJSON `json:"partitions"`
 }
@@ -86,7 +90,7 @@ type trashReportJSON struct {
 // EncodeTrashedTopic returns the data of a deleted topic.
 func EncodeTrashedTopic(t TrashedTopic) []byte {
 	j := trashedTopicJSON{Version: 1, Topic: t.Topic, TopicID: t.TopicID.String(), DeletedBy: t.DeletedBy, Deleted: looseInt(t.DeletedMs),
-		Until: looseInt(t.UntilMs), Marker: looseInt(t.Marker), RestoredAs: t.RestoredAs, Config: t.Config, Partitions: map[int32]trashedStateJSON{}}
+		Until: looseInt(t.UntilMs), Marker: looseInt(t.Marker), RestoredAs: t.RestoredAs, Purging: t.Purging, Config: t.Config, Partitions: map[int32]trashedStateJSON{}}
 	for n, p := range t.Partitions {
 		j.Partitions[n] = trashedStateJSON(p)
 	}
@@ -104,7 +108,7 @@ func DecodeTrashedTopic(data []byte) (TrashedTopic, error) {
 		return TrashedTopic{}, fmt.Errorf("decode deleted topic: want version 1, topic and topic_id in %q", data)
 	}
 	t := TrashedTopic{Topic: j.Topic, TopicID: id, DeletedBy: j.DeletedBy, DeletedMs: int64(j.Deleted), UntilMs: int64(j.Until), Marker: int64(j.Marker),
-		RestoredAs: j.RestoredAs, Config: j.Config, Partitions: map[int32]cluster.DeletedPartition{}}
+		RestoredAs: j.RestoredAs, Purging: j.Purging, Config: j.Config, Partitions: map[int32]cluster.DeletedPartition{}}
 	for n, p := range j.Partitions {
 		t.Partitions[n] = cluster.DeletedPartition(p)
 	}
@@ -166,7 +170,8 @@ func EncodeTrashedOffsets(offsets []TrashedOffset) []byte {
 // DecodeTrashedOffsets decodes a node with offsets.
 func DecodeTrashedOffsets(data []byte) ([]TrashedOffset, error) {
 	var j trashedOffsetsJSON
-	return j.Offsets, decodeJSON("offsets of a deleted topic", data, &j)
+	err := decodeJSON("offsets of a deleted topic", data, &j)
+	return j.Offsets, err
 }
 
 func mustJSON(v any) []byte {
@@ -246,7 +251,7 @@ const purgedAtOnce = 100
 // read, the topic stays.
 func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err error) {
 	path := TrashedTopicPath(t.TopicID)
-	for {
+	for begun := false; ; {
 		reports, err := s.Children(ctx, path)
 		var ops []Op
 		slices.Sort(reports) // those of brokers are first, and are deleted last
@@ -254,7 +259,11 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 			ops = append(ops, Delete(path+"/"+r, AnyVersion))
 		}
 		if len(ops) > purgedAtOnce {
-			if _, err = s.Multi(ctx, append(ops[len(ops)-purgedAtOnce:], Check(path, t.Version))...); err == nil {
+			// The write to TrashPath notifies the controller's broker, which finishes the removal if this one stops.
+			t.Purging = true
+			part := append(ops[len(ops)-purgedAtOnce:], Set(path, EncodeTrashedTopic(t.TrashedTopic), t.Version), Set(TrashPath, nil, AnyVersion))
+			if _, err = s.Multi(ctx, part...); err == nil {
+				t.Version, begun = t.Version+1, true
 				continue
 			}
 		}
@@ -267,7 +276,7 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 		case err == nil:
 			return true, nil
 		case errors.Is(err, ErrNoNode), errors.Is(err, ErrBadVersion):
-			return false, nil
+			return begun, nil
 		}
 		return false, fmt.Errorf("remove the record of deleted topic %s: %w", t.Topic, err)
 	}

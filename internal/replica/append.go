@@ -37,6 +37,17 @@ type AppendPartition struct {
 	RaisesEpoch bool
 }
 
+// CoordinatorEpoch returns the coordinator epoch of the producer's last marker in a partition that this broker leads,
+// or 0. Only a transaction coordinator may write a higher one. Otherwise its markers would be refused afterwards.
+func (m *Manager) CoordinatorEpoch(tp cluster.TopicPartition, producerID int64) int32 {
+	log, _, code := m.LeaderLog(tp)
+	if code != cluster.None {
+		return 0
+	}
+	p, _ := log.Producer(producerID)
+	return max(p.CoordinatorEpoch, 0)
+}
+
 // GuardTxn returns the guard that a producer needs to begin its transaction in a partition that this broker leads. The
 // transaction coordinator must have confirmed the partition; see commitlog.Log.GuardTxn.
 func (m *Manager) GuardTxn(tp cluster.TopicPartition, transactionalID string, producerID int64, epoch int16, firstSequence int32) (guard commitlog.TxnGuard, needed bool, code cluster.ErrorCode) {

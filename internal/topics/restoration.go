@@ -97,6 +97,9 @@ func (m *Manager) findDeleted(ctx context.Context, name, wanted string) (*restor
 		return nil, coord.APIError(err)
 	}
 	topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool {
+		if t.Purging {
+			return true
+		}
 		if wanted == restoreLatest {
 			return t.Topic != name || t.RestoredAs != ""
 		}

@@ -29,6 +29,9 @@ type partitionID struct {
 	partition int32
 }
 
+// allPartitions stands for the partitions of a topic whose saved markers cannot be read.
+const allPartitions = -1
+
 // KeepMarker saves a marker for a deleted topic. state and epoch identify the coordinator. It reports whether the
 // transaction may complete. It must not if the topic was restored, or the coordinator was replaced.
 func (t *Trash) KeepMarker(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error) {
@@ -37,8 +40,10 @@ func (t *Trash) KeepMarker(ctx context.Context, id cluster.TopicID, m coord.Tras
 	switch err := reads.Do(ctx, t.o.Store); {
 	case err != nil:
 		return false, fmt.Errorf("read the record of a deleted topic: %w", err)
-	case topic.Err != nil: // it cannot be restored
+	case !topic.Exists(), topic.Malformed, topic.Value.Purging: // it cannot be restored
 		return true, nil
+	case topic.Err != nil:
+		return false, fmt.Errorf("read %s: %w", topic.Path, topic.Err)
 	case topic.Value.RestoredAs != "", coordinator.Err != nil, coordinator.Value.LeaderEpoch > epoch:
 		return false, nil
 	}
@@ -50,10 +55,10 @@ func (t *Trash) KeepMarker(ctx context.Context, id cluster.TopicID, m coord.Tras
 	return true, nil
 }
 
-// AwaitsMarkers reports whether a partition may lack saved markers. All do until the first check of the trash.
+// AwaitsMarkers reports whether a partition may lack saved markers. All do until the trash has been read.
 func (t *Trash) AwaitsMarkers(id cluster.TopicID, partition int32) bool {
 	awaiting := t.awaiting.Load()
-	return awaiting == nil || (*awaiting)[partitionID{id, partition}]
+	return awaiting == nil || (*awaiting)[partitionID{id, partition}] || (*awaiting)[partitionID{id, allPartitions}]
 }
 
 // savedMarker is a marker of a restored topic in the store.
@@ -62,47 +67,35 @@ type savedMarker struct {
 	topic cluster.TopicID
 }
 
-// readMarkers returns the saved markers of restored topics, and updates the result of AwaitsMarkers. A replica in the
-// trash awaits markers, too: it can lead before this broker has read that its topic was restored.
-func (t *Trash) readMarkers(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) ([]savedMarker, error) {
-	var reads coord.Reads
-	var saved []savedMarker
-	deleted := map[cluster.TopicID]bool{}
-	for _, topic := range topics {
-		if deleted[topic.TopicID] = topic.RestoredAs == ""; deleted[topic.TopicID] {
-			continue
-		}
-		names, err := coord.List(ctx, t.o.Store, coord.TrashedTopicPath(topic.TopicID))
-		if err != nil {
-			return nil, fmt.Errorf("list the transaction markers of topic %s: %w", topic.RestoredAs, err)
-		}
-		for _, name := range slices.Sorted(slices.Values(names)) {
-			if coord.IsTrashedMarker(name) {
-				saved = append(saved, savedMarker{reads.TrashedMarker(topic.TopicID, name), topic.TopicID})
+// awaitMarkers updates the result of AwaitsMarkers. A replica in the trash awaits markers, too: it can lead before this
+// broker has read that its topic was restored.
+func (t *Trash) awaitMarkers(restored []*restoredTopic, held []commitlog.HeldLog) {
+	awaiting, isRestored := map[partitionID]bool{}, map[cluster.TopicID]bool{}
+	for _, topic := range restored {
+		isRestored[topic.id] = true
+		awaiting[partitionID{topic.id, allPartitions}] = topic.err != nil
+		for _, m := range topic.markers {
+			for _, p := range m.Value.Partitions {
+				awaiting[partitionID{topic.id, p}] = true
 			}
 		}
 	}
-	if err := reads.Do(ctx, t.o.Store); err != nil {
-		return nil, fmt.Errorf("read the transaction markers of restored topics: %w", err)
-	}
-	saved = slices.DeleteFunc(saved, func(m savedMarker) bool { return m.Err != nil })
-	awaiting := map[partitionID]bool{}
 	for _, h := range held {
-		awaiting[partitionID{h.TopicID, h.Partition}] = deleted[h.TopicID]
-	}
-	for _, m := range saved {
-		for _, p := range m.Value.Partitions {
-			awaiting[partitionID{m.topic, p}] = true
+		if !isRestored[h.TopicID] {
+			awaiting[partitionID{h.TopicID, h.Partition}] = true
 		}
 	}
 	t.awaiting.Store(&awaiting)
-	return saved, nil
 }
 
 // restoreMarkers writes saved markers to the partitions that this broker leads, and removes these from their nodes.
-// leaders must be older than saved: an earlier leader may have written a marker, and accepted the next transaction.
-func (t *Trash) restoreMarkers(ctx context.Context, saved []savedMarker, leaders *metadata.Image) error {
-	if len(saved) == 0 {
+// leaders must be older than restored: an earlier leader may have written a marker, and accepted the next transaction.
+func (t *Trash) restoreMarkers(ctx context.Context, restored []*restoredTopic, leaders *metadata.Image) error {
+	var saved []savedMarker
+	for _, topic := range restored {
+		saved = append(saved, topic.markers...)
+	}
+	if t.unwritten = len(saved) > 0; !t.unwritten {
 		return nil
 	}
 	klamm, err := coord.List(ctx, t.o.Store, coord.KlammBrokersPath)
@@ -141,10 +134,7 @@ func (t *Trash) writeMarker(ctx context.Context, m savedMarker, partitions []clu
 		if m.Value.Commit {
 			marker.Type = record.Commit
 		}
-		if log, _, code := t.o.Replicas.LeaderLog(tp); code == cluster.None {
-			known, _ := log.Producer(marker.ProducerID)
-			marker.CoordinatorEpoch = max(known.CoordinatorEpoch, 0) // a higher one could fence the coordinator
-		}
+		marker.CoordinatorEpoch = t.o.Replicas.CoordinatorEpoch(tp, marker.ProducerID)
 		req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: m.topic, Records: marker.Batch()})
 	}
 	written, answered := make([]bool, len(partitions)), make(chan []replica.AppendResult, 1)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -114,21 +113,12 @@ func trashedAs(name string, topics []coord.TrashNode) (id cluster.TopicID, known
 }
 
 // restoreOffsets restores the committed offsets of restored topics, for the groups that this broker coordinates.
-func (t *Trash) restoreOffsets(ctx context.Context, topics []coord.TrashNode) error {
+func (t *Trash) restoreOffsets(ctx context.Context, restored []*restoredTopic) error {
 	var errs []error
-	for _, topic := range topics {
-		if topic.RestoredAs == "" {
-			continue
-		}
-		names, err := coord.List(ctx, t.o.Store, coord.TrashedTopicPath(topic.TopicID))
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // after two deletions, the later offsets win
-		for _, name := range names {
-			if partition, ok := coord.ParseTrashOffsetsName(name); ok {
-				errs = append(errs, t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.TopicID)+"/"+name, partition, topic.RestoredAs))
+	for _, topic := range restored {
+		for _, name := range slices.Backward(topic.children) { // after two deletions, the later offsets win
+			if partition, ok := coord.ParseTrashOffsetsName(name); ok && topic.name != "" {
+				errs = append(errs, t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.id)+"/"+name, partition, topic.name))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // checkEvery is the interval between checks of the deleted topics if nothing changes. Their retention may have ended.
 const checkEvery = 30 * time.Second
 
-// checkSoon replaces checkEvery while a disk is too full, or a restored topic lacks transaction markers.
+// checkSoon replaces checkEvery while a disk is too full, or transactions may wait for the next check.
 const checkSoon = time.Second
 
 // checkPause combines deletions and restorations that happen together into one check.
@@ -60,8 +60,9 @@ type Trash struct {
 	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
 	crowded  bool            // a log dir is too full, so the next check is soon
 
-	awaiting  atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
-	unwritten bool                                 // the last check found saved markers of restored topics
+	awaiting   atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
+	unwritten  bool                                 // the last check found saved markers of restored topics
+	unreadable map[cluster.TopicID]bool             // restored topics whose markers the last check could not read
 }
 
 // New returns a Trash.
@@ -96,17 +97,16 @@ func (t *Trash) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for failing := false; ; {
 		err := t.look(ctx)
-		t.awaiting.CompareAndSwap(nil, &map[partitionID]bool{}) // an unreadable trash must not stop all transactions
-		if t.crowded || t.unwritten {
-			tick.Reset(checkSoon)
-		} else {
-			tick.Reset(checkEvery)
+		next := checkEvery
+		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) {
+			next = checkSoon
 		}
+		tick.Reset(next)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil && !failing {
-			t.o.Log.Warn("cannot read which deleted topics to remove, retrying; their data stays on this broker until then", "err", err, "every", checkEvery)
+			t.o.Log.Warn("cannot read which deleted topics to remove, retrying; their data stays on this broker until then", "err", err, "every", next)
 		}
 		failing = err != nil
 		select {
@@ -129,11 +129,15 @@ func (t *Trash) look(ctx context.Context) error {
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
 	leaders := t.o.Topics.Image()
 	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
-	var markers []savedMarker
+	var restored []*restoredTopic
 	if err == nil {
-		markers, err = t.readMarkers(ctx, topics, held)
+		restored, err = t.readRestored(ctx, topics, damaged)
 	}
-	if t.unwritten = len(markers) > 0; err != nil {
+	if err != nil {
+		// This error lasts until an operator acts, and must not stop the transactions of all topics for that long.
+		if errors.Is(err, coord.ErrNoPermission) && t.awaiting.Load() == nil {
+			t.awaitMarkers(nil, held)
+		}
 		for _, list := range dropped {
 			t.dropped.add(list.partition, list.offsets)
 		}
@@ -143,12 +147,15 @@ func (t *Trash) look(ctx context.Context) error {
 	for _, topic := range topics {
 		recorded[topic.TopicID] = true
 	}
-	var free []commitlog.HeldLog
+	var kept, free []commitlog.HeldLog
 	for _, h := range held {
-		if !recorded[h.TopicID] && !slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID)) {
+		if recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID)) {
+			kept = append(kept, h)
+		} else {
 			free = append(free, h)
 		}
 	}
+	t.awaitMarkers(restored, kept)
 	free, err = t.withoutTopic(ctx, free) // nil after an error, which must not stop the rest
 	t.o.Logs.LetGo(free)
 	for id := range t.reported {
@@ -156,8 +163,8 @@ func (t *Trash) look(ctx context.Context) error {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, topics), t.report(ctx, topics, held),
-		t.restoreMarkers(ctx, markers, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, held),
+		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
 }
 
 // withoutTopic returns the logs whose topic does not exist, or is being deleted. A store that was restored from a
@@ -296,7 +303,7 @@ func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
 	}
 	var errs []error
 	for _, topic := range topics {
-		if topic.RestoredAs == "" && now < topic.UntilMs {
+		if topic.RestoredAs == "" && !topic.Purging && now < topic.UntilMs {
 			continue
 		}
 		// Absent brokers may have data of a restored topic. They need its record as long as the topic exists.

@@ -148,11 +148,14 @@ func TestOnlyTheFirstOutcomeFromThePresentCoordinatorIsKept(t *testing.T) {
 			}
 		}
 		read := func(held ...commitlog.HeldLog) []savedMarker {
-			saved, err := tr.readMarkers(ctx, []coord.TrashNode{{TrashedTopic: topic}}, held)
+			restored, err := tr.readRestored(ctx, []coord.TrashNode{{TrashedTopic: topic}}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return saved
+			if tr.awaitMarkers(restored, held); len(restored) == 0 {
+				return nil
+			}
+			return restored[0].markers
 		}
 		keep("a deposed coordinator", 0, false, 4, false)
 		for producer := range int64(250) {

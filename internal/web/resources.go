@@ -110,7 +110,7 @@ func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]
 	if err != nil {
 		return nil, err
 	}
-	topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || !sees(t.Topic) })
+	topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
 	sizes, err := s.trashSizes(ctx, topics)
 	if err != nil {
 		return nil, err
