@@ -21,6 +21,8 @@ type Coordination struct {
 	Name string
 	// Close ends the connection. If the engine belongs to the broker, it stops that too.
 	Close func() error
+	// Private reports that no other broker depends on the engine, so it can stop while the logs are closed.
+	Private bool
 	// Stopped is closed when an engine in this process has stopped, and Reason then returns the cause. Both are nil for
 	// other engines.
 	Stopped <-chan struct{}
@@ -98,7 +100,9 @@ func (b *broker) openConfigured(ctx context.Context) (*Coordination, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start embedded etcd: %w", err)
 	}
-	return ofEngine(engine, "embedded etcd in "+b.cfg.EtcdDataDir), nil
+	c := ofEngine(engine, "embedded etcd in "+b.cfg.EtcdDataDir)
+	c.Private = true
+	return c, nil
 }
 
 // etcdElsewhere returns the way to connect to an etcd outside this process. It returns false if this broker runs an

@@ -521,13 +521,13 @@ func (b *broker) stopInOrder() error {
 	if b.replicas != nil {
 		errs = append(errs, b.replicas.CheckpointHighWatermarks())
 	}
+	noting.Wait() // closing the logs also closes their dirs
 	if b.logs != nil {
 		if err := b.logs.Close(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("close logs: %w", err))
 		}
 	}
 	errs = append(errs, <-left)
-	noting.Wait()
 	logs := time.Since(began) - parts
 	errs = append(errs, b.close.run())
 	if b.logs == nil {
@@ -537,15 +537,18 @@ func (b *broker) stopInOrder() error {
 	return errors.Join(errs...)
 }
 
-// leave removes the registration in the background. The channel returns the result.
+// leave removes the registration in the background, and then stops a private store. The channel returns the result.
 func (b *broker) leave(ctx context.Context) <-chan error {
 	left := make(chan error, 1)
 	go func() {
-		if b.registration == nil {
-			left <- nil
-			return
+		var err error
+		if b.registration != nil {
+			err = b.registration.Leave(ctx)
 		}
-		left <- b.registration.Leave(ctx)
+		if b.coordination != nil && b.coordination.Private {
+			err = errors.Join(err, b.close.run())
+		}
+		left <- err
 	}()
 	return left
 }
