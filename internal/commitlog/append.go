@@ -84,12 +84,9 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 }
 
 // Check validates a producer's batch and compresses it as the topic requires. The caller must not hold locks, because
-// Check may decompress gigabytes, which takes seconds. It modifies b in place. It returns an *Error or a *StorageError
-// if it refuses the batch; see Code.
+// Check may decompress gigabytes, which takes seconds. It modifies b in place. It returns an *Error if it refuses the
+// batch; see Code. The result stays valid if the log moves to another dir.
 func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
-	if err := l.usable(); err != nil {
-		return Checked{}, err
-	}
 	cfg, now := l.cfg.Load(), time.Now().UnixMilli()
 	opts := record.ProduceOptions{
 		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,

@@ -267,6 +267,10 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 		copied := *e
 		p.entries[id] = &copied
 	}
+	p.guards, p.lastGuard = make(map[int64]*txnGuard, len(from.producers.guards)), from.producers.lastGuard
+	for id, g := range from.producers.guards { // of batches that wait for their coordinator
+		p.guards[id] = new(*g)
+	}
 	p.ongoing, p.unreplicated = slices.Clone(from.producers.ongoing), slices.Clone(from.producers.unreplicated)
 	p.mapEnd, p.snapEnd = l.LogEndOffset(), -1
 	l.cleaned.Store(min(compacted, from.cleaned.Load()))

@@ -51,11 +51,16 @@ func (m *Manager) CoordinatorEpoch(tp cluster.TopicPartition, producerID int64) 
 // GuardTxn returns the guard that a producer needs to begin its transaction in a partition that this broker leads. The
 // transaction coordinator must have confirmed the partition; see commitlog.Log.GuardTxn.
 func (m *Manager) GuardTxn(tp cluster.TopicPartition, transactionalID string, producerID int64, epoch int16, firstSequence int32) (guard commitlog.TxnGuard, needed bool, code cluster.ErrorCode) {
-	log, _, code := m.LeaderLog(tp)
+	p, code := m.lookup(tp)
 	if code != cluster.None {
 		return guard, false, code
 	}
-	guard, needed = log.GuardTxn(transactionalID, producerID, epoch, firstSequence, m.logs.Millis())
+	p.mu.RLock() // a log that moves to another dir must take the guard with it
+	defer p.mu.RUnlock()
+	if code := p.refusesAppendLocked(1); code != cluster.None {
+		return guard, false, code
+	}
+	guard, needed = p.mu.log.GuardTxn(transactionalID, producerID, epoch, firstSequence, m.logs.Millis())
 	return guard, needed, cluster.None
 }
 
@@ -235,6 +240,7 @@ func (p *Partition) refusesAppendLocked(acks int16) cluster.ErrorCode {
 
 // appendAsLeader appends records if this broker is the leader. With acks -1 it fails if too few replicas are in sync.
 func (p *Partition) appendAsLeader(records []byte, acks int16, o commitlog.AppendOptions) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
+	moves := p.logMoves.Load()
 	log, code := p.logToAppend(acks)
 	if code != cluster.None {
 		return info, note, code, nil
@@ -249,6 +255,9 @@ func (p *Partition) appendAsLeader(records []byte, acks int16, o commitlog.Appen
 	defer p.mu.RUnlock()
 	if code := p.refusesAppendLocked(acks); code != cluster.None {
 		return info, note, code, nil
+	}
+	if p.logMoves.Load() != moves && p.mu.log.TopicID() == log.TopicID() { // it is in another log dir now
+		log = p.mu.log
 	}
 	if p.mu.log != log { // the replica was deleted and created again during the check
 		return info, note, cluster.NotLeaderOrFollower, nil

@@ -233,6 +233,7 @@ func (p *Partition) exchangeLog(x *logDirMove) error {
 	err := x.mv.Finish()
 	if current, ok := p.env.logs.Get(p.tp); ok && current == x.to {
 		p.mu.log = current
+		p.logMoves.Add(1)
 		return nil
 	}
 	return err

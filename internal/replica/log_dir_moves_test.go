@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
+	"klamm/internal/record"
 	"klamm/internal/vfs"
 )
 
@@ -211,6 +212,32 @@ func TestAReplicaThatMovesBetweenLogDirsIsDeleted(t *testing.T) {
 		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true})
 		if s := b.state(moving); s.LogEndOffset != 0 {
 			t.Errorf("created again it ends at %d", s.LogEndOffset)
+		}
+	})
+}
+
+// The move ends after the coordinator was asked about the batch, and while the batch is checked.
+func TestABatchFollowsItsLogToAnotherDir(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true})
+		defer b.start()()
+		b.alive(1)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
+		large := record.NewBuilder(record.BuilderOptions{Compression: record.Compression{Codec: record.Gzip}, ProducerID: 7, Idempotent: true, Transactional: true})
+		large.Append(1000, nil, make([]byte, 16<<20))
+		raw, err := large.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		guard, _, _ := b.GuardTxn(moving, "id", 7, 0, 0)
+		a := &answer[AppendResult]{}
+		b.Append(AppendRequest{Acks: 1, Partitions: []AppendPartition{{TP: moving, Records: raw, Guard: guard}}, Pace: func() {
+			b.moveTo("/disk2", moving)
+			synctest.Wait()
+		}}, a.set)
+		b.wantPlaces("/disk2 t-0")
+		if r, done := a.result(); !done || r.Err != cluster.None {
+			t.Errorf("answered: %t, %v", done, r.Err)
 		}
 	})
 }

@@ -18,9 +18,10 @@ import (
 // and partition epoch never decrease; (4) at most one ISR change is pending; (5) a closed partition has no log and
 // never gets one again. Safe for concurrent use.
 type Partition struct {
-	tp    cluster.TopicPartition
-	env   *environment
-	stats *topicStats
+	tp       cluster.TopicPartition
+	env      *environment
+	stats    *topicStats
+	logMoves atomic.Uint32 // counts moves of the log to another dir; changed while mu is held
 
 	mu struct {
 		sync.RWMutex
