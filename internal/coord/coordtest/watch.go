@@ -37,6 +37,17 @@ func (f *fixture) wantEvents(w coord.Watcher, want ...coord.WatchEvent) {
 	}
 }
 
+// createBeforeWatch creates nodes and waits for their events. Otherwise a later watch could still receive these.
+func (f *fixture) createBeforeWatch(paths ...string) {
+	f.Helper()
+	w := f.s.NewWatcher()
+	defer w.Close()
+	w.Add("/created", coord.WatchNode)
+	f.create(paths...)
+	f.create("/created")
+	f.next(w)
+}
+
 func watchNode(t *testing.T, f *fixture) {
 	w := f.s.NewWatcher()
 	defer w.Close()
@@ -49,7 +60,7 @@ func watchNode(t *testing.T, f *fixture) {
 }
 
 func watchChildren(t *testing.T, f *fixture) {
-	f.create("/p", "/p/a")
+	f.createBeforeWatch("/p", "/p/a")
 	w := f.s.NewWatcher()
 	defer w.Close()
 	w.Add("/p", coord.WatchChildren)
@@ -67,7 +78,7 @@ func watchChildren(t *testing.T, f *fixture) {
 }
 
 func watchOtherPaths(t *testing.T, f *fixture) {
-	f.create("/p", "/p/a", "/q")
+	f.createBeforeWatch("/p", "/p/a", "/q")
 	w := f.s.NewWatcher()
 	defer w.Close()
 	w.Add("/p", coord.WatchChildren)
@@ -82,7 +93,7 @@ func watchOtherPaths(t *testing.T, f *fixture) {
 }
 
 func watchCoalesces(t *testing.T, f *fixture) {
-	f.create("/a", "/b", "/end")
+	f.createBeforeWatch("/a", "/b", "/end")
 	w, last := f.s.NewWatcher(), f.s.NewWatcher()
 	defer w.Close()
 	defer last.Close()
@@ -104,7 +115,7 @@ func watchCoalesces(t *testing.T, f *fixture) {
 }
 
 func watchRemoved(t *testing.T, f *fixture) {
-	f.create("/a", "/b")
+	f.createBeforeWatch("/a", "/b")
 	w := f.s.NewWatcher()
 	defer w.Close()
 	w.Add("/a", coord.WatchNode)

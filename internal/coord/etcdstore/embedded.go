@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
 	"klamm/internal/coord"
@@ -86,7 +87,7 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	if err := e.dir.mark(loneKind); err != nil {
 		return err
 	}
-	server, err := openServer(serverConfig(e.dir.path, newZapLogger(e.log)))
+	server, err := openServer(loneServerConfig(e.dir.path, e.log))
 	if err != nil {
 		return err
 	}
@@ -185,7 +186,14 @@ func newServer(c config.ServerConfig) (s *etcdserver.EtcdServer, err error) {
 // databaseQuota is the size of the database at which etcd rejects changes.
 const databaseQuota = 8 << 30
 
-// serverConfig returns the configuration of a single member.
+// loneServerConfig returns the configuration of a single member.
+func loneServerConfig(dir string, log *slog.Logger) config.ServerConfig {
+	c := serverConfig(dir, newZapLogger(log))
+	c.Logger = c.Logger.WithOptions(zap.WithPanicHook(lonePanics{}))
+	return c
+}
+
+// serverConfig returns the configuration that all members begin with.
 func serverConfig(dir string, zapLog *zapLogger) config.ServerConfig {
 	d := embed.NewConfig() // for etcd's defaults
 	urls, err := types.NewURLsMap(memberName + "=" + memberURL)

@@ -242,3 +242,14 @@ func TestAnExternalEtcdConforms(t *testing.T) {
 		}
 	})
 }
+
+// The server for peers closes the shared listener again if it has not noticed the stop yet.
+func TestClosingAMembersListenerAgainIsNoError(t *testing.T) {
+	l, err := listenMember(t.Context(), newGroup(t, 1).config(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.close(), l.forPeers.Close()); err != nil {
+		t.Error(err)
+	}
+}

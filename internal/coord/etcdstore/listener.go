@@ -148,9 +148,6 @@ func (m *memberListener) stopClients() {
 func (m *memberListener) close() error {
 	m.mux.Close()
 	err := m.conns.Close()
-	if errors.Is(err, net.ErrClosed) {
-		err = nil
-	}
 	if m.peers != nil {
 		err = errors.Join(err, m.peers.Close())
 	}
@@ -188,6 +185,14 @@ func (l *openConns) Accept() (net.Conn, error) {
 	}
 	l.mu.open[o] = struct{}{}
 	return o, nil
+}
+
+// Close may be called several times, because both servers close the listener that they share.
+func (l *openConns) Close() error {
+	if err := l.Listener.Close(); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
 }
 
 func (l *openConns) closeAll() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
@@ -42,6 +43,24 @@ var noise = []string{
 // starts of a single member.
 const campaignLater = " cannot campaign at term "
 
+// scanOfCompacted reports whether a message is raft's panic about an election at a bad moment. Before an election, raft
+// looks for changes of membership in the entries that it believes unapplied. etcd 3.7 compacts applied entries a moment
+// before it tells raft that they are applied.
+func scanOfCompacted(message string) bool {
+	return strings.HasPrefix(message, "error scanning unapplied entries") && strings.HasSuffix(message, raft.ErrCompacted.Error())
+}
+
+// lonePanics lets the election of a single member continue after scanOfCompacted. That is safe, because its membership
+// never changes. electSelf starts elections during the replay of the log, which is that moment.
+type lonePanics struct{}
+
+// OnWrite implements zapcore.CheckWriteHook.
+func (lonePanics) OnWrite(e *zapcore.CheckedEntry, _ []zapcore.Field) {
+	if !scanOfCompacted(e.Message) {
+		panic(e.Message)
+	}
+}
+
 // leaseGone is the error of ending a session that has already ended. It is not logged.
 const leaseGone = "lease not found"
 
@@ -63,7 +82,7 @@ func (z *zapLogger) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Ch
 
 // Write implements zapcore.Core.
 func (z *zapLogger) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if slices.ContainsFunc(noise, func(n string) bool { return strings.HasPrefix(e.Message, n) }) || strings.Contains(e.Message, campaignLater) {
+	if slices.ContainsFunc(noise, func(n string) bool { return strings.HasPrefix(e.Message, n) }) || strings.Contains(e.Message, campaignLater) || scanOfCompacted(e.Message) {
 		return nil
 	}
 	level := slog.LevelWarn
