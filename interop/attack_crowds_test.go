@@ -274,11 +274,15 @@ func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
 	const each = 200
 	var open atomic.Int64
 	var all sync.WaitGroup
+	const form = "POST /login HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 9000\r\n\r\n"
 	for port, bytes := range map[string]string{x.addr: "\x00\x00\x10\x00\x00\x12\x00\x03", web: "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"} {
-		for range each {
+		for n := range each {
 			c, err := net.DialTimeout("tcp", port, 5*time.Second)
 			if err != nil {
 				t.Fatal(err)
+			}
+			if port == web && n%2 == 0 { // only the body is slow
+				_, _ = c.Write([]byte(form))
 			}
 			open.Add(1)
 			all.Go(func() {

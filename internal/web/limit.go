@@ -1,6 +1,7 @@
 package web
 
 import (
+	"mime"
 	"net/http"
 	"time"
 )
@@ -17,6 +18,8 @@ const (
 	busyWait = 10 * time.Second
 	// answerTime is the longest time that a client may take to read a response.
 	answerTime = time.Minute
+	// bodyTime is the longest time that a client may take to send a form.
+	bodyTime = 15 * time.Second
 )
 
 // limited limits the number of responses that are built at the same time. A request that waits too long gets status
@@ -39,10 +42,26 @@ func limited() func(http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// timed closes the connections of clients that do not read their responses.
+// timed closes the connections of clients that do not send their bodies, or do not read their responses.
 func timed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(rw).SetWriteDeadline(time.Now().Add(answerTime)) // every connection supports a deadline
+		conn := http.NewResponseController(rw) // every connection supports deadlines
+		_ = conn.SetWriteDeadline(time.Now().Add(answerTime))
+		if r.ContentLength != 0 {
+			_ = conn.SetReadDeadline(time.Now().Add(bodyTime))
+		}
+		next.ServeHTTP(rw, r)
+	})
+}
+
+// formsOnly refuses all bodies but plain forms. Request.FormValue would store a multipart body of any size in memory
+// and in temporary files, even that of a GET.
+func formsOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); r.ContentLength != 0 && kind != "application/x-www-form-urlencoded" {
+			http.Error(rw, "the body of a request must be application/x-www-form-urlencoded", http.StatusUnsupportedMediaType)
+			return
+		}
 		next.ServeHTTP(rw, r)
 	})
 }

@@ -128,7 +128,7 @@ func (s *Server) routes() http.Handler {
 	if s.Console == nil {
 		mux.HandleFunc("GET /{$}", s.serveIndex)
 	} else {
-		var pages http.Handler = s.Console
+		pages := formsOnly(s.Console)
 		if !s.o.Console.NeedsLogin {
 			pages = s.access.forOurHosts(pages)
 		}
