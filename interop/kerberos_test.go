@@ -22,7 +22,10 @@ type realm struct {
 	dir string
 }
 
-const realmName = "KLAMM.TEST"
+const (
+	realmName    = "KLAMM.TEST"
+	keytabModule = "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+)
 
 func startRealm(t *testing.T) *realm {
 	t.Helper()
@@ -65,7 +68,7 @@ func startRealm(t *testing.T) *realm {
 func (r *realm) keytab(principal string) string {
 	r.t.Helper()
 	file := filepath.Join(r.dir, strings.ReplaceAll(principal, "/", "-")+".keytab")
-	command(r.t, "/usr/sbin/kadmin.local", "addprinc", "-randkey", principal).ok(r.t)
+	command(r.t, "/usr/sbin/kadmin.local", "addprinc", "+requires_preauth", "-randkey", principal).ok(r.t)
 	command(r.t, "/usr/sbin/kadmin.local", "ktadd", "-k", file, principal).ok(r.t)
 	if _, err := os.Stat(file); err != nil {
 		r.t.Fatal(err)
@@ -79,10 +82,9 @@ var kerberosLine = regexp.MustCompile(`listeners.*KERBEROS://(\S+)`)
 // broker is localhost, because Java clients ask for a ticket for the name of an address.
 func TestClientsLogInWithKerberos(t *testing.T) {
 	r := startRealm(t)
-	const module = "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
 	b := startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0,KERBEROS://localhost:0", "inter.broker.listener.name=PLAINTEXT",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,KERBEROS:SASL_PLAINTEXT", "sasl.kerberos.service.name=kafka",
-		"listener.name.kerberos.gssapi.sasl.jaas.config="+module+`keyTab="`+r.keytab("kafka/localhost")+`" principal="kafka/localhost@`+realmName+`";`,
+		"listener.name.kerberos.gssapi.sasl.jaas.config="+keytabModule+`keyTab="`+r.keytab("kafka/localhost")+`" principal="kafka/localhost@`+realmName+`";`,
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS;User:java;User:librdkafka")
 	b.stdout.mu.Lock()
 	m := kerberosLine.FindStringSubmatch(strings.Join(b.stdout.all, "\n"))
@@ -95,7 +97,7 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 	t.Run("Java", func(t *testing.T) {
 		config := filepath.Join(r.dir, "client.properties")
 		text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n" +
-			"sasl.jaas.config=" + module + `keyTab="` + r.keytab("java/admin") + `" principal="java/admin@` + realmName + `";` + "\n"
+			"sasl.jaas.config=" + keytabModule + `keyTab="` + r.keytab("java/admin") + `" principal="java/admin@` + realmName + `";` + "\n"
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -119,5 +121,40 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 	})
 	if t.Failed() {
 		t.Log(b.stderr.tail(20))
+	}
+}
+
+// Each kind of broker leads one partition and follows the other, so records are only acknowledged if both can log in.
+func TestBrokersAndCommandsLogInWithKerberos(t *testing.T) {
+	r, z := startRealm(t), startZooKeeper(t)
+	t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.krb5.conf="+os.Getenv("KRB5_CONFIG"))
+	entry := keytabModule + `keyTab="` + r.keytab("kafka/localhost") + `" principal="kafka/localhost@` + realmName + `";`
+	var port string
+	for i, jars := range []string{"", env(t, "KAFKA_JARS_3_9_1")} {
+		_, port, _ = net.SplitHostPort(process.ReserveAddress(t))
+		b := newBroker(t, fmt.Sprint("broker.id=", i+1), "zookeeper.connect="+z.addr, "inter.broker.protocol.version=3.9", "min.insync.replicas=2",
+			"listeners=SASL_PLAINTEXT://localhost:"+port, "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.kerberos.service.name=kafka",
+			"listener.name.sasl_plaintext.gssapi.sasl.jaas.config="+entry, "log.cleaner.enable=false")
+		b.jars = jars
+		b.start()
+	}
+	with := func(host, jaas string, args ...string) []string {
+		file := filepath.Join(t.TempDir(), "client.properties")
+		if err := os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.jaas.config="+jaas+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return append(args, "--bootstrap-server", net.JoinHostPort(host, port), "--command-config", file)
+	}
+	command(t, klammBinary, with("localhost", entry, "topics", "--create", "--topic", "t", "--replica-assignment", "1:2,2:1")...).ok(t)
+	if got := command(t, klammBinary, with("localhost", "", "topic", "list")...); !strings.Contains(got.stderr, "kinit") {
+		t.Errorf("without tickets: %+v", got)
+	}
+	command(t, "kinit", "-k", "-t", r.keytab("alice"), "alice").ok(t)
+	for _, partition := range []string{"0", "1"} {
+		commandInput(t, "value\n", klammBinary, with("localhost", "", "produce", "t", "--partition", partition)...).ok(t)
+	}
+	got := command(t, klammBinary, with("127.0.0.1", "", "topic", "list")...)
+	if t.Log(got.stderr); !strings.Contains(got.stderr, "kafka/127.0.0.1@"+realmName) {
+		t.Errorf("with an address instead of the principal's host: %+v", got)
 	}
 }

@@ -52,7 +52,7 @@ var allowedImports = map[string][]string{
 	"group":             {"cluster"},
 	"group/coordinator": {"cluster", "record", "config", "metadata", "commitlog", "replica", "group", "shard"},
 	"shard":             {"cluster", "record", "commitlog", "replica"},
-	"clientprops":       {"config", "security/certs"},
+	"clientprops":       {"config", "security/certs", "security/kerberos"},
 	"ops":               {"klammapi", "security/acl"},
 	"schemas":           {},
 	"console":           {"klammapi", "ops", "schemas"},

@@ -206,6 +206,7 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return optionError(cmd.CommandPath(), cmd.Flags(), err)
 	})
+	root.SetGlobalNormalizationFunc(ownOptionName)
 	f := root.PersistentFlags()
 	f.StringVarP(&g.brokers, "brokers", "b", "", "addresses of one or more brokers, host:port,... (default: of the context, or 127.0.0.1:9092)")
 	f.StringVarP(&g.contextName, "context", "c", "", "the cluster to use, by its name in klamm context list")
@@ -459,4 +460,12 @@ func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	line, _, _ = strings.Cut(line, "  #")
 	return strings.TrimSpace(line)
+}
+
+// ownOptionName accepts Kafka's name for --brokers, which its users type from habit.
+func ownOptionName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name == "bootstrap-server" {
+		name = "brokers"
+	}
+	return pflag.NormalizedName(name)
 }

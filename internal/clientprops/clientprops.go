@@ -20,6 +20,7 @@ import (
 
 	"klamm/internal/config"
 	"klamm/internal/security/certs"
+	"klamm/internal/security/kerberos"
 )
 
 const dialTimeout = 10 * time.Second
@@ -106,6 +107,9 @@ func login(c config.Client) ([]kgo.Opt, error) {
 		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}, nil
 	case "SCRAM-SHA-512":
 		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())}, nil
+	case "GSSAPI":
+		tickets, err := kerberos.NewInitiator(kerberos.Credentials(*c.Ticket))
+		return []kgo.Opt{kgo.SASL(gssapi{tickets})}, err
 	case "OAUTHBEARER":
 		tokens, err := newTokenSource(c.Token)
 		if err != nil {

@@ -25,7 +25,7 @@ const (
 	tokenTimeout  = 10 * time.Second
 )
 
-// LoginError is the reason why a client has no token, and the next step.
+// LoginError is the reason why a client has no token or ticket, and the next step.
 type LoginError struct{ Text, Next string }
 
 // Error implements error.

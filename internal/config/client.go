@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,16 @@ type Client struct {
 	TLS       *TLS   // nil: connections are not encrypted
 	Mechanism string // sasl.mechanism, "" without SASL
 	Login     Login
-	Token     *TokenLogin // instead of Login for OAUTHBEARER
+	Token     *TokenLogin  // instead of Login for OAUTHBEARER
+	Ticket    *TicketLogin // instead of Login for GSSAPI
+}
+
+// TicketLogin has the settings with which a client gets Kerberos tickets.
+type TicketLogin struct {
+	Service   string // sasl.kerberos.service.name
+	Principal string
+	Keytab    string // empty for the tickets of kinit
+	Cache     string // file with these tickets; empty for the default one
 }
 
 // ParseClient parses security.protocol, ssl.* and sasl.* of a client's properties and ignores other keys. The error has
@@ -72,8 +82,14 @@ func clientTLS(props map[string]string) (*TLS, error) {
 
 func (c *Client) readLogin(props map[string]string) error {
 	c.Mechanism = strings.TrimSpace(props["sasl.mechanism"])
-	if known := append(slices.Clip(loginMechanisms), oauthBearer); !slices.Contains(known, c.Mechanism) { // klamm gets no Kerberos tickets
-		return fmt.Errorf("sasl.mechanism=%s: want %s", c.Mechanism, strings.Join(known, ", "))
+	if c.Mechanism == "" && (props["sasl.kerberos.service.name"] != "" || strings.Contains(props["sasl.jaas.config"], loginModules[gssapi])) {
+		c.Mechanism = gssapi // Kafka's default. Without a sign of Kerberos, the key was probably forgotten.
+	}
+	if !slices.Contains(SASLMechanisms, c.Mechanism) {
+		return fmt.Errorf("sasl.mechanism=%s: want %s", c.Mechanism, strings.Join(SASLMechanisms, ", "))
+	}
+	if c.Mechanism == gssapi {
+		return c.readTicketLogin(props)
 	}
 	var err error
 	if c.Mechanism == oauthBearer {
@@ -85,6 +101,26 @@ func (c *Client) readLogin(props map[string]string) error {
 	}
 	if c.Login.Username == "" {
 		return errors.New("sasl.jaas.config has no username")
+	}
+	return nil
+}
+
+// readTicketLogin reads the keys of GSSAPI. Without a JAAS entry, the client uses the tickets of kinit.
+func (c *Client) readTicketLogin(props map[string]string) error {
+	var options map[string]string
+	if jaas := strings.TrimSpace(props["sasl.jaas.config"]); jaas != "" {
+		login, err := parseJAAS(jaas, loginModules[gssapi])
+		if err != nil {
+			return fmt.Errorf("sasl.jaas.config %w", err)
+		}
+		options = login.Options
+	}
+	c.Ticket = &TicketLogin{Service: cmp.Or(strings.TrimSpace(props["sasl.kerberos.service.name"]), options["serviceName"], "kafka"),
+		Principal: options["principal"], Cache: options["ticketCache"]}
+	if strings.EqualFold(options["useKeyTab"], "true") {
+		if c.Ticket.Keytab = options["keyTab"]; c.Ticket.Keytab == "" || c.Ticket.Principal == "" {
+			return errors.New("sasl.jaas.config has useKeyTab=true, and needs keyTab and principal with it")
+		}
 	}
 	return nil
 }

@@ -45,6 +45,7 @@ type SASL struct {
 	OAuth                *OAuth                   // nil without OAUTHBEARER
 	Token                *TokenLogin              // nil unless brokers log in with OAUTHBEARER
 	Kerberos             *Kerberos                // nil without GSSAPI
+	Ticket               *TicketLogin             // nil unless brokers log in with GSSAPI
 }
 
 // Kerberos is the service that clients of a listener get tickets for.
@@ -76,12 +77,8 @@ const (
 	gssapi      = "GSSAPI"
 )
 
-// SASLMechanisms are the mechanisms that listeners can offer. Brokers log in to each other with loginMechanisms, which
-// need a name and a password, or with OAUTHBEARER.
-var (
-	SASLMechanisms  = append(loginMechanisms, oauthBearer, gssapi)
-	loginMechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}
-)
+// SASLMechanisms are the mechanisms of listeners and of clients.
+var SASLMechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", oauthBearer, gssapi}
 
 // loginModules are the classes that JAAS entries name, by mechanism.
 var loginModules = map[string]string{
@@ -302,8 +299,8 @@ func (c *checker) brokerLogin(s *SASL, k listenerKeys) {
 	case s.InterBrokerMechanism == oauthBearer:
 		s.Token = c.tokenLogin(k)
 	case s.InterBrokerMechanism == gssapi:
-		c.fault(name, "brokers cannot log in to each other with GSSAPI, because they get no tickets: add one of %s to the mechanisms of listener %s, and name it here",
-			strings.Join(loginMechanisms, ", "), k.listener)
+		service, _, _ := strings.Cut(s.Kerberos.Principal, "/")
+		s.Ticket = &TicketLogin{Service: service, Principal: s.Kerberos.Principal, Keytab: s.Kerberos.Keytab}
 	case !known || login.Username == "" || login.Password == "":
 		c.fault(fmt.Sprintf("listener.name.%s.%s.sasl.jaas.config", strings.ToLower(k.listener), strings.ToLower(s.InterBrokerMechanism)),
 			"brokers log in with %s on listener %s: the entry needs username and password", s.InterBrokerMechanism, k.listener)

@@ -451,8 +451,8 @@ func TestBrokersOutOfReachEndWithKafkasText(t *testing.T) {
 func TestClientPropertiesThatCannotBeFollowedAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"security.protocol=TLS":                                                            "security.protocol=TLS: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
-		"security.protocol=SASL_PLAINTEXT":                                                 "sasl.mechanism=: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
-		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI":                          "sasl.mechanism=GSSAPI: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
+		"security.protocol=SASL_PLAINTEXT":                                                 "sasl.mechanism=: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
+		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=NTLM":                            "sasl.mechanism=NTLM: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
 		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN":                           `sasl.jaas.config must be one entry: org.apache.kafka.common.security.plain.PlainLoginModule required username="name" password="secret";`,
 		"security.protocol=SSL\nssl.truststore.location=/absent":                           "ssl.truststore.location: open /absent: no such file or directory",
 		"security.protocol=SSL\nssl.truststore.location=/x\nssl.truststore.certificates=y": "only one of ssl.truststore.location and ssl.truststore.certificates may be set",

@@ -93,13 +93,13 @@ func (a *access) start(parts *supervisor) {
 // listenerSecurity secures the connections of one listener: those from clients, and those that this broker opens to
 // other brokers.
 type listenerSecurity struct {
-	certs  *certs.Source // nil without TLS
-	tls    *config.TLS   // the settings of certs; owned by the goroutine that applies configs
-	mapper *certs.Mapper
-	sasl   *wire.SASL // nil without SASL
-	login  *config.SASL
-	oauth  *oauth.Validator                      // nil without OAUTHBEARER
-	token  func(context.Context) (string, error) // gets this broker's own; nil unless brokers log in with OAUTHBEARER
+	certs    *certs.Source // nil without TLS
+	tls      *config.TLS   // the settings of certs; owned by the goroutine that applies configs
+	mapper   *certs.Mapper
+	sasl     *wire.SASL // nil without SASL
+	login    *config.SASL
+	oauth    *oauth.Validator // nil without OAUTHBEARER
+	asBroker wire.LoginFunc   // logs in to other brokers; nil without SASL
 }
 
 // checkTokensBy prepares the validation of OAUTHBEARER tokens and keeps the provider's keys up to date.
@@ -153,15 +153,12 @@ func (a *access) secureListeners(parts *supervisor) error {
 			if err := a.checkTokensBy(s, c.SASL.OAuth, parts); err != nil {
 				return fmt.Errorf("listener %s: %w", l.Name, err)
 			}
-			if c.SASL.Token != nil {
-				var err error
-				if s.token, err = clientprops.Tokens(c.SASL.Token); err != nil {
-					return fmt.Errorf("listener %s: %w", l.Name, err)
-				}
+			var err error
+			if s.asBroker, err = brokerLogin(c.SASL); err != nil {
+				return fmt.Errorf("listener %s: %w", l.Name, err)
 			}
 			var tickets *kerberos.Acceptor
 			if k := c.SASL.Kerberos; k != nil {
-				var err error
 				if tickets, err = kerberos.New(kerberos.Options{Keytab: k.Keytab, Principal: k.Principal, Rules: k.Rules}); err != nil {
 					return fmt.Errorf("listener %s: GSSAPI: %w", l.Name, err)
 				}
@@ -177,6 +174,20 @@ func (a *access) secureListeners(parts *supervisor) error {
 		}
 	}
 	return nil
+}
+
+// brokerLogin returns the function by which this broker logs in to others.
+func brokerLogin(c *config.SASL) (wire.LoginFunc, error) {
+	switch {
+	case c.Token != nil:
+		token, err := clientprops.Tokens(c.Token)
+		return sasl.TokenLogin(token), err
+	case c.Ticket != nil:
+		tickets, err := kerberos.NewInitiator(kerberos.Credentials(*c.Ticket))
+		return sasl.TicketLogin(tickets), err
+	}
+	own := c.Logins[c.InterBrokerMechanism]
+	return sasl.Login(c.InterBrokerMechanism, own.Username, own.Password), nil
 }
 
 // usersOf returns the function that finds the credentials of users. The brokers' own user also has a password in the
@@ -216,13 +227,7 @@ func (s *listenerSecurity) client(cfg wire.ClientConfig) wire.ClientConfig {
 	if s.certs != nil {
 		cfg.Dial = s.dialTLS
 	}
-	if s.login != nil {
-		m := s.login.InterBrokerMechanism
-		cfg.Login = sasl.Login(m, s.login.Logins[m].Username, s.login.Logins[m].Password)
-		if s.token != nil {
-			cfg.Login = sasl.TokenLogin(s.token)
-		}
-	}
+	cfg.Login = s.asBroker
 	return cfg
 }
 

@@ -31,12 +31,14 @@ type ClientConfig struct {
 	ClientID         string    // sent with every request
 	ResponseMaxBytes int       // longer responses break the connection; 0 means 1 GiB
 	Software         [2]string // name and version in the requests of NegotiateVersions; zero means "klamm", "unknown"
-	// Login, if set, authenticates a new connection with the given round trips. It returns the lifetime of the
-	// authentication, before whose end it is called again; 0 means no limit.
-	Login func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (lifetime time.Duration, err error)
+	Login            LoginFunc // nil without SASL
 	// Proof, if set, returns the proof of this broker for new connections.
 	Proof func() []byte
 }
+
+// LoginFunc authenticates a connection to addr with the given round trips. It returns the lifetime of the
+// authentication, before whose end it is called again; 0 means no limit.
+type LoginFunc func(ctx context.Context, addr string, roundTrip func(kmsg.Request) (kmsg.Response, error)) (lifetime time.Duration, err error)
 
 // ClientConn is a connection to a broker. It is safe for concurrent use. Requests are pipelined in the order of the
 // calls. It does not reconnect: after any error it is unusable, and the owner must close it and dial again. (Kafka's
@@ -106,7 +108,7 @@ func (c *ClientConn) login(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { c.fail(ctx.Err()) })
 	defer stop()
 	began := time.Now()
-	lifetime, err := c.cfg.Login(func(req kmsg.Request) (kmsg.Response, error) {
+	lifetime, err := c.cfg.Login(ctx, c.addr, func(req kmsg.Request) (kmsg.Response, error) {
 		cl, err := c.write(ctx, req)
 		if err != nil {
 			return nil, err

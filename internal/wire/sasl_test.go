@@ -260,8 +260,8 @@ func TestTheClientOfBrokersLogsInAndAgainInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, withSASL)
 		logins := 0
-		login := func(name string) func(func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
-			return func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
+		login := func(name string) LoginFunc {
+			return func(_ context.Context, _ string, roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
 				logins++
 				shake := kmsg.NewPtrSASLHandshakeRequest()
 				shake.Version, shake.Mechanism = 1, "PLAIN"

@@ -296,11 +296,7 @@ func (s *sender) dialBroker(ctx context.Context) (Conn, error) {
 	if !ok {
 		return nil, fmt.Errorf("broker %d has no endpoint on listener %s", s.broker.ID, s.builder.listener)
 	}
-	conn, err := s.dial(ctx, e.Addr())
-	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", e.Addr(), err)
-	}
-	return conn, nil
+	return s.dial(ctx, e.Addr())
 }
 
 func (l *link) close() {

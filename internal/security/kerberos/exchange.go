@@ -102,7 +102,7 @@ func (e *Exchange) acceptTicket(message []byte) ([]byte, error) {
 	if !req.Ticket.SName.Equal(e.a.service) || req.Ticket.Realm != e.a.realm {
 		return nil, fmt.Errorf("the client's ticket is for %.200s@%.200s, and this broker is %s", req.Ticket.SName.PrincipalNameString(), req.Ticket.Realm, e.a.principal)
 	}
-	keys, err := e.a.keys()
+	keys, err := readKeytab(e.a.keytab)
 	if err != nil {
 		return nil, err
 	}
@@ -187,12 +187,17 @@ const fromAcceptor = 1 // flag of messages of the server
 
 func (e *Exchange) offerLayers() ([]byte, error) {
 	e.state = awaitsLayer
-	cipher, err := crypto.GetEtype(e.key.KeyType)
+	return wrapLayers(gssapi.WrapToken{Flags: fromAcceptor, SndSeqNum: e.seq}, e.key, keyusage.GSSAPI_ACCEPTOR_SEAL)
+}
+
+// wrapLayers returns a signed message with layersNone.
+func wrapLayers(w gssapi.WrapToken, key types.EncryptionKey, usage uint32) ([]byte, error) {
+	cipher, err := crypto.GetEtype(key.KeyType)
 	if err != nil {
 		return nil, err
 	}
-	w := gssapi.WrapToken{Flags: fromAcceptor, EC: uint16(cipher.GetHMACBitLength() / 8), SndSeqNum: e.seq, Payload: layersNone}
-	if err := w.SetCheckSum(e.key, keyusage.GSSAPI_ACCEPTOR_SEAL); err != nil {
+	w.EC, w.Payload = uint16(cipher.GetHMACBitLength()/8), layersNone
+	if err := w.SetCheckSum(key, usage); err != nil {
 		return nil, err
 	}
 	return w.Marshal()

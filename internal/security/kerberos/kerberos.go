@@ -1,5 +1,5 @@
-// Package kerberos is the server's side of SASL/GSSAPI with Kerberos 5 (RFC 4752, RFC 4121). A client proves its
-// identity by a ticket for this broker. The broker offers no security layer, because Kafka's clients use TLS for
+// Package kerberos has both sides of SASL/GSSAPI with Kerberos 5 (RFC 4752, RFC 4121). A client proves its
+// identity by a ticket for a broker. The broker offers no security layer, because Kafka's clients use TLS for
 // encryption.
 //
 // gokrb5 decrypts tickets and computes checksums. It has no acceptor of its own for SASL.
@@ -53,7 +53,7 @@ func New(o Options) (*Acceptor, error) {
 		}
 		a.rules = append(a.rules, r)
 	}
-	keys, err := a.keys()
+	keys, err := readKeytab(a.keytab)
 	if err != nil {
 		return nil, err
 	}
@@ -65,14 +65,14 @@ func New(o Options) (*Acceptor, error) {
 	return nil, fmt.Errorf("keytab %s has no keys of %s", o.Keytab, o.Principal)
 }
 
-func (a *Acceptor) keys() (*keytab.Keytab, error) {
-	text, err := os.ReadFile(a.keytab)
+func readKeytab(file string) (*keytab.Keytab, error) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the keytab: %w", err)
 	}
 	keys := keytab.New()
 	if err := guard(func() error { return keys.Unmarshal(text) }); err != nil {
-		return nil, fmt.Errorf("keytab %s: %w", a.keytab, err)
+		return nil, fmt.Errorf("%s is not a valid keytab", file) // gokrb5's error can contain the keys
 	}
 	return keys, nil
 }

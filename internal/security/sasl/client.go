@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/security/kerberos"
 	"klamm/internal/security/scram"
+	"klamm/internal/wire"
 )
 
 // Versions that all brokers since 2.2 serve. SaslAuthenticate v1 returns the lifetime of the session.
@@ -17,9 +19,12 @@ const (
 	authenticateVersion = 1
 )
 
+// clientStep returns the client's answer to a message of the server, and whether it is the last one.
+type clientStep = func(challenge []byte) (answer []byte, done bool, err error)
+
 // Login returns the function by which wire's client logs in to other brokers with a password.
-func Login(mechanism, user, password string) func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
-	return login(mechanism, user, func() func([]byte) ([]byte, bool, error) {
+func Login(mechanism, user, password string) wire.LoginFunc {
+	return login(mechanism, user, func(context.Context, string) clientStep {
 		if m, ok := scram.ByName(mechanism); ok {
 			return m.NewClient(user, password).Step
 		}
@@ -28,8 +33,8 @@ func Login(mechanism, user, password string) func(roundTrip func(kmsg.Request) (
 }
 
 // TokenLogin returns the same for OAUTHBEARER.
-func TokenLogin(token func(context.Context) (string, error)) func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
-	return login(OAuthBearer, "this broker", func() func([]byte) ([]byte, bool, error) {
+func TokenLogin(token func(context.Context) (string, error)) wire.LoginFunc {
+	return login(OAuthBearer, "this broker", func(ctx context.Context, _ string) clientStep {
 		isSent := false
 		return func(challenge []byte) ([]byte, bool, error) {
 			if isSent {
@@ -38,7 +43,7 @@ func TokenLogin(token func(context.Context) (string, error)) func(roundTrip func
 				}
 				return nil, true, nil
 			}
-			ctx, cancel := context.WithTimeout(context.Background(), tokenTimeout)
+			ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 			defer cancel()
 			text, err := token(ctx)
 			isSent = true
@@ -47,11 +52,26 @@ func TokenLogin(token func(context.Context) (string, error)) func(roundTrip func
 	})
 }
 
+// TicketLogin returns the same for GSSAPI.
+func TicketLogin(tickets *kerberos.Initiator) wire.LoginFunc {
+	return login(GSSAPI, "this broker", func(ctx context.Context, addr string) clientStep {
+		var begun *kerberos.Login
+		return func(challenge []byte) (answer []byte, done bool, err error) {
+			if begun == nil {
+				begun, answer, err = tickets.Begin(ctx, addr)
+				return answer, false, err
+			}
+			answer, err = begun.Finish(challenge)
+			return answer, true, err
+		}
+	})
+}
+
 // tokenTimeout limits the wait for the provider of tokens.
 const tokenTimeout = 10 * time.Second
 
-func login(mechanism, user string, begin func() func([]byte) ([]byte, bool, error)) func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
-	return func(roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
+func login(mechanism, user string, begin func(context.Context, string) clientStep) wire.LoginFunc {
+	return func(ctx context.Context, addr string, roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
 		shake := kmsg.NewPtrSASLHandshakeRequest()
 		shake.Version, shake.Mechanism = handshakeVersion, mechanism
 		got, err := roundTrip(shake)
@@ -61,12 +81,12 @@ func login(mechanism, user string, begin func() func([]byte) ([]byte, bool, erro
 		if resp := got.(*kmsg.SASLHandshakeResponse); resp.ErrorCode != 0 {
 			return 0, fmt.Errorf("mechanism %s: %v; the other broker offers %v", mechanism, cluster.ErrorCode(resp.ErrorCode), resp.SupportedMechanisms)
 		}
-		return exchange(mechanism, user, begin(), roundTrip)
+		return exchange(mechanism, user, begin(ctx, addr), roundTrip)
 	}
 }
 
 // exchange sends the client's messages. PLAIN has one; SCRAM ends when the server's signature is verified.
-func exchange(mechanism, user string, step func([]byte) ([]byte, bool, error), roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
+func exchange(mechanism, user string, step clientStep, roundTrip func(kmsg.Request) (kmsg.Response, error)) (time.Duration, error) {
 	var challenge []byte
 	var lifetime time.Duration
 	for {

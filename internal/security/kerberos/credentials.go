@@ -1,0 +1,111 @@
+package kerberos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	kdc "github.com/jcmturner/gokrb5/v8/client"
+	"github.com/jcmturner/gokrb5/v8/config"
+	"github.com/jcmturner/gokrb5/v8/credentials"
+	"github.com/jcmturner/gokrb5/v8/iana/nametype"
+	"github.com/jcmturner/gokrb5/v8/messages"
+	"github.com/jcmturner/gokrb5/v8/types"
+)
+
+// Credentials name the files with which a client gets tickets. They are read for each ticket, so new keys need no
+// restart.
+type Credentials struct {
+	Service   string // first part of the brokers' principals
+	Principal string // of the client; optional with a ticket cache
+	Keytab    string // empty for the tickets of kinit
+	Cache     string // file with these tickets; empty for the default one
+}
+
+// ticket is a ticket with the facts that its owner knows.
+type ticket struct {
+	messages.Ticket
+	key            types.EncryptionKey
+	client         types.PrincipalName
+	clientRealm    string
+	received, ends time.Time
+}
+
+func ticketOf(r messages.KDCRepFields) ticket {
+	return ticket{Ticket: r.Ticket, key: r.DecryptedEncPart.Key, client: r.CName, clientRealm: r.CRealm, ends: r.DecryptedEncPart.EndTime}
+}
+
+// open returns a client of the KDC. With a ticket cache, it also returns the ticket-granting ticket.
+func (c Credentials) open() (*kdc.Client, ticket, error) {
+	realms, err := config.Load(cmp.Or(os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
+	if _, isIgnored := errors.AsType[config.UnsupportedDirective](err); err != nil && !isIgnored {
+		return nil, ticket{}, fmt.Errorf("read krb5.conf (KRB5_CONFIG can name another file): %w", err)
+	}
+	name, realm := types.ParseSPNString(c.Principal)
+	realm = cmp.Or(realm, realms.LibDefaults.DefaultRealm)
+	if c.Keytab != "" {
+		keys, err := readKeytab(c.Keytab)
+		// Active Directory does not answer the negotiation of FAST.
+		return kdc.NewWithKeytab(name.PrincipalNameString(), realm, keys, realms, kdc.DisablePAFXFAST(true)), ticket{}, err
+	}
+	granting, err := c.readCache()
+	if err == nil && c.Principal != "" && (!granting.client.Equal(name) || granting.clientRealm != realm) {
+		err = fmt.Errorf("the Kerberos tickets belong to %s@%s: run kinit %s", granting.client.PrincipalNameString(), granting.clientRealm, c.Principal)
+	}
+	return kdc.NewWithPassword(granting.client.PrincipalNameString(), granting.clientRealm, "", realms), granting, err
+}
+
+// readCache returns the ticket-granting ticket of kinit.
+func (c Credentials) readCache() (ticket, error) {
+	file := strings.TrimPrefix(cmp.Or(c.Cache, os.Getenv("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid())), "FILE:")
+	var cache *credentials.CCache
+	if err := guard(func() (err error) { cache, err = credentials.LoadCCache(file); return err }); err != nil {
+		return ticket{}, fmt.Errorf("cannot read Kerberos tickets: %w. Set KRB5CCNAME to a file and run kinit", err)
+	}
+	found, ok := cache.GetEntry(types.NewPrincipalName(nametype.KRB_NT_SRV_INST, "krbtgt/"+cache.GetClientRealm()))
+	if !ok || time.Now().After(found.EndTime) {
+		return ticket{}, fmt.Errorf("%s has no valid Kerberos ticket: run kinit", file)
+	}
+	t := ticket{key: found.Key, client: cache.GetClientPrincipalName(), clientRealm: cache.GetClientRealm(), ends: found.EndTime}
+	err := t.Unmarshal(found.Ticket)
+	return t, err
+}
+
+// requestTicket gets a ticket for a broker from the KDC. It does not use gokrb5's cache of tickets, which hides their
+// end and keeps old keys.
+func (c Credentials) requestTicket(host string) (ticket, error) {
+	client, granting, err := c.open()
+	if err != nil {
+		return ticket{}, err
+	}
+	defer client.Destroy()
+	realm := client.Credentials.Domain()
+	if c.Keytab != "" {
+		req, err := messages.NewASReqForTGT(realm, client.Config, client.Credentials.CName())
+		if err != nil {
+			return ticket{}, err
+		}
+		reply, err := client.ASExchange(realm, req, 0)
+		if err != nil {
+			return ticket{}, fmt.Errorf("log in to the KDC as %s with keytab %s: %w", c.Principal, c.Keytab, brief(err))
+		}
+		granting = ticketOf(reply.KDCRepFields)
+	}
+	service := c.Service + "/" + host
+	_, reply, err := client.TGSREQGenerateAndExchange(types.NewPrincipalName(nametype.KRB_NT_SRV_HST, service), realm, granting.Ticket, granting.key, false)
+	if err != nil {
+		return ticket{}, fmt.Errorf("get a ticket for %s@%s: %w", service, realm, brief(err))
+	}
+	return ticketOf(reply.KDCRepFields), nil
+}
+
+// brief returns the KDC's own message if an error has one. gokrb5 keeps it only as text, behind its own steps.
+func brief(err error) error {
+	if _, message, found := strings.Cut(err.Error(), "KRB Error: "); found {
+		return errors.New(message)
+	}
+	return err
+}
