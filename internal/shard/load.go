@@ -1,9 +1,11 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +27,9 @@ var ErrNotLeader = errors.New("not the leader of the partition")
 
 // errDamaged is returned if the checksum of a batch is wrong.
 var errDamaged = errors.New("the records are damaged")
+
+// loadBuffers lets the loads after a start or a failover share their buffers.
+var loadBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // loads is shared by all shards of a manager.
 type loads struct {
@@ -132,26 +137,23 @@ func (s *Shard) loadOnce(ctx context.Context, out chan<- func()) error {
 		return err
 	}
 	at, batches := log.LogStartOffset(), 0
-	buf := make([]byte, 0)
+	buf := loadBuffers.Get().(*[]byte)
+	defer loadBuffers.Put(buf)
 	// Check the end after each piece, because markers of transactions are appended during the load.
 	for at < log.LogEndOffset() {
-		piece, next, err := s.readPiece(log, at, &buf)
+		piece, err := s.readPiece(log, at, buf)
 		if err != nil {
 			return err
+		}
+		var next int64
+		var loaded int
+		if ended := run(func() { next, loaded, err = s.loadPiece(piece, at) }); ended != nil || err != nil {
+			return cmp.Or(ended, err)
 		}
 		if next == at {
 			break // there are no records up to the end
 		}
-		at = next
-		batches += len(piece)
-		err = send(func() {
-			for _, take := range piece {
-				take()
-			}
-		})
-		if err != nil {
-			return err
-		}
+		at, batches = next, batches+loaded
 	}
 	if err := s.machine.FinishLoad(ctx, run); err != nil {
 		return err
@@ -163,20 +165,25 @@ func (s *Shard) loadOnce(ctx context.Context, out chan<- func()) error {
 	return nil
 }
 
-// readPiece reads complete batches from an offset on. It returns functions that apply them, and the offset after them.
-func (s *Shard) readPiece(log *commitlog.Log, at int64, buf *[]byte) (piece []func(), next int64, err error) {
+// readPiece reads batches from an offset on. The last one may be incomplete.
+func (s *Shard) readPiece(log *commitlog.Log, at int64, buf *[]byte) ([]byte, error) {
 	r, err := log.Read(at, commitlog.ReadOptions{MaxBytes: s.o.LoadBufferSize(), Isolation: commitlog.LogEnd, MinOneMessage: true})
 	if err != nil {
-		return nil, at, fmt.Errorf("read %s from offset %d: %w", s.TP(), at, err)
+		return nil, fmt.Errorf("read %s from offset %d: %w", s.TP(), at, err)
 	}
 	defer r.Records.Release()
 	if n := r.Records.Len(); cap(*buf) < n {
-		*buf = make([]byte, n)
+		*buf = make([]byte, n+n/4) // the next partition is likely to have a similar size
 	}
 	data := (*buf)[:r.Records.Len()]
 	if _, err := r.Records.ReadInto(data); err != nil {
-		return nil, at, fmt.Errorf("read %s from offset %d: %w", s.TP(), at, err)
+		return nil, fmt.Errorf("read %s from offset %d: %w", s.TP(), at, err)
 	}
+	return data, nil
+}
+
+// loadPiece passes the complete batches of a piece to the machine. It returns the offset after them, and their number.
+func (s *Shard) loadPiece(data []byte, at int64) (next int64, batches int, err error) {
 	next = at
 	for len(data) > 0 {
 		batch, rest, err := record.NextBatch(data)
@@ -184,19 +191,15 @@ func (s *Shard) readPiece(log *commitlog.Log, at int64, buf *[]byte) (piece []fu
 			break
 		}
 		if err != nil {
-			return nil, at, fmt.Errorf("read %s after offset %d: %w", s.TP(), next, err)
+			return at, 0, fmt.Errorf("read %s after offset %d: %w", s.TP(), next, err)
 		}
 		if err := batch.VerifyCRC(); err != nil {
-			return nil, at, fmt.Errorf("read %s at offset %d: %w: %w", s.TP(), batch.BaseOffset, errDamaged, err)
+			return at, 0, fmt.Errorf("read %s at offset %d: %w: %w", s.TP(), batch.BaseOffset, errDamaged, err)
 		}
-		take, err := s.machine.Parse(batch, at)
-		if err != nil {
-			return nil, at, fmt.Errorf("read %s at offset %d: %w", s.TP(), batch.BaseOffset, err)
+		if err := s.machine.Load(batch, at); err != nil {
+			return at, 0, fmt.Errorf("read %s at offset %d: %w", s.TP(), batch.BaseOffset, err)
 		}
-		if take != nil {
-			piece = append(piece, take)
-		}
-		next, data = batch.NextOffset(), rest
+		next, data, batches = batch.NextOffset(), rest, batches+1
 	}
-	return piece, next, nil
+	return next, batches, nil
 }

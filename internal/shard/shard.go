@@ -25,13 +25,12 @@ const (
 const atOnce = 16
 
 // Machine is the state of a coordinator for one partition and one term of leadership. The shard calls its methods on a
-// single goroutine, except Parse and FinishLoad, which the loader calls.
+// single goroutine, except FinishLoad, which the loader calls.
 type Machine interface {
 	// Reset removes all loaded state, because the load starts again at the first record.
 	Reset()
-	// Parse parses the records of a batch from offset from on. It returns a function that applies them on the shard's
-	// goroutine, or nil if there are none. It must copy the parts of the batch that it keeps.
-	Parse(b record.Batch, from int64) (func(), error)
+	// Load applies the records of a batch from offset from on. It must copy the parts of the batch that it keeps.
+	Load(b record.Batch, from int64) error
 	// FinishLoad ends a load after the last record. It may do IO. run calls a function on the shard's goroutine and
 	// waits for it.
 	FinishLoad(ctx context.Context, run func(func()) error) error

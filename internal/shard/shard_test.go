@@ -33,7 +33,7 @@ type counting struct {
 }
 
 func (*counting) Reset()                                               {}
-func (*counting) Parse(record.Batch, int64) (func(), error)            { return nil, nil }
+func (*counting) Load(record.Batch, int64) error                       { return nil }
 func (*counting) FinishLoad(context.Context, func(func()) error) error { return nil }
 func (*counting) RunTimers() time.Duration                             { return time.Hour }
 func (*counting) Tick()                                                {}

@@ -170,9 +170,9 @@ func (c *Core) write(e *entry, next status, then func(cluster.ErrorCode)) {
 // change changes the status of an entry in memory.
 func (c *Core) change(e *entry, next status) {
 	if e.state != next.state || !e.stored {
-		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: next.state, ProducerID: next.producerID, Epoch: next.epoch, Reason: e.reason})
+		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: next.state, ProducerID: next.producerID, Epoch: next.epoch, Reason: reasonTexts[e.reason]})
 	}
-	e.status, e.reason = next, ""
+	e.status, e.reason = next, noReason
 }
 
 // unload replies to all waiting requests and removes all transactional ids.

@@ -23,7 +23,7 @@ func (c *Core) initProducer(e *entry, w *waiter, r InitProducer) bool {
 		c.answer(w, Refusal(r, cluster.ProducerFenced))
 		return true
 	case e.state == Ongoing:
-		e.reason = "the producer began again"
+		e.reason = beganAgain
 		c.fence(e, knowsID)
 		return false
 	}
@@ -110,7 +110,7 @@ func (c *Core) fence(e *entry, ownerLivesOn bool) {
 			c.sendMarkers(e)
 			return
 		}
-		e.reason = ""
+		e.reason = noReason
 		c.failFence(e, code)
 	})
 }
@@ -140,7 +140,7 @@ func (c *Core) checkTimeout(e *entry) {
 	case e.isBusy():
 		c.startTimer(TimerTimeout, e.id, c.now+retryMaxMs) // the producer may be ending the transaction
 	default:
-		e.reason = "its time was over"
+		e.reason = timedOut
 		c.fence(e, true)
 	}
 }

@@ -29,10 +29,10 @@ type entry struct {
 	takingID   bool // a producer id was requested
 	// refusedPartitions is set if the producer wanted to begin another transaction and was told to retry.
 	refusedPartitions bool
-	completeTry       int16 // number of failed attempts to write the completion
+	completeTry       int8   // number of failed attempts to write the completion
+	reason            reason // for the transition in progress
 
-	freshID int64  // an unused producer id, or NoProducerID
-	reason  string // reason for the transition in progress, for the log
+	freshID int64 // an unused producer id, or NoProducerID
 
 	// conn is the number of the latest connection on which the client has sent a request. refusedConn is an earlier one
 	// on which a request was refused since then.
@@ -45,6 +45,17 @@ type entry struct {
 	completeAt Time                                    // time to write the completion, if no other record replaces it before; or 0
 	offsetsAt  Time                                    // the next transaction must not commit offsets before; see offsetsPauseMs
 }
+
+// reason explains a transition that the producer has not requested, for the log.
+type reason uint8
+
+const (
+	noReason reason = iota
+	beganAgain
+	timedOut
+)
+
+var reasonTexts = [...]string{beganAgain: "the producer began again", timedOut: "its time was over"}
 
 func newEntry(id string) *entry {
 	return &entry{id: id, status: newStatus(), freshID: NoProducerID}

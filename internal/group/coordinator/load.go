@@ -98,17 +98,16 @@ func (s *groups) deletedUnseen(ctx context.Context, committed []cluster.TopicPar
 	return gone
 }
 
-// Parse implements shard.Machine.
-func (s *groups) Parse(b record.Batch, from int64) (func(), error) {
+// Load implements shard.Machine.
+func (s *groups) Load(b record.Batch, from int64) error {
 	events, err := appendEvents(nil, b, from)
-	if err != nil || len(events) == 0 {
-		return nil, err
+	if err != nil {
+		return err
 	}
-	return func() {
-		for _, ev := range events {
-			s.step(ev)
-		}
-	}, nil
+	for _, ev := range events {
+		s.step(ev)
+	}
+	return nil
 }
 
 // appendEvents converts a batch to events. It copies keys and values, because the core keeps parts of them.

@@ -47,34 +47,17 @@ func (s *ids) post(ev txn.Event) { s.Post(func() { s.step(ev) }) }
 // Reset implements shard.Machine.
 func (s *ids) Reset() { s.core = s.core.Again() }
 
-// Parse implements shard.Machine.
-func (s *ids) Parse(b record.Batch, from int64) (func(), error) {
+// Load implements shard.Machine. The core keeps no bytes of a record.
+func (s *ids) Load(b record.Batch, from int64) error {
 	if b.IsControl() {
-		return nil, nil
+		return nil
 	}
-	var records []txn.LoadRecord
-	err := b.ForEach(0, func(r *record.Record) error {
+	return b.ForEach(0, func(r *record.Record) error {
 		if r.Offset >= from {
-			records = append(records, txn.LoadRecord{Key: clone(r.Key), Value: clone(r.Value)})
+			s.step(txn.LoadRecord{Key: r.Key, Value: r.Value})
 		}
 		return nil
 	})
-	if err != nil || len(records) == 0 {
-		return nil, err
-	}
-	return func() {
-		for _, r := range records {
-			s.step(r)
-		}
-	}, nil
-}
-
-// clone copies bytes. It returns nil for nil, which is null, and a non-nil slice for empty bytes.
-func clone(b []byte) []byte {
-	if b == nil {
-		return nil
-	}
-	return append(make([]byte, 0, len(b)), b...)
 }
 
 // FinishLoad implements shard.Machine.
