@@ -61,8 +61,9 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 			entries, e = nil, cluster.Errorf(cluster.RequestTimedOut, "The broker has no memory for the answer now.")
 		}
 		out.ErrorCode, out.ErrorMessage = int16(e.Code), &e.Message // Kafka: no text is empty here, not null
-		for _, entry := range entries {
-			out.Configs = append(out.Configs, describedConfig(req, &entry))
+		out.Configs = slices.Grow(out.Configs, len(entries))
+		for i := range entries {
+			out.Configs = append(out.Configs, describedConfig(req, &entries[i]))
 		}
 		resp.Resources = append(resp.Resources, out)
 	}

@@ -57,9 +57,9 @@ type Audit struct {
 	wake wait.Signal
 	mu   struct {
 		sync.Mutex
-		kept     []klammapi.Change // oldest first
-		unsent   []klammapi.Change // for the topic, oldest first
-		lost     int               // changes that never reach the topic
+		kept     []*klammapi.Change // oldest first; never modified
+		unsent   []*klammapi.Change // for the topic, oldest first
+		lost     int                // changes that never reach the topic
 		refusals map[string]*refusals
 	}
 }
@@ -88,22 +88,22 @@ func (a *Audit) Note(c klammapi.Change) {
 	if len(c.Undo) > undoMax {
 		c.Undo = ""
 	}
-	a.mu.kept = appendBounded(a.mu.kept, c)
+	a.mu.kept = appendBounded(a.mu.kept, &c)
 	if !a.o.Stored() {
 		return
 	}
 	if len(a.mu.unsent) == kept {
 		a.mu.lost++
 	}
-	a.mu.unsent = appendBounded(a.mu.unsent, c)
+	a.mu.unsent = appendBounded(a.mu.unsent, &c)
 	a.wake.Set()
 }
 
 // appendBounded appends a change. If the list is full, it drops the oldest refusal, or the oldest change if there is no
 // refusal.
-func appendBounded(list []klammapi.Change, c klammapi.Change) []klammapi.Change {
+func appendBounded(list []*klammapi.Change, c *klammapi.Change) []*klammapi.Change {
 	if len(list) >= kept {
-		at := max(slices.IndexFunc(list, func(c klammapi.Change) bool { return c.Refused != "" }), 0)
+		at := max(slices.IndexFunc(list, func(c *klammapi.Change) bool { return c.Refused != "" }), 0)
 		list = slices.Delete(list, at, at+1)
 	}
 	return append(list, c)
@@ -132,13 +132,18 @@ func (a *Audit) tellsLocked(c *klammapi.Change) bool {
 	return true
 }
 
-// SeenBy returns the changes that a client may see, newest first.
-func (a *Audit) SeenBy(sees func(*klammapi.Change) bool) []klammapi.Change {
+// SeenBy returns the last changes that a client may see, newest first.
+func (a *Audit) SeenBy(sees func(*klammapi.Change) bool, limit int) []klammapi.Change {
 	a.mu.Lock()
 	all := slices.Clone(a.mu.kept)
 	a.mu.Unlock()
-	slices.Reverse(all)
-	return slices.DeleteFunc(all, func(c klammapi.Change) bool { return !sees(&c) })
+	seen := []klammapi.Change{}
+	for _, c := range slices.Backward(all) {
+		if len(seen) < limit && sees(c) {
+			seen = append(seen, *c)
+		}
+	}
+	return seen
 }
 
 // Run writes changes to the topic until ctx ends.
@@ -178,14 +183,14 @@ func (a *Audit) Run(ctx context.Context) error {
 }
 
 // sent removes written changes from the queue. Some may have been dropped from it in the meantime.
-func (a *Audit) sent(batch []klammapi.Change) {
+func (a *Audit) sent(batch []*klammapi.Change) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.unsent = slices.DeleteFunc(a.mu.unsent, func(c klammapi.Change) bool { return slices.Contains(batch, c) })
+	a.mu.unsent = slices.DeleteFunc(a.mu.unsent, func(c *klammapi.Change) bool { return slices.Contains(batch, c) })
 }
 
 // write appends changes to the topic, as any producer does. If the topic does not exist, it creates the topic instead.
-func (a *Audit) write(ctx context.Context, changes []klammapi.Change) error {
+func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	image := a.o.Topics.Image()

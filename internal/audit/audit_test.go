@@ -19,7 +19,7 @@ func TestAFloodOfRefusalsHidesNothing(t *testing.T) {
 	}
 	a.Note(klammapi.Change{At: now, By: "User:eve", What: "delete topic payments", Refused: "no"})
 	a.Note(klammapi.Change{At: now.Add(refusalWindow), By: "User:bot", What: "delete topic last", Refused: "no"})
-	seen := a.SeenBy(func(*klammapi.Change) bool { return true })
+	seen := a.SeenBy(func(*klammapi.Change) bool { return true }, kept+1)
 	if len(seen) != refusalsLogged+3 || seen[len(seen)-1].What != "delete topic orders" || seen[1].By != "User:eve" {
 		t.Errorf("%d changes are remembered: %+v", len(seen), seen)
 	}

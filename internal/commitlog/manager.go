@@ -28,6 +28,7 @@ type Manager struct {
 	mu        sync.RWMutex // guards the fields below and logDir.logs; not held during IO
 	logs      map[cluster.TopicPartition]*Log
 	topics    map[string][]*Log                 // the same logs by topic, sorted by partition
+	sorted    atomic.Pointer[[]*Log]            // see sortedLogs; nil after a change of topics
 	futures   map[cluster.TopicPartition]*Log   // copies that are moving to another dir
 	preferred map[cluster.TopicPartition]string // desired dirs of logs that do not exist yet
 	loaded    []*Log                            // filled by Open, emptied by placeLoaded
@@ -178,13 +179,7 @@ func (m *Manager) forget(l *Log) {
 
 // Logs returns all logs in online dirs, sorted by partition.
 func (m *Manager) Logs() []*Log {
-	m.mu.RLock()
-	out := make([]*Log, 0, len(m.logs))
-	for _, topic := range slices.Sorted(maps.Keys(m.topics)) {
-		out = append(out, m.topics[topic]...)
-	}
-	m.mu.RUnlock()
-	return slices.DeleteFunc(out, (*Log).isUnavailable)
+	return slices.DeleteFunc(slices.Clone(m.sortedLogs()), (*Log).isUnavailable)
 }
 
 // LogsOf is like Logs for some partitions. Its cost does not depend on the number of other logs.
@@ -205,8 +200,10 @@ func (l *Log) isUnavailable() bool { return l.broken.Load() != nil || l.gone.Loa
 // Size returns the number of bytes in all logs in online dirs.
 func (m *Manager) Size() int64 {
 	var sum int64
-	for _, l := range m.liveLogs() {
-		sum += l.Size()
+	for _, l := range m.sortedLogs() {
+		if !l.isUnavailable() {
+			sum += l.Size()
+		}
 	}
 	return sum
 }

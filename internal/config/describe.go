@@ -90,7 +90,30 @@ func unknownOverrides(overrides map[string]string, keys []string) []Entry {
 
 // DescribeBroker describes the named keys of this broker, or all when keys is empty, sorted by name.
 func (d *Dynamic) DescribeBroker(keys []string) []Entry {
-	s := d.current.Load()
+	s, last := d.current.Load(), d.described.Load()
+	if last == nil || last.state != s {
+		last = &describedState{s, s.describeAll()}
+		d.described.Store(last)
+	}
+	if len(keys) == 0 {
+		return slices.Clone(last.entries)
+	}
+	var out []Entry
+	for i := range last.entries {
+		if wanted(keys, last.entries[i].Name) {
+			out = append(out, last.entries[i])
+		}
+	}
+	return out
+}
+
+// describedState has the descriptions of all settings of a state. Most pages of the console ask for some of them.
+type describedState struct {
+	state   *brokerState
+	entries []Entry
+}
+
+func (s *brokerState) describeAll() []Entry {
 	names := map[string]bool{}
 	for _, def := range brokerDefinitions {
 		if !def.Internal {
@@ -104,9 +127,7 @@ func (d *Dynamic) DescribeBroker(keys []string) []Entry {
 	}
 	var out []Entry
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if wanted(keys, name) {
-			out = append(out, s.describe(name, s.layers(name, secret(name))))
-		}
+		out = append(out, s.describe(name, s.layers(name, secret(name))))
 	}
 	return out
 }

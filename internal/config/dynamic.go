@@ -15,9 +15,10 @@ import (
 // broker's file. Topics have their own settings. Reads take no lock. The Apply methods are safe for concurrent use, but
 // the functions of OnTopic and OnBroker see changes in order only if one goroutine makes all calls.
 type Dynamic struct {
-	id      cluster.BrokerID
-	current atomic.Pointer[brokerState]
-	topics  sync.Map // topic to *LogConfig, of topics with settings of their own
+	id        cluster.BrokerID
+	current   atomic.Pointer[brokerState]
+	described atomic.Pointer[describedState]
+	topics    sync.Map // topic to *LogConfig, of topics with settings of their own
 
 	mu struct {
 		sync.Mutex

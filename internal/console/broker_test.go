@@ -15,7 +15,7 @@ func rendered(t *testing.T, template string, page any, canChange bool) string {
 	t.Helper()
 	var out bytes.Buffer
 	f := &frame{Page: page, Now: time.Now(), CanChange: canChange}
-	if err := newTestServer(t, Options{}).pages[template].ExecuteTemplate(&out, "main", f); err != nil {
+	if err := render(&out, template, "main", f); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()

@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"html/template"
 	"io/fs"
 	"log/slog"
 	"net/http"
@@ -60,7 +59,6 @@ type Server struct {
 	o        Options
 	mux      *http.ServeMux
 	patterns []string // of mux
-	pages    map[string]*template.Template
 	sessions sessions
 	links    links
 	levels   changedLevels
@@ -75,7 +73,7 @@ type Server struct {
 
 // New returns a console. Run must run while the console serves.
 func New(o Options) (*Server, error) {
-	s := &Server{o: o, pages: map[string]*template.Template{}, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax)}
+	s := &Server{o: o, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax)}
 	s.sessions.init(o)
 	if o.Provider != nil && o.NeedsLogin {
 		s.provider = &signIn{Provider: o.Provider}
@@ -101,23 +99,6 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.stamp = hex.EncodeToString(sum.Sum(nil))[:12]
-	frame, err := template.New("frame.html").Funcs(functions).ParseFS(files, "pages/frame.html")
-	if err != nil {
-		return nil, err
-	}
-	names, err := fs.Glob(files, "pages/*.html")
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		page := strings.TrimSuffix(strings.TrimPrefix(name, "pages/"), ".html")
-		if page == "frame" {
-			continue
-		}
-		if s.pages[page], err = template.Must(frame.Clone()).ParseFS(files, name); err != nil {
-			return nil, err
-		}
-	}
 	s.routes()
 	return s, nil
 }
@@ -314,7 +295,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 		}
 	}
 	var out bytes.Buffer
-	if err := s.pages[v.template].ExecuteTemplate(&out, "frame.html", f); err != nil {
+	if err := render(&out, v.template, "frame.html", f); err != nil {
 		s.o.Log.Error("cannot render a page of the console", "page", r.URL.Path, "err", err)
 		http.Error(w, "This page cannot be shown. The broker's log has the reason.", http.StatusInternalServerError)
 		return

@@ -142,3 +142,11 @@ func TestLoginsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+func TestEveryPageHasAValidTemplate(t *testing.T) {
+	for address, v := range views {
+		if _, err := parsePage(v.template); err != nil {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}

@@ -102,7 +102,7 @@ func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, e
 		return nil, ctx.Err()
 	}
 	var main bytes.Buffer
-	err := s.pages[v.template].ExecuteTemplate(&main, "main", f)
+	err := render(&main, v.template, "main", f)
 	return main.Bytes(), err
 }
 

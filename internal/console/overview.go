@@ -99,25 +99,34 @@ func overview(r *request) (any, error) {
 
 // busiest returns the topics with the most traffic, and then the largest ones.
 func (r *request) busiest(t traffic) ([]topicRow, error) {
-	rows, _, err := r.topicRows(ops.TopicQuery{First: t.mostWritten(), Limit: largestOf}, t)
+	rows, _, err := r.topicRows(ops.TopicQuery{First: t.mostWritten(), Limit: largestOf}, t, nil)
 	slices.SortStableFunc(rows, func(a, b topicRow) int {
 		return cmp.Or(cmp.Compare(latest(b.Written), latest(a.Written)), cmp.Compare(b.Bytes, a.Bytes))
 	})
 	return rows[:min(len(rows), busiestShown)], err
 }
 
-// topicRows returns the rows of the selected topics, with their sizes.
-func (r *request) topicRows(q ops.TopicQuery, t traffic) ([]topicRow, *ops.TopicSelection, error) {
+// topicRows returns the rows of the selected topics, with their sizes. It asks for those that are not known.
+func (r *request) topicRows(q ops.TopicQuery, t traffic, known ops.TopicSizes) ([]topicRow, *ops.TopicSelection, error) {
 	selected, err := r.client.SelectTopics(r, q)
 	if err != nil {
 		return nil, nil, err
 	}
-	rows, shown := make([]topicRow, len(selected.Topics)), make([]*ops.Topic, len(selected.Topics))
-	for i, topic := range selected.Topics {
-		rows[i] = t.row(topic)
-		shown[i] = &rows[i].Topic
+	sizes := make(map[string]ops.Bytes, len(known))
+	for _, s := range known {
+		sizes[s.Name] = s.Bytes
 	}
-	r.client.AddSizes(r, shown)
+	rows := make([]topicRow, len(selected.Topics))
+	var unknown []*ops.Topic
+	for i, topic := range selected.Topics {
+		topic.Bytes = sizes[topic.Name]
+		if rows[i] = t.row(topic); topic.Bytes == 0 {
+			unknown = append(unknown, &rows[i].Topic)
+		}
+	}
+	if len(unknown) > 0 {
+		r.client.AddSizes(r, unknown)
+	}
 	return rows, selected, nil
 }
 

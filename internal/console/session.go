@@ -250,7 +250,7 @@ func (s *Server) loginPage(w http.ResponseWriter, r *http.Request, status int, t
 		v.Provider = s.provider.host()
 	}
 	var out bytes.Buffer
-	if err := s.pages["login"].ExecuteTemplate(&out, "login", v); err != nil {
+	if err := render(&out, "login", "login", v); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -107,7 +107,7 @@ func (s *Server) sendTail(events *events, t *tail) error {
 	kept, seen := t.take()
 	var rows bytes.Buffer
 	for i := len(kept) - 1; i >= 0; i-- {
-		if err := s.pages["topic"].ExecuteTemplate(&rows, "message", messageOf(kept[i], tailOpened, t.as)); err != nil {
+		if err := render(&rows, "topic", "message", messageOf(kept[i], tailOpened, t.as)); err != nil {
 			return err
 		}
 	}

@@ -145,7 +145,7 @@ func topicToDelete(r *request) (any, error) {
 
 // changesOf returns the changes of a topic, the newest first.
 func (r *request) changesOf(topic string) ([]klammapi.Change, error) {
-	all, err := r.client.Changes(r, 5*rowsShown)
+	all, err := r.client.SelectChanges(r, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: topic})
 	return slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Topic != topic }), err
 }
 

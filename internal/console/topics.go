@@ -22,6 +22,7 @@ type topicsPage struct {
 	Count, Matches     int
 	Skip               int // matches before the first row
 	stars              []string
+	sizes              ops.TopicSizes // if the page is sorted by them
 }
 
 const (
@@ -29,6 +30,8 @@ const (
 	rowsShown = 200
 	// namesAsked limits the names in a query for the broker.
 	namesAsked = 3000
+	// spareNames replace those that the broker leaves out, such as internal topics.
+	spareNames = 20
 	unusedFor  = 30 * 24 * time.Hour
 )
 
@@ -43,7 +46,7 @@ func topics(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, selected, err := r.topicRows(q, t)
+	rows, selected, err := r.topicRows(q, t, p.sizes[:min(len(p.sizes), len(q.First))])
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +62,8 @@ func (p *topicsPage) query(r *request, t traffic, behind map[string]*ops.Behind)
 	q = ops.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
 	switch p.Sort {
 	case "size":
-		q.First = r.client.LargestTopics(r)
+		p.sizes = r.client.LargestTopics(r)
+		q.First = p.sizes.Names()
 	case "written":
 		q.First = t.mostWritten()
 	case "behind":
@@ -78,7 +82,11 @@ func (p *topicsPage) query(r *request, t traffic, behind map[string]*ops.Behind)
 		_, wanted := slices.BinarySearch(only, name)
 		return q.OnlyFirst && !wanted || !q.Matches(name, false)
 	})
-	q.First = q.First[:min(len(q.First), namesAsked)]
+	asked := namesAsked
+	if p.Sort == "size" && p.Only == "" { // later names are on later pages
+		asked = min(asked, min(p.Skip, asked)+rowsShown+len(p.stars)+spareNames)
+	}
+	q.First = q.First[:min(len(q.First), asked)]
 	return q, err
 }
 

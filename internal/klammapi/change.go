@@ -53,7 +53,7 @@ type ChangeQuery struct {
 // Matches reports whether a change passes the filters.
 func (q ChangeQuery) Matches(c *Change) bool {
 	return (!q.Refused || c.Refused != "") &&
-		(q.Text == "" || strings.Contains(strings.ToLower(c.By+" "+c.From+" "+c.Client+" "+c.What), strings.ToLower(q.Text)))
+		(q.Text == "" || strings.Contains(strings.ToLower(c.By+" "+c.From+" "+c.Client+" "+c.What+" "+c.Topic), strings.ToLower(q.Text)))
 }
 
 // Path returns the path of the request.

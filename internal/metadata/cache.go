@@ -42,7 +42,7 @@ type Cache struct {
 // New returns an empty cache: no broker, no topic, no controller, generation 0.
 func New(log *slog.Logger) *Cache {
 	c := &Cache{log: log}
-	c.image.Store(&Image{controller: cluster.NoBroker})
+	c.image.Store(&Image{controller: cluster.NoBroker, sorted: new(sortedTopics)})
 	c.waiters.init()
 	return c
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"klamm/internal/cluster"
 )
@@ -76,6 +77,13 @@ type Image struct {
 	partitions      int
 	topics          [shardCount]map[string]*Topic
 	ids             [shardCount]map[cluster.TopicID]string
+	sorted          *sortedTopics
+}
+
+// sortedTopics has the topics of one image by name. It is filled at its first use, so that updates stay cheap.
+type sortedTopics struct {
+	once   sync.Once
+	topics []*Topic
 }
 
 // Generation returns the number of updates so far. Two images of a Cache with the same generation are the same image,
@@ -135,13 +143,13 @@ func (im *Image) TopicNames() []string { return im.names }
 
 // Topics iterates over all topics, sorted by name.
 func (im *Image) Topics() iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		for _, name := range im.names {
-			if !yield(im.topics[nameShard(name)][name]) {
-				return
-			}
+	im.sorted.once.Do(func() {
+		im.sorted.topics = make([]*Topic, len(im.names))
+		for i, name := range im.names {
+			im.sorted.topics[i] = im.topics[nameShard(name)][name]
 		}
-	}
+	})
+	return slices.Values(im.sorted.topics)
 }
 
 // Topic returns a topic by name.

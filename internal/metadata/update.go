@@ -22,6 +22,7 @@ type update struct {
 
 func newUpdate(prev *Image) *update {
 	next := *prev
+	next.sorted = new(sortedTopics)
 	next.generation++
 	return &update{prev: prev, next: &next, removed: map[string]bool{}}
 }

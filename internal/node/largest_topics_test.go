@@ -30,7 +30,7 @@ func TestTopicsAreOrderedByTheSizeOfOneCopy(t *testing.T) {
 			}
 		}
 	}
-	got := slices.DeleteFunc(tools.LargestTopics(t.Context()), func(name string) bool { return strings.HasPrefix(name, "_") })
+	got := slices.DeleteFunc(tools.LargestTopics(t.Context()).Names(), func(name string) bool { return strings.HasPrefix(name, "_") })
 	if want := []string{"spread", "copied"}; !slices.Equal(got, want) {
 		t.Errorf("the order is %v, want %v", got, want)
 	}

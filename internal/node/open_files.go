@@ -1,9 +1,10 @@
 package node
 
 import (
-	"klamm/internal/commitlog"
 	"os"
 	"syscall"
+
+	"klamm/internal/commitlog"
 )
 
 const (
@@ -40,7 +41,10 @@ func openFiles() int {
 	if err != nil {
 		return 0
 	}
-	defer func() { _ = d.Close() }() // only read
+	defer func() { _ = d.Close() }()                          // only read
+	if info, err := d.Stat(); err == nil && info.Size() > 0 { // from Linux 6.2; listing thousands of files takes milliseconds
+		return int(info.Size())
+	}
 	names, _ := d.Readdirnames(-1)
 	return len(names)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -63,11 +64,10 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/trash/purge":
 		return klammapi.Answer(o.purge(ctx, r))
 	case r.Path == "/audit":
-		return klammapi.Answer(o.audit.SeenBy(r.SeesChange), nil)
+		return klammapi.Answer(o.audit.SeenBy(r.SeesChange, math.MaxInt), nil)
 	case strings.HasPrefix(r.Path, klammapi.LastChanges):
 		q := klammapi.ParseChangeQuery(r.Path)
-		all := o.audit.SeenBy(func(c *klammapi.Change) bool { return q.Matches(c) && r.SeesChange(c) })
-		return klammapi.Answer(all[:max(min(q.Last, len(all)), 0)], nil)
+		return klammapi.Answer(o.audit.SeenBy(func(c *klammapi.Change) bool { return q.Matches(c) && r.SeesChange(c) }, q.Last), nil)
 	case r.Path == "/topics":
 		return klammapi.Answer(o.resources.SelectTopics(r.Body, r.Sees))
 	case r.Path == "/status":

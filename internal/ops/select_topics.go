@@ -1,13 +1,10 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"klamm/internal/klammapi"
 )
@@ -54,40 +51,4 @@ func (c *Client) SelectTopics(ctx context.Context, q TopicQuery) (*TopicSelectio
 	}
 	out := &TopicSelection{}
 	return out, c.askSeed(ctx, &klammapi.Request{Path: "/topics", Body: body}, out)
-}
-
-// LargestTopics returns the names of all topics with records, the largest first.
-func (c *Client) LargestTopics(ctx context.Context) []string {
-	total, complete := c.ledSizes(ctx)
-	if !complete { // brokers of Apache Kafka list all their logs instead
-		sizes := c.sizes(ctx, nil)
-		for name := range sizes {
-			if n := sizes.total(name); n > 0 {
-				total[name] = n
-			}
-		}
-	}
-	return slices.SortedFunc(maps.Keys(total), func(a, b string) int { return cmp.Or(cmp.Compare(total[b], total[a]), strings.Compare(a, b)) })
-}
-
-// ledSizes adds up the sizes of topics that their leaders report. complete is set if all brokers have answered.
-func (c *Client) ledSizes(ctx context.Context) (total map[string]Bytes, complete bool) {
-	total = map[string]Bytes{}
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return total, false
-	}
-	answered, mu := 0, sync.Mutex{}
-	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/sizes"}, func(_ int32, answer func(any) error) {
-		var some map[string]Bytes
-		if answer(&some) == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			answered++
-			for name, n := range some {
-				total[name] += n
-			}
-		}
-	})
-	return total, answered == len(cluster.Brokers)
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,19 +13,12 @@ import (
 // Storage returns a summary of this broker's partitions. It only names topics that pass sees.
 func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) bool) (out ops.Storage) {
 	sizes := map[string]ops.Bytes{}
-	for t := range s.Topics.Image().Topics() {
-		visible := sees(t.Name)
-		for _, p := range t.Partitions {
-			log, here := logs.Get(cluster.TopicPartition{Topic: t.Name, Partition: p.Index})
-			if !here {
-				continue
-			}
-			size := ops.Bytes(log.Size())
-			if sizes[log.Dir()] += size; visible {
-				out.Add(ops.StoredPartition{Topic: t.Name, Partition: p.Index, Bytes: size}, p.Leader == s.Broker)
-			}
+	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
+		tp, size := log.TopicPartition(), ops.Bytes(log.Size())
+		if sizes[log.Dir()] += size; visible {
+			out.Add(ops.StoredPartition{Topic: tp.Topic, Partition: tp.Partition, Bytes: size}, leads)
 		}
-	}
+	})
 	out.Finish()
 	arriving := map[string]int{}
 	for _, log := range logs.Futures() {
@@ -45,18 +37,28 @@ func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) boo
 }
 
 // LedSizes returns the bytes in the partitions that this broker leads, for the topics with records that pass sees.
-func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) map[string]ops.Bytes {
-	image, sizes := s.Topics.Image(), map[string]ops.Bytes{}
-	for _, log := range logs.Logs() {
-		tp := log.TopicPartition()
-		if size := log.Size(); size > 0 {
-			if p, known := image.Partition(tp); known && p.Leader == s.Broker {
-				sizes[tp.Topic] += ops.Bytes(size)
+func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) ops.TopicSizes {
+	sizes := make(ops.TopicSizes, 0, s.Topics.Image().TopicCount())
+	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
+		if size := log.Size(); size > 0 && leads && visible {
+			sizes = sizes.Add(log.TopicPartition().Topic, ops.Bytes(size))
+		}
+	})
+	return sizes
+}
+
+// eachLog visits the logs of the known partitions, in order. Both lists are sorted, so it needs no lookups.
+func (s *Resources) eachLog(logs *commitlog.Manager, sees func(topic string) bool, visit func(log *commitlog.Log, leads, visible bool)) {
+	left := logs.Logs()
+	for t := range s.Topics.Image().Topics() {
+		visible := sees(t.Name)
+		for ; len(left) > 0 && left[0].TopicPartition().Topic <= t.Name; left = left[1:] {
+			tp := left[0].TopicPartition()
+			if p, known := t.Partition(tp.Partition); known && tp.Topic == t.Name {
+				visit(left[0], p.Leader == s.Broker, visible)
 			}
 		}
 	}
-	maps.DeleteFunc(sizes, func(topic string, _ ops.Bytes) bool { return !sees(topic) })
-	return sizes
 }
 
 // waitingFor returns the partitions that wait for a broker, of the topics that pass sees.

@@ -89,8 +89,8 @@ type countedImage struct {
 // counts is countPartitions with a cache for users who see all topics. Every page of the console needs the result.
 func (s *Resources) counts(sees func(topic string) bool) *ops.PartitionCounts {
 	image := s.Topics.Image()
-	for t := range image.Topics() {
-		if !sees(t.Name) {
+	for _, name := range image.TopicNames() {
+		if !sees(name) {
 			return countPartitions(image, sees)
 		}
 	}
