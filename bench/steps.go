@@ -176,7 +176,7 @@ func (r *runner) stopAll() error {
 	return errors.Join(errs...)
 }
 
-func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 // idle measures a broker with one topic of one record that nobody uses.
 func idle(ctx context.Context, o options, c *column, _ int) error {

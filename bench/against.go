@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// The speed of a virtual machine varies by more than the few percent between two versions of klamm. So both run at the
+// same time, and take turns of some milliseconds.
+const (
+	processPairs = 40
+	turnsOfAPair = 10
+)
+
+// trial is a request that is repeated in one turn.
+type trial struct {
+	name    string
+	request kmsg.Request
+	times   int
+}
+
+func trials() []trial {
+	produce := func(size int) kmsg.Request {
+		req := kmsg.NewPtrProduceRequest()
+		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "first", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: recordBatch(make([]byte, size))}}}}
+		return req
+	}
+	metadata := kmsg.NewPtrMetadataRequest()
+	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: new("first")}}
+	fetch, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	from.PartitionMaxBytes = 1 << 20
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "first", Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+	return []trial{{"produce 64 KiB", produce(64 << 10), 40}, {"fetch 1 MiB", fetch, 10}, {"produce 100 B", produce(100), 60}, {"metadata of a topic", metadata, 60}}
+}
+
+// take returns the time of one request.
+func (t trial) take(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
+	began := time.Now()
+	for range t.times {
+		resp, err := cl.SeedBrokers()[0].Request(ctx, t.request)
+		if err == nil {
+			switch r := resp.(type) {
+			case *kmsg.ProduceResponse:
+				err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
+			case *kmsg.FetchResponse:
+				err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
+			}
+		}
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	return time.Since(began) / time.Duration(t.times), nil
+}
+
+// comparison holds milliseconds by figure: one value for each process of the earlier binary, and of the later one.
+type comparison map[string][2][]float64
+
+func (c comparison) add(figure string, side int, value float64) {
+	both := c[figure]
+	both[side] = append(both[side], value)
+	c[figure] = both
+}
+
+// compare prints the times of two binaries of klamm, and their ratio.
+func compare(ctx context.Context, work string, bins [2]string) error {
+	c := comparison{}
+	for pair := range processPairs {
+		order := []int{pair % 2, 1 - pair%2}
+		for _, side := range order {
+			s, err := startWithRecord(ctx, work, bins[side])
+			if err != nil {
+				return err
+			}
+			c.add("start to first acknowledged record", side, ms(time.Since(s.began)))
+			took, err := s.stop()
+			if err != nil {
+				return err
+			}
+			c.add("SIGTERM to exit", side, ms(took))
+		}
+		if err := c.takeTurns(ctx, work, bins, order); err != nil {
+			return err
+		}
+	}
+	fmt.Println("| | before, ms | after, ms | ratio | its 95 % interval |\n|---|--:|--:|--:|--:|")
+	for _, figure := range slices.Sorted(maps.Keys(c)) {
+		before, after := c[figure][0], c[figure][1]
+		ratios := make([]float64, processPairs)
+		for i := range ratios {
+			ratios[i] = after[i] / before[i]
+		}
+		slices.Sort(ratios)
+		outside := int(processPairs/2 - math.Sqrt(processPairs)) // by the sign test
+		fmt.Printf("| %s | %.3g | %.3g | %.3f | %.3f to %.3f |\n", figure, median(before), median(after), median(ratios), ratios[outside], ratios[processPairs-1-outside])
+	}
+	return nil
+}
+
+func startWithRecord(ctx context.Context, work, bin string) (*server, error) {
+	dir, err := os.MkdirTemp(work, "")
+	if err != nil {
+		return nil, err
+	}
+	s, err := klamm{bin: bin}.start(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := firstRecord(ctx, s.addr); err != nil {
+		_, stopErr := s.stop()
+		return nil, errors.Join(err, stopErr)
+	}
+	return s, nil
+}
+
+// takeTurns measures all trials with one process of each binary.
+func (c comparison) takeTurns(ctx context.Context, work string, bins [2]string, order []int) (err error) {
+	var clients [2]*kgo.Client
+	for _, side := range order {
+		var s *server
+		if s, err = startWithRecord(ctx, work, bins[side]); err != nil {
+			return err
+		}
+		defer func() {
+			_, stopErr := s.stop()
+			err = errors.Join(err, stopErr, os.RemoveAll(s.data))
+		}()
+		if clients[side], err = rawClient(s.addr, kgo.MaxVersions(kversion.V3_0_0())); err != nil { // Fetch has topic names
+			return err
+		}
+		defer clients[side].Close()
+	}
+	for _, t := range trials() {
+		var times [2][]float64
+		for turn := range 2 * turnsOfAPair {
+			side := order[turn%2]
+			took, err := t.take(ctx, clients[side])
+			if err != nil {
+				return err
+			}
+			times[side] = append(times[side], ms(took))
+		}
+		for side := range times {
+			c.add(t.name, side, median(times[side]))
+		}
+	}
+	return nil
+}
