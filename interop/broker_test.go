@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -36,6 +37,9 @@ type broker struct {
 	web  string   // base URL
 
 	space string // network namespace to run in; "" for that of the test
+
+	// wasDeposed is set if this process of Kafka lost the controller role in the middle of a state change.
+	wasDeposed atomic.Bool
 
 	process.Process
 	stdout lines
@@ -125,6 +129,7 @@ func (b *broker) tryStart() error {
 	if err := os.WriteFile(file, []byte(strings.Join(b.conf, "\n")+"\n"), 0o644); err != nil {
 		return err
 	}
+	b.wasDeposed.Store(false)
 	cmd := b.command(file)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -142,6 +147,9 @@ func (b *broker) tryStart() error {
 		var readers sync.WaitGroup
 		readers.Go(func() {
 			b.stderr.read(stderr, func(line string) {
+				if b.jars != "" && strings.Contains(line, "Controller moved to another broker when moving") {
+					b.wasDeposed.Store(true)
+				}
 				if b.jars != "" && kafkaLine.MatchString(line) {
 					close(ready)
 				}

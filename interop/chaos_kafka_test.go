@@ -25,9 +25,13 @@ import (
 func TestChaosBesideKafka(t *testing.T) {
 	c, faults := newMixedTrio(t)
 	c.brokers[1].jars = env(t, "KAFKA_JARS_3_9_1")
-	(&chaos{trio: c, faults: []func(*chaos) string{
+	all := []func(*chaos) string{
 		faults.restart, faults.restart, faults.restart, faults.freeze, faults.freeze, faults.moveController, faults.moveController, faults.exchange,
-	}}).run()
+	}
+	for i, fault := range all {
+		all[i] = faults.unlessDeposed(fault)
+	}
+	(&chaos{trio: c, faults: all}).run()
 }
 
 // Under the same load, three brokers of klamm become Kafka's one by one, and then klamm's again. Each keeps its disk.
@@ -108,6 +112,21 @@ func (f mixedFaults) restart(x *chaos) string {
 	}
 	f.start(x, v)
 	return what + " (" + who + ")"
+}
+
+// unlessDeposed replaces a fault by the restart of a Kafka broker that was deposed in the middle of a state change.
+// That process cannot change the state of any replica when it becomes the controller again (W18 in weak-spots.md).
+func (f mixedFaults) unlessDeposed(fault func(*chaos) string) func(*chaos) string {
+	return func(x *chaos) string {
+		for v, b := range x.brokers {
+			if b.wasDeposed.Load() {
+				what := x.end(v)
+				f.start(x, v)
+				return what + " (Kafka, deposed in the middle of a state change)"
+			}
+		}
+		return fault(x)
+	}
 }
 
 func (f mixedFaults) freeze(x *chaos) string {
