@@ -1,5 +1,6 @@
 # klamm alone in an image, with the roots of public certificate authorities: `docker build -t klamm .`, or `make image`.
-ARG GO=docker.io/library/golang:1.26
+# go.sum pins the modules. Change the release and its digest when `make vulncheck` names a later one.
+ARG GO=docker.io/library/golang:1.26.10@sha256:672c944cfd07599b5f1bb179869270cdc94c6254e41db4d431259693cb286b82
 
 FROM ${GO} AS build
 WORKDIR /src

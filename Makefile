@@ -1,7 +1,7 @@
 # klamm: build, image, test, check, interop, bench. Every target works from a clean checkout.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
+.PHONY: vulncheck attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
 
 STAMP = $(shell test -e .git && git log -1 --format='-X main.stamp=%H,%cI' 2>/dev/null)
 build:
@@ -24,6 +24,10 @@ check:
 	go run $(STATICCHECK) ./... && go run $(STATICCHECK) -tags interop ./interop/...
 	go test ./internal/arch
 	go mod tidy -diff
+
+# Known vulnerabilities in code that klamm calls, with the installed release of Go. VULNDB can be a file:// copy of the database.
+vulncheck:
+	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./cmd/klamm
 
 # The control plane simulated for long: random schedules of SEEDS seeds from FIRST on, and every scenario with every crash,
 # every pair of crashes and every store fault. SCENARIOS=0 leaves the scenarios out (they take most of an hour). A failing seed
