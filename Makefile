@@ -3,6 +3,9 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 .PHONY: vulncheck attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
 
+# Without this, go test tries only a sample of the seeds and cases.
+export KLAMM_TESTS = full
+
 STAMP = $(shell test -e .git && git log -1 --format='-X main.stamp=%H,%cI' 2>/dev/null)
 build:
 	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w $(STAMP)' -o bin/klamm ./cmd/klamm
@@ -13,7 +16,7 @@ image:
 	$(CONTAINER) build -t klamm .
 
 test:
-	go test ./...
+	go test -count=1 ./...
 
 race:
 	go test -race ./...

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,12 +19,14 @@ import (
 
 // TestMain lets scripts run klamm in a separate process.
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "5") // scripts mostly wait; the command line overrides it
 	testscript.Main(m, map[string]func(){"klamm": checkedMain})
 }
 
 // TestSessions runs the sessions in testdata/sessions like a user, with three brokers. Each script has its own topics,
 // because the scripts run at the same time.
 func TestSessions(t *testing.T) {
+	t.Parallel()
 	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
 	testscript.Run(t, testscript.Params{
 		Dir: filepath.Join("testdata", "sessions"),

@@ -26,12 +26,14 @@ import (
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/loglevel"
 	"klamm/internal/node"
+	"klamm/internal/testsize"
 	"klamm/internal/wait"
 )
 
 // The tour runs the commands of testdata/tour.txtar in a pipe, and on terminals of three widths.
 func TestTheTourFitsEveryTerminal(t *testing.T) {
-	for _, columns := range []int{0, 60, 100, 160} {
+	t.Parallel()
+	for _, columns := range testsize.Pick([]int{60}, []int{0, 60, 100, 160}) {
 		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {
 			t.Parallel()
 			cluster, dir := devClusterWithDir(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",

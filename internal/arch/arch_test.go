@@ -36,6 +36,7 @@ var allowedImports = map[string][]string{
 	"wire":              {"budget", "cluster", "klammapi"},
 	"wire/wiretest":     {},
 	"testdisk":          {},
+	"testsize":          {},
 	"config":            {"cluster", "record"},
 	"metadata":          {"cluster", "wire"},
 	"quota":             {},

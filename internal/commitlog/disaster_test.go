@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/testsize"
 	"klamm/internal/vfs"
 )
 
@@ -286,7 +287,7 @@ func TestDisasterFailureOfEveryFileOperation(t *testing.T) {
 			// The process dies, space is found, the disk is mended.
 			h.check(t, fmt.Sprintf("%v at operation %d (%s %s)", errno, at, what.Kind, what.Name), h.acked, disks[0].Clone(), disks[1].Clone())
 			at = first // a failure from an earlier operation on would be the same
-			if testing.Short() {
+			if !testsize.IsFull() {
 				at += 7
 			}
 		}

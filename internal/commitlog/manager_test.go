@@ -17,6 +17,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/config"
+	"klamm/internal/testsize"
 	"klamm/internal/vfs"
 )
 
@@ -322,7 +323,7 @@ func TestR04DeletingUnderLoadFailsNoDir(t *testing.T) {
 	b.open().run()
 	kept := b.log("kept", 0)
 	rounds := 20
-	if testing.Short() {
+	if !testsize.IsFull() {
 		rounds = 5
 	}
 	for round := range rounds {

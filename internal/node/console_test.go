@@ -102,6 +102,7 @@ func TestAReadOnlyConsoleHasNoFormsForChanges(t *testing.T) {
 
 // After a change with a form, the next page shows the result.
 func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
+	t.Parallel()
 	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
 	post := func(path string, form url.Values) string {
 		t.Helper()

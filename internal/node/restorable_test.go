@@ -17,6 +17,7 @@ import (
 
 // Broker 2 is registered like one of Apache Kafka: it has no node below /klamm/brokers.
 func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
+	t.Parallel()
 	s := memstore.New().Client()
 	r := startOn(t, configure(t, t.TempDir(), nil), s)
 	session, err := s.OpenSession(t.Context(), time.Hour)

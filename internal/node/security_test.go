@@ -138,6 +138,7 @@ func TestABrokerServesEachSecurityProtocol(t *testing.T) {
 
 // A broker has three listeners. Users are created and deleted, and access rules decide what they may do.
 func TestUsersAndRulesDecideWhatClientsMayDo(t *testing.T) {
+	t.Parallel()
 	keys, clientTLS := certificate(t)
 	r := start(t, configure(t, t.TempDir(), with(keys, map[string]string{
 		"listeners":                      "SASL_SSL://127.0.0.1:0,BROKERS://127.0.0.1:0,TLS://127.0.0.1:0",
@@ -191,6 +192,7 @@ func TestUsersAndRulesDecideWhatClientsMayDo(t *testing.T) {
 // KIP-48: a token authenticates its owner. A client with too weak an authentication cannot create one, and an expired
 // token is rejected.
 func TestTokensLogTheirOwnerIn(t *testing.T) {
+	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{
 		"listeners":                      "SASL_PLAINTEXT://127.0.0.1:0,OPEN://127.0.0.1:0",
 		"listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,OPEN:PLAINTEXT", "inter.broker.listener.name": "OPEN",

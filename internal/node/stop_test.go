@@ -82,6 +82,7 @@ func (s slowSession) Close(ctx context.Context) error {
 }
 
 func TestTheLogsAreClosedWhileTheRegistrationIsTakenBack(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var mark error
 	store := slowToLeave{memstore.New().Client(), func() { _, mark = os.Stat(filepath.Join(dir, "data", ".kafka_cleanshutdown")) }}

@@ -99,6 +99,7 @@ func TestNobodyPurgesALockedTrash(t *testing.T) {
 
 // The topic that loses its name goes to the trash, so the two can be swapped back.
 func TestADeletedTopicIsSwappedWithTheOneThatTookItsName(t *testing.T) {
+	t.Parallel()
 	c, _ := deletedWithRecords(t, map[string]string{"log.trash.disk.percent": "100"})
 	second, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "t"}, false)
 	if err != nil {

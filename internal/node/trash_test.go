@@ -149,6 +149,7 @@ func TestADeletedTopicWhoseTimeIsOverCannotBeRestored(t *testing.T) {
 
 // The state nodes of a large topic do not fit into the write that restores it.
 func TestALargeTopicIsRestored(t *testing.T) {
+	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.initial.task.delay.ms": "1"}))
 	adm := kadm.NewClient(r.client(t))
 	if _, err := adm.CreateTopic(t.Context(), coord.StatesAtOnce+1, 1, nil, "large"); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/testsize"
 )
 
 // largeBatch builds a batch of records with values of zeros, and a small record at the end.
@@ -131,7 +132,7 @@ func TestADamagedStreamIsRefused(t *testing.T) {
 }
 
 func TestACompactedTopicRefusesBatchesThatItCouldNotClean(t *testing.T) {
-	if testing.Short() {
+	if !testsize.IsFull() {
 		t.Skip("decompresses 256 MiB")
 	}
 	b := NewBuilder(BuilderOptions{Compression: Compression{Codec: Gzip, Level: 1}})

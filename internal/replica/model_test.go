@@ -13,6 +13,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/record"
+	"klamm/internal/testsize"
 )
 
 // readAll reads a whole log's record values.
@@ -273,7 +274,7 @@ func (m *model) check(t *testing.T) {
 
 var (
 	modelSeed  = flag.Uint64("model.seed", 0, "first seed of the replication model")
-	modelSeeds = flag.Uint64("model.seeds", 16, "how many seeds the replication model runs")
+	modelSeeds = flag.Uint64("model.seeds", testsize.Pick[uint64](4, 16), "how many seeds the replication model runs")
 )
 
 // TestNothingAcknowledgedIsLost moves leaders, kills brokers in three ways, cuts them off together with some clients,

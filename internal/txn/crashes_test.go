@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"klamm/internal/testsize"
 )
 
-var pairsFlag = flag.Int("txn.pairs", 100, "pairs of faults for each setup; 0 for all")
+var pairsFlag = flag.Int("txn.pairs", testsize.Pick(20, 100), "pairs of faults for each setup; 0 for all")
 
 // faultPlan selects faults by their position among all faults that could happen in a run.
 type faultPlan struct {

@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/testsize"
 )
 
 var (
-	seedsFlag = flag.Uint64("txn.seeds", 100, "how many random schedules to play")
+	seedsFlag = flag.Uint64("txn.seeds", testsize.Pick[uint64](20, 100), "how many random schedules to play")
 	firstFlag = flag.Uint64("txn.first", 0, "the first seed")
 )
 

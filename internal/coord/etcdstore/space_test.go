@@ -87,49 +87,54 @@ func TestTheNextLogFileNeedsLittleSpace(t *testing.T) {
 
 // A member without space blocks all changes of the cluster's state. Its alarm stayed if the member did not come back.
 func TestTheAlarmOfAMemberThatIsGoneIsShownAndLifted(t *testing.T) {
-	for _, way := range []string{"defragment", "remove", ""} {
-		g := newGroup(t, 3)
-		g.start(0, 1, 2)
-		for _, e := range g.members {
-			if way != "" { // without the leader's own remedy
-				e.unwatch()
-				e.watch.Wait()
+	t.Parallel()
+	for _, way := range []string{"defragment", "remove", "wait"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			g := newGroup(t, 3)
+			g.start(0, 1, 2)
+			for _, e := range g.members {
+				if way != "wait" { // without the leader's own remedy
+					e.unwatch()
+					e.watch.Wait()
+				}
 			}
-		}
-		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(g.members[2].server.MemberID()), Alarm: pb.AlarmType_NOSPACE}
-		g.members[2].unwatch()
-		g.members[2].watch.Wait()
-		if _, err := g.members[2].server.Alarm(t.Context(), alarm); err != nil {
-			t.Fatal(err)
-		}
-		g.stop(2)
-		m := g.membership()
-		members, err := m.List(t.Context())
-		if way != "" && (err != nil || len(members) != 3 || members[0].Full || !members[2].Full) {
-			t.Errorf("members %+v, %v", members, err)
-		}
-		switch way {
-		case "remove":
-			_, err = m.Remove(t.Context(), "3")
-		case "defragment":
-			err = m.Defragment(t.Context())
-		default:
-			for len(g.members[0].server.Alarms()) > 0 && t.Context().Err() == nil {
-				time.Sleep(10 * time.Millisecond)
+			alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(g.members[2].server.MemberID()), Alarm: pb.AlarmType_NOSPACE}
+			g.members[2].unwatch()
+			g.members[2].watch.Wait()
+			if _, err := g.members[2].server.Alarm(t.Context(), alarm); err != nil {
+				t.Fatal(err)
 			}
-		}
-		if err != nil {
-			t.Errorf("%s: %v", way, err)
-		}
-		if _, err := g.members[0].store.Multi(t.Context(), coord.Create("/a", nil)); err != nil {
-			t.Errorf("a change after %s: %v", way, err)
-		}
+			g.stop(2)
+			m := g.membership()
+			members, err := m.List(t.Context())
+			if way != "wait" && (err != nil || len(members) != 3 || members[0].Full || !members[2].Full) {
+				t.Errorf("members %+v, %v", members, err)
+			}
+			switch way {
+			case "remove":
+				_, err = m.Remove(t.Context(), "3")
+			case "defragment":
+				err = m.Defragment(t.Context())
+			default:
+				for len(g.members[0].server.Alarms()) > 0 && t.Context().Err() == nil {
+					time.Sleep(10 * time.Millisecond)
+				}
+			}
+			if err != nil {
+				t.Errorf("%s: %v", way, err)
+			}
+			if _, err := g.members[0].store.Multi(t.Context(), coord.Create("/a", nil)); err != nil {
+				t.Errorf("a change after %s: %v", way, err)
+			}
+		})
 	}
 }
 
 // A member whose disk is full steps aside if the others have space. Nothing blocks the cluster's state, and the
 // sessions, changes and watches of its broker go on. Only one member does so.
 func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
 	leader := g.leader()

@@ -34,7 +34,8 @@ func leaveUnused(t *testing.T, e *Engine) {
 	}
 }
 
-// A member does nothing else while it defragments its database, so the cluster must have all others.
+// A member does nothing else while it defragments its database, so the cluster must have all others. The test runs
+// alone, because the load of others can cause an election, which changes the order.
 func TestMembersAreDefragmentedInTurnAndTheLeaderLast(t *testing.T) {
 	g := newGroup(t, 3)
 	g.unused = 2 << 20
