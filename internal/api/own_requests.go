@@ -14,7 +14,8 @@ type OwnRequest struct {
 	Body []byte // JSON; empty for requests that only read
 	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
 	Sees, Deletes func(topic string) bool
-	SeesCluster   bool // the client may DESCRIBE the cluster
+	SeesGroup     func(group string) bool // reports whether it may DESCRIBE a group
+	SeesCluster   bool                    // the client may DESCRIBE the cluster
 	// SeesChange reports whether the client may see a change of the audit.
 	SeesChange func(*klammapi.Change) bool
 	Alters     func() bool // reports whether it may ALTER the cluster
@@ -44,6 +45,7 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		SeesCluster: h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
 		SeesChange:  func(c *klammapi.Change) bool { return h.seesChange(r, c) },
 		Sees:        func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
+		SeesGroup:   func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) },
 		Deletes:     func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
 		Alters:      func() bool { return h.allowedOnCluster(r, acl.Alter) },
 	})

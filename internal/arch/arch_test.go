@@ -75,7 +75,8 @@ var allowedImports = map[string][]string{
 	"audit":             {"cluster", "klammapi", "loglevel", "metadata", "ops", "record", "topics", "wire"},
 	"trash":             {"cluster", "commitlog", "config", "coord", "group", "klammapi", "metadata", "record", "replica"},
 	"web":               {"cluster", "commitlog", "connlimit", "console", "controller", "controller/driver", "coord", "klammapi", "metadata", "ops", "replica", "security/acl", "wire"},
-	"web/metrics":       {"budget", "cluster", "commitlog", "controller/driver", "coord", "group", "group/coordinator", "metadata", "quota", "replica", "txn", "txn/coordinator", "wire"},
+	"lag":               {"cluster", "commitlog", "group", "metadata", "ops", "wire"},
+	"web/metrics":       {"budget", "cluster", "commitlog", "controller/driver", "coord", "group", "group/coordinator", "lag", "metadata", "quota", "replica", "txn", "txn/coordinator", "wire"},
 	"sim":               {"cluster", "controller"},
 
 	"security/acl":        {},

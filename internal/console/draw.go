@@ -35,7 +35,7 @@ var functions = template.FuncMap{
 	"topicLink": topicAddress, "groupLink": groupAddress, "undo": undoAddress, "typed": ops.Typed, "latest": latest, "figure": figure, "perSecond": func(v any) string { return ops.Bytes(number(v)).String() + "/s" },
 	"count":  func(n any) string { return ops.Count(number(n)).String() },
 	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
-	"rate":   rate, "join": func(s []string) string { return strings.Join(s, ", ") },
+	"rate":   ops.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
 	"clock": func(t time.Time) string { return t.Local().Format("15:04:05") }, "millis": func(t time.Time) string { return t.Local().Format("15:04:05.000") },
 	"when":  when,
 	"ago":   func(now, t time.Time) string { return ops.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
@@ -79,13 +79,6 @@ func number(v any) float64 {
 		return n
 	}
 	panic(fmt.Sprintf("a template counts a %T", v))
-}
-
-func rate(v float64) string {
-	if v > 0 && v < 10 {
-		return fmt.Sprintf("%.1f", v)
-	}
-	return ops.Count(v).String()
 }
 
 // short returns a duration with two digits: "0.4 ms", "12 ms", "1.5 s".
@@ -219,7 +212,7 @@ func unitOf(v float64, unit string) string {
 	if unit == "B/s" {
 		return ops.Bytes(v).String() + "/s"
 	}
-	return strings.TrimSpace(rate(v) + " " + unit)
+	return strings.TrimSpace(ops.Decimal(v) + " " + unit)
 }
 
 // frameOf adds the scale above a chart and the times below it.

@@ -42,17 +42,22 @@ func linked(all []ops.Finding) []Finding {
 	return out
 }
 
-// addTimes sets when the problems began, as far as the controllers remember it.
-func addTimes(all []Finding, members []klammapi.MemberChange, deletions []ops.Deletion) {
+// addTimes sets when the problems began, as far as the brokers remember it.
+func addTimes(all []Finding, members []klammapi.MemberChange, s ops.State, now time.Time) {
 	for i, f := range all {
 		for _, m := range members { // the oldest first
 			if f.Code == "broker-down" && m.Kind == klammapi.Left && f.Subject == fmt.Sprint("broker ", m.Broker) {
 				all[i].Since = m.At
 			}
 		}
-		for _, d := range deletions {
+		for _, d := range s.Deletions {
 			if f.Code == "deletion-waits" && f.Subject == "topic "+d.Topic {
 				all[i].Since = d.QueuedAt
+			}
+		}
+		for _, g := range s.Groups {
+			if f.Code == "group-falls-behind" && g.Falling != nil && strings.TrimPrefix(f.Subject, "group ") == g.Name {
+				all[i].Since = now.Add(-g.Falling.For.Duration()).Truncate(time.Minute)
 			}
 		}
 	}
@@ -60,16 +65,21 @@ func addTimes(all []Finding, members []klammapi.MemberChange, deletions []ops.De
 
 var numbers = []string{"No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"}
 
+// counted returns a number at the start of a sentence, and the words for one or for several behind it.
+func counted(n int, one, several string) string {
+	switch {
+	case n == 1:
+		return "One " + one
+	case n < len(numbers):
+		return numbers[n] + " " + several
+	}
+	return ops.Count(n).String() + " " + several
+}
+
 // headline returns the first sentence of the overview.
 func headline(all []Finding) string {
-	switch n := len(all); {
-	case n == 0:
+	if len(all) == 0 {
 		return "All is well"
-	case n == 1:
-		return "One thing needs you"
-	case n < len(numbers):
-		return numbers[n] + " things need you"
-	default:
-		return fmt.Sprint(n, " things need you")
 	}
+	return counted(len(all), "thing needs you", "things need you")
 }

@@ -25,15 +25,14 @@ type groupsPage struct {
 
 type groupRow struct {
 	ops.Group
-	Trend groupTrend
+	Trend ops.GroupTrend
 	Open  bool
 }
 
 type groupDetail struct {
 	*ops.GroupReport
-	Trend  groupTrend
-	Most   ops.Count // the largest number of records behind in one partition
-	Why    string
+	Since  time.Time    // of the first value of the charts
+	Most   ops.Count    // the largest number of records behind in one partition
 	Spread string       // how the unread records are spread over the partitions
 	Moves  []offsetMove // the latest first
 }
@@ -85,17 +84,9 @@ func (r *request) groupsWith(name string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, behind, idle := r.o.Now(), 0, 0
 	for _, g := range all {
-		if g.Behind > 0 && g.Members == 0 {
-			idle++
-		}
-		row := groupRow{g, trendOf(r.session.history.of(g.Name)), g.Name == name}
-		if falls(row.Trend) {
-			behind++
-		}
 		if strings.Contains(strings.ToLower(g.Name+" "+strings.Join(g.Topics, " ")), strings.ToLower(p.Filter)) {
-			p.Groups = append(p.Groups, row)
+			p.Groups = append(p.Groups, groupRow{Group: g, Open: g.Name == name})
 		}
 	}
 	if p.Sort == "name" {
@@ -103,45 +94,47 @@ func (r *request) groupsWith(name string) (any, error) {
 	} else {
 		slices.SortStableFunc(p.Groups, func(a, b groupRow) int { return cmp.Compare(b.Age, a.Age) })
 	}
-	p.Lead = fmt.Sprintf("%s. %s falling further behind, %d with records to read and no members.", ops.Plural(len(all), "group"), capital(numberWord(behind)), idle)
+	p.Lead = groupsSentence(all)
 	if len(p.Groups) > rowsShown {
 		p.More, p.Groups = len(p.Groups)-rowsShown, p.Groups[:rowsShown]
 	}
-	if open != nil {
-		d := &groupDetail{GroupReport: open, Trend: trendOf(r.session.history.of(name)), Moves: offsetMoves(changes, name, now)}
-		d.Most, d.Why, d.Spread = open.Furthest().Behind, why(open, d.Trend), spread(open)
-		p.Group = d
+	r.addTrends(p.Groups)
+	if now := r.o.Now(); open != nil {
+		p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * ops.TrendEvery),
+			Most: open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes, name, now)}
 	}
 	return p, nil
 }
 
-func numberWord(n int) string {
-	if n == 0 {
-		return "none"
+func (r *request) addTrends(rows []groupRow) {
+	shown := make([]ops.Group, len(rows))
+	for i, row := range rows {
+		shown[i] = row.Group
 	}
-	return strconv.Itoa(n)
+	trends := r.client.Trends(r.part, shown, false)
+	for i, row := range rows {
+		rows[i].Trend = trends[row.Name]
+	}
 }
 
-// A group falls behind if it reads less than this share of the new records, for this number of samples: five minutes.
-const (
-	keepsUp    = 0.9
-	fallsAfter = 10
-)
-
-// falls reports whether a group has read less than was written for some minutes.
-func falls(t groupTrend) bool {
-	n := len(t.Read)
-	if n < fallsAfter || latest(t.Behind) == 0 {
-		return false
+// groupsSentence counts the groups, and those with a problem.
+func groupsSentence(all []ops.Group) string {
+	falling, idle := 0, 0
+	for _, g := range all {
+		if g.Falling != nil {
+			falling++
+		} else if g.Behind > 0 && g.Members == 0 {
+			idle++
+		}
 	}
-	return sum(t.Read[n-fallsAfter:]) < keepsUp*sum(t.Arrive[n-fallsAfter:])
-}
-
-func sum(values []float64) (s float64) {
-	for _, v := range values {
-		s += v
+	text := ops.Plural(len(all), "group") + "."
+	if falling > 0 {
+		text += " " + counted(falling, "falls", "fall") + " further behind."
 	}
-	return s
+	if idle > 0 {
+		text += " " + counted(idle, "has", "have") + " records to read, but no members."
+	}
+	return text
 }
 
 // spread returns how the unread records of a group are spread over its partitions; "" if there are few.
@@ -156,18 +149,6 @@ func spread(g *ops.GroupReport) string {
 		return "spread evenly: no single slow key"
 	}
 	return "some partitions have more than others"
-}
-
-// why returns the likely reason why a group is behind, or "" if there is none.
-func why(g *ops.GroupReport, t groupTrend) string {
-	if why := g.Why(); why != "" || g.Behind == 0 || !falls(t) {
-		return why
-	}
-	read, arrive := sum(t.Read[len(t.Read)-fallsAfter:])/fallsAfter, sum(t.Arrive[len(t.Arrive)-fallsAfter:])/fallsAfter
-	if read < 1 {
-		return fmt.Sprintf("Its members have committed nothing for minutes, while %s records a second arrive. They may be unable to process one record.", rate(arrive))
-	}
-	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %d members to keep up.", rate(read), rate(arrive), int(float64(g.Members)*arrive/read)+1)
 }
 
 // late returns how far a group is behind, in time if that is known, otherwise in records.

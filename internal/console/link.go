@@ -33,7 +33,7 @@ func (l *links) add(se *session, now time.Time) (string, bool) {
 	defer l.mu.Unlock()
 	for key, old := range l.byKey {
 		if now.After(old.until) {
-			old.session.close()
+			old.session.client.Close()
 			delete(l.byKey, key)
 		}
 	}
@@ -58,7 +58,7 @@ func (l *links) take(key string, now time.Time) *session {
 		return nil
 	}
 	if now.After(found.until) {
-		found.session.close()
+		found.session.client.Close()
 		return nil
 	}
 	return found.session
@@ -85,7 +85,7 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 	}
 	key, ok := s.links.add(se, s.o.Now())
 	if !ok {
-		se.close()
+		se.client.Close()
 		http.Error(w, "too many links are open; try again in a minute", http.StatusServiceUnavailable)
 		return
 	}

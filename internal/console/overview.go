@@ -81,7 +81,7 @@ func overview(r *request) (any, error) {
 	p.Partitions = state.Partitions
 	p.Happened = happenings(changes, p.Traffic.members, changesShown)
 	p.Findings = linked(state.Findings())
-	addTimes(p.Findings, p.Traffic.members, state.Deletions)
+	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
 	p.Headline, p.Lead = headline(p.Findings), "Every partition has a leader and all its copies."
 	if p.Partitions.All == 0 && r.session.user != "" {
 		p.Lead = "You see no partitions."

@@ -29,7 +29,6 @@ const (
 type session struct {
 	user    string
 	client  *ops.Client
-	history *history
 	live    livePages
 	records *ops.Timelines
 	pace    movePace
@@ -98,7 +97,7 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 	}
 	client.SetBrokerTimeout(partTimeout)
 	client.ForConsole(refreshEvery / 2)
-	se := &session{user: l.User, client: client, history: newHistory(client, s.o.Now), records: client.NewTimelines()}
+	se := &session{user: l.User, client: client, records: client.NewTimelines()}
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
 	return se, nil
 }
@@ -146,7 +145,6 @@ func (s *sessions) of(r *http.Request) *session {
 		se.mu.Lock()
 		se.mu.used = time.Now()
 		se.mu.Unlock()
-		se.history.wake()
 	}
 	return se
 }
@@ -168,20 +166,15 @@ func (s *sessions) end(key string) {
 	delete(s.mu.byKey, key)
 	s.mu.Unlock()
 	if se != nil {
-		se.close()
+		se.client.Close()
 	}
-}
-
-func (se *session) close() {
-	se.history.stop()
-	se.client.Close()
 }
 
 // endAll ends all sessions, and their open pages.
 func (s *sessions) endAll() {
 	close(s.done)
 	for _, se := range s.expired(func(*session) bool { return true }) {
-		se.close()
+		se.client.Close()
 	}
 }
 
@@ -192,7 +185,7 @@ func (s *sessions) endOld(now time.Time) {
 		defer se.mu.Unlock()
 		return now.Sub(se.mu.began) > sessionLife || now.Sub(se.mu.used) > idleLife
 	}) {
-		se.close()
+		se.client.Close()
 	}
 }
 
@@ -290,7 +283,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 func (s *Server) enter(w http.ResponseWriter, r *http.Request, se *session) error {
 	key, err := s.sessions.add(se)
 	if err != nil {
-		se.close()
+		se.client.Close()
 		return err
 	}
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: key, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil, MaxAge: int(sessionLife / time.Second)})

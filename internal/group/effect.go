@@ -152,7 +152,10 @@ type (
 	}
 
 	// Overview is one group of a ListResult.
-	Overview struct{ Group, ProtocolType, State string }
+	Overview struct {
+		Group, ProtocolType, State string
+		Generation                 int32
+	}
 
 	// DeleteOffsetsResult is the result of DeleteOffsets. Errs is parallel to the partitions of the request.
 	DeleteOffsetsResult struct {

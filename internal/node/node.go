@@ -31,6 +31,7 @@ import (
 	"klamm/internal/group"
 	"klamm/internal/group/coordinator"
 	"klamm/internal/klammapi"
+	"klamm/internal/lag"
 	"klamm/internal/lifecycle"
 	"klamm/internal/loglevel"
 	"klamm/internal/metadata"
@@ -155,6 +156,7 @@ type service struct {
 	resources *web.Resources
 	audit     *audit.Audit
 	history   *web.History
+	trends    *lag.History
 	table     *wire.APITable
 	handlers  *api.Handlers
 	server    *wire.Server
@@ -358,7 +360,8 @@ func (b *broker) buildHandlers(context.Context) error {
 		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
 	})
 	b.history = web.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
-	own := &ownRequests{audit: b.audit, history: b.history, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
+	b.trends = lag.NewHistory(b.lagReader())
+	own := &ownRequests{audit: b.audit, history: b.history, trends: b.trends, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
 		rules: b.access.rules, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
@@ -461,6 +464,7 @@ func (b *broker) serve(context.Context) error {
 	b.parts.start("deleted topics", b.trash.Run)
 	b.parts.start("audit", b.audit.Run)
 	b.parts.start("history", b.history.Run)
+	b.parts.start("history of groups", b.trends.Run)
 	return b.startWeb()
 }
 

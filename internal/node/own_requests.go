@@ -15,6 +15,7 @@ import (
 	"klamm/internal/commitlog"
 	"klamm/internal/controller/driver"
 	"klamm/internal/klammapi"
+	"klamm/internal/lag"
 	"klamm/internal/loglevel"
 	"klamm/internal/ops"
 	"klamm/internal/quota"
@@ -30,6 +31,7 @@ import (
 type ownRequests struct {
 	audit       *audit.Audit
 	history     *web.History
+	trends      *lag.History
 	logs        *commitlog.Manager
 	trash       *trash.Trash
 	controller  *driver.Driver
@@ -80,6 +82,8 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		h := o.history.Report(r.Sees)
 		h.Members = o.controller.MemberChanges()
 		return klammapi.Answer(h, nil)
+	case r.Path == "/trends":
+		return klammapi.Answer(o.groupTrends(r))
 	case r.Path == "/quotas":
 		return klammapi.Answer(o.quotaUses(), nil)
 	case r.Path == "/held":
@@ -108,6 +112,14 @@ func (o *ownRequests) ruleUses(body []byte) (ops.RuleUses, error) {
 	var rule acl.Binding
 	err := json.Unmarshal(body, &rule)
 	return ops.RuleUses{Ago: o.rules.Uses(rule), Known: time.Since(o.started)}, err
+}
+
+func (o *ownRequests) groupTrends(r api.OwnRequest) (map[string]ops.GroupTrend, error) {
+	var q ops.TrendQuery
+	if err := json.Unmarshal(r.Body, &q); err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field groups"}
+	}
+	return o.trends.Trends(q, r.SeesGroup, r.Sees), nil
 }
 
 // heldTopics returns the topics that keep all their records and pass sees.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"klamm/internal/lag"
 	"klamm/internal/lifecycle"
 	"klamm/internal/ops"
 	"klamm/internal/web"
@@ -152,6 +153,10 @@ func (b *broker) databaseFile() func() metrics.Database {
 
 func (b *broker) stateIsFull() bool { return b.coordination.Full != nil && b.coordination.Full() }
 
+func (b *broker) lagReader() lag.Reader {
+	return lag.Reader{Groups: b.groups, Logs: b.logs, Topics: b.cache, Dial: b.dialBroker}
+}
+
 // metrics returns the metrics of all parts for /metrics.
 func (b *broker) metrics() prometheus.Gatherer {
 	sources := []metrics.Source{
@@ -164,8 +169,7 @@ func (b *broker) metrics() prometheus.Gatherer {
 		metrics.Partitions(metrics.PartitionOptions{Broker: b.cfg.ID, Topics: b.cache, Logs: b.logs,
 			MinISR: func(topic string) int { return b.dynamic.LogConfig(topic).MinInSyncReplicas }}),
 		metrics.Groups(b.groups),
-		metrics.Lag(metrics.LagOptions{Groups: b.groups, Logs: b.logs, Topics: b.cache,
-			Dial: b.dialBroker}),
+		metrics.Lag(b.lagReader()),
 		metrics.Transactions(b.txns),
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.FetchSessions(b.handlers.FetchSessions),

@@ -122,14 +122,27 @@ func (s State) Findings() []Finding {
 				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends, Next: "klamm deletion why " + d.Topic})
 		}
 	}
+	out = append(out, s.groupFindings()...)
+	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(a.Severity, b.Severity) }) // "error" comes before "warning"
+	return out
+}
+
+func (s State) groupFindings() (out []Finding) {
 	for _, g := range s.Groups {
 		if g.Members == 0 && g.Behind > manyBehind {
 			out = append(out, Finding{Code: "group-without-members", Severity: SeverityWarning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s has no members.", g.Name),
 				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, strings.Join(g.Topics, ", ")), Ends: "It ends when the group's consumers run again, or the group is deleted.",
 				Next: "klamm group show " + g.Name})
 		}
+		if f := g.Falling; f != nil {
+			behind := Plural(int(g.Behind), "record")
+			if g.Age > 0 {
+				behind = g.Age.String()
+			}
+			out = append(out, Finding{Code: "group-falls-behind", Severity: SeverityWarning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s is %s behind, and falling further.", g.Name, behind),
+				Means: f.Why(g.Members), Ends: "It ends when the group reads faster, or when fewer records arrive.", Next: "klamm group show " + g.Name})
+		}
 	}
-	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(a.Severity, b.Severity) }) // "error" comes before "warning"
 	return out
 }
 

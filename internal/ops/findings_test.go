@@ -32,6 +32,8 @@ func TestFindingsSayWhatNeedsAPerson(t *testing.T) {
 		"a broker is stuck": {brokers: []Broker{up(1), {ID: 2, Address: "b", Bytes: -1, Free: -1, Silent: true}}, want: []string{"Broker 2 does not answer."}},
 		"a full disk":       {brokers: []Broker{{ID: 1, Controller: true, Address: "b", Bytes: 95, Free: 5}}, want: []string{"Broker 1 has only 5 B left on its disks."}},
 		"a group of nobody": {brokers: []Broker{up(1)}, groups: []Group{{Name: "g", Behind: 20_000}}, want: []string{"Group g has no members."}},
+		"a slow group": {brokers: []Broker{up(1)}, groups: []Group{{Name: "g", Behind: 900, Age: 180_000, Members: 2, Falling: &Falling{Read: 1, Arrive: 4}}},
+			want: []string{"Group g is 3 min behind, and falling further."}},
 		"the trash is about to give way": {brokers: []Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100}},
 			trash: []DeletedTopic{{Topic: "new", DeletedAt: time.Unix(9, 0), On: map[int32]Bytes{1: 5}}, {Topic: "old", DeletedAt: time.Unix(5, 0), On: map[int32]Bytes{1: 5}}},
 			want:  []string{"The disks of broker 1 are 82 % full: deleted topics are removed from 85 % on."}},

@@ -29,6 +29,8 @@ type Group struct {
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
 	Next Count `json:"next"`
 	End  Count `json:"end"`
+	// Falling is nil unless the group has members that fall behind.
+	Falling *Falling `json:"falling,omitempty"`
 }
 
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
@@ -58,6 +60,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 		}
 		groups = append(groups, g)
 	}
+	c.addFalling(ctx, groups)
 	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(b.Behind, a.Behind) })
 	return groups, nil
 }
@@ -73,6 +76,7 @@ type GroupReport struct {
 	Age         Age           `json:"ageMs,omitempty"` // of the oldest unread record
 	Offsets     []GroupOffset `json:"offsets"`
 	Consumers   []Member      `json:"-"`
+	Trend       GroupTrend    `json:"-"`
 }
 
 // Member is a member of a group.
@@ -158,6 +162,7 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 		r.Behind, r.Age = r.Behind+max(o.Behind, 0), max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
+	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
 	return r, nil
 }
 
@@ -171,17 +176,19 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 	return most
 }
 
-// Why returns the likely reason why the group is behind, or "" if its present state shows none.
+// Why returns the likely reason why the group is behind, or "" if there is no sign of one.
 func (g *GroupReport) Why() string {
 	switch most := g.Furthest(); {
 	case g.Behind == 0:
 		return ""
 	case g.Members == 0:
 		return "It has no members. Start its consumers."
-	case strings.Contains(g.State, "rebalance"):
+	case strings.Contains(g.State, "rebalance") && g.Trend.Falling == nil:
 		return "Its members are being assigned new partitions. They continue in a moment."
 	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
 		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
+	case g.Trend.Falling != nil:
+		return g.Trend.Falling.Why(g.Members)
 	}
 	return ""
 }

@@ -2,22 +2,16 @@ package metrics
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/group"
-	"klamm/internal/group/coordinator"
-	"klamm/internal/metadata"
-	"klamm/internal/wire"
+	"klamm/internal/lag"
 )
 
 const (
 	lagFresh   = 10 * time.Second // figures of this age are shown again
-	lagTimeout = 2 * time.Second  // for all groups together
 	groupsSeen = 2000             // groups that get metrics
 )
 
@@ -30,25 +24,16 @@ type groupLag struct {
 	age   time.Duration // since the next record was written
 }
 
-// LagOptions are the places where Lag reads offsets.
-type LagOptions struct {
-	Groups *coordinator.Coordinator
-	Logs   *commitlog.Manager
-	Topics *metadata.Cache
-	// Dial connects to the leader of a partition that has no replica here.
-	Dial func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
-}
-
 // Lag covers the lag of the groups that are coordinated here.
-func Lag(o LagOptions) Source {
-	l := &lagReader{LagOptions: o}
+func Lag(offsets lag.Reader) Source {
+	l := &lagReader{offsets: offsets}
 	return func(e emitter) { e.lag(l.lags()) }
 }
 
 // lagReader computes the lag of groups when the metrics are read, and at most every ten seconds.
 type lagReader struct {
-	LagOptions
-	mu struct {
+	offsets lag.Reader
+	mu      struct {
 		sync.Mutex
 		read time.Time
 		last []groupLag
@@ -62,10 +47,12 @@ func (l *lagReader) lags() []groupLag {
 	if !l.mu.read.IsZero() && time.Since(l.mu.read) < lagFresh {
 		return l.mu.last
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lagTimeout)
-	defer cancel()
-	lags := l.committed(ctx)
-	l.fillEnds(ctx, lags)
+	var lags []groupLag
+	for _, g := range l.offsets.Read(context.Background(), groupsSeen, math.MaxInt) {
+		for _, o := range g.Offsets {
+			lags = append(lags, groupLag{group: g.Name, tp: o.TopicPartition, next: o.Next, end: o.End})
+		}
+	}
 	l.mu.read, l.mu.last = time.Now(), lags
 	l.fillAges(lags, l.mu.read)
 	return lags
@@ -90,100 +77,6 @@ func (l *lagReader) fillAges(lags []groupLag, now time.Time) {
 		g.age = l.mu.ends.behind(g.tp, g.next, g.end, now)
 	}
 	l.mu.ends.forget(read)
-}
-
-// committed returns the committed offsets of the groups that are coordinated here.
-func (l *lagReader) committed(ctx context.Context) []groupLag {
-	listed := make(chan group.ListResult, 1)
-	l.Groups.List(nil, func(r group.ListResult) { listed <- r })
-	var all group.ListResult
-	select {
-	case all = <-listed:
-	case <-ctx.Done():
-		return nil
-	}
-	if len(all.Groups) > groupsSeen {
-		all.Groups = all.Groups[:groupsSeen]
-	}
-	type answer struct {
-		group string
-		res   group.FetchOffsetsResult
-	}
-	answers := make(chan answer, len(all.Groups))
-	for _, g := range all.Groups {
-		l.Groups.Ask("", group.FetchOffsets{Group: g.Group, All: true}, func(v any) {
-			res, _ := v.(group.FetchOffsetsResult) // an error of another kind has no offsets
-			answers <- answer{g.Group, res}
-		})
-	}
-	var out []groupLag
-	for range all.Groups {
-		select {
-		case a := <-answers:
-			for _, o := range a.res.Offsets {
-				if o.Err == cluster.None && o.Offset >= 0 {
-					out = append(out, groupLag{group: a.group, tp: o.TopicPartition, next: o.Offset, end: -1})
-				}
-			}
-		case <-ctx.Done():
-			return out
-		}
-	}
-	return out
-}
-
-// fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader.
-func (l *lagReader) fillEnds(ctx context.Context, lags []groupLag) {
-	ends := map[cluster.TopicPartition]int64{}
-	elsewhere := map[cluster.BrokerID][]cluster.TopicPartition{}
-	image := l.Topics.Image()
-	for _, lag := range lags {
-		if _, known := ends[lag.tp]; known {
-			continue
-		}
-		ends[lag.tp] = -1
-		if log, ok := l.Logs.Get(lag.tp); ok {
-			ends[lag.tp] = log.HighWatermark()
-		} else if p, ok := image.Partition(lag.tp); ok && p.Leader != cluster.NoBroker {
-			elsewhere[p.Leader] = append(elsewhere[p.Leader], lag.tp)
-		}
-	}
-	for leader, partitions := range elsewhere {
-		l.askLeader(ctx, leader, partitions, ends)
-	}
-	for i := range lags {
-		lags[i].end = ends[lags[i].tp]
-	}
-}
-
-// askLeader reads end offsets from another broker. Partitions without an answer keep -1.
-func (l *lagReader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition, ends map[cluster.TopicPartition]int64) {
-	conn, err := l.Dial(ctx, leader)
-	if err != nil {
-		return
-	}
-	defer func() { _ = conn.Close() }() // only read from
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 2, -1 // every broker of a cluster knows version 2
-	var topics cluster.Grouped[kmsg.ListOffsetsRequestTopic]
-	for _, tp := range partitions {
-		t := topics.Topic(tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = tp.Partition, -1
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = topics.Topics
-	resp, err := conn.Request(ctx, req)
-	if err != nil {
-		return
-	}
-	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				ends[cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
-			}
-		}
-	}
 }
 
 // lag uses the names of kafka_exporter, for which dashboards of consumer groups are made.

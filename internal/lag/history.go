@@ -1,0 +1,83 @@
+package lag
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/ops"
+)
+
+// Limits of a History. Groups beyond them have none.
+const (
+	groupsKept  = 500
+	offsetsRead = 50_000 // for each sample
+)
+
+// History keeps the progress of groups in the last hour, so that the console has charts when it is opened. It is safe
+// for concurrent use.
+type History struct {
+	read func(context.Context) []Group
+	mu   struct {
+		sync.Mutex
+		groups map[string]*progress
+	}
+}
+
+// NewHistory returns an empty History.
+func NewHistory(r Reader) *History {
+	return &History{read: func(ctx context.Context) []Group { return r.Read(ctx, groupsKept, offsetsRead) }}
+}
+
+// Run takes samples until ctx ends.
+func (h *History) Run(ctx context.Context) error {
+	tick := time.NewTicker(ops.TrendEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			h.add(h.read(ctx))
+		}
+	}
+}
+
+// add records the present state of all groups, and forgets the groups that are no longer coordinated here.
+func (h *History) add(groups []Group) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	present := make(map[string]*progress, len(groups))
+	for _, g := range groups {
+		p := h.mu.groups[g.Name]
+		if p == nil {
+			p = &progress{}
+		}
+		p.add(g)
+		present[g.Name] = p
+	}
+	h.mu.groups = present
+}
+
+// Trends returns the groups of a query, and all groups that fall behind. The figures add up all topics of a group, so
+// the client must see the group and each of them.
+func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]ops.GroupTrend {
+	slices.Sort(q.Groups)
+	isHidden := func(topic string) bool { return !seesTopic(topic) }
+	out := map[string]ops.GroupTrend{}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, p := range h.mu.groups {
+		_, asked := slices.BinarySearch(q.Groups, name)
+		if !asked && p.falling == nil || !seesGroup(name) || slices.ContainsFunc(p.topics, isHidden) {
+			continue
+		}
+		t := ops.GroupTrend{Falling: p.falling}
+		if asked {
+			t.Behind, t.Read, t.Arrive = p.series(q.Rates)
+		}
+		out[name] = t
+	}
+	return out
+}

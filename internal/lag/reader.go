@@ -1,0 +1,147 @@
+// Package lag measures how far the groups that this broker coordinates are behind, now and in the last hour.
+package lag
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/cluster"
+	"klamm/internal/commitlog"
+	"klamm/internal/group"
+	"klamm/internal/metadata"
+	"klamm/internal/wire"
+)
+
+// readTimeout limits Read for all groups together.
+const readTimeout = 2 * time.Second
+
+// Coordinator is the part of the group coordinator that Reader uses.
+type Coordinator interface {
+	List(states []string, done func(group.ListResult))
+	Ask(client string, r group.Request, done func(any))
+}
+
+// Reader reads the offsets of groups and the ends of their partitions.
+type Reader struct {
+	Groups Coordinator
+	Logs   *commitlog.Manager
+	Topics *metadata.Cache
+	// Dial connects to the leader of a partition that has no replica here.
+	Dial func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+}
+
+// Group is a group with committed offsets.
+type Group struct {
+	Name       string
+	Generation int32
+	Offsets    []Offset
+}
+
+// Offset is the position of a group in one partition.
+type Offset struct {
+	cluster.TopicPartition
+	Next int64 // committed
+	End  int64 // -1 if unknown
+}
+
+// Read returns at most groupsMax groups, by name. It skips groups whose offsets would exceed offsetsMax in all.
+func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	listed := await(ctx, func(done func(group.ListResult)) { r.Groups.List(nil, done) })
+	var groups []Group
+	for _, g := range listed.Groups {
+		if len(groups) == groupsMax || ctx.Err() != nil {
+			break
+		}
+		if offsets := r.committed(ctx, g.Group); len(offsets) > 0 && len(offsets) <= offsetsMax {
+			groups = append(groups, Group{g.Group, g.Generation, offsets})
+			offsetsMax -= len(offsets)
+		}
+	}
+	r.fillEnds(ctx, groups)
+	return groups
+}
+
+// await returns the answer to a request, or the zero value if ctx ends first.
+func await[T any](ctx context.Context, ask func(done func(T))) (answer T) {
+	answered := make(chan T, 1)
+	ask(func(v T) { answered <- v })
+	select {
+	case answer = <-answered:
+	case <-ctx.Done():
+	}
+	return answer
+}
+
+func (r Reader) committed(ctx context.Context, name string) (out []Offset) {
+	answer := await(ctx, func(done func(any)) { r.Groups.Ask("", group.FetchOffsets{Group: name, All: true}, done) })
+	result, _ := answer.(group.FetchOffsetsResult) // an error of another kind has no offsets
+	for _, o := range result.Offsets {
+		if o.Err == cluster.None && o.Offset >= 0 {
+			out = append(out, Offset{o.TopicPartition, o.Offset, -1})
+		}
+	}
+	return out
+}
+
+// fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader.
+func (r Reader) fillEnds(ctx context.Context, groups []Group) {
+	ends := map[cluster.TopicPartition]int64{}
+	elsewhere := map[cluster.BrokerID][]cluster.TopicPartition{}
+	image := r.Topics.Image()
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			tp := o.TopicPartition
+			if _, known := ends[tp]; known {
+				continue
+			}
+			ends[tp] = -1
+			if log, ok := r.Logs.Get(tp); ok {
+				ends[tp] = log.HighWatermark()
+			} else if p, ok := image.Partition(tp); ok && p.Leader != cluster.NoBroker {
+				elsewhere[p.Leader] = append(elsewhere[p.Leader], tp)
+			}
+		}
+	}
+	for leader, partitions := range elsewhere {
+		r.askLeader(ctx, leader, partitions, ends)
+	}
+	for _, g := range groups {
+		for i, o := range g.Offsets {
+			g.Offsets[i].End = ends[o.TopicPartition]
+		}
+	}
+}
+
+// askLeader reads end offsets from another broker. Partitions without an answer keep -1.
+func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition, ends map[cluster.TopicPartition]int64) {
+	conn, err := r.Dial(ctx, leader)
+	if err != nil {
+		return
+	}
+	defer func() { _ = conn.Close() }() // only read from
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = 2, -1 // every broker of a cluster knows version 2
+	var topics cluster.Grouped[kmsg.ListOffsetsRequestTopic]
+	for _, tp := range partitions {
+		t := topics.Topic(tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = tp.Partition, -1
+		t.Partitions = append(t.Partitions, p)
+	}
+	req.Topics = topics.Topics
+	resp, err := conn.Request(ctx, req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				ends[cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			}
+		}
+	}
+}

@@ -1,0 +1,19 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTheReasonForALagFollowsTheLastMinutes(t *testing.T) {
+	for want, f := range map[string]*Falling{
+		"read 310 records a second; 1,240 arrive. At their pace it takes 8 members": {Read: 310, Arrive: 1240},
+		"committed nothing for five minutes, while 0.1 records a second arrive":     {Arrive: 0.02},
+		"rebalanced 4 times in ten minutes":                                         {Arrive: 5, Rebalances: 4},
+	} {
+		g := &GroupReport{Members: 2, Behind: 900, State: "stable", Trend: GroupTrend{Falling: f}}
+		if got := g.Why(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
