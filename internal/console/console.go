@@ -242,6 +242,22 @@ func (f *frame) Health() string {
 	return ""
 }
 
+// Brokers returns the number of brokers, and how many of them are up if some with copies are away.
+func (f *frame) Brokers() string {
+	up, all := len(f.Cluster.Brokers), len(f.Cluster.Brokers)
+	if f.counts != nil {
+		for id := range f.counts.Brokers {
+			if !slices.Contains(f.Cluster.Brokers, id) {
+				all++
+			}
+		}
+	}
+	if up < all {
+		return fmt.Sprintf("%d of %d brokers up", up, all)
+	}
+	return ops.Plural(all, "broker")
+}
+
 // Needs returns why the user cannot make a change that needs an operation on a topic, or "".
 func (f *frame) Needs(t *ops.TopicReport, operation string) string {
 	switch {

@@ -19,9 +19,9 @@ type controllerView struct {
 	Most, Longest time.Duration // of an event, with and without its waiting time
 	Half          time.Duration // median
 	MostWaited    time.Duration
-	Took          []float64 // milliseconds of the events, oldest first
-	Waited        []float64
-	PerWrite      []float64 // milliseconds for each operation of the store
+	Took          []moment // milliseconds of the events, oldest first
+	Waited        []moment
+	PerWrite      []moment  // milliseconds for each operation of the store
 	Since         time.Time // of the first event
 	Partitions    *ops.PartitionCounts
 	Leaders       []leaderRow
@@ -78,10 +78,10 @@ func (p *controllerView) measure() {
 		p.Most = max(p.Most, e.Waited+e.Worked)
 		p.MostWaited = max(p.MostWaited, e.Waited)
 		took = append(took, e.Worked)
-		p.Took = append(p.Took, milliseconds(e.Worked))
-		p.Waited = append(p.Waited, milliseconds(e.Waited))
+		p.Took = append(p.Took, moment{e.At, milliseconds(e.Worked)})
+		p.Waited = append(p.Waited, moment{e.At, milliseconds(e.Waited)})
 		if e.Writes > 0 {
-			p.PerWrite = append(p.PerWrite, milliseconds(e.Worked)/float64(e.Writes))
+			p.PerWrite = append(p.PerWrite, moment{e.At, milliseconds(e.Worked) / float64(e.Writes)})
 		}
 	}
 	if len(took) > 0 {

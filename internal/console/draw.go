@@ -212,7 +212,7 @@ func unitOf(v float64, unit string) string {
 	if unit == "B/s" {
 		return ops.Bytes(v).String() + "/s"
 	}
-	return strings.TrimSpace(ops.Decimal(v) + " " + unit)
+	return strings.TrimSpace(strings.TrimSuffix(ops.Decimal(v), ".0") + " " + unit)
 }
 
 // frameOf adds the scale above a chart and the times below it.
@@ -263,20 +263,41 @@ func lines(a, b []float64, since time.Time, colorA, colorB, unit, label string) 
 	return frameOf(out.String(), top, since, unit, label, unitOf(latest(a), unit), x)
 }
 
-// bars draws single events. The oldest is first.
-func bars(values []float64, since time.Time, unit, label string) template.HTML {
-	if len(values) == 0 {
+// moment is the value of a single event.
+type moment struct {
+	at    time.Time
+	value float64
+}
+
+// eventSlots is the number of bars for events.
+const eventSlots = 50
+
+// slotsOf divides a time span evenly, and returns the largest value in each part; -1 for a part without events.
+func slotsOf(events []moment, since, now time.Time) []float64 {
+	slots := slices.Repeat([]float64{-1}, eventSlots)
+	for _, e := range events {
+		i := min(max(int(float64(e.at.Sub(since))/float64(max(now.Sub(since), 1))*eventSlots), 0), eventSlots-1)
+		slots[i] = max(slots[i], e.value)
+	}
+	return slots
+}
+
+// bars draws single events at their times. The oldest is first.
+func bars(events []moment, since time.Time, unit, label string) template.HTML {
+	if len(events) == 0 {
 		return noChart
 	}
-	v := thinned(values)
+	const width = float64(chartWidth) / eventSlots
+	v := slotsOf(events, since, time.Now())
 	top := nice(slices.Max(v))
-	width := float64(chartWidth) / float64(max(len(v), 30))
 	var out strings.Builder
 	for i, x := range v {
-		h := max(x/top*chartHeight, 1)
-		fmt.Fprintf(&out, `<rect class="c1" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, float64(i)*width, chartHeight-h, width*.75, h)
+		if v[i] = max(x, 0); x >= 0 {
+			h := max(x/top*chartHeight, 1)
+			fmt.Fprintf(&out, `<rect class="c1" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, float64(i)*width, chartHeight-h, width*.75, h)
+		}
 	}
-	return frameOf(out.String(), top, since, unit, label, unitOf(latest(values), unit), v)
+	return frameOf(out.String(), top, since, unit, label, unitOf(events[len(events)-1].value, unit), v)
 }
 
 // spark draws a small chart without a scale, for the row of a table.

@@ -79,6 +79,9 @@ func overview(r *request) (any, error) {
 		p.Busiest[i].Behind = behind[t.Name]
 	}
 	p.Partitions = state.Partitions
+	if n := len(p.Traffic.Behind); n > 0 { // the last sample can be 20 seconds older than the number above the chart
+		p.Traffic.Behind[n-1] = float64(p.Partitions.NotInSync)
+	}
 	p.Happened = happenings(changes, p.Traffic.members, changesShown)
 	p.Findings = linked(state.Findings())
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())

@@ -337,11 +337,17 @@ func (p topicPage) Tail() string {
 // timeForm is the form of times in addresses and in inputs.
 const timeForm = "2006-01-02T15:04"
 
+// barsMin keeps the bars of a chart narrow.
+const barsMin = 30
+
 // drawRecords draws the number of records by time. Each bar is a link to the records from its time on.
 func drawRecords(p topicPage) template.HTML {
-	t := p.Timeline
+	t := *p.Timeline
+	if missing := barsMin - len(t.Records); missing > 0 { // a young topic
+		t.From, t.Records = t.From.Add(-time.Duration(missing)*t.Step), append(make([]int64, missing), t.Records...)
+	}
 	most := nice(float64(slices.Max(t.Records)))
-	width := float64(chartWidth) / float64(max(len(t.Records), 30))
+	width := float64(chartWidth) / float64(len(t.Records))
 	var bars, values strings.Builder
 	for i, n := range t.Records {
 		at := t.From.Add(time.Duration(i) * t.Step).Local()
@@ -365,12 +371,8 @@ func drawRecords(p topicPage) template.HTML {
 	if t.Step >= time.Hour {
 		form = "2 Jan"
 	}
-	now := ""
-	if len(t.Records) >= 30 {
-		now = "now"
-	}
-	return template.HTML(fmt.Sprintf(`<figure class="hour records" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="group" aria-label="Records by time"><path class="gridline" d="M0 0H%d M0 %d H%d"/>%s</svg><figcaption><span>%s</span><span>%s</span><span>%s</span></figcaption></figure>`,
-		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.Local().Format(form), middle.Local().Format(form), now))
+	return template.HTML(fmt.Sprintf(`<figure class="hour records" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="group" aria-label="Records by time"><path class="gridline" d="M0 0H%d M0 %d H%d"/>%s</svg><figcaption><span>%s</span><span>%s</span><span>now</span></figcaption></figure>`,
+		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.Local().Format(form), middle.Local().Format(form)))
 }
 
 // cut returns valid text of at most n characters.
