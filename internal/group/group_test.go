@@ -74,3 +74,20 @@ func TestAListMayNameManyStates(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 }
+
+// A timer that is due at once would keep the shard from all requests until the member's session ends.
+func TestAGroupWithoutARebalanceTimeoutDoesNotKeepItsCoordinatorBusy(t *testing.T) {
+	s := newScript(t)
+	s.step(Loaded{})
+	join := Join{Token: 1, Group: "g", InstanceID: "i", NewMemberID: "static", SessionTimeoutMs: 1_000_000, ProtocolType: "t", Protocols: []Protocol{{Name: "p"}}}
+	s.ask(1, "join", join)
+	join.Token, join.InstanceID, join.NewMemberID, join.RebalanceTimeoutMs = 2, "", "dynamic", 60_000
+	s.ask(2, "join", join)
+	s.advance(3000)
+	s.ask(3, "leave", Leave{Token: 3, Group: "g", Members: []MemberIdentity{{MemberID: "dynamic"}}})
+	timer := Timer{Kind: TimerJoin, Group: "g"}
+	s.step(TimerFired{timer})
+	if g := s.core.groups["g"]; g.state != PreparingRebalance || s.timers[timer] < s.now+1000 {
+		t.Errorf("the group is %v, and its timer fires again after %d ms", g.state, s.timers[timer]-s.now)
+	}
+}

@@ -303,6 +303,10 @@ func (c *Core) joinTimer(g *group) {
 	c.completeJoin(g)
 }
 
+// rejoinWaitMinMs is the shortest time between two checks whether static members have rejoined. Members choose their
+// rebalance timeout. With 0, the timer would fire again and again, and the coordinator would serve no request.
+const rejoinWaitMinMs = 1000
+
 // completeJoin starts the next generation with the members that have joined (Kafka: onCompleteJoin).
 func (c *Core) completeJoin(g *group) {
 	for _, m := range g.inOrder() {
@@ -313,7 +317,7 @@ func (c *Core) completeJoin(g *group) {
 	g.initialDelay = false
 	if len(g.members) > 0 && !g.electJoinedLeader() {
 		// Only static members are left, and none has rejoined. Give them another rebalance timeout.
-		g.joinDeadline = c.now + Time(g.rebalanceTimeout())
+		g.joinDeadline = c.now + Time(max(g.rebalanceTimeout(), rejoinWaitMinMs))
 		c.startTimer(Timer{TimerJoin, g.id, ""}, g.joinDeadline)
 		return
 	}
