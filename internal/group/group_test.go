@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/cluster"
 )
 
 func TestCommonProtocolsAreThoseOfAllMembers(t *testing.T) {
@@ -89,5 +92,30 @@ func TestAGroupWithoutARebalanceTimeoutDoesNotKeepItsCoordinatorBusy(t *testing.
 	s.step(TimerFired{timer})
 	if g := s.core.groups["g"]; g.state != PreparingRebalance || s.timers[timer] < s.now+1000 {
 		t.Errorf("the group is %v, and its timer fires again after %d ms", g.state, s.timers[timer]-s.now)
+	}
+}
+
+// The record of each entry has the group's name, and each entry of a transaction is compared with the others.
+func TestARepeatedPartitionIsCommittedOnce(t *testing.T) {
+	for _, txn := range []*Producer{nil, {ID: 7}} {
+		s := newScript(t)
+		s.step(Loaded{})
+		tp := cluster.TopicPartition{Topic: "t"}
+		e := Commit{Token: 1, Group: "g", Generation: -1, Txn: txn}
+		for offset := range int64(3) {
+			e.Offsets = append(e.Offsets, CommitOffset{TopicPartition: tp, Offset: offset, CommitTimestamp: -1, ExpireTimestamp: -1})
+		}
+		s.ask(1, "commit", e)
+		s.step(TxnEnded{ProducerID: 7, Commit: true})
+		if g := s.core.groups["g"]; len(s.log) != 1 || g.offsets[tp].offset != 2 || len(g.inFlight) > 0 {
+			t.Errorf("%d records, offset %d, in flight %v; want one record with the last offset", len(s.log), g.offsets[tp].offset, g.inFlight)
+		}
+		s.out.Reset()
+		s.hold, e.Token = true, 2
+		s.ask(2, "commit", e)
+		s.release(cluster.NotCoordinator)
+		if n := strings.Count(s.out.String(), cluster.NotCoordinator.String()); n != len(e.Offsets) {
+			t.Errorf("%d entries have the error of the append: %s", n, &s.out)
+		}
 	}
 }

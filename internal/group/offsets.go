@@ -163,9 +163,8 @@ func (c *Core) handleCommit(e Commit) {
 		}
 	}
 	errs := make([]cluster.ErrorCode, len(e.Offsets))
-	var records []Record
-	written := map[int]offset{} // by index in the request
-	id := c.nextAppend + 1
+	var accepted []int                       // indexes in the request
+	last := map[cluster.TopicPartition]int{} // of a repeated partition only the last offset is written, as in Kafka
 	for i, o := range e.Offsets {
 		if _, has := g.offsets[o.TopicPartition]; e.Restored && (has || g.inFlight[o.TopicPartition] > 0) {
 			continue
@@ -174,10 +173,18 @@ func (c *Core) handleCommit(e Commit) {
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue
 		}
-		v := c.toStore(o, id)
+		if _, again := last[o.TopicPartition]; !again {
+			g.inFlight[o.TopicPartition]++
+		}
+		accepted, last[o.TopicPartition] = append(accepted, i), i
+	}
+	var records []Record
+	written := map[int]offset{} // by index in the request
+	for _, i := range slices.Sorted(maps.Values(last)) {
+		o := e.Offsets[i]
+		v := c.toStore(o, c.nextAppend+1)
 		written[i] = v
 		records = append(records, offsetRecord(e.Group, o.TopicPartition, v.shifted(c.shift)))
-		g.inFlight[o.TopicPartition]++
 		if e.Txn != nil {
 			c.stage(g, e.Txn, o.TopicPartition, v)
 		}
@@ -188,8 +195,10 @@ func (c *Core) handleCommit(e Commit) {
 		return
 	}
 	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
-		for _, i := range sortedKeys(written) {
+		for _, i := range accepted {
 			errs[i] = commitAppendError(code)
+		}
+		for _, i := range sortedKeys(written) {
 			c.settle(g, e.Offsets[i].TopicPartition, written[i], e.Txn, code)
 		}
 		c.reply(e.Token, CommitResult{errs})
