@@ -267,7 +267,7 @@ func configsAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIt
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, res := range answer.(*kmsg.IncrementalAlterConfigsResponse).Resources {
-			out = append(out, withCode(items[resourceKey(res.ResourceType, res.ResourceName)], res.ErrorCode)...)
+			out = append(out, withCode(takeOut(items, resourceKey(res.ResourceType, res.ResourceName)), res.ErrorCode)...)
 		}
 		return out
 	}
@@ -298,7 +298,7 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, res := range answer.(*kmsg.AlterConfigsResponse).Resources {
-			out = append(out, withCode(items[resourceKey(res.ResourceType, res.ResourceName)], res.ErrorCode)...)
+			out = append(out, withCode(takeOut(items, resourceKey(res.ResourceType, res.ResourceName)), res.ErrorCode)...)
 		}
 		return out
 	}
@@ -306,6 +306,13 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 
 func resourceKey(kind kmsg.ConfigResourceType, name string) string {
 	return fmt.Sprint(int8(kind), " ", name)
+}
+
+// takeOut removes the changes of a resource and returns them. So a resource that an answer repeats is reported once.
+func takeOut(items map[string][]changeItem, resource string) []changeItem {
+	found := items[resource]
+	delete(items, resource)
+	return found
 }
 
 func withCode(items []changeItem, code int16) []changeItem {
@@ -537,11 +544,12 @@ func offsetsMoved(h *Handlers, r *wire.Request) func(wire.Response) []changeItem
 	}
 	before := h.committedBefore(r, req)
 	return func(answer wire.Response) (out []changeItem) {
-		was := before.Load()
+		was, reported := before.Load(), map[string]bool{}
 		for _, t := range answer.(*kmsg.OffsetCommitResponse).Topics {
-			if len(t.Partitions) == 0 {
+			if len(t.Partitions) == 0 || reported[t.Topic] {
 				continue
 			}
+			reported[t.Topic] = true // its undo has the offsets of all its entries
 			item := changeItem{what: fmt.Sprintf("move the offsets of group %s in topic %s", req.Group, t.Topic), topic: t.Topic, code: t.Partitions[0].ErrorCode,
 				shows: klammapi.ShowsOffsets, group: req.Group}
 			if was != nil {

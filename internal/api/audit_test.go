@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,5 +80,34 @@ func TestAnUndoRestoresTheValueOfTheRequestBefore(t *testing.T) {
 		close(arrived)
 		answer(2)
 		same(t, klammapi.QuotaCommand("user=u", "producer_byte_rate", 100), (*told)[1].Undo)
+	})
+}
+
+// The audit describes requests of clients without any right, too. Its work must not grow with the square of their size.
+func TestRepeatedEntriesAreAuditedOnce(t *testing.T) {
+	const times = 100
+	inGroupBubble(t, func(b *testBroker) {
+		items := -1
+		count := func(key kmsg.Key) {
+			handle := b.h.serve[key.Int16()]
+			b.h.serve[key.Int16()] = func(ctx context.Context, r *wire.Request) {
+				list := changeRequests()[key](b.h, r)
+				r.OnAnswer = func(answer wire.Response) { items = len(list(answer)) }
+				handle(ctx, r)
+			}
+		}
+		alter := &kmsg.IncrementalAlterConfigsRequest{Resources: slices.Repeat([]kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: topicResource, ResourceName: "t"}}, times)}
+		alter.Resources[0].Configs = slices.Repeat([]kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "k", Value: pointer("v")}}, times)
+		replace := &kmsg.AlterConfigsRequest{Resources: slices.Repeat([]kmsg.AlterConfigsRequestResource{{ResourceType: topicResource, ResourceName: "t"}}, times)}
+		replace.Resources[0].Configs = slices.Repeat([]kmsg.AlterConfigsRequestResourceConfig{{Name: "k", Value: pointer("v")}}, times)
+		commit := commitRequest("g", "t", 1)
+		commit.Topics = slices.Repeat(commit.Topics, times)
+		b.do(3, &kmsg.ApiVersionsRequest{ClientSoftwareName: klammapi.Software, ClientSoftwareVersion: "1"})
+		for req, want := range map[kmsg.Request]int{alter: times, replace: times, commit: 1} {
+			count(kmsg.Key(req.Key()))
+			if b.do(1, req); items != want {
+				t.Errorf("%T has %d changes, want %d", req, items, want)
+			}
+		}
 	})
 }
