@@ -1,7 +1,9 @@
 package api
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -142,4 +144,37 @@ func TestListsOfAllRulesAndReplicasWaitForMemory(t *testing.T) {
 			<-answered
 		})
 	}
+}
+
+// A set that begins with a plain message becomes a plain batch, even if the rest of it is compressed to a thousandth.
+func TestMessageSetsThatGrowNeedMemory(t *testing.T) {
+	growing := func(size int) []byte {
+		packed, err := record.Compress(nil, oldMessage(0, 0, nil, make([]byte, size)), record.Compression{Codec: record.Gzip})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wrapper := oldMessage(0, 0, nil, packed)
+		wrapper[17] = byte(record.Gzip)
+		binary.BigEndian.PutUint32(wrapper[12:], crc32.ChecksumIEEE(wrapper[16:]))
+		return append(oldMessage(0, 0, nil, nil), wrapper...)
+	}
+	inBubble(t, nil, func(b *testBroker) {
+		const size, memory = 500 << 10, 6 << 20
+		b.lead("t", 1)
+		b.memory.SetMax(memory)
+		b.wantCode("a set above max.message.bytes", b.produce(0, "t", 1, growing(memory/2)).ErrorCode, cluster.MessageTooLarge)
+		req := produceRequest("t", 1, growing(size))
+		req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 20)
+		kept := 0
+		for _, p := range b.do(0, req).(*kmsg.ProduceResponse).Topics[0].Partitions {
+			if p.ErrorCode == 0 {
+				kept += size
+			} else {
+				b.wantCode("a set without memory", p.ErrorCode, cluster.RequestTimedOut)
+			}
+		}
+		if kept == 0 || kept > memory/3 {
+			t.Errorf("the request kept %d bytes of batches, and all clients may use %d", kept, memory)
+		}
+	})
 }

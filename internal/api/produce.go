@@ -49,9 +49,6 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Pace:                  r.TakeTurn,
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
 	}
-	if req.Version < 3 {
-		r.TakeTurn() // its records are decompressed, converted and compressed
-	}
 	im := h.d.Cache.Image()
 	// where[i] is the place in the answer for a.Partitions[i].
 	var where []produceSlot
@@ -78,7 +75,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			records := p.Records
 			hasTransaction = hasTransaction || req.Version >= 3 && record.IsTransactional(records)
 			if known {
-				records, code = h.checkProduced(im, tp, records, req.Version, mayWrite)
+				records, code = h.checkProduced(r, im, tp, records, mayWrite)
 			}
 			if code != cluster.None {
 				setProduceError(&out.Partitions[pi], code)
@@ -147,19 +144,34 @@ type produceSlot struct{ topic, partition int }
 
 // checkProduced makes Kafka's checks before the append, and returns the records to append (Kafka: handleProduceRequest,
 // ProduceRequest.validateRecords).
-func (h *Handlers) checkProduced(im *metadata.Image, tp cluster.TopicPartition, records []byte, version int16, mayWrite bool) ([]byte, cluster.ErrorCode) {
+func (h *Handlers) checkProduced(r *wire.Request, im *metadata.Image, tp cluster.TopicPartition, records []byte, mayWrite bool) ([]byte, cluster.ErrorCode) {
 	if !mayWrite {
 		return nil, cluster.TopicAuthorizationFailed
 	}
 	if !h.d.Replicas.Exists(im, tp) {
 		return nil, cluster.UnknownTopicOrPartition
 	}
-	if version < 3 {
-		b, n, err := record.FromMessageSet(records)
-		h.convertedUp.Add(int64(n))
-		return b, record.Code(err)
+	if r.Version < 3 {
+		return h.convertUp(r, tp.Topic, records)
 	}
-	return records, checkBatch(records, version)
+	return records, checkBatch(records, r.Version)
+}
+
+// convertUp converts a message set to a batch. The request keeps its batches until it is answered. A batch can be a
+// thousand times as large as its set, if the messages of the set have different codecs.
+func (h *Handlers) convertUp(r *wire.Request, topic string, set []byte) ([]byte, cluster.ErrorCode) {
+	r.TakeTurn() // the records are decompressed, converted and compressed
+	batch, n, err := record.FromMessageSet(set)
+	h.convertedUp.Add(int64(n))
+	switch {
+	case len(batch) <= 2*len(set)+record.HeaderSize:
+		return batch, record.Code(err)
+	case len(batch) > h.d.Config.LogConfig(topic).MaxMessageBytes:
+		return nil, cluster.MessageTooLarge
+	case !r.Take(len(batch)):
+		return nil, cluster.RequestTimedOut // clients send it again
+	}
+	return batch, cluster.None
 }
 
 func checkBatch(records []byte, version int16) cluster.ErrorCode {
