@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"strings"
 	"sync"
 
 	"klamm/internal/cluster"
@@ -53,11 +54,18 @@ func askGroup[R any](groups Groups, client string, r group.Request, done func(R)
 	groups.Ask(client, r, func(v any) { done(v.(R)) })
 }
 
+// memberNameMax is the number of bytes of a name in a member id. With the longest instance id, the member id would not
+// fit into the group's record.
+const memberNameMax = 1000
+
 // newMemberID returns a member id in Kafka's form: the name of the instance or client, and a random UUID.
 func newMemberID(clientID, instanceID string) string {
 	name := instanceID
 	if name == "" {
 		name = clientID
+	}
+	if len(name) > memberNameMax {
+		name = strings.ToValidUTF8(name[:memberNameMax], "") // clients send the id back as they have decoded it
 	}
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails

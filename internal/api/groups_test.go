@@ -422,3 +422,14 @@ func TestTheStateOfAMemberCountsUntilItLeaves(t *testing.T) {
 		same(t, 0, len(b.h.members.last))
 	})
 }
+
+// The id of a member begins with that of its instance, and must fit into the group's record.
+func TestAMemberWithALongInstanceIDCanBeDescribed(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		j := b.join(6, "g", pointer(strings.Repeat("i", 32767)))
+		describe := &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}
+		if got := b.do(4, describe).(*kmsg.DescribeGroupsResponse).Groups[0].Members[0].MemberID; got != j.MemberID {
+			t.Errorf("an id of %d bytes is described with %d", len(j.MemberID), len(got))
+		}
+	})
+}

@@ -390,7 +390,7 @@ func (c *Conn) answerAPIVersions(r *Request, req *kmsg.ApiVersionsRequest) {
 }
 
 // softwareMax is the number of bytes that are kept of the name and the version of a client's software. A connection
-// keeps them until it ends, and a client may send megabytes, even before it logs in.
+// keeps them until it ends, and a client may send 32 KiB, even before it logs in.
 const softwareMax = 100
 
 func clipSoftware(s string) string { return strings.Clone(s[:min(len(s), softwareMax)]) }

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +30,18 @@ const (
 	// entriesMax limits the structures and strings in a client's request. Real clients need far fewer: a reassignment
 	// of 200,000 partitions has about as many. Handlers take a few microseconds for each.
 	entriesMax = 1 << 18
+	// nameMax limits the bytes of a string in a client's request, as in Kafka. Flexible versions can encode longer
+	// ones, but older responses and the records of coordinators cannot.
+	nameMax = math.MaxInt16
 )
+
+var errLongName = fmt.Errorf("a string has more than %d bytes", nameMax)
+
+// hasSettings reports whether a request has values of settings. They may be longer than nameMax, such as the list of
+// the throttled replicas of a large topic.
+func hasSettings(key int16) bool {
+	return slices.Contains([]kmsg.Key{kmsg.CreateTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs}, kmsg.Key(key))
+}
 
 // memory returns the account for the connection's memory.
 func (c *Conn) memory() *budget.Account { return c.account.Load() }
@@ -133,6 +146,8 @@ func weighRequest(msg kmsg.Request, body []byte, betweenBrokers bool) (int, erro
 		return 0, fmt.Errorf("%w: %s v%d request: %w", ErrMalformed, APIName(msg.Key()), msg.GetVersion(), errShort)
 	case betweenBrokers:
 		return w.memory, nil
+	case w.longest > nameMax && !hasSettings(msg.Key()):
+		return 0, fmt.Errorf("%w: %w", ErrMalformed, errLongName)
 	case w.entries > entriesMax:
 		return 0, fmt.Errorf("%w: %d entries, more than %d", ErrMalformed, w.entries, entriesMax)
 	}

@@ -187,7 +187,7 @@ func TestLongNamesOfSoftwareAreNotKept(t *testing.T) {
 		h := start(t, func(_ context.Context, r *Request) { conn = r.Conn; respondEmpty(r) })
 		p := h.dial()
 		req := kmsg.NewPtrApiVersionsRequest()
-		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, strings.Repeat("x", 1<<20), "1"
+		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, strings.Repeat("x", nameMax), "1"
 		p.send(AppendRequest(nil, req, 1, nil), metadataFrame(2))
 		p.correlations(2)
 		if name, version := conn.ClientSoftware(); len(name) != softwareMax || version != "1" {
@@ -195,4 +195,31 @@ func TestLongNamesOfSoftwareAreNotKept(t *testing.T) {
 		}
 		h.end()
 	})
+}
+
+func weighed(version int16, req kmsg.Request, trailing ...byte) (int, error) {
+	req.SetVersion(version)
+	return weighRequest(req, append(AppendRequestBody(nil, req), trailing...), false)
+}
+
+// Records of coordinators and older responses have two bytes for the length of a string. After a longer name, their
+// readers would take the rest of the name for the next fields.
+func TestANameThatOlderVersionsCannotEncodeIsRefused(t *testing.T) {
+	for size, isValid := range map[int]bool{32767: true, 32768: false, 65536 + 1: false} {
+		name := strings.Repeat("x", size)
+		for version, req := range map[int16]kmsg.Request{
+			8: &kmsg.OffsetCommitRequest{Group: name},
+			6: &kmsg.JoinGroupRequest{Protocols: []kmsg.JoinGroupRequestProtocol{{Name: name}}},
+			4: &kmsg.InitProducerIDRequest{TransactionalID: &name},
+			2: &kmsg.DeleteGroupsRequest{Groups: []string{name}},
+		} {
+			if _, err := weighed(version, req); (err == nil) != isValid {
+				t.Errorf("%T with a name of %d bytes: %v", req, size, err)
+			}
+		}
+		produce := &kmsg.ProduceRequest{Version: 9, TransactionID: &name}
+		if err := DecodeRequestBody(produce, AppendRequestBody(nil, produce)); (err == nil) != isValid {
+			t.Errorf("Produce with a name of %d bytes: %v", size, err)
+		}
+	}
 }

@@ -75,7 +75,9 @@ func measureProduce(version int16, body []byte) (produceSize, error) {
 	r := reader{b: body}
 	var size produceSize
 	if version >= 3 {
-		r.str(compact)
+		if id, _ := r.str(compact); len(id) > nameMax {
+			return size, errLongName
+		}
 	}
 	r.span(2 + 4)
 	topicMin, partitionMin := 6, 8
@@ -88,8 +90,10 @@ func measureProduce(version int16, body []byte) (produceSize, error) {
 	for n := r.arrayLen(compact, topicMin); n > 0 && !r.bad; n-- {
 		if version >= 13 {
 			r.span(16)
-		} else if _, ok := r.str(compact); !ok {
+		} else if name, ok := r.str(compact); !ok {
 			return size, errShort
+		} else if len(name) > nameMax {
+			return size, errLongName
 		}
 		parts := r.arrayLen(compact, partitionMin)
 		if parts > 0 {

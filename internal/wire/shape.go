@@ -42,6 +42,7 @@ type weight struct {
 	memory  int // size of the decoded message in bytes
 	entries int // structures and strings, which may each have a counterpart in the response
 	numbers int // elements in arrays of numbers and ids
+	longest int // bytes of the longest string
 }
 
 // tagMemory is the approximate memory of an unknown tagged field in kmsg.
@@ -57,6 +58,7 @@ func (s *shape) weigh(r *reader, w *weight) {
 		case stepString:
 			text, _ := r.str(s.compact)
 			w.memory += len(text)
+			w.longest = max(w.longest, len(text))
 		case stepBytes:
 			w.memory += len(r.nullableBytes(s.compact))
 		case stepArray:
