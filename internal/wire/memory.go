@@ -141,6 +141,7 @@ func weighRequest(msg kmsg.Request, body []byte, betweenBrokers bool) (int, erro
 	r := reader{b: body}
 	var w weight
 	shapeOf(msg).weigh(&r, &w)
+	w.memory += len(r.b) // bytes after the last field, which newRequest may copy with the others
 	switch {
 	case r.bad:
 		return 0, fmt.Errorf("%w: %s v%d request: %w", ErrMalformed, APIName(msg.Key()), msg.GetVersion(), errShort)

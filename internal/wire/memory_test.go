@@ -223,3 +223,34 @@ func TestANameThatOlderVersionsCannotEncodeIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestsWeighAsMuchAsTheyCost(t *testing.T) {
+	const entries = 1000
+	name := strings.Repeat("x", 30_000)
+	partitions := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, entries)}}
+	settings := []kmsg.AlterConfigsRequestResource{{ResourceName: name, Configs: make([]kmsg.AlterConfigsRequestResourceConfig, entries)}}
+	numbers := []kmsg.OffsetFetchRequestTopic{{Topic: name, Partitions: make([]int32, entries)}}
+	tags := kmsg.NewPtrFetchRequest()
+	tags.ReplicaState.ID = 1
+	for tag := range uint32(entries) {
+		tags.ReplicaState.UnknownTags.Set(tag, nil)
+	}
+	for _, c := range []struct {
+		what        string
+		version     int16
+		req         kmsg.Request
+		trailing    int
+		least, most int
+	}{
+		{"the key of each offset has the group", 8, &kmsg.OffsetCommitRequest{Group: name, Topics: partitions}, 0, entries * 29_000, entries * 31_000},
+		{"each audited change has the resource", 2, &kmsg.AlterConfigsRequest{Resources: settings}, 0, entries * 29_000, entries * 31_000},
+		{"the topic is hashed for each partition", 5, &kmsg.OffsetFetchRequest{Topics: numbers}, 0, entries * 29_000, entries * 31_000},
+		{"usual names cost nothing more", 8, &kmsg.OffsetCommitRequest{Group: name[:250], Topics: partitions}, 0, 0, entries * (entryMemory + 100)},
+		{"a tagged field has tagged fields", 15, tags, 0, entries * tagMemory, 2 * entries * tagMemory},
+		{"the copy of a body has its trailing bytes", 5, &kmsg.JoinGroupRequest{}, 1 << 20, 1 << 20, 2 << 20},
+	} {
+		if cost, err := weighed(c.version, c.req, make([]byte, c.trailing)...); err != nil || cost < c.least || cost > c.most {
+			t.Errorf("%s: the request weighs %d, want %d to %d; %v", c.what, cost, c.least, c.most, err)
+		}
+	}
+}

@@ -43,13 +43,22 @@ type weight struct {
 	entries int // structures and strings, which may each have a counterpart in the response
 	numbers int // elements in arrays of numbers and ids
 	longest int // bytes of the longest string
+	names   int // bytes of the strings in the structures around the present position
 }
 
 // tagMemory is the approximate memory of an unknown tagged field in kmsg.
 const tagMemory = 100
 
+// usualTagBytes is the size above which a tagged field may consist of many others. kmsg decodes those of some fields.
+const usualTagBytes = 64
+
+// usualNames is the length of the names above an entry, such as its group and its topic, that entryMemory includes.
+// Longer names count for each entry, because handlers and coordinators copy or hash them for each.
+const usualNames = 512
+
 // weigh adds the cost of a structure to w. If the structure is incomplete, r is bad afterwards.
 func (s *shape) weigh(r *reader, w *weight) {
+	outer := w.names
 	for i := range s.steps {
 		st := &s.steps[i]
 		switch st.kind {
@@ -58,7 +67,7 @@ func (s *shape) weigh(r *reader, w *weight) {
 		case stepString:
 			text, _ := r.str(s.compact)
 			w.memory += len(text)
-			w.longest = max(w.longest, len(text))
+			w.longest, w.names = max(w.longest, len(text)), w.names+len(text)
 		case stepBytes:
 			w.memory += len(r.nullableBytes(s.compact))
 		case stepArray:
@@ -75,16 +84,25 @@ func (s *shape) weigh(r *reader, w *weight) {
 			return
 		}
 	}
+	w.names = outer
 	if s.tagged {
-		for n := r.uvarint(); n > 0 && !r.bad; n-- {
-			r.uvarint()
-			w.memory += tagMemory + len(r.span(int(r.uvarint())))
+		w.addTags(r)
+	}
+}
+
+func (w *weight) addTags(r *reader) {
+	for n := r.uvarint(); n > 0 && !r.bad; n-- {
+		r.uvarint()
+		size := len(r.span(int(r.uvarint())))
+		w.memory += tagMemory + size
+		if size > usualTagBytes {
+			w.memory += size / 2 * tagMemory // a field has at least two bytes
 		}
 	}
 }
 
 func (s *shape) weighArray(r *reader, w *weight, n, width int) {
-	w.memory += n * width
+	w.memory += n * (width + max(w.names-usualNames, 0))
 	if len(s.steps) == 1 && s.steps[0].kind == stepFixed && !s.tagged { // numbers
 		w.numbers += n
 		r.span(n * s.steps[0].width)
