@@ -419,7 +419,6 @@ func TestTheStateOfAMemberCountsUntilItLeaves(t *testing.T) {
 		if used := b.memory.Used(); used > 1000 {
 			t.Errorf("%d bytes count after the end of its session", used)
 		}
-		same(t, 0, len(b.h.members.last))
 	})
 }
 
@@ -431,5 +430,70 @@ func TestAMemberWithALongInstanceIDCanBeDescribed(t *testing.T) {
 		if got := b.do(4, describe).(*kmsg.DescribeGroupsResponse).Groups[0].Members[0].MemberID; got != j.MemberID {
 			t.Errorf("an id of %d bytes is described with %d", len(j.MemberID), len(got))
 		}
+	})
+}
+
+// A group keeps the bytes of a request until another one replaces them. Small requests that replace nothing must not
+// end their count.
+func TestSmallRequestsDoNotHideTheStateOfAMember(t *testing.T) {
+	const size = 100 << 10
+	for what, small := range map[string]func(b *testBroker, j *kmsg.JoinGroupResponse){
+		"a refused join": func(b *testBroker, j *kmsg.JoinGroupResponse) {
+			join := joinRequest("g", j.MemberID, nil)
+			join.SessionTimeoutMillis = 1
+			b.wantCode("join", b.do(6, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.InvalidSessionTimeout)
+		},
+		"a repeated sync": func(b *testBroker, j *kmsg.JoinGroupResponse) {
+			b.wantCode("sync", b.sync(3, "g", j, nil, nil).ErrorCode, cluster.None)
+		},
+	} {
+		inGroupBubble(t, func(b *testBroker) {
+			join := joinRequest("g", "", nil)
+			join.SessionTimeoutMillis, join.Protocols[0].Metadata = 100_000, make([]byte, size)
+			j := b.do(3, join).(*kmsg.JoinGroupResponse)
+			sync := &kmsg.SyncGroupRequest{Group: "g", MemberID: j.MemberID, Generation: j.Generation,
+				GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: make([]byte, size)}}}
+			b.wantCode("sync", b.do(3, sync).(*kmsg.SyncGroupResponse).ErrorCode, cluster.None)
+			small(b, j)
+			time.Sleep(3 * memberCheck) // advances synctest's clock
+			if used := b.memory.Used(); used < 2*size {
+				t.Errorf("after %s, a member with %d bytes counts as %d", what, 2*size, used)
+			}
+		})
+	}
+}
+
+func TestAMemberThatJoinsAgainCountsOnce(t *testing.T) {
+	for _, instance := range []*string{nil, pointer("i")} {
+		inGroupBubble(t, func(b *testBroker) {
+			const size = 100 << 10
+			join := joinRequest("g", "", instance)
+			join.SessionTimeoutMillis, join.RebalanceTimeoutMillis, join.Protocols[0].Metadata = 100_000, 100_000, make([]byte, size)
+			for range 5 {
+				j := b.do(5, join).(*kmsg.JoinGroupResponse)
+				if b.sync(3, "g", j, nil, nil); instance == nil {
+					join.MemberID = j.MemberID
+				}
+			}
+			time.Sleep(3 * memberCheck) // advances synctest's clock
+			if used := b.memory.Used(); used < size || used > size*3/2 {
+				t.Errorf("a member with %d bytes counts as %d", size, used)
+			}
+		})
+	}
+}
+
+// The group waits for a member that has only got its id, for up to group.max.session.timeout.ms.
+func TestAPendingMemberCountsUntilItsTimeIsOver(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		join := joinRequest("g", "", nil)
+		join.SessionTimeoutMillis = 100_000
+		b.wantCode("join", b.do(4, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.MemberIDRequired)
+		time.Sleep(90 * time.Second) // advances synctest's clock
+		if used := b.memory.Used(); used < memberStateBytes {
+			t.Errorf("a pending member counts as %d bytes", used)
+		}
+		time.Sleep(30 * time.Second) // advances synctest's clock
+		same(t, int64(0), b.memory.Used())
 	})
 }

@@ -164,7 +164,7 @@ func New(d Deps) *Handlers {
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer)},
 		kept:        newKeptState(),
-		members:     &memberStates{groups: d.Groups, last: map[memberKey]*memberState{}},
+		members:     &memberStates{groups: d.Groups},
 		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
 	}
 	h.control = &controlCheck{store: d.Store, broker: d.BrokerID, epoch: d.BrokerEpoch, cache: d.Cache,

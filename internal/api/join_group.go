@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,13 +40,14 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 	for _, p := range req.Protocols {
 		size += len(p.Name)
 	}
-	state := h.members.await(r, subscriptionState, req.Group, size)
+	newID := newMemberID(r.ClientID, instance)
+	state := h.members.await(r, req.Group, cmp.Or(req.MemberID, newID), size)
 	if state == nil {
 		return
 	}
 	e := group.Join{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: instance, ClientID: r.ClientID, ClientHost: "/" + r.Conn.RemoteHost(),
-		NewMemberID: newMemberID(r.ClientID, instance), SessionTimeoutMs: int64(req.SessionTimeoutMillis),
+		NewMemberID: newID, Claim: state.holds.Claim, SessionTimeoutMs: int64(req.SessionTimeoutMillis),
 		RebalanceTimeoutMs: int64(req.RebalanceTimeoutMillis), ProtocolType: req.ProtocolType,
 		Reason: reason(req.Reason), RequireKnownMember: req.Version >= 4 && instance == "", SupportsSkippingAssignment: req.Version >= 9,
 	}
@@ -56,7 +58,7 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 		e.Protocols = append(e.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.JoinResult) {
-		state.belongsTo(res.MemberID)
+		state.answered.Store(true)
 		r.Respond(joinAnswer(req, &res), 0)
 	})
 }

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/cluster"
@@ -9,30 +9,18 @@ import (
 	"klamm/internal/wire"
 )
 
-// memberStates counts the memory of group members for as long as they are in their groups. A member can stay there for
-// any time with small requests.
+// memberStates counts the memory of joins and assignments for as long as their groups keep it. A member can stay in its
+// group for any time with small requests. Only the group knows which of the member's requests it has kept.
 type memberStates struct {
 	groups Groups
-
-	mu   sync.Mutex
-	last map[memberKey]*memberState
+	claims atomic.Uint64
 }
 
-type memberKey struct {
-	kind, group, member string
-}
-
-// The kinds of state that a member has.
-const (
-	subscriptionState = "subscription"
-	assignmentState   = "assignment"
-)
-
-// memberState is the state from one request of a member. A later request replaces it.
+// memberState is the state from one request of a member.
 type memberState struct {
-	all   *memberStates
-	key   memberKey
-	known bool // the request has a response
+	groups   Groups
+	holds    group.Holds
+	answered atomic.Bool // the coordinator is done with the request
 }
 
 // memberCheck is the time between two checks whether a group still has the state.
@@ -40,46 +28,21 @@ const memberCheck = 10 * time.Second
 
 // await waits until the client may add the state. Only the reader's goroutine may call it. It returns nil if that takes
 // too long. Then the request is closed.
-func (m *memberStates) await(r *wire.Request, kind, group string, bytes int) *memberState {
-	s := &memberState{all: m, key: memberKey{kind: kind, group: group}}
+func (m *memberStates) await(r *wire.Request, groupID, member string, bytes int) *memberState {
+	s := &memberState{groups: m.groups, holds: group.Holds{Group: groupID, MemberID: member, Claim: group.Claim(m.claims.Add(1))}}
 	if !r.AwaitState(bytes, memberCheck, s.isKept) {
 		return nil
 	}
 	return s
 }
 
-// belongsTo sets the member that has the state. An empty id means that the request has failed.
-func (s *memberState) belongsTo(member string) {
-	s.all.mu.Lock()
-	defer s.all.mu.Unlock()
-	if s.key.member, s.known = member, true; member != "" {
-		s.all.last[s.key] = s
-	}
-}
-
-// isKept reports to answer whether the group still has the state.
+// isKept reports to answer whether the group still has the state. A coordinator that is too busy to answer may have it.
 func (s *memberState) isKept(answer func(bool)) {
-	s.all.mu.Lock()
-	waits, replaced := !s.known, s.known && s.all.last[s.key] != s
-	s.all.mu.Unlock()
-	if waits || replaced {
-		answer(waits)
+	if !s.answered.Load() {
+		answer(true)
 		return
 	}
-	// No member is in this generation, so the code only shows whether the member exists.
-	exists := group.Heartbeat{Group: s.key.group, MemberID: s.key.member, Generation: noGeneration}
-	askGroup(s.all.groups, "", exists, func(res group.ErrorResult) {
-		kept := res.Err == cluster.IllegalGeneration
-		if !kept {
-			s.all.mu.Lock()
-			if s.all.last[s.key] == s {
-				delete(s.all.last, s.key)
-			}
-			s.all.mu.Unlock()
-		}
-		answer(kept)
+	askGroup(s.groups, "", s.holds, func(res group.ErrorResult) {
+		answer(res.Err == cluster.None || res.Err == cluster.CoordinatorNotAvailable)
 	})
 }
-
-// noGeneration is a generation that no group has.
-const noGeneration = -2

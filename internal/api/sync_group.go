@@ -46,16 +46,13 @@ func (h *Handlers) handleSyncGroup(_ context.Context, r *wire.Request) {
 		askGroup(h.d.Groups, r.Conn.Client(), e, answer)
 		return
 	}
-	state := h.members.await(r, assignmentState, req.Group, r.Size) // the assignments alias the request
+	state := h.members.await(r, req.Group, "", r.Size) // the assignments alias the request
 	if state == nil {
 		return
 	}
+	e.Claim = state.holds.Claim
 	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.SyncResult) {
-		if res.Err == cluster.None {
-			state.belongsTo(req.MemberID)
-		} else {
-			state.belongsTo("")
-		}
+		state.answered.Store(true)
 		answer(res)
 	})
 }

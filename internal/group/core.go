@@ -92,6 +92,8 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.handleDeleteGroup(e)
 	case DeleteOffsets:
 		c.handleDeleteOffsets(e)
+	case Holds:
+		c.reply(e.Token, ErrorResult{c.holds(e)})
 	case CollectStats:
 		c.reply(e.Token, c.stats())
 	case PartitionsDeleted:

@@ -47,7 +47,10 @@ type group struct {
 	// Sync phase.
 	pendingSync  map[string]bool
 	syncDeadline Time
-	storing      bool // the leader's assignment is being written
+	storing      bool           // the leader's assignment is being written
+	assigned     Claim          // of the members' assignments
+	replaced     map[Claim]bool // of static members that return if their successors cannot be stored
+
 	// subscribed contains the topics of the generation's members. It is nil if they are unknown.
 	subscribed map[string]bool
 
@@ -61,6 +64,7 @@ type member struct {
 	sessionTimeoutMs     int64
 	rebalanceTimeoutMs   int64
 	protocols            []Protocol
+	claim                Claim // of the protocols
 	assignment           []byte
 	isNew                bool // was never in a generation
 	deadline             Time // end of the session; 0 while a waiting join or sync keeps the member alive
@@ -70,7 +74,7 @@ type member struct {
 
 func newGroup(id string, now Time) *group {
 	return &group{id: id, stateSince: now, members: map[string]*member{}, static: map[string]string{}, pending: map[string]Time{},
-		pendingSync: map[string]bool{}, committed: newCommitted()}
+		pendingSync: map[string]bool{}, replaced: map[Claim]bool{}, committed: newCommitted()}
 }
 
 func (g *group) is(states ...State) bool { return slices.Contains(states, g.state) }

@@ -151,7 +151,7 @@ func (g *group) joinMembers() (ms []JoinMember) {
 
 func (c *Core) addMember(g *group, e Join, id string) {
 	m := &member{id: id, instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, sessionTimeoutMs: e.SessionTimeoutMs,
-		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, isNew: true, join: &e}
+		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, claim: e.Claim, isNew: true, join: &e}
 	if g.state == PreparingRebalance && g.generation == 0 {
 		g.newMemberAdded = true
 	}
@@ -189,7 +189,7 @@ func because(why, client string) string {
 // update stores the member's fields of a join.
 func (m *member) update(e Join) {
 	m.protocols, m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.Protocols, e.SessionTimeoutMs, e.RebalanceTimeoutMs
-	m.clientID, m.clientHost = e.ClientID, e.ClientHost
+	m.clientID, m.clientHost, m.claim = e.ClientID, e.ClientHost, e.Claim
 }
 
 // replaceStatic assigns the place of a static member to a new process with the same instance id (KIP-345).
@@ -209,14 +209,16 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 	}
 	// The generation does not change. Only store the new id, and restore the old one if that fails.
 	generation := g.generation
+	g.replaced[before.claim] = true
 	c.append([]Record{groupRecord(g, g.assignments(), c.shift)}, func(code cluster.ErrorCode) {
+		delete(g.replaced, before.claim)
 		current := g.state != Dead && g.members[e.NewMemberID] == m
 		switch {
 		case code != cluster.None:
 			if current {
 				c.rename(g, m, before.id)
 				m.protocols, m.sessionTimeoutMs, m.rebalanceTimeoutMs = before.protocols, before.sessionTimeoutMs, before.rebalanceTimeoutMs
-				m.clientID, m.clientHost = before.clientID, before.clientHost
+				m.clientID, m.clientHost, m.claim = before.clientID, before.clientHost, before.claim
 				c.keepAlive(g, m, m.sessionTimeoutMs)
 			}
 			c.reply(e.Token, joinError(groupAppendError(code), ""))

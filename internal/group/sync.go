@@ -93,6 +93,7 @@ func (c *Core) storeAssignment(g *group, e Sync) {
 			return
 		}
 		c.transition(g, Stable, "")
+		g.assigned = e.Claim
 		for _, m := range g.inOrder() {
 			m.assignment = given[m.id]
 			if m.sync != nil {
