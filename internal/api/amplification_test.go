@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -176,5 +177,59 @@ func TestMessageSetsThatGrowNeedMemory(t *testing.T) {
 		if kept == 0 || kept > memory/3 {
 			t.Errorf("the request kept %d bytes of batches, and all clients may use %d", kept, memory)
 		}
+	})
+}
+
+// Small requests ask for the state that other requests have left. Many connections can send them at the same time.
+func TestAnswersWithTheStateOfGroupsNeedMemory(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		const size = 300 << 10
+		var names []string
+		for i := range 10 {
+			names = append(names, fmt.Sprintf("%030000d", i))
+			b.join(5, names[i], nil)
+			b.join(5, fmt.Sprint(i), &names[i])
+		}
+		leader := b.join(3, "g", nil)
+		join := joinRequest("g", "", nil)
+		join.Protocols[0].Metadata = make([]byte, size)
+		other := b.dial("b0:9092", "other")
+		b.closers = append(b.closers, other)
+		join.SetVersion(3)
+		go func() { _, _ = other.Request(b.ctx, join) }() // the leader's answer shows that it has joined
+		synctest.Wait()
+
+		// refused sends a request while the client may not use the memory for its answer, and again afterwards.
+		refused := func(version int16, req kmsg.Request, code func(kmsg.Response) int16) kmsg.Response {
+			t.Helper()
+			b.memory.SetMax(b.memory.Used() + size/2)
+			b.wantCode(fmt.Sprintf("%T without memory", req), code(b.do(version, req)), cluster.CoordinatorNotAvailable)
+			b.memory.SetMax(1 << 30)
+			resp := b.do(version, req)
+			b.wantCode(fmt.Sprintf("%T", req), code(resp), cluster.None)
+			return resp
+		}
+		leader = refused(3, joinRequest("g", leader.MemberID, nil), func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode }).(*kmsg.JoinGroupResponse)
+		same(t, 2, len(leader.Members))
+		sync := &kmsg.SyncGroupRequest{Group: "g", MemberID: leader.MemberID, Generation: leader.Generation,
+			GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: leader.MemberID, MemberAssignment: make([]byte, size)}}}
+		b.do(3, sync)
+		sync.GroupAssignment = nil
+		refused(3, sync, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode })
+		refused(3, &kmsg.ListGroupsRequest{}, func(r kmsg.Response) int16 { return r.(*kmsg.ListGroupsResponse).ErrorCode })
+		describe := &kmsg.DescribeGroupsRequest{Groups: strings.Split("0123456789", "")}
+		refused(4, describe, func(r kmsg.Response) int16 { return r.(*kmsg.DescribeGroupsResponse).Groups[9].ErrorCode })
+	})
+}
+
+func TestAListOfLongTransactionalIDsNeedsMemory(t *testing.T) {
+	inCoordinatorBubble(t, func(b *testBroker) {
+		for i := range 10 {
+			init := kmsg.NewPtrInitProducerIDRequest()
+			init.TransactionalID, init.TransactionTimeoutMillis = pointer(fmt.Sprintf("%030000d", i)), 1000
+			b.wantCode("init", b.do(1, init).(*kmsg.InitProducerIDResponse).ErrorCode, cluster.None)
+		}
+		b.memory.SetMax(b.memory.Used() + 100<<10)
+		b.wantCode("list", b.do(0, &kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode, cluster.CoordinatorNotAvailable)
 	})
 }

@@ -48,9 +48,9 @@ func (h *Handlers) handleDescribeGroups(_ context.Context, r *wire.Request) {
 
 // descriptionBytes returns the approximate size of a group in the answer.
 func descriptionBytes(d *group.Description) int {
-	n := 0
+	n := len(d.ProtocolType) + len(d.Protocol)
 	for _, m := range d.Members {
-		n += 200 + len(m.Metadata) + len(m.Assignment)
+		n += 200 + len(m.MemberID) + len(m.InstanceID) + len(m.ClientID) + len(m.Metadata) + len(m.Assignment)
 	}
 	return n
 }

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/group"
+	"klamm/internal/wire"
 )
 
 // Groups is this broker's group coordinator; coordinator.Coordinator implements it. Functions named done are called
@@ -72,6 +73,15 @@ func newMemberID(clientID, instanceID string) string {
 	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	h := hex.EncodeToString(id[:])
 	return name + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}
+
+// usualMemberBytes is the size of an answer to a member that needs no memory of its own. So small groups complete their
+// rebalances while other clients use all memory.
+const usualMemberBytes = 16 << 10
+
+// takeForMember reserves the memory for an answer with the metadata or the assignment of members, see Request.Take.
+func takeForMember(r *wire.Request, bytes int) bool {
+	return bytes <= usualMemberBytes || r.Take(bytes)
 }
 
 // text returns the string, or "" for nil.

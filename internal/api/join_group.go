@@ -59,6 +59,9 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 	}
 	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.JoinResult) {
 		state.answered.Store(true)
+		if !takeForMember(r, joinedBytes(&res)) {
+			res = group.JoinResult{Err: cluster.CoordinatorNotAvailable, Generation: -1, MemberID: req.MemberID} // clients join again
+		}
 		r.Respond(joinAnswer(req, &res), 0)
 	})
 }
@@ -69,6 +72,14 @@ const protocolsMax = 100
 
 // memberStateBytes is the approximate memory of a group with one member, without the member's metadata.
 const memberStateBytes = 4500
+
+// joinedBytes returns the approximate size of the members in the answer to a leader.
+func joinedBytes(res *group.JoinResult) (n int) {
+	for _, m := range res.Members {
+		n += listedBytes + len(m.MemberID) + len(m.InstanceID) + len(m.Metadata)
+	}
+	return n
+}
 
 func joinAnswer(req *kmsg.JoinGroupRequest, res *group.JoinResult) *kmsg.JoinGroupResponse {
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)

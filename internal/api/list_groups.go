@@ -16,7 +16,7 @@ import (
 // groupType is the type of all groups; KIP-848 adds others.
 const groupType = "classic"
 
-// listedBytes is the approximate size of a group or transactional id in an answer that lists them.
+// listedBytes is the approximate size of a group or transactional id in an answer that lists them, without its names.
 const listedBytes = 150
 
 // ListGroups, key 16, versions 0-5. It returns the groups that this broker coordinates; a client asks every broker.
@@ -33,19 +33,20 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		return
 	}
 	h.d.Groups.List(knownStates(req.StatesFilter), func(res group.ListResult) {
-		if !r.Take(len(res.Groups) * listedBytes) {
+		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
+		res.Groups = slices.DeleteFunc(res.Groups, func(g group.Overview) bool {
+			return !wanted || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
+		})
+		size := 0
+		for _, g := range res.Groups {
+			size += listedBytes + len(g.Group) + len(g.ProtocolType)
+		}
+		if !r.Take(size) {
 			res = group.ListResult{Err: cluster.CoordinatorNotAvailable} // clients ask again
 		}
 		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 		resp.ErrorCode = int16(res.Err)
-		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
 		for _, g := range res.Groups {
-			if !wanted {
-				break
-			}
-			if !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group) {
-				continue
-			}
 			out := kmsg.NewListGroupsResponseGroup()
 			out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.Group, g.ProtocolType, g.State, groupType
 			resp.Groups = append(resp.Groups, out)

@@ -41,17 +41,19 @@ func (h *Handlers) handleListTransactions(_ context.Context, r *wire.Request) {
 		return
 	}
 	h.d.TxnCoordinator.List(ask, func(res txn.ListResult) {
-		if !r.Take(len(res.Transactions) * listedBytes) {
-			res = txn.ListResult{Err: cluster.CoordinatorNotAvailable} // clients ask again
-		}
 		resp.ErrorCode = int16(res.Err)
+		size := 0
 		for _, t := range res.Transactions {
 			if !h.allowedQuietly(r, acl.Describe, acl.TransactionalID, t.ID) {
 				continue
 			}
+			size += listedBytes + len(t.ID)
 			out := kmsg.NewListTransactionsResponseTransactionState()
 			out.TransactionalID, out.ProducerID, out.TransactionState = t.ID, t.ProducerID, t.State.String()
 			resp.TransactionStates = append(resp.TransactionStates, out)
+		}
+		if !r.Take(size) {
+			resp.ErrorCode, resp.TransactionStates = int16(cluster.CoordinatorNotAvailable), nil // clients ask again
 		}
 		r.Respond(resp, 0)
 	})

@@ -20,6 +20,9 @@ import (
 func (h *Handlers) handleSyncGroup(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.SyncGroupRequest)
 	answer := func(res group.SyncResult) {
+		if !takeForMember(r, len(res.Assignment)) {
+			res = group.SyncResult{Err: cluster.CoordinatorNotAvailable} // clients join again
+		}
 		resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
 		resp.ErrorCode = int16(res.Err)
 		if res.Err == cluster.None {
