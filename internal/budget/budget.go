@@ -6,8 +6,9 @@
 // use, the less each may add. Network switches share their buffers between ports in this way (Choudhury and Hahne,
 // "Dynamic queue length thresholds for shared-memory packet switches").
 //
-// An account that holds little may get more until the whole budget is in use, whatever its group holds. So the requests
-// of ordinary clients do not wait for those of a greedy one.
+// An account that holds little may get more until its group has eight times as much as is free. So the ordinary
+// connections of a client do not wait for its greedy ones, and many connections still leave room for other clients.
+// Every account may hold a few kilobytes while any memory is free.
 package budget
 
 import (
@@ -24,11 +25,14 @@ const (
 	littleShare = 1024
 	littleMin   = 64 << 10
 	littleMax   = 1 << 20
+	// littleFactor is the multiple of the free memory up to which the accounts of a group may hold little.
+	littleFactor = 8
+	// least is the memory that an account may hold whatever its group has.
+	least = 4 << 10
 
 	// strangerShare is the divisor of the free memory that yields the limit for all clients together that have not
-	// logged in. Each may hold strangerLittle in any case.
-	strangerShare  = 16
-	strangerLittle = 4 << 10
+	// logged in.
+	strangerShare = 16
 )
 
 var (
@@ -173,15 +177,16 @@ func (a *Account) fits(n int64) bool {
 	case free < 0:
 		return false
 	case a.group == b.strangers:
-		return own <= strangerLittle || a.group.used.Load()+n <= free/strangerShare
+		return own <= least || a.group.used.Load()+n <= free/strangerShare
 	}
+	all := a.group.used.Load() + n
 	if a.lent { // a client may have any number of such accounts
-		return a.group.used.Load()+n <= 2*free
+		return all <= 2*free
 	}
-	return own <= little(most) || own <= free/2 && a.group.used.Load()+n <= 2*free
+	return own <= least || own <= little(most) && all/littleFactor <= free || own <= free/2 && all <= 2*free
 }
 
-// little returns the memory that an account may hold whatever its group has.
+// little returns the memory that counts as little for an account.
 func little(most int64) int64 { return min(max(most/littleShare, littleMin), littleMax) }
 
 // Wait reserves n bytes, and waits until the account may have them. It returns ErrFull after the timeout, and the
@@ -218,7 +223,7 @@ func (a *Account) Wait(ctx context.Context, n int64, timeout time.Duration) erro
 func (a *Account) never(n int64) bool {
 	most := a.b.max.Load()
 	if a.group == a.b.strangers {
-		return n > max(most/(strangerShare+1), strangerLittle)
+		return n > max(most/(strangerShare+1), least)
 	}
 	return n > max(most/3, little(most))
 }

@@ -177,3 +177,18 @@ func TestStateCountsForAsLongAsItIsKept(t *testing.T) {
 		}
 	})
 }
+
+// A client can open many connections, and begin a request of a few hundred kilobytes on each.
+func TestManySmallRequestsOfOneClientLeaveRoomForOthers(t *testing.T) {
+	const most = 1024 * mib
+	b := New(most)
+	for range most / (64 << 10) { // the default of max.connections
+		a := b.Client("User:greedy")
+		for n := int64(mib); n >= 1<<10; n /= 2 {
+			a.Take(n)
+		}
+	}
+	if !b.Client("User:other").Take(mib) {
+		t.Errorf("one client has %d MiB of %d, and another gets no memory for a batch", b.Used()/mib, most/mib)
+	}
+}
