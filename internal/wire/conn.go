@@ -32,6 +32,7 @@ type Conn struct {
 	listener *Listener
 	nc       net.Conn
 	host     string
+	leave    func() // frees its place among the connections; may be called again
 
 	ctx    context.Context // ends when the connection is closed; passed to the Handler
 	cancel context.CancelFunc

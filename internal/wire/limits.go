@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -93,20 +92,25 @@ type admission uint8
 
 const (
 	admitted        admission = iota
-	admittedByEvict           // above max.connections: a connection of another listener must be closed
+	admittedByEvict           // above max.connections: another connection must be closed
 	refused                   // its address has too many connections
-	mustWait                  // no room at present
+	mustWait                  // max.connections is reached
+	listenerFull              // the listener's own limit is reached
 )
 
-// admit counts a connection if there is room. If the result is mustWait, wait is closed when a retry may succeed.
-func (q *quotas) admit(l *Listener, host string, protected bool, lim *Limits) (a admission, wait <-chan struct{}) {
+// admit counts a connection if there is room, or if it replaces another. If the result is mustWait or listenerFull,
+// wait is closed when a retry may succeed.
+func (q *quotas) admit(l *Listener, host string, protected, replaces bool, lim *Limits) (a admission, wait <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	full := q.mu.total >= lim.MaxConnections
-	if most, ok := lim.ListenerMaxConnections[l.Name]; ok && q.mu.perListener[l] >= most || full && !protected {
+	if most, ok := lim.ListenerMaxConnections[l.Name]; ok && q.mu.perListener[l] >= most {
+		return listenerFull, q.mu.freed
+	}
+	if full && !protected && !replaces {
 		return mustWait, q.mu.freed
 	}
-	if q.mu.perIP[host] >= lim.perIP(host) || full && q.mu.brokersIP[host] >= brokersIPMax {
+	if q.mu.perIP[host] >= lim.perIP(host) || full && protected && q.mu.brokersIP[host] >= brokersIPMax {
 		return refused, nil
 	}
 	if protected {
@@ -138,23 +142,4 @@ func (q *quotas) leave(l *Listener, host string, protected bool) {
 	q.mu.freed = make(chan struct{})
 	q.mu.Unlock()
 	close(freed)
-}
-
-// await counts a connection, and waits for room if necessary. It returns false if ctx ends first or the address has too
-// many connections.
-func (q *quotas) await(ctx context.Context, l *Listener, host string, protected bool, lim func() *Limits) (admission, bool) {
-	for {
-		a, wait := q.admit(l, host, protected, lim())
-		switch a {
-		case refused:
-			return a, false
-		case admitted, admittedByEvict:
-			return a, true
-		}
-		select {
-		case <-wait:
-		case <-ctx.Done():
-			return a, false
-		}
-	}
 }

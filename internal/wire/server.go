@@ -94,6 +94,7 @@ type Server struct {
 	draining  chan struct{} // closed when the server stops reading
 	nextID    atomic.Uint64
 	held      atomic.Int64 // number of connections in holdAndClose
+	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 
 	reconnects reconnects
 
@@ -250,8 +251,8 @@ func (s *Server) accept(ctx, connCtx context.Context, l *Listener) error {
 	}
 }
 
-// admit serves a new connection if the limits permit. As in Kafka, above max.connections the server waits before it
-// accepts more. For the inter-broker listener it closes the longest idle connection of another listener instead.
+// admit serves a new connection if the limits permit. Above max.connections it waits, as in Kafka, unless it can
+// replace another. One of the inter-broker listener always can.
 func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 	if !s.pace(ctx, l) {
 		_ = nc.Close()
@@ -264,26 +265,69 @@ func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 			return
 		}
 	}
-	if !s.protected(l) {
-		s.makeRoom(host)
-	}
-	verdict, ok := s.quotas.await(ctx, l, host, s.protected(l), s.limits.Load)
-	if !ok {
-		_ = nc.Close()
-		if verdict == refused {
-			s.stats.ConnectionsRefused.Add(1)
-			const reason = "too many connections from this address"
-			if suppressed, ok := s.logs.allow(logSubject{host, l.Name, reason}, time.Now()); ok {
-				s.log.Warn("connection refused", "reason", reason, "remote", nc.RemoteAddr().String(),
-					"listener", l.Name, "suppressed", suppressed)
-			}
-		}
+	if s.place(ctx, connCtx, l, nc, host, false) {
 		return
 	}
-	if verdict == admittedByEvict {
-		s.evict()
+	// The listener must go on, because the next connection may be from an address that can replace another.
+	if s.unplaced.Add(1) > int64(max(1, s.limits.Load().MaxConnections/unplacedShare)) {
+		s.unplaced.Add(-1)
+		s.refuse(l, nc, host, "max.connections is reached, and many connections wait already")
+		return
 	}
-	c := newConn(connCtx, s.nextID.Add(1), s, l, nc, host)
+	s.conns.Go(func() {
+		defer s.unplaced.Add(-1)
+		s.place(ctx, connCtx, l, nc, host, true)
+	})
+}
+
+// unplacedShare is the divisor of max.connections that yields the number of connections that may wait for a place. They
+// use the open files that are left for short uses.
+const unplacedShare = 32
+
+// place serves or closes a connection. It waits while the listener is full. At max.connections it waits if waits is
+// set. Otherwise it replaces another connection, or returns false, and the caller still owns the connection.
+func (s *Server) place(ctx, connCtx context.Context, l *Listener, nc net.Conn, host string, waits bool) bool {
+	for {
+		var replaced *Conn
+		if !s.protected(l) && !waits {
+			replaced = s.replaceable(host)
+		}
+		verdict, freed := s.quotas.admit(l, host, s.protected(l), replaced != nil, s.limits.Load())
+		switch {
+		case verdict == refused:
+			s.refuse(l, nc, host, "too many connections from this address")
+			return true
+		case freed == nil:
+			if verdict == admittedByEvict {
+				s.evict(replaced)
+			}
+			s.serve(connCtx, l, nc, host)
+			return true
+		case verdict == mustWait && !waits:
+			return false
+		}
+		select {
+		case <-freed:
+		case <-ctx.Done():
+			_ = nc.Close()
+			return true
+		}
+	}
+}
+
+// refuse closes a connection because of a limit.
+func (s *Server) refuse(l *Listener, nc net.Conn, host, reason string) {
+	_ = nc.Close()
+	s.stats.ConnectionsRefused.Add(1)
+	if suppressed, ok := s.logs.allow(logSubject{host, l.Name, reason}, time.Now()); ok {
+		s.log.Warn("connection refused", "reason", reason, "remote", nc.RemoteAddr().String(), "listener", l.Name, "suppressed", suppressed)
+	}
+}
+
+// serve starts the goroutines of a connection that the quotas have counted.
+func (s *Server) serve(ctx context.Context, l *Listener, nc net.Conn, host string) {
+	c := newConn(ctx, s.nextID.Add(1), s, l, nc, host)
+	c.leave = sync.OnceFunc(func() { s.quotas.leave(l, host, s.protected(l)) })
 	s.mu.Lock()
 	s.mu.conns[c] = struct{}{}
 	s.mu.Unlock()
@@ -295,7 +339,7 @@ func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 		delete(s.mu.conns, c)
 		s.mu.Unlock()
 		s.stats.ConnectionsOpen.Add(-1)
-		s.quotas.leave(l, host, s.protected(l))
+		c.leave()
 	})
 }
 
@@ -345,18 +389,27 @@ func (s *Server) protected(l *Listener) bool {
 	return false
 }
 
-// evict closes the client connection that was idle for the longest time.
-func (s *Server) evict() {
-	var oldest *Conn
+// evict closes a connection and frees its place. For nil, it takes the client connection that was idle for the longest
+// time.
+func (s *Server) evict(c *Conn) {
+	if c == nil {
+		c = s.longestIdle(func(*Conn) bool { return true })
+	}
+	if c != nil {
+		s.stats.ConnectionsEvicted.Add(1)
+		c.close()
+		c.leave()
+	}
+}
+
+// longestIdle returns the selected client connection that was idle for the longest time, or nil if there is none.
+func (s *Server) longestIdle(selected func(*Conn) bool) (oldest *Conn) {
 	for _, c := range s.Connections() {
-		if !s.protected(c.listener) && c.ctx.Err() == nil && (oldest == nil || c.lastActive.Load() < oldest.lastActive.Load()) {
+		if !s.protected(c.listener) && c.ctx.Err() == nil && (oldest == nil || c.lastActive.Load() < oldest.lastActive.Load()) && selected(c) {
 			oldest = c
 		}
 	}
-	if oldest != nil {
-		s.stats.ConnectionsEvicted.Add(1)
-		oldest.close()
-	}
+	return oldest
 }
 
 // remoteHost returns the remote address without the port and the zone. Access rules name hosts in this form.

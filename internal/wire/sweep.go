@@ -72,25 +72,18 @@ func (c *Conn) expectFrame(n int) {
 	c.frameDue.Store(clock.Nanos() + int64(frameGrace+time.Duration(n/frameRate)*time.Second))
 }
 
-// makeRoom closes a connection if max.connections is reached, to accept a new one from host. It selects the address
-// with the most connections, and of these the one that was idle for the longest time. If no address has clearly more
-// connections than host, it closes none, and the new connection waits.
-func (s *Server) makeRoom(host string) {
+// replaceable returns the connection that a new one from host replaces if max.connections is reached. It selects the
+// address with the most connections, and of these the one that was idle for the longest time. It prefers those without
+// a request in flight. If no address has clearly more connections than host, it returns nil.
+func (s *Server) replaceable(host string) *Conn {
 	crowded, ok := s.quotas.crowded(host, s.limits.Load())
 	if !ok {
-		return
+		return nil
 	}
-	var oldest *Conn
-	for _, c := range s.Connections() {
-		if c.host == crowded && !s.protected(c.listener) && c.ctx.Err() == nil && c.idle() &&
-			(oldest == nil || c.lastActive.Load() < oldest.lastActive.Load()) {
-			oldest = c
-		}
+	if c := s.longestIdle(func(c *Conn) bool { return c.host == crowded && c.idle() }); c != nil {
+		return c
 	}
-	if oldest != nil {
-		s.stats.ConnectionsEvicted.Add(1)
-		oldest.close()
-	}
+	return s.longestIdle(func(c *Conn) bool { return c.host == crowded })
 }
 
 // crowded returns the address with the most connections, if max.connections is reached and it has at least two more

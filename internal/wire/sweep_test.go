@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -117,4 +118,33 @@ func TestAFullBrokerTakesAPlaceFromTheAddressThatHasTheMost(t *testing.T) {
 		}
 		h.end()
 	})
+}
+
+// The listener must go on accepting while a connection waits, or it never sees the connections of other addresses.
+func TestConnectionsThatWaitDoNotKeepOtherAddressesOut(t *testing.T) {
+	for _, isBusy := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			h := start(t, func(ctx context.Context, r *Request) {
+				if r.Conn.RemoteHost() == "192.0.2.1" { // a long poll
+					context.AfterFunc(ctx, func() { respondEmpty(r) })
+				} else {
+					respondEmpty(r)
+				}
+			}, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Limits.MaxConnections = 4 })
+			defer h.end()
+			for i := range 7 {
+				if p := h.dialFrom("192.0.2.1", testAddr); isBusy && i < 4 {
+					p.send(metadataFrame(1))
+				}
+				synctest.Wait()
+			}
+			if _, took := h.firstAnswer("192.0.2.2"); took > 0 {
+				t.Errorf("another address waited for %v", took)
+			}
+			synctest.Wait()
+			if open := len(h.srv.Connections()); open != 4 {
+				t.Errorf("%d connections are open", open)
+			}
+		})
+	}
 }
