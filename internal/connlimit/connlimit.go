@@ -14,11 +14,13 @@ type Listener struct {
 	mu        sync.Mutex
 	total     int
 	byAddress map[string]int
+	byNetwork map[string]int
 }
 
 // New returns a listener that has at most max connections open, and at most perAddress of them from one address.
+// A Network may have three quarters of max, because all machines of a cluster can be in one.
 func New(l net.Listener, max, perAddress int) *Listener {
-	return &Listener{Listener: l, max: max, perAddress: perAddress, byAddress: map[string]int{}}
+	return &Listener{Listener: l, max: max, perAddress: perAddress, byAddress: map[string]int{}, byNetwork: map[string]int{}}
 }
 
 // Accept returns the next connection that is within the limits.
@@ -42,11 +44,13 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) enter(host string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= l.max || l.byAddress[host] >= l.perAddress {
+	network := Network(host)
+	if l.total >= l.max || l.byAddress[host] >= l.perAddress || l.byNetwork[network] >= max(l.perAddress, l.max*3/4) {
 		return false
 	}
 	l.total++
 	l.byAddress[host]++
+	l.byNetwork[network]++
 	return true
 }
 
@@ -54,8 +58,14 @@ func (l *Listener) leave(host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.byAddress[host]--; l.byAddress[host] == 0 {
-		delete(l.byAddress, host)
+	Uncount(l.byAddress, host)
+	Uncount(l.byNetwork, Network(host))
+}
+
+// Uncount subtracts one from the count of a key, and removes the key at 0.
+func Uncount(counts map[string]int, key string) {
+	if counts[key]--; counts[key] == 0 {
+		delete(counts, key)
 	}
 }
 

@@ -1,6 +1,7 @@
 package connlimit
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -44,5 +45,26 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 	}
 	_ = held[0].Close()
 	for !answers(dial("127.0.0.1")) { // until the server has seen the end of the first
+	}
+}
+
+func TestOneIPv6NetworkCannotTakeAllConnections(t *testing.T) {
+	l := New(nil, 20, 10)
+	for i := range 20 {
+		l.enter(fmt.Sprintf("2001:db8::%x", i))
+	}
+	if !l.enter("2001:db8:0:1::1") {
+		t.Error("another network is not served")
+	}
+}
+
+func TestNetworksOfHosts(t *testing.T) {
+	for host, want := range map[string]string{
+		"192.0.2.1": "192.0.2.1", "::ffff:192.0.2.1": "::ffff:192.0.2.1", "64:ff9b::c000:201": "64:ff9b::c000:201", "pipe": "pipe",
+		"2001:db8:1:2:3:4:5:6": "2001:db8:1:2::/64", "fe80::1%eth0": "fe80::/64",
+	} {
+		if got := Network(host); got != want {
+			t.Errorf("the network of %s is %s, want %s", host, got, want)
+		}
 	}
 }

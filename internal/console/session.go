@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"klamm/internal/connlimit"
 	"klamm/internal/ops"
 )
 
@@ -108,7 +109,7 @@ const loginsMax = 2
 
 // logIn opens a session when it is the visitor's turn. Visitors take turns by their address.
 func (s *Server) logIn(ctx context.Context, r *http.Request, l Login) (*session, error) {
-	if !s.logins.Take(ctx, hostOf(r)) {
+	if !s.logins.Take(ctx, connlimit.Network(hostOf(r))) {
 		return nil, context.Cause(ctx)
 	}
 	defer s.logins.Give()

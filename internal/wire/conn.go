@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/budget"
 	"klamm/internal/clock"
+	"klamm/internal/connlimit"
 	"klamm/internal/wait"
 )
 
@@ -32,6 +33,7 @@ type Conn struct {
 	listener *Listener
 	nc       net.Conn
 	host     string
+	network  string // of host, see connlimit.Network
 	leave    func() // frees its place among the connections; may be called again
 
 	ctx    context.Context // ends when the connection is closed; passed to the Handler
@@ -68,7 +70,7 @@ type Conn struct {
 }
 
 func newConn(ctx context.Context, id uint64, srv *Server, l *Listener, nc net.Conn, host string) *Conn {
-	c := &Conn{id: id, srv: srv, listener: l, nc: nc, host: host, began: time.Now(), wake: wait.NewSignal(), room: wait.NewSignal()}
+	c := &Conn{id: id, srv: srv, listener: l, nc: nc, host: host, network: connlimit.Network(host), began: time.Now(), wake: wait.NewSignal(), room: wait.NewSignal()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.in = connReader{c: c, trusted: trustedStart}
 	c.in.buf = bufio.NewReader(&c.in)
@@ -318,7 +320,7 @@ func (c *Conn) touch(now time.Time) { c.lastActive.Store(clock.NanosAt(now)) }
 func (c *Conn) logClose(reason string, err error, key, version int16, clientID string) {
 	c.violated.Store(true)
 	c.srv.stats.ProtocolErrors.Add(1)
-	suppressed, ok := c.srv.logs.allow(logSubject{c.host, c.listener.Name, reason}, time.Now())
+	suppressed, ok := c.srv.logs.allow(logSubject{c.network, c.listener.Name, reason}, time.Now())
 	if !ok {
 		return
 	}

@@ -3,6 +3,8 @@ package wire
 import (
 	"sync"
 	"time"
+
+	"klamm/internal/connlimit"
 )
 
 // Limits limits the resources of connections. Zero fields have the defaults in the comments, which are Kafka's if Kafka
@@ -66,18 +68,25 @@ func (l *Limits) perIP(host string) int {
 type quotas struct {
 	mu struct {
 		sync.Mutex
-		total       int
-		perListener map[*Listener]int
-		perIP       map[string]int
-		brokersIP   map[string]int // on protected listeners
-		freed       chan struct{}  // closed when a connection ends
+		total          int
+		perListener    map[*Listener]int
+		networks       map[string]*network // by connlimit.Network
+		brokersIP      map[string]int      // on protected listeners
+		brokersNetwork map[string]int      // the same by network
+		freed          chan struct{}       // closed when a connection ends
 	}
+}
+
+// network counts the connections of one IPv4 address, or of one IPv6 network.
+type network struct {
+	total int
+	perIP map[string]int
 }
 
 func newQuotas() *quotas {
 	q := &quotas{}
 	q.mu.perListener = map[*Listener]int{}
-	q.mu.perIP, q.mu.brokersIP = map[string]int{}, map[string]int{}
+	q.mu.networks, q.mu.brokersIP, q.mu.brokersNetwork = map[string]*network{}, map[string]int{}, map[string]int{}
 	q.mu.freed = make(chan struct{})
 	return q
 }
@@ -86,6 +95,9 @@ func newQuotas() *quotas {
 // effect. A broker has about ten. Without this limit, anyone who reaches such a listener could close the connections of
 // all clients and use up the open files.
 const brokersIPMax = 128
+
+// brokersNetworkMax is the same for an IPv6 network, which can have all brokers of a cluster.
+const brokersNetworkMax = 8 * brokersIPMax
 
 // admission is the decision about a new connection.
 type admission uint8
@@ -110,33 +122,48 @@ func (q *quotas) admit(l *Listener, host string, protected, replaces bool, lim *
 	if full && !protected && !replaces {
 		return mustWait, q.mu.freed
 	}
-	if q.mu.perIP[host] >= lim.perIP(host) || full && protected && q.mu.brokersIP[host] >= brokersIPMax {
+	name := connlimit.Network(host)
+	from := q.networkLocked(name)
+	if from.perIP[host] >= lim.perIP(host) || full && protected && (q.mu.brokersIP[host] >= brokersIPMax || q.mu.brokersNetwork[name] >= brokersNetworkMax) {
 		return refused, nil
 	}
 	if protected {
 		q.mu.brokersIP[host]++
+		q.mu.brokersNetwork[name]++
 	}
 	q.mu.total++
 	q.mu.perListener[l]++
-	q.mu.perIP[host]++
+	q.mu.networks[name] = from
+	from.total++
+	from.perIP[host]++
 	if full {
 		return admittedByEvict, nil
 	}
 	return admitted, nil
 }
 
+// networkLocked returns the counts of a network, or new ones if it has no connection.
+func (q *quotas) networkLocked(name string) *network {
+	if n := q.mu.networks[name]; n != nil {
+		return n
+	}
+	return &network{perIP: map[string]int{}}
+}
+
 // leave removes a connection from the counts.
 func (q *quotas) leave(l *Listener, host string, protected bool) {
+	name := connlimit.Network(host)
 	q.mu.Lock()
 	if protected {
-		if q.mu.brokersIP[host]--; q.mu.brokersIP[host] == 0 {
-			delete(q.mu.brokersIP, host)
-		}
+		connlimit.Uncount(q.mu.brokersIP, host)
+		connlimit.Uncount(q.mu.brokersNetwork, name)
 	}
 	q.mu.total--
 	q.mu.perListener[l]--
-	if q.mu.perIP[host]--; q.mu.perIP[host] == 0 {
-		delete(q.mu.perIP, host)
+	from := q.mu.networks[name]
+	connlimit.Uncount(from.perIP, host)
+	if from.total--; from.total == 0 {
+		delete(q.mu.networks, name)
 	}
 	freed := q.mu.freed
 	q.mu.freed = make(chan struct{})

@@ -46,12 +46,13 @@ func hasSettings(key int16) bool {
 // memory returns the account for the connection's memory.
 func (c *Conn) memory() *budget.Account { return c.account.Load() }
 
-// Client returns the name of the client for limits: the principal, or the address of an anonymous client.
+// Client returns the name of the client for limits: the principal, or the address or IPv6 network of an anonymous
+// client.
 func (c *Conn) Client() string {
 	if name := c.Principal(); name != AnonymousPrincipal {
 		return name
 	}
-	return c.host
+	return c.network
 }
 
 // joinBudget assigns the connection to the account of its client. That is the principal, or the address for anonymous

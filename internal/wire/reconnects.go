@@ -61,7 +61,7 @@ func (r *reconnects) delay(from origin, now time.Time) time.Duration {
 	return d
 }
 
-func (c *Conn) origin() origin { return origin{c.host, c.listener.Name} }
+func (c *Conn) origin() origin { return origin{c.network, c.listener.Name} }
 
 // awaitStart waits if many connections of the client's address have failed.
 func (c *Conn) awaitStart() {
@@ -71,7 +71,7 @@ func (c *Conn) awaitStart() {
 	}
 	c.srv.stats.ConnectionsDelayed.Add(1)
 	const message = "delaying new connections of an address, because many ended without a login or with an invalid request. Check its clients"
-	if suppressed, ok := c.srv.logs.allow(logSubject{c.host, c.listener.Name, message}, c.began); ok {
+	if suppressed, ok := c.srv.logs.allow(logSubject{c.network, c.listener.Name, message}, c.began); ok {
 		c.srv.log.Warn(message, "remote", c.host, "listener", c.listener.Name, "suppressed", suppressed)
 	}
 	c.pause(d)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"klamm/internal/budget"
+	"klamm/internal/connlimit"
 	"klamm/internal/wait"
 )
 
@@ -319,7 +320,7 @@ func (s *Server) place(ctx, connCtx context.Context, l *Listener, nc net.Conn, h
 func (s *Server) refuse(l *Listener, nc net.Conn, host, reason string) {
 	_ = nc.Close()
 	s.stats.ConnectionsRefused.Add(1)
-	if suppressed, ok := s.logs.allow(logSubject{host, l.Name, reason}, time.Now()); ok {
+	if suppressed, ok := s.logs.allow(logSubject{connlimit.Network(host), l.Name, reason}, time.Now()); ok {
 		s.log.Warn("connection refused", "reason", reason, "remote", nc.RemoteAddr().String(), "listener", l.Name, "suppressed", suppressed)
 	}
 }

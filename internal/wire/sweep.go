@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/clock"
+	"klamm/internal/connlimit"
 )
 
 // Some clients hold resources that others need: they do not log in, send a request byte by byte, or do not read their
@@ -86,16 +87,23 @@ func (s *Server) replaceable(host string) *Conn {
 	return s.longestIdle(func(c *Conn) bool { return c.host == crowded })
 }
 
-// crowded returns the address with the most connections, if max.connections is reached and it has at least two more
-// than host.
+// crowded returns the address that must give a connection to host if max.connections is reached. That is the address
+// with the most connections in the network with the most, if this has at least two more than the network of host.
+// Otherwise it is the address with the most in the network of host, if that has at least two more than host.
 func (q *quotas) crowded(host string, lim *Limits) (most string, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mu.total < lim.MaxConnections {
 		return "", false
 	}
-	least := q.mu.perIP[host] + 2
-	for other, n := range q.mu.perIP {
+	own := q.networkLocked(connlimit.Network(host))
+	largest, least := own, own.perIP[host]+2
+	for _, n := range q.mu.networks {
+		if n.total >= own.total+2 && n.total > largest.total {
+			largest, least = n, 1
+		}
+	}
+	for other, n := range largest.perIP {
 		if n >= least {
 			most, least, ok = other, n, true
 		}

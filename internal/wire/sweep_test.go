@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -147,4 +148,58 @@ func TestConnectionsThatWaitDoNotKeepOtherAddressesOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One machine can use every address of its IPv6 network.
+func TestTheAddressesOfAnIPv6NetworkAreOneClient(t *testing.T) {
+	inNetwork := func(i int) string { return fmt.Sprintf("2001:db8::%x", i+1) }
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Limits.MaxConnections = 4 })
+		defer h.end()
+		for i := range 4 {
+			h.firstAnswer(inNetwork(i))
+		}
+		clients := map[string]bool{}
+		for _, c := range h.srv.Connections() {
+			clients[c.Client()] = true
+		}
+		if len(clients) != 1 {
+			t.Errorf("memory and turns are shared between %v", clients)
+		}
+		if _, took := h.firstAnswer("2001:db8:0:1::1"); took > 0 {
+			t.Errorf("another network waited for a place for %v", took)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Listeners[0].SASL = &SASL{Mechanisms: []string{"PLAIN"}} })
+		defer h.end()
+		for i := range failureBurst + 1 {
+			_ = h.dialFrom(inNetwork(i), testAddr).nc.Close()
+			synctest.Wait()
+		}
+		if _, took := h.firstAnswer(inNetwork(1000)); took == 0 {
+			t.Error("a network with many failed connections does not wait")
+		}
+		if _, took := h.firstAnswer("2001:db8:0:1::1"); took > 0 {
+			t.Errorf("another network waited for %v", took)
+		}
+	})
+}
+
+// Many machines can share an IPv6 network, too.
+func TestAnAddressCannotTakeAllPlacesOfItsNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Limits.MaxConnections = 4 })
+		defer h.end()
+		neighbour, _ := h.firstAnswer("2001:db8::2")
+		time.Sleep(time.Second) // advances synctest's clock
+		for range 3 {
+			h.firstAnswer("2001:db8::1")
+		}
+		for _, from := range []string{"2001:db8::3", "192.0.2.1"} {
+			if _, took := h.firstAnswer(from); took > 0 || !neighbour.silent() {
+				t.Errorf("%s waited for %v, or took the only place of another address", from, took)
+			}
+		}
+	})
 }

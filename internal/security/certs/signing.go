@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 
+	"klamm/internal/connlimit"
 	"klamm/internal/wait"
 )
 
@@ -22,7 +23,7 @@ func inTurns(c tls.Certificate) func(*tls.ClientHelloInfo) (*tls.Certificate, er
 	return func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		own := c
 		if ok {
-			own.PrivateKey = signer{key, hello.Context(), hostOf(hello.Conn)}
+			own.PrivateKey = signer{key, hello.Context(), connlimit.Network(hostOf(hello.Conn))}
 		}
 		return &own, nil
 	}
