@@ -41,6 +41,7 @@ func needsAnnouncement(r *wire.Request) bool {
 // awaitAnnouncement waits on the connection's reader, so later requests of the connection stay in the network. If it
 // returns false, it has closed the connection, and the client tries this or another broker.
 func (h *Handlers) awaitAnnouncement(ctx context.Context, r *wire.Request) bool {
+	defer r.PauseTurn()()
 	if !h.d.Gate.Wait(ctx, announcementWait) {
 		r.Close("this broker has no metadata from a controller yet; /readyz has the reason", nil)
 		return false

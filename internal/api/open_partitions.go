@@ -37,8 +37,10 @@ func (h *Handlers) awaitOpenPartitions(ctx context.Context, r *wire.Request, id 
 	described := make(chan txn.Description, 1)
 	h.d.TxnCoordinator.Ask(r.Conn.Client(), txn.Describe{ID: id}, func(v any) { described <- v.(txn.Description) })
 	var now txn.Description
+	resume := r.PauseTurn()
 	select {
 	case now = <-described:
+		resume()
 	case <-ctx.Done():
 		return cluster.CoordinatorNotAvailable, false
 	}

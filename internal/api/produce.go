@@ -100,7 +100,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			h.answerProduce(r, req, resp)
 			return
 		}
-		codes := h.verifyTransaction(ctx, req, a.Partitions, batches)
+		codes := h.verifyTransaction(ctx, r, req, a.Partitions, batches)
 		confirmed := 0
 		for i, code := range codes {
 			if code != cluster.None {

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/record"
 	"klamm/internal/replica"
 	"klamm/internal/txn/verifier"
+	"klamm/internal/wire"
 )
 
 // TransactionVerifier asks transaction coordinators whether partitions belong to transactions; verifier.Verifier
@@ -56,7 +57,7 @@ func isOneProducer(batches []txnBatch) bool {
 
 // verifyTransaction sets the guards of the partitions to append. It returns a code for each partition, None for those
 // to append, or nil if all can be appended.
-func (h *Handlers) verifyTransaction(ctx context.Context, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) []cluster.ErrorCode {
+func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) []cluster.ErrorCode {
 	q := verifier.Question{TransactionalID: *req.TransactionID, ProducerID: batches[0].ProducerID, ProducerEpoch: batches[0].ProducerEpoch, Add: req.Version >= 12}
 	if !q.Add && !h.d.Config.Broker().TransactionPartitionVerification {
 		for _, b := range batches {
@@ -80,7 +81,9 @@ func (h *Handlers) verifyTransaction(ctx context.Context, req *kmsg.ProduceReque
 	if len(asked) == 0 {
 		return nil
 	}
+	resume := r.PauseTurn()
 	answer := h.awaitVerification(ctx, q)
+	resume()
 	codes := make([]cluster.ErrorCode, len(parts))
 	for i, at := range asked {
 		switch {

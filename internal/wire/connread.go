@@ -88,6 +88,14 @@ func (c *Conn) read() {
 // Further ones take turns with other clients, because so many small requests in one segment come from a flood.
 const streakMax = 8
 
+// paceStreak takes a turn for a request beyond streakMax. The request must have its memory, because other clients
+// would have to wait for that, too.
+func (c *Conn) paceStreak() {
+	if c.in.streak > streakMax {
+		c.takeTurn()
+	}
+}
+
 // violation is an error of the client. The connection is closed, and the reason logged.
 type violation struct {
 	reason       string
@@ -249,9 +257,6 @@ func (in *connReader) arm(now time.Time) {
 // dispatch decodes a frame, which it owns, and passes the request to its handler.
 func (c *Conn) dispatch(frame *buffer) error {
 	defer c.endTurn()
-	if c.in.streak > streakMax {
-		c.takeTurn()
-	}
 	received := time.Now()
 	h, err := parseHeaderStart(frame.b)
 	if err != nil {
@@ -271,6 +276,7 @@ func (c *Conn) dispatch(frame *buffer) error {
 	case h.key == keyAPIVersions && (h.version < lo || h.version > hi):
 		r := &Request{Key: h.key, Version: h.version, CorrelationID: h.correlationID, Conn: c, Received: received, Size: len(frame.b), account: c.memory()}
 		frame.release()
+		c.paceStreak()
 		c.count(r)
 		c.enqueue(r)
 		r.answered.Store(true)
@@ -349,13 +355,15 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 	expensive := cost >= expensiveMemory && !betweenBrokers
 	if expensive {
 		c.takeTurn()
+	} else {
+		c.paceStreak()
 	}
 	r, err := newRequest(h, body, msg, frame)
 	if err != nil {
 		account.Give(int64(cost))
 		return nil, err
 	}
-	if expensive {
+	if c.in.hasTurn {
 		r.Working() // do not charge the wait to the client
 	}
 	r.account, r.counted = account, int64(cost)

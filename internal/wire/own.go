@@ -32,6 +32,7 @@ func tableKey(key int16) int16 {
 
 // dispatchOwn decodes one of klamm's own requests and passes it to the handler. It owns the frame.
 func (c *Conn) dispatchOwn(h header, frame *buffer, received time.Time) error {
+	c.paceStreak()
 	size := len(frame.b)
 	msg := &klammapi.Request{}
 	body, err := parseHeaderRest(&h, frame.b, false)

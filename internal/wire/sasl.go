@@ -168,6 +168,7 @@ func (c *Conn) takeRaw(frame *buffer) error {
 // step passes a token to the exchange. When the exchange is complete, it stores the client's identity and the lifetime.
 func (c *Conn) step(token []byte) (answer []byte, lifetime time.Duration, err error) {
 	s := &c.in.sasl
+	c.endTurn() // the exchange may wait for the keys of a token provider
 	answer, who, err := s.exchange.Step(token)
 	if err != nil || who == nil {
 		return answer, 0, err
@@ -217,4 +218,7 @@ func (c *Conn) saslViolation(r *Request, reason string, cause error) error {
 }
 
 // pause blocks the reader while the connection is open and the server runs.
-func (c *Conn) pause(d time.Duration) { wait.SleepUnless(c.ctx, d, c.srv.draining) }
+func (c *Conn) pause(d time.Duration) {
+	c.endTurn()
+	wait.SleepUnless(c.ctx, d, c.srv.draining)
+}

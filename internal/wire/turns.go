@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"runtime"
 
 	"klamm/internal/wait"
@@ -24,7 +25,8 @@ func (c *Conn) takeTurn() {
 		}
 		c.endTurn()
 	}
-	c.in.hasTurn = c.srv.turns.Take(c.ctx, c.Client())
+	// Handlers finish their work if the connection is closed. So a client must not skip the wait by closing it.
+	c.in.hasTurn = c.srv.turns.Take(context.Background(), c.Client())
 }
 
 func (c *Conn) endTurn() {
@@ -49,6 +51,10 @@ func (c *Conn) pauseTurn() func() {
 func (r *Request) TakeTurn() {
 	r.Conn.takeTurn()
 }
+
+// PauseTurn ends the turn of a request, if it has one. Handlers on the connection's reader call it before they wait for
+// another goroutine or broker, and the returned function afterwards.
+func (r *Request) PauseTurn() (resume func()) { return r.Conn.pauseTurn() }
 
 // surveysMax limits the number of surveys at the same time.
 const surveysMax = 2
