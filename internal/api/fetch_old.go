@@ -41,7 +41,7 @@ func (f *fetchAnswer) dropRecords(out *wire.FetchPartition, code cluster.ErrorCo
 
 // convertDown converts the records of an answer below version 4 into message sets. It runs on the goroutine that writes
 // to the connection, because it decompresses and compresses, and must delay only this client.
-func (f *fetchAnswer) convertDown(resp *wire.FetchResponse) {
+func (f *fetchAnswer) convertDown(resp *wire.FetchResponse, pause func() bool) {
 	magic := int8(1)
 	if f.version < 2 {
 		magic = 0
@@ -54,6 +54,9 @@ func (f *fetchAnswer) convertDown(resp *wire.FetchResponse) {
 			at++
 			if out.Records == nil {
 				continue
+			}
+			if !pause() {
+				return
 			}
 			if err := f.convertPartition(out, magic, from); err != nil {
 				code := record.Code(err)

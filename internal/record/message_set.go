@@ -153,8 +153,8 @@ func nullableField(b []byte) (field, rest []byte, ok bool) {
 //
 // Codecs do not change. The old formats have no headers, and no timestamps with magic 0, so these are lost. Transaction
 // markers are omitted, and so are records below fromOffset unless they are compressed together with others. The set is
-// not longer than b, because the consumer has limited its size, unless the first message is. The remaining messages are
-// left for the next fetch.
+// not longer than b, because the consumer has limited its size, unless the first message is. It also ends after
+// convertedMax decompressed bytes. The remaining messages are left for the next fetch.
 //
 // Batches with zstd cannot be converted (KIP-110). The set ends before such a batch. If it is the first one, the error
 // is a *BatchError with UNSUPPORTED_COMPRESSION_TYPE. If b contains no complete batch, the set is TruncatedMessage,
@@ -209,8 +209,13 @@ type messageSetWriter struct {
 	out      []byte
 	inner    []byte
 	messages int
+	plain    int  // decompressed bytes of the converted batches
 	large    bool // holds largeConversion
 }
+
+// convertedMax is the number of decompressed bytes after which a conversion takes no further batch, because other
+// clients wait for its end.
+const convertedMax = 4 * wholeMax
 
 // errLarge stops reading a batch that needs largeConversion. That lock must be taken before the batch is read, because
 // its stream may hold largeMemory.
@@ -233,7 +238,11 @@ func (w *messageSetWriter) addPacked(b Batch) (full bool, err error) {
 	attributes := byte(b.TimestampType()) << 3
 	first, last, maxTimestamp, messages := int64(-1), int64(-1), NoTimestamp, 0
 	w.inner = w.inner[:0]
-	err = b.ForEach(DefaultMaxDecompressed, func(r *Record) error {
+	most := wholeMax
+	if w.large {
+		most = DefaultMaxDecompressed
+	}
+	err = b.ForEach(most, func(r *Record) error {
 		if len(w.inner) > wholeMax && !w.large {
 			return errLarge
 		}
@@ -242,6 +251,7 @@ func (w *messageSetWriter) addPacked(b Batch) (full bool, err error) {
 		}
 		last, maxTimestamp = r.Offset, max(maxTimestamp, r.Timestamp)
 		messages++
+		w.plain += r.Size
 		offset := r.Offset
 		if w.magic > 0 {
 			offset -= first
@@ -249,6 +259,9 @@ func (w *messageSetWriter) addPacked(b Batch) (full bool, err error) {
 		w.inner = appendMessage(w.inner, message{offset, w.magic, attributes, r.Timestamp, r.Key, r.Value})
 		return nil
 	})
+	if errors.Is(err, errBatchTooLarge) && !w.large {
+		err = errLarge
+	}
 	if err != nil || first < 0 {
 		return false, err
 	}
@@ -265,7 +278,7 @@ func (w *messageSetWriter) addPacked(b Batch) (full bool, err error) {
 	}
 	w.out = appendMessage(w.out, wrapper)
 	w.messages += messages
-	return len(w.out) >= w.limit, nil
+	return len(w.out) >= w.limit || w.plain >= convertedMax && last >= w.from, nil
 }
 
 // errSetFull stops reading a batch.

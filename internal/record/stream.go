@@ -196,6 +196,8 @@ func (r *Reader) more() (bool, error) {
 		switch {
 		case r.max > 0 && r.total > r.max:
 			return false, errTooLarge
+		case r.pace != nil && r.stream.alone && r.total > DefaultMaxDecompressed: // others wait until it ends
+			return false, errTooLarge
 		case read > 0:
 			return true, nil
 		case err == io.EOF:

@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -147,5 +148,55 @@ func TestACompactedTopicRefusesBatchesThatItCouldNotClean(t *testing.T) {
 	_, err = ValidateProduce(raw, &ProduceOptions{Compacted: true, NowMs: 2000, TimestampBeforeMaxMs: 1 << 40, TimestampAfterMaxMs: 1 << 40})
 	if Code(err) != cluster.MessageTooLarge {
 		t.Errorf("a batch of 272 MiB: %v, want MESSAGE_TOO_LARGE, upon which producers split it", err)
+	}
+}
+
+// A few kilobytes of a fetch can be gigabytes to convert. The consumer gets the rest with its next fetches.
+func TestOneConversionDecompressesLittle(t *testing.T) {
+	for _, size := range []int{wholeMax / 2, 2 * wholeMax} {
+		const batches = 40
+		raw := bytes.Repeat(largeBatch(t, Gzip, 1, size), batches)
+		Assign(raw, 0, 0, -1)
+		_, messages, err := ToMessageSet(raw, 1, 0)
+		if converted := messages / 2 * size; err != nil || messages == 0 || converted > 5*wholeMax {
+			t.Errorf("records of %d bytes: %d bytes were converted at once; %v", size, converted, err)
+		}
+	}
+}
+
+// Conversions of many clients run at the same time, and must not hold a large record each.
+func TestALargeRecordIsConvertedAlone(t *testing.T) {
+	b := NewBuilder(BuilderOptions{Compression: Compression{Codec: Gzip}})
+	b.Append(1000, nil, make([]byte, 2*wholeMax))
+	raw, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := messageSetWriter{magic: 1, limit: len(raw)}
+	if _, err := w.add(first(t, raw)); err != nil || w.messages != 1 || !w.large {
+		t.Fatalf("%d messages were converted, alone: %v; %v", w.messages, w.large, err)
+	}
+	largeConversion.Unlock()
+}
+
+// The check of a batch with a large window cannot pause, and a megabyte of zstd can have 32 GiB.
+func TestTheCheckOfABatchWithALargeWindowIsLimited(t *testing.T) {
+	const blocks, blockSize = 2 * DefaultMaxDecompressed / (128 << 10), 128 << 10
+	fields := binary.AppendVarint([]byte{0, 0, 0, 1}, blocks*blockSize-1) // the last zero is the number of headers
+	start := append(binary.AppendVarint(nil, int64(len(fields)+blocks*blockSize)), fields...)
+	block := func(to []byte, kind, size int, content ...byte) []byte {
+		header := kind<<1 | size<<3
+		return append(append(to, byte(header), byte(header>>8), byte(header>>16)), content...)
+	}
+	const plain, repeated = 0, 1
+	raw := append(make([]byte, HeaderSize), 0x28, 0xb5, 0x2f, 0xfd, 0, 14<<3) // a frame with a window of 16 MiB
+	raw = block(raw, plain, len(start), start...)
+	for range blocks {
+		raw = block(raw, repeated, blockSize, 0)
+	}
+	raw[len(raw)-4] |= 1 // the last block
+	putHeader(raw, &BatchHeader{Magic: currentMagic, Attributes: Attributes(Zstd), ProducerID: NoProducerID, NumRecords: 1})
+	if _, err := ValidateProduce(raw, &ProduceOptions{Pace: func() {}}); Code(err) != cluster.MessageTooLarge {
+		t.Errorf("a batch of %d bytes with %d MiB: %v", len(raw), blocks*blockSize>>20, err)
 	}
 }

@@ -109,14 +109,26 @@ func (w *connWriter) prepare(a *answer) bool {
 		w.logNoMemory(err)
 		return false
 	}
-	if !w.c.srv.turns.Take(w.c.ctx, w.c.Client()) {
+	turns := w.c.srv.turns
+	hasTurn := turns.Take(w.c.ctx, w.c.Client())
+	if !hasTurn {
 		account.Give(int64(n))
 		return false
 	}
-	defer w.c.srv.turns.Give()
-	a.prepare()
+	defer func() {
+		if hasTurn {
+			turns.Give()
+		}
+	}()
+	a.prepare(func() bool {
+		if hasTurn && turns.Wanted() {
+			turns.Give()
+			hasTurn = turns.Take(w.c.ctx, w.c.Client())
+		}
+		return hasTurn
+	})
 	a.fetch.head.account, a.fetch.head.counted = account, int64(n)
-	return true
+	return hasTurn
 }
 
 // logNoMemory logs that a connection is closed because its client may not use the memory for a response.

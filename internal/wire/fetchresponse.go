@@ -60,8 +60,10 @@ type FetchResponse struct {
 	Brokers        []kmsg.FetchResponseBroker // node endpoints, v16+
 
 	// Prepare, if set, is called with the response before it is encoded, on the connection's writer goroutine. It is
-	// for work that would take too long for the caller of Respond. It may change all fields except Version.
-	Prepare func(*FetchResponse)
+	// for work that would take too long for the caller of Respond. It may change all fields except Version. It
+	// must call pause between the parts of its work, so that other clients get their turns. It may skip the rest if
+	// pause returns false, because the connection is closed.
+	Prepare func(resp *FetchResponse, pause func() bool)
 }
 
 // FetchTopic is a topic of a FetchResponse. Topic is sent up to v12, TopicID from v13 on.

@@ -79,9 +79,9 @@ type answer struct {
 }
 
 // prepare encodes a fetch response that has a Prepare function.
-func (a *answer) prepare() {
+func (a *answer) prepare(pause func() bool) {
 	resp := a.unprepared
-	resp.Prepare(resp)
+	resp.Prepare(resp, pause)
 	a.fetch = resp.mustEncode(a.correlationID)
 	a.unprepared = nil
 }

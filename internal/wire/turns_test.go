@@ -88,3 +88,25 @@ func TestWorkForAClosedConnectionTakesTurns(t *testing.T) {
 		<-worked
 	})
 }
+
+func TestOtherClientsGetTurnsBetweenThePartsOfAConversion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		firstPart, secondPart := make(chan struct{}), make(chan struct{})
+		h := start(t, func(_ context.Context, r *Request) {
+			r.Respond(&FetchResponse{Prepare: func(_ *FetchResponse, pause func() bool) {
+				<-firstPart
+				pause()
+				<-secondPart
+			}}, 0)
+		}).withOneTurn()
+		defer h.end()
+		p := h.dial()
+		p.send(AppendRequest(nil, &kmsg.FetchRequest{Version: 4}, 1, &testClientID))
+		synctest.Wait()
+		time.AfterFunc(time.Second, func() { close(firstPart) })
+		h.srv.turns.Take(t.Context(), "other")
+		h.srv.turns.Give()
+		close(secondPart)
+		p.correlations(1)
+	})
+}
