@@ -54,8 +54,10 @@ func openStream(src []byte, c Codec) (*stream, error) {
 		r.z.Reset(&r.src)
 		return &stream{Reader: r.z, close: func() { r.src.Reset(nil); lz4Readers.Put(r) }}, nil
 	case Snappy:
-		r := &snappyReader{src: src}
-		return &stream{Reader: r, close: r.close}, nil
+		s := &stream{}
+		r := &snappyReader{src: src, stream: s}
+		s.Reader, s.close = r, r.close
+		return s, nil
 	default:
 		return openZstd(src)
 	}
@@ -85,12 +87,12 @@ func openZstd(src []byte) (*stream, error) {
 
 // snappyReader reads one block after another. A block can only be decompressed as a whole.
 type snappyReader struct {
-	src     []byte
-	begun   bool
-	framed  bool
-	block   []byte
-	left    []byte // rest of block
-	largest bool   // holds largeMemory
+	src    []byte
+	begun  bool
+	framed bool
+	block  []byte
+	left   []byte  // rest of block
+	stream *stream // that reads from this reader
 }
 
 func (r *snappyReader) Read(p []byte) (int, error) {
@@ -133,9 +135,9 @@ func (r *snappyReader) next() error {
 	if n > DefaultMaxDecompressed {
 		return errTooLarge
 	}
-	if n > windowMax && !r.largest {
+	if n > windowMax && !r.stream.alone {
 		largeMemory.Lock()
-		r.largest = true
+		r.stream.alone = true
 	}
 	if n > cap(r.block) {
 		r.block = make([]byte, n)
@@ -146,8 +148,8 @@ func (r *snappyReader) next() error {
 
 func (r *snappyReader) close() {
 	r.block, r.left = nil, nil
-	if r.largest {
-		r.largest = false
+	if r.stream.alone {
+		r.stream.alone = false
 		largeMemory.Unlock()
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+
 	"klamm/internal/cluster"
 	"klamm/internal/testsize"
 )
@@ -198,5 +200,24 @@ func TestTheCheckOfABatchWithALargeWindowIsLimited(t *testing.T) {
 	putHeader(raw, &BatchHeader{Magic: currentMagic, Attributes: Attributes(Zstd), ProducerID: NoProducerID, NumRecords: 1})
 	if _, err := ValidateProduce(raw, &ProduceOptions{Pace: func() {}}); Code(err) != cluster.MessageTooLarge {
 		t.Errorf("a batch of %d bytes with %d MiB: %v", len(raw), blocks*blockSize>>20, err)
+	}
+}
+
+// The client that gets the turn may wait for largeMemory. Then neither of the two would ever continue.
+func TestTheCheckOfALargeSnappyBlockDoesNotPauseWithItsLock(t *testing.T) {
+	raw := largeBatch(t, None, 3, windowMax/2)
+	h := first(t, raw).BatchHeader
+	h.Attributes = Attributes(Snappy)
+	raw = append(raw[:HeaderSize:HeaderSize], s2.EncodeSnappy(nil, raw[HeaderSize:])...) // one block, as librdkafka sends
+	putHeader(raw, &h)
+	o := ProduceOptions{NowMs: 2000, TimestampBeforeMaxMs: 1 << 40, TimestampAfterMaxMs: 1 << 40, Pace: func() {
+		if largeMemory.TryLock() {
+			largeMemory.Unlock()
+		} else {
+			t.Error("the check waits for a turn while it holds largeMemory")
+		}
+	}}
+	if _, err := ValidateProduce(raw, &o); err != nil {
+		t.Error(err)
 	}
 }
