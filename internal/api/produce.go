@@ -46,7 +46,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Acks:                  req.Acks,
 		Timeout:               time.Duration(req.TimeoutMillis) * time.Millisecond,
 		Origin:                record.Client,
-		Pace:                  r.TakeTurn,
+		Pace:                  r.TakeLongTurn,
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
 	}
 	im := h.d.Cache.Image()

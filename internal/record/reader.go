@@ -100,13 +100,13 @@ func (r *Reader) Reset(b Batch, maxBytes int) error {
 	}
 	out, err := decompress((*r.scratch)[:0], r.data, b.Codec(), first)
 	if errors.Is(err, errTooLarge) && first < whole {
-		r.pace()
+		r.paceEmpty()
 		out, err = decompress((*r.scratch)[:0], r.data, b.Codec(), whole)
 	}
 	if errors.Is(err, errTooLarge) && whole != maxBytes {
 		r.max, r.total, r.paced = maxBytes, 0, 0
 		if r.pace != nil {
-			r.pace()
+			r.paceEmpty()
 		}
 		if r.stream, err = openStream(r.data, b.Codec()); err == nil {
 			r.data = nil
@@ -119,6 +119,14 @@ func (r *Reader) Reset(b Batch, maxBytes int) error {
 	}
 	*r.scratch, r.data = out, out
 	return nil
+}
+
+// paceEmpty calls pace without holding memory for decompression, because any number of batches may wait there.
+func (r *Reader) paceEmpty() {
+	releaseScratch(r.scratch)
+	r.scratch = nil
+	r.pace()
+	r.scratch = scratchPool.Get().(*[]byte)
 }
 
 // Next moves to the next record and reports whether there is one. If not, Err returns the reason.

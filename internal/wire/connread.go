@@ -40,6 +40,8 @@ type connReader struct {
 	streak  int           // requests handled since the last read from the network
 	early   int           // requests before the authentication
 	sasl    saslState
+
+	endLongWork func() // see TakeLongTurn; nil without such work
 }
 
 // read handles frames until the connection ends or must end. Requests in flight still get their responses afterwards,
@@ -256,7 +258,7 @@ func (in *connReader) arm(now time.Time) {
 
 // dispatch decodes a frame, which it owns, and passes the request to its handler.
 func (c *Conn) dispatch(frame *buffer) error {
-	defer c.endTurn()
+	defer c.endWork()
 	received := time.Now()
 	h, err := parseHeaderStart(frame.b)
 	if err != nil {

@@ -98,6 +98,7 @@ type Server struct {
 	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 
 	reconnects reconnects
+	longWork   longWork
 
 	conns sync.WaitGroup
 	mu    struct {

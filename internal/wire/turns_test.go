@@ -2,6 +2,8 @@ package wire
 
 import (
 	"context"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -108,5 +110,34 @@ func TestOtherClientsGetTurnsBetweenThePartsOfAConversion(t *testing.T) {
 		h.srv.turns.Give()
 		close(secondPart)
 		p.correlations(1)
+	})
+}
+
+// Each check of a large batch keeps megabytes while it waits for its next turn.
+func TestFewRequestsOfAClientKeepMemoryBetweenTheirTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var begun, most atomic.Int64
+		h := start(t, func(_ context.Context, r *Request) {
+			r.TakeLongTurn()
+			most.Store(max(most.Load(), begun.Add(1))) // there is one turn
+			for range 3 {
+				time.Sleep(time.Millisecond) // advances synctest's clock
+				r.TakeLongTurn()
+			}
+			begun.Add(-1)
+			respondEmpty(r)
+		}).withOneTurn()
+		defer h.end()
+		var peers []*peer
+		for i := range 3 * runtime.GOMAXPROCS(0) {
+			peers = append(peers, h.dial())
+			peers[i].send(metadataFrame(1))
+		}
+		for _, p := range peers {
+			p.correlations(1)
+		}
+		if n := most.Load(); n > int64(runtime.GOMAXPROCS(0)) {
+			t.Errorf("%d requests were in progress at the same time", n)
+		}
 	})
 }
