@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -8,12 +9,16 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
 	"klamm/internal/record"
 	"klamm/internal/security/acl"
+	"klamm/internal/security/sasl"
+	"klamm/internal/security/token"
+	"klamm/internal/wire"
 )
 
 // An answer with the settings of every new topic is a hundred times as large as the request.
@@ -231,5 +236,44 @@ func TestAListOfLongTransactionalIDsNeedsMemory(t *testing.T) {
 		}
 		b.memory.SetMax(b.memory.Used() + 100<<10)
 		b.wantCode("list", b.do(0, &kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode, cluster.CoordinatorNotAvailable)
+	})
+}
+
+// Every client that has logged in may have megabytes of tokens, and list them with a few bytes.
+func TestTheListOfTokensWaitsForMemory(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.h.d.Tokens = token.New(token.Options{Log: b.h.d.Log, Secret: "s", MaxLifetime: time.Hour, RenewTime: time.Hour}, b.store)
+		must := func(err error) {
+			if t.Helper(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		must(b.h.d.Tokens.EnsureRoots(b.ctx))
+		for range 30 {
+			_, err := b.h.d.Tokens.Create(b.ctx, "User:a", "User:a", []string{fmt.Sprintf("User:%09000d", 1)}, 0)
+			must(err)
+		}
+		ln, err := b.net.Listen("b0:9094")
+		must(err)
+		login := sasl.NewServer(sasl.Options{Mechanisms: []string{sasl.Plain}, Passwords: map[string]string{"a": "p"}})
+		server, err := wire.NewServer(wire.ServerConfig{Listeners: []wire.Listener{{Name: "SASL", Net: ln, SASL: login}}, API: b.h.d.Table, Handler: b.h, Log: b.h.d.Log, Memory: b.memory})
+		must(err)
+		ctx, stop := context.WithCancel(b.ctx)
+		defer stop()
+		go func() { _ = server.Run(ctx) }()
+		client, err := wire.Dial(ctx, "b0:9094", wire.ClientConfig{Dial: b.net.Dial, Login: sasl.Login(sasl.Plain, "a", "p")})
+		must(err)
+		defer client.Close()
+
+		other, held := b.memory.Client("other"), b.memory.Max()-200<<10
+		defer other.Close()
+		other.Add(held)
+		answered := make(chan kmsg.Response, 1)
+		go func() { answered <- b.doOn(client, 2, &kmsg.DescribeDelegationTokenRequest{}) }()
+		if synctest.Wait(); len(answered) > 0 {
+			t.Error("the tokens were listed without memory")
+		}
+		other.Give(held)
+		same(t, 30, len((<-answered).(*kmsg.DescribeDelegationTokenResponse).TokenDetails))
 	})
 }

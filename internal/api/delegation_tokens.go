@@ -137,10 +137,27 @@ func (h *Handlers) handleDescribeTokens(_ context.Context, r *wire.Request) {
 	for _, o := range req.Owners {
 		owners[o.PrincipalType+":"+o.PrincipalName] = true
 	}
-	for _, t := range h.d.Tokens.List(func(t *token.Token) bool { return h.seesToken(r, t, owners) }) {
+	tokens := h.d.Tokens.List(func(t *token.Token) bool { return h.seesToken(r, t, owners) })
+	if !r.AwaitMemory(tokensBytes(tokens)) {
+		return
+	}
+	for _, t := range tokens {
 		resp.TokenDetails = append(resp.TokenDetails, describedToken(&t))
 	}
 	r.Respond(resp, 0)
+}
+
+// tokensBytes returns the approximate size of tokens in the answer.
+func tokensBytes(tokens []token.Token) (n int) {
+	const perToken, perRenewer = 400, 50
+	for i := range tokens {
+		t := &tokens[i]
+		n += perToken + len(t.Owner) + len(t.Requester)
+		for _, name := range t.Renewers {
+			n += perRenewer + len(name)
+		}
+	}
+	return n
 }
 
 // seesToken reports whether the client may see a token (Kafka: DelegationTokenManager.filterToken). owners limits the
