@@ -1,9 +1,13 @@
 package web
 
 import (
+	"context"
 	"mime"
 	"net/http"
 	"time"
+
+	"klamm/internal/connlimit"
+	"klamm/internal/wait"
 )
 
 // The web address has no login, so these limits for clients are low.
@@ -14,6 +18,8 @@ const (
 	// busyMax is the number of responses with metrics or lists that are built at the same time. One may contain
 	// thousands of topics.
 	busyMax = 4
+	// busyPerAddressMax leaves places to others, because a client can keep one for answerTime by not reading.
+	busyPerAddressMax = busyMax / 2
 	// busyWait is the longest time that a request waits for one of these places.
 	busyWait = 10 * time.Second
 	// answerTime is the longest time that a client may take to read a response.
@@ -25,19 +31,22 @@ const (
 // limited limits the number of responses that are built at the same time. A request that waits too long gets status
 // 503.
 func limited() func(http.HandlerFunc) http.HandlerFunc {
-	places := make(chan struct{}, busyMax)
+	places, own := make(chan struct{}, busyMax), wait.NewPlaces(busyPerAddressMax)
 	return func(next http.HandlerFunc) http.HandlerFunc {
 		return func(rw http.ResponseWriter, r *http.Request) {
-			wait := time.NewTimer(busyWait)
-			defer wait.Stop()
-			select {
-			case places <- struct{}{}:
-				defer func() { <-places }()
-				next(rw, r)
-			case <-wait.C:
-				http.Error(rw, "the web address is busy with other requests: try again", http.StatusServiceUnavailable)
-			case <-r.Context().Done():
+			ctx, cancel := context.WithTimeout(r.Context(), busyWait)
+			defer cancel()
+			if give := own.Take(ctx, connlimit.Network(hostOf(r.RemoteAddr))); give != nil {
+				defer give()
+				select {
+				case places <- struct{}{}:
+					defer func() { <-places }()
+					next(rw, r)
+					return
+				case <-ctx.Done():
+				}
 			}
+			http.Error(rw, "the web address is busy with other requests: try again", http.StatusServiceUnavailable)
 		}
 	}
 }

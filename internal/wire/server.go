@@ -92,13 +92,13 @@ type Server struct {
 	logs      *logLimiter
 	turns     *wait.Turns   // see newTurns
 	surveys   *wait.Turns   // see Request.Survey
+	longWork  *wait.Places  // see newLongWork
 	draining  chan struct{} // closed when the server stops reading
 	nextID    atomic.Uint64
 	held      atomic.Int64 // number of connections in holdAndClose
 	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 
 	reconnects reconnects
-	longWork   longWork
 
 	conns sync.WaitGroup
 	mu    struct {
@@ -112,7 +112,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("wire server: %w", err)
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, stats: cfg.Stats, quotas: newQuotas(), logs: newLogLimiter(), turns: newTurns(), surveys: wait.NewTurns(surveysMax), draining: make(chan struct{})}
+	s := &Server{cfg: cfg, log: cfg.Log, stats: cfg.Stats, quotas: newQuotas(), logs: newLogLimiter(), turns: newTurns(), longWork: newLongWork(), surveys: wait.NewTurns(surveysMax), draining: make(chan struct{})}
 	if s.budget = cfg.Memory; s.budget == nil {
 		s.budget = budget.New(math.MaxInt64 / 4)
 	}
