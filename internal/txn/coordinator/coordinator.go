@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,8 +65,9 @@ type Coordinator struct {
 	counters counters
 
 	version struct { // transaction.version of the cluster
-		sync.Mutex
-		level int16
+		sync.Mutex // held during a change
+		// level is read without the lock, because the manager of the shards creates machines under its own.
+		level atomic.Int32
 	}
 }
 
@@ -106,20 +108,15 @@ func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpo
 func (c *Coordinator) SetVersion(version int16) {
 	c.version.Lock()
 	defer c.version.Unlock()
-	if c.version.level == version {
+	if c.version.level.Swap(int32(version)) == int32(version) {
 		return
 	}
-	c.version.level = version
-	for _, s := range c.shards.Machines() {
+	for _, s := range c.shards.Machines() { // later ones start with the new level
 		s.Post(func() { s.step(txn.VersionChanged{Version: version}) })
 	}
 }
 
-func (c *Coordinator) currentVersion() int16 {
-	c.version.Lock()
-	defer c.version.Unlock()
-	return c.version.level
-}
+func (c *Coordinator) currentVersion() int16 { return int16(c.version.level.Load()) }
 
 // PartitionFor returns the partition of __transaction_state that holds the transactional id. It depends on the number
 // of partitions that the topic has, or will have when it is created.
