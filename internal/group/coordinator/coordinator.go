@@ -85,7 +85,7 @@ func (c *Coordinator) EndTxn(partition int32, e group.TxnEnded, done func()) {
 		return
 	}
 	s.PostAwaited(func() {
-		s.step(e)
+		s.endTxn(e)
 		done()
 	}, done)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -373,9 +374,23 @@ func (b *testBroker) batches(partition int32) (out []record.Batch) {
 	return out
 }
 
-func (b *testBroker) endTxn(pid int64, commit bool) {
+// commitInTxn adds an offset of topic t, partition 0, to a transaction.
+func (b *testBroker) commitInTxn(id string, pid, offset int64) {
+	b.t.Helper()
+	c := commit(id, cluster.TopicPartition{Topic: "t"}, offset)
+	c.Txn = &group.Producer{ID: pid, Epoch: 3, Guard: commitlog.Unverified}
+	b.wantCode("commit", ask[group.CommitResult](b, c).Errs[0], cluster.None)
+}
+
+// endTxn appends a marker and reports it to the coordinator.
+func (b *testBroker) endTxn(pid int64, decision record.ControlType) {
+	marker := record.EndTxnMarker{ProducerID: pid, ProducerEpoch: 3, Type: decision, TimestampMs: time.Now().UnixMilli()}
+	b.replicas.Append(replica.AppendRequest{Acks: -1, Timeout: second, Origin: record.Coordinator, InternalTopicsAllowed: true,
+		Partitions: []replica.AppendPartition{{TP: offsetsTopic, Records: marker.Batch()}}}, func(r []replica.AppendResult) {
+		b.wantCode("marker", r[0].Err, cluster.None)
+	})
 	done := make(chan struct{})
-	b.EndTxn(0, group.TxnEnded{ProducerID: pid, Commit: commit}, func() { close(done) })
+	b.EndTxn(0, group.TxnEnded{ProducerID: pid, Commit: decision == record.Commit}, func() { close(done) })
 	<-done
 }
 
@@ -384,20 +399,11 @@ func TestTransactionalOffsetsWaitForTheirMarker(t *testing.T) {
 		b.lead([]int32{1})
 		for pid, decision := range map[int64]record.ControlType{7: record.Commit, 8: record.Abort} {
 			id := fmt.Sprint("g", pid)
-			c := commit(id, cluster.TopicPartition{Topic: "t"}, pid)
-			c.Txn = &group.Producer{ID: pid, Epoch: 3, Guard: commitlog.Unverified}
-			b.wantCode("commit", ask[group.CommitResult](b, c).Errs[0], cluster.None)
+			b.commitInTxn(id, pid, pid)
 			b.wantCommitted(id, -1)
-			marker := record.EndTxnMarker{ProducerID: pid, ProducerEpoch: 3, Type: decision, TimestampMs: time.Now().UnixMilli()}
-			b.replicas.Append(replica.AppendRequest{Acks: -1, Timeout: second, Origin: record.Coordinator, InternalTopicsAllowed: true,
-				Partitions: []replica.AppendPartition{{TP: offsetsTopic, Records: marker.Batch()}}}, func(r []replica.AppendResult) {
-				b.wantCode("marker", r[0].Err, cluster.None)
-			})
-			b.endTxn(pid, decision == record.Commit)
+			b.endTxn(pid, decision)
 		}
-		open := commit("open", cluster.TopicPartition{Topic: "t"}, 9)
-		open.Txn = &group.Producer{ID: 9, Guard: commitlog.Unverified}
-		b.wantCode("commit", ask[group.CommitResult](b, open).Errs[0], cluster.None)
+		b.commitInTxn("open", 9, 9)
 		for range 2 {
 			b.wantCommitted("g7", 7)
 			b.wantCommitted("g8", -1)
@@ -407,6 +413,37 @@ func TestTransactionalOffsetsWaitForTheirMarker(t *testing.T) {
 			b.lead([]int32{1})
 		}
 	})
+}
+
+// The load may be anywhere in the log when a marker is appended, also inside an earlier transaction of its producer.
+func TestAMarkerDuringALoadEndsOnlyItsOwnTransaction(t *testing.T) {
+	for pauseAt, paused := 0, true; paused; pauseAt++ {
+		inBubble(t, map[string]string{"offsets.load.buffer.size": "1"}, func(b *testBroker) {
+			b.lead([]int32{1})
+			b.commitInTxn("g", 7, 10)
+			b.endTxn(7, record.Commit)
+			b.commitInTxn("g", 7, 20)
+			b.follow()
+			release := b.shards.HoldLoads()
+			b.lead([]int32{1})
+			var reads atomic.Int64
+			resume := make(chan struct{})
+			pause := func() {
+				if reads.Add(1) == int64(pauseAt)+1 {
+					<-resume
+				}
+			}
+			b.disk.onRead.Store(&pause)
+			release()
+			synctest.Wait()
+			b.disk.onRead.Store(nil)
+			paused = reads.Load() > int64(pauseAt)
+			b.endTxn(7, record.Abort)
+			close(resume)
+			synctest.Wait()
+			b.wantCommitted("g", 10)
+		})
+	}
 }
 
 // The disk fails during the write of another partition. Clients that only send heartbeats and read offsets must also

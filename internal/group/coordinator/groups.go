@@ -22,6 +22,9 @@ type groups struct {
 	requests shard.Requests[group.Token]
 	timers   *shard.Timers[group.Timer]
 	codec    record.Codec
+
+	loaded bool
+	ended  []group.TxnEnded // markers that were appended during the load
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
@@ -54,6 +57,16 @@ func (s *groups) appended(id group.AppendID, code cluster.ErrorCode) {
 		s.Abandon()
 	}
 	s.step(group.Appended{Append: id, Err: code})
+}
+
+// endTxn applies a marker that was just appended. During a load it waits for the end of the log. Otherwise it could end
+// an earlier transaction of the producer, whose own marker is not read yet.
+func (s *groups) endTxn(e group.TxnEnded) {
+	if !s.loaded {
+		s.ended = append(s.ended, e)
+		return
+	}
+	s.step(e)
 }
 
 // RunTimers implements shard.Machine.

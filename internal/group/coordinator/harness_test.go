@@ -46,6 +46,7 @@ var offsetsTopic = cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}
 type brokenDisk struct {
 	mu     sync.Mutex
 	broken bool
+	onRead atomic.Pointer[func()] // called before each read
 }
 
 func (d *brokenDisk) breakNow() {
@@ -54,7 +55,10 @@ func (d *brokenDisk) breakNow() {
 	d.broken = true
 }
 
-func (d *brokenDisk) inject(vfs.Op) error {
+func (d *brokenDisk) inject(op vfs.Op) error {
+	if f := d.onRead.Load(); f != nil && op.Kind == vfs.OpRead {
+		(*f)()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.broken {

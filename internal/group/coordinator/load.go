@@ -11,8 +11,8 @@ import (
 	"klamm/internal/record"
 )
 
-// Reset implements shard.Machine.
-func (s *groups) Reset() { s.core = s.core.Anew() }
+// Reset implements shard.Machine. The next attempt finds the markers so far in the log.
+func (s *groups) Reset() { s.core, s.ended = s.core.Anew(), nil }
 
 // FinishLoad implements shard.Machine. It removes the offsets of topics that were deleted while no broker coordinated
 // these groups.
@@ -23,6 +23,10 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 	}
 	gone, replaced := s.deletedUnseen(ctx, committed), s.replacedUnseen(ctx, committed)
 	return run(func() {
+		for _, e := range s.ended {
+			s.step(e)
+		}
+		s.loaded, s.ended = true, nil
 		s.step(group.PartitionsDeleted{Partitions: gone})
 		s.step(group.Loaded{})
 		if len(replaced) > 0 {
