@@ -48,7 +48,7 @@ func (c *Core) expired(g *group, behind Time) (tps []cluster.TopicPartition) {
 		if o.expires >= 0 { // the client has set the expiry, as old versions can
 			over = now >= o.expires
 		}
-		if over && !keep[tp.Topic] && g.inFlight[tp] == 0 {
+		if over && !keep[tp.Topic] && !g.undecided(tp) {
 			tps = append(tps, tp)
 		}
 	}

@@ -112,13 +112,13 @@ func latest(all []staged) offset {
 // is the latest append, which precedes the tombstone.
 func (o *committed) forget(tp cluster.TopicPartition, last AppendID) bool {
 	_, stored := o.offsets[tp]
+	stored = stored || o.undecided(tp)
 	delete(o.offsets, tp)
 	for producer := range o.txn {
 		o.unstage(producer, tp, func(staged) bool { return true })
 	}
 	if o.inFlight[tp] > 0 {
 		o.removed[tp] = last
-		return true
 	}
 	return stored
 }
@@ -131,6 +131,11 @@ func (o *committed) partitions() []cluster.TopicPartition {
 	}
 	for tp := range o.inFlight {
 		all[tp] = true
+	}
+	for _, pending := range o.txn {
+		for tp := range pending {
+			all[tp] = true
+		}
 	}
 	return slices.SortedFunc(maps.Keys(all), cluster.TopicPartition.Compare)
 }

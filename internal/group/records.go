@@ -91,7 +91,7 @@ func (c *Core) loadOffset(r LoadRecord) {
 		case r.Txn != nil:
 			g.unstage(r.Txn.ID, tp, func(staged) bool { return true })
 		default:
-			delete(g.offsets, tp)
+			g.forget(tp, c.nextAppend) // also in open transactions, as compaction does
 		}
 		return
 	}
