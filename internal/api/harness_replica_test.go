@@ -11,6 +11,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/metadata"
 	"klamm/internal/record"
 	"klamm/internal/replica"
 	"klamm/internal/security/acl"
@@ -39,7 +40,7 @@ func newTestReplicas(t *testing.T, ctx context.Context, b *testBroker, log *slog
 				b.groups.LeadershipChanged(elected, resigned)
 				b.transactions.LeadershipChanged(elected, resigned)
 			},
-			PartitionsRemoved: func(tps []cluster.TopicPartition) { b.groups.PartitionsRemoved(tps) },
+			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 		},
 	})
 	if err != nil {

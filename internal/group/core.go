@@ -34,7 +34,7 @@ type Core struct {
 	effects    []Effect
 	nextAppend AppendID
 	appends    map[AppendID]func(cluster.ErrorCode)
-	deleted    []cluster.TopicPartition // from PartitionsDeleted events while loading
+	deleted    []PartitionsDeleted // while loading
 	// staged maps a producer to the groups with offsets of its open transaction, so that a marker need not search all
 	// groups. It may contain groups that have none any more.
 	staged map[int64]map[string]struct{}
@@ -97,7 +97,7 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 	case CollectStats:
 		c.reply(e.Token, c.stats())
 	case PartitionsDeleted:
-		c.removePartitions(e.Partitions)
+		c.removePartitions(e)
 	case TopicsReplaced:
 		c.removeReplaced(e.Deleted)
 	case ExpireOffsets:
@@ -126,7 +126,9 @@ func (c *Core) stepLoading(ev Event) {
 	case Loaded:
 		c.finishLoading()
 	case PartitionsDeleted:
-		c.deleted = append(c.deleted, e.Partitions...)
+		if len(e.Partitions) > 0 {
+			c.deleted = append(c.deleted, e)
+		}
 	case Unload:
 		c.unload()
 	case Request:

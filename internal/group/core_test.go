@@ -151,7 +151,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 	case "delete-offsets":
 		s.ask(s.token, "delete-offsets", DeleteOffsets{s.token, group, []cluster.TopicPartition{{Topic: arg("topic")}}})
 	case "topic-deleted":
-		s.step(PartitionsDeleted{[]cluster.TopicPartition{{Topic: arg("topic")}}})
+		s.step(PartitionsDeleted{Partitions: []cluster.TopicPartition{{Topic: arg("topic")}}})
 	case "expire":
 		s.step(ExpireOffsets{})
 	case "advance":

@@ -44,7 +44,8 @@ type OffsetsDropped struct{ Offsets []DroppedOffset }
 
 // DroppedOffset is an offset of a group that is removed.
 type DroppedOffset struct {
-	Group string
+	Group   string
+	TopicID cluster.TopicID // zero if it is unknown
 	CommitOffset
 }
 

@@ -151,7 +151,10 @@ type (
 type (
 	// PartitionsDeleted reports deleted partitions, whose committed offsets are removed. During a load, that happens at
 	// the end of the load.
-	PartitionsDeleted struct{ Partitions []cluster.TopicPartition }
+	PartitionsDeleted struct {
+		Partitions []cluster.TopicPartition
+		TopicIDs   map[string]cluster.TopicID // as far as they are known
+	}
 
 	// TopicsReplaced reports topics that were deleted and created again while no broker coordinated these groups, with the
 	// time of the deletion. Offsets that were committed before are removed. It follows Loaded.

@@ -26,7 +26,7 @@ func FuzzLoadRecord(f *testing.F) {
 			LoadRecord{Key: key, Value: value}, LoadRecord{Key: key, Value: value, Txn: &Producer{ID: 1}}, LoadRecord{Key: key},
 			LoadRecord{Key: key, Value: value}, TxnEnded{ProducerID: 1, Commit: true}, Loaded{}, ExpireOffsets{}, List{},
 			Join{Group: "g", NewMemberID: "n", SessionTimeoutMs: 10, ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}}},
-			PartitionsDeleted{[]cluster.TopicPartition{tp}}, Unload{},
+			PartitionsDeleted{Partitions: []cluster.TopicPartition{tp}}, Unload{},
 		} {
 			c.Step(1, ev)
 			s := script{core: c}

@@ -358,14 +358,14 @@ func (c *Core) Committed() []cluster.TopicPartition {
 }
 
 // removePartitions removes the offsets of deleted partitions and writes their tombstones.
-func (c *Core) removePartitions(gone []cluster.TopicPartition) {
-	c.removeOffsets(func(*group) []cluster.TopicPartition { return gone })
+func (c *Core) removePartitions(e PartitionsDeleted) {
+	c.removeOffsets(e.TopicIDs, func(*group) []cluster.TopicPartition { return e.Partitions })
 }
 
 // removeReplaced removes the offsets of topics that were deleted and created again. Groups would skip the records of
 // the new topics up to these offsets.
 func (c *Core) removeReplaced(deleted map[string]Time) {
-	c.removeOffsets(func(g *group) (old []cluster.TopicPartition) {
+	c.removeOffsets(nil, func(g *group) (old []cluster.TopicPartition) {
 		for tp, o := range g.offsets {
 			if at, replaced := deleted[tp.Topic]; replaced && o.committed+c.shift < at && g.inFlight[tp] == 0 {
 				old = append(old, tp)
@@ -377,7 +377,7 @@ func (c *Core) removeReplaced(deleted map[string]Time) {
 }
 
 // removeOffsets removes the selected offsets of each group and writes their tombstones.
-func (c *Core) removeOffsets(selected func(*group) []cluster.TopicPartition) {
+func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*group) []cluster.TopicPartition) {
 	var records []Record
 	var dropped []DroppedOffset
 	for _, id := range sortedKeys(c.groups) {
@@ -385,7 +385,7 @@ func (c *Core) removeOffsets(selected func(*group) []cluster.TopicPartition) {
 		for _, tp := range selected(g) {
 			if o, has := g.offsets[tp]; has {
 				o = o.shifted(c.shift)
-				dropped = append(dropped, DroppedOffset{id, CommitOffset{TopicPartition: tp, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
+				dropped = append(dropped, DroppedOffset{id, topicIDs[tp.Topic], CommitOffset{TopicPartition: tp, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 					CommitTimestamp: int64(o.committed), ExpireTimestamp: int64(o.expires)}})
 			}
 			if g.forget(tp, c.nextAppend) {

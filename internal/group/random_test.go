@@ -131,7 +131,7 @@ func (w *randomWorld) rarely(c *randomClient) {
 	case 3:
 		w.ask(DeleteOffsets{Group: c.group, Partitions: []cluster.TopicPartition{w.partition()}}, func(any) {})
 	case 4:
-		w.step(PartitionsDeleted{[]cluster.TopicPartition{w.partition()}})
+		w.step(PartitionsDeleted{Partitions: []cluster.TopicPartition{w.partition()}})
 	case 5:
 		w.step(ExpireOffsets{})
 	case 6:

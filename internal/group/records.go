@@ -186,10 +186,10 @@ func (c *Core) finishLoading() {
 		}
 		c.maybeForget(g)
 	}
-	if c.deleted != nil {
-		c.removePartitions(c.deleted)
-		c.deleted = nil
+	for _, e := range c.deleted {
+		c.removePartitions(e)
 	}
+	c.deleted = nil
 }
 
 // consumerProtocol is the protocol type with metadata that the coordinator can parse (Kafka:

@@ -25,10 +25,24 @@ type Changes struct {
 	// they were unknown here. It also contains the partitions of an earlier topic of the same name, if this broker
 	// missed its deletion. The group coordinator deletes their committed offsets.
 	Removed []cluster.TopicPartition
+	// RemovedIDs has the ids of their topics, as far as they are known.
+	RemovedIDs map[string]cluster.TopicID
 	// Topics contains every topic in the request, in the same order.
 	Topics []string
 	// Partitions contains every partition that was added or replaced, in the order of the request.
 	Partitions []cluster.TopicPartition
+}
+
+// remove adds a partition of the topic with this id to Removed. The id may be zero.
+func (c *Changes) remove(tp cluster.TopicPartition, id cluster.TopicID) {
+	c.Removed = append(c.Removed, tp)
+	if id.IsZero() {
+		return
+	}
+	if c.RemovedIDs == nil {
+		c.RemovedIDs = map[string]cluster.TopicID{}
+	}
+	c.RemovedIDs[tp.Topic] = id
 }
 
 // Cache contains the current Image. All methods are safe for concurrent use.
@@ -87,7 +101,7 @@ func (c *Cache) Forget(topics []*Topic) Changes {
 		}
 		u.changes.Topics = append(u.changes.Topics, t.Name)
 		for _, p := range t.Partitions {
-			u.changes.Removed = append(u.changes.Removed, cluster.TopicPartition{Topic: t.Name, Partition: p.Index})
+			u.changes.remove(cluster.TopicPartition{Topic: t.Name, Partition: p.Index}, t.ID)
 		}
 		u.next.partitions -= len(t.Partitions)
 		u.removeTopic(t)

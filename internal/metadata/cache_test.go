@@ -161,6 +161,9 @@ func TestPartitionsOfAnEarlierIncarnationDoNotSurviveAMissedDeletion(t *testing.
 	if want := []cluster.TopicPartition{tp("a", 0), tp("a", 1), tp("a", 2)}; !slices.Equal(changes.Removed, want) {
 		t.Errorf("removed: %v, want the earlier topic's %v", changes.Removed, want)
 	}
+	if id := changes.RemovedIDs["a"]; id != topicID(1) {
+		t.Errorf("the removed topic has the id %v, want the earlier one", id)
+	}
 	checkInvariants(t, c.Image())
 }
 
@@ -315,7 +318,7 @@ func TestTopicsThatANewControllerOrRegistrationDoesNotAnnounceAreUnconfirmed(t *
 	say(2, 11, b) // announced after somebody looked
 	kept, _ := c.Image().Topic("d")
 	got := c.Forget([]*Topic{stale, kept})
-	if d := cmp.Diff(Changes{Removed: []cluster.TopicPartition{tp("d", 0), tp("d", 1)}, Topics: []string{"d"}}, got); d != "" {
+	if d := cmp.Diff(Changes{Removed: []cluster.TopicPartition{tp("d", 0), tp("d", 1)}, RemovedIDs: map[string]cluster.TopicID{"d": kept.ID}, Topics: []string{"d"}}, got); d != "" {
 		t.Error(d)
 	}
 	if names := c.Image().TopicNames(); !slices.Equal(names, []string{"a", "b"}) {

@@ -117,7 +117,7 @@ func (u *update) applyTopic(s kmsg.UpdateMetadataRequestTopicState) {
 			}
 			kept = nil // the old topic was deleted, but this broker missed that
 			for _, p := range old.Partitions {
-				u.changes.Removed = append(u.changes.Removed, cluster.TopicPartition{Topic: old.Name, Partition: p.Index})
+				u.changes.remove(cluster.TopicPartition{Topic: old.Name, Partition: p.Index}, old.ID)
 			}
 		}
 	}
@@ -208,7 +208,7 @@ func (u *update) mergePartitions(s kmsg.UpdateMetadataRequestTopicState, had []*
 		e := &s.PartitionStates[i]
 		tp := cluster.TopicPartition{Topic: s.Topic, Partition: e.Partition}
 		if cluster.BrokerID(e.Leader) == cluster.LeaderDuringDelete {
-			u.changes.Removed = append(u.changes.Removed, tp)
+			u.changes.remove(tp, s.TopicID)
 			same := func(p *Partition) bool { return p.Index == e.Partition }
 			fresh = slices.DeleteFunc(fresh, same)
 			if at, ok := slices.BinarySearchFunc(out, e.Partition, byIndex); ok {

@@ -339,7 +339,7 @@ func (b *broker) buildController(context.Context) error {
 	b.features = lifecycle.NewFinalizedFeatures(b.store, nil, b.log)
 	b.reconciler = &lifecycle.Reconciler{
 		Cache: b.cache, Store: b.store, Log: b.log,
-		Forgotten: func(c metadata.Changes) { b.groups.PartitionsRemoved(c.Removed) },
+		Forgotten: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 	}
 	b.presence = lifecycle.NewPresence(lifecycle.PresenceOptions{
 		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Reconciler: b.reconciler, Controller: b.driver.ActiveControllerID,
@@ -412,7 +412,7 @@ func (b *broker) replicaOptions() replica.Options {
 				b.groups.LeadershipChanged(elected, resigned)
 				b.txns.LeadershipChanged(elected, resigned)
 			},
-			PartitionsRemoved: func(tps []cluster.TopicPartition) { b.groups.PartitionsRemoved(tps) },
+			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
 		},

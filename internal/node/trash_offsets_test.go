@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/cluster"
 	"klamm/internal/ops"
 )
 
@@ -44,5 +45,41 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 	}
 	if !within(30*time.Second, func() bool { return at("old-orders") == 7 }) {
 		t.Errorf("the group goes on at %d, not at 7", at("old-orders"))
+	}
+}
+
+// Three topics have the same name, one after another. The last one is not kept.
+func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.client(t))
+	at := func(topic string) int64 {
+		offsets, err := adm.FetchOffsets(t.Context(), "billing")
+		if o, ok := offsets.Lookup(topic, 0); ok && err == nil {
+			return o.At
+		}
+		return -1
+	}
+	var ids []string
+	for offset, retention := range []string{"3600000", "3600000", "0"} {
+		made, err := adm.CreateTopic(t.Context(), 1, 1, map[string]*string{"trash.retention.ms": &retention}, "orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, cluster.TopicID(made.ID).String())
+		var committed kadm.Offsets
+		committed.AddOffset("orders", 0, int64(offset), -1)
+		if err := adm.CommitAllOffsets(t.Context(), "billing", committed); err != nil {
+			t.Fatal(err)
+		}
+		deleteTopicNamed(t, adm, "orders")
+	}
+	for offset, name := range []string{"first", "second"} {
+		if err := createWith(t, adm, name, restoreWith(ids[offset])); err != nil {
+			t.Fatal(err)
+		}
+		if within(30*time.Second, func() bool { return at(name) >= 0 }); at(name) != int64(offset) {
+			t.Errorf("the group continues the %s topic at %d, not at %d", name, at(name), offset)
+		}
 	}
 }

@@ -133,7 +133,7 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 			LeadershipChanged: func(elected, resigned []PartitionEpoch) {
 				b.elected, b.resigned = append(b.elected, elected...), append(b.resigned, resigned...)
 			},
-			PartitionsRemoved: func(tps []cluster.TopicPartition) { b.removed = append(b.removed, tps...) },
+			PartitionsRemoved: func(c metadata.Changes) { b.removed = append(b.removed, c.Removed...) },
 			LogDirFailed:      func(dir string) { b.dirs = append(b.dirs, dir) },
 		},
 	})

@@ -34,9 +34,9 @@ type Hooks struct {
 	// LeadershipChanged lists partitions of the internal topics that this broker now leads, with their leader epochs,
 	// and partitions that it does not lead any longer (Kafka: RequestHandlerHelper.onLeadershipChange).
 	LeadershipChanged func(elected, resigned []PartitionEpoch)
-	// PartitionsRemoved lists partitions that the controller announced as deleted, so that their committed offsets can
+	// PartitionsRemoved reports partitions that the controller announced as deleted, so that their committed offsets can
 	// be removed.
-	PartitionsRemoved func([]cluster.TopicPartition)
+	PartitionsRemoved func(metadata.Changes)
 	// LogDirFailed is called by OnLogDirFailure when the partitions of the dir are offline. The node must notify the
 	// controller.
 	LogDirFailed func(dir string)

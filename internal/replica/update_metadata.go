@@ -32,7 +32,7 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 	m.unannounced.remove(changes.Partitions)
 	m.unannounced.remove(changes.Removed)
 	if len(changes.Removed) > 0 && m.hooks.PartitionsRemoved != nil {
-		m.hooks.PartitionsRemoved(changes.Removed)
+		m.hooks.PartitionsRemoved(changes)
 	}
 	adopted := m.adoptOrphansLocked()
 	m.noteCaughtUp(changes.Partitions)

@@ -18,8 +18,8 @@ const (
 	// offsetsPerNode limits the offsets in one node. An offset takes about 150 bytes, and a node of the store must stay
 	// below one megabyte.
 	offsetsPerNode = 1000
-	// twinDeletions is the minimum time between two deletions of the same topic name. With less, offsets cannot be
-	// matched to one of the two topics.
+	// twinDeletions is the minimum time between two deletions of the same topic name. With less, offsets without a
+	// topic id cannot be matched to one of the two topics.
 	twinDeletions = time.Minute
 	// droppedMax limits the offsets that wait for the store.
 	droppedMax = 1_000_000
@@ -73,7 +73,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	for _, list := range dropped {
 		byTopic := map[cluster.TopicID][]coord.TrashedOffset{}
 		for _, o := range list.offsets {
-			if id, known := trashedAs(o.Topic, topics); known {
+			if id, known := ownerOf(o, topics); known {
 				byTopic[id] = append(byTopic[id], coord.TrashedOffset{Group: o.Group, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
 					Metadata: o.Metadata, CommittedMs: o.CommitTimestamp, ExpiresMs: o.ExpireTimestamp})
 			}
@@ -92,15 +92,24 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
 		}
 	}
+	if len(ops) > 0 {
+		t.dropped.wake.Set() // their topic may be restored already
+	}
 	return nil
 }
 
-// trashedAs returns the last topic that had the name. If two such topics were deleted shortly after each other, it
-// returns neither.
-func trashedAs(name string, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
+// ownerOf returns the topic in the trash that an offset belongs to. The topic may be restored already.
+//
+// A coordinator that has missed the deletion only knows the name. The owner is then the last topic with that name,
+// unless two were deleted shortly after each other. An offset that was committed later belongs to a topic that was not
+// kept.
+func ownerOf(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
+	if !o.TopicID.IsZero() {
+		return o.TopicID, slices.ContainsFunc(topics, func(t coord.TrashNode) bool { return t.TopicID == o.TopicID })
+	}
 	var latest, before int64
 	for _, t := range topics {
-		if t.Topic != name || t.RestoredAs != "" {
+		if t.Topic != o.Topic || t.RestoredAs != "" {
 			continue
 		}
 		if t.DeletedMs >= latest {
@@ -109,7 +118,8 @@ func trashedAs(name string, topics []coord.TrashNode) (id cluster.TopicID, known
 			before = max(before, t.DeletedMs)
 		}
 	}
-	return id, latest > 0 && (before == 0 || latest-before > twinDeletions.Milliseconds())
+	margin := twinDeletions.Milliseconds()
+	return id, latest > 0 && (before == 0 || latest-before > margin) && o.CommitTimestamp <= latest+margin
 }
 
 // restoreOffsets restores the committed offsets of restored topics, for the groups that this broker coordinates.

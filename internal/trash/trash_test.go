@@ -11,6 +11,7 @@ import (
 	"klamm/internal/commitlog"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/group"
 	"klamm/internal/metadata"
 	"klamm/internal/vfs"
 )
@@ -20,6 +21,7 @@ func TestOffsetsBelongToTheTopicThatHadTheNameLast(t *testing.T) {
 		return coord.TrashNode{TrashedTopic: coord.TrashedTopic{Topic: "t", TopicID: cluster.TopicID{n}, DeletedMs: ms, RestoredAs: restored}}
 	}
 	hour := time.Hour.Milliseconds()
+	o := group.DroppedOffset{CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"}, CommitTimestamp: hour}}
 	for name, c := range map[string]struct {
 		topics []coord.TrashNode
 		want   byte // 0: none
@@ -28,9 +30,10 @@ func TestOffsetsBelongToTheTopicThatHadTheNameLast(t *testing.T) {
 		"the later one":       {[]coord.TrashNode{deleted(2, 3*hour, ""), deleted(1, hour, "")}, 2},
 		"a restored one not":  {[]coord.TrashNode{deleted(2, 3*hour, "u"), deleted(1, hour, "")}, 1},
 		"two within a moment": {[]coord.TrashNode{deleted(1, hour, ""), deleted(2, hour+1000, "")}, 0},
+		"before the commit":   {[]coord.TrashNode{deleted(1, hour/2, "")}, 0},
 		"none":                {nil, 0},
 	} {
-		if id, known := trashedAs("t", c.topics); known != (c.want != 0) || known && id != (cluster.TopicID{c.want}) {
+		if id, known := ownerOf(o, c.topics); known != (c.want != 0) || known && id != (cluster.TopicID{c.want}) {
 			t.Errorf("%s: %v, %v", name, id, known)
 		}
 	}

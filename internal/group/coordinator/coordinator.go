@@ -68,10 +68,11 @@ func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpo
 
 // PartitionsRemoved implements replica.Hooks.PartitionsRemoved. It removes the committed offsets of the partitions. It
 // does not block.
-func (c *Coordinator) PartitionsRemoved(tps []cluster.TopicPartition) {
+func (c *Coordinator) PartitionsRemoved(changes metadata.Changes) {
+	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs}
 	for _, s := range c.shards.Machines() {
 		// A commit that waits already is for the deleted topic, and a later one may be for the next topic of the name.
-		s.PostInOrder(func() { s.step(group.PartitionsDeleted{Partitions: tps}) })
+		s.PostInOrder(func() { s.step(e) })
 	}
 }
 

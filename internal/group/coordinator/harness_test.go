@@ -106,7 +106,7 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 		Dial: func(context.Context, cluster.BrokerID) (replica.Conn, error) { return nil, errors.New("nobody there") },
 		Hooks: replica.Hooks{
 			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) { b.LeadershipChanged(elected, resigned) },
-			PartitionsRemoved: func(tps []cluster.TopicPartition) { b.PartitionsRemoved(tps) },
+			PartitionsRemoved: func(c metadata.Changes) { b.PartitionsRemoved(c) },
 		},
 	})
 	if err != nil {
