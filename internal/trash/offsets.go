@@ -122,22 +122,45 @@ func ownerOf(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicI
 	return id, latest > 0 && (before == 0 || latest-before > margin) && o.CommitTimestamp <= latest+margin
 }
 
+// errOffsetsWait is returned if this broker can restore offsets in a moment, but not now.
+var errOffsetsWait = errors.New("the group coordinator cannot write them now")
+
 // restoreOffsets restores the committed offsets of restored topics, for the groups that this broker coordinates.
 func (t *Trash) restoreOffsets(ctx context.Context, restored []*restoredTopic) error {
 	var errs []error
 	for _, topic := range restored {
 		for _, name := range slices.Backward(topic.children) { // after two deletions, the later offsets win
-			if partition, ok := coord.ParseTrashOffsetsName(name); ok && topic.name != "" {
-				errs = append(errs, t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.id)+"/"+name, partition, topic.name))
+			partition, ok := coord.ParseTrashOffsetsName(name)
+			if !ok || topic.name == "" {
+				continue
+			}
+			if err := t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.id)+"/"+name, partition, topic); err != nil {
+				errs = append(errs, fmt.Errorf("restore the group offsets of topic %s: %w", topic.name, err))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition int32, topic string) error {
+// hasName reports whether a restored topic still has its name. Groups store offsets by name, so another topic would
+// get them otherwise.
+func (t *Trash) hasName(ctx context.Context, topic *restoredTopic) (bool, error) {
+	there, err := coord.ReadTopics(ctx, t.o.Store, []string{topic.name})
+	if err != nil || there[topic.name].ID != topic.id {
+		return false, err
+	}
+	if id := t.o.Topics.Image().TopicID(topic.name); !id.IsZero() && id != topic.id {
+		return false, errOffsetsWait // it has yet to remove the offsets of that topic
+	}
+	return true, nil
+}
+
+func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition int32, topic *restoredTopic) error {
 	if p, ok := t.o.Topics.Image().Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition}); !ok || p.Leader != t.o.Broker {
 		return nil // another broker restores them
+	}
+	if has, err := t.hasName(ctx, topic); !has {
+		return err
 	}
 	node, err := t.o.Store.Get(ctx, path)
 	if errors.Is(err, coord.ErrNoNode) {
@@ -152,7 +175,7 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	}
 	offsets := make([]group.DroppedOffset, len(kept))
 	for i, o := range kept {
-		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic, Partition: o.Partition},
+		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
 			Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
 	}
 	safe := make(chan bool, 1)
@@ -161,10 +184,10 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	defer cancel()
 	select {
 	case <-ctx.Done():
-		return fmt.Errorf("restore the group offsets of topic %s: %w", topic, ctx.Err())
+		return ctx.Err()
 	case ok := <-safe:
 		if !ok {
-			return fmt.Errorf("restore the group offsets of topic %s: the group coordinator cannot write them now", topic)
+			return errOffsetsWait
 		}
 	}
 	if _, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion)); errors.Is(err, coord.ErrNoNode) {

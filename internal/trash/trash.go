@@ -25,7 +25,7 @@ import (
 // checkEvery is the interval between checks of the deleted topics if nothing changes. Their retention may have ended.
 const checkEvery = 30 * time.Second
 
-// checkSoon replaces checkEvery while a disk is too full, or transactions may wait for the next check.
+// checkSoon replaces checkEvery while a disk is too full, or transactions or offsets may wait for the next check.
 const checkSoon = time.Second
 
 // checkPause combines deletions and restorations that happen together into one check.
@@ -98,7 +98,7 @@ func (t *Trash) Run(ctx context.Context) error {
 	for failing := false; ; {
 		err := t.look(ctx)
 		next := checkEvery
-		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) {
+		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) || errors.Is(err, errOffsetsWait) {
 			next = checkSoon
 		}
 		tick.Reset(next)

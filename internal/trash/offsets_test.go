@@ -1,0 +1,92 @@
+package trash
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/cluster"
+	"klamm/internal/coord"
+	"klamm/internal/group"
+)
+
+// announce tells the broker of a topic with one partition, which it leads.
+func (r rig) announce(topic string, id cluster.TopicID) {
+	r.o.Topics.Apply(&kmsg.UpdateMetadataRequest{Version: 8, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: topic, TopicID: id,
+		PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1}}}}})
+}
+
+// saveOffset writes a restored topic t with id 1 and a saved offset. The store has the topic with id present under that
+// name. The result lists the offsets that the group coordinator has accepted. It refuses the first ones.
+func (r rig) saveOffset(present byte, refusals int) *[]int64 {
+	topic := r.record(1, "t")
+	r.write(coord.TrashOffsetsPrefix(topic.TopicID, 0)+"1", coord.EncodeTrashedOffsets([]coord.TrashedOffset{{Group: "g", Offset: 7}}))
+	r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{present}}))
+	r.announce(cluster.GroupOffsetsTopic, cluster.TopicID{9})
+	var accepted []int64
+	r.o.RestoreOffsets = func(_ int32, offsets []group.DroppedOffset, done func(bool)) {
+		if refusals--; refusals < 0 {
+			accepted = append(accepted, offsets[0].Offset)
+		}
+		done(refusals < 0)
+	}
+	return &accepted
+}
+
+// The restored topic was deleted permanently, and its record is not removed yet.
+func TestSavedOffsetsDoNotGoToTheNextTopicOfTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		accepted := r.saveOffset(2, 0)
+		if r.run(); len(*accepted) > 0 {
+			t.Errorf("another topic gets the offsets %v", *accepted)
+		}
+	})
+}
+
+// The broker removes the offsets of the name when it learns that the other topic is deleted.
+func TestOffsetsAreRestoredAfterThoseOfASwappedTopicAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		accepted := r.saveOffset(1, 0)
+		r.announce("t", cluster.TopicID{2})
+		if r.run(); len(*accepted) > 0 {
+			t.Fatalf("the other topic gets the offsets %v", *accepted)
+		}
+		r.announce("t", cluster.TopicID{1})
+		time.Sleep(2 * checkSoon)
+		if synctest.Wait(); !slices.Equal(*accepted, []int64{7}) {
+			t.Errorf("the restored topic gets the offsets %v", *accepted)
+		}
+	})
+}
+
+// A consumer that starts before the offsets return loses its position.
+func TestOffsetsAreRestoredSoonAfterTheirCoordinatorHasLoaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		accepted := r.saveOffset(1, 1)
+		r.run()
+		time.Sleep(2 * checkSoon)
+		if synctest.Wait(); !slices.Equal(*accepted, []int64{7}) {
+			t.Errorf("the restored topic gets the offsets %v", *accepted)
+		}
+	})
+}
+
+// The topic was restored before the coordinator's broker had saved the offsets.
+func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		accepted := r.saveOffset(1, 0)
+		r.run()
+		r.KeepOffsets(0, []group.DroppedOffset{{Group: "h", TopicID: cluster.TopicID{1}, CommitOffset: group.CommitOffset{Offset: 8}}})
+		time.Sleep(checkSoon / 2)
+		if synctest.Wait(); !slices.Equal(*accepted, []int64{7, 8}) {
+			t.Errorf("the restored topic gets the offsets %v", *accepted)
+		}
+	})
+}
