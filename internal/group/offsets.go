@@ -178,9 +178,6 @@ func (c *Core) handleCommit(e Commit) {
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue
 		}
-		if _, again := last[o.TopicPartition]; !again {
-			g.inFlight[o.TopicPartition]++
-		}
 		accepted, last[o.TopicPartition] = append(accepted, i), i
 	}
 	var records []Record
@@ -188,8 +185,13 @@ func (c *Core) handleCommit(e Commit) {
 	for _, i := range slices.Sorted(maps.Values(last)) {
 		o := e.Offsets[i]
 		v := c.toStore(o, c.nextAppend+1)
+		if e.Restored {
+			// With its old time, it could expire at once, or pass for an offset of a topic that had the name in between.
+			v.committed = c.now
+		}
 		written[i] = v
 		records = append(records, offsetRecord(e.Group, o.TopicPartition, v.shifted(c.shift)))
+		g.inFlight[o.TopicPartition]++
 		if e.Txn != nil {
 			c.stage(g, e.Txn, o.TopicPartition, v)
 		}

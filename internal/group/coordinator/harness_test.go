@@ -34,6 +34,7 @@ type testBroker struct {
 	files    *vfs.Mem
 	gone     func(topics []string) ([]string, error) // the coordination store's answer; nil: all topics exist
 	replaced map[string]int64                        // the store's answer about topics that were created again
+	dropped  chan []group.DroppedOffset              // the offsets of deleted topics, if the test makes the channel
 	expired  atomic.Bool                             // this broker's session
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
@@ -118,6 +119,11 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 				return nil, nil
 			}
 			return b.gone(topics)
+		},
+		KeepOffsets: func(_ int32, offsets []group.DroppedOffset) {
+			if b.dropped != nil {
+				b.dropped <- offsets
+			}
 		},
 		TopicsReplaced: func(context.Context, []string) (map[string]int64, error) { return b.replaced, nil }})
 	for _, run := range []func(context.Context) error{b.replicas.Run, b.logs.Run, b.cache.Run, b.Run} {
