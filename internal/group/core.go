@@ -37,8 +37,9 @@ type Core struct {
 	deleted    []PartitionsDeleted // while loading
 	// staged maps a producer to the groups with offsets of its open transaction, so that a marker need not search all
 	// groups. It may contain groups that have none any more.
-	staged map[int64]map[string]struct{}
-	owed   map[string]owed // by the key of the record
+	staged  map[int64]map[string]struct{}
+	orphans map[int64][]orphan // by producer
+	owed    map[string]owed    // by the key of the record
 
 	senders senders
 }
@@ -49,7 +50,7 @@ func New(cfg Config) *Core {
 		cfg.NewMemberJoinTimeout = newMemberJoinTimeoutMs
 	}
 	return &Core{cfg: cfg, groups: map[string]*group{}, loading: true, appends: map[AppendID]func(cluster.ErrorCode){},
-		staged: map[int64]map[string]struct{}{}, owed: map[string]owed{}}
+		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{}}
 }
 
 // Anew returns a core that replaces one whose load has not ended, and waits for all records again. It keeps the list of
@@ -178,6 +179,7 @@ func (c *Core) unload() {
 	}
 	c.appends, c.groups, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*group{}, true
 	clear(c.staged)
+	clear(c.orphans)
 	clear(c.owed)
 }
 

@@ -19,6 +19,8 @@ type offset struct {
 	// order is the position of its record in the log, relative to others. An append with a late result must not replace
 	// a later offset.
 	order AppendID
+	// restoredFrom is the time of day of the original commit if this core has restored the offset, and otherwise 0.
+	restoredFrom Time
 }
 
 // shifted returns the offset with later times.
@@ -102,10 +104,10 @@ func (o *committed) unstage(producer int64, tp cluster.TopicPartition, selected 
 
 // latest returns the offset that is valid if the transaction commits. A late commit of an earlier epoch can be in
 // flight. The log will refuse it.
-func latest(all []staged) offset {
-	return slices.MaxFunc(all, func(a, b staged) int {
-		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.order, b.order))
-	}).offset
+func latest(all []staged) offset { return slices.MaxFunc(all, staged.compare).offset }
+
+func (s staged) compare(other staged) int {
+	return cmp.Or(cmp.Compare(s.epoch, other.epoch), cmp.Compare(s.order, other.order))
 }
 
 // forget removes all offsets of a partition. It reports whether the log has a record of one, or may still get one. last
@@ -171,7 +173,7 @@ func (c *Core) handleCommit(e Commit) {
 	var accepted []int                       // indexes in the request
 	last := map[cluster.TopicPartition]int{} // of a repeated partition only the last offset is written, as in Kafka
 	for i, o := range e.Offsets {
-		if _, has := g.offsets[o.TopicPartition]; e.Restored && (has || g.inFlight[o.TopicPartition] > 0) {
+		if e.Restored && !g.accepts(o) {
 			continue
 		}
 		if javaLength(o.Metadata) > c.cfg.OffsetMetadataMax {
@@ -187,7 +189,7 @@ func (c *Core) handleCommit(e Commit) {
 		v := c.toStore(o, c.nextAppend+1)
 		if e.Restored {
 			// With its old time, it could expire at once, or pass for an offset of a topic that had the name in between.
-			v.committed = c.now
+			v.committed, v.restoredFrom = c.now, Time(o.CommitTimestamp)
 		}
 		written[i] = v
 		records = append(records, offsetRecord(e.Group, o.TopicPartition, v.shifted(c.shift)))
@@ -221,6 +223,9 @@ func (c *Core) settle(g *group, tp cluster.TopicPartition, v offset, txn *Produc
 	if g.inFlight[tp]--; g.inFlight[tp] == 0 {
 		delete(g.inFlight, tp)
 		delete(g.removed, tp)
+	}
+	if txn != nil && code != cluster.None {
+		c.removeOrphans(txn.ID, func(o staged) bool { return o.order == v.order })
 	}
 	switch {
 	case g.state == Dead || takenBack:
@@ -291,6 +296,9 @@ func (c *Core) stage(g *group, producer *Producer, tp cluster.TopicPartition, v 
 // endTxn makes the offsets of a transaction valid, or removes them (Kafka: handleTxnCompletion).
 func (c *Core) endTxn(e TxnEnded) {
 	ofNext := func(v staged) bool { return e.NextEpoch > 0 && v.epoch >= e.NextEpoch }
+	if orphans := c.removeOrphans(e.ProducerID, func(v staged) bool { return !ofNext(v) }); e.Commit {
+		c.dropOrphans(orphans)
+	}
 	for _, id := range sortedKeys(c.staged[e.ProducerID]) {
 		g := c.groups[id]
 		if g == nil {
@@ -386,10 +394,9 @@ func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(
 		g := c.groups[id]
 		for _, tp := range selected(g) {
 			if o, has := g.offsets[tp]; has {
-				o = o.shifted(c.shift)
-				dropped = append(dropped, DroppedOffset{id, topicIDs[tp.Topic], CommitOffset{TopicPartition: tp, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
-					CommitTimestamp: int64(o.committed), ExpireTimestamp: int64(o.expires)}})
+				dropped = append(dropped, c.dropped(id, tp, topicIDs[tp.Topic], o))
 			}
+			c.keepOrphans(g, tp, topicIDs[tp.Topic])
 			if g.forget(tp, c.nextAppend) {
 				records = append(records, offsetTombstone(id, tp))
 			}

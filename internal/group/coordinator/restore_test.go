@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"klamm/internal/cluster"
 	"klamm/internal/group"
+	"klamm/internal/record"
 )
 
 // deleteTopic deletes topic t.
@@ -45,4 +47,39 @@ func TestRestoredOffsetsSurviveALoadAndTheNextExpiry(t *testing.T) {
 		time.Sleep(time.Hour)
 		b.wantCommitted("g", 7)
 	})
+}
+
+func TestOffsetsOfATransactionThatOutlivesTheirTopicAreRestored(t *testing.T) {
+	for decision, want := range map[record.ControlType]int64{record.Commit: 20, record.Abort: 10} {
+		for _, inTrash := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%v in the trash %v", decision, inTrash), func(t *testing.T) {
+				inBubble(t, nil, func(b *testBroker) {
+					b.lead([]int32{1})
+					for _, id := range []string{"g", "before", "after"} {
+						b.wantCode("commit", b.commit(id, 10), cluster.None)
+						b.commitInTxn(id, 7, 20)
+					}
+					b.wantCode("a plain commit before the deletion", b.commit("before", 15), cluster.None)
+					b.deleteTopic()
+					if inTrash {
+						b.endTxn(7, decision)
+						b.wantCommitted("g", -1)
+					}
+					b.restoreDropped()
+					b.wantCode("a plain commit after the restoration", b.commit("after", 5), cluster.None)
+					if !inTrash {
+						b.endTxn(7, decision)
+						b.restoreDropped()
+					}
+					for range 2 {
+						b.wantCommitted("g", want)
+						b.wantCommitted("before", 15)
+						b.wantCommitted("after", 5)
+						b.follow()
+						b.lead([]int32{1})
+					}
+				})
+			})
+		}
+	}
 }
