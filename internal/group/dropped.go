@@ -71,5 +71,5 @@ func (c *Core) dropOrphans(orphans []orphan) {
 func (o *committed) accepts(restored CommitOffset) bool {
 	old, has := o.offsets[restored.TopicPartition]
 	isLater := cmp.Or(cmp.Compare(Time(restored.CommitTimestamp), old.restoredFrom), cmp.Compare(restored.Offset, old.offset)) > 0
-	return o.inFlight[restored.TopicPartition] == 0 && (!has || old.restoredFrom != 0 && isLater)
+	return !has || old.restoredFrom != 0 && isLater
 }

@@ -94,7 +94,7 @@ type (
 		// TxnEnded.
 		Txn *Producer
 		// Restored marks offsets of a restored topic. They are accepted whatever members the group has, and do not
-		// replace later commits.
+		// replace later commits. They get UNSTABLE_OFFSET_COMMIT while such a commit is undecided.
 		Restored bool
 	}
 

@@ -176,6 +176,10 @@ func (c *Core) handleCommit(e Commit) {
 		if e.Restored && !g.accepts(o) {
 			continue
 		}
+		if e.Restored && g.undecided(o.TopicPartition) {
+			errs[i] = cluster.UnstableOffsetCommit // it is only needed if that commit fails
+			continue
+		}
 		if javaLength(o.Metadata) > c.cfg.OffsetMetadataMax {
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue

@@ -83,3 +83,23 @@ func TestOffsetsOfATransactionThatOutlivesTheirTopicAreRestored(t *testing.T) {
 		}
 	}
 }
+
+// The record of the restored offset would follow that of the transaction, and replace it.
+func TestARestoredOffsetWaitsForAnOpenTransaction(t *testing.T) {
+	for decision, want := range map[record.ControlType]int64{record.Commit: 20, record.Abort: 10} {
+		inBubble(t, nil, func(b *testBroker) {
+			b.lead([]int32{1})
+			b.wantCode("commit", b.commit("g", 10), cluster.None)
+			b.deleteTopic()
+			offsets, stored := <-b.dropped, make(chan bool, 1)
+			b.commitInTxn("g", 7, 20)
+			b.RestoreOffsets(0, offsets, func(ok bool) { stored <- ok })
+			if !<-stored {
+				b.dropped <- offsets
+			}
+			b.endTxn(7, decision)
+			b.restoreDropped()
+			b.wantCommitted("g", want)
+		})
+	}
+}
