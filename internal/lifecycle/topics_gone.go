@@ -2,8 +2,10 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 
 	"klamm/internal/cluster"
@@ -63,6 +65,34 @@ func (t Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (b
 	im := t.Known.Image()
 	_, known := im.Topic(topic)
 	return marker.Err == nil && !known && im.TopicCount() > 0, nil
+}
+
+// HasReplicas reports whether a broker may still have replicas of a deleted topic, because the deletion is running or
+// has ended without that broker. Leftovers that cannot be read count as replicas.
+func (t Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
+	// The topic is read first, because the controller records the leftovers before it removes the topic.
+	present, err := coord.ReadTopics(ctx, t.Store, []string{topic})
+	if err != nil || present[topic].ID == id {
+		return err == nil, err
+	}
+	brokers, err := coord.List(ctx, t.Store, coord.LeftoversPath)
+	if errors.Is(err, coord.ErrNoPermission) {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("list %s: %w", coord.LeftoversPath, err)
+	}
+	var reads coord.Reads
+	var leftovers []*coord.Found[struct{}]
+	for _, name := range brokers {
+		if broker, err := strconv.ParseInt(name, 10, 32); err == nil {
+			leftovers = append(leftovers, reads.Presence(coord.LeftoverPath(cluster.BrokerID(broker), id)))
+		}
+	}
+	if err := reads.Do(ctx, t.Store); err != nil {
+		return false, fmt.Errorf("read the leftovers of topic %s: %w", topic, err)
+	}
+	return slices.ContainsFunc(leftovers, (*coord.Found[struct{}]).Exists), nil
 }
 
 // Predecessors looks up the deleted topics whose names are in use again. It is safe for concurrent use.

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -43,6 +44,19 @@ func TestTopicsAreGoneWithoutTheirNodeOrWithAMarker(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("going")
+}
+
+func TestADeletedTopicHasReplicasUntilEveryBrokerHasRemovedThem(t *testing.T) {
+	store := memstore.New().Client()
+	if err := errors.Join(coord.EnsurePath(t.Context(), store, coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}})),
+		coord.EnsurePath(t.Context(), store, coord.LeftoverPath(5, cluster.TopicID{2}), nil)); err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[byte]bool{1: true, 2: true, 3: false} {
+		if got, err := (Topics{Store: store}).HasReplicas(t.Context(), "t", cluster.TopicID{id}); got != want || err != nil {
+			t.Errorf("the topic with id %d has replicas: %v, %v", id, got, err)
+		}
+	}
 }
 
 func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {

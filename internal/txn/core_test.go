@@ -222,8 +222,8 @@ func TestMarkersThatAreRefusedAreLookedInto(t *testing.T) {
 		want   State
 		asks   bool
 	}{
-		{"a topic that exists", cluster.UnknownTopicOrPartition, func(m Marker) Event { return TopicAnswer{m, false} }, PrepareCommit, true},
-		{"a topic that is gone", cluster.UnknownTopicOrPartition, func(m Marker) Event { return TopicAnswer{m, true} }, CompleteCommit, true},
+		{"a topic that exists", cluster.UnknownTopicOrPartition, func(m Marker) Event { return TopicAnswer{Marker: m} }, PrepareCommit, true},
+		{"a topic that is gone", cluster.UnknownTopicOrPartition, func(m Marker) Event { return TopicAnswer{Marker: m, Gone: true} }, CompleteCommit, true},
 		{"a later epoch, nothing open", cluster.InvalidProducerEpoch, func(m Marker) Event { return ProducerAnswer{Marker: m, CoordinatorEpoch: 5} }, CompleteCommit, true},
 		{"a later epoch, a transaction open", cluster.InvalidProducerEpoch, func(m Marker) Event { return ProducerAnswer{Marker: m, Open: true, CoordinatorEpoch: 5} }, PrepareCommit, true},
 		{"a later coordinator, nothing open", cluster.TransactionCoordinatorFenced, func(m Marker) Event { return ProducerAnswer{Marker: m, CoordinatorEpoch: 99} }, CompleteCommit, true},

@@ -169,3 +169,27 @@ func TestTheScenarioReachesEveryCrashPoint(t *testing.T) {
 		}
 	}
 }
+
+// The leader of a deleted topic never gets the marker. It would take the records of the producer's next transaction as
+// part of the last one, without a question to the coordinator.
+func TestALeaderThatMissedADeletionGetsNoRecordsOfTheNextTransaction(t *testing.T) {
+	for _, s := range setups {
+		for _, fails := range []bool{false, true} {
+			w := newWorld(t, 0, s, &faultPlan{})
+			p := w.addProducer("t0")
+			w.runUntil(func() bool { return w.decided == 1 && p.phase == ends })
+			w.recreateTopic(false, true)
+			w.runUntil(func() bool { return w.decided == 2 && w.isIdle() })
+			if w.advance(completionDelayMs); fails {
+				w.replicate(true)
+				w.elect(len(w.log))
+			}
+			w.runUntil(func() bool { return w.decided > 2 || p.phase == writes && len(p.txn.acknowledged) > 0 })
+			for len(w.messages) > 0 { // the leaders learn of the new topic
+				w.deliver(0)
+			}
+			w.runUntil(func() bool { return w.decided > 2 })
+			w.settle()
+		}
+	}
+}

@@ -93,6 +93,7 @@ func (c *Core) endV2(e *entry, w *waiter, r End) bool {
 		next.partitions, next.topicIDs, next.startMs = nil, nil, int64(c.now)
 	}
 	next.state, next.epoch, next.lastEpoch, next.version = prepared(r.Commit), e.epoch+1, e.epoch, r.Version
+	next.unmarked = nil
 	if e.epoch >= lastOwnedEpoch {
 		if e.freshID == NoProducerID {
 			e.takingID = true

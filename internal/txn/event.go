@@ -136,6 +136,8 @@ type (
 	TopicAnswer struct {
 		Marker Marker
 		Gone   bool
+		// ReplicasLeft is set if a broker may not know of the deletion, and still lead a partition. It needs a topic id.
+		ReplicasLeft bool
 	}
 
 	// ProducerAnswer is the result of AskProducer: the state of the producer at the partition's leader.

@@ -89,8 +89,27 @@ func TestATransactionEndsInATopicThatIsDeletedAndCreatedAgain(t *testing.T) {
 		s.want("topic of the marker", s.markers[0].Partition, topicT(0))
 		m := s.markers[0]
 		s.complete(cluster.UnknownTopicOrPartition)
-		s.step(TopicAnswer{m, true})
+		s.step(TopicAnswer{Marker: m, Gone: true})
 		s.want("state", s.state(), CompleteAbort)
+	}
+}
+
+// Only a broker that has missed the deletion costs the producer an error, and only one.
+func TestAProducerContinuesInANewTopicOfTheSameName(t *testing.T) {
+	for left, want := range map[bool]cluster.ErrorCode{false: cluster.None, true: cluster.UnknownProducerID} {
+		s := newScript(t)
+		s.open()
+		s.end(1, 0, true)
+		m := s.markers[0]
+		s.complete(cluster.UnknownTopicOrPartition)
+		s.step(TopicAnswer{Marker: m, Gone: true, ReplicasLeft: left})
+		again := topicT(0)
+		again.TopicID = cluster.TopicID{9}
+		s.want("the same epoch", s.ask(AddPartitions{ID: "x", ProducerID: 1, Partitions: []Partition{again}}), ErrorResult{want})
+		if left {
+			s.want("the next epoch", s.init(1, 0), asProducer(1, 1))
+			s.want("with it", s.ask(AddPartitions{ID: "x", ProducerID: 1, Epoch: 1, Partitions: []Partition{again}}), fine)
+		}
 	}
 }
 

@@ -38,6 +38,7 @@ func (c *Core) initProducer(e *entry, w *waiter, r InitProducer) bool {
 		return false
 	}
 	next.state, next.timeoutMs, next.partitions, next.topicIDs, next.startMs = Empty, r.TimeoutMs, nil, nil, -1
+	next.unmarked = nil
 	usesFreshID := next.producerID == e.freshID
 	c.awaitCommit(e, next, func() {
 		if usesFreshID {

@@ -16,9 +16,6 @@ type transaction struct {
 	answered     bool
 	ended        map[Partition]string
 	acknowledged map[Partition]int
-	// unverified is set if the leader of a deleted topic took a batch as part of the producer's last transaction, whose
-	// marker it never got. The coordinator cannot know of that batch. It only happens before transaction.version 2.
-	unverified bool
 }
 
 func (x *transaction) String() string { return fmt.Sprint("transaction ", x.id) }
@@ -57,7 +54,7 @@ func (x *transaction) end(w *world, p Partition, outcome string) {
 	}
 	x.ended[p] = outcome
 	for other := range x.acknowledged {
-		if outcome == "commit" && other.Topic == p.Topic && other.TopicID != p.TopicID && w.leader().core.layout() != plain && !x.unverified {
+		if outcome == "commit" && other.Topic == p.Topic && other.TopicID != p.TopicID && w.leader().core.layout() != plain {
 			w.fail("%v is committed in a new topic %s, and has lost its records in the deleted one", x, p.Topic)
 		}
 	}

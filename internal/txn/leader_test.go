@@ -211,9 +211,6 @@ func (p *dataPartition) write(r write, done func(cluster.ErrorCode)) {
 		}
 	}
 	if !needed {
-		if open, _ := p.log.Producer(r.id); r.version < 2 && p.w.isGone(p.Partition) && p.batches[open.CurrentTxnStartOffset].txn != r.txn {
-			r.txn.unverified = true
-		}
 		verified(cluster.None)
 		return
 	}

@@ -147,13 +147,29 @@ func (c *Core) producerAnswered(a ProducerAnswer) {
 
 func (c *Core) topicAnswered(a TopicAnswer) {
 	e, m := c.awaited(a.Marker)
-	switch {
-	case m == nil:
-	case a.Gone:
+	if m == nil {
+		return
+	}
+	if a.Gone && a.ReplicasLeft && e.version < 2 {
+		a.Gone = e.noteUnmarked(a.Marker.Partition)
+	}
+	if a.Gone {
 		c.markerWritten(e, a.Marker)
-	default:
+	} else {
 		c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition)
 	}
+}
+
+// noteUnmarked adds a topic to status.unmarked, unless a record in flight would undo that. The next record stores it.
+// Without that record, the next coordinator asks about the topic again.
+func (e *entry) noteUnmarked(p Partition) (ok bool) {
+	if e.writing {
+		return false
+	}
+	unmarked := map[string]cluster.TopicID{p.Topic: p.TopicID}
+	maps.Copy(unmarked, e.unmarked)
+	e.unmarked = unmarked
+	return true
 }
 
 // maybeComplete completes the transaction when all partitions have the marker. The next transaction can begin at once,

@@ -68,7 +68,7 @@ func (c *Core) addPartitions(e *entry, w *waiter, r AddPartitions) bool {
 		next.state, next.lastEpoch, next.partitions, next.topicIDs, next.startMs = Ongoing, NoEpoch, nil, nil, int64(c.now)
 	}
 	if slices.ContainsFunc(r.Partitions, next.isOfAnotherTopic) {
-		// The transaction's earlier records in the topic are gone, so it must not commit.
+		// The transaction's records in the deleted topic are gone, so it must not commit.
 		c.answer(w, ErrorResult{abortable})
 		return true
 	}

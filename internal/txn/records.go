@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
@@ -16,6 +18,7 @@ import (
 // allows tagged fields of klamm, which Kafka ignores.
 const (
 	tagLastEpoch = 10_000 // int16, of the record
+	tagUnmarked  = 10_001 // of the record: for each topic its id, and its name as a string
 	tagTopicID   = 10_000 // 16 bytes, of a topic
 )
 
@@ -89,8 +92,30 @@ func appendStatus(dst []byte, s *status, version int16) []byte {
 		if s.lastEpoch != NoEpoch {
 			v.UnknownTags.Set(tagLastEpoch, binary.BigEndian.AppendUint16(nil, uint16(s.lastEpoch)))
 		}
+		if len(s.unmarked) > 0 {
+			v.UnknownTags.Set(tagUnmarked, encodeTopics(s.unmarked))
+		}
 	}
 	return v.AppendTo(dst)
+}
+
+func encodeTopics(topics map[string]cluster.TopicID) (out []byte) {
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		id := topics[name]
+		out = kbin.AppendString(append(out, id[:]...), name)
+	}
+	return out
+}
+
+// decodeTopics returns the complete entries of encodeTopics.
+func decodeTopics(data []byte) map[string]cluster.TopicID {
+	topics := map[string]cluster.TopicID{}
+	for r := (kbin.Reader{Src: data}); len(r.Src) > 0; {
+		if id, name := r.Uuid(), r.String(); r.Ok() {
+			topics[name] = id
+		}
+	}
+	return topics
 }
 
 // errOtherKind is returned for a record that does not concern transactional ids.
@@ -140,6 +165,9 @@ func parseValue(value []byte) (status, error) {
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == tagLastEpoch && len(value) == 2 {
 			s.lastEpoch = int16(binary.BigEndian.Uint16(value))
+		}
+		if tag == tagUnmarked {
+			s.unmarked = decodeTopics(value)
 		}
 	})
 	var ids map[string]cluster.TopicID

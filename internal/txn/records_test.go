@@ -51,9 +51,11 @@ func TestStateRecordsKeepWhatTheirLayoutHasRoomFor(t *testing.T) {
 	s.state, s.producerID, s.epoch, s.lastEpoch, s.previousID, s.nextID, s.version = PrepareAbort, 9, 32767, 32766, 7, 11, 2
 	s.timeoutMs, s.updatedMs, s.startMs = 5, 6, 7
 	s = s.with([]Partition{topicT(3), topicT(1), {TopicPartition: cluster.TopicPartition{Topic: "u"}}})
+	s.unmarked = map[string]cluster.TopicID{"v": {1}, "long": {2}}
 	for _, l := range []layout{plain, extended, flexible} {
 		want := s
 		if l == plain {
+			want.unmarked = nil
 			want.lastEpoch, want.previousID, want.nextID, want.version, want.topicIDs = NoEpoch, NoProducerID, NoProducerID, 0, nil
 		}
 		got, err := parseValue(stateRecord("x", &s, l).Value)

@@ -56,8 +56,12 @@ type status struct {
 	nextID     int64                      // the producer id for the next transaction if the epochs are used up, or NoProducerID
 	partitions []cluster.TopicPartition   // partitions of the transaction, sorted; never modified in place
 	topicIDs   map[string]cluster.TopicID // ids of its topics, if known; never modified in place
-	updatedMs  int64
-	startMs    int64 // start of the transaction; -1 before the first one
+	// unmarked has the deleted topics in which a leader may still have an open transaction of this epoch. Such a leader
+	// takes later batches without asking the coordinator. So a new topic of the name needs a new epoch. It is never
+	// modified in place.
+	unmarked  map[string]cluster.TopicID
+	updatedMs int64
+	startMs   int64 // start of the transaction; -1 before the first one
 }
 
 // shifted returns a copy with later times.
@@ -84,9 +88,13 @@ func (s *status) has(p Partition) bool {
 	return found && !s.isOfAnotherTopic(p)
 }
 
-// isOfAnotherTopic reports whether the topic was deleted and created again since the transaction wrote to it.
+// isOfAnotherTopic reports whether the topic was deleted and created again since the transaction wrote to it, or an
+// earlier one that may still be open there.
 func (s *status) isOfAnotherTopic(p Partition) bool {
 	id, known := s.topicIDs[p.Topic]
+	if !known {
+		id, known = s.unmarked[p.Topic]
+	}
 	return known && !p.TopicID.IsZero() && id != p.TopicID
 }
 

@@ -45,3 +45,8 @@ func (w *world) isGone(p Partition) bool {
 	stored := w.topics.inStore.resolve(p.TopicPartition)
 	return stored.TopicID.IsZero() || !p.TopicID.IsZero() && p != stored
 }
+
+// hasReplicas reports whether the leaders have not removed the topic with this id yet.
+func (w *world) hasReplicas(p Partition) bool {
+	return !p.TopicID.IsZero() && w.topics.atLeaders.resolve(p.TopicPartition) == p
+}

@@ -309,7 +309,10 @@ func (t *term) carryOut(e Effect) {
 	case SendMarker:
 		w.sendMarker(t, e.Marker)
 	case AskTopic:
-		w.send(false, func() { t.step(TopicAnswer{e.Marker, w.isGone(e.Marker.Partition)}) })
+		w.send(false, func() {
+			p := e.Marker.Partition
+			t.step(TopicAnswer{e.Marker, w.isGone(p), w.hasReplicas(p)})
+		})
 	case AskProducer:
 		w.send(false, func() { t.step(w.describeProducer(e.Marker)) })
 	}

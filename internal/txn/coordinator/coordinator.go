@@ -40,6 +40,8 @@ type Options struct {
 	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is
 	// zero, it reports whether there is no topic with that name. It may block until ctx ends.
 	TopicGone func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
+	// ReplicasLeft reports whether a broker may still have replicas of a deleted topic. It may block until ctx ends.
+	ReplicasLeft func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
 	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
 	// complete. state and epoch identify the coordinator.
 	KeepMarker func(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error)

@@ -158,22 +158,34 @@ func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 	s.c.tasks.start(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		gone, err := s.c.o.TopicGone(ctx, m.Partition.Topic, m.Partition.TopicID)
-		if err == nil && gone && !m.Partition.TopicID.IsZero() {
-			kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}
-			for _, tp := range partitions {
-				if tp.Topic == m.Partition.Topic {
-					kept.Partitions = append(kept.Partitions, tp.Partition)
-				}
-			}
-			gone, err = s.c.o.KeepMarker(ctx, m.Partition.TopicID, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
-		}
+		answer, err := s.topicState(ctx, m, partitions)
 		if err != nil {
+			answer = txn.TopicAnswer{Marker: m}
 			s.Log().Warn("cannot end a transaction in a topic that may be deleted, retrying until the coordination store answers",
 				"transactional_id", m.ID, "data_topic", m.Partition.Topic, "err", err)
 		}
-		s.post(txn.TopicAnswer{Marker: m, Gone: err == nil && gone})
+		s.post(answer)
 	})
+}
+
+// topicState reads the state of a marker's topic. It saves the marker if the topic is deleted and can be restored.
+func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster.TopicPartition) (a txn.TopicAnswer, err error) {
+	topic, id := m.Partition.Topic, m.Partition.TopicID
+	a.Marker = m
+	if a.Gone, err = s.c.o.TopicGone(ctx, topic, id); err != nil || !a.Gone || id.IsZero() {
+		return a, err
+	}
+	if a.ReplicasLeft, err = s.c.o.ReplicasLeft(ctx, topic, id); err != nil {
+		return a, err
+	}
+	kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}
+	for _, tp := range partitions {
+		if tp.Topic == topic {
+			kept.Partitions = append(kept.Partitions, tp.Partition)
+		}
+	}
+	a.Gone, err = s.c.o.KeepMarker(ctx, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
+	return a, err
 }
 
 // note logs and counts changes of transactional ids.
