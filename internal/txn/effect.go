@@ -45,7 +45,7 @@ type (
 	// AskTopic asks the coordination store whether the marker's topic exists. The result is a TopicAnswer event.
 	AskTopic struct {
 		Marker     Marker
-		Partitions []cluster.TopicPartition // all of the transaction; shared with the core
+		Partitions []cluster.TopicPartition // of the transaction in that topic; shared with the core
 	}
 
 	// AskProducer asks the partition's leader for the state of the marker's producer. The result is a ProducerAnswer

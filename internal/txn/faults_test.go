@@ -113,6 +113,23 @@ func TestAProducerContinuesInANewTopicOfTheSameName(t *testing.T) {
 	}
 }
 
+// Each question reads the coordination store several times, and a topic can have thousands of partitions.
+func TestTheStoreIsAskedOnceAboutADeletedTopic(t *testing.T) {
+	s := newScript(t)
+	s.open()
+	s.want("more partitions", s.ask(AddPartitions{ID: "x", ProducerID: 1, Partitions: []Partition{topicT(1), topicT(2)}}), fine)
+	s.end(1, 0, true)
+	for _, gone := range []bool{false, true} {
+		s.want("markers", len(s.markers), 3)
+		s.asked = nil
+		s.complete(cluster.UnknownTopicOrPartition)
+		s.want("questions", len(s.asked), 1)
+		s.step(TopicAnswer{Marker: s.asked[0].(AskTopic).Marker, Gone: gone})
+		s.fire(TimerRetry, retryMaxMs)
+	}
+	s.want("state", s.state(), CompleteCommit)
+}
+
 // Kafka refuses the partitions, and then the abort with an error that ends the application.
 func TestAProducerCanAbortWhileItsLastCommitIsCompleted(t *testing.T) {
 	s := newScript(t)

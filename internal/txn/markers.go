@@ -3,6 +3,7 @@ package txn
 import (
 	"maps"
 	"slices"
+	"sort"
 
 	"klamm/internal/cluster"
 )
@@ -23,6 +24,7 @@ type markerState struct {
 	failures         int
 	at               Time  // time of the next attempt; 0 while one is in progress
 	leaderless       bool  // the partition had no leader at the last attempt
+	awaitsTopic      bool  // it waits for the TopicAnswer about its topic
 	coordinatorEpoch int32 // sent instead of this coordinator's own; -1 if not needed
 }
 
@@ -77,7 +79,7 @@ func (c *Core) markerDone(d MarkerDone) {
 	case cluster.None, cluster.UnsupportedForMessageFormat, cluster.UnsupportedVersion: // old message formats have no transactions
 		c.markerWritten(e, d.Marker)
 	case cluster.UnknownTopicOrPartition:
-		c.effects = append(c.effects, AskTopic{d.Marker, e.partitions})
+		c.askTopic(e, d.Marker)
 	case cluster.TransactionCoordinatorFenced:
 		if d.Marker.CoordinatorEpoch < int32(c.epoch) {
 			c.sendMarker(e, d.Marker.Partition.TopicPartition) // this broker was elected again in the meantime
@@ -145,6 +147,27 @@ func (c *Core) producerAnswered(a ProducerAnswer) {
 	}
 }
 
+// partitionsOf returns the transaction's partitions of a topic.
+func (e *entry) partitionsOf(topic string) []cluster.TopicPartition {
+	from := sort.Search(len(e.partitions), func(i int) bool { return e.partitions[i].Topic >= topic })
+	to := sort.Search(len(e.partitions), func(i int) bool { return e.partitions[i].Topic > topic })
+	return e.partitions[from:to]
+}
+
+func (e *entry) awaitsTopic(tp cluster.TopicPartition) bool {
+	return e.markers[tp] != nil && e.markers[tp].awaitsTopic
+}
+
+// askTopic asks whether the topic of a marker exists, unless another marker has asked already.
+func (c *Core) askTopic(e *entry, m Marker) {
+	partitions := e.partitionsOf(m.Partition.Topic)
+	if !slices.ContainsFunc(partitions, e.awaitsTopic) {
+		c.effects = append(c.effects, AskTopic{m, partitions})
+	}
+	e.markers[m.Partition.TopicPartition].awaitsTopic = true
+}
+
+// topicAnswered applies the answer to all markers that wait for it.
 func (c *Core) topicAnswered(a TopicAnswer) {
 	e, m := c.awaited(a.Marker)
 	if m == nil {
@@ -153,10 +176,16 @@ func (c *Core) topicAnswered(a TopicAnswer) {
 	if a.Gone && a.ReplicasLeft && e.version < 2 {
 		a.Gone = e.noteUnmarked(a.Marker.Partition)
 	}
-	if a.Gone {
-		c.markerWritten(e, a.Marker)
-	} else {
-		c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition)
+	for _, tp := range e.partitionsOf(a.Marker.Partition.Topic) {
+		if !e.awaitsTopic(tp) {
+			continue
+		}
+		e.markers[tp].awaitsTopic, a.Marker.Partition.TopicPartition = false, tp
+		if a.Gone {
+			c.markerWritten(e, a.Marker)
+		} else {
+			c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition)
+		}
 	}
 }
 

@@ -180,9 +180,7 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	}
 	kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}
 	for _, tp := range partitions {
-		if tp.Topic == topic {
-			kept.Partitions = append(kept.Partitions, tp.Partition)
-		}
+		kept.Partitions = append(kept.Partitions, tp.Partition)
 	}
 	a.Gone, err = s.c.o.KeepMarker(ctx, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
 	return a, err
