@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -74,8 +75,29 @@ func (h *Handlers) answerBroker(t *kmsg.AddPartitionsToTxnRequestTransaction, ou
 		})
 		return
 	}
+	if codes := h.unknownPartitions(parts); codes != nil {
+		answer(cluster.None, codes)
+		return
+	}
 	h.d.TxnCoordinator.Ask("", txn.AddPartitions{ID: t.TransactionalID, ProducerID: t.ProducerID, Epoch: t.ProducerEpoch, Partitions: parts, Version: 2},
 		func(v any) { answer(v.(txn.ErrorResult).Err, nil) })
+}
+
+// unknownPartitions returns the code for each partition if this broker does not know one of them, and otherwise nil.
+// The topic may be deleted, and the producer's last transaction may have ended without a marker there. A leader that
+// has not learned of the deletion would then append to that transaction.
+func (h *Handlers) unknownPartitions(parts []txn.Partition) (codes []cluster.ErrorCode) {
+	im := h.d.Cache.Image()
+	for i, p := range parts {
+		if id := im.TopicID(p.Topic); h.d.Replicas.Exists(im, p.TopicPartition) && (id.IsZero() || p.TopicID.IsZero() || id == p.TopicID) {
+			continue
+		}
+		if codes == nil {
+			codes = slices.Repeat([]cluster.ErrorCode{cluster.OperationNotAttempted}, len(parts))
+		}
+		codes[i] = cluster.UnknownTopicOrPartition
+	}
+	return codes
 }
 
 // addClientPartitions serves v0-3.

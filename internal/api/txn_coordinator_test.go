@@ -302,3 +302,23 @@ func TestBrokersDistinguishTheTopicsOfATransactionByID(t *testing.T) {
 		}
 	})
 }
+
+// The coordinator may have ended the producer's last transaction without a marker in this topic, because it is deleted.
+// A leader that does not know that yet would append to the same transaction, with one outcome after a restoration.
+func TestALeaderCannotAddATopicThatTheCoordinatorDoesNotKnow(t *testing.T) {
+	inCoordinatorBubble(t, func(b *testBroker) {
+		c := b.begin("a")
+		var tags kmsg.Tags
+		wire.TagTopicID(&tags, cluster.TopicID{9})
+		for _, topic := range []string{"deleted", "t"} {
+			add := &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{TransactionalID: "tx", ProducerID: c.id, ProducerEpoch: c.epoch,
+				Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}, UnknownTags: tags}, {Topic: cluster.GroupOffsetsTopic, Partitions: []int32{0}}}}}}
+			topics := b.doOn(b.inner(), 5, add).(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics
+			b.wantCode(topic, topics[0].Partitions[0].ErrorCode, cluster.UnknownTopicOrPartition)
+			b.wantCode("the other topic", topics[1].Partitions[0].ErrorCode, cluster.OperationNotAttempted)
+		}
+		if d := b.describeTxn(); d.State != "Empty" {
+			t.Errorf("the transaction is %s", d.State)
+		}
+	})
+}
