@@ -1,12 +1,14 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
@@ -15,11 +17,8 @@ import (
 	"klamm/internal/ops"
 )
 
-// Broker 2 is registered like one of Apache Kafka: it has no node below /klamm/brokers.
-func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
-	t.Parallel()
-	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
+// addKafka registers broker 2 like one of Apache Kafka: it has no node below /klamm/brokers.
+func (r *running) addKafka(t *testing.T, s coord.Store) {
 	session, err := s.OpenSession(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +34,14 @@ func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
 	}) {
 		t.Fatal("broker 1 does not know broker 2")
 	}
+}
+
+func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
+	t.Parallel()
+	s := memstore.New().Client()
+	r := startOn(t, configure(t, t.TempDir(), nil), s)
+	r.addKafka(t, s)
+	cl := r.client(t)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "orders", -1, -1
@@ -58,5 +65,57 @@ func TestTheControllerNamesThePartitionsThatCouldNotBeRestored(t *testing.T) {
 	defer client.Close()
 	if got := client.Restorable(t.Context(), []string{"orders"}); got.For != 24*time.Hour || !slices.Equal(got.Lost, []string{"orders-1"}) {
 		t.Errorf("%+v, want a day without orders-1", got)
+	}
+}
+
+// Broker 2 led all partitions of the deleted topic. It has no records, even if it reported some while it ran klamm.
+func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
+	t.Parallel()
+	both, onlyKafka := []cluster.BrokerID{1, 2}, []cluster.BrokerID{2}
+	for name, c := range map[string]struct {
+		second   []cluster.BrokerID // replicas of partition 1, which broker 1 has no records of
+		reported map[int32]int64
+	}{
+		"an empty partition":      {second: both},
+		"a partition on Kafka":    {second: onlyKafka},
+		"an earlier klamm broker": {second: both, reported: map[int32]int64{0: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			s := memstore.New().Client()
+			r := startOn(t, configure(t, t.TempDir(), map[string]string{"log.trash.disk.percent": "100"}), s)
+			cl := r.client(t)
+			adm := kadm.NewClient(cl)
+			create := kmsg.NewPtrCreateTopicsRequest()
+			create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}}}
+			_, err := create.RequestWith(t.Context(), cl)
+			check(errors.Join(err, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("kept")}).FirstErr()))
+			deleteTopicNamed(t, adm, "orders")
+			r.addKafka(t, s)
+
+			deleted, _, err := coord.ReadTrash(t.Context(), s)
+			check(err)
+			topic := deleted[0].TrashedTopic
+			topic.Partitions = map[int32]cluster.DeletedPartition{0: {Replicas: both, Leader: 2, ISR: both}, 1: {Replicas: c.second, Leader: 2, ISR: c.second}}
+			_, err = s.Multi(t.Context(), coord.Set(coord.TrashedTopicPath(topic.TopicID), coord.EncodeTrashedTopic(topic), coord.AnyVersion))
+			check(err)
+			if c.reported != nil {
+				report := coord.TrashReport{Marker: topic.Marker, Whole: true, Partitions: c.reported}
+				check(coord.EnsurePath(t.Context(), s, coord.TrashReportPath(topic.TopicID, 2), coord.EncodeTrashReport(report)))
+			}
+
+			check(createWith(t, adm, "orders", restoreWith("latest")))
+			topics, err := adm.ListTopics(t.Context(), "orders")
+			if p := topics["orders"].Partitions[0]; err != nil || !slices.Equal(p.ISR, []int32{1}) {
+				t.Fatalf("the broker without records is in sync: %+v, %v", p, err)
+			}
+		})
 	}
 }

@@ -132,8 +132,10 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 	var reads coord.Reads
 	old := reads.Topic(r.topic.Topic)
 	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[struct{}], len(ids))
+	registered := make([]*coord.Found[coord.BrokerNode], len(ids))
 	for i, id := range ids {
 		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
+		registered[i] = reads.Broker(id)
 	}
 	if err := reads.Do(ctx, m.Store); err != nil {
 		m.Log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
@@ -142,29 +144,40 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 	if old.Err == nil && old.Value.ID == r.topic.TopicID {
 		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is still being deleted.", r.topic.Topic), true
 	}
-	reports := map[cluster.BrokerID]coord.TrashReport{}
+	reports, isKafka := map[cluster.BrokerID]coord.TrashReport{}, map[cluster.BrokerID]bool{}
 	for i, id := range ids {
 		if kept[i].Err == nil && kept[i].Value.Marker == r.topic.Marker {
 			reports[id] = kept[i].Value
+		}
+		// Kafka's brokers never report. They remove the directories of deleted topics, also those that klamm has left.
+		if isKafka[id] = registered[i].Err == nil && registered[i].Value.Klamm == nil; isKafka[id] {
+			reports[id] = coord.TrashReport{Whole: true, Lost: slices.AppendSeq(reports[id].Lost, maps.Keys(reports[id].Partitions))}
 		}
 		// Under another name the leftover stays: the broker must remove its old replica before it can restore it.
 		if leftovers[i].Err == nil && r.topic.Topic == name {
 			r.leftovers = append(r.leftovers, leftovers[i].Path)
 		}
 	}
+	return m.decideStates(r, brokers, reports, isKafka)
+}
+
+// decideStates decides the first state of each partition. It returns the same as findReplicas.
+func (m *Manager) decideStates(r *restoration, brokers map[cluster.BrokerID]cluster.HeldReplica, reports map[cluster.BrokerID]coord.TrashReport,
+	isKafka map[cluster.BrokerID]bool,
+) (e cluster.APIError, again bool) {
 	r.states = map[int32]cluster.LeaderAndISR{}
 	var lost []int32
 	some := false // there are records
 	for _, n := range slices.Sorted(maps.Keys(r.topic.Partitions)) {
-		had, has := false, false
+		had, has, onlyKafka := false, false, len(r.topic.Partitions[n].ISR) > 0
 		s := r.topic.Partitions[n].RestoredState(func(id cluster.BrokerID) cluster.HeldReplica {
 			h, report := brokers[id], reports[id]
 			h.HighWatermark, h.HasRecords = report.Partitions[n]
 			h.Known = h.HasRecords || report.Whole
-			had, has = had || slices.Contains(report.Lost, n), has || h.HasRecords
+			had, has, onlyKafka = had || slices.Contains(report.Lost, n), has || h.HasRecords, onlyKafka && isKafka[id]
 			return h
 		})
-		if some = some || has; had && !has {
+		if some = some || has; (had || onlyKafka) && !has {
 			lost = append(lost, n)
 		}
 		switch {
