@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/record"
+	"klamm/internal/replica"
 	"klamm/internal/vfs"
 )
 
@@ -125,5 +128,31 @@ func TestACommitIsVisibleWhenItIsAnswered(t *testing.T) {
 				t.Errorf("after commit %d readers may read up to %d, want %d", i, got, want)
 			}
 		}
+	})
+}
+
+// A load ends when the followers have the log. Until then it must not keep other partitions from being loaded.
+func TestPartitionsWithoutFollowersDoNotStopTheLoadOfOthers(t *testing.T) {
+	inBubble(t, txnProperties, func(b *testBroker) {
+		const partitions = 8
+		id := b.lead(cluster.TransactionStateTopic, partitions)
+		healthy := int(b.transactions.PartitionFor("tx"))
+		lead := func(epoch int32, ofHealthy, ofOthers []cluster.BrokerID) {
+			lists := slices.Repeat([][]cluster.BrokerID{ofOthers}, partitions)
+			lists[healthy] = ofHealthy
+			b.sendLeadership(cluster.TransactionStateTopic, id, epoch, lists)
+			b.settle()
+		}
+		alone, leads, follows := []cluster.BrokerID{0}, []cluster.BrokerID{0, 1}, []cluster.BrokerID{1, 0}
+		lead(2, alone, leads)
+		for p := range int32(partitions) { // broker 1 never fetches these records
+			part := replica.AppendPartition{TP: cluster.TopicPartition{Topic: cluster.TransactionStateTopic, Partition: p}, Records: batch(t, record.BuilderOptions{}, "v")}
+			b.h.d.Replicas.Append(replica.AppendRequest{Acks: 1, Origin: record.Coordinator, InternalTopicsAllowed: true, Partitions: []replica.AppendPartition{part}},
+				func(r []replica.AppendResult) { b.wantCode("append", int16(r[0].Err), cluster.None) })
+		}
+		lead(3, follows, follows)
+		lead(4, follows, leads)
+		lead(5, alone, leads)
+		b.begin("a")
 	})
 }

@@ -22,8 +22,8 @@ const (
 	loadRetry = time.Second
 )
 
-// ErrNotLeader ends a load if the broker does not lead the partition any more. Machine.FinishLoad may return it.
-var ErrNotLeader = errors.New("not the leader of the partition")
+// errNotLeader ends a load if the broker does not lead the partition any more.
+var errNotLeader = errors.New("not the leader of the partition")
 
 // errDamaged is returned if the checksum of a batch is wrong.
 var errDamaged = errors.New("the records are damaged")
@@ -86,7 +86,7 @@ func (s *Shard) load(ctx context.Context, out chan<- func()) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if errors.Is(err, ErrNotLeader) {
+		if errors.Is(err, errNotLeader) {
 			s.log.Debug("did not load coordinator state, another broker leads the partition", "err", err)
 		} else if errors.Is(err, errDamaged) && s.o.Replicas.LeaveDamagedLog(s.TP(), err) {
 			s.loads.failed.Add(1)
@@ -113,7 +113,7 @@ func (s *Shard) loadOnce(ctx context.Context, out chan<- func()) error {
 	switch code {
 	case cluster.None:
 	case cluster.NotLeaderOrFollower:
-		return ErrNotLeader // the resignation will follow
+		return errNotLeader // the resignation will follow
 	default:
 		return fmt.Errorf("open the log of %s: %v", s.TP(), code)
 	}

@@ -60,19 +60,17 @@ func (s *ids) Load(b record.Batch, from int64) error {
 	})
 }
 
-// FinishLoad implements shard.Machine.
-func (s *ids) FinishLoad(ctx context.Context, run func(func()) error) error {
-	outcome := make(chan replica.CommitOutcome, 1)
-	s.c.o.Replicas.AwaitCommit(s.TP(), func(o replica.CommitOutcome) { outcome <- o })
-	select {
-	case o := <-outcome:
-		if o != replica.Committed {
-			return shard.ErrNotLeader
+// FinishLoad implements shard.Machine. The core refuses requests until the followers have all records. FinishLoad does
+// not wait for that, because it may take for ever, and only a few partitions are loaded at a time.
+func (s *ids) FinishLoad(context.Context, func(func()) error) error {
+	s.c.o.Replicas.AwaitCommit(s.TP(), func(outcome replica.CommitOutcome) {
+		if outcome != replica.Committed {
+			s.Abandon()
+			return
 		}
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return run(func() { s.step(txn.Loaded{Epoch: s.epoch}) })
+		s.Post(func() { s.step(txn.Loaded{Epoch: s.epoch}) })
+	})
+	return nil
 }
 
 // RunTimers implements shard.Machine.
