@@ -43,13 +43,18 @@ type droppedList struct {
 }
 
 func (d *droppedOffsets) add(partition int32, offsets []group.DroppedOffset) {
+	d.keep(partition, offsets)
+	d.wake.Set()
+}
+
+// keep adds offsets without causing a check.
+func (d *droppedOffsets) keep(partition int32, offsets []group.DroppedOffset) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.count+len(offsets) > droppedMax {
 		return // the store has not answered for a long time
 	}
 	d.mu.lists, d.mu.count = append(d.mu.lists, droppedList{partition, offsets}), d.mu.count+len(offsets)
-	d.wake.Set()
 }
 
 func (d *droppedOffsets) take() []droppedList {
@@ -66,18 +71,23 @@ func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset) {
 	t.dropped.add(partition, offsets)
 }
 
-// keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics without
-// a record are dropped.
+// keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
+// get no record are dropped.
 func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode) error {
 	var ops []coord.Op
+	var unrecorded []droppedList
 	for _, list := range dropped {
+		var others []group.DroppedOffset
 		byTopic := map[cluster.TopicID][]coord.TrashedOffset{}
 		for _, o := range list.offsets {
 			if id, known := ownerOf(o, topics); known {
 				byTopic[id] = append(byTopic[id], coord.TrashedOffset{Group: o.Group, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
 					Metadata: o.Metadata, CommittedMs: o.CommitTimestamp, ExpiresMs: o.ExpireTimestamp})
+			} else if !o.TopicID.IsZero() {
+				others = append(others, o)
 			}
 		}
+		unrecorded = append(unrecorded, droppedList{list.partition, others})
 		for id, offsets := range byTopic {
 			for part := range slices.Chunk(offsets, offsetsPerNode) {
 				ops = append(ops, coord.CreateSequential(coord.TrashOffsetsPrefix(id, list.partition), coord.EncodeTrashedOffsets(part)))
@@ -95,7 +105,36 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	if len(ops) > 0 {
 		t.dropped.wake.Set() // their topic may be restored already
 	}
-	return nil
+	return t.awaitRecords(ctx, unrecorded)
+}
+
+// awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check. A new
+// controller announces deletions before it records the topics.
+func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
+	type nodes struct {
+		topic  *coord.Found[coord.Topic]
+		record *coord.Found[coord.TrashedTopic]
+	}
+	var reads coord.Reads
+	found := map[cluster.TopicID]nodes{}
+	for _, list := range unrecorded {
+		for _, o := range list.offsets {
+			if _, asked := found[o.TopicID]; !asked {
+				found[o.TopicID] = nodes{reads.Topic(o.Topic), reads.TrashedTopic(o.TopicID)} // the topic is removed after the record is written
+			}
+		}
+	}
+	err := reads.Do(ctx, t.o.Store)
+	for _, list := range unrecorded {
+		waiting := slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
+			n := found[o.TopicID]
+			return err == nil && n.record.Err != nil && (n.topic.Err != nil || n.topic.Value.ID != o.TopicID)
+		})
+		if len(waiting) > 0 {
+			t.dropped.keep(list.partition, waiting)
+		}
+	}
+	return err
 }
 
 // ownerOf returns the topic in the trash that an offset belongs to. The topic may be restored already.

@@ -90,3 +90,27 @@ func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 		}
 	})
 }
+
+// A new controller announces the topics with a deletion marker as deleted before it records them.
+func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}}))
+		var offsets []group.DroppedOffset
+		for _, id := range []cluster.TopicID{{1}, {2}} { // the second topic was not kept
+			offsets = append(offsets, group.DroppedOffset{Group: "g", TopicID: id, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"}}})
+		}
+		r.KeepOffsets(0, offsets)
+		r.run()
+		time.Sleep(2 * checkEvery)
+		topic := r.record(1, "")
+		time.Sleep(checkSoon)
+		synctest.Wait()
+		if saved, err := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID)); len(saved) != 1 || err != nil {
+			t.Errorf("the deleted topic has the offsets %v, %v", saved, err)
+		}
+		if left := r.dropped.take(); len(left) > 0 {
+			t.Errorf("offsets are left in memory: %v", left)
+		}
+	})
+}
