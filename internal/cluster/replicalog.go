@@ -50,8 +50,12 @@ type ReplicaLog struct {
 	End int64
 }
 
-// Has reports whether the log reaches as far as another one.
+// Has reports whether the log reaches as far as another one. A log whose records were all deleted has no epoch, but
+// its offsets were committed and must not be used again. So its end decides.
 func (l ReplicaLog) Has(o ReplicaLog) bool {
+	if l.Epoch == NoLeaderEpoch || o.Epoch == NoLeaderEpoch {
+		return l.End >= o.End
+	}
 	return l.Epoch > o.Epoch || l.Epoch == o.Epoch && l.End >= o.End
 }
 

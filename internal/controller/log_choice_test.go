@@ -37,6 +37,8 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		{"the records of a replica that is away are given up", logView{Late: true, Unclean: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, 1, ""},
 		{"another replica has more after a power cut", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), other(2, log(none, 5, 100))}}, 2, ""},
 		{"a member leads where another replica has as much", logView{Replicas: []replicaView{other(1, log(end, 5, 50)), member(2, log(end, 5, 50))}}, 2, ""},
+		{"a log whose records were all deleted reaches further than an older copy", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), member(2, log(unproven, -1, 100))}}, 2, ""},
+		{"a log has records after the end of one whose records were all deleted", logView{Replicas: []replicaView{member(1, log(unproven, -1, 100)), member(2, log(unproven, 5, 101))}}, 2, ""},
 		{"the others have all records", logView{MinISR: 2, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 100)), other(3, log(none, 5, 90))}}, 2, ""},
 		{"the others need not have all records", logView{MinISR: 1, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 100)), other(3, log(none, 5, 100))}}, -1, waitsForConsent},
 		{"one of the others lacks records, too", logView{MinISR: 2, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(none, 5, 90)), other(3, log(end, 5, 100))}}, -1, waitsForConsent},
