@@ -124,6 +124,9 @@ func (c *Core) electionOutcome(p *partitionContext, kind ElectionType, s Electio
 	if kind == PreferredElection && p.leadership.Leader == p.preferred() || kind == UncleanElection && c.ctx.leaderOnline(p) {
 		return cluster.None, ""
 	}
+	if kind == PreferredElection && p.recovery != nil {
+		return noLeaderCode(kind), fmt.Sprintf("Partition %s waits for a more complete replica: %s.", p, c.explainRecovery(p))
+	}
 	if id := p.preferred(); kind == PreferredElection && c.ctx.unreachable[id] {
 		return noLeaderCode(kind), fmt.Sprintf("The controller cannot reach broker %d, the preferred leader of partition %s.", id, p)
 	}
@@ -253,7 +256,7 @@ func (c *Core) ledElsewhere() map[cluster.BrokerID]imbalance {
 		i.total++
 		if p.leadership != nil && p.leadership.Leader != id {
 			i.elsewhere++
-			if c.ctx.isReplicaOnline(p, id) && slices.Contains(p.leadership.ISR, id) {
+			if p.recovery == nil && c.ctx.isReplicaOnline(p, id) && slices.Contains(p.leadership.ISR, id) {
 				i.movable = append(i.movable, p.TopicPartition)
 			}
 		}

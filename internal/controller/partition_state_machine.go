@@ -218,6 +218,9 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 		for i, p := range able {
 			switch r := results[i]; r.Status {
 			case ItemOK:
+				if p.recovery != nil && p.isReassigned() {
+					c.armPartitionRetry() // the reassignment has waited for this leader
+				}
 				p.leadership, p.returned, p.unproven, p.recovery, p.chosen = &r.State, nil, false, nil, 0
 				if decided[i].Chosen {
 					p.chosen = r.State.LeaderEpoch
@@ -296,6 +299,10 @@ func (c *Core) decide(ps []*partitionContext, s ElectionStrategy) ([]*partitionC
 	for _, p := range ps {
 		if p.leadership.ControllerEpoch > c.ctx.epoch {
 			c.partitionFailed(p, OnlinePartition, "state node was written by a later controller")
+			continue
+		}
+		if p.recovery != nil { // its ISR does not show which replica has all records
+			c.partitionFailed(p, OnlinePartition, "the logs of its replicas are being compared")
 			continue
 		}
 		view := c.candidates(p, s)

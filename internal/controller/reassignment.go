@@ -446,10 +446,13 @@ func (c *Core) learnLeaderships(ps []*partitionContext) error {
 }
 
 // canComplete reports whether phase B can run: there is nothing to copy, or all target replicas are in sync and one of
-// them can lead.
+// them can lead. While logs are compared, any replica may be the only complete one, so none is removed.
 func (c *Core) canComplete(p *partitionContext) bool {
 	if !p.assignment.BeingReassigned() || p.leadership == nil {
 		return !p.unread
+	}
+	if p.recovery != nil {
+		return false
 	}
 	target := targetOf(p.assignment)
 	inSync := func(id cluster.BrokerID) bool { return slices.Contains(p.leadership.ISR, id) }

@@ -197,3 +197,56 @@ func TestAReplicaAfterAPowerCutWaitsForTheOthersWithoutALimit(t *testing.T) {
 		t.Errorf("broker %d leads, want 2", leader)
 	}
 }
+
+// While a partition waits for a replica, its ISR proves nothing. Any election by the ISR made replica 1 the leader, and
+// replica 3 truncated its log when it returned.
+func TestOnlyTheLogsEndTheWaitForAMoreCompleteReplica(t *testing.T) {
+	tp := partition("a", 0)
+	ask := func(r controller.Request) func(*World) {
+		return func(w *World) { w.Request(1, func(cluster.BrokerEpoch) controller.Request { return r }) }
+	}
+	reassign := func(to ...cluster.BrokerID) func(*World) {
+		return ask(controller.AlterPartitionReassignments{Partitions: []controller.PartitionReassignment{{TopicPartition: tp, Target: to}}})
+	}
+	for name, meanwhile := range map[string]func(*World){
+		"the balance of leaders":      (*World).BalanceLeaders,
+		"a preferred election":        ask(controller.ElectLeaders{Type: controller.PreferredElection, Partitions: []cluster.TopicPartition{tp}}),
+		"another order of replicas":   reassign(2, 1, 3),
+		"the removal of that replica": reassign(1, 2),
+		"the removal of the others":   reassign(3),
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := New(Options{AutoRebalance: name == "the balance of leaders"})
+			defer w.Close()
+			w.StartAll()
+			w.Settle()
+			w.CreateTopic("a", brokers(1, 2, 3))
+			w.Settle()
+			backup := w.CopyStore()
+			for _, id := range brokers(1, 2, 3) {
+				if !w.Produce(tp) {
+					t.Fatal("the partition accepts no records")
+				}
+				w.Kill(id)
+				w.ExpireDead()
+				w.SettleFor(1000)
+			}
+			w.PutStoreBack(backup)
+			w.Start(1)
+			w.Start(2)
+			w.SettleFor(1000)
+			meanwhile(w)
+			w.SettleFor(20_000)
+			if leader := w.Leader(tp); leader != cluster.NoBroker {
+				t.Errorf("broker %d leads while the complete replica is away", leader)
+			}
+			w.Start(3)
+			w.SettleFor(settleMs)
+			w.CatchUp()
+			w.Final()
+			for _, f := range w.Failures() {
+				t.Error(f)
+			}
+		})
+	}
+}
