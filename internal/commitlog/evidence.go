@@ -57,6 +57,7 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 		now = append(now, start)
 	}
 	m.allDirsHere.Store(len(gone) == 0)
+	m.dirsMissing.Store(len(gone) > 0)
 	if len(gone) > 0 && !m.HasOfflineDir() {
 		m.log.Warn("log dirs of this broker's last start are missing or empty, their replicas have to copy the records from a leader", "dirs_gone", len(gone))
 	}
@@ -86,7 +87,14 @@ func (d *logDir) markAllIncomplete(logs []*Log) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs {
-		r.held[l.tp] = heldReplica{id: l.TopicID()}
+		r.held[l.tp] = l.entry()
+	}
+	if d.history.PowerCut { // it may remove a new directory, like any other recent write
+		for _, tp := range d.vanished {
+			if h, ok := r.held[tp]; ok {
+				r.held[tp] = heldReplica{id: h.id}
+			}
+		}
 	}
 	for tp, h := range r.held {
 		h.incomplete = true
@@ -96,6 +104,22 @@ func (d *logDir) markAllIncomplete(logs []*Log) error {
 		return d.ioError(err)
 	}
 	return r.noteBoot(d)
+}
+
+// judgeWithoutFiles determines which records a replica may have lost that is not new and has no directory. It may never
+// have had any. The arguments are the results of Manager.home.
+func (l *Log) judgeWithoutFiles(home *logDir, held heldReplica, whole bool) {
+	dirs := []*logDir{home}
+	if home == nil {
+		dirs = l.m.dirs
+		held.lost = whole && !l.m.allDirsHere.Load()
+		held.incomplete = held.lost || l.m.dirsMissing.Load()
+	}
+	l.lost.Store(held.lost)
+	l.incomplete.Store(held.incomplete)
+	// Only the checkpoints of a clean shutdown list every directory. Without one, the dir may also be a copy that was
+	// made before the first record.
+	l.unproven.Store(slices.ContainsFunc(dirs, func(d *logDir) bool { return !d.history.Clean && !d.history.New }))
 }
 
 // Missing returns which records the log may have lost before this start of the broker.

@@ -28,6 +28,9 @@ type logDir struct {
 	history  DirHistory // written while the dir is opened
 	doubted  bool       // this start has marked all its replicas as incomplete; written before the broker registers
 
+	// vanished has the replicas whose directories this start has missed, although a checkpoint lists them.
+	vanished []cluster.TopicPartition
+
 	probing sync.Mutex // held while probeFile exists
 
 	aside struct {

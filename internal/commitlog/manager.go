@@ -44,8 +44,8 @@ type Manager struct {
 	removal removals
 	files   openFiles
 	// allDirsHere is set if no log dir is missing. A replica without a trace is then one that no controller had named
-	// before. See JudgeStart.
-	allDirsHere atomic.Bool
+	// before. dirsMissing is set otherwise. Neither is set before JudgeStart.
+	allDirsHere, dirsMissing atomic.Bool
 }
 
 // Millis returns the time of the clock that measures the inactivity of producers.
@@ -151,9 +151,9 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	}
 	delete(m.preferred, tp)
 	l = newLog(m, best, tp, id, cfg)
-	noTrace := home == nil && whole && !m.allDirsHere.Load()
-	l.lost.Store(!isNew && (noTrace || home != nil && held.incomplete && !home.doubted))
-	l.incomplete.Store(l.lost.Load() || !isNew && held.incomplete)
+	if !isNew {
+		l.judgeWithoutFiles(home, held, whole)
+	}
 	m.addLocked(l)
 	return l, nil
 }

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -141,14 +139,8 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 		return m.orOffline(d, err)
 	}
 	points, pointKnown := m.readCheckpoint(d, recoveryPointFile)
-	if d.history.New && !slices.ContainsFunc(entries, fs.DirEntry.IsDir) {
-		// From now on a missing checkpoint was removed, and says nothing about the logs.
-		if err := vfs.WriteFileAtomic(d.fs, recoveryPointFile, encodeOffsets(nil)); err != nil {
-			return m.orOffline(d, err)
-		}
-	}
 	starts, _ := m.readCheckpoint(d, logStartFile)
-	marks, _ := m.readCheckpoint(d, highWatermarkFile)
+	marks, marksKnown := m.readCheckpoint(d, highWatermarkFile)
 	cleaned, _ := m.readCheckpoint(d, cleanerFile)
 
 	var logs []unloadedLog
@@ -164,7 +156,11 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	}
 	err = m.loadLogs(ctx, d, logs)
 	if err == nil {
-		err = d.miss(slices.Concat(slices.Collect(maps.Keys(points)), slices.Collect(maps.Keys(marks))), found)
+		err = d.miss(found, points, marks, pointKnown || marksKnown)
+	}
+	if err == nil && !pointKnown && len(logs) == 0 {
+		// From now on a missing checkpoint was removed, and says nothing about the logs.
+		err = vfs.WriteFileAtomic(d.fs, recoveryPointFile, encodeOffsets(nil))
 	}
 	if err != nil {
 		return m.orOffline(d, err)

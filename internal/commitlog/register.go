@@ -25,7 +25,8 @@ import (
 //	begin 1 <start> <start before> <boot> whole|partial    one line, the first
 //	boot <boot>                                            the machine's start in which the dir is used, from here on
 //	+ <topic id> <partition> <topic>                       the dir holds the replica
-//	? <topic id> <partition> <topic>                       it does, but records are missing from it
+//	? <topic id> <partition> <topic>                       it does, but records may be missing from it
+//	! <topic id> <partition> <topic>                       it does, but its files were lost
 //	- <topic id> <partition> <topic>                       it does not any more
 //
 // A start replaces the file. After that, lines are only appended. The last line about a partition is the valid one. "-"
@@ -43,6 +44,13 @@ const (
 type heldReplica struct {
 	id         cluster.TopicID
 	incomplete bool
+	lost       bool // see Log.lost
+}
+
+// entry returns the log's entry for the register.
+func (l *Log) entry() heldReplica {
+	incomplete := l.incomplete.Load()
+	return heldReplica{id: l.TopicID(), incomplete: incomplete, lost: incomplete && l.lost.Load()}
 }
 
 // matches reports whether the entry is for the topic with this id. An unknown id matches any.
@@ -112,7 +120,9 @@ func (s registerStart) line() string {
 
 func (h heldReplica) line(tp cluster.TopicPartition) string {
 	sign := "+"
-	if h.incomplete {
+	if h.lost {
+		sign = "!"
+	} else if h.incomplete {
 		sign = "?"
 	}
 	return registerLine(fmt.Sprintf("%s %s %d %s", sign, h.id, tp.Partition, tp.Topic))
@@ -146,7 +156,7 @@ func decodeRegister(data []byte) (start registerStart, held map[cluster.TopicPar
 			if f[0] == noValue {
 				delete(held, tp)
 			} else {
-				held[tp] = heldReplica{id: id, incomplete: f[0] == "?"}
+				held[tp] = heldReplica{id: id, incomplete: f[0] != "+", lost: f[0] == "!"}
 			}
 		default:
 			damaged++
@@ -264,7 +274,7 @@ func (d *logDir) enter(logs []*Log) error {
 	var b strings.Builder
 	var entered []cluster.TopicPartition
 	for _, l := range logs {
-		h := heldReplica{id: l.TopicID(), incomplete: l.incomplete.Load()}
+		h := l.entry()
 		if had, ok := r.held[l.tp]; l.gone.Load() || ok && had == h {
 			continue
 		}
@@ -312,24 +322,33 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 	return nil
 }
 
-// miss marks replicas that had files, according to a checkpoint, but have no directory any more. It is called while the
-// dir is loaded.
-func (d *logDir) miss(listed []cluster.TopicPartition, found map[cluster.TopicPartition]bool) error {
+// miss marks replicas without a directory that had files according to a checkpoint, or may have had some because there
+// are no checkpoints. It is called while the dir is loaded.
+func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[cluster.TopicPartition]int64, hasCheckpoints bool) error {
 	r := &d.register
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	missing := 0
-	for _, tp := range listed {
-		if h, ok := r.held[tp]; ok && !found[tp] && !h.incomplete {
-			h.incomplete = true
-			r.held[tp] = h
-			missing++
-			d.m.log.Warn("the directory of a partition with records is missing, the replica has to copy them from a leader", "partition", tp.String(), "dir", d.path)
+	emptied := d.history.New && !hasCheckpoints && len(found) == 0 // rm -r DIR/* leaves the register
+	var missing []cluster.TopicPartition
+	for tp, had := range r.held {
+		_, flushed := points[tp]
+		_, committed := marks[tp]
+		if found[tp] || hasCheckpoints && !flushed && !committed {
+			continue
+		}
+		h := heldReplica{id: had.id, incomplete: true, lost: had.lost || emptied || hasCheckpoints}
+		if hasCheckpoints && !had.lost {
+			d.vanished = append(d.vanished, tp)
+		}
+		if h != had {
+			r.held[tp], missing = h, append(missing, tp)
 		}
 	}
-	if missing == 0 {
+	if len(missing) == 0 {
 		return nil
 	}
+	d.m.log.Warn("partitions that may have had records have no directory, the replicas have to copy the records from a leader",
+		"dir", d.path, "partitions", len(missing), "first", slices.MinFunc(missing, cluster.TopicPartition.Compare).String())
 	return r.rewrite(d)
 }
 
@@ -412,6 +431,7 @@ func (m *Manager) RecordReplicas(logs []*Log) error {
 func (m *Manager) SetComplete(logs []*Log, complete bool) error {
 	for _, l := range logs {
 		l.incomplete.Store(!complete)
+		l.lost.Store(l.lost.Load() && !complete)
 	}
 	return m.RecordReplicas(logs)
 }

@@ -1,0 +1,146 @@
+package commitlog
+
+import (
+	"strings"
+	"testing"
+
+	"klamm/internal/cluster"
+	"klamm/internal/vfs"
+)
+
+// witnessed is a broker whose starts are judged with the witness of the start before.
+type witnessed struct {
+	*broker
+	known Witness
+}
+
+func newWitnessed(t *testing.T, dirs ...vfs.FS) *witnessed {
+	b := &witnessed{broker: newBroker(t, dirs...)}
+	b.opts.BootID, b.opts.Log = "one", quiet
+	return b.start()
+}
+
+func (b *witnessed) start() *witnessed {
+	b.open()
+	b.known, _ = b.JudgeStart(b.known) // a dir that fails is offline
+	return b
+}
+
+// written gives partition t-0 ten records.
+func (b *witnessed) written() *Log {
+	b.unwritten("t", 1)
+	l := b.log("t", 0)
+	mustAppend(b.t, l, batchOf(10, 10, nowMs))
+	return l
+}
+
+// expect names t-0 like a controller after a restart, and checks which records the log may lack.
+func (b *witnessed) expect(want cluster.MissingRecords) {
+	b.t.Helper()
+	l, err := b.again("t", 0)
+	if err == nil {
+		err = b.RecordReplicas([]*Log{l})
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	if got := l.Missing(); got != want {
+		b.t.Errorf("the log is taken for %q, want %q", got, want)
+	}
+}
+
+// remove removes the entries of the first log dir whose names match.
+func (b *witnessed) remove(match func(name string) bool) {
+	b.t.Helper()
+	entries, err := b.dirs[0].ReadDir(".")
+	for _, e := range entries {
+		if err == nil && match(e.Name()) {
+			err = b.dirs[0].RemoveAll(e.Name())
+		}
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// A replica without a directory counted as complete and empty in each of these cases. It led, and the other replicas
+// truncated their logs.
+func TestAReplicaWithoutFilesIsOnlyCompleteWithProof(t *testing.T) {
+	visible := func(name string) bool { return !strings.HasPrefix(name, ".") }
+	for _, c := range []struct {
+		name    string
+		removed func(name string) bool
+		killed  bool
+		want    cluster.MissingRecords
+	}{
+		{"rm -r *", visible, false, cluster.AllMissing},
+		{"rm -r * after a kill", visible, true, cluster.AllMissing},
+		{"rm -r * except meta.properties", func(name string) bool { return visible(name) && name != metaFile }, false, cluster.EndMissing},
+		{"only meta.properties is left", func(name string) bool { return name != metaFile }, false, cluster.EndMissing},
+		{"the directory is removed before a checkpoint lists it", func(name string) bool { return name == "t-0" }, true, cluster.EndUnproven},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b := newWitnessed(t)
+			b.written()
+			if c.killed {
+				b.kill()
+			} else {
+				b.close()
+			}
+			b.remove(c.removed)
+			b.start().expect(c.want)
+		})
+	}
+	t.Run("a copy of the running broker's dir, from before the replica", func(t *testing.T) {
+		b := newWitnessed(t)
+		b.kill()
+		b.start().expect(cluster.EndUnproven)
+	})
+}
+
+func TestAReplicaWithoutRecordsIsCompleteAfterACleanStop(t *testing.T) {
+	for _, removed := range []string{"", metaFile} {
+		dir := vfs.NewMem()
+		if err := dir.Mkdir("lost+found", vfs.DirPerm); err != nil {
+			t.Fatal(err)
+		}
+		b := newWitnessed(t, dir)
+		b.unwritten("t", 1)
+		b.close()
+		b.remove(func(name string) bool { return name == removed })
+		b.start().expect(cluster.NothingMissing)
+	}
+}
+
+// The second start after a power cut took an empty replica for a lost one, which waits for an unclean election. And a
+// power cut let a lost one lead without such an election.
+func TestARestartDoesNotChangeWhichRecordsAreMissing(t *testing.T) {
+	t.Run("after a power cut", func(t *testing.T) {
+		b := newWitnessed(t)
+		b.unwritten("t", 1)
+		b.kill().opts.BootID = "two"
+		b.start().expect(cluster.EndMissing)
+		b.close()
+		b.start().expect(cluster.EndMissing)
+	})
+	t.Run("after a power cut that removed a new directory", func(t *testing.T) {
+		b := newWitnessed(t)
+		b.written()
+		if err := b.CheckpointHighWatermarks(); err != nil {
+			t.Fatal(err)
+		}
+		b.kill().opts.BootID = "two"
+		b.remove(func(name string) bool { return name == "t-0" })
+		b.start().expect(cluster.EndMissing)
+		b.close()
+		b.start().expect(cluster.EndMissing)
+	})
+	t.Run("with a new disk", func(t *testing.T) {
+		b := newWitnessed(t)
+		b.written()
+		b.kill().dirs[0] = vfs.NewMem()
+		b.start().expect(cluster.AllMissing)
+		b.kill().opts.BootID = "two"
+		b.start().expect(cluster.AllMissing)
+	})
+}
