@@ -34,21 +34,18 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 	var errs []error
 	gone := slices.Clone(known)
 	for _, d := range m.dirs {
-		h := d.history
-		gone = slices.DeleteFunc(gone, func(start string) bool { return strings.TrimPrefix(start, replacedPrefix) == h.Before })
+		// A dir that fails keeps its former name in the witness, so that a later start misses it or judges it again.
 		if !d.online() {
 			continue
 		}
-		now = append(now, h.Start)
-		logs := m.logsIn(d)
-		// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
-		older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
-		if !h.PowerCut && !older {
-			continue
+		if err := d.judge(known); err != nil {
+			errs = append(errs, err)
+			if !d.online() {
+				continue
+			}
 		}
-		m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
-			"dir", d.path, "power_cut", h.PowerCut, "older_copy", older)
-		errs = append(errs, d.markAllIncomplete(logs))
+		gone = slices.DeleteFunc(gone, func(start string) bool { return strings.TrimPrefix(start, replacedPrefix) == d.history.Before })
+		now = append(now, d.history.Start)
 	}
 	for _, start := range gone {
 		if !m.HasOfflineDir() { // otherwise it may be that dir's name
@@ -62,6 +59,19 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 		m.log.Warn("log dirs of this broker's last start are missing or empty, their replicas have to copy the records from a leader", "dirs_gone", len(gone))
 	}
 	return now, errors.Join(errs...)
+}
+
+// judge durably marks the dir's replicas that may lack records.
+func (d *logDir) judge(known Witness) error {
+	h, logs := d.history, d.m.logsIn(d)
+	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
+	older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
+	if !h.PowerCut && !older {
+		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence
+	}
+	d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
+		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older)
+	return d.markAllIncomplete(logs)
 }
 
 // SettledStart returns the names to store after a controller has named all replicas of this broker, because the lost

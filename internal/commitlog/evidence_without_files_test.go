@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"io/fs"
 	"strings"
+	"syscall"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -143,4 +145,34 @@ func TestARestartDoesNotChangeWhichRecordsAreMissing(t *testing.T) {
 		b.kill().opts.BootID = "two"
 		b.start().expect(cluster.AllMissing)
 	})
+}
+
+// The witness forgot a dir that was full at a start. When a new disk replaced it, its replicas counted as complete.
+func TestALogDirThatFailsAtTheStartStaysKnown(t *testing.T) {
+	full := false
+	b := newWitnessed(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+		if full && op.Kind == vfs.OpWrite {
+			return &fs.PathError{Op: "write", Path: op.Name, Err: syscall.ENOSPC}
+		}
+		return nil
+	}), vfs.NewMem())
+	b.written()
+	b.close()
+	full = true
+	if !b.start().HasOfflineDir() {
+		t.Fatal("the full dir is online")
+	}
+	b.close()
+	b.dirs[0] = vfs.NewMem()
+	b.start().expect(cluster.AllMissing)
+}
+
+// The checkpoints that showed the loss were replaced when the broker stopped before a controller had named the replica.
+func TestALogThatEndsBeforeItsCheckpointIsStillIncompleteAtTheNextStart(t *testing.T) {
+	b := newWitnessed(t)
+	b.written()
+	b.close()
+	damage(t, b.dirs[0], "t-0/"+fileName(0, logSuffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
+	b.start().close()
+	b.start().expect(cluster.EndMissing)
 }
