@@ -92,8 +92,7 @@ func (m *Manager) settleDeletes(d *logDir) error {
 	if err := d.fs.SyncDir("."); err != nil {
 		return d.ioError(err)
 	}
-	logs := m.logsIn(d)
-	return errors.Join(m.checkpointRecoveryPoints(d, logs), m.checkpointLogStarts(d, logs), m.checkpointCleaned(d, logs))
+	return m.checkpointAll(d, m.logsIn(d))
 }
 
 // renameAway ends the use of the log and renames its directory. It holds mu, so no append, roll or truncation is

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"io/fs"
 	"strings"
 	"syscall"
@@ -175,4 +176,37 @@ func TestALogThatEndsBeforeItsCheckpointIsStillIncompleteAtTheNextStart(t *testi
 	damage(t, b.dirs[0], "t-0/"+fileName(0, logSuffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
 	b.start().close()
 	b.start().expect(cluster.EndMissing)
+}
+
+// Checkpoints name partitions without a topic id. Their entries for a deleted topic were applied to its successor,
+// which then counted as lost, or began after its first records.
+func TestTheCheckpointsOfADeletedTopicSayNothingAboutItsSuccessor(t *testing.T) {
+	deleted := func(t *testing.T) *witnessed {
+		b := newWitnessed(t)
+		l := b.written()
+		l.MaybeIncrementHighWatermark(10)
+		if err := errors.Join(l.MaybeIncrementLogStartOffset(5, "test"), b.SaveLogStarts([]*Log{l}), b.CheckpointHighWatermarks()); err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	t.Run("killed after the creation", func(t *testing.T) {
+		b := deleted(t)
+		b.Delete([]cluster.TopicPartition{tp("t", 0)})
+		b.unwritten("t", 1)
+		b.kill()
+		b.start().expect(cluster.EndUnproven)
+	})
+	t.Run("also killed during the deletion", func(t *testing.T) {
+		b := deleted(t)
+		if err := b.takeAway(b.log("t", 0), map[*logDir]int{}, false); err != nil {
+			t.Fatal(err)
+		}
+		b.kill()
+		b.start().written()
+		b.kill()
+		if l := b.start().log("t", 0); l.LogStartOffset() != 0 || l.HighWatermark() != 0 {
+			t.Errorf("the new log starts at %d with high watermark %d", l.LogStartOffset(), l.HighWatermark())
+		}
+	})
 }

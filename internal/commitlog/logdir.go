@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -96,6 +97,20 @@ func (d *logDir) writeCheckpoint(name string, logs []*Log, offset func(*Log) (in
 	}
 	d.checkpoints.written[name] = data
 	return nil
+}
+
+// prune removes the partitions without a directory from a checkpoint that has just been read. A crash during a deletion
+// leaves such entries. They have no topic id, so the next start would apply them to a new log of the same name.
+func (d *logDir) prune(name string, offsets map[cluster.TopicPartition]int64, found map[cluster.TopicPartition]bool) error {
+	before := len(offsets)
+	maps.DeleteFunc(offsets, func(tp cluster.TopicPartition, _ int64) bool { return !found[tp] })
+	if len(offsets) == before {
+		return nil
+	}
+	d.checkpoints.Lock()
+	defer d.checkpoints.Unlock()
+	d.checkpoints.written[name] = encodeOffsets(offsets)
+	return vfs.WriteFileAtomic(d.fs, name, d.checkpoints.written[name])
 }
 
 // takeCleanMark reports whether the last shutdown was clean. It removes the mark, so that a crash while loading does

@@ -307,6 +307,11 @@ func (m *Manager) checkpointHighWatermarks(d *logDir, logs []*Log) error {
 	return d.writeCheckpoint(highWatermarkFile, logs, func(l *Log) (int64, bool) { return l.HighWatermark(), true })
 }
 
+// checkpointAll writes all checkpoints of a dir.
+func (m *Manager) checkpointAll(d *logDir, logs []*Log) error {
+	return errors.Join(m.checkpointRecoveryPoints(d, logs), m.checkpointLogStarts(d, logs), m.checkpointHighWatermarks(d, logs), m.checkpointCleaned(d, logs))
+}
+
 // checkpointRecoveryPoints writes a dir's recovery points.
 func (m *Manager) checkpointRecoveryPoints(d *logDir, logs []*Log) error {
 	return d.writeCheckpoint(recoveryPointFile, logs, func(l *Log) (int64, bool) { return l.RecoveryPoint(), true })
@@ -401,8 +406,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	for _, l := range sound {
 		l.listSegments()
 	}
-	err := errors.Join(m.checkpointRecoveryPoints(d, logs), m.checkpointLogStarts(d, logs), m.checkpointHighWatermarks(d, logs), m.checkpointCleaned(d, logs))
-	if err := errors.Join(err, d.setWhole()); err != nil {
+	if err := errors.Join(m.checkpointAll(d, logs), d.setWhole()); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(logs, func(l *Log) bool { return l.broken.Load() != nil && (l.brokeInUse.Load() || !d.history.Clean) }) {

@@ -309,9 +309,7 @@ func (mv *Move) settle() error {
 	if err := errors.Join(to.saveCheckpoints(true), to.syncNames()); err != nil {
 		return err
 	}
-	logs := m.logsIn(to.dir)
-	if err := errors.Join(m.checkpointRecoveryPoints(to.dir, logs), m.checkpointLogStarts(to.dir, logs),
-		m.checkpointHighWatermarks(to.dir, logs), m.checkpointCleaned(to.dir, logs)); err != nil {
+	if err := m.checkpointAll(to.dir, m.logsIn(to.dir)); err != nil {
 		return err
 	}
 	return to.markMovedHere()

@@ -158,6 +158,10 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	if err == nil {
 		err = d.miss(found, points, marks, pointKnown || marksKnown)
 	}
+	if err == nil {
+		err = errors.Join(d.prune(recoveryPointFile, points, found), d.prune(logStartFile, starts, found),
+			d.prune(highWatermarkFile, marks, found), d.prune(cleanerFile, cleaned, found))
+	}
 	if err == nil && !pointKnown && len(logs) == 0 {
 		// From now on a missing checkpoint was removed, and says nothing about the logs.
 		err = vfs.WriteFileAtomic(d.fs, recoveryPointFile, encodeOffsets(nil))
