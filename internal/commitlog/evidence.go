@@ -66,6 +66,7 @@ func (d *logDir) judge(known Witness) error {
 	h, logs := d.history, d.m.logsIn(d)
 	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
 	older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
+	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register does not list copies
 	if !h.PowerCut && !older {
 		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence
 	}

@@ -210,3 +210,54 @@ func TestTheCheckpointsOfADeletedTopicSayNothingAboutItsSuccessor(t *testing.T) 
 		}
 	})
 }
+
+// The register of the other dir listed a replica whose move had not ended. When the replica's own dir was lost, an
+// empty log took its place there.
+func TestAnUnfinishedMoveIsNoTraceOfTheReplica(t *testing.T) {
+	moving := func(t *testing.T) (*witnessed, *Move) {
+		b := newWitnessed(t, vfs.NewMem(), vfs.NewMem())
+		mv := b.startMove(b.written())
+		if _, _, err := mv.Step(1 << 20); err != nil {
+			t.Fatal(err)
+		}
+		return b, mv
+	}
+	loseDir := func(b *witnessed) {
+		b.close()
+		b.dirs[0] = vfs.NewMem()
+		b.start().expect(cluster.AllMissing)
+	}
+	t.Run("it failed at its end", func(t *testing.T) {
+		b, mv := moving(t)
+		if err := b.dirs[1].MkdirAll("t-0/in-the-way", vfs.DirPerm); err != nil {
+			t.Fatal(err)
+		}
+		if mv.Finish() == nil {
+			t.Fatal("the move has ended")
+		}
+		if err := b.dirs[1].RemoveAll("t-0"); err != nil {
+			t.Fatal(err)
+		}
+		loseDir(b)
+	})
+	t.Run("it was cancelled after a power cut", func(t *testing.T) {
+		b, _ := moving(t)
+		b.kill().opts.BootID = "two"
+		if err := b.start().DropFuture(tp("t", 0)); err != nil {
+			t.Fatal(err)
+		}
+		loseDir(b)
+	})
+}
+
+func TestAMoveKeepsTheDoubtsAboutALog(t *testing.T) {
+	b := newWitnessed(t, vfs.NewMem(), vfs.NewMem())
+	b.written()
+	b.kill()
+	b.move(b.start().log("t", 0))
+	b.expect(cluster.EndUnproven)
+	b.kill().dirs[1] = vfs.NewMem()
+	b.start().expect(cluster.AllMissing)
+	b.move(b.log("t", 0))
+	b.expect(cluster.AllMissing)
+}

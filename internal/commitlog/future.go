@@ -121,8 +121,15 @@ func (m *Manager) DropFuture(tp cluster.TopicPartition) error {
 		return err
 	}
 	m.settleRenames(renamed)
-	return nil
+	if l, ok := m.Get(tp); ok && l.dir == f.dir {
+		return nil // the entry is that of the log
+	}
+	return f.unregister()
 }
+
+// unregister removes a copy from the register of its dir. A move that failed at its end has entered it. If the log's
+// own dir were lost, the entry would pass for a replica without records.
+func (l *Log) unregister() error { return l.dir.leave([]cluster.TopicPartition{l.tp}) }
 
 // placeLoaded enters the loaded logs into the manager's maps. If a partition has two logs, it deletes one of them, or
 // stops the start if it cannot determine which one.
@@ -145,7 +152,13 @@ func (m *Manager) placeLoaded() error {
 		}
 	}
 	for _, f := range m.Futures() {
-		if l, ok := m.Get(f.tp); ok && (differ(f, l) || f.broken.Load() != nil) {
+		l, ok := m.Get(f.tp)
+		if !ok || l.dir != f.dir {
+			if err := f.unregister(); err != nil {
+				m.log.Warn("cannot remove replicas from a log dir's list", "dir", f.dir.path, "err", err)
+			}
+		}
+		if ok && (differ(f, l) || f.broken.Load() != nil) {
 			doomed = append(doomed, f) // the log itself exists, and this copy is of a deleted topic's log or cannot be loaded
 		}
 	}

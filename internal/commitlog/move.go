@@ -255,6 +255,8 @@ func (mv *Move) swap() error {
 func (l *Log) takeOver(from *Log, compacted int64) {
 	l.topicID.Store(from.topicID.Load())
 	l.incomplete.Store(from.incomplete.Load())
+	l.lost.Store(from.lost.Load())
+	l.unproven.Store(from.unproven.Load())
 	if end := from.LogEndOffset(); l.LogEndOffset() < end { // it ends in a gap left by compaction, without records up to the log's end
 		s := l.active()
 		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.base, Position: s.size.Load()})
