@@ -525,7 +525,7 @@ func (ld *loader) loadEpochs() error {
 		}
 		entries, err := decodeEpochs(data)
 		if err == nil && len(entries) > 0 {
-			l.epochs.entries = entries
+			l.epochs.entries, l.loadedEpoch = entries, entries[len(entries)-1].epoch
 			return nil
 		}
 		if err != nil {

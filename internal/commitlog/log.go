@@ -99,13 +99,15 @@ type Log struct {
 	movedHere bool            // movedHereFile exists; only used while loading
 	otherID   cluster.TopicID // in the log dir's register if partition.metadata has another one; set while loading
 	hasGaps   bool            // gapsFile exists
+	// loadedEpoch is the latest epoch in the file at the start, or NoLeaderEpoch. Set while loading.
+	loadedEpoch cluster.LeaderEpoch
 	// savedStart is the highest start offset that the checkpoint may hold, if that is above the log's own.
 	savedStart int64
 	producers  producerState
 }
 
 func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
-	l := &Log{tp: tp, dir: dir, m: m}
+	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch}
 	name := tp.String()
 	l.name.Store(&name)
 	l.cfg.Store(cfg)
@@ -203,6 +205,12 @@ func (l *Log) Segments() int { return len(*l.segments.Load()) }
 func (l *Log) LatestEpoch() (cluster.LeaderEpoch, bool) {
 	e, ok := l.epochs.latest()
 	return e.epoch, ok
+}
+
+// HighestEpoch is like LatestEpoch, but includes a leadership without records from before this start.
+func (l *Log) HighestEpoch() cluster.LeaderEpoch {
+	latest, _ := l.LatestEpoch()
+	return max(latest, l.loadedEpoch)
 }
 
 // OffsetForLeaderEpoch returns the largest epoch that is not above the given one, and the offset after its last record.

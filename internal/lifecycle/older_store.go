@@ -39,13 +39,6 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 		return w.skipProducerIDs(ctx, known)
 	}
 	w.isOther = true
-	for _, n := range newer {
-		if !n.assigned {
-			if err := n.log.Keep(); err != nil {
-				return fmt.Errorf("keep the log of %s: %w", n.log.TopicPartition(), err)
-			}
-		}
-	}
 	if len(newer) > 0 {
 		first := newer[0]
 		reason = fmt.Sprintf("broker %d has a log of %s with leader epoch %d, the store has epoch %d", w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
@@ -62,6 +55,10 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 		return fmt.Errorf("raise the epochs of a coordination store that is older than the logs: %w", err)
 	}
 	w.b.Log.Info("raised the leader epochs in the coordination store above those in the logs", "partitions", raised)
+	// A log that was moved here after the backup may have no later epoch. With the raised epochs it is kept, too.
+	if _, err := w.newerLogs(ctx); err != nil {
+		return fmt.Errorf("keep the logs that the coordination store assigns to other brokers: %w", err)
+	}
 	w.adopt(now)
 	return nil
 }
@@ -94,12 +91,13 @@ func (w *StoreWitness) inLogs() (known coord.InLogs) {
 
 // newerLog is a log with a later leader epoch than the store has.
 type newerLog struct {
-	log      *commitlog.Log
-	onDisk   cluster.LeaderEpoch
-	inStore  cluster.LeaderEpoch
-	assigned bool // the store assigns the partition to this broker
+	log     *commitlog.Log
+	onDisk  cluster.LeaderEpoch
+	inStore cluster.LeaderEpoch
 }
 
+// newerLogs returns the logs that show that the store is older. It also keeps the logs that the store assigns to other
+// brokers without proof that they were moved there.
 func (w *StoreWitness) newerLogs(ctx context.Context) ([]newerLog, error) {
 	names := map[string]bool{}
 	var logs []*commitlog.Log
@@ -135,22 +133,22 @@ func (w *StoreWitness) newerLogs(ctx context.Context) ([]newerLog, error) {
 		if !exists || t.ID.IsZero() || t.ID != log.TopicID() && !log.TopicID().IsZero() {
 			continue
 		}
-		if a, has := t.Partitions[tp.Partition]; has && errors.Is(states[i].Err, coord.ErrNoNode) && t.ID == log.TopicID() {
-			lost = append(lost, newerLog{log, epochs[i], cluster.NoLeaderEpoch, slices.Contains(a.Replicas, w.b.ID)})
+		if _, has := t.Partitions[tp.Partition]; has && errors.Is(states[i].Err, coord.ErrNoNode) && t.ID == log.TopicID() {
+			lost = append(lost, newerLog{log, epochs[i], cluster.NoLeaderEpoch})
 		}
 		if states[i].Err != nil {
 			continue
 		}
 		state := states[i].Value
 		assigned := slices.Contains(t.Partitions[tp.Partition].Replicas, w.b.ID)
-		if !assigned && coord.PutBackSince(epochs[i], state.LeaderEpoch) {
-			// Another broker noticed the older store first and raised the epochs. It does not know this log.
+		// A move away from this broker raises the leader epoch. A raise because of an older store does not count.
+		if !assigned && (log.HighestEpoch() >= state.LeaderEpoch || coord.PutBackSince(epochs[i], state.LeaderEpoch)) {
 			if err := log.Keep(); err != nil {
 				return nil, fmt.Errorf("keep the log of %s: %w", tp, err)
 			}
 		}
 		if epochs[i] > state.LeaderEpoch {
-			out = append(out, newerLog{log, epochs[i], state.LeaderEpoch, assigned})
+			out = append(out, newerLog{log, epochs[i], state.LeaderEpoch})
 		}
 	}
 	lost, err = w.withoutDeleted(ctx, lost)

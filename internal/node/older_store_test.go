@@ -309,3 +309,32 @@ func TestAStoreThatWentBackWithoutElectionsIsNoticed(t *testing.T) {
 		t.Errorf("the partition ends at %d, want 10", got)
 	}
 }
+
+// The partition gets no records after its move, so no log has a later leader epoch than the store. The broker deleted
+// the only copy.
+func TestALogThatWasMovedHereAfterTheBackupIsKeptAlsoWithoutLaterRecords(t *testing.T) {
+	t.Parallel()
+	s := newStores(t, 2)
+	s.create("t", 2)
+	s.produce("t", 10)
+	s.move("t", 2) // the store's leader epoch is above that of the records
+	s.backUp()
+	want := s.bytes(2, "t-0")
+	s.move("t", 1)
+	s.await("the removal of the former replica", func(context.Context) bool {
+		_, err := os.Stat(filepath.Join(s.dir, "broker-2", "t-0"))
+		return err != nil
+	})
+	s.end("t") // broker 1 leads
+	s.stop()
+	for _, broker := range []string{"broker-1", "broker-2"} { // as after a kill, before the file has the move
+		if err := os.Remove(filepath.Join(s.dir, broker, ".klamm_store")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.restore()
+	s.stop()
+	if got := s.bytes(1, "t-0"); got != want {
+		t.Errorf("broker 1 has %d bytes of the partition, had %d", got, want)
+	}
+}
