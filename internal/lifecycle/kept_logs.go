@@ -9,9 +9,9 @@ import (
 	"klamm/internal/coord"
 )
 
-// keepUnknown marks logs of topics that the store does not know, or knows with another id, although no controller has
-// recorded their deletion. They are leftovers, or newer than a store that was restored from a backup, so a person
-// decides.
+// keepUnknown marks logs of partitions that the store does not know, or knows with another topic id, although no
+// controller has recorded their deletion. They are leftovers, or newer than a store that was restored from a backup, so
+// a person decides.
 func (l *Leftovers) keepUnknown(topic string, partitions []int32) error {
 	var errs []error
 	for _, p := range partitions {
@@ -24,7 +24,7 @@ func (l *Leftovers) keepUnknown(topic string, partitions []int32) error {
 			continue
 		}
 		if log.Kept() {
-			l.b.Log.Warn("the coordination store does not contain the topic of this log; keeping the log until you restore or delete it. See "+RestoreHelp,
+			l.b.Log.Warn("the coordination store does not contain the partition of this log; keeping the log until you restore or delete it. See "+RestoreHelp,
 				"partition", log.TopicPartition().String(), "id", log.TopicID(), "dir", log.Dir())
 		}
 	}

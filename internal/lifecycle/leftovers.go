@@ -165,7 +165,7 @@ func (l *Leftovers) isWanted(ctx context.Context, r coord.Leftover) (there, want
 
 // removeUnassigned removes replicas that were moved to other brokers while this one was away (W20). The topic must
 // exist with the same id, and its assignment must not contain this broker. Logs that are newer than the store
-// (StoreWitness) and logs of unknown topics stay.
+// (StoreWitness) and logs of unknown topics and partitions stay.
 //
 // It runs before the broker handles the first request of a controller, and after the broker registered again. By then
 // the broker rejects requests that were sent to its former registration.
@@ -189,11 +189,12 @@ func (l *Leftovers) removeUnassigned(ctx context.Context) error {
 	}
 	var errs []error
 	for _, name := range names {
-		t, exists := topics[name]
+		t := topics[name]
 		// The logs of a name can belong to different topics. AssignTopicID accepts the id if the log may have it.
 		var known, unknown []int32
 		for _, log := range logs[name] {
-			if p := log.TopicPartition().Partition; exists && (log.TopicID() == t.ID || log.AssignTopicID(t.ID) == nil) {
+			p := log.TopicPartition().Partition
+			if _, has := t.Partitions[p]; has && (log.TopicID() == t.ID || log.AssignTopicID(t.ID) == nil) {
 				known = append(known, p)
 			} else {
 				unknown = append(unknown, p)
@@ -201,8 +202,7 @@ func (l *Leftovers) removeUnassigned(ctx context.Context) error {
 		}
 		errs = append(errs, l.keepUnknown(name, unknown))
 		moved := slices.DeleteFunc(l.notKept(name, known), func(p int32) bool {
-			a, known := t.Partitions[p]
-			return !known || slices.Contains(a.Replicas, l.b.ID)
+			return slices.Contains(t.Partitions[p].Replicas, l.b.ID)
 		})
 		if len(moved) == 0 {
 			continue

@@ -338,3 +338,31 @@ func TestALogThatWasMovedHereAfterTheBackupIsKeptAlsoWithoutLaterRecords(t *test
 		t.Errorf("broker 1 has %d bytes of the partition, had %d", got, want)
 	}
 }
+
+// The log of the partition was taken for the new one. It was deleted if another broker got that.
+func TestTheLogOfAPartitionThatWasAddedAfterTheBackupOfTheStoreIsSetAside(t *testing.T) {
+	t.Parallel()
+	s := newStores(t, 1)
+	grow := func() {
+		t.Helper()
+		if r, err := kadm.NewClient(s.client()).UpdatePartitions(t.Context(), 2, "t"); err != nil || r.Error() != nil {
+			t.Fatal(err, r.Error())
+		}
+		cl := s.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.create("t", 1)
+	s.backUp()
+	grow()
+	want := s.bytes(1, "t-1")
+	s.restore()
+	if _, err := os.Stat(filepath.Join(s.dir, "broker-1", "t-1", "keep")); err != nil {
+		t.Errorf("the log is not kept: %v", err)
+	}
+	grow()
+	if got := s.bytes(1, "t-1.*-stray"); got != want {
+		t.Errorf("%d bytes are set aside, want %d", got, want)
+	}
+}

@@ -255,13 +255,14 @@ func (m *Manager) recordReplicas(steps []step) {
 }
 
 // takeUpKept handles a log that was kept because the coordination store was older than the log. A leader continues with
-// it. A follower would truncate the records that its leader lacks, so its log is set aside and copied again.
+// it. A follower would truncate the records that its leader lacks, so its log is set aside and copied again. The log
+// of a partition that is created again is set aside, too, because its leader epochs begin at 0.
 func (m *Manager) takeUpKept(s *step) error {
 	log, there := m.logs.Get(s.tp)
 	if !there || !log.Kept() || s.orphan {
 		return nil // without a leader, the log may be the only one with its records
 	}
-	if s.leader == m.cfg.ID {
+	if s.leader == m.cfg.ID && !s.isNew {
 		return log.Release()
 	}
 	s.lost = s.lost || !s.isNew
