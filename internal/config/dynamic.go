@@ -46,6 +46,14 @@ func NewDynamic(static *Broker) *Dynamic {
 // Broker returns the effective configuration of this broker. Keys that cannot change at run time are as in the file.
 func (d *Dynamic) Broker() *Broker { return d.current.Load().effective }
 
+// StoredBrokerSettings returns the settings of this broker that come from the store.
+func (d *Dynamic) StoredBrokerSettings() map[string]string {
+	s, out := d.current.Load(), map[string]string{}
+	maps.Copy(out, s.all)
+	maps.Copy(out, s.mine)
+	return out
+}
+
 // LogConfig returns the effective configuration of a topic.
 func (d *Dynamic) LogConfig(topic string) *LogConfig {
 	if c, ok := d.topics.Load(topic); ok {

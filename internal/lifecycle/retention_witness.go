@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"klamm/internal/settings"
@@ -34,6 +35,7 @@ type retentionJSON struct {
 	ClusterID string              `json:"cluster_id"`
 	Topics    settings.Retentions `json:"topics"`
 	Doubted   settings.Retentions `json:"doubted"`
+	Defaults  map[string]string   `json:"defaults"`
 }
 
 // Compare keeps the records of topics whose retention differs from the one in the file, if the store is an older or
@@ -45,6 +47,11 @@ func (w *RetentionWitness) Compare(otherStore bool) {
 	}
 	if otherStore {
 		w.settings.Doubt(known.Topics)
+		var topics []string
+		for _, log := range w.b.Logs.Logs() {
+			topics = append(topics, log.TopicPartition().Topic)
+		}
+		w.settings.DoubtDefaults(known.Defaults, slices.Compact(topics))
 	}
 	w.settings.DoubtAgain(known.Doubted)
 }
@@ -85,7 +92,7 @@ func (w *RetentionWitness) Run(ctx context.Context) error {
 
 func (w *RetentionWitness) note() {
 	inForce, doubted := w.settings.Retentions()
-	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted})
+	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted, w.settings.DefaultRetention()})
 	if err != nil || bytes.Equal(data, w.written) {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -364,5 +365,26 @@ func TestTheLogOfAPartitionThatWasAddedAfterTheBackupOfTheStoreIsSetAside(t *tes
 	grow()
 	if got := s.bytes(1, "t-1.*-stray"); got != want {
 		t.Errorf("%d bytes are set aside, want %d", got, want)
+	}
+}
+
+// The default in the backup applied at once, and deleted records that a person had decided to keep.
+func TestRecordsAreKeptIfTheRestoredStoreHasAnEarlierDefaultRetention(t *testing.T) {
+	t.Parallel()
+	s := newStores(t, 1)
+	s.create("t", 1)
+	s.produce("t", 1)
+	s.backUp()
+	adm, forever := kadm.NewClient(s.client()), "-1"
+	if _, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: &forever}}); err != nil {
+		t.Fatal(err)
+	}
+	s.stop()
+	s.start() // it has applied the default now
+	s.restore()
+	s.stop()
+	data, err := os.ReadFile(filepath.Join(s.dir, "broker-1", ".klamm_retention"))
+	if err != nil || !strings.Contains(string(data), `"doubted":{"t":`) {
+		t.Errorf("the records of the topic are not kept: %s, %v", data, err)
 	}
 }

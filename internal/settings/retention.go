@@ -6,9 +6,12 @@ import "maps"
 type Retentions map[string]map[string]string
 
 // retentionOf selects these settings of one topic. It returns nil if there are none.
-func retentionOf(settings map[string]string) (out map[string]string) {
+func retentionOf(settings map[string]string) map[string]string { return retentionUnder("", settings) }
+
+// retentionUnder does the same for settings whose keys have a prefix, which it removes.
+func retentionUnder(prefix string, settings map[string]string) (out map[string]string) {
 	for _, key := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} {
-		if v, ok := settings[key]; ok {
+		if v, ok := settings[prefix+key]; ok {
 			if out == nil {
 				out = map[string]string{}
 			}
@@ -66,7 +69,29 @@ func (f *Follower) Doubt(before Retentions) {
 	}
 }
 
-// DoubtAgain does the same after a restart, for topics whose settings in the store have not changed since.
+// DefaultRetention returns the same settings for topics without their own, as far as they come from the store.
+func (f *Follower) DefaultRetention() map[string]string {
+	return retentionUnder("log.", f.o.Config.StoredBrokerSettings())
+}
+
+// DoubtDefaults is like Doubt for those of the topics that use a default which differs from the one before.
+func (f *Follower) DoubtDefaults(before map[string]string, topics []string) {
+	f.applyMu.Lock()
+	defer f.applyMu.Unlock()
+	now := f.DefaultRetention()
+	for _, topic := range topics {
+		c := f.o.Config.LogConfig(topic)
+		differs := func(key string) bool {
+			_, own := c.Overrides[key]
+			return !own && before[key] != now[key]
+		}
+		if !c.Held() && (differs("cleanup.policy") || c.Delete && (differs("retention.ms") || differs("retention.bytes"))) {
+			f.doubtLocked(topic, c.Overrides)
+		}
+	}
+}
+
+// DoubtAgain does the same as Doubt after a restart, for topics whose settings in the store have not changed since.
 func (f *Follower) DoubtAgain(doubted Retentions) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
