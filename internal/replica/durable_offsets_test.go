@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/cluster"
 	"klamm/internal/vfs"
 )
@@ -95,5 +97,41 @@ func TestAReplicaCanStopWhileItsRecordsAreDeleted(t *testing.T) {
 	b.saveDeletes([]openDelete{{p: p}}, results)
 	if results[0].Err != cluster.None {
 		t.Errorf("answer %+v; the waiting request finds out that the replica is gone", results[0])
+	}
+}
+
+// After a stop of all brokers, a follower with a new disk may still be in the ISR. It copied the records, but counted
+// as incomplete for ever. So the partition had no leader when the other replica failed.
+func TestAFollowerThatNeverLeftTheISRIsCompleteWhenItHasCaughtUp(t *testing.T) {
+	for _, records := range []int{0, 3} {
+		withCluster(t, 2, nil, func(t *testing.T, c *testCluster) {
+			c.create(tpT, 1, 2)
+			for range records {
+				c.produce(tpT, -1, "v")
+			}
+			b := c.brokers[2]
+			b.stop() // no controller notices it
+			b.disk = vfs.NewMem()
+			c.boot(2)
+			pass(2 * time.Second)
+			log, _ := b.logs.Get(tpT)
+			if log.Missing() != cluster.NothingMissing || log.LogEndOffset() != int64(records) || len(c.isr(tpT)) != 2 {
+				t.Errorf("the log ends at %d of %d and is taken for %q; ISR %v", log.LogEndOffset(), records, log.Missing(), c.isr(tpT))
+			}
+		})
+	}
+}
+
+// The high watermark of a new leader may be below acknowledged records, so only the end of its log is proof.
+func TestAFollowerIsNotCompleteBeforeItHasReachedTheEndOfItsLeader(t *testing.T) {
+	b := newTestBroker(t, brokerOptions{})
+	b.alive(1, 2)
+	b.lead(leadState{topic: tpT.Topic, leader: 2, isr: []int32{1, 2}})
+	p, _ := b.Partition(tpT)
+	f := newFetcher(b.Manager, fetcherKey{leader: 2}, nil)
+	part := &followed{tp: tpT, p: p, doubted: true, leaderEnd: 1}
+	f.take(part, &FetchPartition{TP: tpT}, &kmsg.FetchResponseTopicPartition{})
+	if part.lag != 0 || len(f.proven) > 0 {
+		t.Error("an empty log counts as complete")
 	}
 }

@@ -41,9 +41,9 @@ const lossesPerWarning = 30
 const expressWait = 20 * time.Millisecond
 
 // fetcher copies partitions from one leader, with one request in flight (Kafka: ReplicaFetcherThread). Its goroutine
-// owns session, conn and losses. mu guards the partitions and is never held during IO. Partition checks under its own
-// lock whether an append is still valid, so the controller's requests need not wait for a fetcher when they remove
-// partitions.
+// owns session, conn, proven and losses. mu guards the partitions and is never held during IO. Partition checks under
+// its own lock whether an append is still valid, so the controller's requests need not wait for a fetcher when they
+// remove partitions.
 type fetcher struct {
 	m       *Manager
 	key     fetcherKey
@@ -55,7 +55,8 @@ type fetcher struct {
 
 	session followerSession
 	conn    Conn
-	losses  int // consecutive failures of the connection
+	proven  []*followed // doubted partitions that the present response has completed
+	losses  int         // consecutive failures of the connection
 
 	mu struct {
 		sync.Mutex
@@ -81,7 +82,14 @@ type followed struct {
 	refusals   int   // consecutive refusals
 	lag        int64 // messages behind the leader's high watermark; -1 unknown
 	served     bool  // returned records in the last response
+	// doubted is set for a member of the ISR whose log may lack records. It is complete when it has reached
+	// leaderEnd, which is -1 until the leader has told the end of its log.
+	doubted   bool
+	leaderEnd int64
 }
+
+// asksFirst reports whether the fetcher has to ask for the end of a leader epoch before it fetches the partition.
+func (part *followed) asksFirst() bool { return part.truncating || part.doubted && part.leaderEnd < 0 }
 
 func newFetcher(m *Manager, key fetcherKey, dial func(context.Context, cluster.BrokerID) (Conn, error)) *fetcher {
 	f := &fetcher{m: m, key: key, dial: dial, wake: wait.NewSignal()}
@@ -243,7 +251,7 @@ func (f *fetcher) ready(now time.Time) (want []FetchPartition, wait time.Duratio
 			continue
 		}
 		log := part.p.Log()
-		if part.truncating || log == nil || f.throttled(part, now) {
+		if part.asksFirst() || log == nil || f.throttled(part, now) {
 			wait = min(wait, f.m.cfg.ReplicaFetchBackoff)
 			continue
 		}
@@ -399,6 +407,9 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 		}
 	}
 	f.saveStarts(risen)
+	if len(f.proven) > 0 {
+		f.completeProven()
+	}
 	f.moveServed()
 }
 
@@ -480,6 +491,10 @@ func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchRes
 	}
 	part.lag = max(0, got.HighWatermark-part.offset)
 	part.p.noteProgress(part.lag == 0)
+	if part.doubted && part.offset >= part.leaderEnd {
+		part.doubted = false
+		f.proven = append(f.proven, part)
+	}
 }
 
 // catchUp sets the partition's fetch offset to the present end of its log.

@@ -42,6 +42,7 @@ type followStart struct {
 	epoch  cluster.LeaderEpoch
 	id     cluster.TopicID
 	p      *Partition
+	inSync bool // this broker is in the ISR
 }
 
 func newFetcherManager(m *Manager, dial func(context.Context, cluster.BrokerID) (Conn, error)) *fetcherManager {
@@ -109,6 +110,7 @@ func (fm *fetcherManager) followed(s followStart) *followed {
 		id = log.TopicID()
 	}
 	part := &followed{tp: s.tp, p: s.p, topicID: id, epoch: s.epoch, offset: log.LogEndOffset(), lastEpoch: cluster.NoLeaderEpoch, lag: -1}
+	part.doubted, part.leaderEnd = s.inSync && log.Missing() > cluster.EndUnproven, -1
 	switch epoch, known := log.LatestEpoch(); {
 	case log.HasLostSegments():
 		// The log is truncated when the leader has answered. The leader may refuse to lead, and then this log may be

@@ -330,7 +330,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 		case s.out.changed:
 			change.followers++
 			refetch = append(refetch, s.tp)
-			follow = append(follow, followStart{tp: s.tp, leader: s.leader, epoch: s.leaderEpoch, id: s.topicID, p: s.p})
+			follow = append(follow, followStart{tp: s.tp, leader: s.leader, epoch: s.leaderEpoch, id: s.topicID, p: s.p, inSync: contains(s.isr, m.cfg.ID)})
 			if cluster.IsInternalTopic(s.tp.Topic) {
 				resigned = append(resigned, PartitionEpoch{s.tp, s.leaderEpoch})
 			}

@@ -16,7 +16,7 @@ import (
 // If the controller elects such a replica, the broker refuses with KAFKA_STORAGE_ERROR. Kafka's controllers then elect
 // another member of the ISR. The response also has the end of the log, from which klamm's controllers determine the
 // most complete replica. That one is notified of the choice and leads. All others are complete again when they have
-// followed a leader into the ISR.
+// followed a leader into the ISR, or to the end of its log if they never left the ISR.
 //
 // For the same purpose, a replica reports the end of its log if a request says that its partition has no leader.
 
@@ -145,4 +145,17 @@ func (p *Partition) joined(epoch cluster.LeaderEpoch, isr []cluster.BrokerID) *c
 		return nil
 	}
 	return p.mu.log
+}
+
+// completeProven records that followers are complete which were in the ISR all the time, because no controller saw
+// their broker's restart. They have copied their leader's log up to its end.
+func (f *fetcher) completeProven() {
+	var logs []*commitlog.Log
+	for _, part := range f.proven {
+		if log := part.p.Log(); log != nil {
+			logs = append(logs, log)
+		}
+	}
+	f.proven = nil
+	f.m.setComplete(logs)
 }

@@ -86,13 +86,18 @@ func (f *fetcher) failed(part *followed, what string, err error) {
 }
 
 // truncateDue truncates the logs that need it before their first fetch. It finds the offset by asking for the end of
-// the last epoch (inter.broker.protocol.version below 2.7), or uses the high watermark if the log has no epochs.
+// the last epoch (inter.broker.protocol.version below 2.7), or uses the high watermark if the log has no epochs. For a
+// doubted log it asks for the end of the present epoch, which is the end of the leader's log.
 func (f *fetcher) truncateDue(ctx context.Context) error {
 	var ask []*followed
 	var epochs []cluster.LeaderEpoch
-	for _, part := range f.truncating(time.Now()) {
+	for _, part := range f.asking(time.Now()) {
 		log := part.p.Log()
 		if log == nil {
+			continue
+		}
+		if !part.truncating {
+			ask, epochs = append(ask, part), append(epochs, part.epoch)
 			continue
 		}
 		if epoch, known := log.LatestEpoch(); known {
@@ -107,12 +112,12 @@ func (f *fetcher) truncateDue(ctx context.Context) error {
 	return f.askEpochEnds(ctx, ask, epochs)
 }
 
-func (f *fetcher) truncating(now time.Time) []*followed {
+func (f *fetcher) asking(now time.Time) []*followed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []*followed
 	for _, part := range f.mu.order {
-		if part.truncating && !part.notBefore.After(now) {
+		if part.asksFirst() && !part.notBefore.After(now) {
 			out = append(out, part)
 		}
 	}
@@ -158,7 +163,13 @@ func (f *fetcher) askEpochEnds(ctx context.Context, ask []*followed, epochs []cl
 func (f *fetcher) epochEnd(part *followed, p *kmsg.OffsetForLeaderEpochResponseTopicPartition) {
 	switch code := cluster.ErrorCode(p.ErrorCode); code {
 	case cluster.None:
-		f.truncate(part, EpochEndOffset{LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), EndOffset: p.EndOffset})
+		if part.truncating {
+			f.truncate(part, EpochEndOffset{LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), EndOffset: p.EndOffset})
+			return
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		part.doubted, part.leaderEnd = p.EndOffset >= 0, p.EndOffset
 	case cluster.FencedLeaderEpoch:
 		f.delay(part, fencedPause*f.m.cfg.ReplicaFetchBackoff, true)
 	default:
