@@ -217,21 +217,33 @@ func (x *chaos) freeze(victims ...int) string {
 	return fmt.Sprintf("SIGSTOP of brokers %v for %v", ids(victims), time.Since(began).Round(time.Millisecond))
 }
 
+// removeFiles removes a broker's log dir, its visible entries, or the directories of its partitions. It returns the
+// command.
+func (x *chaos) removeFiles(v int) string {
+	command := []string{`rm -r "$DIR"`, `rm -r "$DIR"/*`, `rm -r "$DIR"/*/`}[x.r.IntN(3)]
+	sh := exec.Command("sh", "-c", command)
+	sh.Env = append(os.Environ(), "DIR="+x.brokers[v].logDir())
+	if out, err := sh.CombinedOutput(); err != nil {
+		x.t.Fatalf("%s: %v: %s", command, err, out)
+	}
+	return command
+}
+
 func (x *chaos) emptyLogDir() string {
 	v := x.r.IntN(3)
 	what := x.end(v)
-	emptyLogDir(x.t, x.brokers[v])
+	how := x.removeFiles(v)
 	x.start(v)
-	return what + ", its log dir emptied"
+	return what + ", its log dir emptied by " + how
 }
 
 // emptyLogDirWhileAllAreDown starts a broker with an empty log dir together with those that have the records.
 func (x *chaos) emptyLogDirWhileAllAreDown() string {
 	v := x.r.IntN(3)
 	what := x.end(0, 1, 2)
-	emptyLogDir(x.t, x.brokers[v])
+	how := x.removeFiles(v)
 	x.start(0, 1, 2)
-	return fmt.Sprintf("%s, log dir of broker %d emptied", what, v+1)
+	return fmt.Sprintf("%s, log dir of broker %d emptied by %s", what, v+1, how)
 }
 
 func (x *chaos) putOldLogDirBack() string {
