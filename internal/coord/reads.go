@@ -197,7 +197,21 @@ func BrokerIDs(ctx context.Context, s Store) ([]cluster.BrokerID, error) {
 	return ids, nil
 }
 
-// ReadTopics returns the topics that exist and can be decoded.
+// ReadTopic returns a topic, or the zero value if it does not exist. A node that cannot be read is an error.
+func ReadTopic(ctx context.Context, s Store, name string) (Topic, error) {
+	var reads Reads
+	topic := reads.Topic(name)
+	err := reads.Do(ctx, s)
+	if err == nil && topic.Exists() {
+		err = topic.Err
+	}
+	if err != nil {
+		return Topic{}, fmt.Errorf("read topic %s: %w", name, err)
+	}
+	return topic.Value, nil
+}
+
+// ReadTopics returns the topics that exist and can be decoded. So a topic that it lacks may exist.
 func ReadTopics(ctx context.Context, s Store, names []string) (map[string]Topic, error) {
 	var reads Reads
 	topics := make([]*Found[Topic], len(names))

@@ -71,8 +71,8 @@ func (t Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (b
 // has ended without that broker. Leftovers that cannot be read count as replicas.
 func (t Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
 	// The topic is read first, because the controller records the leftovers before it removes the topic.
-	present, err := coord.ReadTopics(ctx, t.Store, []string{topic})
-	if err != nil || present[topic].ID == id {
+	present, err := coord.ReadTopic(ctx, t.Store, topic)
+	if err != nil || present.ID == id {
 		return err == nil, err
 	}
 	brokers, err := coord.List(ctx, t.Store, coord.LeftoversPath)

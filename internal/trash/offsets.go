@@ -128,7 +128,8 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 	for _, list := range unrecorded {
 		waiting := slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
 			n := found[o.TopicID]
-			return err == nil && n.record.Err != nil && (n.topic.Err != nil || n.topic.Value.ID != o.TopicID)
+			isGone := !n.topic.Exists() || n.topic.Err == nil && n.topic.Value.ID != o.TopicID
+			return err == nil && n.record.Err != nil && isGone
 		})
 		if len(waiting) > 0 {
 			t.dropped.keep(list.partition, waiting)
@@ -184,8 +185,8 @@ func (t *Trash) restoreOffsets(ctx context.Context, restored []*restoredTopic) e
 // hasName reports whether a restored topic still has its name. Groups store offsets by name, so another topic would
 // get them otherwise.
 func (t *Trash) hasName(ctx context.Context, topic *restoredTopic) (bool, error) {
-	there, err := coord.ReadTopics(ctx, t.o.Store, []string{topic.name})
-	if err != nil || there[topic.name].ID != topic.id {
+	there, err := coord.ReadTopic(ctx, t.o.Store, topic.name)
+	if err != nil || there.ID != topic.id {
 		return false, err
 	}
 	if id := t.o.Topics.Image().TopicID(topic.name); !id.IsZero() && id != topic.id {

@@ -129,3 +129,16 @@ func TestAnInterruptedPurgeIsFinished(t *testing.T) {
 		}
 	})
 }
+
+// Brokers that were away need the record to restore their replicas.
+func TestTheRecordOfARestoredTopicStaysWhileTheTopicCannotBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, true)
+		r.record(1, "t")
+		r.write(coord.TopicPath("t"), []byte("damaged"))
+		r.run()
+		if left, _, err := coord.ReadTrash(t.Context(), r.store); len(left) != 1 || err != nil {
+			t.Errorf("the trash has %v, %v", left, err)
+		}
+	})
+}

@@ -308,12 +308,12 @@ func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
 		}
 		// Absent brokers may have data of a restored topic. They need its record as long as the topic exists.
 		if topic.RestoredAs != "" {
-			there, err := coord.ReadTopics(ctx, t.o.Store, []string{topic.RestoredAs})
+			there, err := coord.ReadTopic(ctx, t.o.Store, topic.RestoredAs)
 			if err != nil {
 				errs = append(errs, err)
 				continue
 			}
-			if there[topic.RestoredAs].ID == topic.TopicID {
+			if there.ID == topic.TopicID {
 				continue
 			}
 		}
