@@ -42,12 +42,7 @@ type droppedList struct {
 	offsets   []group.DroppedOffset
 }
 
-func (d *droppedOffsets) add(partition int32, offsets []group.DroppedOffset) {
-	d.keep(partition, offsets)
-	d.wake.Set()
-}
-
-// keep adds offsets without causing a check.
+// keep adds offsets for the next check.
 func (d *droppedOffsets) keep(partition int32, offsets []group.DroppedOffset) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,7 +63,8 @@ func (d *droppedOffsets) take() []droppedList {
 // KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
 // is that of __consumer_offsets. It does not block.
 func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset) {
-	t.dropped.add(partition, offsets)
+	t.dropped.keep(partition, offsets)
+	t.dropped.wake.Set()
 }
 
 // keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
@@ -97,7 +93,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	for _, op := range ops {
 		if _, err := t.o.Store.Multi(ctx, op); err != nil && !errors.Is(err, coord.ErrNoNode) { // otherwise it was purged in the meantime
 			for _, list := range dropped { // writing an offset twice does no harm
-				t.dropped.add(list.partition, list.offsets)
+				t.dropped.keep(list.partition, list.offsets)
 			}
 			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
 		}

@@ -2,6 +2,7 @@ package trash
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
 	"klamm/internal/group"
 )
 
@@ -113,4 +115,31 @@ func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 			t.Errorf("offsets are left in memory: %v", left)
 		}
 	})
+}
+
+func TestWaitingOffsetsDoNotHurryTheRetriesAfterAnError(t *testing.T) {
+	for _, failing := range []string{"Children", "Multi"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, false)
+			topic := r.record(1, "")
+			var attempts atomic.Int64
+			r.store.SetHook(func(c memstore.Call) (f memstore.Fault) {
+				if c.Method == failing {
+					attempts.Add(1)
+					f.Err = coord.ErrUnavailable
+				}
+				return f
+			})
+			r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}})
+			r.run()
+			if time.Sleep(10 * checkSoon); attempts.Load() > 12 {
+				t.Errorf("%d attempts of %s in ten seconds", attempts.Load(), failing)
+			}
+			r.store.SetHook(func(memstore.Call) (f memstore.Fault) { return f })
+			time.Sleep(2 * checkSoon)
+			if saved, err := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID)); len(saved) != 1 || err != nil {
+				t.Errorf("the deleted topic has the offsets %v, %v", saved, err)
+			}
+		})
+	}
 }

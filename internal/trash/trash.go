@@ -106,7 +106,7 @@ func (t *Trash) Run(ctx context.Context) error {
 			return nil
 		}
 		if err != nil && !failing {
-			t.o.Log.Warn("cannot read which deleted topics to remove, retrying; their data stays on this broker until then", "err", err, "every", next)
+			t.o.Log.Warn("cannot finish the check of deleted and restored topics, retrying; their data and offsets are kept until then", "err", err, "every", next)
 		}
 		failing = err != nil
 		select {
@@ -139,7 +139,7 @@ func (t *Trash) look(ctx context.Context) error {
 			t.awaitMarkers(nil, held)
 		}
 		for _, list := range dropped {
-			t.dropped.add(list.partition, list.offsets)
+			t.dropped.keep(list.partition, list.offsets)
 		}
 		return err
 	}
