@@ -46,17 +46,24 @@ type Offset struct {
 	End  int64 // -1 if unknown
 }
 
-// Read returns at most groupsMax groups, by name. It skips groups whose offsets would exceed offsetsMax in all.
+// Read returns those of the first groupsMax groups, by name, that have offsets. It skips groups whose offsets would
+// exceed offsetsMax in all.
 func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	listed := await(ctx, func(done func(group.ListResult)) { r.Groups.List(nil, done) })
+	all := make(chan group.ListResult, 1)
+	r.Groups.List(nil, func(v group.ListResult) { all <- v })
+	listed := await(ctx, all).Groups
+	listed = listed[:min(len(listed), groupsMax)]
+	// All groups are asked at once, because each request waits for those of clients.
+	answers := make([]chan any, len(listed))
+	for i, g := range listed {
+		answers[i] = make(chan any, 1)
+		r.Groups.Ask("", group.FetchOffsets{Group: g.Group, All: true}, func(v any) { answers[i] <- v })
+	}
 	var groups []Group
-	for _, g := range listed.Groups {
-		if len(groups) == groupsMax || ctx.Err() != nil {
-			break
-		}
-		if offsets := r.committed(ctx, g.Group); len(offsets) > 0 && len(offsets) <= offsetsMax {
+	for i, g := range listed {
+		if offsets := committed(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
 			groups = append(groups, Group{g.Group, g.Generation, offsets})
 			offsetsMax -= len(offsets)
 		}
@@ -65,10 +72,11 @@ func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
 	return groups
 }
 
-// await returns the answer to a request, or the zero value if ctx ends first.
-func await[T any](ctx context.Context, ask func(done func(T))) (answer T) {
-	answered := make(chan T, 1)
-	ask(func(v T) { answered <- v })
+// await returns the answer to a request, or the zero value if there is none when ctx ends.
+func await[T any](ctx context.Context, answered <-chan T) (answer T) {
+	if len(answered) > 0 {
+		return <-answered
+	}
 	select {
 	case answer = <-answered:
 	case <-ctx.Done():
@@ -76,8 +84,8 @@ func await[T any](ctx context.Context, ask func(done func(T))) (answer T) {
 	return answer
 }
 
-func (r Reader) committed(ctx context.Context, name string) (out []Offset) {
-	answer := await(ctx, func(done func(any)) { r.Groups.Ask("", group.FetchOffsets{Group: name, All: true}, done) })
+// committed returns the offsets in the answer to FetchOffsets.
+func committed(answer any) (out []Offset) {
 	result, _ := answer.(group.FetchOffsetsResult) // an error of another kind has no offsets
 	for _, o := range result.Offsets {
 		if o.Err == cluster.None && o.Offset >= 0 {
