@@ -313,7 +313,10 @@ func (c *Core) readAllMarkers() error {
 	if _, err := c.readIntoContext(c.unknownTopics(r.Markers)); err != nil {
 		return err
 	}
-	return c.tdm().init(r.Markers)
+	if err := c.tdm().init(r.Markers); err != nil {
+		return err
+	}
+	return c.tdm().recordQueued()
 }
 
 func (c *Core) tellLiveBrokers() error {

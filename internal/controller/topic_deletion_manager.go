@@ -38,6 +38,8 @@ type topicDeletion struct {
 	queuedAt    Time
 	// begun is set if an earlier controller began the deletion.
 	begun bool
+	// recorded is set once this controller has recorded the topic in the trash.
+	recorded bool
 	// started is set once the partitions are NonExistentPartition. It is never reset.
 	started bool
 	// ineligible is set while no replica of the topic may be deleted.

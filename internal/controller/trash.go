@@ -1,6 +1,9 @@
 package controller
 
 import (
+	"maps"
+	"slices"
+
 	"klamm/internal/cluster"
 )
 
@@ -29,13 +32,26 @@ type DeletedPartition struct {
 	cluster.DeletedPartition
 }
 
+// recordQueued records the queued topics at a failover. Their deletion begins later, but the first metadata already
+// lacks them. Transaction coordinators then take them for deleted, and can only save outcomes below a record.
+func (m topicDeletionManager) recordQueued() error {
+	var ds []*topicDeletion
+	for _, name := range slices.Sorted(maps.Keys(m.c.ctx.deletions)) {
+		if d := m.c.ctx.deletions[name]; d.topic != nil {
+			ds = append(ds, d)
+		}
+	}
+	_, err := m.recordDeleted(ds)
+	return err
+}
+
 // recordDeleted records topics whose deletion is about to begin. It returns the deletions that can continue.
 func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeletion, error) {
 	var fresh []*topicDeletion
 	var ps []*partitionContext
 	for _, d := range ds {
 		// If an earlier controller began the deletion, the record exists, or the topic should not be kept.
-		if !d.started && !d.begun && !d.topic.ID.IsZero() && m.trashRetention(d) > 0 {
+		if !d.recorded && !d.started && !d.begun && !d.topic.ID.IsZero() && m.trashRetention(d) > 0 {
 			fresh, ps = append(fresh, d), append(ps, d.topic.partitions...)
 		}
 	}
@@ -53,6 +69,7 @@ func (m topicDeletionManager) recordDeleted(ds []*topicDeletion) ([]*topicDeleti
 		}
 		items, err := m.c.remove(RecordDeletedTopics{topics}, len(topics))
 		for i := range items {
+			ds[i].recorded = items[i].Status == ItemOK
 			if items[i].Status != ItemOK {
 				failed[ds[i]] = true
 				m.retryLater(ds[i], itemError("record the topic, so that it can be restored", items[i]))

@@ -104,8 +104,8 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	return t.awaitRecords(ctx, unrecorded)
 }
 
-// awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check. A new
-// controller announces deletions before it records the topics.
+// awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check.
+// Brokers can learn of a deletion while the controller is unable to write the record.
 func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
 	type nodes struct {
 		topic  *coord.Found[coord.Topic]

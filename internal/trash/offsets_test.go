@@ -93,7 +93,7 @@ func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 	})
 }
 
-// A new controller announces the topics with a deletion marker as deleted before it records them.
+// Brokers can learn of a deletion while the controller is unable to write the record.
 func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, false)
