@@ -34,9 +34,7 @@ type entry struct {
 
 	freshID int64 // an unused producer id, or NoProducerID
 
-	// conn is the number of the latest connection on which the client has sent a request. refusedConn is an earlier one
-	// on which a request was refused since then.
-	conn, refusedConn uint64
+	sender cluster.Sender
 
 	queue  []*waiter // requests that wait for their turn
 	served []*waiter // requests whose own record, or whose markers, are being written
@@ -106,16 +104,9 @@ func (c *Core) receive(r Request, token Token, conn uint64) {
 	case e.unreadable:
 		c.reply(token, Refusal(r, cluster.CoordinatorNotAvailable))
 		return
-	case conn != 0 && conn < e.conn && conn != e.refusedConn:
-		// The client may have replaced this connection while the request was in flight. The request could then affect a
-		// later transaction with the same epoch. If the client still uses the connection, it repeats the request, which is
-		// then accepted.
-		e.refusedConn = conn
-		c.reply(token, Refusal(r, cluster.ConcurrentTransactions))
+	case e.sender.IsLate(conn):
+		c.reply(token, Refusal(r, cluster.ConcurrentTransactions)) // all clients repeat the request
 		return
-	}
-	if conn != 0 {
-		e.conn, e.refusedConn = conn, 0
 	}
 	w := &waiter{request: r, token: token, deadline: c.now + waitMs}
 	if len(e.queue) == 0 && c.serve(e, w) {
