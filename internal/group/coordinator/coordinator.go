@@ -136,6 +136,9 @@ func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
 		return
 	}
 	s, code := c.shards.FindServing(c.PartitionFor(r.GroupID()))
+	if _, isHolds := r.(group.Holds); isHolds && code == cluster.CoordinatorNotAvailable {
+		code = cluster.UnknownMemberID // the coordinator has stopped, and has no members
+	}
 	if code != cluster.None {
 		done(group.Refusal(r, code))
 		return

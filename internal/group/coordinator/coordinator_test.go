@@ -625,3 +625,11 @@ func TestDamagedOffsetsAreLeftToAnotherReplica(t *testing.T) {
 		})
 	}
 }
+
+// Its caller takes COORDINATOR_NOT_AVAILABLE for a busy coordinator, and would ask again for ever.
+func TestAStoppedCoordinatorHoldsNoMemoryOfMembers(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.stop()
+		b.wantCode("holds", ask[group.ErrorResult](b, group.Holds{Group: "g", Claim: 1}).Err, cluster.UnknownMemberID)
+	})
+}
