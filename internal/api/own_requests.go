@@ -11,7 +11,7 @@ import (
 // OwnRequest is one of klamm's own requests.
 type OwnRequest struct {
 	Path string
-	Body []byte // JSON; empty for requests that only read
+	Body []byte // JSON; empty for requests without arguments
 	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
 	Sees, Deletes func(topic string) bool
 	SeesGroup     func(group string) bool // reports whether it may DESCRIBE a group

@@ -88,8 +88,8 @@ func (s *status) has(p Partition) bool {
 	return found && !s.isOfAnotherTopic(p)
 }
 
-// isOfAnotherTopic reports whether the topic was deleted and created again since the transaction wrote to it, or an
-// earlier one that may still be open there.
+// isOfAnotherTopic reports whether the topic was deleted and created again since the transaction wrote to it. An
+// earlier transaction counts, too, if it may still be open in the deleted topic.
 func (s *status) isOfAnotherTopic(p Partition) bool {
 	id, known := s.topicIDs[p.Topic]
 	if !known {

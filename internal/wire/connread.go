@@ -90,8 +90,8 @@ func (c *Conn) read() {
 // Further ones take turns with other clients, because so many small requests in one segment come from a flood.
 const streakMax = 8
 
-// paceStreak takes a turn for a request beyond streakMax. The request must have its memory, because other clients
-// would have to wait for that, too.
+// paceStreak takes a turn for a request beyond streakMax. The request must have its memory already. If it waited
+// for memory during its turn, other clients would wait, too.
 func (c *Conn) paceStreak() {
 	if c.in.streak > streakMax {
 		c.takeTurn()

@@ -253,8 +253,8 @@ func (s *Server) accept(ctx, connCtx context.Context, l *Listener) error {
 	}
 }
 
-// admit serves a new connection if the limits permit. Above max.connections it waits, as in Kafka, unless it can
-// replace another. One of the inter-broker listener always can.
+// admit serves a new connection if the limits permit. Above max.connections the connection waits, as in Kafka, unless
+// it can replace another. A connection to the inter-broker listener can always replace one.
 func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 	if !s.pace(ctx, l) {
 		_ = nc.Close()
@@ -286,8 +286,9 @@ func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 // use the open files that are left for short uses.
 const unplacedShare = 32
 
-// place serves or closes a connection. It waits while the listener is full. At max.connections it waits if waits is
-// set. Otherwise it replaces another connection, or returns false, and the caller still owns the connection.
+// place serves or closes a connection, and waits while the listener is full. If waits is set, it also waits at
+// max.connections. Otherwise it tries to replace another connection there. It returns false if that is not possible.
+// The caller then still owns the connection.
 func (s *Server) place(ctx, connCtx context.Context, l *Listener, nc net.Conn, host string, waits bool) bool {
 	for {
 		var replaced *Conn

@@ -49,11 +49,12 @@ type weight struct {
 // tagMemory is the approximate memory of an unknown tagged field in kmsg.
 const tagMemory = 100
 
-// usualTagBytes is the size above which a tagged field may consist of many others. kmsg decodes those of some fields.
+// usualTagBytes is the size above which a tagged field is weighed as if it were full of further tagged fields. kmsg
+// decodes such inner fields in some requests.
 const usualTagBytes = 64
 
-// usualNames is the length of the names above an entry, such as its group and its topic, that entryMemory includes.
-// Longer names count for each entry, because handlers and coordinators copy or hash them for each.
+// usualNames is the number of bytes that entryMemory includes for the names above an entry, such as its group and its
+// topic. Further bytes count once for each entry, because handlers and coordinators copy or hash the names that often.
 const usualNames = 512
 
 // weigh adds the cost of a structure to w. If the structure is incomplete, r is bad afterwards.

@@ -87,9 +87,9 @@ func (s *Server) replaceable(host string) *Conn {
 	return s.longestIdle(func(c *Conn) bool { return c.host == crowded })
 }
 
-// crowded returns the address that must give a connection to host if max.connections is reached. That is the address
-// with the most connections in the network with the most, if this has at least two more than the network of host.
-// Otherwise it is the address with the most in the network of host, if that has at least two more than host.
+// crowded returns the address that must give a connection to host if max.connections is reached. It selects the network
+// with the most connections, and then its address with the most. That network must have at least two more than the
+// network of host. If there is none, it selects an address in the network of host, with at least two more than host.
 func (q *quotas) crowded(host string, lim *Limits) (most string, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
