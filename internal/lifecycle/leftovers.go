@@ -150,13 +150,9 @@ func (l *Leftovers) remove(ctx context.Context) error {
 // isWanted reports whether the topic of a record exists, and whether one of the record's replicas is assigned to this
 // broker. Then the record has to wait: the deletion has not ended yet, or the replica was moved away and back.
 func (l *Leftovers) isWanted(ctx context.Context, r coord.Leftover) (there, wanted bool, err error) {
-	topics, err := coord.ReadTopics(ctx, l.b.Store, []string{r.Topic})
-	if err != nil {
+	t, err := coord.ReadTopic(ctx, l.b.Store, r.Topic)
+	if err != nil || t.ID != r.TopicID {
 		return false, false, err
-	}
-	t, exists := topics[r.Topic]
-	if !exists || t.ID != r.TopicID {
-		return false, false, nil
 	}
 	return true, slices.ContainsFunc(r.Partitions, func(p int32) bool {
 		return slices.Contains(t.Partitions[p].Replicas, l.b.ID)

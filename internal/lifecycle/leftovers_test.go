@@ -52,18 +52,44 @@ func writtenLogs(t *testing.T, ids ...cluster.TopicID) *commitlog.Manager {
 	return logs
 }
 
-// One log with the id of another topic, for example from an old copy, says nothing about the topic's other logs. If it
-// did, their records would stay on disk for ever, and their followers would copy everything again.
-func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
+func leftoversOf(t *testing.T, store coord.Store, logs *commitlog.Manager) *Leftovers {
+	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
-	id, other := cluster.TopicID{1}, cluster.TopicID{2}
-	logs := writtenLogs(t, id, other, id)
 	replicas, err := replica.New(replica.Options{Config: config.Default().WithID(1), Logs: logs, Metadata: metadata.New(logger),
 		BrokerEpoch: func() cluster.BrokerEpoch { return 1 }, Registered: func() bool { return true }, Log: logger, Controller: silentController{},
 		Dial: func(context.Context, cluster.BrokerID) (replica.Conn, error) { return nil, errors.New("nobody there") }})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return NewLeftovers(Broker{ID: 1, Store: store, Logs: logs, Log: logger}, replicas)
+}
+
+// The replica may have been moved away and back. Only the topic's node shows that.
+func TestALeftoverStaysWhileItsTopicCannotBeRead(t *testing.T) {
+	id, store := cluster.TopicID{1}, memstore.New().Client()
+	logs := writtenLogs(t, id)
+	err := errors.Join(coord.EnsurePath(t.Context(), store, coord.TopicPath("t"), []byte("{")),
+		coord.EnsurePath(t.Context(), store, coord.LeftoverPath(1, id), coord.EncodeLeftover(coord.Leftover{Topic: "t", TopicID: id, Partitions: []int32{0}})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := leftoversOf(t, store, logs)
+	if err := l.remove(t.Context()); err == nil || len(logs.Logs()) != 1 {
+		t.Fatalf("%d logs are left, error %v", len(logs.Logs()), err)
+	}
+	if _, err := store.Multi(t.Context(), coord.Delete(coord.TopicPath("t"), coord.AnyVersion)); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.remove(t.Context()); err != nil || len(logs.Logs()) != 0 {
+		t.Errorf("without the topic, %d logs are left, error %v", len(logs.Logs()), err)
+	}
+}
+
+// One log with the id of another topic, for example from an old copy, says nothing about the topic's other logs. If it
+// did, their records would stay on disk for ever, and their followers would copy everything again.
+func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
+	id, other := cluster.TopicID{1}, cluster.TopicID{2}
+	logs := writtenLogs(t, id, other, id)
 	topic := coord.Topic{ID: id, Partitions: map[int32]cluster.ReplicaAssignment{}}
 	for p := range int32(2) {
 		topic.Partitions[p] = cluster.ReplicaAssignment{Replicas: []cluster.BrokerID{1}}
@@ -73,7 +99,7 @@ func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
 	if err := coord.EnsurePath(t.Context(), store, coord.TopicPath("t"), coord.EncodeTopic(topic)); err != nil {
 		t.Fatal(err)
 	}
-	l := NewLeftovers(Broker{ID: 1, Store: store, Logs: logs, Log: logger}, replicas)
+	l := leftoversOf(t, store, logs)
 	if err := l.removeUnassigned(t.Context()); err != nil {
 		t.Fatal(err)
 	}
