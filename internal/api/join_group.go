@@ -38,7 +38,7 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 	// The metadata aliases the request, so the group keeps all of its bytes, and copies of the names.
 	size := memberStateBytes + r.Size + len(req.Group) + len(req.ProtocolType) + 3*(len(r.ClientID)+len(instance)) // member ids contain them
 	for _, p := range req.Protocols {
-		size += len(p.Name)
+		size += protocolBytes + len(p.Name)
 	}
 	newID := newMemberID(r.ClientID, instance)
 	state := h.members.await(r, req.Group, cmp.Or(req.MemberID, newID), size)
@@ -67,8 +67,11 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 }
 
 // protocolsMax is the number of protocols that a member may support. Consumers have one for each of their assignors.
-// The coordinator compares the protocols of all members whenever one joins.
+// The coordinator compares the protocols of all members for each generation.
 const protocolsMax = 100
+
+// protocolBytes is the approximate memory of a member's protocol, without its name and metadata.
+const protocolBytes = 100
 
 // memberStateBytes is the approximate memory of a group with one member, without the member's metadata.
 const memberStateBytes = 4500

@@ -172,8 +172,9 @@ func (c *Core) unload() {
 		c.appends[id](cluster.NotCoordinator)
 	}
 	for _, id := range sortedKeys(c.groups) {
-		for _, m := range c.groups[id].inOrder() {
-			c.answerJoin(m, joinError(cluster.NotCoordinator, m.id))
+		g := c.groups[id]
+		for _, m := range g.inOrder() {
+			c.answerJoin(g, m, joinError(cluster.NotCoordinator, m.id))
 			c.answerSync(m, SyncResult{Err: cluster.NotCoordinator})
 		}
 	}

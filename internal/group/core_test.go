@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -278,8 +279,22 @@ func (s *script) reload(t *testing.T) {
 // check panics if an invariant of Core is violated.
 func (s *script) check() {
 	for id, g := range s.core.groups {
-		if g.id != id || len(g.order) != len(g.members) {
-			panic(fmt.Sprintf("group %s: %d in order, %d members", id, len(g.order), len(g.members)))
+		if g.id != id || g.order.Len() != len(g.members) {
+			panic(fmt.Sprintf("group %s: %d in order, %d members", id, g.order.Len(), len(g.members)))
+		}
+		joins, supporters := 0, map[string]int{}
+		for _, m := range g.members {
+			if m.join != nil {
+				joins++
+			}
+			for i, p := range m.protocols {
+				if slices.IndexFunc(m.protocols, func(o Protocol) bool { return o.Name == p.Name }) == i {
+					supporters[p.Name]++
+				}
+			}
+		}
+		if joins != g.awaitingJoin || !maps.Equal(supporters, g.supporters) {
+			panic(fmt.Sprintf("group %s counts %d joins and %v, but has %d and %v", id, g.awaitingJoin, g.supporters, joins, supporters))
 		}
 		if g.is(Empty, Dead) && len(g.members) > 0 {
 			panic(fmt.Sprintf("group %s is %v with members", id, g.state))

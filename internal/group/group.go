@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"container/list"
 	"maps"
 	"slices"
 )
@@ -35,11 +36,15 @@ type group struct {
 	leader       string // member id; "" if there is none
 
 	members map[string]*member
-	order   []string          // member ids in the order of joining; if the leader does not rejoin, the first one that does becomes the leader
+	order   list.List         // members in the order of joining; if the leader does not rejoin, the first one that does becomes the leader
 	static  map[string]string // maps an instance id to a member id
 	pending map[string]Time   // maps an id returned with MEMBER_ID_REQUIRED to its expiry
 
+	// supporters maps the name of a protocol to the number of members that list it.
+	supporters map[string]int
+
 	// Join phase.
+	awaitingJoin   int  // members with a waiting join
 	joinDeadline   Time // 0 outside of the join phase
 	initialDelay   bool // first rebalance of an empty group, which only the timer ends
 	initialMaxEnd  Time // latest end of the initial delay
@@ -66,8 +71,9 @@ type member struct {
 	protocols            []Protocol
 	claim                Claim // of the protocols
 	assignment           []byte
-	isNew                bool // was never in a generation
-	deadline             Time // end of the session; 0 while a waiting join or sync keeps the member alive
+	isNew                bool          // was never in a generation
+	deadline             Time          // end of the session; 0 while a waiting join or sync keeps the member alive
+	place                *list.Element // in group.order
 	join                 *Join
 	sync                 *Sync
 }
@@ -81,7 +87,8 @@ func (g *group) is(states ...State) bool { return slices.Contains(states, g.stat
 
 func (g *group) add(m *member) {
 	g.members[m.id] = m
-	g.order = append(g.order, m.id)
+	m.place = g.order.PushBack(m)
+	g.count(m, 1)
 	if m.instance != "" {
 		g.static[m.instance] = m.id
 	}
@@ -93,39 +100,71 @@ func (g *group) add(m *member) {
 
 func (g *group) remove(m *member) {
 	delete(g.members, m.id)
-	g.order = slices.DeleteFunc(g.order, func(id string) bool { return id == m.id })
+	g.order.Remove(m.place)
+	g.count(m, -1)
 	delete(g.pendingSync, m.id)
 	if m.instance != "" && g.static[m.instance] == m.id {
 		delete(g.static, m.instance)
 	}
 	if g.leader == m.id {
 		g.leader = ""
-		if len(g.order) > 0 {
-			g.leader = g.order[0]
+		if first := g.order.Front(); first != nil {
+			g.leader = first.Value.(*member).id
 		}
 	}
+}
+
+// count adds a member to the group's counts (by is 1), or takes it out (-1). With them, a join or a removal need not
+// look at the other members.
+func (g *group) count(m *member, by int) {
+	if m.join != nil {
+		g.awaitingJoin += by
+	}
+	if g.supporters == nil {
+		g.supporters = map[string]int{}
+	}
+	seen := map[string]bool{} // a member may repeat a name
+	for _, p := range m.protocols {
+		if seen[p.Name] {
+			continue
+		}
+		seen[p.Name] = true
+		if g.supporters[p.Name] += by; g.supporters[p.Name] == 0 {
+			delete(g.supporters, p.Name)
+		}
+	}
+	if len(g.members) == 0 {
+		g.supporters = nil // an empty group stays for days, and a map does not shrink
+	}
+}
+
+// setJoin sets the waiting join of a member, which may be nil.
+func (g *group) setJoin(m *member, e *Join) {
+	if m.join != nil {
+		g.awaitingJoin--
+	}
+	if m.join = e; e != nil {
+		g.awaitingJoin++
+	}
+}
+
+// setProtocols replaces the protocols of a member.
+func (g *group) setProtocols(m *member, ps []Protocol) {
+	g.count(m, -1)
+	m.protocols = ps
+	g.count(m, 1)
 }
 
 // inOrder returns the members in the order of joining.
 func (g *group) inOrder() []*member {
-	out := make([]*member, 0, len(g.order))
-	for _, id := range g.order {
-		out = append(out, g.members[id])
+	out := make([]*member, 0, g.order.Len())
+	for at := g.order.Front(); at != nil; at = at.Next() {
+		out = append(out, at.Value.(*member))
 	}
 	return out
 }
 
-// awaitingJoin returns the number of members with a waiting join.
-func (g *group) awaitingJoin() (n int) {
-	for _, m := range g.members {
-		if m.join != nil {
-			n++
-		}
-	}
-	return n
-}
-
-func (g *group) allJoined() bool { return len(g.pending) == 0 && g.awaitingJoin() == len(g.members) }
+func (g *group) allJoined() bool { return len(g.pending) == 0 && g.awaitingJoin == len(g.members) }
 
 // rebalanceTimeout returns the longest rebalance timeout of the members.
 func (g *group) rebalanceTimeout() (ms int64) {
@@ -140,25 +179,15 @@ func (g *group) supports(protocolType string, ps []Protocol) bool {
 	if len(g.members) == 0 {
 		return protocolType != "" && len(ps) > 0
 	}
-	common := g.commonProtocols()
-	return g.protocolType == protocolType && slices.ContainsFunc(ps, func(p Protocol) bool { return common[p.Name] })
+	isCommon := func(p Protocol) bool { return g.supporters[p.Name] == len(g.members) }
+	return g.protocolType == protocolType && slices.ContainsFunc(ps, isCommon)
 }
 
 // commonProtocols returns the names that every member supports. A member may list any number of names, and repeat them.
 func (g *group) commonProtocols() map[string]bool {
-	supporters := map[string]int{} // counts each name that all previous members support
-	seen := 0
-	for _, m := range g.members {
-		for _, p := range m.protocols {
-			if supporters[p.Name] == seen {
-				supporters[p.Name]++
-			}
-		}
-		seen++
-	}
 	common := map[string]bool{}
-	for name, n := range supporters {
-		if n == seen {
+	for name, n := range g.supporters {
+		if n == len(g.members) {
 			common[name] = true
 		}
 	}

@@ -139,3 +139,32 @@ func TestAStaticMemberIsHeldUntilItsSuccessorIsStored(t *testing.T) {
 		}
 	}
 }
+
+// The cost of a join and of a removal does not depend on the size of the group. Otherwise this test takes many minutes.
+func TestManyMembersJoinAndLeave(t *testing.T) {
+	const members = 50_000
+	c := New(Config{MaxSessionTimeoutMs: 6000, MaxSize: members, InitialRebalanceMs: 3000})
+	c.Step(0, Loaded{})
+	began := time.Now()
+	step := func(e Event) {
+		c.Step(0, e)
+		if took := time.Since(began); took > 20*time.Second {
+			t.Fatalf("%v have passed, and the group has %d members", took, len(c.groups["g"].members))
+		}
+	}
+	protocols := []Protocol{{Name: "range"}, {Name: "sticky"}}
+	for i := range members {
+		step(Join{Group: "g", NewMemberID: fmt.Sprint("m", i), SessionTimeoutMs: 6000, ProtocolType: "p", Protocols: protocols})
+	}
+	c.Step(3000, TimerFired{Timer{TimerJoin, "g", ""}})
+	g := c.groups["g"]
+	if g.state != CompletingRebalance || len(g.members) != members {
+		t.Fatalf("the group is %v with %d members", g.state, len(g.members))
+	}
+	for i := range members {
+		step(Leave{Group: "g", Members: []MemberIdentity{{MemberID: fmt.Sprint("m", i)}}})
+	}
+	if g.state != Empty {
+		t.Errorf("the group is %v with %d members", g.state, len(g.members))
+	}
+}

@@ -1,21 +1,17 @@
 package group
 
-import (
-	"slices"
-
-	"klamm/internal/cluster"
-)
+import "klamm/internal/cluster"
 
 func joinError(code cluster.ErrorCode, memberID string) JoinResult {
 	return JoinResult{Err: code, Generation: -1, MemberID: memberID}
 }
 
-func (c *Core) answerJoin(m *member, r JoinResult) {
+func (c *Core) answerJoin(g *group, m *member, r JoinResult) {
 	if m.join == nil {
 		return
 	}
 	token := m.join.Token
-	m.join = nil
+	g.setJoin(m, nil)
 	c.reply(token, r)
 }
 
@@ -55,7 +51,7 @@ func (c *Core) isFull(g *group, memberID string) bool {
 	case PreparingRebalance:
 		// Earlier members only count after they have rejoined. So if the limit was lowered, the last ones to rejoin are
 		// removed.
-		return (m == nil || m.join == nil) && g.awaitingJoin() >= c.cfg.MaxSize
+		return (m == nil || m.join == nil) && g.awaitingJoin >= c.cfg.MaxSize
 	case CompletingRebalance, Stable:
 		return m == nil && len(g.members) >= c.cfg.MaxSize
 	}
@@ -168,13 +164,13 @@ func (c *Core) addMember(g *group, e Join, id string) {
 func (c *Core) rejoin(g *group, m *member, e Join) {
 	// The member has an older join, whose connection is closed or whose client has repeated the request. (Kafka never
 	// responds to the older one.)
-	c.answerJoin(m, joinError(cluster.RebalanceInProgress, m.id))
+	c.answerJoin(g, m, joinError(cluster.RebalanceInProgress, m.id))
 	why := "member " + m.id + " changed its metadata"
 	if g.leader == m.id {
 		why = "leader " + m.id + " rejoined"
 	}
-	m.update(e)
-	m.join = &e
+	g.update(m, e)
+	g.setJoin(m, &e)
 	c.maybeRebalance(g, because(why, e.Reason))
 }
 
@@ -187,23 +183,24 @@ func because(why, client string) string {
 }
 
 // update stores the member's fields of a join.
-func (m *member) update(e Join) {
-	m.protocols, m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.Protocols, e.SessionTimeoutMs, e.RebalanceTimeoutMs
+func (g *group) update(m *member, e Join) {
+	g.setProtocols(m, e.Protocols)
+	m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.SessionTimeoutMs, e.RebalanceTimeoutMs
 	m.clientID, m.clientHost, m.claim = e.ClientID, e.ClientHost, e.Claim
 }
 
 // replaceStatic assigns the place of a static member to a new process with the same instance id (KIP-345).
 func (c *Core) replaceStatic(g *group, m *member, e Join) {
-	c.answerJoin(m, joinError(cluster.FencedInstanceID, m.id))
+	c.answerJoin(g, m, joinError(cluster.FencedInstanceID, m.id))
 	c.answerSync(m, SyncResult{Err: cluster.FencedInstanceID})
 	before, wasLeader := *m, g.leader == m.id
 	c.rename(g, m, e.NewMemberID)
-	m.update(e)
+	g.update(m, e)
 	c.keepAlive(g, m, m.sessionTimeoutMs)
 	if g.state != Stable || g.selectProtocol() != g.protocol {
 		// In CompletingRebalance the leader may assign partitions to the old id, and the new one would get none. So
 		// start another rebalance.
-		m.join = &e
+		g.setJoin(m, &e)
 		c.maybeRebalance(g, because("static member "+m.instance+" came back as "+m.id, e.Reason))
 		return
 	}
@@ -217,7 +214,8 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 		case code != cluster.None:
 			if current {
 				c.rename(g, m, before.id)
-				m.protocols, m.sessionTimeoutMs, m.rebalanceTimeoutMs = before.protocols, before.sessionTimeoutMs, before.rebalanceTimeoutMs
+				g.setProtocols(m, before.protocols)
+				m.sessionTimeoutMs, m.rebalanceTimeoutMs = before.sessionTimeoutMs, before.rebalanceTimeoutMs
 				m.clientID, m.clientHost, m.claim = before.clientID, before.clientHost, before.claim
 				c.keepAlive(g, m, m.sessionTimeoutMs)
 			}
@@ -253,7 +251,6 @@ func (c *Core) rename(g *group, m *member, id string) {
 	m.id = id
 	m.deadline = 0 // the running timer has the old name
 	g.members[id] = m
-	g.order[slices.Index(g.order, old)] = id
 	if g.leader == old {
 		g.leader = id
 	}
@@ -338,7 +335,7 @@ func (c *Core) completeJoin(g *group) {
 	for _, m := range g.inOrder() {
 		m.isNew = false
 		g.pendingSync[m.id] = true
-		c.answerJoin(m, g.joined(m))
+		c.answerJoin(g, m, g.joined(m))
 		c.keepAlive(g, m, m.sessionTimeoutMs)
 	}
 	g.syncDeadline = c.now + Time(g.rebalanceTimeout())

@@ -43,7 +43,7 @@ func (c *Core) memberTimer(g *group, id string) {
 
 // drop removes a member, and continues the rebalance of the others (Kafka: removeMemberAndUpdateGroup).
 func (c *Core) drop(g *group, m *member, reason string) {
-	c.answerJoin(m, joinError(cluster.UnknownMemberID, ""))
+	c.answerJoin(g, m, joinError(cluster.UnknownMemberID, ""))
 	c.answerSync(m, SyncResult{Err: cluster.UnknownMemberID})
 	g.remove(m)
 	switch g.state {

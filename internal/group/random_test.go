@@ -391,8 +391,8 @@ func (w *randomWorld) check() {
 	s := script{core: w.core}
 	s.check()
 	for id, g := range w.core.groups {
-		if g.is(Stable) && g.awaitingJoin() > 0 {
-			w.t.Fatalf("seed %d: group %s is stable and %d joins wait", w.seed, id, g.awaitingJoin())
+		if g.is(Stable) && g.awaitingJoin > 0 {
+			w.t.Fatalf("seed %d: group %s is stable and %d joins wait", w.seed, id, g.awaitingJoin)
 		}
 	}
 }
