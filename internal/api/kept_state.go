@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/cluster"
 	"klamm/internal/group"
 	"klamm/internal/record"
 	"klamm/internal/replica"
+	"klamm/internal/txn/verifier"
 	"klamm/internal/wire"
 )
 
@@ -121,18 +123,24 @@ func (h *Handlers) awaitTransactionalID(r *wire.Request, id string) bool {
 	return h.kept.await(r, []keptItem{item}, h.d.Config.Broker().TransactionalIDExpiration)
 }
 
-// awaitProducers waits until the client may add the state of new idempotent producers. A producer that begins again
-// with a later epoch replaces its state. Java clients from 4.0 do that in each transaction.
-func (h *Handlers) awaitProducers(r *wire.Request, parts []replica.AppendPartition) bool {
-	var items []keptItem
-	for i := range parts {
-		if !record.BeginsProducer(parts[i].Records) {
-			continue
-		}
-		if b, err := record.ParseHeader(parts[i].Records); err == nil { // otherwise the log refuses the batch
-			producer := strconv.FormatInt(b.ProducerID, 36)
-			items = append(items, h.kept.item(producerStateBytes, parts[i].TP.Partition, "producer", producer, parts[i].TP.Topic))
-		}
+// awaitProducer waits until the client may add the state of the producer of a batch. A producer that begins again with
+// a later epoch replaces its state. Java clients from 4.0 do that in each transaction.
+func (h *Handlers) awaitProducer(r *wire.Request, part *replica.AppendPartition) bool {
+	b, _ := record.ParseHeader(part.Records) // the log has checked the batch
+	return h.kept.await(r, []keptItem{h.producerItem(part.TP, b.ProducerID, "")}, h.d.Config.Broker().ProducerIDExpiration)
+}
+
+// awaitGuards waits until the client may keep the guards of a transaction. A log keeps a guard and its transactional id
+// as long as a producer, also if the coordinator does not confirm the transaction.
+func (h *Handlers) awaitGuards(r *wire.Request, q *verifier.Question) bool {
+	items := make([]keptItem, len(q.Partitions))
+	for i, tp := range q.Partitions {
+		items[i] = h.producerItem(tp, q.ProducerID, q.TransactionalID)
 	}
-	return len(items) == 0 || h.kept.await(r, items, h.d.Config.Broker().ProducerIDExpiration)
+	return h.kept.await(r, items, h.d.Config.Broker().ProducerIDExpiration)
+}
+
+// producerItem returns the state of a producer in a partition. The transactional id only adds to its size.
+func (h *Handlers) producerItem(tp cluster.TopicPartition, producerID int64, transactionalID string) keptItem {
+	return h.kept.item(producerStateBytes+len(transactionalID), tp.Partition, "producer", strconv.FormatInt(producerID, 36), tp.Topic)
 }

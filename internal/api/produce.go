@@ -90,17 +90,18 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		h.answerProduce(r, req, resp)
 		return
 	}
-	// Wait here instead of failing a batch, because waiting keeps the order of the producer's batches.
-	if !h.awaitProducers(r, a.Partitions) {
-		return
-	}
+	// Wait instead of failing a batch, because waiting keeps the order of the producer's batches.
+	a.AdmitProducer = func(part *replica.AppendPartition) bool { return h.awaitProducer(r, part) }
 	if batches := transactionalBatches(a.Partitions); len(batches) > 0 {
 		if !isOneProducer(batches) {
 			refuseProduce(resp, cluster.InvalidProducerIDMapping)
 			h.answerProduce(r, req, resp)
 			return
 		}
-		codes := h.verifyTransaction(ctx, r, req, a.Partitions, batches)
+		codes, open := h.verifyTransaction(ctx, r, req, a.Partitions, batches)
+		if !open {
+			return
+		}
 		confirmed := 0
 		for i, code := range codes {
 			if code != cluster.None {

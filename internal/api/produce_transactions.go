@@ -56,14 +56,14 @@ func isOneProducer(batches []txnBatch) bool {
 }
 
 // verifyTransaction sets the guards of the partitions to append. It returns a code for each partition, None for those
-// to append, or nil if all can be appended.
-func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) []cluster.ErrorCode {
+// to append, or nil if all can be appended. It returns false if the request was closed.
+func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) ([]cluster.ErrorCode, bool) {
 	q := verifier.Question{TransactionalID: *req.TransactionID, ProducerID: batches[0].ProducerID, ProducerEpoch: batches[0].ProducerEpoch, Add: req.Version >= 12}
 	if !q.Add && !h.d.Config.Broker().TransactionPartitionVerification {
 		for _, b := range batches {
 			parts[b.at].Guard = commitlog.Unverified
 		}
-		return nil
+		return nil, true
 	}
 	var asked []int // places of q.Partitions
 	for _, b := range batches {
@@ -79,7 +79,10 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 		}
 	}
 	if len(asked) == 0 {
-		return nil
+		return nil, true
+	}
+	if !h.awaitGuards(r, &q) {
+		return nil, false
 	}
 	resume := r.PauseTurn()
 	answer := h.awaitVerification(ctx, q)
@@ -95,7 +98,7 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 			parts[at].Guard = commitlog.Unverified
 		}
 	}
-	return codes
+	return codes, true
 }
 
 func (h *Handlers) awaitVerification(ctx context.Context, q verifier.Question) verifier.Answer {

@@ -36,9 +36,15 @@ type AppendOptions struct {
 	// RaisesEpoch is set if a marker has a later epoch than the transaction that it ends (KIP-890, transaction.version
 	// 2).
 	RaisesEpoch bool
+	// KnownProducersOnly makes the log return ErrNewProducer instead of creating the state of a producer.
+	KnownProducersOnly bool
 	// Pace is called while a large batch is checked; see record.ProduceOptions.
 	Pace func()
 }
+
+// ErrNewProducer is returned for AppendOptions.KnownProducersOnly. Nothing was written, and AppendChecked may be called
+// with the batch again.
+var ErrNewProducer = &Error{Code: cluster.UnknownProducerID, Message: "the log has no state of the producer"}
 
 // AppendInfo describes appended batches.
 type AppendInfo struct {
@@ -138,6 +144,9 @@ func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
 	if dup != nil {
 		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.firstOffset(), dup.lastOffset, dup.timestamp, true
 		return out, nil
+	}
+	if p := l.producers.prepared; o.KnownProducersOnly && len(p) > 0 && p[0].unknown { // the batches have one producer
+		return AppendInfo{}, ErrNewProducer
 	}
 	l.noteEpoch(o.LeaderEpoch, first)
 	if err := l.writeLocked(b, first, next, info.MaxTimestamp, cfg); err != nil {

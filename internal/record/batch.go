@@ -166,11 +166,6 @@ func IsTransactional(b []byte) bool {
 	return len(b) >= offAttributes+2 && Attributes(binary.BigEndian.Uint16(b[offAttributes:])).IsTransactional()
 }
 
-// BeginsProducer reports whether the batch at the start of b is the first of an idempotent producer.
-func BeginsProducer(b []byte) bool {
-	return len(b) >= HeaderSize && int64(binary.BigEndian.Uint64(b[offProducerID:])) >= 0 && binary.BigEndian.Uint32(b[offBaseSequence:]) == 0
-}
-
 // ParseHeader parses the header at the start of b. It returns ErrShort if b is too short, and a *BatchError if the
 // length or magic is invalid: with CORRUPT_MESSAGE, or with UNSUPPORTED_FOR_MESSAGE_FORMAT for the old formats 0 and 1.
 // It does not verify the checksum.

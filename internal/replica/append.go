@@ -22,8 +22,11 @@ type AppendRequest struct {
 	// FromTrash is set for the saved markers of a restored topic. Options.AwaitsMarkers does not apply to them.
 	FromTrash bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
-	Pace       func()
-	Partitions []AppendPartition
+	Pace func()
+	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held. It may block.
+	// If it returns false, Append leaves the remaining partitions alone and does not call done.
+	AdmitProducer func(*AppendPartition) bool
+	Partitions    []AppendPartition
 }
 
 // AppendPartition holds one partition's records: one batch, or several from a coordinator.
@@ -89,6 +92,7 @@ type appended struct {
 	ledSince cluster.LeaderEpoch // the first epoch of the leadership that appended
 	hwMoved  bool
 	acksLeft bool
+	barred   bool // AdmitProducer returned false
 }
 
 // explainedMax is the number of refused records of a request that the results describe. A request can have thousands of
@@ -115,6 +119,9 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	for i := range req.Partitions {
 		var note appended
 		results[i], note = m.appendOne(&req, &req.Partitions[i])
+		if note.barred {
+			break
+		}
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
@@ -128,9 +135,11 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		}
 		notes = append(notes, note)
 	}
-	if waiting == 0 {
+	switch {
+	case len(notes) < len(results): // a producer was not admitted
+	case waiting == 0:
 		done(results)
-	} else {
+	default:
 		m.waitForAcks(&req, results, notes, waiting, done)
 	}
 	for i := 1; i < len(notes); i++ {
@@ -172,8 +181,10 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 			return appendFailed(cluster.NotEnoughReplicas, "The broker is checking for transactions that ended while this topic was deleted. Try again."), appended{}
 		}
 	}
-	info, note, code, err := p.appendAsLeader(part.Records, req.Acks, commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion,
-		TopicID: part.TopicID, Guard: part.Guard, RaisesEpoch: part.RaisesEpoch, Pace: req.Pace})
+	info, note, code, err := p.appendAsLeader(req, part)
+	if note.barred {
+		return AppendResult{}, note
+	}
 	if code != cluster.None {
 		r := m.appendError(p, code, err)
 		r.CurrentLeader = m.leaderHint(code, part.TP)
@@ -239,18 +250,33 @@ func (p *Partition) refusesAppendLocked(acks int16) cluster.ErrorCode {
 }
 
 // appendAsLeader appends records if this broker is the leader. With acks -1 it fails if too few replicas are in sync.
-func (p *Partition) appendAsLeader(records []byte, acks int16, o commitlog.AppendOptions) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
+func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
+	o := commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, TopicID: part.TopicID, Guard: part.Guard,
+		RaisesEpoch: part.RaisesEpoch, KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
 	moves := p.logMoves.Load()
-	log, code := p.logToAppend(acks)
+	log, code := p.logToAppend(req.Acks)
 	if code != cluster.None {
 		return info, note, code, nil
 	}
 	// Check the records before taking the lock. The check may take seconds, and a change of leadership that waited for
 	// it would block all users of the partition.
-	checked, err := log.Check(records, &o)
+	checked, err := log.Check(part.Records, &o)
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
+	info, note, code, err = p.appendChecked(log, moves, &checked, req.Acks, &o)
+	if !errors.Is(err, commitlog.ErrNewProducer) {
+		return info, note, code, err
+	}
+	if !req.AdmitProducer(part) {
+		return info, appended{barred: true}, code, err
+	}
+	o.KnownProducersOnly = false
+	return p.appendChecked(log, moves, &checked, req.Acks, &o)
+}
+
+// appendChecked appends a batch that the log has checked. moves is the value of logMoves before the check.
+func (p *Partition) appendChecked(log *commitlog.Log, moves uint32, checked *commitlog.Checked, acks int16, o *commitlog.AppendOptions) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if code := p.refusesAppendLocked(acks); code != cluster.None {
@@ -263,7 +289,7 @@ func (p *Partition) appendAsLeader(records []byte, acks int16, o commitlog.Appen
 		return info, note, cluster.NotLeaderOrFollower, nil
 	}
 	o.LeaderEpoch = p.mu.leaderEpoch
-	info, err = log.AppendChecked(&checked, o)
+	info, err = log.AppendChecked(checked, *o)
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}

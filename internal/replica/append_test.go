@@ -334,3 +334,29 @@ func TestALargeBatchDoesNotHoldUpItsPartition(t *testing.T) {
 		}
 	})
 }
+
+// The caller is asked once about a producer, before its first batch is written. After a refusal no later batch of the
+// request is written, because the request is closed.
+func TestANewProducerMustBeAdmitted(t *testing.T) {
+	withBroker(t, brokerOptions{}, func(t *testing.T, b *testBroker) {
+		b.alive(1)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}, isNew: true})
+		of := func(producer int64, sequence int32) AppendPartition {
+			builder := record.NewBuilder(record.BuilderOptions{Idempotent: true, ProducerID: producer, BaseSequence: sequence})
+			builder.Append(1000, nil, nil)
+			raw, err := builder.Build()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return AppendPartition{TP: tpT, Records: raw}
+		}
+		asked := 0
+		b.Append(AppendRequest{Acks: 1, Partitions: []AppendPartition{of(1, 5), of(1, 6), of(2, 0), of(1, 7)},
+			AdmitProducer: func(*AppendPartition) bool { asked++; return asked == 1 },
+		}, func([]AppendResult) { t.Error("the request was answered") })
+		log, _, _ := b.LeaderLog(tpT)
+		if _, known := log.Producer(2); known || asked != 2 || log.LogEndOffset() != 2 {
+			t.Errorf("asked %d times, the log ends at %d, it has the refused producer: %t", asked, log.LogEndOffset(), known)
+		}
+	})
+}
