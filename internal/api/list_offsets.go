@@ -88,7 +88,7 @@ func (h *Handlers) handleListOffsets(ctx context.Context, r *wire.Request) {
 // searches, which only version 0 allows, run once.
 func (h *Handlers) listOffsets(r *wire.Request, id cluster.BrokerID, isolation replica.Isolation, ask []replica.ListOffsetsPartition) []replica.ListOffsetsResult {
 	if !slices.ContainsFunc(ask, searchesTime) {
-		return h.d.Replicas.ListOffsets(id, isolation, ask)
+		return h.d.Replicas.ListOffsets(id, isolation, ask, nil)
 	}
 	found := map[replica.ListOffsetsPartition]replica.ListOffsetsResult{}
 	out := make([]replica.ListOffsetsResult, len(ask))
@@ -98,7 +98,7 @@ func (h *Handlers) listOffsets(r *wire.Request, id cluster.BrokerID, isolation r
 			if searchesTime(p) {
 				r.TakeTurn()
 			}
-			known = h.d.Replicas.ListOffsets(id, isolation, ask[i:i+1])[0]
+			known = h.d.Replicas.ListOffsets(id, isolation, ask[i:i+1], r.TakeLongTurn)[0]
 			found[p] = known
 		}
 		out[i] = known
@@ -164,7 +164,7 @@ func (h *Handlers) oldStyleOffsets(replicaID cluster.BrokerID, asked replica.Lis
 	out := []int64{offset}
 	if count > 1 && asked.Timestamp == latestTimestamp {
 		asked.Timestamp = earliestTimestamp
-		first := h.d.Replicas.ListOffsets(replicaID, replica.ReadUncommitted, []replica.ListOffsetsPartition{asked})[0]
+		first := h.d.Replicas.ListOffsets(replicaID, replica.ReadUncommitted, []replica.ListOffsetsPartition{asked}, nil)[0]
 		if first.Err == cluster.None && first.Offset < offset {
 			out = append(out, first.Offset)
 		}

@@ -35,7 +35,7 @@ func TestReadersFollowAppendsAndRetention(t *testing.T) {
 			if _, err := l.applyRetention(nowMs); err != nil {
 				t.Error(err)
 			}
-			if _, _, err := l.OffsetForTimestamp(nowMs); err != nil && Code(err) != cluster.UnknownTopicOrPartition {
+			if _, _, err := l.OffsetForTimestamp(nowMs, nil); err != nil && Code(err) != cluster.UnknownTopicOrPartition {
 				t.Error(err)
 			}
 		}

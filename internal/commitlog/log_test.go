@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
+	"klamm/internal/record"
 	"klamm/internal/vfs"
 )
 
@@ -172,11 +173,30 @@ func TestALogWithoutRecordsHasNoneAtAnyTime(t *testing.T) {
 	b := newBroker(t).open()
 	l := b.log("t", 0)
 	for _, ts := range []int64{0, nowMs - 1000, nowMs + 1000_000, MaxTimestamp} {
-		if found, ok, err := l.OffsetForTimestamp(ts); ok || err != nil {
+		if found, ok, err := l.OffsetForTimestamp(ts, nil); ok || err != nil {
 			t.Errorf("at %d: %+v, %v, %v", ts, found, ok, err)
 		}
 	}
 	if mustAppend(t, l, batchOf(1, 10, nowMs)); !b.IsDirOnline(l.Dir()) {
 		t.Error("the log dir is offline")
+	}
+}
+
+// A search may decompress as much as the check of the batch did, so it gives way to other clients as often.
+func TestASearchInALargeBatchPausesForOthers(t *testing.T) {
+	l := newBroker(t).open().log("t", 0)
+	large := record.NewBuilder(record.BuilderOptions{Compression: record.Compression{Codec: record.Gzip}})
+	large.Append(nowMs, nil, make([]byte, 16<<20))
+	large.Append(nowMs+1, nil, nil)
+	raw, err := large.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustAppend(t, l, raw)
+	for _, ts := range []int64{nowMs + 1, MaxTimestamp} {
+		pauses := 0
+		if found, ok, err := l.OffsetForTimestamp(ts, func() { pauses++ }); !ok || found.Offset != 1 || pauses < 4 {
+			t.Errorf("at %d: %+v after %d pauses, %v", ts, found, pauses, err)
+		}
 	}
 }

@@ -177,7 +177,7 @@ func checkModel(rt *rapid.T, l *Log, m *model) {
 	last := m.batches[len(m.batches)-1]
 	for _, ts := range []int64{m.batches[0].ts, last.ts, last.ts + 1} {
 		want, ok := m.firstAt(ts)
-		got, found, err := l.OffsetForTimestamp(ts)
+		got, found, err := l.OffsetForTimestamp(ts, nil)
 		if err != nil || found != ok || ok && got.Offset != want {
 			rt.Fatalf("offset for %d: %+v %v %v, want %d %v", ts, got, found, err, want, ok)
 		}

@@ -24,8 +24,9 @@ type TimestampOffset struct {
 }
 
 // OffsetForTimestamp returns the first record whose timestamp is at or after ts, or the offset that a special timestamp
-// stands for. ok is false if there is no such record (Kafka: UnifiedLog.fetchOffsetByTimestamp).
-func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err error) {
+// stands for. ok is false if there is no such record (Kafka: UnifiedLog.fetchOffsetByTimestamp). pace may be nil.
+// It is called without locks held while a large batch is decompressed, and may block.
+func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	if err := l.usable(); err != nil {
 		return found, false, err
 	}
@@ -51,9 +52,9 @@ func (l *Log) OffsetForTimestamp(ts int64) (found TimestampOffset, ok bool, err 
 			return found, false, l.ioError(err)
 		}
 		if ts == MaxTimestamp {
-			found, ok, err = l.maxTimestampRecord(view)
+			found, ok, err = l.maxTimestampRecord(view, pace)
 		} else {
-			found, ok, err = l.searchTimestamp(view, ts)
+			found, ok, err = l.searchTimestamp(view, ts, pace)
 		}
 		if err == errLogGone && l.usable() == nil {
 			continue // a segment was replaced or deleted in the meantime
@@ -85,20 +86,20 @@ func (l *Log) timestampView() ([]segmentTimes, error) {
 
 // searchTimestamp searches each segment that may have the record. (Kafka only searches the first one, whose record may
 // be below the log's start.)
-func (l *Log) searchTimestamp(view []segmentTimes, ts int64) (found TimestampOffset, ok bool, err error) {
+func (l *Log) searchTimestamp(view []segmentTimes, ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	start := l.start.Load()
 	for i, t := range view {
 		if t.largest < ts || i+1 < len(view) && view[i+1].seg.base <= start {
 			continue
 		}
-		if found, ok, err = t.search(ts, start); ok || err != nil {
+		if found, ok, err = t.search(ts, start, pace); ok || err != nil {
 			return found, ok, err
 		}
 	}
 	return found, false, nil
 }
 
-func (t segmentTimes) search(ts, start int64) (found TimestampOffset, ok bool, err error) {
+func (t segmentTimes) search(ts, start int64, pace func()) (found TimestampOffset, ok bool, err error) {
 	s := t.seg
 	if err := s.acquire(); err != nil {
 		return found, false, err
@@ -116,11 +117,11 @@ func (t segmentTimes) search(ts, start int64) (found TimestampOffset, ok bool, e
 	} else if ok {
 		from = int64(e.val)
 	}
-	return s.firstRecord(from, t.size, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
+	return s.firstRecord(from, t.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
 		func(r *record.Record) bool { return r.Timestamp >= ts && r.Offset >= start })
 }
 
-func (l *Log) maxTimestampRecord(view []segmentTimes) (found TimestampOffset, ok bool, err error) {
+func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
 	best := view[0]
 	for _, t := range view[1:] {
 		if t.max > best.max {
@@ -142,7 +143,7 @@ func (l *Log) maxTimestampRecord(view []segmentTimes) (found TimestampOffset, ok
 	} else if ok {
 		from = int64(e.val)
 	}
-	return s.firstRecord(from, best.size, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
+	return s.firstRecord(from, best.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
 		func(r *record.Record) bool { return r.Timestamp == best.max })
 }
 
@@ -150,7 +151,7 @@ var errStop = errors.New("stop")
 
 // firstRecord returns the first record from a position on that matches, in a batch that matches. With LogAppendTime it
 // returns the first record of the batch. The caller has acquired the segment.
-func (s *segment) firstRecord(from, size int64, inBatch func(*record.Batch) bool, match func(*record.Record) bool) (found TimestampOffset, ok bool, err error) {
+func (s *segment) firstRecord(from, size int64, pace func(), inBatch func(*record.Batch) bool, match func(*record.Record) bool) (found TimestampOffset, ok bool, err error) {
 	if from >= size {
 		return found, false, nil // also for a log that was never written, which has no file
 	}
@@ -162,7 +163,7 @@ func (s *segment) firstRecord(from, size int64, inBatch func(*record.Batch) bool
 		if !inBatch(&b) {
 			return nil
 		}
-		err := b.ForEachStamp(func(r *record.Record) error {
+		err := b.ForEachStamp(pace, func(r *record.Record) error {
 			if !match(r) {
 				return nil
 			}

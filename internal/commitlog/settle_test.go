@@ -500,7 +500,7 @@ func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
 	find := func() {
 		t.Helper()
 		for n := range b.log("t", 0).LogEndOffset() {
-			if got, ok, err := b.log("t", 0).OffsetForTimestamp(nowMs + n); err != nil || !ok || got.Offset != n {
+			if got, ok, err := b.log("t", 0).OffsetForTimestamp(nowMs+n, nil); err != nil || !ok || got.Offset != n {
 				t.Errorf("record %d: %+v, %v, %v", n, got, ok, err)
 			}
 		}

@@ -84,7 +84,7 @@ func TestAWrongTimeIndexCostsNoRecord(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if found, ok, err := l.OffsetForTimestamp(nowMs + 1); err != nil || !ok || found.Offset != 1 {
+			if found, ok, err := l.OffsetForTimestamp(nowMs+1, nil); err != nil || !ok || found.Offset != 1 {
 				t.Errorf("the record of a timestamp: %+v, %v", found, err)
 			}
 			if n, err := l.applyRetention(time.Now().Add(8 * 24 * time.Hour).UnixMilli()); n != len(bases) || err != nil {

@@ -199,19 +199,23 @@ var readerPool = sync.Pool{New: func() any { return new(Reader) }}
 // ForEach calls fn for every record. It decompresses at most maxBytes (0 means no limit). It stops at the first error
 // of fn and returns it. For an invalid batch it returns a *BatchError. A record is only valid during the call.
 func (b Batch) ForEach(maxBytes int, fn func(*Record) error) error {
-	return b.forEach(maxBytes, false, fn)
+	return b.forEach(maxBytes, false, nil, fn)
 }
 
-// ForEachStamp does the same for callers that only need offsets and timestamps. Keys and values may be missing.
-func (b Batch) ForEachStamp(fn func(*Record) error) error { return b.forEach(0, true, fn) }
+// ForEachStamp does the same for callers that only need offsets and timestamps. Keys and values may be missing. pace
+// may be nil; see ProduceOptions.Pace.
+func (b Batch) ForEachStamp(pace func(), fn func(*Record) error) error {
+	return b.forEach(0, true, pace, fn)
+}
 
-func (b Batch) forEach(maxBytes int, skim bool, fn func(*Record) error) error {
+func (b Batch) forEach(maxBytes int, skim bool, pace func(), fn func(*Record) error) error {
 	r := readerPool.Get().(*Reader)
 	defer func() {
 		r.Close()
+		r.pace = nil
 		readerPool.Put(r)
 	}()
-	r.skim = skim
+	r.skim, r.pace = skim, pace
 	if err := r.Reset(b, maxBytes); err != nil {
 		return err
 	}

@@ -126,7 +126,7 @@ func TestADamagedStreamIsRefused(t *testing.T) {
 			for _, skim := range []bool{false, true} {
 				batch := first(t, bytes.Clone(raw))
 				change(&batch)
-				if err := batch.forEach(0, skim, func(*Record) error { return nil }); err == nil {
+				if err := batch.forEach(0, skim, nil, func(*Record) error { return nil }); err == nil {
 					t.Errorf("%s, %s, skim %v: no error", c, name, skim)
 				}
 			}

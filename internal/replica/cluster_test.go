@@ -530,7 +530,7 @@ func (mc *memConn) listOffsets(r *kmsg.ListOffsetsRequest) kmsg.Response {
 		for _, p := range t.Partitions {
 			got := mc.m.ListOffsets(cluster.BrokerID(r.ReplicaID), ReadUncommitted, []ListOffsetsPartition{
 				{cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, cluster.LeaderEpoch(p.CurrentLeaderEpoch), p.Timestamp},
-			})[0]
+			}, nil)[0]
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition, out.ErrorCode, out.Offset, out.Timestamp, out.LeaderEpoch = p.Partition, int16(got.Err), got.Offset, got.Timestamp, int32(got.LeaderEpoch)
 			topic.Partitions = append(topic.Partitions, out)

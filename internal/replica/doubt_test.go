@@ -48,7 +48,7 @@ func (b *testBroker) asked() map[string]cluster.ErrorCode {
 	}
 	r, _ := b.consume(0, fetchPart(tpT, 0)).result()
 	codes["fetch"] = r.Err
-	codes["list offsets"] = b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{TP: tpT, CurrentLeaderEpoch: -1, Timestamp: LatestTimestamp}})[0].Err
+	codes["list offsets"] = b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{TP: tpT, CurrentLeaderEpoch: -1, Timestamp: LatestTimestamp}}, nil)[0].Err
 	deletion := &answer[DeleteRecordsResult]{}
 	b.DeleteRecords(0, false, []DeleteRecordsPartition{{TP: tpT, Offset: 0}}, deletion.set)
 	synctest.Wait()

@@ -35,12 +35,14 @@ type ListOffsetsResult struct {
 //
 // A leader whose high watermark has not reached the start of its leadership returns OFFSET_NOT_AVAILABLE. The caller
 // must replace that code for request versions before 5.
-func (m *Manager) ListOffsets(replica cluster.BrokerID, isolation Isolation, parts []ListOffsetsPartition) []ListOffsetsResult {
+//
+// pace may be nil; see commitlog.Log.OffsetForTimestamp.
+func (m *Manager) ListOffsets(replica cluster.BrokerID, isolation Isolation, parts []ListOffsetsPartition, pace func()) []ListOffsetsResult {
 	out := make([]ListOffsetsResult, len(parts))
 	for i := range parts {
 		p, code := m.lookup(parts[i].TP)
 		if code == cluster.None {
-			out[i], code = p.listOffset(replica, isolation, &parts[i])
+			out[i], code = p.listOffset(replica, isolation, &parts[i], pace)
 		}
 		if code != cluster.None {
 			out[i] = noOffset(code)
@@ -55,7 +57,7 @@ func noOffset(code cluster.ErrorCode) ListOffsetsResult {
 
 // listOffset follows Kafka's Partition.fetchOffsetForTimestamp. It searches the log for a timestamp without holding the
 // lock.
-func (p *Partition) listOffset(replica cluster.BrokerID, isolation Isolation, part *ListOffsetsPartition) (ListOffsetsResult, cluster.ErrorCode) {
+func (p *Partition) listOffset(replica cluster.BrokerID, isolation Isolation, part *ListOffsetsPartition, pace func()) (ListOffsetsResult, cluster.ErrorCode) {
 	p.mu.RLock()
 	log, code := p.logForReadLocked(part.CurrentLeaderEpoch, replica != -2, replica == -1)
 	if code != cluster.None {
@@ -82,7 +84,7 @@ func (p *Partition) listOffset(replica cluster.BrokerID, isolation Isolation, pa
 		}
 		return ListOffsetsResult{Timestamp: -1, Offset: bound, LeaderEpoch: epoch}, cluster.None
 	}
-	found, ok, err := log.OffsetForTimestamp(part.Timestamp)
+	found, ok, err := log.OffsetForTimestamp(part.Timestamp, pace)
 	if err != nil {
 		return ListOffsetsResult{}, commitlog.Code(err)
 	}

@@ -41,7 +41,7 @@ func TestListOffsets(t *testing.T) {
 		{"unknown partition", -1, ListOffsetsPartition{testTP(9), -1, LatestTimestamp}, noOffset(cluster.UnknownTopicOrPartition)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got := b.ListOffsets(tc.replica, ReadUncommitted, []ListOffsetsPartition{tc.part})
+			got := b.ListOffsets(tc.replica, ReadUncommitted, []ListOffsetsPartition{tc.part}, nil)
 			if diff := cmp.Diff([]ListOffsetsResult{tc.want}, got); diff != "" {
 				t.Errorf("answer (-want +got):\n%s", diff)
 			}
@@ -50,12 +50,12 @@ func TestListOffsets(t *testing.T) {
 	// A re-election starts the leadership at the log's end, which the high watermark has not reached.
 	b.lead(leadState{topic: "t", leader: 1, le: 4, pe: 1, isr: []int32{1, 2}})
 	want := []ListOffsetsResult{noOffset(cluster.OffsetNotAvailable), found(-1, 0, 3), noOffset(cluster.OffsetNotAvailable), found(1000, 0, 3)}
-	got := b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{tpT, -1, LatestTimestamp}, {tpT, -1, EarliestTimestamp}, {tpT, -1, 1001}, {tpT, -1, 5}})
+	got := b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{tpT, -1, LatestTimestamp}, {tpT, -1, EarliestTimestamp}, {tpT, -1, 1001}, {tpT, -1, 5}}, nil)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("after an election (-want +got):\n%s", diff)
 	}
 	b.follow(2, tpT, 3)
-	if got := b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{tpT, -1, LatestTimestamp}}); got[0].Offset != 3 {
+	if got := b.ListOffsets(-1, ReadUncommitted, []ListOffsetsPartition{{tpT, -1, LatestTimestamp}}, nil); got[0].Offset != 3 {
 		t.Errorf("after the watermark caught up: %+v", got)
 	}
 }
