@@ -54,7 +54,7 @@ var allowedImports = map[string][]string{
 	"group/coordinator": {"cluster", "record", "config", "metadata", "commitlog", "replica", "group", "shard"},
 	"shard":             {"cluster", "record", "commitlog", "replica"},
 	"clientprops":       {"config", "security/certs", "security/kerberos"},
-	"ops":               {"klammapi", "security/acl"},
+	"ops":               {"cluster", "klammapi", "record", "security/acl"},
 	"schemas":           {},
 	"console":           {"connlimit", "klammapi", "ops", "schemas"},
 	"cli":               {"clientprops", "config", "klammapi", "ops", "schemas"},

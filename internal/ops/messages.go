@@ -117,12 +117,16 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
+	bounded := &boundedDecompressor{}
+	if c.forConsole() {
+		opts = append(opts, kgo.WithDecompressor(bounded), kgo.FetchMaxBytes(consoleFetchBytes))
+	}
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return c.poll(ctx, client, r, until, yield)
+	return c.poll(ctx, client, bounded, r, until, yield)
 }
 
 // span returns the first offset to read for each partition with records to read, and the present end offsets.
@@ -182,7 +186,7 @@ func (c *Client) span(ctx context.Context, r Read) (from, until map[int32]int64,
 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.
-func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map[int32]int64, yield func(*Record) bool) error {
+func (c *Client) poll(ctx context.Context, client *kgo.Client, bounded *boundedDecompressor, r Read, until map[int32]int64, yield func(*Record) bool) error {
 	left := map[int32]int64{}
 	for p, end := range until {
 		left[p] = end
@@ -194,6 +198,7 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map
 			wait, cancel = context.WithTimeout(ctx, silence)
 		}
 		fetches := client.PollFetches(wait)
+		bounded.polled()
 		silent := wait.Err() != nil
 		cancel()
 		if ctx.Err() == nil && silent && fetches.NumRecords() == 0 {
@@ -208,7 +213,9 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map
 			return c.failed("read "+r.Topic, ctx.Err())
 		}
 		for _, e := range fetches.Errors() {
-			return refused("read", fmt.Sprintf("partition %d of %s", e.Partition, e.Topic), e.Err, "")
+			if !errors.Is(e.Err, errNextPoll) {
+				return refused("read", fmt.Sprintf("partition %d of %s", e.Partition, e.Topic), e.Err, "")
+			}
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			rec := it.Next()
