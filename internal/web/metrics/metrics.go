@@ -8,6 +8,7 @@ package metrics
 
 import (
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -40,9 +41,14 @@ func (c Collector) Collect(ch chan<- prometheus.Metric) {
 
 type emitter struct{ ch chan<- prometheus.Metric }
 
+// send omits a metric whose labels are not UTF-8, because Prometheus would refuse the whole page. Clients choose some
+// labels. A repaired name could equal another one, and would escape the access rules for its name.
 func (e emitter) send(kind prometheus.ValueType, name, help string, v float64, labels ...string) {
 	var names, values []string
 	for i := 0; i+1 < len(labels); i += 2 {
+		if !utf8.ValidString(labels[i+1]) {
+			return
+		}
 		names, values = append(names, labels[i]), append(values, labels[i+1])
 	}
 	e.ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, v, values...)
