@@ -389,9 +389,7 @@ func (ctx *FetchContext) Finish(results []FetchResult) FetchSessionAnswer {
 	case ctx.err != cluster.None:
 		return FetchSessionAnswer{Err: ctx.err}
 	case ctx.session != nil:
-		if tooManyUnusable(ctx.session.follower, ctx.parts, results) {
-			ctx.cache.remove(ctx.session.id, ctx.session.client) // the client's next request fails, and it starts a new session
-		}
+		ctx.closeIfUnusable(results)
 		return ctx.finishIncremental(results)
 	}
 	a := FetchSessionAnswer{Include: make([]int, len(results))}
@@ -406,6 +404,14 @@ func (ctx *FetchContext) Finish(results []FetchResult) FetchSessionAnswer {
 	return a
 }
 
+// closeIfUnusable closes a session with too many partitions that its client cannot read. The client's next request
+// fails, and it starts a new session.
+func (ctx *FetchContext) closeIfUnusable(results []FetchResult) {
+	if s := ctx.session; tooManyUnusable(s.follower, ctx.parts, results) {
+		ctx.cache.remove(s.id, s.client)
+	}
+}
+
 // Throttled ends a request that gets no partitions in its response, because the client is over its quota. The session
 // does not change, so the next response has everything. The first request of a session does not get one (Kafka:
 // getThrottledResponse).
@@ -415,6 +421,7 @@ func (ctx *FetchContext) Throttled(results []FetchResult) FetchSessionAnswer {
 	if ctx.err != cluster.None || s == nil {
 		return FetchSessionAnswer{Err: ctx.err}
 	}
+	ctx.closeIfUnusable(results)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !ctx.isCurrentLocked() {

@@ -389,3 +389,16 @@ func TestARequestInASessionNeedsMemoryForItsPartitions(t *testing.T) {
 		}
 	}
 }
+
+// A client that is over its quota gets no partitions, but its session has taken those of the request.
+func TestThrottledRequestsDoNotLeaveLongNamesInASession(t *testing.T) {
+	c := NewFetchSessionCache(10, time.Minute)
+	_, a := fetchInSession(c, FetchSessionRequest{Partitions: []FetchPartition{sessionPart(0, 0)}}, func(FetchPartition) FetchResult { return quiet(0) })
+	part := sessionPart(1, 0)
+	part.TP.Topic = strings.Repeat("x", cluster.MaxTopicNameLength+1)
+	ctx := c.Begin(FetchSessionRequest{Version: 12, SessionID: a.SessionID, Epoch: 1, Partitions: []FetchPartition{part}})
+	ctx.Throttled([]FetchResult{quiet(0), {Err: cluster.UnknownTopicOrPartition}})
+	if got := c.Stats(); got.Partitions != 0 {
+		t.Errorf("the cache has %+v", got)
+	}
+}
