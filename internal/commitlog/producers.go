@@ -39,7 +39,7 @@ type producerEntry struct {
 	epoch            int16  // -1: unknown
 	coordinatorEpoch int32  // of the last transaction marker; -1 if there was none
 	lastTimestamp    int64  // producer's timestamp of its last batch, in ms
-	seenMs           int64  // when that batch was written or read here, by Manager.Millis; 0 after a snapshot was loaded
+	seenMs           int64  // when that batch was written or read here, by Manager.Millis; 0 if a snapshot does not tell
 	txnFirst         int64  // first offset of the ongoing transaction; -1 if there is none
 	txnSinceMs       int64  // when that transaction began, by clock.Millis; by the wall clock until commit
 	txnID            string // transactional id of that transaction; see OpenTxn
@@ -355,7 +355,19 @@ func (p *producerState) expire(nowMs int64, after time.Duration) {
 // lastActive returns the time of the producer's last activity. Kafka only uses the timestamps of the records. So it
 // removes the state of an active producer whose records have old timestamps (a copy of a topic, last week's events),
 // although that producer may still repeat its last batch.
-func (e *producerEntry) lastActive() int64 { return max(e.lastTimestamp, e.seenMs) }
+//
+// A timestamp that is further ahead than the expiry does not count. Otherwise a client could create state for ever.
+func (e *producerEntry) lastActive(expiry time.Duration) int64 {
+	if e.seenMs != 0 && e.isAhead(e.seenMs, expiry) {
+		return e.seenMs
+	}
+	return max(e.lastTimestamp, e.seenMs)
+}
+
+// isAhead reports whether the producer's timestamp is further ahead of a time than the expiry.
+func (e *producerEntry) isAhead(ofMs int64, expiry time.Duration) bool {
+	return e.lastTimestamp > ofMs && e.lastTimestamp-ofMs > expiry.Milliseconds()
+}
 
 // storedTimestamp returns the timestamp for a snapshot. That is the producer's own, unless it is so old that the
 // producer would expire when the snapshot is read.
@@ -367,7 +379,7 @@ func (e *producerEntry) storedTimestamp(expiry time.Duration) int64 {
 }
 
 func (e *producerEntry) expired(nowMs int64, after time.Duration) bool {
-	return e.txnFirst < 0 && nowMs-e.lastActive() >= after.Milliseconds()
+	return e.txnFirst < 0 && nowMs-e.lastActive(after) >= after.Milliseconds()
 }
 
 // reset removes all state except the list of snapshot files.

@@ -223,3 +223,25 @@ func TestProducersOfOldRecordsAreNotForgottenWhileTheyAreBusy(t *testing.T) {
 		})
 	}
 }
+
+// A producer chooses its timestamps. Its state is only counted until the expiry, so it must not stay longer.
+func TestProducersOfFutureRecordsExpire(t *testing.T) {
+	const year = 365 * 24 * 3600 * 1000
+	for _, restarts := range []bool{false, true} {
+		b := newBroker(t).open()
+		l := b.log("t", 0)
+		mustAppend(t, l, batchOf(1, 5, nowMs+100*year, idempotent(1, 0, 0)))
+		if restarts {
+			b.close()
+			b.open()
+			l, _ = b.Get(tp("t", 0))
+		}
+		if l.expireProducers(time.Now().UnixMilli(), b.producerExpiry()); len(l.ActiveProducers()) != 1 {
+			t.Errorf("restart %t: the producer has expired at once", restarts)
+		}
+		l.expireProducers(time.Now().Add(b.producerExpiry()+time.Minute).UnixMilli(), b.producerExpiry())
+		if got := l.ActiveProducers(); len(got) != 0 {
+			t.Errorf("restart %t: after the expiry there are %+v", restarts, got)
+		}
+	}
+}

@@ -208,6 +208,9 @@ func (l *Log) adoptSnapshot(entries []producerEntry, offset int64) {
 		if p.entries == nil {
 			p.entries = map[int64]*producerEntry{}
 		}
+		if e.isAhead(now, expiry) {
+			e.seenMs = l.m.Millis()
+		}
 		p.entries[e.id] = &e
 		if e.txnFirst >= 0 {
 			e.txnSinceMs = began(e.lastTimestamp, now)
