@@ -150,15 +150,41 @@ func (s *sessions) of(r *http.Request) *session {
 	return se
 }
 
-func (s *sessions) add(se *session) (string, error) {
+// add returns the key of a new session. If there are too many, it replaces one, which the caller must close.
+func (s *sessions) add(se *session) (key string, replaced *session, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.mu.byKey) >= maxSessions {
-		return "", errors.New("too many people are signed in")
+		spare, ok := s.spareLocked()
+		if !ok {
+			return "", nil, errors.New("too many people are signed in")
+		}
+		replaced = s.mu.byKey[spare]
+		delete(s.mu.byKey, spare)
 	}
-	key := rand.Text() + rand.Text()
+	key = rand.Text() + rand.Text()
 	s.mu.byKey[key] = se
-	return key, nil
+	return key, replaced, nil
+}
+
+// spareLocked returns the least recently used session of the users with the most sessions. It returns false if each
+// user has only one.
+func (s *sessions) spareLocked() (key string, ok bool) {
+	counts, most := map[string]int{}, 0
+	for _, se := range s.mu.byKey {
+		counts[se.user]++
+		most = max(most, counts[se.user])
+	}
+	var oldest time.Time
+	for k, se := range s.mu.byKey {
+		se.mu.Lock()
+		used := se.mu.used
+		se.mu.Unlock()
+		if counts[se.user] == most && (key == "" || used.Before(oldest)) {
+			key, oldest = k, used
+		}
+	}
+	return key, most > 1
 }
 
 func (s *sessions) end(key string) {
@@ -282,10 +308,13 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 
 // enter gives the browser the cookie of a new session. It closes the session if there are too many.
 func (s *Server) enter(w http.ResponseWriter, r *http.Request, se *session) error {
-	key, err := s.sessions.add(se)
+	key, replaced, err := s.sessions.add(se)
 	if err != nil {
 		se.client.Close()
 		return err
+	}
+	if replaced != nil {
+		replaced.client.Close()
 	}
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: key, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil, MaxAge: int(sessionLife / time.Second)})
 	return nil
