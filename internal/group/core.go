@@ -41,6 +41,9 @@ type Core struct {
 	orphans map[int64][]orphan // by producer
 	owed    map[string]owed    // by the key of the record
 
+	// unusedBytes is the memory of the groups that were left without any state since the last round of expiry.
+	unusedBytes int
+
 	senders senders
 }
 
@@ -221,12 +224,25 @@ func (c *Core) Needs(t Timer) bool {
 	return isPending || g.members[t.Member] != nil
 }
 
-// maybeForget removes an empty group that was never stored. For a stored one, expireOffsets writes the tombstone.
-// (Kafka keeps both until the next round of expiry.)
+const (
+	// unusedGroupBytes is the approximate memory of a group without members and offsets, besides its names.
+	unusedGroupBytes = 2 << 10
+	// unusedBytesMax limits the memory of such groups, because it counts for no client.
+	unusedBytesMax = 256 << 10
+)
+
+// maybeForget removes an empty group that was never stored. A stored one stays until the next round of expiry, unless
+// there are too many. (Kafka keeps all of them until then.)
 func (c *Core) maybeForget(g *group) {
-	if g.state == Empty && g.generation == 0 && !g.hasState() {
+	switch {
+	case g.state != Empty || g.hasState():
+	case g.generation == 0:
 		g.state = Dead
 		delete(c.groups, g.id)
+	case c.unusedBytes >= unusedBytesMax:
+		c.appendAll(c.maybeEnd(g))
+	default:
+		c.unusedBytes += unusedGroupBytes + len(g.id) + len(g.protocolType)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // all offsets for the retention time after it became empty. Offsets without a group are kept for the retention time
 // after their commit. A group without members and offsets is removed.
 func (c *Core) expireOffsets(behind Time) {
+	c.unusedBytes = 0
 	records := c.repeatOwed()
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]

@@ -168,3 +168,40 @@ func TestManyMembersJoinAndLeave(t *testing.T) {
 		t.Errorf("the group is %v with %d members", g.state, len(g.members))
 	}
 }
+
+// The memory of a member counts for its client until it leaves. The group that it leaves behind counts for nobody.
+func TestFewEmptyGroupsWaitForTheExpiry(t *testing.T) {
+	c := New(Config{MaxSessionTimeoutMs: 6000, MaxSize: 1, OffsetMetadataMax: 1})
+	c.Step(0, Loaded{})
+	tombstones := 0
+	step := func(e Event) {
+		for effects := c.Step(0, e); len(effects) > 0; effects = effects[1:] {
+			if a, ok := effects[0].(Append); ok {
+				if a.Records[0].Value == nil {
+					tombstones++
+				}
+				effects = append(effects, c.Step(0, Appended{Append: a.ID})...)
+			}
+		}
+	}
+	visit := func(id string) {
+		step(Join{Group: id, NewMemberID: "m", SessionTimeoutMs: 6000, ProtocolType: "p", Protocols: []Protocol{{Name: "range"}}})
+		step(TimerFired{Timer{TimerJoin, id, ""}})
+		step(Leave{Group: id, Members: []MemberIdentity{{MemberID: "m"}}})
+	}
+	const groups = 5000
+	for i := range groups {
+		visit(fmt.Sprint(i))
+	}
+	if left := len(c.groups); left == 0 || left > 500 || tombstones != groups-left {
+		t.Errorf("%d groups are left, and %d have a tombstone", left, tombstones)
+	}
+	step(Commit{Group: "reads", Generation: -1, Offsets: []CommitOffset{{TopicPartition: cluster.TopicPartition{Topic: "t"}}}})
+	if visit("reads"); c.groups["reads"] == nil {
+		t.Error("a group with an offset was removed")
+	}
+	step(ExpireOffsets{})
+	if visit("later"); c.groups["later"] == nil {
+		t.Error("an empty group does not stay after the expiry has made room")
+	}
+}

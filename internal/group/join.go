@@ -327,6 +327,7 @@ func (c *Core) completeJoin(g *group) {
 		c.transition(g, Empty, "")
 		// A failure is harmless: the next load restores the previous generation, and its members time out.
 		c.append([]Record{groupRecord(g, nil, c.shift)}, func(cluster.ErrorCode) {})
+		c.maybeForget(g)
 		return
 	}
 	g.protocol = g.selectProtocol()
