@@ -4,18 +4,34 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"klamm/internal/cluster"
 )
 
-// Clients choose the names of groups and their ids, and may use any bytes. Prometheus only accepts UTF-8.
-func TestANameThatIsNotUTF8OnlyLosesItsOwnMetrics(t *testing.T) {
+// gather returns the values of the series that a source writes, by name.
+func gather(t *testing.T, s Source) map[string][]float64 {
+	t.Helper()
 	r := prometheus.NewRegistry()
-	r.MustRegister(Collector{func(e emitter) {
-		for _, group := range []string{"\xff", "\xfe", "billing"} {
-			e.gauge("lag", "help", 1, "consumergroup", group)
-		}
-	}})
+	r.MustRegister(Collector{s})
 	families, err := r.Gather()
-	if err != nil || len(families) != 1 || len(families[0].Metric) != 1 {
-		t.Errorf("gathered %v, %v", families, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := map[string][]float64{}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			values[f.GetName()] = append(values[f.GetName()], m.GetGauge().GetValue())
+		}
+	}
+	return values
+}
+
+func TestANameThatIsNotUTF8HidesNoOtherSeries(t *testing.T) {
+	orders := cluster.TopicPartition{Topic: "orders"}
+	got := gather(t, func(e emitter) {
+		e.lag([]groupLag{{group: "a\xff", tp: orders, next: 1, end: 9}, {group: "b", tp: orders, next: 2, end: 9}})
+	})
+	if lags := got["kafka_consumergroup_lag"]; len(lags) != 1 || lags[0] != 7 {
+		t.Errorf("the lags are %v, want only that of group b", lags)
 	}
 }
