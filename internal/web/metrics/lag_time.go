@@ -6,10 +6,10 @@ import (
 	"klamm/internal/cluster"
 )
 
-// endSample is the end of a partition at one moment.
+// endSample is the end of a partition for as long as nothing was written.
 type endSample struct {
-	at  time.Time
-	end int64
+	at, until time.Time // the first and the last time at which this end was seen
+	end       int64
 }
 
 const (
@@ -29,12 +29,12 @@ func (h endHistory) add(tp cluster.TopicPartition, end int64, now time.Time) {
 		if samples[n-1].end > end { // the topic was created again, or its leader has changed
 			samples = nil
 		} else {
-			samples[n-1].at = now // nothing was written since: a record at the end is newer than now
+			samples[n-1].until = now // nothing was written since: a record at the end is newer than now
 			h[tp] = samples
 			return
 		}
 	}
-	samples = append(samples, endSample{now, end})
+	samples = append(samples, endSample{now, now, end})
 	if len(samples) > samplesKept {
 		samples = thin(samples, now)
 	}
@@ -68,11 +68,11 @@ func (h endHistory) behind(tp cluster.TopicPartition, next, end int64, now time.
 			continue
 		}
 		if i+1 == len(samples) {
-			return now.Sub(s.at)
+			return now.Sub(s.until)
 		}
 		after := samples[i+1]
 		part := float64(next-s.end) / float64(after.end-s.end)
-		return now.Sub(s.at.Add(time.Duration(part * float64(after.at.Sub(s.at)))))
+		return now.Sub(s.until.Add(time.Duration(part * float64(after.at.Sub(s.until)))))
 	}
 	return now.Sub(samples[0].at)
 }

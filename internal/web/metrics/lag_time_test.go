@@ -40,3 +40,18 @@ func TestLagInTimeFollowsFromHowPartitionsGrew(t *testing.T) {
 		t.Error("partitions without readers are remembered")
 	}
 }
+
+func TestUnreadRecordsOfAnIdlePartitionGrowOlder(t *testing.T) {
+	h, tp := endHistory{}, cluster.TopicPartition{Topic: "orders"}
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	h.add(tp, 10, now)
+	for range 240 {
+		now = now.Add(15 * time.Second)
+		h.add(tp, 20, now)
+	}
+	for _, next := range []int64{0, 10, 19} {
+		if got := h.behind(tp, next, 20, now); got < 59*time.Minute || got > time.Hour {
+			t.Errorf("the record at %d was written an hour ago, and is %v old", next, got)
+		}
+	}
+}
