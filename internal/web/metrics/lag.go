@@ -13,6 +13,8 @@ import (
 const (
 	lagFresh   = 10 * time.Second // figures of this age are shown again
 	groupsSeen = 2000             // groups that get metrics
+	// offsetsInMetrics bounds the committed offsets with series of their own, and also their sums by group and topic.
+	offsetsInMetrics = 20_000
 )
 
 // groupLag is the position of a group in one partition.
@@ -83,13 +85,22 @@ func (l *lagReader) fillAges(lags []groupLag, now time.Time) {
 func (e emitter) lag(lags []groupLag) {
 	type key struct{ group, topic string }
 	sums, offsets, ages := map[key]float64{}, map[key]float64{}, map[key]time.Duration{}
-	for _, l := range lags {
+	shown := lags[:min(len(lags), offsetsInMetrics)]
+	for _, l := range shown {
 		labels := []string{"consumergroup", l.group, "topic", l.tp.Topic, "partition", partitionLabel(l.tp.Partition)}
 		e.gauge("kafka_consumergroup_current_offset", "committed offset", float64(l.next), labels...)
-		k := key{l.group, l.tp.Topic}
-		offsets[k] += float64(l.next)
 		if l.end >= 0 {
 			e.gauge("kafka_consumergroup_lag", "records that the group has not read yet", float64(max(l.end-l.next, 0)), labels...)
+		}
+	}
+	e.gauge("klamm_metrics_offsets_left_out", "committed offsets without metrics of their own, because there are too many", float64(len(lags)-len(shown)))
+	for _, l := range lags {
+		k := key{l.group, l.tp.Topic}
+		if _, summed := offsets[k]; !summed && len(offsets) == offsetsInMetrics {
+			continue
+		}
+		offsets[k] += float64(l.next)
+		if l.end >= 0 {
 			sums[k] += float64(max(l.end-l.next, 0))
 			ages[k] = max(ages[k], l.age)
 		}

@@ -35,3 +35,17 @@ func TestANameThatIsNotUTF8HidesNoOtherSeries(t *testing.T) {
 		t.Errorf("the lags are %v, want only that of group b", lags)
 	}
 }
+
+func TestOffsetsOfManyPartitionsAreOnlySummed(t *testing.T) {
+	var lags []groupLag
+	for p := range int32(20_003) {
+		lags = append(lags, groupLag{group: "g", tp: cluster.TopicPartition{Topic: "orders", Partition: p}, end: 1})
+	}
+	got := gather(t, func(e emitter) { e.lag(lags) })
+	if n := len(got["kafka_consumergroup_lag"]); n != 20_000 {
+		t.Fatalf("%d partitions have a series", n)
+	}
+	if sum, left := got["kafka_consumergroup_lag_sum"][0], got["klamm_metrics_offsets_left_out"][0]; sum != 20_003 || left != 3 {
+		t.Errorf("the sum is %v, and %v offsets are left out", sum, left)
+	}
+}
