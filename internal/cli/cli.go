@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -346,15 +347,8 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		cmd.Flags().DurationVar(&g.watch, "watch", 0, "repeat at this interval until Ctrl-C")
 		cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
 	}
-	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) < c.min || c.max >= 0 && len(args) > c.max {
-			return usageNext(fmt.Sprintf("For example: %s", firstLine(c.example)), "klamm %s takes %s", c.path, strings.TrimSpace(c.args+" as its arguments"))
-		}
-		// Operations take an empty name for all topics, or for a broker. An unset variable of a script must not select them.
-		if len(args) > 0 && args[0] == "" && strings.HasPrefix(strings.TrimPrefix(c.args, "["), "TOPIC") {
-			return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
-		}
-		return nil
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		return cmp.Or(c.checkArgs(args), checkValues(cmd.CommandPath(), cmd.Flags()))
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if c.complete == nil || c.max >= 0 && len(args) >= c.max {
@@ -370,6 +364,27 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		return in.execute(c)
 	}
 	return cmd
+}
+
+func (c command) checkArgs(args []string) error {
+	example := "For example: " + firstLine(c.example)
+	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
+		if c.args == "" {
+			return usageNext(example, "klamm %s takes no arguments", c.path)
+		}
+		return usageNext(example, "klamm %s takes %s as its arguments", c.path, c.args)
+	}
+	if len(args) == 0 || args[0] != "" {
+		return nil
+	}
+	// Operations take an empty name for all topics, or for a broker. An unset variable of a script must not select them.
+	switch first := strings.Trim(strings.Fields(c.args)[0], "[]"); {
+	case strings.HasPrefix(first, "TOPIC"):
+		return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
+	case first == "NAME", first == "WHO":
+		return usageNext(example, "%s is empty", first)
+	}
+	return nil
 }
 
 // execute connects, runs the command, and repeats it with --watch.

@@ -3,6 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -64,4 +67,41 @@ func nearestOption(name string, f *pflag.FlagSet) string {
 		}
 	})
 	return ops.Nearest(name, names)
+}
+
+// checkValues returns an error for the first given option whose value no command can use.
+func checkValues(command string, f *pflag.FlagSet) (err error) {
+	f.Visit(func(o *pflag.Flag) {
+		if fault := valueFault(o); fault != "" && err == nil {
+			err = usageNext(command+" --help lists the options.", "--%s %s", o.Name, fault)
+		}
+	})
+	return err
+}
+
+func valueFault(o *pflag.Flag) string {
+	text := o.Value.String()
+	switch o.Value.Type() {
+	case "string":
+		// Commands take "" for an option that is not given. An unset variable of a script must not select the default.
+		if text == "" && o.Name != "key" {
+			return "is empty"
+		}
+	case "int", "int32", "int64":
+		least, most := int64(1), int64(math.MaxInt32)
+		if o.DefValue == "-1" { // partitions, offsets and ids begin at 0
+			least = 0
+		}
+		if o.Value.Type() == "int64" {
+			most = math.MaxInt64
+		}
+		if n, _ := strconv.ParseInt(text, 10, 64); n < least || n > most {
+			return fmt.Sprintf("%s: want a number from %d to %d", text, least, most)
+		}
+	case "duration":
+		if d, _ := time.ParseDuration(text); d <= 0 {
+			return text + ": want a duration above 0"
+		}
+	}
+	return ""
 }

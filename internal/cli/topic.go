@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -286,7 +287,7 @@ func changed(in *input, changes []ops.Change, thing, set, unset string) *result 
 
 func growTopic(in *input) (*result, error) {
 	n, err := strconv.Atoi(in.args[1])
-	if err != nil {
+	if err != nil || n > math.MaxInt32 {
 		return nil, usageNext("For example: klamm topic grow orders 24", "%q is not a number of partitions", in.args[1])
 	}
 	before, err := in.client.GrowTopic(in, in.args[0], n, true)
@@ -348,7 +349,11 @@ func (in *input) duration(flag string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	return ops.ParseDuration(text)
+	d, err := ops.ParseDuration(text)
+	if err == nil && d == 0 {
+		return 0, usageNext("Leave it out for no limit.", "--%s %q: want a duration above 0", flag, text)
+	}
+	return d, err
 }
 
 func protectTopic(in *input) (*result, error) {

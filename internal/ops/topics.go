@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -427,6 +428,9 @@ type NewTopic struct {
 
 // CreateTopic creates a topic and returns its properties. If dry is set, it only checks the request.
 func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, error) {
+	if t.Partitions > math.MaxInt32 || t.Copies > math.MaxInt16 {
+		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d copies and %d partitions", math.MaxInt16, math.MaxInt32)}
+	}
 	settings := map[string]*string{}
 	for k, v := range t.Settings {
 		settings[k] = &v
