@@ -159,7 +159,7 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 			return to, nil
 		}
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < 1e10 {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < leastMillis {
 		to.Offset = &n
 		return to, nil
 	}
@@ -176,8 +176,11 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 		return to, nil
 	}
 	when, err := parseTime(text, now)
+	if err != nil {
+		return to, usageNext("Write oldest, now, 14:30, 2h, an offset, +N, -N, group:OTHER or a file of --save.", "%q is not a time, an offset or a file", text)
+	}
 	to.Time = when
-	return to, err
+	return to, nil
 }
 
 // saveOffsets writes the present offsets as topic, partition, offset.

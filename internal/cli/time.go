@@ -8,9 +8,20 @@ import (
 	"klamm/internal/ops"
 )
 
+// leastMillis separates times from offsets. As milliseconds since 1970 it is in September 2001.
+const leastMillis = 1e12
+
 // parseTime parses 14:30, yesterday, "2026-12-17 14:30", 2h (ago), or milliseconds since 1970. Times without a zone are
-// local.
+// local. Times before 1970 become 1970, because negative timestamps have other meanings for brokers.
 func parseTime(text string, now time.Time) (time.Time, error) {
+	t, err := parseAnyTime(text, now)
+	if first := time.UnixMilli(0); err == nil && t.Before(first) {
+		return first, nil
+	}
+	return t, err
+}
+
+func parseAnyTime(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
 	switch text {
@@ -21,7 +32,7 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	case "yesterday":
 		return midnight.AddDate(0, 0, -1), nil
 	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > 1e10 {
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= leastMillis {
 		return time.UnixMilli(ms), nil
 	}
 	if age, err := ops.ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {

@@ -376,7 +376,7 @@ func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) 
 		}
 		return end // no record is that new
 	}
-	return max(int64(s.Was), start) + to.By
+	return max(int64(s.Was), start) + min(to.By, end) // a larger step could overflow
 }
 
 // Seek commits the offsets of a plan. It returns an error while the group has members.

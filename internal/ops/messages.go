@@ -163,7 +163,8 @@ func (c *Client) span(ctx context.Context, r Read) (from, until map[int32]int64,
 		}
 		start, _ := starts.Lookup(r.Topic, p)
 		end, _ := ends.Lookup(r.Topic, p)
-		if err := cmp.Or(start.Err, end.Err); err != nil {
+		then, _ := after.Lookup(r.Topic, p)
+		if err := cmp.Or(start.Err, end.Err, then.Err); err != nil {
 			return nil, nil, refused("read", fmt.Sprintf("partition %d of %s", p, r.Topic), err, "")
 		}
 		first := max(start.Offset, min(r.Offset, end.Offset))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -237,6 +238,9 @@ func ParseDuration(text string) (time.Duration, error) {
 	if !ok {
 		unit = durationUnits[strings.TrimSuffix(m[2], "s")]
 	}
+	if n*float64(unit) >= math.MaxInt64 {
+		return 0, &Error{Kind: Usage, Text: fmt.Sprintf("%q is longer than 292 years", text), Next: "Write a shorter duration. A retention of -1 has no limit."}
+	}
 	return time.Duration(n * float64(unit)), nil
 }
 
@@ -259,6 +263,9 @@ func ParseBytes(text string) (int64, error) {
 			n *= base
 		}
 	}
+	if n >= math.MaxInt64 {
+		return 0, &Error{Kind: Usage, Text: fmt.Sprintf("%q is too large", text), Next: "Write a smaller amount. A retention of -1 has no limit."}
+	}
 	return int64(n), nil
 }
 
@@ -271,14 +278,14 @@ func Raw(key, value string) (string, error) {
 		if value == "forever" && key == "retention.ms" {
 			return "-1", nil
 		}
-		if d, err := ParseDuration(value); err == nil {
-			return strconv.FormatInt(int64(d/unit), 10), nil
+		if durationText().MatchString(strings.TrimSpace(value)) {
+			d, err := ParseDuration(value)
+			return strconv.FormatInt(int64(d/unit), 10), err
 		}
 	}
-	if strings.HasSuffix(key, "bytes") {
-		if n, err := ParseBytes(value); err == nil {
-			return strconv.FormatInt(n, 10), nil
-		}
+	if strings.HasSuffix(key, "bytes") && bytesText().MatchString(strings.TrimSpace(value)) {
+		n, err := ParseBytes(value)
+		return strconv.FormatInt(n, 10), err
 	}
 	return value, nil // the broker checks the value
 }
