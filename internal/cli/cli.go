@@ -357,7 +357,7 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		return completion(cmd, env, *g, c.complete, args, prefix), cobra.ShellCompDirectiveNoFileComp
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, reader: newLines(env.Stdin), pace: &pace{}}
+		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}}
 		if !slices.Contains([]string{"table", "wide", "json", "yaml", "name"}, g.output) {
 			return usage("--output %q: want table, wide, json, yaml or name", g.output)
 		}
@@ -391,7 +391,7 @@ func (c command) checkArgs(args []string) error {
 func (in *input) execute(c command) error {
 	ctx, stop := signal.NotifyContext(in.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	in.Context = ctx
+	in.Context, in.reader = ctx, newLines(ctx, in.Stdin)
 	if !c.local {
 		client, err := in.connect()
 		if err != nil {

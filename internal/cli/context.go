@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -318,26 +316,4 @@ func completion(cmd *cobra.Command, env Env, g globals, complete completer, args
 		}
 	}
 	return out
-}
-
-// lines reads answers and records line by line.
-type lines struct{ *bufio.Reader }
-
-func newLines(r io.Reader) *lines {
-	if r == nil {
-		r = strings.NewReader("")
-	}
-	return &lines{bufio.NewReaderSize(r, 1<<20)}
-}
-
-// next returns the next line without its line ending, which the last line may lack.
-func (l *lines) next() ([]byte, error) {
-	line, err := l.ReadBytes('\n')
-	if err != nil && len(line) > 0 {
-		return line, nil
-	}
-	if err == nil {
-		line = line[:len(line)-1]
-	}
-	return line, err
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -21,15 +22,18 @@ func (in *input) await(question string, read func() []byte) (string, error) {
 	}
 	fmt.Fprint(in.Stderr, question, " ")
 	answered := make(chan []byte, 1)
-	go func() { answered <- read() }() // a read cannot be cancelled, but the process ends soon after Ctrl-C
+	go func() { answered <- read() }() // the read of a password cannot be cancelled, but the process ends soon after Ctrl-C
+	var answer []byte
 	select {
-	case answer := <-answered:
-		in.restartTimeout()
-		return string(answer), nil
+	case answer = <-answered:
 	case <-in.untimed.Done():
+	}
+	if in.untimed.Err() != nil {
 		in.note("\nNothing was changed.")
 		return "", exit(1)
 	}
+	in.restartTimeout()
+	return string(answer), nil
 }
 
 // ask returns the next line that the person types.
@@ -86,8 +90,11 @@ func (in *input) confirmName(loss, name string) error {
 func (in *input) password(question string) (string, error) {
 	f, ok := in.Stdin.(*os.File)
 	if !ok || !in.Interactive {
-		line, _ := in.reader.next() // without input, the password is empty
-		return strings.TrimSpace(string(line)), nil
+		line, err := in.reader.next()
+		if err == io.EOF { // without input, the password is empty
+			err = nil
+		}
+		return strings.TrimSpace(string(line)), err
 	}
 	state, err := term.GetState(int(f.Fd()))
 	if err != nil {
