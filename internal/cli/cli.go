@@ -74,6 +74,7 @@ type command struct {
 	flags    func(*pflag.FlagSet)
 	complete completer // of the arguments
 	changes  bool      // the command changes something, so it takes --dry-run and --yes
+	single   bool      // the command does more than show a result, so it takes no --watch
 	local    bool      // the command needs no cluster
 	run      func(*input) (*result, error)
 }
@@ -343,7 +344,7 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 	if c.changes {
 		cmd.Flags().BoolVar(&g.dryRun, "dry-run", false, "show what would change, and change nothing")
 		cmd.Flags().BoolVarP(&g.yes, "yes", "y", false, "do not ask")
-	} else if !c.local {
+	} else if !c.local && !c.single {
 		cmd.Flags().DurationVar(&g.watch, "watch", 0, "repeat at this interval until Ctrl-C")
 		cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
 	}

@@ -81,3 +81,13 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 		t.Error("soon is a time")
 	}
 }
+
+func TestCommandsWithEffectsAreNotRepeated(t *testing.T) {
+	for _, line := range []string{"produce orders x", "consume orders", "open", "context add prod", "reassign plan"} {
+		var out, errs bytes.Buffer
+		code := Main(t.Context(), strings.Fields(line+" -b 127.0.0.1:1 --watch"), testEnv(&out, &errs), "test")
+		if code != 2 || !strings.Contains(errs.String(), "--watch is not an option") {
+			t.Errorf("%s: exit code %d: %s", line, code, &errs)
+		}
+	}
+}

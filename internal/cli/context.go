@@ -171,7 +171,7 @@ func contextCommands() []command {
 			example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("careful", false, "ask for the name of a topic or group before its data is lost")
-			}, run: addContext},
+			}, single: true, run: addContext},
 		{path: "context use", args: "NAME", min: 1, max: 1, short: "Choose the cluster that commands use", example: "klamm context use prod", local: true,
 			complete: contextNames, run: func(in *input) (*result, error) {
 				all, err := in.readContexts()

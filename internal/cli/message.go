@@ -21,7 +21,7 @@ import (
 func messageCommands() []command {
 	return []command{
 		{path: "produce", args: "TOPIC [VALUE]", min: 1, max: 2, short: "Write records to a topic: one value, or a record for each line of the input",
-			example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", complete: topicNames, run: produce,
+			example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", complete: topicNames, single: true, run: produce,
 			flags: func(f *pflag.FlagSet) {
 				f.StringP("key", "k", "", "key of the records")
 				f.StringP("key-separator", "K", "", "each line is KEY, this text, and the value")
@@ -35,7 +35,7 @@ func messageCommands() []command {
 %K and %S length of key and value, \n newline. --filter is an expression over key, value, headers, partition, offset, time and the fields of
 a JSON value.`,
 			example:  "klamm consume orders --last 10\nklamm consume orders --since 13:00 --filter 'total > 100' -o json\nklamm consume orders --follow",
-			complete: topicNames, run: consume,
+			complete: topicNames, single: true, run: consume,
 			flags: func(f *pflag.FlagSet) {
 				f.IntP("last", "n", 0, "the newest N records of the topic, by time")
 				f.String("since", "", "records from this time on: 13:00, yesterday, 2h")

@@ -20,7 +20,7 @@ func openCommand() command {
 	return command{path: "open", short: "Open the console in a browser", example: "klamm open",
 		long: "It also prints the console's address. If the brokers require a login and the console runs on this machine, the address signs the browser in,\n" +
 			"with the login of --command-config. It works once, within a minute.",
-		run: openConsole}
+		single: true, run: openConsole}
 }
 
 func openConsole(in *input) (*result, error) {

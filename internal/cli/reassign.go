@@ -17,7 +17,7 @@ func reassignCommands() []command {
 	return []command{
 		{path: "reassign plan", args: "[TOPIC...]", max: -1, short: "Plan moves of partitions: empty a broker, change the number of copies, or spread them evenly",
 			long:    "The plan is written to the standard output, in the format of Kafka's kafka-reassign-partitions.sh, and a summary to the standard error. reassign start carries it out.",
-			example: "klamm reassign plan --without 5 > plan.json", complete: topicNames, run: planReassignment,
+			example: "klamm reassign plan --without 5 > plan.json", complete: topicNames, single: true, run: planReassignment,
 			flags: func(f *pflag.FlagSet) {
 				f.Int32Slice("without", nil, "brokers to empty")
 				f.IntP("copies", "r", 0, "copies of each partition (default: as now)")
