@@ -73,6 +73,9 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 		{path: "user password", args: "NAME", min: 1, max: 1, short: "Change the password of a user", example: "klamm user password billing", changes: true, complete: userNames, run: changePassword},
 		{path: "user delete", args: "NAME", min: 1, max: 1, short: "Delete the passwords of a user; access rules remain", example: "klamm user delete billing", changes: true, complete: userNames,
 			run: func(in *input) (*result, error) {
+				if _, err := in.client.User(in, in.args[0]); err != nil {
+					return nil, err
+				}
 				if in.dryRun {
 					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
 				}
@@ -150,7 +153,7 @@ func (in *input) addRules(rules []ops.Rule) (*result, error) {
 	}
 	if in.dryRun {
 		r.tail = []string{"Nothing has changed."}
-		return r, nil
+		return done(r, ops.ValidateRules(rules))
 	}
 	return done(r, in.client.AddRules(in, rules))
 }
@@ -165,15 +168,19 @@ func removeRules(in *input) (*result, error) {
 	if rules == nil {
 		return nil, usageNext("Write allow or deny.", "--only %q is not a kind of rule", in.str("only"))
 	}
+	remove := in.client.RemoveRules
 	if in.dryRun {
-		return said(rules, "Would remove these rules. Nothing has changed."), nil
+		remove = in.client.CountRules
 	}
-	n, err := in.client.RemoveRules(in, rules)
+	n, err := remove(in, rules)
 	if err != nil {
 		return nil, err
 	}
 	if n == 0 {
 		return nil, &ops.Error{Kind: ops.NotFound, Text: "there is no such rule", Next: "klamm acl list " + in.args[0] + " shows the present rules."}
+	}
+	if in.dryRun {
+		return said(rules, "Would remove %s. Nothing has changed.", ops.Plural(n, "rule")), nil
 	}
 	return said(n, "Removed %s.", ops.Plural(n, "rule")), nil
 }
@@ -300,7 +307,7 @@ func setQuota(in *input, remove bool) (*result, error) {
 	}
 	before, unknown := in.client.QuotaOf(in, who)
 	if err := in.client.SetQuota(in, who, limits, in.dryRun); err != nil || in.dryRun {
-		return done(said(client, "Nothing has changed."), err)
+		return done(said(client, "Would change the limits of %s: %s. Nothing has changed.", client, quotaChange(texts, remove)), err)
 	}
 	r := said(client, "Changed the limits of %s.", client)
 	for _, key := range slices.Sorted(maps.Keys(limits)) {
@@ -309,4 +316,11 @@ func setQuota(in *input, remove bool) (*result, error) {
 		}
 	}
 	return r, nil
+}
+
+func quotaChange(limits []string, remove bool) string {
+	if remove {
+		return "none for " + strings.Join(limits, ", ")
+	}
+	return strings.Join(limits, " ")
 }

@@ -215,6 +215,11 @@ func deleteGroup(in *input, topics []string) (*result, error) {
 	if _, err := in.client.Group(in, name); err != nil {
 		return nil, err
 	}
+	for _, topic := range topics {
+		if _, err := in.client.TopicID(in, topic); err != nil {
+			return nil, err
+		}
+	}
 	if in.dryRun {
 		return said(name, "Would delete %s. Nothing has changed.", what), nil
 	}

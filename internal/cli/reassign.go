@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,37 +26,47 @@ func reassignCommands() []command {
 		{path: "reassign start", args: "FILE", min: 1, max: 1, short: "Start the moves of a plan; - reads it from the input", example: "klamm reassign start plan.json", changes: true, run: startReassignment,
 			flags: func(f *pflag.FlagSet) { f.String("save", "", "write a plan that undoes the moves to this file") }},
 		{path: "reassign status", short: "Show running moves of partitions", example: "klamm reassign status --watch", run: reassignmentStatus},
-		{path: "reassign cancel", args: "[TOPIC]", max: 1, short: "Cancel running moves", example: "klamm reassign cancel", changes: true, complete: topicNames,
-			run: func(in *input) (*result, error) {
-				topic := ""
-				if len(in.args) > 0 {
-					topic = in.args[0]
-				}
-				if in.dryRun {
-					moving, err := in.client.Reassignments(in)
-					return &result{data: moving, tail: []string{"Nothing has changed."}}, err
-				}
-				n, err := in.client.CancelReassignments(in, topic)
-				return done(said(n, "Cancelled the moves of %s.", ops.Plural(n, "partition")), err)
-			}},
+		{path: "reassign cancel", args: "[TOPIC]", max: 1, short: "Cancel running moves", example: "klamm reassign cancel", changes: true, complete: topicNames, run: cancelReassignment},
 		{path: "reassign throttle", args: "RATE", min: 1, max: 1, short: "Limit how many bytes a second each broker copies for running moves; off removes all throttles",
 			example: "klamm reassign throttle 20MB", changes: true, run: throttleReassignment},
 	}
 }
 
+func cancelReassignment(in *input) (*result, error) {
+	topic := ""
+	if len(in.args) > 0 {
+		topic = in.args[0]
+	}
+	moving, err := in.client.Reassignments(in)
+	if err != nil {
+		return nil, err
+	}
+	moving = slices.DeleteFunc(moving, func(m ops.Reassignment) bool { return topic != "" && m.Topic != topic })
+	if len(moving) == 0 && topic != "" {
+		if _, err := in.client.TopicID(in, topic); err != nil {
+			return nil, err
+		}
+	}
+	if in.dryRun {
+		return &result{data: moving, tail: []string{fmt.Sprintf("Would cancel the moves of %s. Nothing has changed.", ops.Plural(len(moving), "partition"))}}, nil
+	}
+	n, err := in.client.CancelReassignments(in, topic)
+	return done(said(n, "Cancelled the moves of %s.", ops.Plural(n, "partition")), err)
+}
+
 func throttleReassignment(in *input) (*result, error) {
 	if in.args[0] == "off" {
 		if in.dryRun {
-			return said(nil, "Nothing has changed."), nil
+			return said("off", "Would remove all throttles. Nothing has changed."), nil
 		}
-		return done(said(nil, "Removed all throttles."), in.client.EndThrottle(in))
+		return done(said("off", "Removed all throttles."), in.client.EndThrottle(in))
 	}
 	rate, err := ops.ParseBytes(strings.TrimSuffix(in.args[0], "/s"))
 	if err != nil {
 		return nil, err
 	}
 	if in.dryRun {
-		return said(rate, "Nothing has changed."), nil
+		return said(rate, "Would let each broker copy at most %s/s for running moves. Nothing has changed.", ops.Bytes(rate)), nil
 	}
 	return done(said(rate, "Each broker copies at most %s/s. When the moves have ended: klamm reassign throttle off", ops.Bytes(rate)), in.client.ThrottleMoves(in, rate))
 }
@@ -151,8 +162,13 @@ func startReassignment(in *input) (*result, error) {
 	if err := json.Unmarshal(text, &plan); err != nil {
 		return nil, usageNext("klamm reassign plan creates one.", "%s is not a plan: %v", in.args[0], err)
 	}
+	// The whole plan is sent, because an entry with the present copies can replace a running move.
+	effect := ops.Plan{Version: plan.Version, Partitions: slices.Clone(plan.Partitions)}
+	if err := in.client.CheckPlan(in, &effect); err != nil {
+		return nil, err
+	}
 	if in.dryRun {
-		return &result{data: plan, rows: plan.Partitions, tail: []string{"Nothing has changed."}}, nil
+		return &result{data: plan, rows: effect.Partitions, tail: []string{"Nothing has changed."}}, nil
 	}
 	back, err := in.client.StartPlan(in, &plan)
 	if err != nil {

@@ -68,6 +68,35 @@ func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, patter
 	return op, kind, pattern, perm, nil
 }
 
+// ValidateRules returns an error if a rule has an unknown operation or kind of resource.
+func ValidateRules(rules []Rule) error {
+	for _, r := range rules {
+		if _, err := bindingOf(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CountRules returns how many of the rules exist.
+func (c *Client) CountRules(ctx context.Context, rules []Rule) (n int, err error) {
+	wanted := map[acl.Binding]bool{}
+	for _, r := range rules {
+		b, err := bindingOf(r)
+		if err != nil {
+			return 0, err
+		}
+		wanted[b] = true
+	}
+	present, err := c.Rules(ctx, "")
+	for _, r := range present {
+		if b, err := bindingOf(r); err == nil && wanted[b] {
+			n++
+		}
+	}
+	return n, err
+}
+
 // AddRules creates access rules.
 func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
 	req := kmsg.NewPtrCreateACLsRequest()
