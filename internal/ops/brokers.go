@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -58,6 +59,20 @@ func noBroker(id int32, all []Broker) error {
 	return &Error{Kind: NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "There are: " + ids.String() + "."}
 }
 
+// brokerFailed is failed for a request to one broker. It names a broker that is not running.
+func (c *Client) brokerFailed(ctx context.Context, id int32, action string, err error) error {
+	return cmp.Or(c.notRunning(ctx, id), c.failed(action, err))
+}
+
+// notRunning returns an error if the cluster is known to have no running broker with this id.
+func (c *Client) notRunning(ctx context.Context, id int32) error {
+	live, err := c.Cluster(ctx)
+	if err != nil || slices.Contains(live.Brokers, id) {
+		return nil
+	}
+	return &Error{Kind: NotFound, Text: fmt.Sprintf("broker %d is not running", id), Next: "These are: " + live.Brokers.String() + "."}
+}
+
 // Runs returns the release of a broker, such as "klamm 1.0" or "Kafka 3.9", or "" if the broker does not answer. For
 // Kafka it is a guess from the requests that the broker supports.
 func (c *Client) Runs(ctx context.Context, id int32) string {
@@ -92,7 +107,7 @@ func (c *Client) Loggers(ctx context.Context, broker int32) ([]Logger, error) {
 	req.Resources = append(req.Resources, res)
 	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
 	if err != nil {
-		return nil, c.failed(fmt.Sprintf("ask broker %d for its loggers", broker), err)
+		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its loggers", broker), err)
 	}
 	out := []Logger{}
 	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {

@@ -325,7 +325,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 			start, _ := starts.Lookup(topic, p)
 			then, _ := after.Lookup(topic, p)
 			if err := cmp.Or(end.Err, start.Err, then.Err); err != nil {
-				return nil, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, "")
+				return nil, c.suggestTopic(ctx, topic, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, ""))
 			}
 			s := SeekStep{Topic: topic, Partition: p, Was: -1}
 			if lag, ok := l.Lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {

@@ -34,6 +34,9 @@ func (c *Client) LogDirs(ctx context.Context, broker int32) ([]LogDir, error) {
 		}
 		out = append(out, logDirOf(d))
 	})
+	if len(out) == 0 && broker >= 0 {
+		return out, c.notRunning(ctx, broker)
+	}
 	slices.SortFunc(out, func(a, b LogDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Dir, b.Dir)) })
 	return out, nil
 }
@@ -61,7 +64,7 @@ func (c *Client) MoveToLogDir(ctx context.Context, topic string, partitions []in
 	}
 	dirs, err := c.adm.DescribeBrokerLogDirs(ctx, broker, nil)
 	if err != nil {
-		return 0, c.failed(fmt.Sprintf("ask broker %d for its log dirs", broker), err)
+		return 0, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its log dirs", broker), err)
 	}
 	if _, ok := dirs[dir]; !ok {
 		return 0, missing(fmt.Sprintf("log dir of broker %d", broker), dir, slices.Sorted(maps.Keys(dirs)))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -64,6 +65,12 @@ const silentBroker = 4 * time.Second
 func Open(ctx context.Context, brokers []string, opts ...kgo.Opt) (*Client, error) {
 	if len(brokers) == 0 {
 		return nil, &Error{Kind: Usage, Text: "no broker is named"}
+	}
+	for _, addr := range brokers {
+		_, port, _ := net.SplitHostPort(addr) // the port is empty after an error
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not the address of a broker", addr), Next: "Write HOST:PORT, such as kafka1:9092 or [::1]:9092."}
+		}
 	}
 	if err := reachable(ctx, brokers); err != nil {
 		return nil, err

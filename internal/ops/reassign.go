@@ -40,6 +40,15 @@ func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
 	if err != nil {
 		return nil, c.failed("ask for partitions", err)
 	}
+	for _, id := range t.Without {
+		if slices.Contains(m.Brokers.NodeIDs(), id) {
+			continue
+		}
+		all, err := c.BrokerList(ctx) // it also has those that are away
+		if err == nil && !slices.ContainsFunc(all, func(b Broker) bool { return b.ID == id }) {
+			return nil, noBroker(id, all)
+		}
+	}
 	return c.planMoves(ctx, m, t)
 }
 
@@ -56,7 +65,7 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 	most := 0
 	for _, topic := range all {
 		if topic.Err != nil {
-			return nil, refused("look up", "topic "+topic.Topic, topic.Err, "")
+			return nil, c.suggestTopic(ctx, topic.Topic, refused("look up", "topic "+topic.Topic, topic.Err, ""))
 		}
 		for _, part := range topic.Partitions {
 			most = max(most, cmp.Or(t.Copies, len(part.Replicas)))
@@ -179,7 +188,7 @@ func (c *Client) plannedTopics(ctx context.Context, plan *Plan) (kadm.TopicDetai
 	for _, m := range plan.Partitions {
 		d := details[m.Topic]
 		if d.Err != nil {
-			return nil, refused("look up", "topic "+m.Topic, d.Err, "")
+			return nil, c.suggestTopic(ctx, m.Topic, refused("look up", "topic "+m.Topic, d.Err, ""))
 		}
 		if _, ok := d.Partitions[m.Partition]; !ok {
 			return nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", m.Topic, m.Partition)}

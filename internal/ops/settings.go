@@ -65,6 +65,9 @@ func (c *Client) BrokerSettings(ctx context.Context, broker int32) ([]Setting, e
 		return c.settings(resp, err, "", "the brokers")
 	}
 	resp, err := c.adm.DescribeBrokerConfigs(ctx, broker)
+	if err != nil {
+		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("read the settings of broker %d", broker), err)
+	}
 	return c.settings(resp, err, strconv.Itoa(int(broker)), fmt.Sprintf("broker %d", broker))
 }
 
@@ -134,6 +137,9 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 		return nil, err
 	}
 	if broker < 0 {
+		if err := c.misspelt(ctx, slices.Sorted(maps.Keys(set))); err != nil {
+			return nil, err
+		}
 		before = withUnset(before, slices.Concat(slices.Collect(maps.Keys(set)), unset))
 	}
 	changes, alter, err := plan(before, set, unset)
@@ -150,6 +156,34 @@ func (c *Client) ChangeBrokerSettings(ctx context.Context, broker int32, set map
 	}
 	resp, err := apply(ctx, alter, ids...)
 	return changes, c.altered(resp, err, "the brokers")
+}
+
+// typoEdits is the most edits by which a misspelt key differs from the right one.
+const typoEdits = 2
+
+// misspelt returns an error for a key that nearly equals a key of the brokers. Brokers store any key for all brokers.
+// Other unknown keys pass, because brokers do not list those of listeners, throttles and plugins.
+func (c *Client) misspelt(ctx context.Context, keys []string) error {
+	live, err := c.Cluster(ctx)
+	if err != nil || len(live.Brokers) == 0 || len(keys) == 0 {
+		return err
+	}
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	all, _ := c.BrokerSettings(ctx, live.Brokers[0]) // a broker that does not answer must not prevent the change
+	var known []string
+	for _, s := range all {
+		if s.Value != HiddenValue { // brokers list a stored key that they do not know as a secret
+			known = append(known, s.Key)
+		}
+	}
+	for _, key := range keys {
+		listed := slices.ContainsFunc(all, func(s Setting) bool { return s.Key == key })
+		if near := Nearest(key, known); !listed && near != "" && distance(key, near, typoEdits+1) <= typoEdits {
+			return missing("setting", key, []string{near})
+		}
+	}
+	return nil
 }
 
 // withUnset prepares the settings for all brokers for plan. A broker lists only those that are set, so withUnset adds
