@@ -12,7 +12,7 @@ func auditCommands() []command {
 				if err == nil && len(changes) == 0 {
 					return said(changes, "There were no changes since the brokers started."), nil
 				}
-				return &result{data: changes}, err
+				return done(&result{data: changes}, err)
 			},
 			flags: func(f *pflag.FlagSet) { f.IntP("last", "n", 50, "the newest N changes") }},
 		openCommand(),

@@ -12,7 +12,7 @@ func brokerCommands() []command {
 	return []command{
 		{path: "broker list", short: "List brokers with the partitions that they lead and the free space on their disks", example: "klamm broker list", run: func(in *input) (*result, error) {
 			brokers, err := in.client.BrokerList(in)
-			return &result{data: brokers}, err
+			return done(&result{data: brokers}, err)
 		}},
 		{path: "broker show", args: "BROKER", min: 1, max: 1, short: "Show one broker: its release, its directories, and the partitions that are not in sync", example: "klamm broker show 2", complete: brokerIDs, run: showBroker},
 		{path: "broker log-level", args: "BROKER [LOGGER [LEVEL]]", min: 1, max: 3, short: "Show or change the log levels of a broker, until it stops", example: "klamm broker log-level 2 kafka.controller DEBUG",

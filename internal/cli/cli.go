@@ -405,10 +405,7 @@ func (in *input) execute(c command) error {
 	for {
 		r, err := in.once(c)
 		if in.watch <= 0 {
-			if r != nil {
-				in.print(r)
-			}
-			return err
+			return cmp.Or(err, in.print(r))
 		}
 		if in.Err() != nil { // Ctrl-C is a normal end
 			return nil
@@ -430,7 +427,7 @@ func (in *input) refresh(r *result, err error, last string) string {
 	var out strings.Builder
 	show := *in
 	show.Stdout = &out
-	show.print(r)
+	show.write(r)
 	text := out.String()
 	switch {
 	case in.Terminal:

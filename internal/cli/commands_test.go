@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -89,5 +90,18 @@ func TestCommandsWithEffectsAreNotRepeated(t *testing.T) {
 		if code != 2 || !strings.Contains(errs.String(), "--watch is not an option") {
 			t.Errorf("%s: exit code %d: %s", line, code, &errs)
 		}
+	}
+}
+
+type fullDisk struct{}
+
+func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+
+func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
+	var out, errs bytes.Buffer
+	env := testEnv(&out, &errs)
+	env.Stdout = fullDisk{}
+	if code := Main(t.Context(), []string{"context", "list", "-o", "json"}, env, "test"); code != 1 || !strings.Contains(errs.String(), "no space") {
+		t.Errorf("exit code %d: %s", code, &errs)
 	}
 }

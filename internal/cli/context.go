@@ -155,7 +155,8 @@ func brokerList(text string) []string {
 }
 
 type contextRow struct {
-	Current string `json:"-" col:" ,drop=2"`
+	Mark    string `json:"-" col:" ,drop=2"`
+	Current bool   `json:"current,omitempty"`
 	Name    string `json:"name" col:"CONTEXT,name"`
 	Brokers string `json:"brokers" col:"BROKERS"`
 	Login   string `json:"commandConfig,omitempty" col:"COMMAND CONFIG,drop=1"`
@@ -182,7 +183,7 @@ func contextCommands() []command {
 					return nil, noContext(in.args[0], all)
 				}
 				all.Current = in.args[0]
-				return said(all.Current, "Commands now use %s.", all.Current), in.writeContexts(all)
+				return done(said(all.Current, "Commands now use %s.", all.Current), in.writeContexts(all))
 			}},
 		{path: "context remove", args: "NAME", min: 1, max: 1, short: "Remove the name of a cluster; the cluster itself does not change",
 			example: "klamm context remove prod", local: true, complete: contextNames, run: func(in *input) (*result, error) {
@@ -197,7 +198,7 @@ func contextCommands() []command {
 				if all.Current == in.args[0] {
 					all.Current = ""
 				}
-				return said(in.args[0], "Forgot %s.", in.args[0]), in.writeContexts(all)
+				return done(said(in.args[0], "Forgot %s.", in.args[0]), in.writeContexts(all))
 			}},
 	}
 }
@@ -212,7 +213,7 @@ func listContexts(in *input) (*result, error) {
 		e := all.Contexts[name]
 		row := contextRow{Name: name, Brokers: e.Brokers, Login: e.CommandConfig, Careful: e.Careful}
 		if name == all.Current {
-			row.Current = "*"
+			row.Mark, row.Current = "*", true
 		}
 		rows = append(rows, row)
 	}

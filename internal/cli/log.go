@@ -24,7 +24,7 @@ func logCommands() []command {
 				if err == nil && len(dirs) == 0 {
 					r.head = []string{"No broker reported its directories. You need the permission to describe the cluster."}
 				}
-				return r, err
+				return done(r, err)
 			}},
 		{path: "log move", args: "TOPIC", min: 1, max: 1, short: "Move a topic's partitions on one broker to another of its directories",
 			long: "The broker copies the partitions while they are in use. klamm log dirs shows the running copies.", example: "klamm log move orders --broker 2 --to /disk2/kafka",

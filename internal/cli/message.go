@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"sigs.k8s.io/yaml"
 
 	"klamm/internal/ops"
 )
@@ -176,7 +177,7 @@ func (o *outcomes) report(topic string, err error) (*result, error) {
 	if o.mu.count > outcomesShown {
 		return said(map[string]any{"topic": topic, "records": o.mu.count}, "Wrote %s to %s.", ops.Plural(o.mu.count, "record"), topic), nil
 	}
-	r := &result{data: o.mu.written, rows: []struct{}{}}
+	r := &result{data: append([]produced{}, o.mu.written...), rows: []struct{}{}}
 	for _, w := range o.mu.written {
 		r.head = append(r.head, fmt.Sprintf("%s %d at %s", w.Topic, w.Partition, ops.Count(w.Offset)))
 	}
@@ -275,6 +276,17 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
 	if in.output == "json" || in.output == "yaml" {
 		enc := json.NewEncoder(w)
 		enc.SetEscapeHTML(false)
+		encode := enc.Encode
+		if in.output == "yaml" {
+			encode = func(v any) error {
+				text, err := yaml.Marshal(v)
+				if err != nil { // a value is JSON that YAML cannot hold, and JSON itself is a document of YAML
+					text, _ = json.Marshal(v)
+				}
+				_, err = fmt.Fprintf(w, "---\n%s\n", bytes.TrimSuffix(text, []byte("\n")))
+				return err
+			}
+		}
 		return func(r *ops.Record) {
 			out := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Key: payload(r.Key), Value: payload(r.Value)}
 			for _, h := range r.Headers {
@@ -283,7 +295,7 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
 				}
 				out.Headers[h.Key] = string(h.Value)
 			}
-			_ = enc.Encode(out) // the writer keeps its error
+			_ = encode(out) // the writer keeps its error
 		}, nil
 	}
 	if !in.Terminal && in.output == "table" {

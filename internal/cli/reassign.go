@@ -142,7 +142,11 @@ func planReassignment(in *input) (*result, error) {
 	if in.Terminal && in.output == "table" {
 		return &result{data: plan, rows: plan.Partitions, tail: []string{fmt.Sprintf("Copies %s. Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes)}}, nil
 	}
-	writeJSON(in.Stdout, plan, false)
+	asJSON := *in
+	asJSON.output = "json"
+	if err := asJSON.print(&result{data: plan}); err != nil {
+		return nil, err
+	}
 	in.note("Moves %s, copies %s. Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes)
 	return nil, nil
 }

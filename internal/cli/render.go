@@ -39,15 +39,15 @@ func done(r *result, err error) (*result, error) {
 	return r, err
 }
 
-func (in *input) print(r *result) {
+func (in *input) print(r *result) error {
 	if r == nil {
-		return
+		return nil
 	}
 	out := bufio.NewWriter(in.Stdout) // a system call for each line would take most of the time of a long list
 	show := *in
 	show.Stdout = out
 	show.write(r)
-	_ = out.Flush() // a closed pipe ends the process
+	return out.Flush()
 }
 
 func (in *input) write(r *result) {
@@ -68,7 +68,7 @@ func (in *input) write(r *result) {
 		}
 		_, _ = in.Stdout.Write(out) // a closed pipe ends the process
 	case "name":
-		for _, name := range names(rows) {
+		for _, name := range namesOf(r.data, rows) {
 			fmt.Fprintln(in.Stdout, name)
 		}
 	default:
@@ -228,6 +228,20 @@ func clean(s string) string {
 		}
 		return r
 	}, s)
+}
+
+// namesOf returns the name of the one thing that data describes, or else the names of the rows.
+func namesOf(data, rows any) []string {
+	if list, ok := data.([]string); ok {
+		return list
+	}
+	if v := reflect.Indirect(reflect.ValueOf(data)); v.Kind() == reflect.Struct {
+		one := reflect.Append(reflect.Zero(reflect.SliceOf(v.Type())), v)
+		if own := names(one.Interface()); len(own) > 0 {
+			return own
+		}
+	}
+	return names(rows)
 }
 
 func names(rows any) []string {

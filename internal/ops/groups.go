@@ -67,7 +67,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 
 // GroupReport is the output of `group show`.
 type GroupReport struct {
-	Name        string        `json:"name"`
+	Name        string        `json:"name" col:"GROUP,name"`
 	State       string        `json:"state"`
 	Protocol    string        `json:"protocol"`
 	Coordinator int32         `json:"coordinator"`

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/klammapi"
+	"klamm/internal/lazy"
 )
 
 // Quota is the limits of a client.
@@ -185,11 +186,15 @@ func usesQuota(quota string, u klammapi.QuotaUse, named func(who string) bool) b
 	return text == quota || !named(text)
 }
 
+// nextEntity matches the beginning of a client's second part: after a comma, or after a blank as in Quota.Who. Other
+// commas belong to a name, as in user=CN=app,OU=shop. Misspellings of client-id match, so that brokers refuse them.
+var nextEntity = lazy.Regexp(`[, ]((?:user|ip|client[-_.]?(?:id|Id)?)=)`)
+
 // ParseQuota reads a client, such as user=billing,client-id=app, and limits, such as produce=10MB/s, for SetQuota. A
 // limit without a value is removed.
 func ParseQuota(client string, texts []string) (who map[string]string, limits map[string]*float64, err error) {
 	who, limits = map[string]string{}, map[string]*float64{}
-	for part := range strings.SplitSeq(client, ",") {
+	for part := range strings.SplitSeq(nextEntity().ReplaceAllString(client, "\x00$1"), "\x00") {
 		kind, name, ok := strings.Cut(part, "=")
 		if !ok || kind == "" {
 			return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a client", client), Next: "For example: klamm quota set user=billing produce=10MB/s"}

@@ -245,7 +245,7 @@ func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
 
 // TopicReport is the output of `topic show`.
 type TopicReport struct {
-	Name       string            `json:"name"`
+	Name       string            `json:"name" col:"TOPIC,name"`
 	ID         string            `json:"id,omitempty"`
 	Bytes      Bytes             `json:"bytes"`
 	Copies     int               `json:"copies"`
