@@ -66,14 +66,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 // resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --list" is Kafka's
 // tool. "klamm topics list" and "klamm topics" are klamm's command.
 func resolvePlural(args []string) []string {
-	if len(args) == 0 || args[0] != "topics" && args[0] != "transactions" {
+	if len(args) < 2 || args[0] != "topics" && args[0] != "transactions" {
 		return args
 	}
 	own := []string{"-b", "--brokers", "-c", "--context", "-o", "--output", "--watch"}
-	switch {
-	case len(args) == 1 || slices.Contains(own, args[1]) && len(args) <= 3:
-		return slices.Insert(args, 1, "list")
-	case strings.HasPrefix(args[1], "-") && !slices.Contains(own, args[1]):
+	if option, _, _ := strings.Cut(args[1], "="); strings.HasPrefix(option, "-") && !slices.Contains(own, option) {
 		return append([]string{"kafka-" + args[0] + ".sh"}, args[1:]...)
 	}
 	return args

@@ -138,7 +138,7 @@ func (e exit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 // Main runs a command and returns its exit code.
 func Main(ctx context.Context, args []string, env Env, version string, external ...External) int {
 	root := tree(env, version, external)
-	root.SetArgs(joinWatch(args))
+	root.SetArgs(listPlural(root, joinWatch(args)))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0
@@ -166,6 +166,20 @@ func joinWatch(args []string) []string {
 		return args
 	}
 	return slices.Concat(args[:at], []string{"--watch=" + args[at+1]}, args[at+2:])
+}
+
+// listPlural adds the verb list to a plural without a verb: `klamm groups -o json`.
+func listPlural(root *cobra.Command, args []string) []string {
+	noun, _, err := root.Find(args)
+	if err != nil || slices.Contains(args, "--help") || slices.Contains(args, "-h") ||
+		!slices.ContainsFunc(noun.Commands(), func(verb *cobra.Command) bool { return verb.Name() == "list" }) {
+		return args
+	}
+	next := 1 + slices.IndexFunc(args, func(word string) bool { return noun.HasAlias(word) && strings.HasSuffix(word, "s") })
+	if next == 0 || next < len(args) && !strings.HasPrefix(args[next], "-") && !ops.IsPattern(args[next]) {
+		return args // another word may be a misspelt verb
+	}
+	return slices.Concat(args[:next], []string{"list"}, args[next:])
 }
 
 func report(env Env, root *cobra.Command, err error) {
