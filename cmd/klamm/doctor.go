@@ -110,6 +110,9 @@ func parseDoctor(args []string) (doctorOptions, error) {
 	if len(words) > 0 && words[0] == "repair" {
 		o.repair, words = true, words[1:]
 	}
+	if o.output == "table" || o.output == "wide" { // the names of the other commands
+		o.output = "text"
+	}
 	switch {
 	case len(words) > 0:
 		return o, fmt.Errorf("%q: the only command is repair", words[0])

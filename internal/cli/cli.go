@@ -247,6 +247,10 @@ func tree(env Env, version string, external []External) *cobra.Command {
 		cmd := c.build(env, &g)
 		nouns.place(c.path, cmd)
 	}
+	root.InitDefaultCompletionCmd()
+	if shells, _, err := root.Find([]string{"completion"}); err == nil {
+		shells.Args, shells.RunE = cobra.ArbitraryArgs, unknownVerb("klamm completion")
+	}
 	return root
 }
 
@@ -298,40 +302,23 @@ const (
 	kafkaGroup = "kafka"
 )
 
-// linksCommand creates links with the names of Kafka's tools, so that scripts use klamm instead.
-func linksCommand(env Env, external []External) *cobra.Command {
-	return &cobra.Command{Use: "links DIR", GroupID: ownGroup, Short: "Create links to klamm with the names of Kafka's tools", Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			n := 0
-			for _, x := range external {
-				if !x.Kafka {
-					continue
-				}
-				if err := os.Symlink(self, filepath.Join(args[0], x.Name)); err != nil {
-					return err
-				}
-				n++
-			}
-			fmt.Fprintf(env.Stdout, "Created %s in %s. Put it before Kafka's own tools in PATH.\n", ops.Plural(n, "link"), args[0])
-			return nil
-		}}
-}
-
 // elsewhere has verbs that users expect below another noun.
 var elsewhere = map[string]string{
 	"undelete": "klamm trash restore", "restore": "klamm trash restore", "recover": "klamm trash restore", "reset": "klamm group seek", "reset-offsets": "klamm group seek",
 	"describe": "klamm topic show", "alter": "klamm topic set", "move": "klamm reassign plan", "watch": "klamm deletion list --watch", "purge": "klamm topic truncate",
 }
 
+// kraftTools are the tools of Kafka that have no use without KRaft.
+var kraftTools = []string{"kafka-storage", "kafka-metadata-shell"}
+
 // unknownVerb shows the help for a noun without a verb. For an unknown verb, it suggests the nearest one.
 func unknownVerb(name string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
+		}
+		if slices.Contains(kraftTools, strings.TrimSuffix(args[0], ".sh")) {
+			return usageNext("klamm serve prepares its directories by itself.", "%s is a tool for KRaft, which klamm does not use", args[0])
 		}
 		var verbs []string
 		for _, sub := range cmd.Commands() {
@@ -396,7 +383,7 @@ func (c command) checkArgs(args []string) error {
 	switch first := strings.Trim(strings.Fields(c.args)[0], "[]"); {
 	case strings.HasPrefix(first, "TOPIC"):
 		return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
-	case first == "NAME", first == "WHO":
+	case first == "NAME", first == "WHO", first == "DIR":
 		return usageNext(example, "%s is empty", first)
 	}
 	return nil

@@ -14,7 +14,7 @@ var manDate = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // manCommand writes a man page for each command.
 func manCommand(env Env, root *cobra.Command) *cobra.Command {
-	return &cobra.Command{Use: "man DIR", GroupID: ownGroup, Short: "Write man pages into a directory", Args: cobra.ExactArgs(1),
+	return &cobra.Command{Use: "man DIR", GroupID: ownGroup, Short: "Write man pages into a directory", Args: oneDirectory("man", "/usr/local/share/man/man1"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
