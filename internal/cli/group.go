@@ -170,7 +170,7 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 		return to, nil
 	}
 	if content, err := os.ReadFile(text); err == nil {
-		if err := json.Unmarshal(content, &to.Offsets); err != nil {
+		if err := decodeFile(content, &to.Offsets); err != nil {
 			return to, usage("%s does not hold offsets: %v", text, err)
 		}
 		return to, nil

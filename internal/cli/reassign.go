@@ -163,7 +163,7 @@ func startReassignment(in *input) (*result, error) {
 		return nil, err
 	}
 	var plan ops.Plan
-	if err := json.Unmarshal(text, &plan); err != nil {
+	if err := decodeFile(text, &plan); err != nil {
 		return nil, usageNext("klamm reassign plan creates one.", "%s is not a plan: %v", in.args[0], err)
 	}
 	// The whole plan is sent, because an entry with the present copies can replace a running move.
@@ -190,4 +190,9 @@ func startReassignment(in *input) (*result, error) {
 		r.tail = []string{"Undo: klamm reassign start " + ops.ShellWord(file)}
 	}
 	return r, nil
+}
+
+// decodeFile decodes the JSON of a file. Editors on Windows may begin it with a byte order mark.
+func decodeFile(text []byte, v any) error {
+	return json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), v)
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http/httptrace"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +54,7 @@ func Read(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	props, err := config.ParseProperties(string(text))
+	props, err := config.ParseProperties(strings.TrimPrefix(string(text), "\ufeff")) // a byte order mark would hide the first key
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
