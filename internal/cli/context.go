@@ -254,8 +254,8 @@ func addContext(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	at.Careful = in.on("careful")
 	name := in.args[0]
+	at.Careful = in.on("careful") || all.Contexts[name].Careful && !in.flags.Changed("careful")
 	all.Contexts[name] = at
 	if len(all.Contexts) == 1 {
 		all.Current = name
