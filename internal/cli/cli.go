@@ -94,6 +94,9 @@ type input struct {
 	pace   *pace  // kept between the repetitions of --watch
 }
 
+// outputs are the values of --output.
+var outputs = []string{"table", "wide", "json", "yaml", "name"}
+
 // globals are the options of all commands.
 type globals struct {
 	brokers, contextName, output, commandConfig string
@@ -229,6 +232,8 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	f.StringVarP(&g.output, "output", "o", "table", "table, wide, json, yaml or name")
 	f.StringVar(&g.commandConfig, "command-config", "", "file with Kafka's client properties (security.protocol, sasl.*, ssl.*)")
 	f.DurationVar(&g.timeout, "timeout", 30*time.Second, "give up after this time")
+	completeOption(root, "output", env, &g, func(*input) []string { return outputs })
+	completeOption(root, "context", env, &g, contextNames)
 	root.AddGroup(&cobra.Group{ID: ownGroup, Title: "Commands:"}, &cobra.Group{ID: kafkaGroup, Title: "Kafka's tools, with their options, text and exit codes:"})
 	root.SetHelpCommandGroupID(ownGroup)
 	root.SetCompletionCommandGroupID(ownGroup)
@@ -353,14 +358,18 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		return cmp.Or(c.checkArgs(args), checkValues(cmd.CommandPath(), cmd.Flags()))
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if c.args == "FILE" && len(args) == 0 {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
 		if c.complete == nil || c.max >= 0 && len(args) >= c.max {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return completion(cmd, env, *g, c.complete, args, prefix), cobra.ShellCompDirectiveNoFileComp
 	}
+	completeOption(cmd, "topic", env, g, topicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}}
-		if !slices.Contains([]string{"table", "wide", "json", "yaml", "name"}, g.output) {
+		if !slices.Contains(outputs, g.output) {
 			return usage("--output %q: want table, wide, json, yaml or name", g.output)
 		}
 		return in.execute(c)

@@ -302,6 +302,13 @@ func groupNames(in *input) []string {
 // completionTimeout is how long a shell waits for names from the cluster.
 const completionTimeout = 300 * time.Millisecond
 
+// completeOption lets the shell complete the value of an option, if the command has it.
+func completeOption(cmd *cobra.Command, name string, env Env, g *globals, complete completer) {
+	_ = cmd.RegisterFlagCompletionFunc(name, func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		return completion(cmd, env, *g, complete, args, prefix), cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
 func completion(cmd *cobra.Command, env Env, g globals, complete completer, args []string, prefix string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 	defer cancel()
