@@ -30,12 +30,15 @@ const dialTimeout = 10 * time.Second
 type Dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // Options returns the client options for a file of properties. The path "" stands for no properties.
-func Options(path string) ([]kgo.Opt, error) {
+func Options(path string) ([]kgo.Opt, error) { return ReportingOptions(path, func(string, error) {}) }
+
+// ReportingOptions is Options for a client that calls unreachable once, when its first attempt to connect fails.
+func ReportingOptions(path string, unreachable func(addr string, err error)) ([]kgo.Opt, error) {
 	props, err := Read(path)
 	if err != nil {
 		return nil, err
 	}
-	opts, dial, err := Connection(props, func(string, error) {})
+	opts, dial, err := Connection(props, unreachable)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-var consoleProducerTool = tool{name: "kafka-console-producer.sh", does: "write lines of the input to a topic", run: consoleProduce, options: []option{
+var consoleProducerTool = tool{name: "kafka-console-producer.sh", does: "write lines of the input to a topic", waits: true, run: consoleProduce, options: []option{
 	{name: "batch-size", arg: "bytes", help: "Accepted."}, bootstrapOption, {name: "broker-list", arg: "host:port", help: "The old name of --bootstrap-server."},
 	{name: "compression-codec", arg: "codec", optional: true, help: "none, gzip, snappy, lz4 or zstd; gzip without a value."},
 	{name: "line-reader", arg: "class", help: "Only the default reader is known."}, {name: "max-block-ms", arg: "ms", help: "Accepted."}, {name: "max-memory-bytes", arg: "bytes", help: "Accepted."},
@@ -182,7 +182,7 @@ func (l lineReader) bytes(s string) []byte {
 	return []byte(s)
 }
 
-var consoleConsumerTool = tool{name: "kafka-console-consumer.sh", does: "print the records of topics", run: consoleConsume, options: []option{
+var consoleConsumerTool = tool{name: "kafka-console-consumer.sh", does: "print the records of topics", waits: true, run: consoleConsume, options: []option{
 	bootstrapOption, {name: "consumer-property", arg: "name=value", help: "auto.offset.reset, client.id, group.id, isolation.level."}, {name: "consumer.config", arg: "file", help: "Properties of the client."},
 	{name: "enable-systest-events", help: "Accepted."}, {name: "formatter", arg: "class", help: "The default formatter, or Kafka's NoOpMessageFormatter."}, {name: "formatter-config", arg: "file", help: "Accepted."},
 	{name: "from-beginning", help: "Begin with the oldest record if the group has no offsets."}, {name: "group", arg: "group", help: "The consumer group."},

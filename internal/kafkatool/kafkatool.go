@@ -27,6 +27,7 @@ type tool struct {
 	does    string // one line for the help
 	options []option
 	local   bool // needs no cluster
+	waits   bool // tries for a long time to reach a broker, so it reports the first failure
 	run     func(*call) error
 	// main replaces run for a tool that connects by itself.
 	main func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int
@@ -115,7 +116,7 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 		return 0
 	}
 	if err == nil && !t.local {
-		err = c.connect()
+		err = c.connect(t.waits)
 	}
 	if err == nil {
 		err = t.run(c)
@@ -139,7 +140,7 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 }
 
 // connect opens the client that --bootstrap-server and --command-config describe.
-func (c *call) connect() error {
+func (c *call) connect(report bool) error {
 	servers := c.value("bootstrap-server")
 	if servers == "" {
 		servers = c.value("broker-list")
@@ -160,7 +161,11 @@ func (c *call) connect() error {
 			config = c.value(alias)
 		}
 	}
-	security, err := clientprops.Options(config)
+	security, err := clientprops.ReportingOptions(config, func(addr string, err error) {
+		if report {
+			c.errorf("%s cannot be reached yet (%v), trying on ...\n", addr, err)
+		}
+	})
 	if err != nil {
 		return err
 	}

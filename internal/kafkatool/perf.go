@@ -17,7 +17,7 @@ import (
 	"klamm/internal/clientprops"
 )
 
-var producerPerfTool = tool{name: "kafka-producer-perf-test.sh", does: "measure how fast records are written", local: true, run: producerPerf, options: []option{
+var producerPerfTool = tool{name: "kafka-producer-perf-test.sh", does: "measure how fast records are written", local: true, waits: true, run: producerPerf, options: []option{
 	{name: "num-records", arg: "n", help: "REQUIRED: how many records."}, {name: "payload-delimiter", arg: "text", help: `With --payload-file: what parts records (\n).`},
 	{name: "payload-file", arg: "file", help: "Values to choose from."}, {name: "print-metrics", help: "Accepted."},
 	{name: "producer-props", arg: "name=value ...", help: "bootstrap.servers, acks, compression.type, linger.ms, batch.size."}, {name: "producer.config", arg: "file", help: "Properties of the client."},
@@ -172,7 +172,7 @@ func (c *call) perfClient(props map[string]string) (*kgo.Client, error) {
 	return kgo.NewClient(opts...)
 }
 
-var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure how fast records are read", run: consumerPerf, options: []option{
+var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure how fast records are read", waits: true, run: consumerPerf, options: []option{
 	bootstrapOption, {name: "consumer.config", arg: "file", help: "Properties of the client."}, {name: "date-format", arg: "format", help: "Accepted."}, {name: "fetch-size", arg: "bytes", help: "Accepted."},
 	{name: "from-latest", help: "Begin with the newest record if the group has no offsets."}, {name: "group", arg: "group", help: "The consumer group."}, {name: "hide-header", help: "Leave the first line out."},
 	{name: "messages", arg: "n", help: "REQUIRED: how many records."}, {name: "print-metrics", help: "Accepted."}, {name: "reporting-interval", arg: "ms", help: "Accepted."}, {name: "show-detailed-stats", help: "Accepted."},
