@@ -1,9 +1,6 @@
 package cli
 
-import (
-	"strings"
-	"unicode/utf8"
-)
+import "strings"
 
 // labelled is the column of the text after a label, as in "  keeps     7 days".
 const labelled = 16
@@ -11,7 +8,7 @@ const labelled = 16
 // fold breaks a sentence between words so that it fits the width. It does not break a command at the end, so that it
 // can be copied.
 func fold(line string, width int) []string {
-	if width <= 0 || utf8.RuneCountInString(line) <= width {
+	if width <= 0 || columns(line) <= width {
 		return []string{line}
 	}
 	command := ""
@@ -21,7 +18,7 @@ func fold(line string, width int) []string {
 	indent := strings.Repeat(" ", hanging(line))
 	var out []string
 	rest := line
-	for utf8.RuneCountInString(rest) > width {
+	for columns(rest) > width {
 		at := lastBlank(rest, width, len(indent))
 		if at < 0 {
 			break // one long word
@@ -32,7 +29,7 @@ func fold(line string, width int) []string {
 	switch {
 	case command == "":
 		return append(out, rest)
-	case utf8.RuneCountInString(rest)+1+utf8.RuneCountInString(command) <= width:
+	case columns(rest)+1+columns(command) <= width:
 		return append(out, rest+" "+command)
 	}
 	return append(out, rest, indent+command)
@@ -61,7 +58,7 @@ func lastBlank(line string, width, indent int) int {
 		if r == ' ' && n > indent {
 			at = i
 		}
-		n++
+		n += runeColumns(r)
 	}
 	return at
 }

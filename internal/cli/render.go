@@ -261,9 +261,9 @@ func names(rows any) []string {
 }
 
 func (c *column) width() int {
-	w := utf8.RuneCountInString(c.head)
+	w := columns(c.head)
 	for _, s := range c.cells {
-		w = max(w, utf8.RuneCountInString(s))
+		w = max(w, columns(s))
 	}
 	return w
 }
@@ -327,7 +327,7 @@ func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool)
 		} else {
 			line.WriteString(c)
 		}
-		line.WriteString(strings.Repeat(" ", widths[i]-utf8.RuneCountInString(c)+gap))
+		line.WriteString(strings.Repeat(" ", widths[i]-columns(c)+gap))
 	}
 	fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
 }
@@ -355,18 +355,10 @@ func (t *table) cut(width int) {
 	}
 }
 
-func shorten(s string, room int) string {
-	r := []rune(s)
-	if len(r) <= room {
-		return s
-	}
-	return string(r[:room-1]) + "…"
-}
-
 func (t *table) writeBlocks(w io.Writer, width int) {
 	label := 0
 	for i := range t.columns {
-		label = max(label, utf8.RuneCountInString(t.columns[i].head))
+		label = max(label, columns(t.columns[i].head))
 	}
 	for row := range t.rows {
 		if row > 0 {

@@ -72,3 +72,13 @@ func TestNothingThatComesFromOthersReachesTheTerminalAsACommand(t *testing.T) {
 		t.Errorf("%q", out.String())
 	}
 }
+
+func TestWideCharactersTakeTwoColumns(t *testing.T) {
+	var out strings.Builder
+	table := tableOf([]ops.Logger{{Name: strings.Repeat("注文", 20), Level: "INFO"}, {Name: "cafe\u0301", Level: "WARN"}}, false)
+	table.write(&out, 61)
+	want := "LOGGER" + strings.Repeat(" ", 49) + "LEVEL\n" + strings.Repeat("注文", 13) + "…  INFO\ncafe\u0301" + strings.Repeat(" ", 51) + "WARN\n"
+	if out.String() != want {
+		t.Errorf("\n%swant:\n%s", &out, want)
+	}
+}
