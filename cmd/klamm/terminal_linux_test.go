@@ -20,12 +20,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"golang.org/x/sys/unix"
 
 	"klamm/internal/config"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/loglevel"
 	"klamm/internal/node"
+	"klamm/internal/record"
 	"klamm/internal/testsize"
 	"klamm/internal/wait"
 )
@@ -37,7 +39,8 @@ func TestTheTourFitsEveryTerminal(t *testing.T) {
 		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {
 			t.Parallel()
 			cluster, dir := devClusterWithDir(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
-				"topic.deletion.offline.replicas": "wait", "log.trash.retention.ms": "86400000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"})
+				"topic.deletion.offline.replicas": "wait", "log.trash.retention.ms": "86400000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+				"transaction.partition.verification.enable": "false", "group.initial.rebalance.delay.ms": "0"})
 			var stop func()
 			testscript.Run(t, testscript.Params{
 				Files: []string{filepath.Join("testdata", "tour.txtar")},
@@ -48,7 +51,9 @@ func TestTheTourFitsEveryTerminal(t *testing.T) {
 				},
 				Condition: func(name string) (bool, error) { return name == "terminal" && columns > 0, nil },
 				Cmds: map[string]func(*testscript.TestScript, bool, []string){
-					"exits": func(ts *testscript.TestScript, _ bool, args []string) { exits(ts, columns, args) },
+					"exits":  func(ts *testscript.TestScript, _ bool, args []string) { exits(ts, columns, args) },
+					"member": func(ts *testscript.TestScript, _ bool, args []string) { joinGroup(ts, cluster, args[0], args[1]) },
+					"hang":   func(ts *testscript.TestScript, _ bool, args []string) { hangTransaction(ts, cluster, args[0]) },
 					"broker5": func(ts *testscript.TestScript, _ bool, args []string) {
 						if args[0] == "start" {
 							stop = joinBroker5(ts, dir)
@@ -95,6 +100,56 @@ func awaitBrokers(ts *testscript.TestScript, cluster node.DevCluster, n int) {
 	}
 }
 
+// joinGroup gives a group a member until the script ends.
+func joinGroup(ts *testscript.TestScript, cluster node.DevCluster, group, topic string) {
+	ctx, joined := context.WithTimeout(context.Background(), time.Minute)
+	defer joined()
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { joined() }))
+	ts.Check(err)
+	ts.Defer(client.Close)
+	<-ctx.Done()
+}
+
+// hangTransaction writes an old record of a transaction that no coordinator knows, as producer 4021.
+func hangTransaction(ts *testscript.TestScript, cluster node.DevCluster, topic string) {
+	lost := record.NewBuilder(record.BuilderOptions{Idempotent: true, Transactional: true, ProducerID: 4021})
+	lost.Append(time.Now().Add(-time.Hour).UnixMilli(), nil, []byte("lost"))
+	batch, err := lost.Build()
+	ts.Check(err)
+	req := kmsg.NewPtrProduceRequest()
+	req.TransactionID, req.Acks, req.TimeoutMillis = kmsg.StringPtr("lost"), -1, 10_000
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...), kgo.MaxVersions(kversion.V3_0_0())) // later versions need the topic's id
+	ts.Check(err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	for ; ; wait.Sleep(ctx, 10*time.Millisecond) {
+		for _, broker := range client.SeedBrokers() { // only the leader accepts it
+			resp, err := req.RequestWith(ctx, broker)
+			ts.Check(err)
+			if resp.Topics[0].Partitions[0].ErrorCode == 0 {
+				return
+			}
+		}
+	}
+}
+
+// output collects the output of a command. With --watch, it sends Ctrl-C after the first result.
+type output struct {
+	cmd  *exec.Cmd
+	text []byte
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	if len(o.text) == 0 && slices.Contains(o.cmd.Args, "--watch") {
+		_ = o.cmd.Process.Signal(os.Interrupt) // the caller checks the exit code
+	}
+	o.text = append(o.text, p...)
+	return len(p), nil
+}
+
 var colours = regexp.MustCompile("\x1b\\[[0-9]+m")
 
 // exits is the script command "exits CODE [answer=TEXT] klamm ARGS...". In a pipe, the answer becomes --yes. The script
@@ -111,7 +166,10 @@ func exits(ts *testscript.TestScript, columns int, args []string) {
 		if answers {
 			cmd.Args = append(cmd.Args, "--yes")
 		}
-		out, _ = cmd.CombinedOutput() // the exit code is checked below
+		both := &output{cmd: cmd}
+		cmd.Stdout, cmd.Stderr = both, both
+		_ = cmd.Run() // the exit code is checked below
+		out = both.text
 	}
 	if code := strconv.Itoa(cmd.ProcessState.ExitCode()); code != args[0] {
 		ts.Fatalf("exit code %s:\n%s", code, out)
@@ -154,7 +212,8 @@ func onTerminal(ts *testscript.TestScript, cmd *exec.Cmd, columns int, typed str
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	ts.Check(cmd.Start())
 	ts.Check(tty.Close())
-	out, _ := io.ReadAll(screen) // ends with EIO when the process has ended
-	_ = cmd.Wait()               // the caller checks the exit code
-	return out
+	out := &output{cmd: cmd}
+	_, _ = io.Copy(out, screen) // ends with EIO when the process has ended
+	_ = cmd.Wait()              // the caller checks the exit code
+	return out.text
 }

@@ -78,8 +78,11 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 			}
 			var data any
 			code, out, errs := run(0, func(v any) { data = v }, append(args, "-o", "json")...)
-			if code != 0 || data == nil {
-				return // it writes records or a plan, which have a form of their own
+			if code != 0 {
+				t.Fatalf("as JSON: exit code %d\n%s%s", code, out, errs)
+			}
+			if data == nil {
+				return // it writes records, which have a form of their own
 			}
 			if err := readBack(data, out+errs); err != nil {
 				t.Error(err)
