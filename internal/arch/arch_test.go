@@ -58,7 +58,7 @@ var allowedImports = map[string][]string{
 	"schemas":           {},
 	"console":           {"connlimit", "klammapi", "ops", "schemas"},
 	"cli":               {"clientprops", "config", "klammapi", "ops", "schemas"},
-	"kafkatool":         {"clientprops", "cluster", "config", "record"},
+	"kafkatool":         {"clientprops", "cluster", "config", "ops", "record"},
 	"doctor":            {"cluster", "coord", "loglevel"},
 	"migrate":           {"cluster", "coord"},
 	"replica":           {"budget", "cluster", "record", "wire", "metadata", "commitlog", "config", "quota"},

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/ops"
 )
 
 var reassignTool = tool{name: "kafka-reassign-partitions.sh", does: "move partitions between brokers", run: reassign, options: []option{
@@ -127,7 +129,7 @@ func executePlan(c *call) error {
 	if err != nil {
 		return err
 	}
-	moving, err := c.adm.ListPartitionReassignments(c, nil)
+	moving, err := ops.ListMoves(c, c.conn)
 	if err != nil {
 		return err
 	}
@@ -255,7 +257,7 @@ func (c *call) planUnderWay() (plan, kadm.ListPartitionReassignmentsResponses, e
 	if err != nil {
 		return p, nil, err
 	}
-	moving, err := c.adm.ListPartitionReassignments(c, nil)
+	moving, err := ops.ListMoves(c, c.conn)
 	return p, moving, err
 }
 
@@ -298,7 +300,7 @@ func ids(brokers []int32) string {
 }
 
 func listMoves(c *call) error {
-	moving, err := c.adm.ListPartitionReassignments(c, nil)
+	moving, err := ops.ListMoves(c, c.conn)
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,7 @@ func (s *stores) move(topic string, to ...int32) {
 		s.t.Fatal(err)
 	}
 	s.await("the move of "+topic, func(ctx context.Context) bool {
-		left, err := adm.ListPartitionReassignments(ctx, nil)
+		left, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{topic: {0: {}}})
 		return err == nil && len(left) == 0
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Plan is a reassignment in the JSON form of Kafka's kafka-reassign-partitions.sh.
@@ -276,9 +278,32 @@ type Reassignment struct {
 	Left      Bytes   `json:"left" col:"LEFT"`            // of Bytes
 }
 
+// ListMoves asks the controller for all running reassignments. kadm only asks for named partitions: without any, it
+// returns an empty list.
+func ListMoves(ctx context.Context, conn kmsg.Requestor) (kadm.ListPartitionReassignmentsResponses, error) {
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+	moves := kadm.ListPartitionReassignmentsResponses{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if moves[t.Topic] == nil {
+				moves[t.Topic] = map[int32]kadm.ListPartitionReassignmentsResponse{}
+			}
+			moves[t.Topic][p.Partition] = kadm.ListPartitionReassignmentsResponse{Topic: t.Topic, Partition: p.Partition,
+				Replicas: p.Replicas, AddingReplicas: p.AddingReplicas, RemovingReplicas: p.RemovingReplicas}
+		}
+	}
+	return moves, nil
+}
+
 // Reassignments returns the running reassignments.
 func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
-	resp, err := c.adm.ListPartitionReassignments(ctx, nil)
+	resp, err := ListMoves(ctx, c.conn)
 	if err != nil {
 		return nil, c.failed("list reassignments", err)
 	}
@@ -295,7 +320,9 @@ func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
 	if err != nil {
 		return nil, c.failed("ask for partitions", err)
 	}
-	dirs, _ := c.adm.DescribeAllLogDirs(ctx, details.TopicsSet()) // without the permission there is no progress to show
+	brief, cancel := c.soon(ctx)
+	defer cancel()
+	dirs, _ := c.adm.DescribeAllLogDirs(brief, details.TopicsSet()) // without the permission there is no progress to show
 	for i := range out {
 		out[i].InSync = details[out[i].Topic].Partitions[out[i].Partition].ISR
 		out[i].Bytes, out[i].Left = toCopy(&out[i], dirs)

@@ -61,7 +61,7 @@ func (c *Client) ThrottlePlan(ctx context.Context, plan *Plan, rate int64) error
 
 // ThrottleMoves limits the copying of the running moves to a rate in bytes a second, for each broker.
 func (c *Client) ThrottleMoves(ctx context.Context, rate int64) error {
-	moving, err := c.adm.ListPartitionReassignments(ctx, nil)
+	moving, err := ListMoves(ctx, c.conn)
 	if err != nil {
 		return c.failed("list reassignments", err)
 	}
@@ -84,7 +84,12 @@ func (c *Client) throttle(ctx context.Context, t throttled, rate int64) error {
 	if rate <= 0 {
 		return &Error{Kind: Usage, Text: "a throttle needs a rate above 0"}
 	}
-	if len(t.brokers) == 0 { // the plan copies nothing
+	live, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(t.brokers, func(id int32, _ bool) bool { return !slices.Contains(live.Brokers, id) }) // it cannot be asked
+	if len(t.brokers) == 0 {                                                                              // the plan copies nothing
 		return nil
 	}
 	text := strconv.FormatInt(rate, 10)
@@ -149,7 +154,7 @@ func (c *Client) LeftThrottle(ctx context.Context, brokers []Broker) Bytes {
 	if rate == 0 {
 		return 0
 	}
-	if moving, err := c.adm.ListPartitionReassignments(ctx, nil); err != nil || len(moving) > 0 {
+	if moving, err := ListMoves(ctx, c.conn); err != nil || len(moving) > 0 {
 		return 0
 	}
 	return rate
