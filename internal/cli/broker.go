@@ -117,10 +117,16 @@ func forgetBroker(in *input) (*result, error) {
 	}
 	r := &result{data: f, rows: []struct{}{}}
 	if n := len(f.Plan.Partitions); n > 0 {
-		r.head = append(r.head, fmt.Sprintf("%s move from broker %d to other brokers, %s to copy.", ops.Plural(n, "partition"), id, f.Bytes))
+		r.head = append(r.head, fmt.Sprintf("%s will move from broker %d to other brokers, %s to copy.", ops.Plural(n, "partition"), id, f.Bytes))
 	}
 	if n := len(f.Leftovers); n > 0 {
 		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, ops.Plural(n, "topic")))
+	}
+	for _, topic := range f.Deletions {
+		r.head = append(r.head, fmt.Sprintf("The deletion of %s no longer waits for broker %d.", topic, id))
+	}
+	if len(r.head) == 0 {
+		r.head = append(r.head, fmt.Sprintf("All copies are already moving away from broker %d. Progress: klamm reassign status", id))
 	}
 	if n := len(f.Lost); n > 0 {
 		r.head = append(r.head, fmt.Sprintf("Only this broker has all records of %s: %s. They have no leader until another copy is elected (klamm partition elect --unclean), or permanently if there is none.",

@@ -104,7 +104,7 @@ func (in *input) deletions(all []ops.Deletion, left []ops.Leftover) *result {
 		r.tail = append([]string{""}, in.lines(progress)...)
 	}
 	for _, l := range left {
-		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, which was deleted %s ago.",
+		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, deleted or moved away %s ago.",
 			l.Broker, ops.Plural(len(l.Partitions), "replica"), clean(l.Topic), in.age(l.Since)))
 	}
 	return r

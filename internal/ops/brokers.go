@@ -155,6 +155,7 @@ type BrokerRemoval struct {
 	Bytes     Bytes      `json:"bytes"`     // to copy
 	Lost      []string   `json:"lost"`      // partitions of which only this broker has all records
 	Leftovers []Leftover `json:"leftovers"` // replicas that the broker would have to remove if it returned
+	Deletions []string   `json:"deletions"` // topics whose deletion waits for the broker
 }
 
 // PlanBrokerRemoval returns the effects of removing a broker. It returns an error if the broker is running.
@@ -163,7 +164,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if err != nil {
 		return nil, err
 	}
-	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}}
+	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}, Deletions: []string{}}
 	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
 	if at >= 0 && !all[at].Away() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it first: klamm reassign plan --without %d", id)}
@@ -173,8 +174,17 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 		return nil, err
 	}
 	f.Leftovers = append(f.Leftovers, slices.DeleteFunc(left, func(l Leftover) bool { return l.Broker != id })...)
+	deletions, err := c.Deletions(ctx)
+	if err != nil && !isNotKlamm(err) {
+		return nil, err
+	}
+	for _, d := range deletions {
+		if d.EndedAt == nil && slices.Contains(d.Absent(), id) {
+			f.Deletions = append(f.Deletions, d.Topic)
+		}
+	}
 	if at < 0 {
-		if len(f.Leftovers) == 0 {
+		if len(f.Leftovers)+len(f.Deletions) == 0 {
 			return nil, noBroker(id, all)
 		}
 		return f, nil
@@ -198,15 +208,23 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	return f, nil
 }
 
-// Forget starts the moves of a broker's removal, and deletes the list of the broker's leftovers.
+// Forget starts the moves of a broker's removal, deletes the list of the broker's leftovers, and ends the deletions
+// that wait for it.
 func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
 	if len(f.Plan.Partitions) > 0 {
 		if _, err := c.StartPlan(ctx, f.Plan); err != nil {
 			return err
 		}
 	}
-	if len(f.Leftovers) == 0 {
-		return nil
+	if len(f.Leftovers) > 0 {
+		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
+			return err
+		}
 	}
-	return c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil)
+	for _, topic := range f.Deletions {
+		if err := c.FinishDeletion(ctx, topic, f.Broker); err != nil {
+			return err
+		}
+	}
+	return nil
 }

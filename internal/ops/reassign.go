@@ -63,7 +63,7 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 		}
 	}
 	slices.Sort(p.live)
-	all := m.Topics.Sorted()
+	all := c.afterMoves(ctx, m.Topics).Sorted()
 	most := 0
 	for _, topic := range all {
 		if topic.Err != nil {
@@ -100,6 +100,28 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 		}
 	}
 	return plan, nil
+}
+
+// afterMoves returns topics with the replicas that they have after the running moves. During a move, brokers report the
+// old and the new replicas together, and a plan would keep that number of copies.
+func (c *Client) afterMoves(ctx context.Context, topics kadm.TopicDetails) kadm.TopicDetails {
+	moving, _ := ListMoves(ctx, c.conn) // old brokers cannot list moves, and neither can all users
+	after := maps.Clone(topics)
+	for name, moves := range moving {
+		t, ok := after[name]
+		if !ok {
+			continue
+		}
+		t.Partitions = maps.Clone(t.Partitions)
+		for n, m := range moves {
+			if p, ok := t.Partitions[n]; ok {
+				p.Replicas = without(m.Replicas, m.RemovingReplicas)
+				t.Partitions[n] = p
+			}
+		}
+		after[name] = t
+	}
+	return after
 }
 
 // planner spreads copies. load is the number of copies of each broker, leads the number of preferred leaderships.
