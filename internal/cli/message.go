@@ -75,7 +75,8 @@ func produce(in *input) (*result, error) {
 		}
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	p, err := in.client.Producer(in, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()))
+	p, err := in.client.Producer(in, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
+		kgo.RecordDeliveryTimeout(max(in.timeout, time.Second))) // the client accepts no shorter one
 	if err != nil {
 		return nil, err
 	}
@@ -195,6 +196,8 @@ func consume(in *input) (*result, error) {
 		read.Since = when
 	}
 	read.New = read.Follow && read.Last == 0 && read.Since.IsZero() && read.Offset < 0
+	skipped := 0
+	read.Skipped = func(int32) { skipped++ }
 	keep, err := filter(in.str("filter"))
 	if err != nil {
 		return nil, err
@@ -225,6 +228,10 @@ func consume(in *input) (*result, error) {
 	})
 	if flushErr := out.Flush(); err == nil {
 		err = cmp.Or(flushErr, decoder.err())
+	}
+	if err == nil && skipped > 0 {
+		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("could not read %s of %s: no leader answers", ops.Plural(skipped, "partition"), read.Topic),
+			Next: "See the leaders: klamm partition list " + read.Topic}
 	}
 	if err == nil && in.Terminal && shown == 0 {
 		if looked > 0 {

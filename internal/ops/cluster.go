@@ -170,7 +170,7 @@ func (c *Client) ToElect(ctx context.Context, topic string, unclean bool) ([]Par
 		if unclean {
 			return p.Leader >= 0
 		}
-		return len(p.Copies) == 0 || p.Leader == p.Copies[0] || !slices.Contains(p.InSync, p.Copies[0])
+		return len(p.Copies) == 0 || p.Leader < 0 || p.Leader == p.Copies[0] || !slices.Contains(p.InSync, p.Copies[0])
 	}), err
 }
 

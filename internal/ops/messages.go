@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -41,7 +42,9 @@ func (c *Client) Producer(ctx context.Context, topic string, partition int32, op
 // unanswered.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
-		if err != nil {
+		if errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, kerr.LeaderNotAvailable) { // at the timeout, the client reports its last error
+			err = &Error{Kind: TimedOut, Text: "no broker accepted a record for topic " + p.topic + " in time", Next: "See the leaders: klamm partition list " + p.topic, Cause: err}
+		} else if err != nil {
 			err = refused("write to", "topic "+p.topic, err, "")
 		}
 		done(r, err)
@@ -66,6 +69,8 @@ type Read struct {
 	Follow    bool      // continue at the end
 	New       bool      // with Follow: only new records
 	Committed bool      // only records of committed transactions
+	// Skipped is called for each partition that is left out, because no leader has reported its offsets. It may be nil.
+	Skipped func(partition int32)
 }
 
 // silence is how long Consume waits for records that should exist.
@@ -161,9 +166,15 @@ func (c *Client) span(ctx context.Context, r Read) (from, until map[int32]int64,
 		if r.Partition >= 0 && p != r.Partition {
 			continue
 		}
-		start, _ := starts.Lookup(r.Topic, p)
-		end, _ := ends.Lookup(r.Topic, p)
-		then, _ := after.Lookup(r.Topic, p)
+		start, hasStart := starts.Lookup(r.Topic, p)
+		end, hasEnd := ends.Lookup(r.Topic, p)
+		then, hasThen := after.Lookup(r.Topic, p)
+		if known := hasStart && hasEnd && (hasThen || r.Since.IsZero()); !known && !r.Follow {
+			if r.Skipped != nil {
+				r.Skipped(p)
+			}
+			continue
+		}
 		if err := cmp.Or(start.Err, end.Err, then.Err); err != nil {
 			return nil, nil, refused("read", fmt.Sprintf("partition %d of %s", p, r.Topic), err, "")
 		}
