@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,6 +56,12 @@ func TestTheTourFitsEveryTerminal(t *testing.T) {
 					"exits":  func(ts *testscript.TestScript, _ bool, args []string) { exits(ts, columns, args) },
 					"member": func(ts *testscript.TestScript, _ bool, args []string) { joinGroup(ts, cluster, args[0], args[1]) },
 					"hang":   func(ts *testscript.TestScript, _ bool, args []string) { hangTransaction(ts, cluster, args[0]) },
+					"get": func(ts *testscript.TestScript, _ bool, args []string) {
+						resp, err := http.Get(cluster.Web + args[0])
+						ts.Check(err)
+						_, err = io.Copy(ts.Stdout(), resp.Body)
+						ts.Check(errors.Join(err, resp.Body.Close()))
+					},
 					"broker5": func(ts *testscript.TestScript, _ bool, args []string) {
 						if args[0] == "start" {
 							stop = joinBroker5(ts, dir)

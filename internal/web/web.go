@@ -123,6 +123,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /api/v1/deletions", limited(s.json(s.deletions)))
 	mux.HandleFunc("GET /api/v1/transactions/open", limited(s.json(s.openTransactions)))
 	mux.HandleFunc("GET /api/v1/leftovers", limited(s.json(s.leftovers)))
+	mux.HandleFunc("GET /api/v1/findings", limited(s.json(s.findings)))
 	mux.HandleFunc("GET /api/v1/trash", limited(s.json(s.trash)))
 	mux.HandleFunc("GET /api/v1/{$}", s.serveIndex)
 	if s.Console == nil {
@@ -181,6 +182,7 @@ func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
 <ul>
 <li><a href="/api/v1/broker">/api/v1/broker</a> this broker: listeners, log dirs, versions
 <li><a href="/api/v1/controller">/api/v1/controller</a> the controller: epoch, queue, last events
+<li><a href="/api/v1/findings">/api/v1/findings</a> problems, with their effects and the next steps
 <li><a href="/api/v1/topics">/api/v1/topics</a> topics and their partitions
 <li><a href="/api/v1/deletions">/api/v1/deletions</a> running and waiting deletions, with reasons
 <li><a href="/api/v1/leftovers">/api/v1/leftovers</a> replicas that absent brokers must remove when they return
