@@ -410,6 +410,7 @@ func (in *input) execute(c command) error {
 		}
 		defer client.Close()
 		in.client = client
+		defer in.noteSilence().Stop()
 	}
 	last := ""
 	for {

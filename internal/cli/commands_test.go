@@ -3,6 +3,8 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
+	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -103,5 +105,29 @@ func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
 	env.Stdout = fullDisk{}
 	if code := Main(t.Context(), []string{"context", "list", "-o", "json"}, env, "test"); code != 1 || !strings.Contains(errs.String(), "no space") {
 		t.Errorf("exit code %d: %s", code, &errs)
+	}
+}
+
+// firstText ends a context with the first text that is written as its cause.
+type firstText context.CancelCauseFunc
+
+func (f firstText) Write(p []byte) (int, error) {
+	f(errors.New(string(p)))
+	return len(p), nil
+}
+
+func TestASilentAddressIsNamedWhileTheCommandWaits(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, end := context.WithCancelCause(t.Context())
+	context.AfterFunc(ctx, func() { _ = silent.Close() })
+	env := testEnv(new(bytes.Buffer), nil)
+	env.Stderr = firstText(end)
+	Main(ctx, []string{"topic", "list", "-b", silent.Addr().String()}, env, "test")
+	if text := context.Cause(ctx).Error(); !strings.Contains(text, "accepts connections, but has not answered") {
+		t.Errorf("the first text: %s", text)
 	}
 }

@@ -19,12 +19,14 @@ type firstAnswer struct {
 	addr     string
 	close    atomic.Value // func(): closes the client
 	asked    sync.Once
+	waiting  atomic.Bool // a request was sent
 	answered atomic.Bool
 	wrong    atomic.Bool // the address is an HTTP server, and the client is closed
 }
 
 // OnBrokerWrite implements kgo.HookBrokerWrite. The first request starts the wait.
 func (f *firstAnswer) OnBrokerWrite(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
+	f.waiting.Store(true)
 	f.asked.Do(func() { time.AfterFunc(answerWait, f.judge) })
 }
 
@@ -34,6 +36,9 @@ func (f *firstAnswer) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, _ int, _, _ ti
 		f.answered.Store(true)
 	}
 }
+
+// Unanswered reports whether the client has sent a request, and has not got any answer yet.
+func (c *Client) Unanswered() bool { return c.first.waiting.Load() && !c.first.answered.Load() }
 
 func (f *firstAnswer) judge() {
 	if f.answered.Load() || !isHTTP(f.addr) {
