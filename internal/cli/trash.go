@@ -35,7 +35,7 @@ func listDeleted(in *input) (*result, error) {
 		return r, nil
 	}
 	r.head = []string{"No deleted topic can be restored."}
-	if in.client.TrashRetention(in) == 0 {
+	if rules := in.client.TrashRules(in); rules.Known && rules.Retention == 0 {
 		r.tail = []string{"Deletions are final here. To keep topics that are deleted later: klamm config set brokers log.trash.retention.ms=7d"}
 	}
 	return r, nil

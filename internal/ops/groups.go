@@ -223,6 +223,9 @@ func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroup
 		}
 		lags, err = c.adm.Lag(ctx, name)
 	}
+	if deniedKind(err) != "" && len(lags) == 0 {
+		return kadm.DescribedGroupLag{}, refused("look up", "group "+name, err, "")
+	}
 	if err != nil && len(lags) == 0 {
 		return kadm.DescribedGroupLag{}, c.failed("look up the group", err)
 	}

@@ -23,7 +23,7 @@ var neededOperations = []struct{ action, named, cluster string }{
 	{"change", "alter-configs", "alter-configs"},
 	{"create", "create", "create"},
 	{"delete", "delete", "alter"},
-	{"write to", "write", "idempotent-write"},
+	{"write to", "write", ""},
 	{"abort", "write", ""},
 	{"write the marker", "", "alter"},
 	{"end the transaction", "", "alter"},
@@ -51,6 +51,9 @@ func deniedKind(err error) string {
 // missingPermission names the permission for an action on a thing, and the command that grants it. kind is the kind of
 // resource for which the broker has refused.
 func missingPermission(action, thing, kind string) (reason, next string) {
+	if action == "write to" {
+		kind = "topic" // a producer that may not write any topic gets no id, which is a refusal for the cluster
+	}
 	operation := "describe"
 	for _, n := range neededOperations {
 		if strings.HasPrefix(action, n.action) {

@@ -72,6 +72,9 @@ func (c *Client) BrokerSettings(ctx context.Context, broker int32) ([]Setting, e
 }
 
 func (c *Client) settings(resp kadm.ResourceConfigs, err error, name, thing string) ([]Setting, error) {
+	if deniedKind(err) != "" {
+		return nil, refused("read the settings of", thing, err, "")
+	}
 	if err != nil {
 		return nil, c.failed("read the settings of "+thing, err)
 	}
