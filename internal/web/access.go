@@ -124,7 +124,7 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 					return !s.access.mayDescribe(r, acl.Topic, l.GetValue())
 				case "consumergroup":
 					return !s.access.mayDescribe(r, acl.Group, l.GetValue())
-				case "user", "clientId":
+				case "user", "clientId", "client_id":
 					return !seesQuotas
 				}
 				return false
