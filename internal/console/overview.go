@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"klamm/internal/klammapi"
@@ -31,15 +30,6 @@ type topicRow struct {
 	ops.Topic
 	Written []float64 // bytes a second, by minute
 	Read    float64
-}
-
-// together runs several functions at the same time.
-func together(all ...func()) {
-	var w sync.WaitGroup
-	for _, f := range all {
-		w.Go(f)
-	}
-	w.Wait()
 }
 
 const (

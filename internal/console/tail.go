@@ -74,24 +74,30 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
 	defer cancel()
 	hidden := s.hiddenFields(ctx, se, r.PathValue("topic"))
-	ended := make(chan error, 1)
-	go func() {
-		ended <- se.client.Consume(ctx, ops.Read{Topic: r.PathValue("topic"), Partition: -1, Offset: -1, Follow: true, New: true}, func(rec *ops.Record) bool {
+	var failure error
+	ended := background(func() {
+		failure = se.client.Consume(ctx, ops.Read{Topic: r.PathValue("topic"), Partition: -1, Offset: -1, Follow: true, New: true}, func(rec *ops.Record) bool {
 			if shown := s.decode(ctx, rec, hidden, t.as); keep(&shown.Record) {
 				t.add(shown)
 			}
 			return true
 		})
+	})
+	defer func() {
+		if cancel(); ended != nil {
+			<-ended
+		}
 	}()
-	defer func() { cancel(); <-ended }()
 	events := newEvents(w, r)
 	tick := time.NewTicker(tailEvery)
 	defer tick.Stop()
 	for {
 		select {
-		case err := <-ended:
-			ended <- nil // for the deferred receive
-			_ = events.send("share", capital(fmt.Sprintf("%v", err)))
+		case fault := <-ended:
+			if ended = nil; fault != nil {
+				panic(fault)
+			}
+			_ = events.send("share", capital(fmt.Sprintf("%v", failure)))
 			return
 		case <-s.sessions.done:
 			return
