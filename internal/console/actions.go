@@ -203,7 +203,11 @@ func restoreTopic(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	t, err := r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID, As: strings.TrimSpace(form.Get("as")), Swap: form.Get("swap") != ""}, false)
+	restore := ops.Restore{Topic: d.TopicID, Swap: form.Get("swap") != ""}
+	if !restore.Swap { // the browser sends the field with both buttons
+		restore.As = strings.TrimSpace(form.Get("as"))
+	}
+	t, err := r.client.RestoreTopic(r, restore, false)
 	if err != nil {
 		return "", "", err
 	}

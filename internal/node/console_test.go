@@ -155,6 +155,11 @@ func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
 		{"/topics/orders/delete", url.Values{"name": {"order"}}, "Not done: the typed name is different"},
 		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Deleted orders."},
 		{"/trash/orders/restore", url.Values{}, "Restored orders with 3 partitions."},
+		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Deleted orders."},
+		{"/topics", url.Values{"name": {"orders"}, "partitions": {"1"}}, "Created orders with 1 partition."},
+		// The form of the button also has the field for another name.
+		{"/trash/orders/restore", url.Values{"as": {"orders-restored"}, "swap": {"1"}}, "Restored orders with 3 partitions."},
+		{"/trash/orders/purge", url.Values{"name": {"orders"}}, "Removed orders permanently."},
 		{"/topics/orders/protect", url.Values{}, "orders is protected"},
 		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Not done: topic orders is protected"},
 		{"/topics/orders/unprotect", url.Values{}, "Then it is protected again."},
