@@ -105,6 +105,9 @@ func TestADeletedTopicIsSwappedWithTheOneThatTookItsName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "t-restored"}, false); err != nil { // as klamm suggests it
+		t.Fatal(err)
+	}
 	first, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", Swap: true}, false)
 	if err != nil {
 		t.Fatal(err)

@@ -164,7 +164,7 @@ func (c *Client) swap(ctx context.Context, name, id string, dry bool) (*Topic, e
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
 			Next: r.Text("it") + " Restore the deleted one with another name by --as."}
 	}
-	free := name[:min(len(name), 200)] + "-restored"
+	free := name[:min(len(name), 200)] + "-" + id
 	if t, err := c.restore(ctx, free, id, true); err != nil || dry {
 		if t != nil {
 			t.Name = name
