@@ -121,6 +121,8 @@ type Broker struct {
 	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer in time
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes `json:"throttle,omitempty"`
+
+	fullest float64 // see BrokerStatus.Fullest
 }
 
 // PartitionState is a partition with its leader and copies.

@@ -128,6 +128,8 @@ type BrokerStatus struct {
 	FailedDirs []string  `json:"failedDirs,omitempty"`
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes `json:"throttle,omitempty"`
+	// Fullest is the used share of the fullest disk, in percent.
+	Fullest float64 `json:"fullest,omitempty"`
 }
 
 // UnknownStatus returns a BrokerStatus without any information.
@@ -138,8 +140,21 @@ func (s *BrokerStatus) AddDir(bytes, free, total Bytes) {
 	s.Bytes = max(s.Bytes, 0) + bytes
 	if free >= 0 {
 		s.Free, s.Total = max(s.Free, 0)+free, max(s.Total, 0)+total
+		s.Fullest = max(s.Fullest, usedPercent(free, total))
 	}
 }
+
+// usedPercent returns the used share of a disk, or 0 if its size is unknown.
+func usedPercent(free, total Bytes) float64 {
+	if total <= 0 {
+		return 0
+	}
+	return 100 * (1 - float64(free)/float64(total))
+}
+
+// fullestDisk returns the used share of the broker's fullest disk in percent, or 0 if it is unknown. Older brokers only
+// report the sum of their disks.
+func (b Broker) fullestDisk() float64 { return max(b.fullest, usedPercent(b.Free, b.Total)) }
 
 // status asks a broker for its status. Those of Apache Kafka send a list of all their logs.
 func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error) {
@@ -213,5 +228,5 @@ func (b *Broker) set(s BrokerStatus, err error) {
 	b.Silent = errors.Is(err, context.DeadlineExceeded)
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
 	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
-	b.Dirs = strings.Join(s.FailedDirs, ", ")
+	b.Dirs, b.fullest = strings.Join(s.FailedDirs, ", "), s.Fullest
 }

@@ -214,14 +214,14 @@ func (s State) trashFindings() []Finding {
 		if b.Total <= 0 || s.Rules.Percent == 0 {
 			continue
 		}
-		used := 100 * (1 - float64(b.Free)/float64(b.Total))
+		used := b.fullestDisk()
 		here := slices.DeleteFunc(slices.Clone(s.Trash), func(d DeletedTopic) bool { return d.On[b.ID] <= 0 })
 		if used < s.Rules.Percent-trashAhead || len(here) == 0 {
 			continue
 		}
 		first := slices.MinFunc(here, func(a, b DeletedTopic) int { return a.DeletedAt.Compare(b.DeletedAt) })
 		out = append(out, Finding{Code: "trash-gives-way", Severity: SeverityWarning, Subject: fmt.Sprintf("broker %d", b.ID),
-			What:  fmt.Sprintf("The disks of broker %d are %.0f %% full: deleted topics are removed from %.0f %% on.", b.ID, used, s.Rules.Percent),
+			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full: deleted topics are removed from %.0f %% on.", b.ID, used, s.Rules.Percent),
 			Means: fmt.Sprintf("%s is removed first, and cannot be restored after that. Other topics are not affected.", first.Topic),
 			Ends:  "It ends when the disks have more free space.", Next: "klamm trash list"})
 	}

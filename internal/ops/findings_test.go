@@ -36,7 +36,7 @@ func TestFindingsSayWhatNeedsAPerson(t *testing.T) {
 			want: []string{"Group g is 3 min behind, and falling further."}},
 		"the trash is about to give way": {brokers: []Broker{{ID: 1, Controller: true, Address: "b", Bytes: 10, Free: 18, Total: 100}},
 			trash: []DeletedTopic{{Topic: "new", DeletedAt: time.Unix(9, 0), On: map[int32]Bytes{1: 5}}, {Topic: "old", DeletedAt: time.Unix(5, 0), On: map[int32]Bytes{1: 5}}},
-			want:  []string{"The disks of broker 1 are 82 % full: deleted topics are removed from 85 % on."}},
+			want:  []string{"A disk of broker 1 is 82 % full: deleted topics are removed from 85 % on."}},
 		"a throttle without moves": {brokers: []Broker{up(1)}, throttle: 20e6, want: []string{"A throttle of 20 MB/s is left from moves that have ended."}},
 		"settings in doubt": {brokers: []Broker{up(1)}, held: HeldTopics{Unknown: []string{"a"}, Earlier: []string{"b", "c"}},
 			want: []string{"The settings of 1 topic cannot be read.", "The coordination store has an earlier retention of 2 topics than before."}},
@@ -58,5 +58,17 @@ func TestFindingsSayWhatNeedsAPerson(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A broker removes deleted topics from each disk that is too full, whatever space the others have.
+func TestOneFullDiskOfSeveralThreatensTheTrash(t *testing.T) {
+	status, b := UnknownStatus(), Broker{ID: 1}
+	status.AddDir(0, 18, 100)
+	status.AddDir(0, 100, 100)
+	b.set(status, nil)
+	s := State{Brokers: []Broker{b}, Trash: []DeletedTopic{{Topic: "old", On: map[int32]Bytes{1: 5}}}, Rules: TrashRules{Percent: 85}}
+	if got := s.trashFindings(); len(got) != 1 || !strings.Contains(got[0].What, "82 % full") {
+		t.Errorf("%+v, want a warning about the full disk", got)
 	}
 }
