@@ -42,7 +42,7 @@ func deleteTopics(in *input) (*result, error) {
 		return nil, err
 	}
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
-	if restorable.For > 0 && !slices.Contains(restorable.Final, gone[0]) {
+	if restorable.For > 0 && len(restorable.Full) == 0 && !slices.Contains(restorable.Final, gone[0]) {
 		r.tail = []string{fmt.Sprintf("Undo, for %s: klamm trash restore %s", ops.Duration(restorable.For), gone[0])}
 	}
 	if purge && err == nil {
@@ -75,7 +75,7 @@ func (in *input) topicsToDelete() (all []ops.Topic, err error) {
 
 func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) error {
 	outcome := restorable.Text(itOrThem(names(topics)))
-	if in.yes && !in.on("purge") && (len(restorable.Lost) > 0 || restorable.Why != "") { // nobody sees the question
+	if in.yes && !in.on("purge") && (restorable.AtRisk() || restorable.Why != "") { // nobody sees the question
 		in.note("%s", outcome)
 	}
 	if !in.yes && in.Interactive {

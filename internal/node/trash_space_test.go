@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,15 +61,43 @@ func awaitEmptyTrash(t *testing.T, store coord.Store) {
 	}
 }
 
-// Every disk is more than one percent full, but the memory that other tests use may be empty.
-func TestDeletedTopicsGiveWayOnAFullDisk(t *testing.T) {
+// dirOnDisk returns a directory on a disk. Every disk is more than one percent full, but the memory that other tests
+// use may be empty.
+func dirOnDisk(t *testing.T) string {
+	t.Helper()
 	dir, err := os.MkdirTemp("/var/tmp", "klamm-test-")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	_, store := deletedWithRecordsIn(t, dir, map[string]string{"log.trash.disk.percent": "1"})
+	return dir
+}
+
+func TestDeletedTopicsGiveWayOnAFullDisk(t *testing.T) {
+	_, store := deletedWithRecordsIn(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1"})
 	awaitEmptyTrash(t, store)
+}
+
+func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1", "web.access": "full"}))
+	adm := kadm.NewClient(r.client(t))
+	c, err := ops.Open(t.Context(), []string{r.addr})
+	if err := errors.Join(err, createWith(t, adm, "t", nil)); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	deleteTopicNamed(t, adm, "t") // it stays in the trash, because it has no files
+	if err := errors.Join(createWith(t, adm, "t", nil), r.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	const warning = "may be removed for good at once"
+	if _, page, _ := get(t, r.web+"/topics/t/delete"); !strings.Contains(page, warning) || !strings.Contains(page, "Type its name") {
+		t.Errorf("the preview does not warn: %s", mainPart(page))
+	}
+	if _, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", Swap: true}, false); err == nil || !strings.Contains(err.Error(), warning) {
+		t.Errorf("a swap that loses the present topic: %v", err)
+	}
 }
 
 func TestADeletedTopicIsPurgedByRequest(t *testing.T) {

@@ -24,7 +24,12 @@ type Restorable struct {
 	// Lost has the partitions, such as orders-3, that only have in-sync copies on brokers of Apache Kafka. These keep no
 	// data of deleted topics.
 	Lost []string
+	// Full has the brokers with a copy of the topics and a disk that is fuller than log.trash.disk.percent allows.
+	Full Brokers
 }
+
+// AtRisk reports whether records may be lost although the topics go to the trash.
+func (r Restorable) AtRisk() bool { return len(r.Lost) > 0 || len(r.Full) > 0 }
 
 // KlammBrokers is the controller's answer to the question which brokers run klamm.
 type KlammBrokers struct {
@@ -60,7 +65,44 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 			kept[t] = c.TrashRetention(ctx)
 		}
 	}
-	return restorable(kept, details, klamm.IDs)
+	r := restorable(kept, details, klamm.IDs)
+	if r.For > 0 {
+		r.Full = c.fullBrokers(ctx, details, slices.DeleteFunc(klamm.IDs, func(id int32) bool { return !slices.Contains(now.Brokers, id) }))
+	}
+	return r
+}
+
+// disksTimeout keeps a silent broker from delaying a deletion for long.
+const disksTimeout = 2 * time.Second
+
+// fullBrokers returns those of some brokers that have a copy of the topics, and remove deleted topics from a disk now.
+// It returns none if the user may not see the disks or the limit.
+func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids []int32) (full Brokers) {
+	ctx, cancel := context.WithTimeout(ctx, disksTimeout)
+	defer cancel()
+	limit := c.TrashRules(ctx).Percent
+	if limit == 0 {
+		return nil
+	}
+	hasCopy := map[int32]bool{}
+	details.EachPartition(func(p kadm.PartitionDetail) {
+		for _, id := range p.Replicas {
+			hasCopy[id] = true
+		}
+	})
+	var brokers []Broker
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		if hasCopy[id] {
+			brokers = append(brokers, Broker{ID: id})
+		}
+	}
+	c.addStatus(ctx, brokers)
+	for _, b := range brokers {
+		if b.fullestDisk() >= limit {
+			full = append(full, b.ID)
+		}
+	}
+	return full
 }
 
 // restorable returns the answer for topics with their retentions after a deletion.
@@ -99,6 +141,9 @@ func (r Restorable) Text(them string) string {
 	}
 	if len(r.Lost) > 0 {
 		text += fmt.Sprintf(". The records of %s are lost: no klamm broker is in sync there, and brokers of Apache Kafka keep no deleted topics", some(r.Lost))
+	}
+	if len(r.Full) > 0 {
+		text += fmt.Sprintf(". But the records may be removed for good at once: a disk is fuller than log.trash.disk.percent allows (broker %s)", r.Full)
 	}
 	return text + "."
 }

@@ -160,7 +160,7 @@ const swapTries = 5
 // swap deletes the topic with a name and restores another one under that name. First it checks that both can be
 // restored.
 func (c *Client) swap(ctx context.Context, name, id string, dry bool) (*Topic, error) {
-	if r := c.Restorable(ctx, []string{name}); r.For == 0 || len(r.Lost) > 0 {
+	if r := c.Restorable(ctx, []string{name}); r.For == 0 || r.AtRisk() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
 			Next: r.Text("it") + " Restore the deleted one with another name by --as."}
 	}
