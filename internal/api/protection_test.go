@@ -148,3 +148,18 @@ func TestSettingsOfAnEarlierTopicDoNotProtectTheNextOfItsName(t *testing.T) {
 		same(t, "NONE", b.deletes(6, "t"))
 	})
 }
+
+func TestTheEndOfAnEarlierProtectionDoesNotApplyToANewValue(t *testing.T) {
+	inBubble(t, map[string]string{"deletion.protection.topics": "vault"}, func(b *testBroker) {
+		until := fmt.Sprint(time.Now().Add(time.Minute).UnixMilli())
+		for _, topic := range []string{"t", "vault"} {
+			b.topic(topic, []cluster.BrokerID{0})
+			b.alter(1, changes(topicResource, topic, set(protection, "true"), set("deletion.protection.until", until)))
+		}
+		time.Sleep(time.Minute) // advances synctest's clock
+		b.alter(1, changes(topicResource, "t", set(protection, "true")))
+		wantProtected(t, b.deletes(6, "t"), protection)
+		b.alter(1, changes(topicResource, "vault", set(protection, "false")))
+		same(t, "NONE", b.deletes(6, "vault"))
+	})
+}

@@ -43,9 +43,7 @@ func (b *Broker) Protection(topic string, overrides map[string]string, now time.
 	if until, err := strconv.ParseInt(overrides[ProtectionSuspendedKey], 10, 64); err == nil && now.UnixMilli() < until {
 		return ""
 	}
-	ends, err := strconv.ParseInt(overrides[ProtectionEndsKey], 10, 64)
-	over := err == nil && ends > 0 && now.UnixMilli() >= ends
-	if text, set := overrides[DeletionProtectionKey]; set && !over {
+	if text, set := overrides[DeletionProtectionKey]; set && !protectionEnded(overrides, now) {
 		if v, err := parseValue(Boolean, text); err == "" && v == false {
 			return ""
 		}
@@ -55,6 +53,22 @@ func (b *Broker) Protection(topic string, overrides map[string]string, now time.
 		return ProtectedTopicsKey
 	}
 	return ""
+}
+
+func protectionEnded(overrides map[string]string, now time.Time) bool {
+	ends, err := strconv.ParseInt(overrides[ProtectionEndsKey], 10, 64)
+	return err == nil && ends > 0 && now.UnixMilli() >= ends
+}
+
+// DropPassedProtectionEnd removes the end of an earlier protection from a topic's new settings, if the changes name
+// deletion.protection without an end. The new value would otherwise have no effect.
+func DropPassedProtectionEnd(overrides map[string]string, changes []Change, now time.Time) {
+	names := func(key string) bool {
+		return slices.ContainsFunc(changes, func(c Change) bool { return c.Name == key })
+	}
+	if names(DeletionProtectionKey) && !names(ProtectionEndsKey) && protectionEnded(overrides, now) {
+		delete(overrides, ProtectionEndsKey)
+	}
 }
 
 // SplitTopic separates the settings that only klamm knows from Kafka's. Both are never nil.

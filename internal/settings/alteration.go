@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"klamm/internal/cluster"
 	"klamm/internal/config"
@@ -145,6 +146,9 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	}
 	switch {
 	case err == nil:
+		if isTopic {
+			config.DropPassedProtectionEnd(settings, a.Changes, time.Now())
+		}
 		return settings, cluster.APIError{}
 	case isTopic && err.Code == cluster.InvalidConfig && strings.HasPrefix(err.Message, "Invalid value "):
 		// Kafka: a ConfigException gets this prefix, other exceptions do not.
