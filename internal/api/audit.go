@@ -134,26 +134,35 @@ func topicsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeIte
 }
 
 func topicsDeleted(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
-	final := map[string]bool{} // topics that cannot be restored
+	undos, image := map[string]string{}, h.d.Cache.Image()
 	for _, t := range deleteTopicsAsked(r.Msg.(*kmsg.DeleteTopicsRequest)) {
+		name, _ := image.TopicName(t.TopicID)
 		if t.Topic != nil {
-			own, set := h.d.Config.TopicOverrides(*t.Topic)["trash.retention.ms"]
-			final[*t.Topic] = set && own == "0" || !set && h.d.Config.Broker().TrashRetention == 0
+			name = *t.Topic
 		}
+		undos[name] = h.undoOfDeletion(name, image.TopicID(name))
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, t := range answer.(*kmsg.DeleteTopicsResponse).Topics {
 			if t.Topic == nil {
 				continue // the client may not see the name
 			}
-			undo := ""
-			if !final[*t.Topic] {
-				undo = "klamm trash restore " + *t.Topic
-			}
-			out = append(out, changeItem{what: "delete topic " + *t.Topic, topic: *t.Topic, undo: undo, code: t.ErrorCode})
+			out = append(out, changeItem{what: "delete topic " + *t.Topic, topic: *t.Topic, undo: undos[*t.Topic], code: t.ErrorCode})
 		}
 		return out
 	}
+}
+
+// undoOfDeletion returns no command for a topic that is not kept. The command has the topic's id, because a name stands
+// for the last topic that was deleted under it.
+func (h *Handlers) undoOfDeletion(name string, id cluster.TopicID) string {
+	if own, set := h.d.Config.TopicOverrides(name)["trash.retention.ms"]; set && own == "0" || !set && h.d.Config.Broker().TrashRetention == 0 {
+		return ""
+	}
+	if text := id.String(); !id.IsZero() && text[0] != '-' { // old Kafka made ids that look like options
+		name = text
+	}
+	return "klamm trash restore " + name
 }
 
 func partitionsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {

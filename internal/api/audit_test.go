@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/cluster"
 	"klamm/internal/klammapi"
 	"klamm/internal/wire"
 )
@@ -50,8 +51,18 @@ func TestChangesAreRecordedWithTheirUndo(t *testing.T) {
 		for _, text := range whats(told) {
 			same(t, "set ssl.key.password=(hidden) of all brokers", text)
 		}
+		orders, _ := b.inStore("orders")
 		b.deletes(6, "orders")
-		same(t, []string{"delete topic orders | klamm trash restore orders"}, whats(told))
+		same(t, []string{"delete topic orders | klamm trash restore " + orders.ID.String()}, whats(told))
+	})
+}
+
+func TestAFinalDeletionByIDHasNoUndo(t *testing.T) {
+	inBubble(t, map[string]string{"log.trash.retention.ms": "0"}, func(b *testBroker) {
+		id := b.topic("orders", []cluster.BrokerID{0})
+		told := audited(b)
+		b.do(6, deleteByID(1000, id))
+		same(t, []string{"delete topic orders"}, whats(told))
 	})
 }
 
