@@ -253,6 +253,7 @@ func offsetsDeleted(_ *Handlers, r *wire.Request) func(wire.Response) []changeIt
 type configChange struct {
 	key   string
 	value *string // nil: removed
+	op    kmsg.IncrementalAlterConfigOp
 }
 
 func configsAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
@@ -270,7 +271,7 @@ func configsAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIt
 			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
 				c.Value = nil
 			}
-			changes = append(changes, configChange{c.Name, c.Value})
+			changes = append(changes, configChange{c.Name, c.Value, c.Op})
 		}
 		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(res.ResourceType, res.ResourceName, changes)
 	}
@@ -295,7 +296,7 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 		var changes []configChange
 		removed := maps.Clone(h.ownSettings(res.ResourceType, res.ResourceName)) // the request replaces all
 		for _, c := range res.Configs {
-			changes = append(changes, configChange{c.Name, c.Value})
+			changes = append(changes, configChange{key: c.Name, value: c.Value})
 			delete(removed, c.Name)
 		}
 		for _, key := range slices.Sorted(maps.Keys(removed)) {
@@ -368,7 +369,13 @@ func (h *Handlers) settingChanges(kind kmsg.ConfigResourceType, name string, cha
 	}
 	for _, c := range changes {
 		item := changeItem{what: fmt.Sprintf("remove %s of %s", c.key, thing), topic: topic, shows: klammapi.ShowsSettings}
-		if c.value != nil {
+		switch {
+		case c.value == nil:
+		case c.op == kmsg.IncrementalAlterConfigOpAppend:
+			item.what = fmt.Sprintf("add %s to %s of %s", shownValue(c.key, *c.value), c.key, thing)
+		case c.op == kmsg.IncrementalAlterConfigOpSubtract:
+			item.what = fmt.Sprintf("remove %s from %s of %s", shownValue(c.key, *c.value), c.key, thing)
+		default:
 			item.what = fmt.Sprintf("set %s=%s of %s", c.key, shownValue(c.key, *c.value), thing)
 		}
 		was, had := before[c.key]

@@ -122,3 +122,14 @@ func TestRepeatedEntriesAreAuditedOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestChangesOfListsAreRecordedAsSuch(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.topic("t", []cluster.BrokerID{0})
+		told := audited(b)
+		b.alter(1, changes(topicResource, "t", configOp{"cleanup.policy", kmsg.IncrementalAlterConfigOpAppend, ptr("compact")}))
+		b.alter(1, changes(topicResource, "t", configOp{"cleanup.policy", kmsg.IncrementalAlterConfigOpSubtract, ptr("delete")}))
+		same(t, "add compact to cleanup.policy of topic t", (*told)[0].What)
+		same(t, "remove delete from cleanup.policy of topic t", (*told)[1].What)
+	})
+}
