@@ -150,3 +150,13 @@ func TestADeletedTopicIsSwappedWithTheOneThatTookItsName(t *testing.T) {
 		t.Errorf("swapped back: %v, %v", back, err)
 	}
 }
+
+// The coordinators would take the records for their own state.
+func TestATopicIsNotRestoredAsAnInternalOne(t *testing.T) {
+	t.Parallel()
+	c, _ := deletedWithRecords(t, map[string]string{"log.trash.disk.percent": "100"})
+	_, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", As: "__transaction_state"}, false)
+	if err == nil || !strings.Contains(err.Error(), "only brokers write") {
+		t.Errorf("restored: %v", err)
+	}
+}

@@ -70,6 +70,10 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' under another name, you need the rights to read and to delete it.", r.topic.Topic)
 		return nil
 	}
+	if r.topic.Topic != c.Name && cluster.IsInternalTopic(c.Name) {
+		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
+		return nil
+	}
 	if c.Err, c.marked = m.findReplicas(ctx, v, r, c.Name); c.Err.Failed() {
 		return nil
 	}
