@@ -123,7 +123,8 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 		return nil, err
 	}
 	name, which := cmp.Or(r.As, r.Topic), "latest"
-	if d := findDeleted(deleted, r.Topic); d != nil {
+	d := findDeleted(deleted, r.Topic)
+	if d != nil {
 		name, which = cmp.Or(r.As, d.Topic), d.TopicID
 	} else if r.As != "" || r.Swap {
 		return nil, noDeleted(r.Topic)
@@ -131,6 +132,10 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 	t, err := c.restore(ctx, name, which, dry)
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
 		return c.swap(ctx, name, which, dry)
+	}
+	if d != nil && d.Topic != name && errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, &Error{Kind: Denied, Text: fmt.Sprintf("could not restore %s as %s: this needs the permissions create on topic %[2]s, and read and delete on topic %[1]s", d.Topic, name),
+			Next: "An administrator can grant them: klamm acl allow --help", Cause: err}
 	}
 	var e *Error
 	if errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {

@@ -67,7 +67,11 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		return nil
 	}
 	if r.topic.Topic != c.Name && !c.MayRename(r.topic.Topic) {
-		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' under another name, you need the rights to read and to delete it.", r.topic.Topic)
+		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore the topic with id %s under another name, you need the rights to read and to delete it.", r.topic.TopicID)
+		return nil // without the name, which the client may not be allowed to see (KIP-516)
+	}
+	if r.topic.RestoredAs != "" {
+		c.Err = cluster.Errorf(cluster.InvalidConfig, "The topic with id %s was restored already, as '%s'.", r.topic.TopicID, r.topic.RestoredAs)
 		return nil
 	}
 	if r.topic.Topic != c.Name && cluster.IsInternalTopic(c.Name) {
@@ -93,7 +97,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	return r.writes(c, v.found[c.Name])
 }
 
-// findDeleted returns the deleted topic that matches the client's request.
+// findDeleted returns the deleted topic that matches the client's request. By its id, that may be a restored one.
 func (m *Manager) findDeleted(ctx context.Context, name, wanted string) (*restoration, cluster.APIError) {
 	topics, _, err := coord.ReadTrash(ctx, m.Store)
 	if err != nil {
@@ -117,9 +121,6 @@ func (m *Manager) findDeleted(ctx context.Context, name, wanted string) (*restor
 		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
 	t := slices.MaxFunc(topics, func(a, b coord.TrashNode) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
-	if t.RestoredAs != "" {
-		return nil, cluster.Errorf(cluster.InvalidConfig, "The topic with id %s was restored already, as '%s'.", t.TopicID, t.RestoredAs)
-	}
 	return &restoration{topic: t}, cluster.APIError{}
 }
 
