@@ -362,15 +362,19 @@ func protectTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	p, err := in.client.ProtectFor(in, in.args[0], lasts, in.dryRun)
+	undo := " Undo: klamm topic unprotect " + p.Topic
+	if p.Was { // the command would also end the earlier protection
+		undo = ""
+	}
 	switch {
 	case err != nil:
 		return nil, err
 	case p.Until != nil && !in.dryRun:
-		return said(p, "%s is protected until %s: nobody can delete it. Undo: klamm topic unprotect %s", p.Topic, p.Until.Local().Format("2006-01-02 15:04"), p.Topic), nil
+		return said(p, "%s is protected until %s: nobody can delete it.%s", p.Topic, p.Until.Local().Format("2006-01-02 15:04"), undo), nil
 	case in.dryRun:
 		return said(p, "Would protect %s. Nothing has changed.", p.Topic), nil
 	}
-	return said(p, "%s is protected: nobody can delete it. Undo: klamm topic unprotect %s", p.Topic, p.Topic), nil
+	return said(p, "%s is protected: nobody can delete it.%s", p.Topic, undo), nil
 }
 
 func unprotectTopic(in *input) (*result, error) {

@@ -182,8 +182,16 @@ func deleteTopic(r *request, form url.Values) (string, string, error) {
 
 func protect(r *request, _ url.Values) (string, string, error) {
 	name := r.path("topic")
-	_, err := r.client.Protect(r, name, false)
+	p, err := r.client.Protect(r, name, false)
+	if !p.Was {
+		r.undo = removalOf(name, "deletion.protection")
+	}
 	return name + " is protected: nobody can delete it.", topicAddress(name), err
+}
+
+// removalOf returns the undo that removes a setting of a topic.
+func removalOf(topic, key string) note {
+	return note{Undo: "/settings", Fields: map[string]string{"of": "topic/" + topic, "key": key}}
 }
 
 const protectionPause = 10 * time.Minute
@@ -194,7 +202,7 @@ func unprotect(r *request, _ url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	r.undo.Undo = "/topics/" + name + "/protect"
+	r.undo = removalOf(name, "deletion.protection.suspended.until")
 	return fmt.Sprintf("%s can be deleted until %s. Then it is protected again.", name, p.Until.Local().Format("15:04:05")), topicAddress(name), nil
 }
 

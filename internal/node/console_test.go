@@ -161,6 +161,10 @@ func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
 		{"/trash/orders/restore", url.Values{"as": {"orders-restored"}, "swap": {"1"}}, "Restored orders with 3 partitions."},
 		{"/trash/orders/purge", url.Values{"name": {"orders"}}, "Removed orders permanently."},
 		{"/topics/orders/protect", url.Values{}, "orders is protected"},
+		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"deletion.protection"}}, "it was true"},
+		{"/topics/orders/protect", url.Values{}, `name="key" value="deletion.protection"`}, // the undo
+		{"/topics/orders/unprotect", url.Values{}, `name="key" value="deletion.protection.suspended.until"`},
+		{"/settings", url.Values{"of": {"topic/orders"}, "key": {"deletion.protection.suspended.until"}}, "deletion.protection.suspended.until is "},
 		{"/topics/orders/delete", url.Values{"name": {"orders"}}, "Not done: topic orders is protected"},
 		{"/topics/orders/unprotect", url.Values{}, "Then it is protected again."},
 		{"/topics/orders/delete", url.Values{"name": {"orders"}}, `action="/trash/`},

@@ -26,6 +26,8 @@ type Protection struct {
 	Protected bool   `json:"protected"`
 	// Until is the end of the protection, or of a pause in it. It is nil if there is none.
 	Until *time.Time `json:"until,omitempty"`
+	// Was reports whether the topic had a protection before, also a paused one.
+	Was bool `json:"-"`
 }
 
 // Protect prevents the deletion of a topic until Unprotect.
@@ -43,7 +45,7 @@ func (c *Client) ProtectFor(ctx context.Context, topic string, lasts time.Durati
 		text := strconv.FormatInt(until.UnixMilli(), 10)
 		p.Until, end.Op, end.Value = &until, kadm.SetConfig, &text
 	}
-	return p, c.setProtection(ctx, topic, dry,
+	return c.setProtection(ctx, p, dry,
 		kadm.AlterConfig{Op: kadm.SetConfig, Name: protectionKey, Value: &on}, end, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: suspendedKey})
 }
 
@@ -52,31 +54,35 @@ func (c *Client) Unprotect(ctx context.Context, topic string, pause time.Duratio
 	if pause > 0 {
 		until := time.Now().Add(pause).Truncate(time.Millisecond)
 		text := strconv.FormatInt(until.UnixMilli(), 10)
-		return Protection{Topic: topic, Until: &until}, c.setProtection(ctx, topic, dry, kadm.AlterConfig{Op: kadm.SetConfig, Name: suspendedKey, Value: &text})
+		return c.setProtection(ctx, Protection{Topic: topic, Until: &until}, dry, kadm.AlterConfig{Op: kadm.SetConfig, Name: suspendedKey, Value: &text})
 	}
 	off := "false" // not removed, because a pattern of the brokers may match the topic
-	return Protection{Topic: topic}, c.setProtection(ctx, topic, dry,
+	return c.setProtection(ctx, Protection{Topic: topic}, dry,
 		kadm.AlterConfig{Op: kadm.SetConfig, Name: protectionKey, Value: &off}, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: suspendedKey})
 }
 
-func (c *Client) setProtection(ctx context.Context, topic string, dry bool, alter ...kadm.AlterConfig) error {
+// setProtection makes the changes that lead to p, and returns it with the former state.
+func (c *Client) setProtection(ctx context.Context, p Protection, dry bool, alter ...kadm.AlterConfig) (Protection, error) {
+	topic := p.Topic
 	if _, err := c.topicDetail(ctx, topic); err != nil {
-		return err
+		return p, err
 	}
 	settings, err := c.protectionSettings(ctx, []string{topic})
 	if err != nil {
-		return err
+		return p, err
 	}
 	if _, known := settings[topic][protectionKey]; !known {
-		return &Error{Kind: Failed, Text: "these brokers do not report whether the topic is protected",
+		return p, &Error{Kind: Failed, Text: "these brokers do not report whether the topic is protected",
 			Next: "Only klamm's brokers can protect topics. The user also needs the permission to describe the topic's settings."}
 	}
+	delete(settings[topic], suspendedKey)
+	p.Was = protected(settings[topic], time.Now())
 	apply := c.adm.AlterTopicConfigs
 	if dry {
 		apply = c.adm.ValidateAlterTopicConfigs
 	}
 	resp, err := apply(ctx, alter, topic)
-	return c.altered(resp, err, "topic "+topic)
+	return p, c.altered(resp, err, "topic "+topic)
 }
 
 // protected reports whether the settings of a topic forbid its deletion now.
