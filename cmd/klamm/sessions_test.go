@@ -81,3 +81,16 @@ func devClusterWithDir(t *testing.T, settings map[string]string) (node.DevCluste
 		return node.DevCluster{}, ""
 	}
 }
+
+// The user of this session is no super user, so that rules can take permissions away.
+func TestASessionWithFewRights(t *testing.T) {
+	t.Parallel()
+	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"})
+	testscript.Run(t, testscript.Params{
+		Files: []string{filepath.Join("testdata", "few_rights.txtar")},
+		Setup: func(e *testscript.Env) error {
+			useCluster(e, cluster)
+			return nil
+		},
+	})
+}
