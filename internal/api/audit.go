@@ -134,13 +134,18 @@ func topicsCreated(_ *Handlers, r *wire.Request) func(wire.Response) []changeIte
 }
 
 func topicsDeleted(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
-	undos, image := map[string]string{}, h.d.Cache.Image()
+	var names []string
+	image := h.d.Cache.Image()
 	for _, t := range deleteTopicsAsked(r.Msg.(*kmsg.DeleteTopicsRequest)) {
 		name, _ := image.TopicName(t.TopicID)
 		if t.Topic != nil {
 			name = *t.Topic
 		}
-		undos[name] = h.undoOfDeletion(name, image.TopicID(name))
+		names = append(names, name)
+	}
+	undos := map[string]string{}
+	for name, id := range h.keptTopics(r, names) {
+		undos[name] = undoOfDeletion(name, id)
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, t := range answer.(*kmsg.DeleteTopicsResponse).Topics {
@@ -153,12 +158,8 @@ func topicsDeleted(h *Handlers, r *wire.Request) func(wire.Response) []changeIte
 	}
 }
 
-// undoOfDeletion returns no command for a topic that is not kept. The command has the topic's id, because a name stands
-// for the last topic that was deleted under it.
-func (h *Handlers) undoOfDeletion(name string, id cluster.TopicID) string {
-	if own, set := h.d.Config.TopicOverrides(name)["trash.retention.ms"]; set && own == "0" || !set && h.d.Config.Broker().TrashRetention == 0 {
-		return ""
-	}
+// undoOfDeletion returns a command with the topic's id, because a name stands for the last topic deleted under it.
+func undoOfDeletion(name string, id cluster.TopicID) string {
 	if text := id.String(); !id.IsZero() && text[0] != '-' { // old Kafka made ids that look like options
 		name = text
 	}
@@ -262,6 +263,9 @@ func configsAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIt
 		return nil
 	}
 	items := map[string][]changeItem{}
+	former := h.settingsBefore(r, len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
+		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
+	})
 	for _, res := range req.Resources {
 		if _, again := items[resourceKey(res.ResourceType, res.ResourceName)]; again {
 			continue // the answer refuses it
@@ -273,7 +277,7 @@ func configsAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIt
 			}
 			changes = append(changes, configChange{c.Name, c.Value, c.Op})
 		}
-		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(res.ResourceType, res.ResourceName, changes)
+		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(former, res.ResourceType, res.ResourceName, changes)
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, res := range answer.(*kmsg.IncrementalAlterConfigsResponse).Resources {
@@ -289,12 +293,15 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 		return nil
 	}
 	items := map[string][]changeItem{}
+	former := h.settingsBefore(r, len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
+		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
+	})
 	for _, res := range req.Resources {
 		if _, again := items[resourceKey(res.ResourceType, res.ResourceName)]; again {
 			continue // the answer refuses it
 		}
 		var changes []configChange
-		removed := maps.Clone(h.ownSettings(res.ResourceType, res.ResourceName)) // the request replaces all
+		removed := maps.Clone(h.ownSettings(former, res.ResourceType, res.ResourceName)) // the request replaces all
 		for _, c := range res.Configs {
 			changes = append(changes, configChange{key: c.Name, value: c.Value})
 			delete(removed, c.Name)
@@ -304,7 +311,7 @@ func configsReplaced(h *Handlers, r *wire.Request) func(wire.Response) []changeI
 				changes = append(changes, configChange{key: key})
 			}
 		}
-		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(res.ResourceType, res.ResourceName, changes)
+		items[resourceKey(res.ResourceType, res.ResourceName)] = h.settingChanges(former, res.ResourceType, res.ResourceName, changes)
 	}
 	return func(answer wire.Response) (out []changeItem) {
 		for _, res := range answer.(*kmsg.AlterConfigsResponse).Resources {
@@ -333,12 +340,12 @@ func withCode(items []changeItem, code int16) []changeItem {
 }
 
 // ownSettings returns the settings that are set for a topic, for this broker, or for all brokers. Secrets have no
-// value. The caller must not change the result.
-func (h *Handlers) ownSettings(kind kmsg.ConfigResourceType, name string) map[string]string {
+// value. It returns nil if they are not known. The caller must not change the result.
+func (h *Handlers) ownSettings(former formerSettings, kind kmsg.ConfigResourceType, name string) map[string]string {
 	var entries []config.Entry
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
-		return h.d.Config.TopicOverrides(name)
+		return former[name]
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		entries = h.d.Config.DescribeClusterDefault(nil)
 	case kind == kmsg.ConfigResourceTypeBroker && name == fmt.Sprint(h.d.BrokerID):
@@ -356,9 +363,9 @@ func (h *Handlers) ownSettings(kind kmsg.ConfigResourceType, name string) map[st
 }
 
 // settingChanges describes changes of settings, with the former values, so that they can be undone.
-func (h *Handlers) settingChanges(kind kmsg.ConfigResourceType, name string, changes []configChange) (out []changeItem) {
+func (h *Handlers) settingChanges(former formerSettings, kind kmsg.ConfigResourceType, name string, changes []configChange) (out []changeItem) {
 	thing, address, topic := "broker "+name, "broker/"+name, ""
-	before := h.ownSettings(kind, name)
+	before := h.ownSettings(former, kind, name)
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
 		thing, address, topic = "topic "+name, "topic/"+name, name
@@ -379,11 +386,11 @@ func (h *Handlers) settingChanges(kind kmsg.ConfigResourceType, name string, cha
 			item.what = fmt.Sprintf("set %s=%s of %s", c.key, shownValue(c.key, *c.value), thing)
 		}
 		was, had := before[c.key]
-		if c.value == nil && !had && address != "" {
+		if c.value == nil && !had && address != "" && before != nil {
 			continue // the setting does not exist
 		}
 		switch {
-		case address == "" || isSecret(c.key):
+		case address == "" || before == nil || isSecret(c.key):
 		case had:
 			item.undo = fmt.Sprintf("klamm config set %s '%s=%s'", address, c.key, strings.ReplaceAll(was, "'", `'\''`))
 		default:
@@ -469,8 +476,8 @@ func quotasAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIte
 	}
 }
 
-// formerQuotasTimeout limits the wait for the former quotas. Without them, a change is reported without its undo.
-const formerQuotasTimeout = 2 * time.Second
+// formerStateTimeout limits the wait for former settings and quotas. Without them, a change has no undo.
+const formerStateTimeout = 2 * time.Second
 
 // quotasBefore reads the quotas that a request changes. It returns nil if they are not known.
 func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequest) map[settings.QuotaOwner]map[string]float64 {
@@ -483,7 +490,7 @@ func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequ
 			before[owner] = map[string]float64{}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), formerQuotasTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), formerStateTimeout)
 	defer cancel()
 	found, e := h.settings.QuotasOf(ctx, slices.Collect(maps.Keys(before)))
 	if e.Failed() {

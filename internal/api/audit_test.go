@@ -133,3 +133,19 @@ func TestChangesOfListsAreRecordedAsSuch(t *testing.T) {
 		same(t, "remove delete from cleanup.policy of topic t", (*told)[1].What)
 	})
 }
+
+// Brokers do not cache the settings that only klamm knows.
+func TestChangesOfProtectionAndTrashRetentionAreRecorded(t *testing.T) {
+	inBubble(t, map[string]string{"log.trash.retention.ms": "1000"}, func(b *testBroker) {
+		b.do(7, createRequest(1000, newTopic("t", 1, 1, withConfig(protection, ptr("true")), withConfig("trash.retention.ms", ptr("0")))))
+		told := audited(b)
+		b.alter(1, changes(topicResource, "t", set(protection, "false")))
+		b.alter(1, changes(topicResource, "t", unset(protection)))
+		b.deletes(6, "t")
+		same(t, []string{
+			"set deletion.protection=false of topic t | klamm config set topic/t 'deletion.protection=true'",
+			"remove deletion.protection of topic t | klamm config set topic/t 'deletion.protection=false'",
+			"delete topic t",
+		}, whats(told))
+	})
+}
