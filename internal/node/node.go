@@ -353,8 +353,8 @@ func (b *broker) buildController(context.Context) error {
 func (b *broker) buildHandlers(context.Context) error {
 	c := b.cfg
 	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version,
-		Protected: func(topic string) bool {
-			return b.dynamic.Broker().Protection(topic, b.dynamic.TopicOverrides(topic), time.Now()) != ""
+		Protected: func(topic string, settings map[string]string) bool {
+			return b.dynamic.Broker().Protection(topic, settings, time.Now()) != ""
 		}}
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dial: b.dialBroker,

@@ -71,7 +71,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		q := klammapi.ParseChangeQuery(r.Path)
 		return klammapi.Answer(o.audit.SeenBy(func(c *klammapi.Change) bool { return q.Matches(c) && r.SeesChange(c) }, q.Last), nil)
 	case r.Path == "/topics":
-		return klammapi.Answer(o.resources.SelectTopics(r.Body, r.Sees))
+		return klammapi.Answer(o.resources.SelectTopics(ctx, r.Body, r.Sees))
 	case r.Path == "/status":
 		status := web.Status(o.logs)
 		release, _, _ := strings.Cut(o.resources.Version, " ")

@@ -25,10 +25,12 @@ type Resources struct {
 	Controller *driver.Driver
 	Store      coord.Store
 	Topics     *metadata.Cache
-	Version    string                  // of klamm
-	Protected  func(topic string) bool // reports whether the topic cannot be deleted now
-	groups     trashedGroups
-	counted    atomic.Pointer[countedImage]
+	Version    string // of klamm
+	// Protected reports whether a topic with these settings cannot be deleted now.
+	Protected func(topic string, settings map[string]string) bool
+	settings  atomic.Pointer[ownSettings]
+	groups    trashedGroups
+	counted   atomic.Pointer[countedImage]
 }
 
 // Answer returns the JSON value at a path of the web API, for klamm's own requests. Only the controller can answer for

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -20,14 +21,19 @@ const (
 )
 
 // SelectTopics answers an ops.TopicQuery in JSON with the topics that pass sees.
-func (s *Resources) SelectTopics(query []byte, sees func(topic string) bool) (*ops.TopicSelection, error) {
+func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(topic string) bool) (*ops.TopicSelection, error) {
 	var q ops.TopicQuery
 	if err := json.Unmarshal(query, &q); err != nil || q.Limit < 0 || len(q.Text)+len(strings.Join(q.Patterns, ",")) > patternsBytesMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
-	out := selectTopics(s.Topics.Image(), q, sees)
-	for i := range out.Topics {
-		out.Topics[i].Protected = s.Protected(out.Topics[i].Name)
+	image := s.Topics.Image()
+	out := selectTopics(image, q, sees)
+	if len(out.Topics) == 0 {
+		return out, nil
+	}
+	settings := s.topicSettings(ctx)
+	for i, t := range out.Topics {
+		out.Topics[i].Protected = s.Protected(t.Name, settings[t.Name].For(image.TopicID(t.Name)))
 	}
 	return out, nil
 }
