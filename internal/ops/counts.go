@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/klammapi"
@@ -156,10 +157,18 @@ func usedPercent(free, total Bytes) float64 {
 // report the sum of their disks.
 func (b Broker) fullestDisk() float64 { return max(b.fullest, usedPercent(b.Free, b.Total)) }
 
+// statusTries limits the requests for a status whose connection ends. That happens to a silent broker when another
+// request to it times out.
+const statusTries = 3
+
 // status asks a broker for its status. Those of Apache Kafka send a list of all their logs.
 func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error) {
 	s := UnknownStatus()
-	if err := c.AskBroker(ctx, broker, "/status", &s); !isNotKlamm(err) {
+	err := c.AskBroker(ctx, broker, "/status", &s)
+	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !errors.Is(err, context.DeadlineExceeded); try++ {
+		err = c.AskBroker(ctx, broker, "/status", &s)
+	}
+	if !isNotKlamm(err) {
 		return s, err
 	}
 	s.Runs = "Kafka"

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/klammapi"
 )
 
 func TestPartitionsWithoutAKlammBrokerInSyncCannotBeRestored(t *testing.T) {
@@ -59,7 +61,11 @@ func TestDeletionsAreFinalWhileAKafkaBrokerIsTheController(t *testing.T) {
 
 // startKafkaController starts a broker 4 that is the controller and only supports ApiVersions and Metadata. It returns
 // its address.
-func startKafkaController(t *testing.T) string {
+func startKafkaController(t *testing.T) string { return startController(t, nil) }
+
+// startController is startKafkaController for a broker that passes klamm's own requests to own, unless that is nil. It
+// never answers them.
+func startController(t *testing.T, own func(net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -69,6 +75,9 @@ func startKafkaController(t *testing.T) string {
 	at := l.Addr().(*net.TCPAddr)
 	versions := kmsg.NewPtrApiVersionsResponse()
 	versions.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 3, MaxVersion: 1}, {ApiKey: 18}}
+	if own != nil {
+		versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: klammapi.Key})
+	}
 	refusal := *versions
 	refusal.ErrorCode = kerr.UnsupportedVersion.Code
 	metadata := kmsg.NewPtrMetadataResponse()
@@ -88,6 +97,9 @@ func startKafkaController(t *testing.T) string {
 			answer := append([]byte(nil), request[4:8]...) // the correlation id
 			key, version := binary.BigEndian.Uint16(request), binary.BigEndian.Uint16(request[2:])
 			switch {
+			case int16(key) == klammapi.Key:
+				own(conn)
+				continue
 			case key == 3:
 				answer = metadata.AppendTo(answer)
 			case version > 0:
