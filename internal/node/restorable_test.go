@@ -119,3 +119,28 @@ func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
 		})
 	}
 }
+
+// Broker 2 never answers, so the deletion does not end.
+func TestARestorationNamesTheDeletionThatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	s := memstore.New().Client()
+	r := startOn(t, configure(t, t.TempDir(), nil), s)
+	r.addKafka(t, s)
+	cl := r.client(t)
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}}}}
+	if _, err := create.RequestWith(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	deleteTopicNamed(t, kadm.NewClient(cl), "orders")
+	client, err := ops.Open(t.Context(), []string{r.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var e *ops.Error
+	if _, err := client.RestoreTopic(t.Context(), ops.Restore{Topic: "orders"}, true); !errors.As(err, &e) || e.Next != "See why: klamm deletion why orders" {
+		t.Errorf("%v, want the deletion as the reason", err)
+	}
+}

@@ -130,6 +130,9 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 		return nil, noDeleted(r.Topic)
 	}
 	t, err := c.restore(ctx, name, which, dry)
+	if d != nil && errors.Is(err, kerr.TopicAlreadyExists) && c.isBeingDeleted(ctx, d) {
+		return nil, &Error{Kind: TimedOut, Text: d.Topic + " can only be restored after its deletion has ended", Next: "See why: klamm deletion why " + d.Topic, Cause: err}
+	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
 		return c.swap(ctx, name, which, dry)
 	}
@@ -142,6 +145,12 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 		e.Next = fmt.Sprintf("Restore the deleted one under another name: klamm trash restore %s --as %s-restored. Or swap the two: --swap", r.Topic, name)
 	}
 	return t, err
+}
+
+// isBeingDeleted reports whether the controller is known to have not yet ended the deletion of a topic in the trash.
+func (c *Client) isBeingDeleted(ctx context.Context, t *DeletedTopic) bool {
+	d, err := c.Deletion(ctx, t.Topic)
+	return err == nil && d.EndedAt == nil && d.TopicID == t.TopicID
 }
 
 // Right after a deletion, brokers may not have reported the records that they keep. They do so within a moment.
