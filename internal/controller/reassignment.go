@@ -468,8 +468,10 @@ func (c *Core) announceReassignments(ps []*partitionContext) error {
 	}
 	b := c.newBatch()
 	for _, p := range bumped {
-		b.addLeaderAndISR(p, originOf(p.assignment), false)
-		b.addLeaderAndISR(p, p.assignment.Adding, true)
+		// A member of the ISR has acknowledged records. As a new replica it would lead even if it has lost them.
+		fresh := difference(p.assignment.Adding, p.leadership.ISR)
+		b.addLeaderAndISR(p, difference(p.assignment.Replicas, fresh), false)
+		b.addLeaderAndISR(p, fresh, true)
 	}
 	for _, p := range ps {
 		for _, id := range p.assignment.Adding {

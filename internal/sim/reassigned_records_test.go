@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"klamm/internal/cluster"
+	"klamm/internal/controller"
+)
+
+// halfMoved returns a stopped cluster whose partition is moving from broker 1 to brokers 2 and 3. Broker 2 leads,
+// broker 1 is in sync, and broker 3 has not joined the ISR yet.
+func halfMoved(t *testing.T) (*World, cluster.TopicPartition) {
+	w, tp := New(Options{}), partition("a", 0)
+	t.Cleanup(w.Close)
+	w.StartAll()
+	w.Settle()
+	w.CreateTopic("a", brokers(1))
+	w.Settle()
+	w.Request(1, reassignmentOf(tp, brokers(2, 3)))
+	w.SettleFor(1000)
+	w.ProposeISR(tp, 1, 2)
+	w.SettleFor(1000)
+	w.Bounce(1)
+	w.SettleFor(1000)
+	w.ProposeISR(tp, 2, 1)
+	w.SettleFor(1000)
+	if s := w.store.topics["a"].states[0]; s.Leader != 2 || !slices.Equal(s.ISR, brokers(2, 1)) || !w.Produce(tp) {
+		t.Fatalf("the partition accepts no records, or has another state: %s", s)
+	}
+	for _, id := range brokers(1, 2, 3) {
+		w.Kill(id)
+	}
+	w.ExpireDead()
+	return w, tp
+}
+
+func reassignmentOf(tp cluster.TopicPartition, target []cluster.BrokerID) func(cluster.BrokerEpoch) controller.Request {
+	return func(cluster.BrokerEpoch) controller.Request {
+		return controller.AlterPartitionReassignments{Partitions: []controller.PartitionReassignment{{TopicPartition: tp, Target: target}}}
+	}
+}
+
+func wantAllRecords(t *testing.T, w *World, tp cluster.TopicPartition) {
+	t.Helper()
+	w.StartAll()
+	w.SettleFor(settleMs)
+	if n := w.nodes[w.Leader(tp)]; n == nil || len(n.logs[tp].records) != 1 {
+		t.Errorf("broker %d leads without the acknowledged record", w.Leader(tp))
+	}
+	w.CatchUp()
+	w.Final()
+	for _, f := range w.Failures() {
+		t.Error(f)
+	}
+}
+
+// The controller resumed the reassignment and told the added replicas that they are new. A new replica never refuses to
+// lead, so the empty one led.
+func TestAnAddedReplicaInTheISRIsNotNew(t *testing.T) {
+	w, tp := halfMoved(t)
+	w.LoseDisk(2)
+	wantAllRecords(t, w, tp)
+}
