@@ -97,6 +97,7 @@ func (r AlterPartitionReassignments) detail() string { return aboutPartitions(le
 //	topic queued for deletion, partition unknown                     UNKNOWN_TOPIC_OR_PARTITION
 //	the state cannot be read                                         UNKNOWN_SERVER_ERROR
 //	no member of the ISR would be left (Kafka loses the data)        INVALID_REPLICA_ASSIGNMENT
+//	a replica to delete may have the only complete log               INVALID_REPLICA_ASSIGNMENT
 //	the topic node or the state could not be written                 UNKNOWN_SERVER_ERROR
 //
 // The answer comes once the reassignments have begun. A broker that is not the controller answers NOT_CONTROLLER.
@@ -185,7 +186,21 @@ func (c *Core) settleTarget(r *reassignment, current cluster.ReplicaAssignment, 
 		if l := r.p.leadership; l != nil && !slices.ContainsFunc(l.ISR, kept) {
 			r.fail(cluster.InvalidReplicaAssignment, "No in-sync replica of partition %s would be left: the ISR is %v.", r.p, l.ISR)
 		}
+		if id, found := c.neededReplica(r.p, difference(current.Replicas, r.to.Replicas)); found && r.err == cluster.None {
+			r.fail(cluster.InvalidReplicaAssignment, "Broker %d may have the only complete log of partition %s. Try again when the partition has a leader.", id, r.p)
+		}
 	}
+}
+
+// neededReplica returns one of the replicas that may have the only complete log. That is any replica while logs are
+// compared, and a member of the ISR while no other member is online.
+func (c *Core) neededReplica(p *partitionContext, ids []cluster.BrokerID) (cluster.BrokerID, bool) {
+	for _, id := range ids {
+		if p.recovery != nil || p.leadership != nil && slices.Contains(p.leadership.ISR, id) && c.keepsISR(replicaRef{p, id}) {
+			return id, true
+		}
+	}
+	return cluster.NoBroker, false
 }
 
 // ListPartitionReassignments is the request for the reassignments in progress, all or those of the partitions. Reply:

@@ -62,3 +62,33 @@ func TestAnAddedReplicaInTheISRIsNotNew(t *testing.T) {
 	w.LoseDisk(2)
 	wantAllRecords(t, w, tp)
 }
+
+// The ISR still had another member, so the controller deleted the only replica with the records.
+func TestAReassignmentKeepsItsAddedReplicasWhileLogsAreCompared(t *testing.T) {
+	for name, target := range map[string][]cluster.BrokerID{"cancelled": nil, "replaced": brokers(1, 3)} {
+		t.Run(name, func(t *testing.T) {
+			w, tp := halfMoved(t)
+			w.LoseDisk(1)
+			w.Start(1)
+			w.Start(3)
+			w.SettleFor(20_000)
+			reply, _ := w.Request(1, reassignmentOf(tp, target)).(controller.AlterPartitionReassignmentsResult)
+			if len(reply.Partitions) != 1 || reply.Partitions[0].Err != cluster.InvalidReplicaAssignment {
+				t.Errorf("the answer is %v", reply)
+			}
+			w.SettleFor(20_000)
+			wantAllRecords(t, w, tp)
+		})
+	}
+}
+
+// No log can be compared yet, because all members of the ISR are away.
+func TestAReassignmentKeepsTheISROfAPartitionWithoutALeader(t *testing.T) {
+	w, tp := halfMoved(t)
+	w.LoseDisk(1)
+	w.Start(3)
+	w.SettleFor(20_000)
+	w.Request(3, reassignmentOf(tp, nil))
+	w.SettleFor(20_000)
+	wantAllRecords(t, w, tp)
+}
