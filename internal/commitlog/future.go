@@ -132,7 +132,7 @@ func (m *Manager) DropFuture(tp cluster.TopicPartition) error {
 func (l *Log) unregister() error { return l.dir.leave([]cluster.TopicPartition{l.tp}) }
 
 // placeLoaded enters the loaded logs into the manager's maps. If a partition has two logs, it deletes one of them, or
-// stops the start if it cannot determine which one.
+// takes the partition offline if it cannot determine which one.
 func (m *Manager) placeLoaded() error {
 	m.mu.Lock()
 	loaded := m.loaded
@@ -143,11 +143,12 @@ func (m *Manager) placeLoaded() error {
 		if l.movedHere {
 			marked = append(marked, l)
 		}
-		loser, err := m.place(l)
-		if err != nil {
-			return err
-		}
-		if loser != nil {
+		switch loser, rival := m.place(l); {
+		case rival != nil:
+			if err := m.keepBoth(l, rival); err != nil {
+				return err
+			}
+		case loser != nil:
 			doomed = append(doomed, loser)
 		}
 	}
@@ -180,8 +181,27 @@ func (m *Manager) placeLoaded() error {
 	return nil
 }
 
-// place enters a loaded log. If the partition has two, loser is the one to delete.
-func (m *Manager) place(l *Log) (loser *Log, err error) {
+// keepBoth takes a partition offline that has two logs, until a person has removed one. That may be the wrong one, so
+// both count as incomplete.
+func (m *Manager) keepBoth(a, b *Log) error {
+	err := fmt.Errorf("duplicate log directories for %s: %s/%s and %s/%s", a.tp, a.dir.path, a.tp, b.dir.path, a.tp)
+	m.log.Error("a partition is in two log dirs, it is offline on this broker. Move the outdated directory out of its log dir, and restart the broker",
+		"partition", a.tp.String(), "dir", a.dir.path, "end", a.LogEndOffset(), "id", a.TopicID(),
+		"other_dir", b.dir.path, "other_end", b.LogEndOffset(), "other_id", b.TopicID())
+	for _, l := range []*Log{a, b} {
+		l.release()
+		l.broken.Store(&StorageError{Dir: l.dir.path, Err: err})
+		l.incomplete.Store(true)
+		if err := l.dir.enter([]*Log{l}); err != nil && l.dir.online() {
+			return err
+		}
+	}
+	return nil
+}
+
+// place enters a loaded log. If the partition has two, loser is the one to delete. If that is unknown, rival is the
+// other log, and the longer one is entered, so that it keeps its values in the checkpoints.
+func (m *Manager) place(l *Log) (loser, rival *Log) {
 	in := m.logs
 	if l.future.Load() {
 		in = m.futures
@@ -195,36 +215,39 @@ func (m *Manager) place(l *Log) (loser *Log, err error) {
 	case other != nil && l.broken.Load() != nil:
 		other.dir.logs--
 	case other != nil:
-		if loser, err = m.chooseLoser(l, other); err != nil || loser == l {
-			return loser, err
+		if loser = m.chooseLoser(l, other); loser == nil {
+			rival = other
+		}
+		if loser == l || rival != nil && rival.LogEndOffset() >= l.LogEndOffset() {
+			return loser, rival
 		}
 		other.dir.logs--
 	}
 	in[l.tp] = l
 	m.indexLocked(l.tp)
 	l.dir.logs++
-	return loser, nil
+	return loser, rival
 }
 
 // chooseLoser selects the log to delete if a partition has two. That is the log of a deleted topic, if a dir was
 // offline while the topic was deleted and another one of the same name created. It is the shorter of two copies.
 // Otherwise it is the log that was moved away, unless that one is longer, because it remained in use after the dir of
-// the new one had failed.
-func (m *Manager) chooseLoser(l, other *Log) (*Log, error) {
+// the new one had failed. It returns nil if nothing shows that one of them was moved.
+func (m *Manager) chooseLoser(l, other *Log) *Log {
 	deleted := func(l *Log) bool {
 		return m.o.Deleted != nil && !l.TopicID().IsZero() && m.o.Deleted(l.tp, l.TopicID())
 	}
 	switch {
 	case l.TopicID() != other.TopicID() && deleted(l):
-		return l, nil
+		return l
 	case l.TopicID() != other.TopicID() && deleted(other):
-		return other, nil
+		return other
 	case !l.future.Load() && (l.movedHere == other.movedHere || differ(l, other)):
-		return nil, fmt.Errorf("duplicate log directories for %s: %s/%s and %s/%s", l.tp, other.dir.path, l.tp, l.dir.path, l.tp)
+		return nil
 	case other.LogEndOffset() > l.LogEndOffset(), other.LogEndOffset() == l.LogEndOffset() && !l.movedHere:
-		return l, nil
+		return l
 	default:
-		return other, nil
+		return other
 	}
 }
 

@@ -81,19 +81,6 @@ func TestALockedDirStopsTheStart(t *testing.T) {
 	b.open()
 }
 
-func TestTheSamePartitionInTwoDirsStopsTheStart(t *testing.T) {
-	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
-	for _, d := range b.dirs {
-		if err := d.Mkdir("t-0", vfs.DirPerm); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_, err := Open(context.Background(), b.options())
-	if err == nil || !strings.Contains(err.Error(), "duplicate log directories for t-0: /mem/") {
-		t.Error(err)
-	}
-}
-
 func TestNewLogsGoToTheDirWithFewest(t *testing.T) {
 	b := newBroker(t, vfs.NewMem(), vfs.NewMem(), vfs.NewMem()).open()
 	count := map[string]int{}

@@ -20,9 +20,8 @@ import (
 )
 
 // Open checks and writes meta.properties, and locks and loads all log dirs. It fails if a dir belongs to another
-// cluster or broker (*MetaMismatchError), is locked by another process (*vfs.LockedError), or has a partition that
-// another dir has, too (but see Options.Deleted). A dir that cannot be read or written stays offline, if another one
-// works.
+// cluster or broker (*MetaMismatchError), or is locked by another process (*vfs.LockedError). A dir that cannot be read
+// or written stays offline, if another one works. So does a partition that is in two dirs (but see Options.Deleted).
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	o.setDefaults()
 	m := &Manager{
