@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -260,4 +261,33 @@ func TestAMoveKeepsTheDoubtsAboutALog(t *testing.T) {
 	b.start().expect(cluster.AllMissing)
 	b.move(b.log("t", 0))
 	b.expect(cluster.AllMissing)
+}
+
+// The move continued from the empty log that replaced the lost one, and truncated the copy.
+func TestTheCopyOfALostLogIsSetAside(t *testing.T) {
+	for _, offline := range []bool{false, true} {
+		b := newWitnessed(t, vfs.NewMem(), vfs.NewMem())
+		if _, _, err := b.startMove(b.written()).Step(1 << 20); err != nil {
+			t.Fatal(err)
+		}
+		b.close()
+		b.dirs[0] = vfs.NewMem()
+		if offline { // the log may return with its dir
+			if err := b.dirs[0].Mkdir(replicasFile, vfs.DirPerm); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, moving := b.start().Future(tp("t", 0))
+		entries, err := b.dirs[1].ReadDir(".")
+		if err != nil {
+			t.Fatal(err)
+		}
+		aside := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return isSpecialDir(e.Name(), strayDirSuffix) })
+		if b.HasOfflineDir() != offline || moving != offline || aside == offline {
+			t.Errorf("a dir is offline: %v; the move continues: %v; the copy is set aside: %v", b.HasOfflineDir(), moving, aside)
+		}
+		if !offline {
+			b.expect(cluster.AllMissing)
+		}
+	}
 }

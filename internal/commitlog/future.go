@@ -162,6 +162,11 @@ func (m *Manager) placeLoaded() error {
 		if ok && (differ(f, l) || f.broken.Load() != nil) {
 			doomed = append(doomed, f) // the log itself exists, and this copy is of a deleted topic's log or cannot be loaded
 		}
+		if !ok && !m.MayLieOffline(f.tp) {
+			if err := m.keepOrphan(f); err != nil {
+				return m.orOffline(f.dir, err)
+			}
+		}
 	}
 	renamed := map[*logDir]int{}
 	for _, l := range doomed {
@@ -179,6 +184,14 @@ func (m *Manager) placeLoaded() error {
 		}
 	}
 	return nil
+}
+
+// keepOrphan ends the move of a log that is lost, and renames the copy to "<topic>-<p>.<uuid>-stray". The copy may be
+// all that is left of the records. The move would truncate it to the empty log that replaces the lost one.
+func (m *Manager) keepOrphan(f *Log) error {
+	m.log.Warn("a log was lost while it moved to another log dir, setting its partial copy aside", "partition", f.tp.String(), "dir", f.dir.path, "end", f.LogEndOffset())
+	f.kept.Store(true)
+	return m.DropFuture(f.tp)
 }
 
 // keepBoth takes a partition offline that has two logs, until a person has removed one. That may be the wrong one, so
