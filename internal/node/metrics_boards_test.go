@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // Dashboards for Kafka use series with these names and labels. The JMX exporter has two ways to name meters, and both
@@ -31,6 +33,7 @@ func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 		t.Fatal(err)
 	}
 	readValues(t, r, "orders", 3)
+	fetchAsFollower(t, r)
 	_, body := r.get(t, "/metrics")
 	checkBoards(t, limitClients(t, r, adm, client))
 	for _, file := range []string{"klamm.rules.yml", "klamm-board.json"} {
@@ -47,7 +50,12 @@ func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 	for _, want := range []string{
 		`kafka_server_brokertopicmetrics_messagesin_total{topic="orders"} 3`, `kafka_server_brokertopicmetrics_messagesinpersec{topic="orders"} 3`,
 		`kafka_server_brokertopicmetrics_bytesinpersec{topic="orders"}`, `kafka_server_brokertopicmetrics_bytesin_total{topic="orders"}`,
-		`kafka_network_requestmetrics_requestspersec{request="Produce"}`,
+		`kafka_network_requestmetrics_requestspersec{request="Produce",version="`, `kafka_network_requestmetrics_requests_total{request="FetchFollower",version="7"} 1`,
+		`kafka_network_requestmetrics_requests_total{request="Fetch",version="7"} 1`,
+		`kafka_network_requestmetrics_errors_total{error="FETCH_SESSION_ID_NOT_FOUND",request="Fetch"} 1`,
+		`klamm_request_duration_seconds_bucket{phase="local",request="FetchFollower",le="+Inf"} 1`,
+		`klamm_request_duration_seconds_bucket{phase="total",request="Produce",le="0.005"}`,
+		`kafka_server_socketservermetrics_connections{client_software_name="kgo",`,
 		`kafka_network_requestmetrics_totaltimems{quantile="0.99",request="Produce"}`, `kafka_network_requestmetrics_totaltimems_count{request="Produce"}`,
 		`kafka_network_requestmetrics_requestqueuetimems{quantile="0.50",request="Produce"}`, `kafka_network_requestmetrics_localtimems{quantile="0.95",request="Produce"}`,
 		`kafka_network_requestmetrics_remotetimems{quantile="0.999",request="Produce"}`, `kafka_network_requestmetrics_responsesendtimems{quantile="0.99",request="Produce"}`,
@@ -63,6 +71,18 @@ func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 		if !strings.Contains(body, "\n"+want) {
 			t.Errorf("no series %s", want)
 		}
+	}
+}
+
+// fetchAsFollower sends a fetch with the id of a replica, in a session that does not exist.
+func fetchAsFollower(t *testing.T, r *running) {
+	t.Helper()
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.Fetch), 7)
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionID, req.SessionEpoch = 2, 12345, 1
+	if _, err := req.RequestWith(t.Context(), r.client(t, kgo.MaxVersions(versions)).SeedBrokers()[0]); err != nil {
+		t.Fatal(err)
 	}
 }
 

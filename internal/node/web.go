@@ -174,6 +174,7 @@ func (b *broker) metrics() prometheus.Gatherer {
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.FetchSessions(b.handlers.FetchSessions),
 		metrics.Network(b.server, b.memory),
+		metrics.Software(b.server.ConnectionsBySoftware),
 		metrics.Requests(b.server, b.table),
 		metrics.Quotas(b.quotas.clients, b.quotas.leader, b.quotas.follower),
 		metrics.Process(func() bool { problem, _ := b.presence.Problem(); return problem == "" }),

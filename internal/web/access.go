@@ -109,7 +109,8 @@ func (a access) topicsFor(r *http.Request) func(topic string) bool {
 }
 
 // serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have
-// names of users and client ids. They need the permission for DescribeClientQuotas.
+// names of users and client ids. They need the permission for DescribeClientQuotas. The software of clients needs the
+// permission to describe the cluster, like the list of connections.
 func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := s.o.Metrics.Gather()
@@ -117,6 +118,7 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 			return families, err
 		}
 		seesQuotas := s.access.may(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
+		seesCluster := s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
 		hidden := func(m *dto.Metric) bool {
 			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool {
 				switch l.GetName() {
@@ -126,6 +128,8 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 					return !s.access.mayDescribe(r, acl.Group, l.GetValue())
 				case "user", "clientId", "client_id":
 					return !seesQuotas
+				case "client_software_name":
+					return !seesCluster
 				}
 				return false
 			})

@@ -17,7 +17,7 @@ import (
 // The web address has no login. A client gets what User:ANONYMOUS may describe at its address.
 func TestTheWebAddressShowsOnlyWhatTheRulesAllow(t *testing.T) {
 	metrics := prometheus.NewRegistry()
-	for _, label := range []string{"topic", "consumergroup", "user", "clientId", "client_id"} {
+	for _, label := range []string{"topic", "consumergroup", "user", "clientId", "client_id", "client_software_name"} {
 		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "test_" + label}, []string{label})
 		g.WithLabelValues("secret").Set(1)
 		g.WithLabelValues("public").Set(1)

@@ -282,7 +282,9 @@ func (c *Conn) dispatch(frame *buffer) error {
 		c.count(r)
 		c.enqueue(r)
 		r.answered.Store(true)
-		r.finish(answer{encoded: encodeResponse(table.apiVersionsUnsupported(), h.correlationID)})
+		resp := table.apiVersionsUnsupported()
+		r.stats().countErrors(resp)
+		r.finish(answer{encoded: encodeResponse(resp, h.correlationID)})
 		return nil
 	case !ok:
 		frame.release()
@@ -375,8 +377,9 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 
 // count updates the statistics for a new request.
 func (c *Conn) count(r *Request) {
-	k := &c.srv.stats.keys[r.Key]
-	k.Requests.Add(1)
+	r.ofFollower = isFollowerFetch(r.Msg)
+	k := r.stats()
+	k.countVersion(r.Version)
 	switch r.Key {
 	case keyProduce, keyInitProducerID, keyEndTxn, keyTxnOffsetCommit:
 		if !c.ofProducer.Load() {

@@ -58,8 +58,9 @@ func (c *Conn) write() {
 			}
 			continue
 		}
+		taken := time.Now()
 		for _, r := range batch {
-			if !c.out.add(&r.answer) {
+			if !c.out.add(r) {
 				return
 			}
 		}
@@ -68,16 +69,20 @@ func (c *Conn) write() {
 		}
 		now := time.Now()
 		for _, r := range batch {
-			r.countSent(&c.srv.stats.keys[r.Key], now)
+			r.countSent(taken, now)
 		}
 		clear(batch)
 	}
 }
 
 // add collects a response, and writes if there is enough output. It returns false if the connection must be closed.
-func (w *connWriter) add(a *answer) bool {
-	if a.unprepared != nil && !w.prepare(a) {
-		return false
+func (w *connWriter) add(r *Request) bool {
+	a := &r.answer
+	if resp := a.unprepared; resp != nil {
+		if !w.prepare(a) {
+			return false
+		}
+		r.stats().countErrors(resp) // only now, because Prepare may add errors
 	}
 	switch {
 	case a.closing:

@@ -66,6 +66,7 @@ type Request struct {
 	ready    bool   // answer is set; guarded by Conn.mu
 
 	answeredAt time.Time // when answer was set; with the same owner
+	ofFollower bool      // see isFollowerFetch
 }
 
 // answer is the writer's output for a request. At most one of the fields is set. None is set if there is no response.
@@ -151,7 +152,7 @@ func (r *Request) Close(reason string, cause error) {
 		return
 	}
 	if r.Conn.ctx.Err() == nil { // otherwise the client closed the connection before, which is no error
-		r.Conn.srv.stats.keys[r.Key].Failed.Add(1)
+		r.stats().Failed.Add(1)
 		r.Conn.logClose(reason, cause, r.Key, r.Version, r.ClientID)
 	}
 	r.finish(answer{closing: true})
@@ -196,8 +197,10 @@ func (r *Request) encode(resp Response, throttle time.Duration) (a answer) {
 		if resp.Prepare != nil {
 			return answer{unprepared: resp, correlationID: r.CorrelationID}
 		}
+		r.stats().countErrors(resp)
 		return answer{fetch: resp.mustEncode(r.CorrelationID)}
 	case kmsg.Response:
+		r.stats().countErrors(resp)
 		return answer{encoded: encodeResponse(resp, r.CorrelationID)}
 	default:
 		panic(fmt.Sprintf("wire: %T is not a response", resp))
@@ -234,7 +237,7 @@ func (r *Request) finish(a answer) {
 		r.surveys = false
 		r.Conn.srv.surveys.Give()
 	}
-	k := &r.Conn.srv.stats.keys[r.Key]
+	k := r.stats()
 	k.Answers.Add(1)
 	now := time.Now()
 	k.TimeNanos.Add(int64(now.Sub(r.Received)))

@@ -99,11 +99,13 @@ type Server struct {
 	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 
 	reconnects reconnects
+	created    time.Time
 
 	conns sync.WaitGroup
 	mu    struct {
 		sync.Mutex
-		conns map[*Conn]struct{}
+		conns    map[*Conn]struct{}
+		turnover map[*Listener]*turnover
 	}
 }
 
@@ -119,8 +121,10 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if s.stats == nil {
 		s.stats = &Stats{}
 	}
+	s.created, s.mu.turnover = time.Now(), map[*Listener]*turnover{}
 	for i := range cfg.Listeners {
 		l := cfg.Listeners[i]
+		s.mu.turnover[&l] = &turnover{}
 		s.listeners = append(s.listeners, &l)
 	}
 	s.mu.conns = map[*Conn]struct{}{}
@@ -333,6 +337,7 @@ func (s *Server) serve(ctx context.Context, l *Listener, nc net.Conn, host strin
 	c.leave = sync.OnceFunc(func() { s.quotas.leave(l, host, s.protected(l)) })
 	s.mu.Lock()
 	s.mu.conns[c] = struct{}{}
+	s.mu.turnover[l].opened.add(time.Since(s.created))
 	s.mu.Unlock()
 	s.stats.ConnectionsAccepted.Add(1)
 	s.stats.ConnectionsOpen.Add(1)
@@ -340,6 +345,7 @@ func (s *Server) serve(ctx context.Context, l *Listener, nc net.Conn, host strin
 		c.serve()
 		s.mu.Lock()
 		delete(s.mu.conns, c)
+		s.mu.turnover[l].closed.add(time.Since(s.created))
 		s.mu.Unlock()
 		s.stats.ConnectionsOpen.Add(-1)
 		c.leave()

@@ -11,6 +11,7 @@ type RequestTimes struct {
 	Queue    Durations // from the arrival of the request until a worker takes it
 	Local    Durations // until the handler returns or responds
 	Remote   Durations // until other brokers, or new data, allow a response
+	Ready    Durations // until the connection has sent the earlier responses and takes this one
 	Response Durations // until the response is sent
 	Total    Durations
 }
@@ -18,12 +19,17 @@ type RequestTimes struct {
 // Durations counts durations in buckets whose width is an eighth of their lower bound. It is safe for concurrent use
 // and takes no lock, so a reader may miss a duration that is being added.
 type Durations struct {
-	count, sum atomic.Int64 // totals; sum is in nanoseconds
+	sum    atomic.Int64                           // since the start, in nanoseconds
+	totals [len(HistogramBounds) + 1]atomic.Int64 // since the start, by the first bound that is not exceeded
 
 	window atomic.Int64 // the present minute, counted from epoch
 	now    [durationBuckets]atomic.Uint32
 	before [durationBuckets]atomic.Uint32 // of the previous minute
 }
+
+// HistogramBounds are the upper limits of the coarse buckets, which count from the start.
+var HistogramBounds = [...]time.Duration{250 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 25 * time.Millisecond,
+	100 * time.Millisecond, 250 * time.Millisecond, time.Second, 5 * time.Second, 30 * time.Second}
 
 const (
 	durationBuckets = 232 // up to half an hour
@@ -52,7 +58,11 @@ func upperBound(bucket int) time.Duration {
 
 // add counts a duration. at is the time of its end, in nanoseconds of a monotonic clock.
 func (h *Durations) add(d time.Duration, at int64) {
-	h.count.Add(1)
+	coarse := 0
+	for coarse < len(HistogramBounds) && d > HistogramBounds[coarse] {
+		coarse++
+	}
+	h.totals[coarse].Add(1)
 	h.sum.Add(int64(d))
 	if w, last := at/windowNanos, h.window.Load(); w != last && h.window.CompareAndSwap(last, w) {
 		for i := range h.now {
@@ -67,7 +77,40 @@ func (h *Durations) add(d time.Duration, at int64) {
 }
 
 // Count returns the number of durations since the start.
-func (h *Durations) Count() int64 { return h.count.Load() }
+func (h *Durations) Count() int64 {
+	_, count := h.Histogram()
+	return count
+}
+
+// Histogram returns the number of durations since the start that do not exceed each of HistogramBounds, and of all.
+func (h *Durations) Histogram() (upTo [len(HistogramBounds)]int64, count int64) {
+	for i := range upTo {
+		count += h.totals[i].Load()
+		upTo[i] = count
+	}
+	return upTo, count + h.totals[len(upTo)].Load()
+}
+
+// Include adds the durations of other to h, which is only read afterwards. It omits the quantiles of the one that had
+// no durations in the last two minutes of the other.
+func (h *Durations) Include(other *Durations) {
+	mine, theirs := h.window.Load(), other.window.Load()
+	outdated := h.Count() == 0 || mine < theirs-1
+	if outdated {
+		h.now, h.before = [durationBuckets]atomic.Uint32{}, [durationBuckets]atomic.Uint32{}
+		h.window.Store(theirs)
+	}
+	if outdated || theirs >= mine-1 {
+		for i := range h.now {
+			h.now[i].Add(other.now[i].Load())
+			h.before[i].Add(other.before[i].Load())
+		}
+	}
+	h.sum.Add(other.sum.Load())
+	for i := range h.totals {
+		h.totals[i].Add(other.totals[i].Load())
+	}
+}
 
 // Sum returns the sum of all durations since the start.
 func (h *Durations) Sum() time.Duration { return time.Duration(h.sum.Load()) }
@@ -95,15 +138,6 @@ func (h *Durations) Quantiles(qs ...float64) []time.Duration {
 // epoch is the origin of the times in this package, so that they come from the monotonic clock.
 var epoch = time.Now()
 
-// times returns the statistics of a key's durations. It creates them if necessary.
-func (k *KeyStats) times() *RequestTimes {
-	if t := k.byPhase.Load(); t != nil {
-		return t
-	}
-	k.byPhase.CompareAndSwap(nil, new(RequestTimes))
-	return k.byPhase.Load()
-}
-
 // Times returns the durations of the key's requests, or nil if there was no request.
 func (k *KeyStats) Times() *RequestTimes { return k.byPhase.Load() }
 
@@ -118,20 +152,21 @@ func (r *Request) countAnswer(k *KeyStats, now time.Time) {
 	if local == 0 || local > total-queued { // the handler responded before it returned
 		local = total - queued
 	}
-	t := k.times()
+	t := orNew(&k.byPhase)
 	t.Queue.add(queued, at)
 	t.Local.add(local, at)
 	t.Remote.add(total-queued-local, at)
 	r.answeredAt = now
 }
 
-// countSent records the time for sending the response, and the total time of the request.
-func (r *Request) countSent(k *KeyStats, now time.Time) {
+// countSent records the times of a response that the writer has taken and now sent, and the total time of the request.
+func (r *Request) countSent(taken, now time.Time) {
 	if r.answeredAt.IsZero() {
 		return // the connection is being closed instead
 	}
 	at := int64(now.Sub(epoch))
-	t := k.times()
-	t.Response.add(now.Sub(r.answeredAt), at)
+	t := orNew(&r.stats().byPhase)
+	t.Ready.add(taken.Sub(r.answeredAt), at)
+	t.Response.add(now.Sub(taken), at)
 	t.Total.add(now.Sub(r.Received), at)
 }

@@ -50,3 +50,29 @@ func TestOldDurationsAreForgotten(t *testing.T) {
 		t.Errorf("a minute long ago counts as the one before: %v", got)
 	}
 }
+
+func TestTheHistogramCountsFromTheStart(t *testing.T) {
+	var h Durations
+	for i, d := range []time.Duration{0, time.Millisecond, time.Millisecond + 1, time.Hour} {
+		h.add(d, int64(i)*int64(time.Hour))
+	}
+	if upTo, count := h.Histogram(); upTo != [...]int64{1, 2, 3, 3, 3, 3, 3, 3, 3} || count != 4 {
+		t.Errorf("%v of %d", upTo, count)
+	}
+}
+
+func TestTheQuantilesOfASumOmitAPartThatHasEnded(t *testing.T) {
+	var old, a, b Durations
+	old.add(time.Minute, 0)
+	a.add(time.Millisecond, 5*windowNanos)
+	b.add(time.Second, 6*windowNanos)
+	for _, parts := range [][]*Durations{{&old, &a, &b}, {&b, &a, &old}} {
+		var sum Durations
+		for _, part := range parts {
+			sum.Include(part)
+		}
+		if q := sum.Quantiles(0.5, 1); q[0] > 2*time.Millisecond || q[1] < time.Second || q[1] > 2*time.Second || sum.Count() != 3 {
+			t.Errorf("the quantiles of %d durations are %v", sum.Count(), q)
+		}
+	}
+}

@@ -16,6 +16,10 @@ func (e emitter) network(server *wire.Server, memory *budget.Budget) {
 		for listener, n := range server.ConnectionsByListener() {
 			e.gauge(p+"connection_count", "open connections", float64(n), "listener", listener)
 		}
+		for listener, rates := range server.ConnectionRates() {
+			e.gauge(p+"connection_creation_rate", "connections accepted per second, in the last 30 to 60 seconds", rates.Opened, "listener", listener)
+			e.gauge(p+"connection_close_rate", "connections closed per second, in the last 30 to 60 seconds", rates.Closed, "listener", listener)
+		}
 		e.counter(p+"connection_creation_total", "connections accepted", float64(s.ConnectionsAccepted.Load()))
 	}
 	e.counter("kafka_server_socketservermetrics_successful_authentication_total", "clients that authenticated, by SASL or a certificate", float64(s.Authenticated.Load()))
