@@ -15,10 +15,13 @@ const (
 	offsetsRead = 50_000 // for each sample
 )
 
+// missesMax is the number of incomplete samples in a row that a group may be missing from before it is forgotten.
+const missesMax = 4
+
 // History keeps the progress of groups in the last hour, so that the console has charts when it is opened. It is safe
 // for concurrent use.
 type History struct {
-	read func(context.Context) []Group
+	read func(context.Context) (groups []Group, complete bool)
 	mu   struct {
 		sync.Mutex
 		groups map[string]*progress
@@ -27,7 +30,7 @@ type History struct {
 
 // NewHistory returns an empty History.
 func NewHistory(r Reader) *History {
-	return &History{read: func(ctx context.Context) []Group { return r.Read(ctx, groupsKept, offsetsRead) }}
+	return &History{read: func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }}
 }
 
 // Run takes samples until ctx ends.
@@ -44,8 +47,9 @@ func (h *History) Run(ctx context.Context) error {
 	}
 }
 
-// add records the present state of all groups, and forgets the groups that are no longer coordinated here.
-func (h *History) add(groups []Group) {
+// add records the present state of all groups, and forgets the groups that are no longer coordinated here. An
+// incomplete sample does not show that.
+func (h *History) add(groups []Group, complete bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	present := make(map[string]*progress, len(groups))
@@ -56,6 +60,12 @@ func (h *History) add(groups []Group) {
 		}
 		p.add(g)
 		present[g.Name] = p
+	}
+	for name, p := range h.mu.groups {
+		if !complete && present[name] == nil && p.missed < missesMax {
+			p.missed++
+			present[name] = p
+		}
 	}
 	h.mu.groups = present
 }

@@ -43,7 +43,7 @@ func TestAGroupFallsBehindIfItReadsTooLittleForFiveMinutes(t *testing.T) {
 			if c.rebalances {
 				g.Generation = int32(i)
 			}
-			h.add([]Group{g})
+			h.add([]Group{g}, true)
 		}
 		if diff := cmp.Diff(c.want, h.Trends(ops.TrendQuery{}, all, all)["g"].Falling); diff != "" {
 			t.Errorf("%s: %s", name, diff)
@@ -54,7 +54,7 @@ func TestAGroupFallsBehindIfItReadsTooLittleForFiveMinutes(t *testing.T) {
 func TestRatesDoNotJumpWhenThePartitionsChange(t *testing.T) {
 	h := &History{}
 	for i, other := range [][]Offset{nil, nil, {at("t", 1, 9000, 9000)}, {at("t", 1, 9000, -1)}, {at("t", 1, 9000, 9000)}} {
-		h.add([]Group{{Name: "g", Offsets: append(other, at("t", 0, 30*i, 60*i))}})
+		h.add([]Group{{Name: "g", Offsets: append(other, at("t", 0, 30*i, 60*i))}}, true)
 	}
 	want := ops.GroupTrend{Behind: []float64{0, 30, 60, 90, 120}, Read: []float64{1, 1, 1, 1}, Arrive: []float64{2, 2, 2, 2}}
 	if diff := cmp.Diff(want, h.Trends(ops.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"]); diff != "" {
@@ -65,11 +65,11 @@ func TestRatesDoNotJumpWhenThePartitionsChange(t *testing.T) {
 func TestATrendNeedsThePermissionsForTheGroupAndAllItsTopics(t *testing.T) {
 	h, q := &History{}, ops.TrendQuery{Groups: []string{"g"}}
 	but := func(hidden string) func(string) bool { return func(name string) bool { return name != hidden } }
-	h.add([]Group{{Name: "g", Offsets: []Offset{at("open", 0, 0, 1), at("secret", 0, 0, 500)}}})
+	h.add([]Group{{Name: "g", Offsets: []Offset{at("open", 0, 0, 1), at("secret", 0, 0, 500)}}}, true)
 	if len(h.Trends(q, all, all)) != 1 || len(h.Trends(q, but("g"), all)) != 0 || len(h.Trends(q, all, but("secret"))) != 0 {
 		t.Error("the permissions do not decide")
 	}
-	h.add([]Group{{Name: "g", Offsets: []Offset{at("open", 0, 0, 1)}}})
+	h.add([]Group{{Name: "g", Offsets: []Offset{at("open", 0, 0, 1)}}}, true)
 	if got := h.Trends(q, all, but("secret"))["g"].Behind; !cmp.Equal(got, []float64{1}) {
 		t.Errorf("after the group has left the hidden topic: %v", got)
 	}
@@ -78,11 +78,11 @@ func TestATrendNeedsThePermissionsForTheGroupAndAllItsTopics(t *testing.T) {
 func TestTheHistoryHasTheLastHourOfThePresentGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
-		h := &History{read: func(context.Context) []Group {
+		h := &History{read: func(context.Context) ([]Group, bool) {
 			if n++; n < 100 {
-				return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}, {Name: "moved", Offsets: []Offset{at("t", 0, 0, n)}}}
+				return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}, {Name: "moved", Offsets: []Offset{at("t", 0, 0, n)}}}, true
 			}
-			return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}}
+			return []Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, n)}}}, true
 		}}
 		go func() { _ = h.Run(t.Context()) }()
 		time.Sleep(2*time.Hour + time.Second) // fake time
@@ -93,4 +93,22 @@ func TestTheHistoryHasTheLastHourOfThePresentGroups(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAGroupKeepsItsHistoryOverAFewIncompleteSamples(t *testing.T) {
+	h, q := &History{}, ops.TrendQuery{Groups: []string{"g"}, Rates: true}
+	h.add([]Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, 0)}}}, true)
+	h.add(nil, false)
+	h.add(nil, false)
+	h.add([]Group{{Name: "g", Offsets: []Offset{at("t", 0, 90, 180)}}}, true)
+	want := ops.GroupTrend{Behind: []float64{0, 90, 90, 90}, Read: []float64{1, 1, 1}, Arrive: []float64{2, 2, 2}}
+	if diff := cmp.Diff(want, h.Trends(q, all, all)["g"]); diff != "" {
+		t.Error(diff)
+	}
+	for misses := 1; misses <= missesMax+1; misses++ {
+		h.add(nil, false)
+		if kept := len(h.Trends(q, all, all)) == 1; kept != (misses <= missesMax) {
+			t.Errorf("after %d misses it is kept: %t", misses, kept)
+		}
+	}
 }

@@ -25,6 +25,7 @@ type progress struct {
 	topics  []string // that it has read in this time, sorted
 	samples []sample // oldest first
 	last    totals
+	missed  int          // samples since last
 	falling *ops.Falling // nil if it keeps up
 }
 
@@ -56,11 +57,15 @@ func (p *progress) add(g Group) {
 	}
 	s := sample{behind: float32(now.behind), generation: g.Generation}
 	if n := len(p.samples); n > 0 && now.partitions == p.last.partitions {
-		s.read, s.arrive = float32(max(now.next-p.last.next, 0)), float32(max(now.end-p.last.end, 0))
+		intervals := float32(p.missed + 1)
+		s.read, s.arrive = float32(max(now.next-p.last.next, 0))/intervals, float32(max(now.end-p.last.end, 0))/intervals
 	} else if n > 0 { // sums over different partitions cannot be compared
 		s.read, s.arrive = p.samples[n-1].read, p.samples[n-1].arrive
 	}
-	p.topics, p.last, p.samples = slices.Clone(topics), now, append(lastOf(p.samples, samplesKept-1), s)
+	for range p.missed + 1 { // the position of a sample is its time
+		p.samples = append(lastOf(p.samples, samplesKept-1), s)
+	}
+	p.topics, p.last, p.missed = slices.Clone(topics), now, 0
 	p.falling = p.judge()
 }
 

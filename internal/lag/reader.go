@@ -49,27 +49,33 @@ type Offset struct {
 // Read returns those of the first groupsMax groups, by name, that have offsets. It skips groups whose offsets would
 // exceed offsetsMax in all.
 func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
+	groups, _ := r.read(ctx, groupsMax, offsetsMax)
+	return groups
+}
+
+// read is like Read. complete is false if groups may be missing because the coordinator was slow or is still loading.
+func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []Group, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	all := make(chan group.ListResult, 1)
 	r.Groups.List(nil, func(v group.ListResult) { all <- v })
-	listed := await(ctx, all).Groups
-	listed = listed[:min(len(listed), groupsMax)]
+	list := await(ctx, all)
+	listed := list.Groups[:min(len(list.Groups), groupsMax)]
 	// All groups are asked at once, because each request waits for those of clients.
 	answers := make([]chan any, len(listed))
 	for i, g := range listed {
 		answers[i] = make(chan any, 1)
 		r.Groups.Ask("", group.FetchOffsets{Group: g.Group, All: true}, func(v any) { answers[i] <- v })
 	}
-	var groups []Group
 	for i, g := range listed {
 		if offsets := committed(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
 			groups = append(groups, Group{g.Group, g.Generation, offsets})
 			offsetsMax -= len(offsets)
 		}
 	}
+	complete = ctx.Err() == nil && list.Err == cluster.None
 	r.fillEnds(ctx, groups)
-	return groups
+	return groups, complete
 }
 
 // await returns the answer to a request, or the zero value if there is none when ctx ends.

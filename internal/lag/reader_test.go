@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
@@ -42,8 +43,13 @@ func TestABusyCoordinatorIsAskedForAllGroupsWithinTheLimitAndNoOthers(t *testing
 			}
 			groups := &busyCoordinator{groups: 1000}
 			r := Reader{Groups: groups, Logs: logs, Topics: metadata.New(slog.New(slog.DiscardHandler))}
-			if got := r.Read(t.Context(), c.groupsMax, c.offsetsMax); len(got) != c.want || groups.asked != c.groupsMax {
-				t.Errorf("%+v: %d groups after %d requests", c, len(got), groups.asked)
+			if got, complete := r.read(t.Context(), c.groupsMax, c.offsetsMax); len(got) != c.want || groups.asked != c.groupsMax || !complete {
+				t.Errorf("%+v: %d groups after %d requests, complete: %t", c, len(got), groups.asked, complete)
+			}
+			short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			if got, complete := r.read(short, c.groupsMax, c.offsetsMax); len(got) != 0 || complete {
+				t.Errorf("%+v: %d groups after a timeout, complete: %t", c, len(got), complete)
 			}
 		})
 	}
