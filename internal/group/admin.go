@@ -37,7 +37,7 @@ func (c *Core) list(states []string) ListResult {
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
 		if wanted[g.state] {
-			r.Groups = append(r.Groups, Overview{id, g.protocolType, g.state.String(), g.generation})
+			r.Groups = append(r.Groups, Overview{id, g.protocolType, g.state.String(), g.generation, len(g.members)})
 		}
 	}
 	return r

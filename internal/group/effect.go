@@ -156,6 +156,7 @@ type (
 	Overview struct {
 		Group, ProtocolType, State string
 		Generation                 int32
+		Members                    int
 	}
 
 	// DeleteOffsetsResult is the result of DeleteOffsets. Errs is parallel to the partitions of the request.

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -74,13 +75,12 @@ func (h *History) add(groups []Group, complete bool) {
 // the client must see the group and each of them.
 func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]ops.GroupTrend {
 	slices.Sort(q.Groups)
-	isHidden := func(topic string) bool { return !seesTopic(topic) }
 	out := map[string]ops.GroupTrend{}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, p := range h.mu.groups {
 		_, asked := slices.BinarySearch(q.Groups, name)
-		if !asked && p.falling == nil || !seesGroup(name) || slices.ContainsFunc(p.topics, isHidden) {
+		if !asked && p.falling == nil || !seesGroup(name) || !p.seenBy(seesTopic) {
 			continue
 		}
 		t := ops.GroupTrend{Falling: p.falling}
@@ -89,5 +89,24 @@ func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) boo
 		}
 		out[name] = t
 	}
+	return out
+}
+
+// Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
+// permissions as Trends.
+func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []ops.Group) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, p := range h.mu.groups {
+		if p.last.behind == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
+			continue
+		}
+		g := ops.Group{Name: name, Members: p.members, Topics: p.topics, Behind: ops.Count(p.last.behind)}
+		if g.Members > 0 {
+			g.Falling = p.falling
+		}
+		out = append(out, g)
+	}
+	slices.SortFunc(out, func(a, b ops.Group) int { return cmp.Or(cmp.Compare(b.Behind, a.Behind), cmp.Compare(a.Name, b.Name)) })
 	return out
 }

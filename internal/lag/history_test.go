@@ -112,3 +112,25 @@ func TestAGroupKeepsItsHistoryOverAFewIncompleteSamples(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastSampleYieldsTheFindingsAboutGroups(t *testing.T) {
+	h := &History{}
+	for i := range 11 {
+		h.add([]Group{{Name: "left", Offsets: []Offset{at("secret", 0, 0, 3000*i)}}, {Name: "slow", Members: 2, Offsets: []Offset{at("t", 0, 60*i, 300*i)}},
+			{Name: "well", Members: 1, Offsets: []Offset{at("t", 0, 300*i, 300*i)}}}, true)
+	}
+	for hidden, want := range map[string][]string{
+		"":       {"group-without-members group left", "group-falls-behind group slow"},
+		"secret": {"group-falls-behind group slow"},
+		"slow":   {"group-without-members group left"},
+	} {
+		sees := func(name string) bool { return name != hidden }
+		var got []string
+		for _, f := range (ops.State{Brokers: []ops.Broker{{Controller: true}}, Groups: h.Behind(sees, sees)}).Findings() {
+			got = append(got, f.Code+" "+f.Subject)
+		}
+		if !cmp.Equal(got, want) {
+			t.Errorf("without %q: %q", hidden, got)
+		}
+	}
+}

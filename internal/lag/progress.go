@@ -25,6 +25,7 @@ type progress struct {
 	topics  []string // that it has read in this time, sorted
 	samples []sample // oldest first
 	last    totals
+	members int
 	missed  int          // samples since last
 	falling *ops.Falling // nil if it keeps up
 }
@@ -65,7 +66,7 @@ func (p *progress) add(g Group) {
 	for range p.missed + 1 { // the position of a sample is its time
 		p.samples = append(lastOf(p.samples, samplesKept-1), s)
 	}
-	p.topics, p.last, p.missed = slices.Clone(topics), now, 0
+	p.topics, p.last, p.members, p.missed = slices.Clone(topics), now, g.Members, 0
 	p.falling = p.judge()
 }
 
@@ -124,4 +125,9 @@ func (p *progress) series(rates bool) (behind, read, arrive []float64) {
 		}
 	}
 	return behind, read, arrive
+}
+
+// seenBy reports whether a client may see the figures, which add up all topics of the group.
+func (p *progress) seenBy(seesTopic func(string) bool) bool {
+	return !slices.ContainsFunc(p.topics, func(topic string) bool { return !seesTopic(topic) })
 }

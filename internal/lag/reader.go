@@ -36,6 +36,7 @@ type Reader struct {
 type Group struct {
 	Name       string
 	Generation int32
+	Members    int
 	Offsets    []Offset
 }
 
@@ -69,7 +70,7 @@ func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []G
 	}
 	for i, g := range listed {
 		if offsets := committed(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
-			groups = append(groups, Group{g.Group, g.Generation, offsets})
+			groups = append(groups, Group{g.Group, g.Generation, g.Members, offsets})
 			offsetsMax -= len(offsets)
 		}
 	}

@@ -35,6 +35,7 @@ import (
 	"klamm/internal/lifecycle"
 	"klamm/internal/loglevel"
 	"klamm/internal/metadata"
+	"klamm/internal/ops"
 	"klamm/internal/quota"
 	"klamm/internal/replica"
 	"klamm/internal/security/users"
@@ -154,6 +155,7 @@ type control struct {
 // service has the parts that answer requests.
 type service struct {
 	resources *web.Resources
+	examiner  *web.Examiner
 	audit     *audit.Audit
 	history   *web.History
 	trends    *lag.History
@@ -366,6 +368,8 @@ func (b *broker) buildHandlers(context.Context) error {
 		rules: b.access.rules, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
+	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics,
+		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)} }}
 	b.table = wire.NewAPITable()
 	b.handlers = api.New(api.Deps{
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,

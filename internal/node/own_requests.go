@@ -73,11 +73,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/topics":
 		return klammapi.Answer(o.resources.SelectTopics(ctx, r.Body, r.Sees))
 	case r.Path == "/status":
-		status := web.Status(o.logs)
-		release, _, _ := strings.Cut(o.resources.Version, " ")
-		status.Throttle, status.Runs, status.Started = ops.Bytes(o.throttle()), "klamm "+release, o.started
-		status.In, status.Out = o.history.Rates()
-		return klammapi.Answer(status, nil)
+		return klammapi.Answer(o.status(), nil)
 	case r.Path == "/history":
 		h := o.history.Report(r.Sees)
 		h.Members = o.controller.MemberChanges()
@@ -106,6 +102,14 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		return klammapi.Answer(o.writers(topic), nil)
 	}
 	return o.resources.Answer(ctx, r.Path, r.Sees)
+}
+
+func (o *ownRequests) status() ops.BrokerStatus {
+	status := web.Status(o.logs)
+	release, _, _ := strings.Cut(o.resources.Version, " ")
+	status.Throttle, status.Runs, status.Started = ops.Bytes(o.throttle()), "klamm "+release, o.started
+	status.In, status.Out = o.history.Rates()
+	return status
 }
 
 func (o *ownRequests) ruleUses(body []byte) (ops.RuleUses, error) {

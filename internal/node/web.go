@@ -62,7 +62,7 @@ func (b *broker) startWeb() error {
 	}
 	o := web.Options{
 		Listener: b.webListener, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
-		Health: b.health, Metrics: b.metrics(), Topics: b.cache, Resources: b.resources, OpenTransactions: b.replicas.OpenTransactions,
+		Health: b.health, Metrics: b.metrics(), Topics: b.cache, Resources: b.resources, Examiner: b.examiner, OpenTransactions: b.replicas.OpenTransactions,
 		Broker: web.Broker{
 			ID: b.cfg.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
 			Coordination: b.coordination.Name, Logs: b.logs, APIs: b.table,
@@ -134,7 +134,7 @@ func heldNotes(unknown, earlier []string) (out []web.Note) {
 // findings returns the doctor's findings that this broker reports.
 func (b *broker) findings() []metrics.Finding {
 	var out []metrics.Finding
-	for _, f := range b.resources.Findings(b.cache, b.logs) {
+	for _, f := range b.examiner.Findings() {
 		out = append(out, metrics.Finding{Code: f.Code, Severity: string(f.Severity)})
 	}
 	return out

@@ -235,6 +235,11 @@ func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
 
 func (b *Broker) set(s BrokerStatus, err error) {
 	b.Silent = errors.Is(err, context.DeadlineExceeded)
+	b.SetStatus(s)
+}
+
+// SetStatus copies the figures that a broker has reported.
+func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
 	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
 	b.Dirs, b.fullest = strings.Join(s.FailedDirs, ", "), s.Fullest

@@ -207,16 +207,21 @@ func (s State) partitionFindings() []Finding {
 // trashAhead is how many percent before the limit the trash is reported.
 const trashAhead = 5
 
+// Threatens reports whether a disk of a broker is so full that its deleted topics are removed, or will soon be.
+func (r TrashRules) Threatens(b Broker) bool {
+	return b.Total > 0 && r.Percent > 0 && b.fullestDisk() >= r.Percent-trashAhead
+}
+
 // trashFindings reports deleted topics that will soon be removed from a full disk.
 func (s State) trashFindings() []Finding {
 	var out []Finding
 	for _, b := range s.Brokers {
-		if b.Total <= 0 || s.Rules.Percent == 0 {
+		if !s.Rules.Threatens(b) {
 			continue
 		}
 		used := b.fullestDisk()
 		here := slices.DeleteFunc(slices.Clone(s.Trash), func(d DeletedTopic) bool { return d.On[b.ID] <= 0 })
-		if used < s.Rules.Percent-trashAhead || len(here) == 0 {
+		if len(here) == 0 {
 			continue
 		}
 		first := slices.MinFunc(here, func(a, b DeletedTopic) int { return a.DeletedAt.Compare(b.DeletedAt) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,6 +147,17 @@ func ThrottleOf(brokers []Broker) (lowest Bytes) {
 		}
 	}
 	return lowest
+}
+
+// ThrottleIn returns the lowest throttle in the settings of a broker in bytes a second, or 0 for none.
+func ThrottleIn(settings map[string]string) Bytes {
+	var rates []Broker
+	for _, key := range []string{leaderRateKey, followerRateKey} {
+		if rate, err := strconv.ParseInt(settings[key], 10, 64); err == nil && rate < math.MaxInt64 { // the default is no limit
+			rates = append(rates, Broker{Throttle: Bytes(rate)})
+		}
+	}
+	return ThrottleOf(rates)
 }
 
 // LeftThrottle returns the throttle of the brokers if no partition is being moved, or 0.

@@ -37,6 +37,7 @@ type Options struct {
 	Broker           Broker
 	Topics           *metadata.Cache
 	Resources        *Resources
+	Examiner         *Examiner
 	OpenTransactions func() []replica.OpenTransaction
 	Console          Console
 }

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/ops"
+)
+
+// The brokers of a move have the throttle, and the controller need not be one of them.
+func TestTheControllerReportsAThrottleThatWasLeftOnAnotherBroker(t *testing.T) {
+	c, stop := runDevCluster(t, t.TempDir(), 2)
+	defer stop()
+	client, err := ops.Open(t.Context(), c.Bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var web map[string]string
+	if err := client.Ask(t.Context(), "/console", &web); err != nil {
+		t.Fatal(err)
+	}
+	controller := &running{addr: c.Bootstrap[0], web: "http://" + web["address"]}
+	if _, body := controller.get(t, "/api/v1/findings"); strings.Contains(body, "throttle-left") {
+		t.Errorf("without a throttle: %s", body)
+	}
+	adm := kadm.NewClient(controller.client(t, kgo.RequestRetries(5)))
+	m, err := adm.BrokerMetadata(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := m.Brokers[0].NodeID + m.Brokers[1].NodeID - m.Controller
+	set, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: kadm.StringPtr("1000")}}, other)
+	if err != nil || set[0].Err != nil {
+		t.Fatal(set, err)
+	}
+	for path, want := range map[string]string{"/metrics": `klamm_findings{code="throttle-left",severity="warning"} 1`, "/api/v1/findings": `"throttle-left"`} {
+		if _, body := controller.get(t, path); !strings.Contains(body, want) {
+			t.Errorf("%s lacks %s", path, want)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package web
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/cluster"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/metadata"
+	"klamm/internal/ops"
+)
+
+// twoTopics returns a cache in which broker 1 is the controller, broker 2 leads "led", and "offline" has no leader.
+func twoTopics() *metadata.Cache {
+	cache := metadata.New(slog.New(slog.DiscardHandler))
+	update := &kmsg.UpdateMetadataRequest{Version: 8, ControllerID: 1, ControllerEpoch: 7, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}}}
+	for name, leader := range map[string]int32{"led": 2, "offline": -1} {
+		update.TopicStates = append(update.TopicStates, kmsg.UpdateMetadataRequestTopicState{Topic: name,
+			PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: leader, ISR: []int32{2}, Replicas: []int32{2}}}})
+	}
+	cache.Apply(update)
+	return cache
+}
+
+func TestAHeldTopicIsReportedByItsLeaderOrElseByTheController(t *testing.T) {
+	for topic, want := range map[string]cluster.BrokerID{"led": 2, "offline": 1, "unknown": 1} {
+		if got := reporterOf(twoTopics().Image(), topic); got != want {
+			t.Errorf("%s: broker %d, want %d", topic, got, want)
+		}
+	}
+}
+
+func TestABrokerReportsItsTrashGroupsAndHeldTopicsToThoseWhoSeeThem(t *testing.T) {
+	store, id := memstore.New().Client(), cluster.TopicID{1}
+	deleted := coord.TrashedTopic{Topic: "old", TopicID: id, DeletedMs: 1, UntilMs: 2, Marker: 1,
+		Partitions: map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{2}}}}
+	if err := coord.CreateRecursive(t.Context(), store, coord.TrashedTopicPath(id), coord.EncodeTrashedTopic(deleted)); err != nil {
+		t.Fatal(err)
+	}
+	if err := coord.CreateRecursive(t.Context(), store, coord.TrashReportPath(id, 2), coord.EncodeTrashReport(coord.TrashReport{Marker: 1, Bytes: 9})); err != nil {
+		t.Fatal(err)
+	}
+	reads := 0
+	store.SetHook(func(memstore.Call) memstore.Fault { reads++; return memstore.Fault{} })
+	var free ops.Bytes
+	x := &Examiner{
+		Resources:  &Resources{Broker: 2, Store: store, Topics: twoTopics()},
+		Status:     func() ops.BrokerStatus { return ops.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
+		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: 85} },
+		Groups: func(seesGroup, _ func(string) bool) []ops.Group {
+			return slices.DeleteFunc([]ops.Group{{Name: "g", Behind: 20_000}}, func(g ops.Group) bool { return !seesGroup(g.Name) })
+		},
+		Held: func(sees func(string) bool) ops.HeldTopics {
+			return ops.HeldTopics{Unknown: slices.DeleteFunc([]string{"led"}, func(topic string) bool { return !sees(topic) })}
+		},
+	}
+	for _, c := range []struct {
+		free ops.Bytes
+		sees bool
+		want []string
+	}{
+		{50, true, []string{"settings-unknown", "group-without-members"}},
+		{18, true, []string{"trash-gives-way", "settings-unknown", "group-without-members"}},
+		{18, false, nil},
+	} {
+		free, reads = c.free, 0
+		sees := func(string) bool { return c.sees }
+		var got []string
+		for _, f := range x.examine(t.Context(), scope{topic: sees, held: sees, group: sees}) {
+			got = append(got, f.Code)
+		}
+		if !slices.Equal(got, c.want) || (reads > 0) != (c.free == 18) {
+			t.Errorf("%+v: %q after %d reads of the store", c, got, reads)
+		}
+	}
+}
