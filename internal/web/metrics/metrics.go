@@ -7,6 +7,7 @@
 package metrics
 
 import (
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -34,24 +35,45 @@ func (Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c Collector) Collect(ch chan<- prometheus.Metric) {
+	e := emitter{ch, map[string]description{}}
 	for _, write := range c {
-		write(emitter{ch})
+		write(e)
 	}
 }
 
-type emitter struct{ ch chan<- prometheus.Metric }
+// emitter writes the metrics of one collection, on one goroutine.
+type emitter struct {
+	ch   chan<- prometheus.Metric
+	last map[string]description // by the name of the metric
+}
+
+type description struct {
+	labels []string
+	*prometheus.Desc
+}
+
+// describe reuses the last description of a metric if the labels are the same. Most metrics have many series.
+func (e emitter) describe(name, help string, labels []string) *prometheus.Desc {
+	d, ok := e.last[name]
+	if !ok || !slices.Equal(d.labels, labels) {
+		d.labels = slices.Clone(labels)
+		d.Desc = prometheus.NewDesc(name, help, d.labels, nil)
+		e.last[name] = d
+	}
+	return d.Desc
+}
 
 // send omits a metric whose labels are not UTF-8, because Prometheus would refuse the whole page. Clients choose some
 // labels. A repaired name could equal another one, and would escape the access rules for its name.
 func (e emitter) send(kind prometheus.ValueType, name, help string, v float64, labels ...string) {
-	var names, values []string
+	names, values := make([]string, 0, 4), make([]string, 0, 4) // constant sizes stay on the stack
 	for i := 0; i+1 < len(labels); i += 2 {
 		if !utf8.ValidString(labels[i+1]) {
 			return
 		}
 		names, values = append(names, labels[i]), append(values, labels[i+1])
 	}
-	e.ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, v, values...)
+	e.ch <- prometheus.MustNewConstMetric(e.describe(name, help, names), kind, v, values...)
 }
 
 func (e emitter) gauge(name, help string, v float64, labels ...string) {
