@@ -60,7 +60,7 @@ nodes, and controllers that keep failing or cannot write.
                          a deletion without a visible obstacle is stuck when it is
                          older (default 1m)
   -o, --output FORMAT    text (default), json or yaml
-  --yes                  repair without asking
+  --yes                  repair without asking; needed in a pipe
   --help
 
 repair shows its changes first. It only removes markers and configs of topics that do
@@ -156,7 +156,8 @@ func zooKeeperOptions(connect, file string) (config.ZooKeeper, error) {
 }
 
 // doctorMain runs `klamm doctor`; see doctorHelp for the exit codes.
-func doctorMain(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+func doctorMain(args []string, env cli.Env) int {
+	stdout, stderr := env.Stdout, env.Stderr
 	o, err := parseDoctor(args)
 	if err != nil {
 		fmt.Fprintf(stderr, "klamm doctor: %v\n", err)
@@ -168,14 +169,15 @@ func doctorMain(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	ctx, stop := stopOnSignal()
 	defer stop()
-	code, err := runDoctor(ctx, o, stdin, stdout, stderr)
+	code, err := runDoctor(ctx, o, env)
 	if err != nil {
 		fmt.Fprintf(stderr, "klamm doctor: %v\n", err)
 	}
 	return code
 }
 
-func runDoctor(ctx context.Context, o doctorOptions, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
+func runDoctor(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
+	stdout, stderr := env.Stdout, env.Stderr
 	if o.byBrokers() {
 		report, err := examineByBrokers(ctx, o)
 		if err != nil {
@@ -206,7 +208,7 @@ func runDoctor(ctx context.Context, o doctorOptions, stdin io.Reader, stdout, st
 	}
 	report := doctor.NewReport(c.Name, observed)
 	if o.repair {
-		return repair(ctx, c, report, o.yes, stdin, stdout, stderr)
+		return repair(ctx, c, report, o.yes, env)
 	}
 	return show(report, o.output, stdout)
 }
@@ -265,7 +267,8 @@ func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doct
 }
 
 // repair shows the plan, asks, and carries it out.
-func repair(ctx context.Context, c *node.Coordination, report doctor.Report, yes bool, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
+func repair(ctx context.Context, c *node.Coordination, report doctor.Report, yes bool, env cli.Env) (int, error) {
+	stdout, stderr := env.Stdout, env.Stderr
 	plan := doctor.Plan(report.Findings)
 	if len(plan) == 0 {
 		fmt.Fprintf(stdout, "%s: there is nothing to repair.\n", c.Name)
@@ -273,9 +276,13 @@ func repair(ctx context.Context, c *node.Coordination, report doctor.Report, yes
 	}
 	fmt.Fprintf(stdout, "%s: the plan\n", c.Name)
 	doctor.WritePlan(stdout, plan)
+	if !yes && !env.Interactive {
+		fmt.Fprintln(stdout, "Nothing was written.")
+		return 1, errors.New("repair needs a confirmation, and cannot ask without a terminal. Add --yes to confirm")
+	}
 	if !yes {
 		fmt.Fprint(stdout, "Apply these changes? [y/N] ")
-		answer, err := bufio.NewReader(stdin).ReadString('\n')
+		answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
 		if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
 			if errors.Is(err, io.EOF) {
 				fmt.Fprintln(stdout)

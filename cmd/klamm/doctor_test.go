@@ -4,6 +4,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"klamm/internal/cli"
+	"klamm/internal/doctor"
+	"klamm/internal/node"
 )
 
 func TestToolsSayWhatIsWrongWithTheirUse(t *testing.T) {
@@ -50,6 +54,18 @@ func TestToolsSayWhatIsWrongWithTheirUse(t *testing.T) {
 		var out, errs strings.Builder
 		if exit := run([]string{cmd, "--help"}, &out, &errs); exit != 0 || !strings.Contains(out.String(), "Exit codes") || errs.Len() > 0 {
 			t.Errorf("%s --help: exit %d, %q, %q", cmd, exit, out.String(), errs.String())
+		}
+	}
+}
+
+func TestRepairOnlyAsksOnATerminal(t *testing.T) {
+	report := doctor.Report{Findings: []doctor.Finding{{Repair: []doctor.Repair{{Path: "/admin/delete_topics/never"}}}}}
+	for answer, interactive := range map[string]bool{"y\n": false, "n\n": true} {
+		var out strings.Builder
+		env := cli.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Interactive: interactive}
+		code, err := repair(t.Context(), &node.Coordination{}, report, false, env) // without a store, a write panics
+		if code != 1 || strings.Contains(out.String(), "[y/N]") != interactive || !interactive && (err == nil || !strings.Contains(err.Error(), "--yes")) {
+			t.Errorf("terminal %v: exit code %d, %v\n%s", interactive, code, err, &out)
 		}
 	}
 }

@@ -33,6 +33,8 @@ var observe func(data any)
 // shell completes them.
 func run(args []string, stdout, stderr io.Writer) int {
 	ctx := context.Background()
+	env := cli.OSEnv()
+	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
 	cluster := func(word string) func([]string) int {
 		return func(a []string) int { return clusterMain(append([]string{word}, a...), stdout, stderr) }
 	}
@@ -45,7 +47,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		{Name: "cluster restore", Short: "Restore a backup of the state to an empty store", Options: state, Run: cluster("restore")},
 		{Name: "cluster recover", Short: "Continue with one etcd member after the majority is lost", Options: state, Run: cluster("recover")},
 		{Name: "cluster certificates", Short: "Create certificates for the etcd of the brokers", Options: state, Run: cluster("certificates")},
-		{Name: "doctor", Short: "Find problems in a cluster, and show the next steps", Options: new(doctorOptions).define, Run: func(a []string) int { return doctorMain(a, os.Stdin, stdout, stderr) }},
+		{Name: "doctor", Short: "Find problems in a cluster, and show the next steps", Options: new(doctorOptions).define, Run: func(a []string) int { return doctorMain(a, env) }},
 		{Name: "log dump", Short: "Show the records in segment files, without a broker", Options: new(dumpOptions).define, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
 		{Name: "dump", Hidden: true, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
 		{Name: "migrate", Short: "Copy the state of a stopped cluster to the other engine", Options: new(migrateOptions).define, Run: func(a []string) int { return migrateMain(a, stdout, stderr) }},
@@ -58,8 +60,6 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && kafkatool.Known(args[0]) { // also without the suffix .sh
 		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
 	}
-	env := cli.OSEnv()
-	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
 	return cli.Main(ctx, args, env, version(), externals...)
 }
 
