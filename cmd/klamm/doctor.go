@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +39,8 @@ without members.
   -b, --brokers LIST     brokers to ask (default: KLAMM_BROKERS, the current context,
                          or 127.0.0.1:9092)
   -c, --context NAME     a cluster by its name, see klamm context
+  --watch [DURATION]     repeat at this interval (default 1s) until Ctrl-C
+  --timeout DURATION     give up on one check after this time (default 30s)
 
 With --zookeeper or --config it examines the state in ZooKeeper, of Kafka's brokers or
 klamm's. It finds deletions that are stuck, with the reasons, useless or unreadable
@@ -59,7 +63,8 @@ nodes, and controllers that keep failing or cannot write.
   --deletion-grace DURATION
                          a deletion without a visible obstacle is stuck when it is
                          older (default 1m)
-  -o, --output FORMAT    text (default), json or yaml
+  -o, --output FORMAT    text (default), json, yaml, or name for the code and the
+                         subject of each finding
   --yes                  repair without asking; needed in a pipe
   --help
 
@@ -81,7 +86,7 @@ const (
 type doctorOptions struct {
 	zookeeper, config, bootstrap, context, commandConfig, logDirs, output string
 	yes, help, repair                                                     bool
-	pause, grace                                                          time.Duration
+	pause, grace, watch, timeout                                          time.Duration
 }
 
 // byBrokers reports whether only the brokers are asked, and not ZooKeeper.
@@ -97,7 +102,10 @@ func (o *doctorOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.logDirs, "log-dirs", "", "also examine these log dirs on this machine")
 	f.DurationVar(&o.pause, "pause", 2*time.Second, "the pause between the two checks")
 	f.DurationVar(&o.grace, "deletion-grace", doctor.DefaultDeletionGrace, "a deletion without a visible obstacle is stuck when it is older")
-	f.StringVarP(&o.output, "output", "o", "text", "text, json or yaml")
+	f.StringVarP(&o.output, "output", "o", "text", "text, json, yaml or name")
+	f.DurationVar(&o.watch, "watch", 0, "repeat at this interval until Ctrl-C")
+	f.Lookup("watch").NoOptDefVal = "1s"
+	f.DurationVar(&o.timeout, "timeout", doctorTimeout, "give up on one check of the brokers after this time")
 	f.BoolVar(&o.yes, "yes", false, "repair without asking")
 }
 
@@ -118,8 +126,12 @@ func parseDoctor(args []string) (doctorOptions, error) {
 		return o, fmt.Errorf("%q: the only command is repair", words[0])
 	case o.byBrokers() && (o.repair || o.logDirs != ""):
 		return o, errors.New("repair and --log-dirs need ZooKeeper: name it with --zookeeper or --config")
-	case o.output != "text" && o.output != "json" && o.output != "yaml":
-		return o, fmt.Errorf("--output %q: want text, json or yaml", o.output)
+	case !slices.Contains([]string{"text", "json", "yaml", "name"}, o.output):
+		return o, fmt.Errorf("--output %q: want name, text, json or yaml", o.output)
+	case o.watch < 0 || o.timeout <= 0:
+		return o, errors.New("--watch and --timeout: want a duration above 0")
+	case !o.byBrokers() && (o.watch > 0 || o.timeout != doctorTimeout):
+		return o, errors.New("--watch and --timeout cannot be used with --zookeeper or --config: ask only the brokers, with -b")
 	case o.pause < 0:
 		return o, fmt.Errorf("--pause %v: want a duration of 0 or more", o.pause)
 	case o.grace <= 0:
@@ -177,13 +189,8 @@ func doctorMain(args []string, env cli.Env) int {
 }
 
 func runDoctor(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
-	stdout, stderr := env.Stdout, env.Stderr
 	if o.byBrokers() {
-		report, err := examineByBrokers(ctx, o)
-		if err != nil {
-			return exitUnavailable, err
-		}
-		return show(report, o.output, stdout)
+		return doctorByBrokers(ctx, o, env)
 	}
 	z, err := zooKeeperOptions(o.zookeeper, o.config)
 	if err != nil {
@@ -198,7 +205,7 @@ func runDoctor(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
 	if err != nil {
 		return exitUsage, err
 	}
-	observed, err := doctor.Observe(ctx, c.Store, o.pause, ask, progress(stderr, "reading"))
+	observed, err := doctor.Observe(ctx, c.Store, o.pause, ask, progress(env.Stderr, "reading"))
 	if err != nil {
 		return exitUnavailable, err
 	}
@@ -210,22 +217,36 @@ func runDoctor(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
 	if o.repair {
 		return repair(ctx, c, report, o.yes, env)
 	}
-	return show(report, o.output, stdout)
+	return show(report, o, env)
 }
 
 // show writes a report and returns the exit code of its worst finding.
-func show(report doctor.Report, output string, stdout io.Writer) (int, error) {
-	write := func(w io.Writer) error { return report.WriteText(w, cli.OSEnv().Width) }
-	switch output {
+func show(report doctor.Report, o doctorOptions, env cli.Env) (int, error) {
+	write := func(w io.Writer) error { return report.WriteText(w, env.Width) }
+	switch o.output {
 	case "json":
-		write = report.WriteJSON
+		if write = report.WriteJSON; o.watch > 0 { // one object a line
+			write = func(w io.Writer) error { return json.NewEncoder(w).Encode(report) }
+		}
+	case "name":
+		write = func(w io.Writer) error { return writeNames(w, report.Findings) }
 	case "yaml":
 		write = func(w io.Writer) error { return writeYAML(w, report.WriteJSON) }
 	}
-	if err := write(stdout); err != nil {
+	if err := write(env.Stdout); err != nil {
 		return exitUnavailable, err
 	}
 	return map[doctor.Severity]int{doctor.Warning: 1, doctor.Error: 2}[doctor.Worst(report.Findings)], nil
+}
+
+// writeNames writes the code and the subject of each finding, which together identify it.
+func writeNames(w io.Writer, findings []doctor.Finding) error {
+	for _, f := range findings {
+		if _, err := fmt.Fprintln(w, f.Code, f.Subject); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeYAML converts the output of a function that writes JSON.

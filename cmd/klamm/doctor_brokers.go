@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,18 +14,40 @@ import (
 	"klamm/internal/wait"
 )
 
-// doctorTimeout limits one check of the brokers.
+// doctorTimeout is the default limit for one check of the brokers.
 const doctorTimeout = 30 * time.Second
+
+// doctorByBrokers shows the findings of the brokers, and repeats that with --watch.
+func doctorByBrokers(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
+	client, err := cli.Connect(ctx, env, cli.Target{Brokers: o.bootstrap, Context: o.context, CommandConfig: o.commandConfig})
+	if err != nil {
+		return exitUnavailable, err
+	}
+	defer client.Close()
+	defer env.NoteSilence(client).Stop()
+	once := func(env cli.Env) (int, error) {
+		report, err := examineByBrokers(ctx, client, o)
+		if err != nil {
+			return exitUnavailable, err
+		}
+		return show(report, o, env)
+	}
+	if o.watch == 0 {
+		return once(env)
+	}
+	env.Watch(ctx, o.watch, o.output, func(out io.Writer) error {
+		buffered := env
+		buffered.Stdout = out
+		_, err := once(buffered)
+		return err
+	})
+	return 0, nil
+}
 
 // examineByBrokers asks the brokers for problems. It checks twice with a pause between, so that a leader that is just
 // changing is not reported.
-func examineByBrokers(ctx context.Context, o doctorOptions) (doctor.Report, error) {
-	client, err := cli.Connect(ctx, cli.OSEnv(), cli.Target{Brokers: o.bootstrap, Context: o.context, CommandConfig: o.commandConfig})
-	if err != nil {
-		return doctor.Report{}, err
-	}
-	defer client.Close()
-	state, err := lookAt(ctx, client)
+func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) (doctor.Report, error) {
+	state, err := lookAt(ctx, client, o.timeout)
 	if err != nil {
 		return doctor.Report{}, err
 	}
@@ -33,7 +56,7 @@ func examineByBrokers(ctx context.Context, o doctorOptions) (doctor.Report, erro
 		if !wait.Sleep(ctx, o.pause) {
 			return doctor.Report{}, ctx.Err()
 		}
-		if state, err = lookAt(ctx, client); err != nil {
+		if state, err = lookAt(ctx, client, o.timeout); err != nil {
 			return doctor.Report{}, err
 		}
 		found = lasting(found, state.Findings())
@@ -41,8 +64,8 @@ func examineByBrokers(ctx context.Context, o doctorOptions) (doctor.Report, erro
 	return reportOf(strings.Join(client.Brokers(), ","), state, found), nil
 }
 
-func lookAt(ctx context.Context, client *ops.Client) (ops.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
+func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (ops.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return client.Examine(ctx)
 }

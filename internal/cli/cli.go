@@ -22,7 +22,6 @@ import (
 	"golang.org/x/term"
 
 	"klamm/internal/ops"
-	"klamm/internal/wait"
 )
 
 // Env is the environment of a run. Tests replace it.
@@ -410,43 +409,22 @@ func (in *input) execute(c command) error {
 		}
 		defer client.Close()
 		in.client = client
-		defer in.noteSilence().Stop()
+		defer in.NoteSilence(client).Stop()
 	}
-	last := ""
-	for {
+	if in.watch <= 0 {
 		r, err := in.once(c)
-		if in.watch <= 0 {
-			return cmp.Or(err, in.print(r))
-		}
-		if in.Err() != nil { // Ctrl-C is a normal end
-			return nil
-		}
-		last = in.refresh(r, err, last)
-		if !wait.Sleep(in, in.watch) {
-			return nil
-		}
+		return cmp.Or(err, in.print(r))
 	}
-}
-
-// refresh shows a result of --watch and returns its text. On a terminal it clears the screen first. In a pipe it prints
-// only changes, and JSON has one line for each repetition.
-func (in *input) refresh(r *result, err error, last string) string {
-	if err != nil {
-		in.note("klamm: %v. Trying again.", err)
-		return ""
-	}
-	var out strings.Builder
-	show := *in
-	show.Stdout = &out
-	show.write(r)
-	text := out.String()
-	switch {
-	case in.Terminal:
-		fmt.Fprintf(in.Stdout, "\x1b[H\x1b[2J%s  every %v, Ctrl-C ends\n\n%s", in.Now().Format(time.TimeOnly), in.watch, text)
-	case text != last || in.output == "json":
-		fmt.Fprint(in.Stdout, text)
-	}
-	return text
+	in.Watch(in, in.watch, in.output, func(out io.Writer) error {
+		r, err := in.once(c)
+		if err == nil {
+			show := *in
+			show.Stdout = out
+			show.write(r)
+		}
+		return err
+	})
+	return nil
 }
 
 // once runs the command within --timeout. Commands that run until the user stops them have no timeout.

@@ -139,12 +139,11 @@ func (in *input) connect() (*ops.Client, error) {
 // firstAnswerWait is how long a command waits for its first answer before it says so.
 const firstAnswerWait = 2 * time.Second
 
-// noteSilence starts the timer that explains a long wait for the first answer.
-func (in *input) noteSilence() *time.Timer {
-	env, client := in.Env, in.client
+// NoteSilence starts the timer that explains a long wait for the first answer.
+func (e Env) NoteSilence(client *ops.Client) *time.Timer {
 	return time.AfterFunc(firstAnswerWait, func() {
 		if client.Unanswered() {
-			env.note("klamm: %s accepts connections, but has not answered for %v. Is this the client port of a broker? Still waiting; Ctrl-C ends.",
+			e.note("klamm: %s accepts connections, but has not answered for %v. Is this the client port of a broker? Still waiting; Ctrl-C ends.",
 				strings.Join(client.Brokers(), ","), firstAnswerWait)
 		}
 	})
