@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -20,11 +22,16 @@ import (
 
 const clusterHelp = `Show and change the members of the etcd that klamm brokers run (etcd.cluster).
 
-Usage: klamm cluster members list   OPTIONS
+Usage: klamm cluster members [list] [-b HOST:PORT] [-o FORMAT] [--watch]
+       klamm cluster members list   OPTIONS
        klamm cluster members add    BROKERID@HOST:PORT OPTIONS
        klamm cluster members remove BROKERID|HOST:PORT OPTIONS
        klamm cluster members defragment OPTIONS
        klamm cluster backup|restore|recover|certificates --help
+
+The first form asks a broker, from any machine. It takes the options of all
+commands, such as --context and --command-config. The other forms connect to the
+members, and need no broker that answers.
 
 Addresses of the members:
   --config FILE            a broker's server.properties, for its etcd.cluster and
@@ -69,6 +76,37 @@ func (o *clusterOptions) define(f *pflag.FlagSet) {
 func parseCluster(args []string) (o clusterOptions, err error) {
 	o.words, o.help, err = cli.ParseOptions("cluster", o.define, args)
 	return o, err
+}
+
+// defineWithBrokers adds the options of the list that asks a broker. Package cli reads their values.
+func (o *clusterOptions) defineWithBrokers(f *pflag.FlagSet) {
+	o.define(f)
+	f.StringP("brokers", "b", "", "for the list: addresses of one or more brokers, host:port,...")
+	f.String("bootstrap-server", "", "the same as --brokers")
+	f.StringP("context", "c", "", "for the list: the cluster to use, by its name in klamm context list")
+	f.StringP("output", "o", "table", "for the list: table, wide, json, yaml or name")
+	f.String("command-config", "", "for the list: file with Kafka's client properties")
+	f.Duration("timeout", 30*time.Second, "for the list: give up after this time")
+	f.Duration("watch", 0, "for the list: repeat at this interval until Ctrl-C")
+	f.Lookup("watch").NoOptDefVal = "1s"
+}
+
+// membersMain runs `klamm cluster members`. A list without the addresses of the members asks a broker.
+func membersMain(args []string, env cli.Env) int {
+	var o clusterOptions
+	words, help, err := cli.ParseOptions("cluster members", o.defineWithBrokers, args)
+	if err != nil {
+		fmt.Fprintf(env.Stderr, "klamm cluster: %v\n", err)
+		return 2
+	}
+	lists := len(words) == 0 || slices.Equal(words, []string{"list"})
+	if lists && !help && o.config == "" && o.endpoints == "" {
+		return cli.Main(context.Background(), append([]string{"cluster", "members"}, args...), env, version())
+	}
+	if len(words) == 0 {
+		args = append([]string{"list"}, args...)
+	}
+	return clusterMain(append([]string{"members"}, args...), env.Stdout, env.Stderr)
 }
 
 // etcd returns the addresses and certificates of the members.
@@ -177,25 +215,11 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, stdout io
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "BROKER\tADDRESS\tROLE\tSTATE\tDATABASE\tETCD")
 	for _, i := range members {
-		name, role, state, size, version := i.Name, "voter", "runs", "-", "-"
-		if name == "" {
-			name = "?"
+		m, size := node.DescribeMember(i), "-"
+		if m.Bytes >= 0 {
+			size = fmt.Sprintf("%d kB", (m.Bytes+999)/1000)
 		}
-		if i.Learner {
-			role = "learner"
-		}
-		if i.Leader {
-			role = "leader"
-		}
-		if i.Full {
-			state = "has no space left"
-		}
-		if i.Err != nil {
-			state = i.Err.Error()
-		} else {
-			size, version = fmt.Sprintf("%d kB", (i.Bytes+999)/1000), i.Version
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", name, i.Addr, role, state, size, version)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Broker, m.Address, m.Role, m.State, size, cmp.Or(m.Version, "-"))
 	}
 	return w.Flush()
 }

@@ -42,7 +42,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	externals := []cli.External{
 		{Name: "serve", Short: "Run a broker; takes a Kafka broker's own server.properties", Options: new(serveOptions).define, Run: func(a []string) int { return serve(a, stdout, stderr) }},
 		{Name: "dev", Short: "Run a whole cluster in one process, for development and CI", Options: new(devOptions).define, Run: func(a []string) int { return dev(a, stdout, stderr) }},
-		{Name: "cluster members", Short: "Show and change the etcd members of the brokers", Options: new(clusterOptions).define, Run: cluster("members")},
+		{Name: "cluster members", Short: "Show and change the etcd members of the brokers", Options: new(clusterOptions).defineWithBrokers, Run: func(a []string) int { return membersMain(a, env) }},
 		{Name: "cluster backup", Short: "Write the cluster's state to a file", Options: state, Run: cluster("backup")},
 		{Name: "cluster restore", Short: "Restore a backup of the state to an empty store", Options: state, Run: cluster("restore")},
 		{Name: "cluster recover", Short: "Continue with one etcd member after the majority is lost", Options: state, Run: cluster("recover")},

@@ -53,7 +53,7 @@ func OSEnv() Env {
 }
 
 // External is a command with help and exit codes of its own, such as `klamm serve`. Kafka's tools parse their own
-// arguments, the others call ParseOptions.
+// arguments, the others call ParseOptions. An External replaces the table's command of the same name.
 type External struct {
 	Name, Short string               // Name may have a noun first: "cluster backup"
 	Hidden      bool                 // an old name that the help does not list
@@ -248,8 +248,9 @@ func tree(env Env, version string, external []External) *cobra.Command {
 		}
 	}
 	for _, c := range commands() {
-		cmd := c.build(env, &g)
-		nouns.place(c.path, cmd)
+		if !slices.ContainsFunc(external, func(x External) bool { return x.Name == c.path }) {
+			nouns.place(c.path, c.build(env, &g))
+		}
 	}
 	root.InitDefaultCompletionCmd()
 	if shells, _, err := root.Find([]string{"completion"}); err == nil {

@@ -13,6 +13,7 @@ import (
 func clusterCommands() []command {
 	return []command{
 		{path: "cluster show", short: "Show the cluster: its id, brokers, topics and size", example: "klamm cluster show", run: showCluster},
+		{path: "cluster members", args: "[list]", max: 1, short: "List the etcd members of the brokers", example: "klamm cluster members", run: listEtcdMembers},
 		{path: "partition list", args: "[TOPIC]", max: 1, short: "List partitions, or only those with problems", example: "klamm partition list --behind",
 			complete: topicNames, run: listPartitions, flags: func(f *pflag.FlagSet) {
 				f.Bool("behind", false, "only partitions with a copy that is not in sync")
@@ -124,6 +125,18 @@ func showCluster(in *input) (*result, error) {
 	}
 	if c.Problems > 0 {
 		add("problem", "%s with problems: klamm doctor", ops.Plural(c.Problems, "partition"))
+	}
+	return r, nil
+}
+
+func listEtcdMembers(in *input) (*result, error) {
+	members, err := in.client.EtcdMembers(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: members}
+	if len(members) == 0 {
+		r.head = []string{"There are no members, because the brokers have no etcd.cluster."}
 	}
 	return r, nil
 }

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"time"
 
 	"klamm/internal/config"
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/ops"
 )
 
 func etcdTLS(e config.Etcd) etcdstore.TLS {
@@ -29,4 +32,45 @@ func OpenMembership(ctx context.Context, e config.Etcd, log *slog.Logger) (*etcd
 // MemberOf converts a member of etcd.cluster to the store's type.
 func MemberOf(m config.EtcdMember) etcdstore.Peer {
 	return etcdstore.Peer{Broker: m.ID, Addr: m.Addr}
+}
+
+// DescribeMember converts a member to the form that people see.
+func DescribeMember(i etcdstore.MemberInfo) ops.EtcdMember {
+	m := ops.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: ops.Bytes(i.Bytes), Version: i.Version}
+	switch {
+	case i.Leader:
+		m.Role = "leader"
+	case i.Learner:
+		m.Role = "learner"
+	}
+	switch {
+	case i.Err != nil:
+		m.State, m.Bytes, m.Version = i.Err.Error(), -1, ""
+	case i.Full:
+		m.State = "has no space left"
+	}
+	return m
+}
+
+// membersTimeout limits the list of members for a client, which waits four seconds for its answer.
+const membersTimeout = 3500 * time.Millisecond
+
+// listMembers asks the members of etcd.cluster for their state. It returns none if that setting is empty.
+func listMembers(ctx context.Context, e config.Etcd) ([]ops.EtcdMember, error) {
+	out := []ops.EtcdMember{}
+	if len(e.Cluster) == 0 {
+		return out, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	defer cancel()
+	m, err := OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = m.Close() }() // nothing was changed
+	members, err := m.List(ctx)
+	for _, i := range members {
+		out = append(out, DescribeMember(i))
+	}
+	return out, err
 }

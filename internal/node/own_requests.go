@@ -13,6 +13,7 @@ import (
 	"klamm/internal/api"
 	"klamm/internal/audit"
 	"klamm/internal/commitlog"
+	"klamm/internal/config"
 	"klamm/internal/controller/driver"
 	"klamm/internal/klammapi"
 	"klamm/internal/lag"
@@ -38,6 +39,7 @@ type ownRequests struct {
 	resources   *web.Resources         // answers all other paths, which are those of the web API
 	webAddress  string                 // for other brokers
 	rules       *authorizer.Authorizer // nil for none
+	etcd        config.Etcd
 	started     time.Time
 	connections func() []*wire.Conn
 	writers     func(topic string) []klammapi.Writer
@@ -51,7 +53,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	switch change := o.resources.Change(r.Path); {
 	case change != nil:
 		return o.change(ctx, r, change)
-	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes"}, r.Path):
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes", "/etcd-members"}, r.Path):
 		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
 	case r.Path == "/ages":
 		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
@@ -59,6 +61,8 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		return klammapi.Answer(o.resources.Storage(o.logs, r.Sees), nil)
 	case r.Path == "/sizes":
 		return klammapi.Answer(o.resources.LedSizes(o.logs, r.Sees), nil)
+	case r.Path == "/etcd-members":
+		return klammapi.Answer(listMembers(ctx, o.etcd))
 	case r.Path == "/connections":
 		return klammapi.Answer(o.clients(), nil)
 	case r.Path == "/rule-uses" && o.rules != nil:

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"klamm/internal/ops"
+)
+
+// freeAddress returns a loopback address at which no process listens.
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }() // nothing was sent
+	return l.Addr().String()
+}
+
+// brokerWith runs a broker with more settings until the test ends, and returns its address.
+func brokerWith(t *testing.T, settings string) string {
+	t.Helper()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "server.properties")
+	if err := os.WriteFile(file, fmt.Appendf(nil, "broker.id=1\nweb.listen=\nlog.dirs=%s/logs\netcd.data.dir=%[1]s/etcd\n%s\n", dir, settings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	addr, stop := startBroker(t, file)
+	t.Cleanup(stop)
+	return addr
+}
+
+func TestABrokerListsTheMembersOfItsEtcd(t *testing.T) {
+	member := freeAddress(t)
+	out := command(t, 0, "cluster", "members", "-o", "json", "-b", brokerWith(t, "listeners=PLAINTEXT://127.0.0.1:0\netcd.cluster=1@"+member))
+	var got []ops.EtcdMember
+	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got) != 1 {
+		t.Fatal(err, out)
+	}
+	if m := got[0]; m.Broker != "1" || m.Address != member || m.Role != "leader" || m.State != "runs" || m.Bytes <= 0 {
+		t.Errorf("%+v", m)
+	}
+}
