@@ -414,6 +414,9 @@ func (in *input) execute(c command) error {
 	}
 	if in.watch <= 0 {
 		r, err := in.once(c)
+		if !c.local {
+			err = in.client.ExplainRefusal(in, err)
+		}
 		return cmp.Or(err, in.print(r))
 	}
 	in.Watch(in, in.watch, in.output, func(out io.Writer) error {

@@ -88,6 +88,8 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		return klammapi.Answer(o.quotaUses(), nil)
 	case r.Path == "/held":
 		return klammapi.Answer(o.heldTopics(r.Sees), nil)
+	case r.Path == "/identity":
+		return klammapi.Answer(ops.Identity{Principal: r.Principal, Host: r.Client}, nil)
 	case r.Path == "/console":
 		return klammapi.Answer(map[string]string{"address": o.webAddress}, nil)
 	case r.Path == "/controller":

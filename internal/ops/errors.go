@@ -35,6 +35,7 @@ type Error struct {
 	// Asked is a name that does not exist. Longer are the existing names that begin with it.
 	Asked  string
 	Longer []string
+	Needs  *Rule // the permission that the user lacks, without a principal; nil for other errors
 }
 
 // Error returns the text and the next step.
@@ -71,8 +72,10 @@ func refused(action, thing string, err error, message string) error {
 	}
 	switch {
 	case deniedKind(err) != "":
-		e.Kind = Denied
-		reason, e.Next = missingPermission(action, thing, deniedKind(err))
+		e.Kind, e.Needs = Denied, neededRule(action, thing, deniedKind(err))
+		var grant string
+		reason, grant = missingPermission(e.Needs, "USER")
+		e.Next = "A deny rule may be the cause. If not, an administrator can grant it: " + grant
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID), errors.Is(err, kerr.GroupIDNotFound):
 		e.Kind = NotFound
 	case errors.Is(err, kerr.PolicyViolation):

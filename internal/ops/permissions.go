@@ -1,11 +1,15 @@
 package ops
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/security/acl"
 )
 
 // neededOperations has the operations that Kafka's authorizer demands for actions, by the beginning of the action's
@@ -48,9 +52,9 @@ func deniedKind(err error) string {
 	return ""
 }
 
-// missingPermission names the permission for an action on a thing, and the command that grants it. kind is the kind of
-// resource for which the broker has refused.
-func missingPermission(action, thing, kind string) (reason, next string) {
+// neededRule returns the permission for an action on a thing, as a rule without a principal. Its name is "" if the
+// thing does not have it. kind is the kind of resource for which the broker has refused.
+func neededRule(action, thing, kind string) *Rule {
 	if action == "write to" {
 		kind = "topic" // a producer that may not write any topic gets no id, which is a refusal for the cluster
 	}
@@ -66,13 +70,56 @@ func missingPermission(action, thing, kind string) (reason, next string) {
 	if kind == "topic" && strings.HasPrefix(action, "delete offsets") {
 		operation = "read"
 	}
-	on, words := "the "+kind, kind+" NAME"
-	if name := nameIn(thing, kind); name != "" {
-		on, words = kind+" "+name, kind+" "+ShellWord(name)
-	} else if kind == "cluster" {
-		words = kind
+	if kind == "cluster" {
+		return &Rule{Operation: operation, Kind: kind, Name: acl.ClusterName}
 	}
-	return fmt.Sprintf("this needs the permission %s on %s", operation, on), fmt.Sprintf("An administrator can grant it: klamm acl allow USER %s %s", operation, words)
+	return &Rule{Operation: operation, Kind: kind, Name: nameIn(thing, kind)}
+}
+
+// missingPermission names a permission, and the command that grants it to a user.
+func missingPermission(needed *Rule, user string) (reason, grant string) {
+	on, words := "the "+needed.Kind, needed.Kind+" NAME"
+	if needed.Kind == "cluster" {
+		words = needed.Kind
+	} else if needed.Name != "" {
+		on, words = needed.Kind+" "+needed.Name, needed.Kind+" "+ShellWord(needed.Name)
+	}
+	return fmt.Sprintf("this needs the permission %s on %s", needed.Operation, on), fmt.Sprintf("klamm acl allow %s %s %s", ShellWord(user), needed.Operation, words)
+}
+
+// Identity is a client as a broker sees it.
+type Identity struct {
+	Principal string `json:"principal"`
+	Host      string `json:"host"`
+}
+
+// ExplainRefusal adds the rule that denies an action to the error about a missing permission. It returns other errors
+// unchanged, and also this one if the user may not list the rules or the controller does not run klamm.
+func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
+	var e *Error
+	if !errors.As(err, &e) || e.Needs == nil || e.Needs.Name == "" {
+		return err
+	}
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	var me Identity
+	rules, failed := c.Rules(ctx, "")
+	if failed != nil || c.Ask(ctx, "/identity", &me) != nil {
+		return err
+	}
+	want, explained := *e.Needs, *e
+	want.Principal, want.Host = me.Principal, me.Host
+	switch d, failed := Check(rules, want); {
+	case failed != nil || d.Allowed: // the rules have changed, or the broker has refused for another permission
+		return err
+	case d.By == nil:
+		_, grant := missingPermission(e.Needs, me.Principal)
+		explained.Next = "An administrator can grant it: " + grant
+	default:
+		explained.Text += ", which a rule denies: " + d.By.Sentence()
+		explained.Next = "An administrator can remove that rule: " + cmp.Or(d.By.RemoveCommand(), "klamm kafka-acls.sh --remove")
+	}
+	return &explained
 }
 
 // nameIn returns the name of a resource in a text such as "partition 3 of orders", or "".

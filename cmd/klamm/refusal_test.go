@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/wait"
+)
+
+func TestARefusalNamesTheRuleThatDenies(t *testing.T) {
+	t.Parallel()
+	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"})
+	// Brokers learn of a new rule one by one, so a command is repeated until it has the expected outcome.
+	await := func(line string, code int, says string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		for {
+			var out strings.Builder
+			got := run(append(strings.Fields(line), "-b", cluster.BootstrapServers()), &out, &out)
+			if got == code && strings.Contains(strings.Join(strings.Fields(out.String()), " "), says) {
+				return
+			}
+			if !wait.Sleep(ctx, 20*time.Millisecond) {
+				t.Fatalf("klamm %s: exit code %d: %s", line, got, &out)
+			}
+		}
+	}
+	const change = "topic set vault max.message.bytes=2000000 --yes"
+	await("topic create vault", 0, "")
+	await("acl allow ANONYMOUS describe,describe-configs topic vault", 0, "")
+	await(change, 4, "An administrator can grant it: klamm acl allow User:ANONYMOUS alter-configs topic vault")
+	await("acl deny ANONYMOUS alter-configs topic va*", 0, "")
+	await(change, 4, "which a rule denies: User:ANONYMOUS may not alter configs every topic whose name begins with va. An administrator can remove that rule: klamm acl remove ")
+	await("acl allow ANONYMOUS all cluster", 0, "")
+	await("acl deny ANONYMOUS describe cluster", 0, "")
+	await(change, 4, "A deny rule may be the cause.")
+}
