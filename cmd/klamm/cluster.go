@@ -149,7 +149,7 @@ func clusterMain(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if o.help {
-		fmt.Fprint(stdout, clusterHelp)
+		printHelp(stdout, clusterHelp)
 		return 0
 	}
 	e, err := o.etcd()

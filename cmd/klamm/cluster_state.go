@@ -73,7 +73,7 @@ func stateMain(args []string, stdout, stderr io.Writer) int {
 	c := stateCommand{stdout: stdout, log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
 	words, help, err := cli.ParseOptions("cluster "+args[0], func(f *pflag.FlagSet) { stateOptions(f, &file, &c.dryRun) }, args)
 	if help && err == nil {
-		fmt.Fprint(stdout, stateHelp)
+		printHelp(stdout, stateHelp)
 		return 0
 	}
 	takesFile := args[0] != "recover"

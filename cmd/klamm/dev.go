@@ -104,7 +104,7 @@ func dev(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if o.help {
-		fmt.Fprint(stdout, devHelp)
+		printHelp(stdout, devHelp)
 		return 0
 	}
 	code, err := runDev(o, node.RunDev, stdout, stderr)

@@ -176,7 +176,7 @@ func doctorMain(args []string, env cli.Env) int {
 		return exitUsage
 	}
 	if o.help {
-		fmt.Fprint(stdout, doctorHelp)
+		printHelp(stdout, doctorHelp)
 		return 0
 	}
 	ctx, stop := stopOnSignal()

@@ -52,7 +52,7 @@ func dumpMain(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if help {
-		fmt.Fprint(stdout, dumpHelp)
+		printHelp(stdout, dumpHelp)
 		return 0
 	}
 	code := 0

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -61,6 +62,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
 	}
 	return cli.Main(ctx, args, env, version(), externals...)
+}
+
+// printHelp writes the help of a command, folded to the width of the terminal.
+func printHelp(stdout io.Writer, text string) {
+	fmt.Fprint(stdout, cli.FoldHelp(text, cli.OSEnv().Width))
 }
 
 // resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --list" is Kafka's

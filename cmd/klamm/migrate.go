@@ -93,7 +93,7 @@ func migrateMain(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if o.help {
-		fmt.Fprint(stdout, migrateHelp)
+		printHelp(stdout, migrateHelp)
 		return 0
 	}
 	ctx, stop := stopOnSignal()

@@ -86,7 +86,7 @@ func serve(args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 	if opts.help {
-		fmt.Fprint(stdout, serveHelp)
+		printHelp(stdout, serveHelp)
 		return 0
 	}
 	levels := newLoggers(stderr, opts)

@@ -211,6 +211,7 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
+	foldHelpOf(root, env.Width)
 	root.SetVersionTemplate("klamm {{.Version}}\n")
 	root.CompletionOptions.HiddenDefaultCmd = false
 	unknown := unknownVerb("klamm")

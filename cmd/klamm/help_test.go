@@ -1,0 +1,38 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"klamm/internal/cli"
+)
+
+func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {
+	check := func(help func(width int) string) {
+		for _, width := range []int{40, 60, 100} {
+			folded := help(width)
+			if !slices.Equal(strings.Fields(folded), strings.Fields(help(0))) {
+				t.Errorf("%d columns: the words differ:\n%s", width, folded)
+			}
+			for line := range strings.SplitSeq(folded, "\n") {
+				words := strings.Fields(line)
+				example := strings.HasPrefix(line, " ") && len(words) > 0 && (words[0] == "klamm" || strings.Contains(line, "| klamm "))
+				if utf8.RuneCountInString(line) > width && len(words) > 1 && !example {
+					t.Errorf("%d columns: %s", width, line)
+				}
+			}
+		}
+	}
+	for _, text := range []string{clusterHelp, stateHelp, devHelp, doctorHelp, dumpHelp, migrateHelp, serveHelp} {
+		check(func(width int) string { return cli.FoldHelp(text, width) })
+	}
+	for _, e := range append(cli.Examples(), cli.Example{}, cli.Example{Args: []string{"topic"}}) {
+		check(func(width int) string {
+			var out strings.Builder
+			cli.Main(t.Context(), append(slices.Clone(e.Args), "--help"), cli.Env{Stdout: &out, Stderr: &out, Width: width}, "test")
+			return out.String()
+		})
+	}
+}
