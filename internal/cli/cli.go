@@ -140,7 +140,7 @@ func (e exit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 // Main runs a command and returns its exit code.
 func Main(ctx context.Context, args []string, env Env, version string, external ...External) int {
 	root := tree(env, version, external)
-	root.SetArgs(listPlural(root, joinWatch(args)))
+	root.SetArgs(listPlural(root, joinDurations(root, args)))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0
@@ -157,17 +157,30 @@ func Main(ctx context.Context, args []string, env Env, version string, external 
 	return 1
 }
 
-// joinWatch allows a space before the interval of --watch. The parser needs `--watch=5s`, because the interval is
-// optional.
-func joinWatch(args []string) []string {
-	at := slices.Index(args, "--watch")
-	if at < 0 || at+1 == len(args) {
-		return args
+// joinDurations allows a space before the duration of --watch and --behind. The parser needs `--watch=5s`, because the
+// duration is optional.
+func joinDurations(root *cobra.Command, args []string) []string {
+	for _, name := range []string{"watch", "behind"} {
+		at := slices.Index(args, "--"+name)
+		if at < 0 || at+1 == len(args) || !isDuration(args[at+1]) {
+			continue
+		}
+		joined := slices.Concat(args[:at], []string{args[at] + "=" + args[at+1]}, args[at+2:])
+		if cmd, _, err := root.Find(joined); err == nil {
+			if o := cmd.Flags().Lookup(name); o != nil && o.Value.Type() == "bool" {
+				continue // the next word is an argument
+			}
+		}
+		args = joined
 	}
-	if _, err := time.ParseDuration(args[at+1]); err != nil {
-		return args
-	}
-	return slices.Concat(args[:at], []string{"--watch=" + args[at+1]}, args[at+2:])
+	return args
+}
+
+// isDuration reports whether text is a duration, in Go's form or as people write it.
+func isDuration(text string) bool {
+	_, inGo := time.ParseDuration(text)
+	_, byPeople := ops.ParseDuration(text)
+	return inGo == nil || byPeople == nil
 }
 
 // listPlural adds the verb list to a plural without a verb: `klamm groups -o json`.

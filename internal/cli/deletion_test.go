@@ -54,7 +54,7 @@ func TestDeletionsSayWhatTheyWaitFor(t *testing.T) {
 // The interval of --watch may follow a space, as for any other option.
 func TestWatchTakesAnInterval(t *testing.T) {
 	for text, want := range map[string]string{"topic list --watch 5s ord*": "topic list --watch=5s ord*", "topic list --watch orders": "topic list --watch orders", "topic list --watch": "topic list --watch"} {
-		if got := strings.Join(joinWatch(strings.Fields(text)), " "); got != want {
+		if got := strings.Join(joinDurations(tree(Env{}, "test", nil), strings.Fields(text)), " "); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
 	}

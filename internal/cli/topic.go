@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,7 +23,8 @@ func topicCommands() []command {
 			example: "klamm topic list 'order*'", complete: topicNames, run: listTopics,
 			flags: func(f *pflag.FlagSet) {
 				f.BoolP("all", "a", false, "include internal topics")
-				f.Bool("behind", false, "only topics with records that a group has not read")
+				f.String("behind", "", "only topics with records that a group has not read; with a `DURATION` such as 10m, only if they are older")
+				f.Lookup("behind").NoOptDefVal = "0s"
 			}},
 		{path: "topic show", args: "TOPIC", min: 1, max: 1, short: "Show one topic: its partitions, settings and readers",
 			example: "klamm topic show orders", complete: topicNames, run: showTopic},
@@ -71,8 +73,13 @@ func topicCommands() []command {
 }
 
 func listTopics(in *input) (*result, error) {
-	onlyNames := in.output == "name" && !in.on("behind")
-	f := ops.TopicFilter{Internal: in.on("all"), Lag: !onlyNames, Brief: onlyNames}
+	onlyBehind := in.flags.Changed("behind")
+	behind, err := ops.ParseDuration(cmp.Or(in.str("behind"), "0s"))
+	if err != nil {
+		return nil, err
+	}
+	onlyNames := in.output == "name" && !onlyBehind
+	f := ops.TopicFilter{Internal: in.on("all"), Lag: !onlyNames, Behind: behind, Brief: onlyNames}
 	if len(in.args) > 0 {
 		f.Pattern = in.args[0]
 	}
@@ -80,13 +87,13 @@ func listTopics(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in.on("behind") {
+	if onlyBehind {
 		topics = slices.DeleteFunc(topics, func(t ops.Topic) bool { return t.Behind == nil })
 	}
 	r := &result{data: topics}
 	switch {
 	case len(topics) > 0:
-	case f.Pattern != "" || in.on("behind"):
+	case f.Pattern != "" || onlyBehind:
 		r.head = []string{"No topic matches."}
 	default:
 		r.head = []string{"There are no topics yet. Create one: klamm topic create NAME"}

@@ -72,7 +72,9 @@ type TopicFilter struct {
 	Pattern  string // a name, or one with * and ?; "" for all
 	Internal bool   // include internal topics of the brokers
 	Lag      bool   // look up which group is furthest behind
-	Brief    bool   // without sizes, for which all brokers must be asked
+	// Behind, with Lag, ignores groups whose oldest unread record is known to be younger.
+	Behind time.Duration
+	Brief  bool // without sizes, for which all brokers must be asked
 }
 
 func (f TopicFilter) match(name string, internal bool) bool {
@@ -129,7 +131,7 @@ func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
 	go func() { // at the same time as the sizes, because each waits for all brokers
 		defer close(lag)
 		if f.Lag {
-			behind = c.FurthestBehind(ctx)
+			behind = c.furtherBehind(ctx, f.Behind)
 		}
 	}()
 	if !f.Brief {
@@ -221,6 +223,11 @@ func topicOf(m *kmsg.MetadataResponseTopic) Topic {
 // FurthestBehind returns, for each topic, the group with the most records left to read. It ignores groups that the user
 // may not describe.
 func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
+	return c.furtherBehind(ctx, 0)
+}
+
+// furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
+func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*Behind {
 	most := map[string]*Behind{}
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
@@ -235,8 +242,12 @@ func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
 			for _, p := range partitions {
 				records += max(p.Lag, 0)
 			}
+			age := ages.oldest(partitions)
+			if age > 0 && int64(age) < least.Milliseconds() {
+				continue
+			}
 			if records > 0 && (most[topic] == nil || Count(records) > most[topic].Records) {
-				most[topic] = &Behind{Group: g.Group, Records: Count(records), Age: ages.oldest(partitions)}
+				most[topic] = &Behind{Group: g.Group, Records: Count(records), Age: age}
 			}
 		}
 	}
