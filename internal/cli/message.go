@@ -22,7 +22,7 @@ import (
 func messageCommands() []command {
 	return []command{
 		{path: "produce", args: "TOPIC [VALUE]", min: 1, max: 2, short: "Write records to a topic: one value, or a record for each line of the input",
-			example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", complete: topicNames, single: true, run: produce,
+			example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", complete: topicNames, changes: true, run: produce,
 			flags: func(f *pflag.FlagSet) {
 				f.StringP("key", "k", "", "key of the records")
 				f.StringP("key-separator", "K", "", "each line is KEY, this text, and the value")
@@ -75,13 +75,40 @@ func produce(in *input) (*result, error) {
 		}
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
+	if in.dryRun {
+		return previewProduce(in, headers)
+	}
 	p, err := in.client.Producer(in, in.args[0], int32(in.num("partition")), kgo.ProducerBatchCompression(codec()),
 		kgo.RecordDeliveryTimeout(max(in.timeout, time.Second))) // the client accepts no shorter one
 	if err != nil {
 		return nil, err
 	}
 	out := &outcomes{}
+	err = eachRecord(in, headers, func(r *kgo.Record) {
+		out.sent++
+		p.Produce(in, r, out.add)
+	})
+	if closeErr := p.Close(in); err == nil {
+		err = closeErr
+	}
+	return out.report(in.args[0], err)
+}
+
+// previewProduce checks the topic and reads the input, but writes nothing.
+func previewProduce(in *input, headers []kgo.RecordHeader) (*result, error) {
+	topic, n := in.args[0], 0
+	if err := in.client.CheckWrite(in, topic, int32(in.num("partition"))); err != nil {
+		return nil, err
+	}
+	err := eachRecord(in, headers, func(*kgo.Record) { n++ })
+	return done(said(map[string]any{"topic": topic, "records": n}, "Would write %s to %s. Nothing has changed.", ops.Plural(n, "record"), topic), err)
+}
+
+// eachRecord calls use with the record of the arguments, or with a record for each line of the input.
+func eachRecord(in *input, headers []kgo.RecordHeader, use func(*kgo.Record)) error {
+	number := 0
 	send := func(line []byte) error {
+		number++
 		r := &kgo.Record{Headers: headers, Partition: int32(in.num("partition")), Value: line}
 		if in.flags.Changed("key") {
 			r.Key = []byte(in.str("key"))
@@ -89,32 +116,25 @@ func produce(in *input) (*result, error) {
 		if sep := in.str("key-separator"); sep != "" {
 			key, value, ok := bytes.Cut(line, []byte(sep))
 			if !ok {
-				return usage("line %d has no %q between key and value", out.sent+1, sep)
+				return usage("line %d has no %q between key and value", number, sep)
 			}
 			r.Key, r.Value = key, value
 		}
 		if in.on("tombstone") {
 			r.Value = nil
 		}
-		out.sent++
-		p.Produce(in, r, out.add)
+		use(r)
 		return nil
 	}
 	switch {
 	case len(in.args) > 1:
-		err = send([]byte(in.args[1]))
+		return send([]byte(in.args[1]))
 	case in.on("tombstone"):
-		err = send(nil)
-	default:
-		if in.Interactive {
-			in.note("Each line is a record. End with Ctrl-D.")
-		}
-		err = eachLine(in.reader, send)
+		return send(nil)
+	case in.Interactive:
+		in.note("Each line is a record. End with Ctrl-D.")
 	}
-	if closeErr := p.Close(in); err == nil {
-		err = closeErr
-	}
-	return out.report(in.args[0], err)
+	return eachLine(in.reader, send)
 }
 
 func eachLine(r *lines, send func([]byte) error) error {

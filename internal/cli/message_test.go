@@ -41,3 +41,9 @@ func TestRecordsAsJSONReadBack(t *testing.T) {
 		}
 	}
 }
+
+func TestACarriageReturnBelongsToTheRecord(t *testing.T) {
+	if line, err := newLines(t.Context(), bytes.NewBufferString("a\r\nb")).next(); err != nil || string(line) != "a\r" {
+		t.Errorf("%q, %v", line, err)
+	}
+}

@@ -38,6 +38,22 @@ func (c *Client) Producer(ctx context.Context, topic string, partition int32, op
 	return &Producer{client, topic}, nil
 }
 
+// CheckWrite returns an error if the topic or the partition does not exist, or if the user may not write to the topic.
+// Partition -1 stands for any.
+func (c *Client) CheckWrite(ctx context.Context, topic string, partition int32) error {
+	detail, err := c.topicDetail(ctx, topic)
+	if err != nil {
+		return err
+	}
+	if _, ok := detail.Partitions[partition]; !ok && partition >= 0 {
+		return &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", topic, partition), Next: "See its partitions: klamm partition list " + topic}
+	}
+	if !(&TopicReport{allowed: detail.AuthorizedOperations}).Allows("write") {
+		return refused("write to", "topic "+topic, kerr.TopicAuthorizationFailed, "")
+	}
+	return nil
+}
+
 // Produce writes a record and calls done with the outcome, in any order. It blocks while too many records are
 // unanswered.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
