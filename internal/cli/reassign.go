@@ -140,15 +140,32 @@ func planReassignment(in *input) (*result, error) {
 		bytes += m.Bytes
 	}
 	if in.Terminal && in.output == "table" {
-		return &result{data: plan, rows: plan.Partitions, tail: []string{fmt.Sprintf("Copies %s. Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes)}}, nil
+		return &result{data: plan, rows: plan.Partitions, tail: []string{fmt.Sprintf("Copies %s.%s Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes, estimate(bytes))}}, nil
 	}
 	asJSON := *in
 	asJSON.output = "json"
 	if err := asJSON.print(&result{data: plan}); err != nil {
 		return nil, err
 	}
-	in.note("Moves %s, copies %s. Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes)
+	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))
 	return nil, nil
+}
+
+// assumedSpeed is the number of bytes a second with which a plan estimates its duration.
+const assumedSpeed ops.Bytes = 100e6
+
+// estimate returns a sentence with a leading space about the time to copy some bytes, or "" for less than a second.
+func estimate(bytes ops.Bytes) string {
+	takes := time.Duration(bytes/assumedSpeed) * time.Second
+	if takes <= 0 {
+		return ""
+	}
+	for _, unit := range []time.Duration{time.Minute, time.Hour} {
+		if takes >= 2*unit {
+			takes = takes.Round(unit)
+		}
+	}
+	return fmt.Sprintf(" Takes about %s at %s/s.", ops.Duration(takes), assumedSpeed)
 }
 
 func startReassignment(in *input) (*result, error) {

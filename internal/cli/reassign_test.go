@@ -26,3 +26,12 @@ func TestMovesShowTheirDuration(t *testing.T) {
 		}
 	}
 }
+
+func TestAPlanEstimatesItsDuration(t *testing.T) {
+	if got := estimate(3.2e12); got != " Takes about 9 h at 100 MB/s." {
+		t.Errorf("3.2 TB: %q", got)
+	}
+	if got := estimate(1000); got != "" {
+		t.Errorf("1 kB: %q", got)
+	}
+}
