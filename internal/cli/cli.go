@@ -89,6 +89,7 @@ type input struct {
 	flags      *pflag.FlagSet
 	globals
 	client *ops.Client
+	secret string // the password of the login, if it is not from the client properties
 	reader *lines // of Stdin
 	pace   *pace  // kept between the repetitions of --watch
 }
@@ -99,6 +100,7 @@ var outputs = []string{"table", "wide", "json", "yaml", "name"}
 // globals are the options of all commands.
 type globals struct {
 	brokers, contextName, output, commandConfig string
+	passwordCommand                             string // only context add has this option
 	watch                                       time.Duration
 	timeout                                     time.Duration
 	yes, dryRun                                 bool
@@ -383,6 +385,9 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 	completeOption(cmd, "topic", env, g, topicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}}
+		if o := cmd.Flags().Lookup("password-command"); o != nil {
+			in.passwordCommand = o.Value.String()
+		}
 		if !slices.Contains(outputs, g.output) {
 			return usage("--output %q: want table, wide, json, yaml or name", g.output)
 		}

@@ -30,9 +30,10 @@ type contexts struct {
 }
 
 type clusterEntry struct {
-	Brokers       string `json:"brokers"`
-	CommandConfig string `json:"commandConfig,omitempty"`
-	Careful       bool   `json:"careful,omitempty"` // the user types the name before data is lost
+	Brokers         string `json:"brokers"`
+	CommandConfig   string `json:"commandConfig,omitempty"`
+	PasswordCommand string `json:"passwordCommand,omitempty"` // prints the password of the login
+	Careful         bool   `json:"careful,omitempty"`         // the user types the name before data is lost
 
 	name string // of the context; "" for none
 }
@@ -97,7 +98,10 @@ func (in *input) cluster() (clusterEntry, error) {
 		at.name = name
 	}
 	at.Brokers = cmp.Or(brokers, at.Brokers, defaultBroker)
-	at.CommandConfig = cmp.Or(in.commandConfig, at.CommandConfig)
+	if in.commandConfig != "" { // another login must not get the context's password
+		at.CommandConfig, at.PasswordCommand = in.commandConfig, ""
+	}
+	at.PasswordCommand = cmp.Or(in.passwordCommand, at.PasswordCommand)
 	return at, nil
 }
 
@@ -124,7 +128,10 @@ func (in *input) connect() (*ops.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	security, err := clientprops.Options(at.CommandConfig)
+	if in.secret, err = in.loginPassword(at); err != nil {
+		return nil, err
+	}
+	security, err := clientprops.OptionsWithPassword(at.CommandConfig, in.secret)
 	if err != nil {
 		return nil, err
 	}
@@ -168,12 +175,13 @@ func brokerList(text string) []string {
 }
 
 type contextRow struct {
-	Mark    string `json:"-" col:" ,drop=2"`
-	Current bool   `json:"current,omitempty"`
-	Name    string `json:"name" col:"CONTEXT,name"`
-	Brokers string `json:"brokers" col:"BROKERS"`
-	Login   string `json:"commandConfig,omitempty" col:"COMMAND CONFIG,drop=1"`
-	Careful bool   `json:"careful" col:"CAREFUL"`
+	Mark     string `json:"-" col:" ,drop=2"`
+	Current  bool   `json:"current,omitempty"`
+	Name     string `json:"name" col:"CONTEXT,name"`
+	Brokers  string `json:"brokers" col:"BROKERS"`
+	Login    string `json:"commandConfig,omitempty" col:"COMMAND CONFIG,drop=1"`
+	Password string `json:"passwordCommand,omitempty" col:"PASSWORD COMMAND,wide"`
+	Careful  bool   `json:"careful" col:"CAREFUL"`
 }
 
 func contextCommands() []command {
@@ -184,6 +192,7 @@ func contextCommands() []command {
 		{path: "context add", args: "NAME", min: 1, max: 1, short: "Name a cluster, and check that it answers",
 			example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
 			flags: func(f *pflag.FlagSet) {
+				f.String("password-command", "", "shell command that prints the password for the login of --command-config")
 				f.Bool("careful", false, "ask for the name of a topic or group before its data is lost")
 			}, single: true, run: addContext},
 		{path: "context use", args: "NAME", min: 1, max: 1, short: "Choose the cluster that commands use", example: "klamm context use prod", local: true,
@@ -224,7 +233,7 @@ func listContexts(in *input) (*result, error) {
 	rows := []contextRow{}
 	for _, name := range slices.Sorted(maps.Keys(all.Contexts)) {
 		e := all.Contexts[name]
-		row := contextRow{Name: name, Brokers: e.Brokers, Login: e.CommandConfig, Careful: e.Careful}
+		row := contextRow{Name: name, Brokers: e.Brokers, Login: e.CommandConfig, Password: e.PasswordCommand, Careful: e.Careful}
 		if name == all.Current {
 			row.Mark, row.Current = "*", true
 		}
@@ -245,7 +254,7 @@ func showContext(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	row := contextRow{Name: at.name, Brokers: at.Brokers, Login: at.CommandConfig, Careful: at.Careful}
+	row := contextRow{Name: at.name, Brokers: at.Brokers, Login: at.CommandConfig, Password: at.PasswordCommand, Careful: at.Careful}
 	return &result{data: row, rows: []contextRow{row}}, nil
 }
 

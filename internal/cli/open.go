@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -61,7 +62,7 @@ func (in *input) consoleLink(address string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(in, linkTimeout)
 	defer cancel()
-	form := url.Values{"user": {user}, "password": {password}, "token": {token}}
+	form := url.Values{"user": {user}, "password": {cmp.Or(in.secret, password)}, "token": {token}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address+"/login/link", strings.NewReader(form.Encode()))
 	if err != nil {
 		return "", err

@@ -2,6 +2,7 @@
 package clientprops
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -34,11 +35,33 @@ func Options(path string) ([]kgo.Opt, error) { return ReportingOptions(path, fun
 
 // ReportingOptions is Options for a client that calls unreachable once, when its first attempt to connect fails.
 func ReportingOptions(path string, unreachable func(addr string, err error)) ([]kgo.Opt, error) {
+	return options(path, "", unreachable)
+}
+
+// OptionsWithPassword is Options with a password for PLAIN and SCRAM that replaces the file's, unless it is "".
+func OptionsWithPassword(path, password string) ([]kgo.Opt, error) {
+	return options(path, password, func(string, error) {})
+}
+
+// UserWithoutPassword returns the user of a login with PLAIN or SCRAM if the file has no password, and otherwise "".
+// Options reports the faults of the file.
+func UserWithoutPassword(path string) string {
+	props, err := Read(path)
+	if err != nil {
+		return ""
+	}
+	if c, err := config.ParseClient(props); err == nil && c.Login.Password == "" {
+		return c.Login.Username
+	}
+	return ""
+}
+
+func options(path, password string, unreachable func(addr string, err error)) ([]kgo.Opt, error) {
 	props, err := Read(path)
 	if err != nil {
 		return nil, err
 	}
-	opts, dial, err := Connection(props, unreachable)
+	opts, dial, err := connection(props, password, unreachable)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -67,10 +90,15 @@ func Read(path string) (map[string]string, error) {
 // Connection returns the login and the dialer for some properties. It calls unreachable once, when the first attempt to
 // connect fails.
 func Connection(props map[string]string, unreachable func(addr string, err error)) ([]kgo.Opt, Dialer, error) {
+	return connection(props, "", unreachable)
+}
+
+func connection(props map[string]string, password string, unreachable func(addr string, err error)) ([]kgo.Opt, Dialer, error) {
 	c, err := config.ParseClient(props)
 	if err != nil {
 		return nil, nil, err
 	}
+	c.Login.Password = cmp.Or(password, c.Login.Password)
 	dial := (&net.Dialer{Timeout: dialTimeout}).DialContext
 	if c.TLS != nil {
 		t, err := certs.Client(c.TLS)
