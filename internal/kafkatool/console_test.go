@@ -21,7 +21,8 @@ func TestConsoleToolsSayWhyTheyWait(t *testing.T) {
 		limit, stop := context.WithTimeout(t.Context(), 10*time.Second)
 		ctx, end := context.WithCancelCause(limit)
 		Main(ctx, name, []string{"--bootstrap-server", "127.0.0.1:1", "--topic", "orders"}, strings.NewReader("one\n"), io.Discard, firstLine(end))
-		if text := context.Cause(ctx); text == nil || !strings.HasPrefix(text.Error(), "127.0.0.1:1 cannot be reached yet (") {
+		if text := context.Cause(ctx); text == nil || !strings.HasPrefix(text.Error(), "127.0.0.1:1 cannot be reached yet (") ||
+			!strings.Contains(text.Error(), "); retrying") {
 			t.Errorf("%s: %v", name, text)
 		}
 		stop()

@@ -163,7 +163,7 @@ func (c *call) connect(report bool) error {
 	}
 	security, err := clientprops.ReportingOptions(config, func(addr string, err error) {
 		if report {
-			c.errorf("%s cannot be reached yet (%v), trying on ...\n", addr, err)
+			c.errorf("%s cannot be reached yet (%v); retrying\n", addr, err)
 		}
 	})
 	if err != nil {

@@ -87,7 +87,7 @@ func (t *topicsTool) main(ctx context.Context, args []string) int {
 // noteUnreachable prints the reason for the wait, if a person uses the tool. Scripts get no text, as from Kafka's tool.
 func (t *topicsTool) noteUnreachable(addr string, err error) {
 	if t.interactive {
-		fmt.Fprintf(t.stderr, "%s cannot be reached yet (%v), trying on ...\n", addr, err)
+		fmt.Fprintf(t.stderr, "%s cannot be reached yet (%v); retrying\n", addr, err)
 	}
 }
 
