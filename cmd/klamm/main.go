@@ -108,7 +108,7 @@ func versionOf(info *debug.BuildInfo) string {
 		v = "devel"
 	}
 	if commit == "" {
-		return v
+		return v + " " + cli.UnknownCommit
 	}
 	v += " (" + commit[:min(12, len(commit))]
 	if day, _, ok := strings.Cut(date, "T"); ok {

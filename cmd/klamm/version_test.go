@@ -16,8 +16,8 @@ func TestVersionNamesReleaseCommitAndDate(t *testing.T) {
 		{"v1.4.0", vcs, "v1.4.0 (0123456789ab of 2026-12-17)"},
 		{"v0.0.0-20261217101112-0123456789ab+dirty", changed, "devel (0123456789ab of 2026-12-17, changed since)"},
 		{"v1.4.1-0.20261217101112-0123456789ab", vcs, "devel (0123456789ab of 2026-12-17)"},
-		{"(devel)", nil, "devel"},
-		{"v1.4.0", nil, "v1.4.0"},
+		{"(devel)", nil, "devel (commit unknown)"},
+		{"v1.4.0", nil, "v1.4.0 (commit unknown)"},
 	} {
 		if got := versionOf(&debug.BuildInfo{Main: debug.Module{Version: c.module}, Settings: c.settings}); got != c.want {
 			t.Errorf("%s is %q, want %q", c.module, got, c.want)

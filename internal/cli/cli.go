@@ -253,7 +253,7 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	root.SetHelpCommandGroupID(ownGroup)
 	root.SetCompletionCommandGroupID(ownGroup)
 	root.AddCommand(linksCommand(env, external), manCommand(env, root))
-	root.AddCommand(&cobra.Command{Use: "version", GroupID: ownGroup, Short: "Print the version, with commit and date", Run: func(*cobra.Command, []string) { fmt.Fprintln(env.Stdout, "klamm", version) }})
+	root.AddCommand(&cobra.Command{Use: "version", GroupID: ownGroup, Short: "Print the version, with commit and date", Run: func(*cobra.Command, []string) { printVersion(env, version) }})
 	nouns := nounTree{"": root}
 	for _, x := range external {
 		cmd := x.build(f)

@@ -131,3 +131,13 @@ func TestASilentAddressIsNamedWhileTheCommandWaits(t *testing.T) {
 		t.Errorf("the first text: %s", text)
 	}
 }
+
+func TestAVersionWithoutACommitSaysHowToRecordIt(t *testing.T) {
+	for version, advises := range map[string]bool{"devel " + UnknownCommit: true, "devel (0123456789ab of 2026-12-17)": false} {
+		var out, errs bytes.Buffer
+		Main(t.Context(), []string{"version"}, testEnv(&out, &errs), version)
+		if out.String() != "klamm "+version+"\n" || strings.Contains(errs.String(), "make build") != advises {
+			t.Errorf("%q, %q", &out, &errs)
+		}
+	}
+}
