@@ -227,6 +227,7 @@ type frame struct {
 	Live      string // the address of this page for updates
 	Failed    *failed
 	Typed     url.Values // to fill a form again
+	Begun     bool       // the placeholder was sent
 }
 
 // Health returns the CSS class for the state of the cluster.
@@ -301,7 +302,14 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
-	f := s.fill(ctx, v, request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r)})
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	var f *frame
+	collect := func() { f = s.fill(ctx, v, request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r)}) }
+	if !isNavigation(r) {
+		collect()
+	} else if withPlaceholder(w, &frame{Nav: v.nav, Engine: s.o.Engine, Stamp: s.stamp}, se.client.Awaited, collect) {
+		f.Begun = true
+	}
 	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
 		f.Typed, f.Live = f.Note.typed, "" // an update would empty the form
 	}
@@ -310,15 +318,23 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 			f.Failed.Back = withQuery(backTo(r), r.URL.RawQuery)
 		}
 	}
+	s.send(w, r, v, f)
+}
+
+// send writes a page, or the rest of it after a placeholder.
+func (s *Server) send(w http.ResponseWriter, r *http.Request, v view, f *frame) {
 	var out bytes.Buffer
+	status := http.StatusOK
 	if err := render(&out, v.template, "frame.html", f); err != nil {
 		s.o.Log.Error("cannot render a page of the console", "page", r.URL.Path, "err", err)
-		http.Error(w, "This page cannot be shown. The broker's log has the reason.", http.StatusInternalServerError)
-		return
+		out.Reset()
+		out.WriteString("<p>This page cannot be shown. The broker's log has the reason.</p>")
+		status = http.StatusInternalServerError
+	} else if f.Failed != nil {
+		status = f.Failed.Status
 	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	if f.Failed != nil {
-		w.WriteHeader(f.Failed.Status)
+	if !f.Begun {
+		w.WriteHeader(status)
 	}
 	_, _ = w.Write(out.Bytes()) // the browser has disconnected
 }

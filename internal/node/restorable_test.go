@@ -18,12 +18,14 @@ import (
 )
 
 // addKafka registers broker 2 like one of Apache Kafka: it has no node below /klamm/brokers.
-func (r *running) addKafka(t *testing.T, s coord.Store) {
+func (r *running) addKafka(t *testing.T, s coord.Store) { r.addKafkaAt(t, s, 1) }
+
+func (r *running) addKafkaAt(t *testing.T, s coord.Store, port int32) {
 	session, err := s.OpenSession(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	kafka := coord.BrokerNode{Endpoints: []cluster.Endpoint{{Host: "127.0.0.1", Port: 1, Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT"}}, JMXPort: -1}
+	kafka := coord.BrokerNode{Endpoints: []cluster.Endpoint{{Host: "127.0.0.1", Port: port, Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT"}}, JMXPort: -1}
 	if _, err := coord.RegisterBroker(t.Context(), s, session, 2, kafka, coord.RegisterOptions{}); err != nil {
 		t.Fatal(err)
 	}

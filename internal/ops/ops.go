@@ -28,6 +28,7 @@ type Client struct {
 	// context.
 	brokerTimeout time.Duration
 	first         *firstAnswer
+	unanswered    *unanswered
 
 	reuse     time.Duration // how long the following answers are used again
 	cluster   recent[*Cluster]
@@ -90,13 +91,13 @@ func (c *Client) Again(clientID string) (*Client, error) {
 }
 
 func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
-	first := &firstAnswer{addr: brokers[0]}
-	conn, err := kgo.NewClient(append(opts, kgo.WithHooks(first))...)
+	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}}
+	conn, err := kgo.NewClient(append(opts, kgo.WithHooks(first, open))...)
 	if err != nil {
 		return nil, err
 	}
 	first.close.Store(conn.Close)
-	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first}, nil
+	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open}, nil
 }
 
 // Close ends the connections.

@@ -21,6 +21,7 @@ try {
   for (const path of pages) {
     at = path;
     await page.goto(web + path, { waitUntil: 'load' });
+    if (await page.locator('.early').count() || !(await page.title()).endsWith('- klamm')) problems.push(`${at}: keeps its placeholder, or has no title`);
     for (const colorScheme of ['dark', 'light']) {
       await page.emulateMedia({ colorScheme });
       for (const width of [1440, 768, 390]) {
