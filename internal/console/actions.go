@@ -29,6 +29,7 @@ var actions = map[string]action{
 	"/settings":                 changeSetting,
 	"/selected/protect":         protectSelected,
 	"/selected/delete":          deleteSelected,
+	"/selected/restore":         restoreSelected,
 	finishPath:                  finishDeletion,
 	"/brokers/{broker}/level":   changeLogLevel,
 	"/access/quotas":            changeQuota,
@@ -161,6 +162,7 @@ func createTopic(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
+	r.undo.Preview = deletionAddress(made.Name)
 	return fmt.Sprintf("Created %s with %s.", made.Name, ops.Plural(made.Partitions, "partition")), topicAddress(made.Name), nil
 }
 
@@ -169,15 +171,8 @@ func deleteTopic(r *request, form url.Values) (string, string, error) {
 	if form.Get("name") != name {
 		return "", "", errors.New("the typed name is different")
 	}
-	id, _ := r.client.TopicID(r, name) // the deletion reports the error
 	said, err := r.deleteTopics([]string{name})
-	if err != nil {
-		return "", "", err
-	}
-	if _, err := r.deleted(id); err == nil { // by id, because the trash may only have an earlier topic of this name
-		r.undo.Undo = "/trash/" + id + "/restore"
-	}
-	return said, "/deletions", nil
+	return said, "/deletions", err
 }
 
 func protect(r *request, _ url.Values) (string, string, error) {
@@ -215,9 +210,21 @@ func restoreTopic(r *request, form url.Values) (string, string, error) {
 	if !restore.Swap { // the browser sends the field with both buttons
 		restore.As = strings.TrimSpace(form.Get("as"))
 	}
-	t, err := r.client.RestoreTopic(r, restore, false)
+	return r.restore(restore, d.Topic)
+}
+
+// restore restores a topic that had some name, and offers the preview of the way back.
+func (r *request) restore(asked ops.Restore, name string) (said, next string, err error) {
+	swapped, lookupErr := "", error(nil)
+	if asked.Swap {
+		swapped, lookupErr = r.client.TopicID(r, name)
+	}
+	t, err := r.client.RestoreTopic(r, asked, false)
 	if err != nil {
 		return "", "", err
+	}
+	if r.undo.Preview = deletionAddress(t.Name); asked.Swap && lookupErr == nil {
+		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
 	return fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition")), topicAddress(t.Name), nil
 }

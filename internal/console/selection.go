@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -90,12 +91,56 @@ func deleteSelected(r *request, form url.Values) (string, string, error) {
 
 // deleteTopics deletes topics and describes the outcome. It only returns an error if no topic is gone.
 func (r *request) deleteTopics(topics []string) (said string, err error) {
+	ids := map[string]string{}
+	for _, name := range topics {
+		ids[name], _ = r.client.TopicID(r, name) // the deletion reports the error
+	}
 	gone, err := r.client.DeleteTopics(r, topics)
 	if len(gone) == 0 {
 		return "", err
+	}
+	trash, _ := r.client.DeletedTopics(r) // the audit has the undo, too
+	var kept []string
+	for _, d := range trash {
+		if d.TopicID == ids[d.Topic] { // by id, because the trash may only have an earlier topic of this name
+			kept = append(kept, d.TopicID)
+		}
+	}
+	if len(kept) == 1 {
+		r.undo.Undo = "/trash/" + kept[0] + "/restore"
+	} else if len(kept) > 1 {
+		r.undo = note{Undo: "/selected/restore", Fields: map[string]string{"ids": strings.Join(kept, " ")}}
 	}
 	if said = "Deleted " + some(gone); err != nil {
 		said += " " + sentence(err)
 	}
 	return said, nil
+}
+
+// restoreSelected undoes the deletion of several topics. A topic that cannot be restored does not stop the others.
+func restoreSelected(r *request, form url.Values) (string, string, error) {
+	ids, err := selection(url.Values{"topic": strings.Fields(form.Get("ids"))})
+	if err != nil {
+		return "", "", err
+	}
+	var restored []string
+	var first error
+	for _, id := range ids {
+		d, err := r.deleted(id)
+		if err == nil {
+			_, err = r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID}, false)
+		}
+		if first = cmp.Or(first, err); err == nil {
+			restored = append(restored, d.Topic)
+		}
+	}
+	if len(restored) == 0 {
+		return "", "", first
+	}
+	slices.Sort(restored)
+	r.undo.Preview = "/selected/delete?" + url.Values{"topic": restored}.Encode()
+	if first != nil {
+		return fmt.Sprintf("Restored only %d of %s: %s %s", len(restored), ops.Plural(len(ids), "topic"), some(restored), sentence(first)), "/deletions", nil
+	}
+	return "Restored " + some(restored), "/topics", nil
 }

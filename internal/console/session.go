@@ -44,11 +44,12 @@ type session struct {
 
 // note is a message about a change on the next page, with the form that undoes the change.
 type note struct {
-	Text   string
-	Undo   string // address; "" for none
-	Fields map[string]string
-	Failed bool
-	typed  url.Values // the form of a change that failed
+	Text    string
+	Undo    string // address; "" for none
+	Fields  map[string]string
+	Preview string // the page that prepares the undo, instead of Undo
+	Failed  bool
+	typed   url.Values // the form of a change that failed
 }
 
 // say stores a note for the next page and returns its key.

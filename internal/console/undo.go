@@ -25,7 +25,7 @@ func undoAddress(command string) string {
 	key, value, _ := strings.Cut(arg(1), "=")
 	switch w[1] + " " + w[2] {
 	case "topic delete":
-		return "/topics/" + url.PathEscape(arg(0)) + "/delete"
+		return deletionAddress(arg(0))
 	case "trash restore":
 		return "/trash/" + url.PathEscape(arg(0))
 	case "config set", "config unset":

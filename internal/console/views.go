@@ -383,5 +383,8 @@ func topicAddress(name string) string {
 	return "/topics/" + url.PathEscape(name)
 }
 
+// deletionAddress returns the preview of a topic's deletion.
+func deletionAddress(topic string) string { return "/topics/" + url.PathEscape(topic) + "/delete" }
+
 // groupAddress returns the page of a group, whose name may have any characters.
 func groupAddress(name string) string { return "/groups/" + url.PathEscape(name) }
