@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/ops"
 )
@@ -36,6 +33,7 @@ var actions = map[string]action{
 	"/topics/{topic}/protect":   protect,
 	"/topics/{topic}/unprotect": unprotect,
 	"/topics/{topic}/produce":   produce,
+	recordPath:                  enterRecord,
 	"/groups/{group}/seek":      seek,
 	"/moves/plan":               enterPlan,
 	"/moves/start":              startMoves,
@@ -74,10 +72,10 @@ func (s *Server) changing(act action) http.Handler {
 			http.Error(w, "This form cannot be read.", http.StatusBadRequest)
 			return
 		}
-		req := &request{Server: s, session: se, url: r.URL, path: r.PathValue}
+		req := &request{Server: s, session: se, url: r.URL, path: r.PathValue, from: hostOf(r)}
 		var said, next string
 		// The audit has the address of this broker for every change. The client id adds that of the browser.
-		err := withNewClient(r.Context(), se.client, "console for "+hostOf(r), func(ctx context.Context, c *ops.Client) (err error) {
+		err := withNewClient(r.Context(), se.client, "console for "+req.from, func(ctx context.Context, c *ops.Client) (err error) {
 			req.Context, req.part, req.client = ctx, ctx, c
 			said, next, err = act(req, r.PostForm)
 			return err
@@ -241,46 +239,6 @@ func purgeTopic(r *request, form url.Values) (string, string, error) {
 		return "", "", err
 	}
 	return fmt.Sprintf("Removed %s permanently. This frees %s.", d.Topic, d.Bytes), "/deletions", nil
-}
-
-// recordOf reads the form for a new record. It has a header on each line.
-func recordOf(form url.Values) (*kgo.Record, error) {
-	rec := &kgo.Record{Value: []byte(lineEnds.Replace(form.Get("value")))}
-	if key := form.Get("key"); key != "" {
-		rec.Key = []byte(key)
-	}
-	if form.Get("json") != "" {
-		if err := json.Unmarshal(rec.Value, new(json.RawMessage)); err != nil {
-			return nil, fmt.Errorf("the value is not JSON: %w", err)
-		}
-	}
-	for line := range strings.Lines(form.Get("headers")) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		name, value, ok := strings.Cut(line, "=")
-		if !ok {
-			return nil, fmt.Errorf("the header %q is not NAME=VALUE", cut(line, valueShown))
-		}
-		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
-	}
-	return rec, nil
-}
-
-func produce(r *request, form url.Values) (string, string, error) {
-	name := r.path("topic")
-	rec, err := recordOf(form)
-	if err != nil {
-		return "", "", err
-	}
-	p, err := r.client.Producer(r, name, -1)
-	if err != nil {
-		return "", "", err
-	}
-	outcome := make(chan error, 1)
-	p.Produce(r, rec, func(_ *kgo.Record, err error) { outcome <- err })
-	err = errors.Join(<-outcome, p.Close(r))
-	return fmt.Sprintf("Written to partition %d at offset %s.", rec.Partition, ops.Count(rec.Offset)), topicAddress(name), err
 }
 
 func seek(r *request, form url.Values) (string, string, error) {

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 	"klamm/internal/schemas"
 	turns "klamm/internal/wait" // the templates have a function wait
@@ -42,10 +43,12 @@ type Options struct {
 	Registry string
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
-	Engine   string // the coordination engine, in readable form
-	Version  string
-	Log      *slog.Logger
-	Now      func() time.Time
+	// Audit records a change that brokers do not record themselves; nil for no audit.
+	Audit   func(klammapi.Change)
+	Engine  string // the coordination engine, in readable form
+	Version string
+	Log     *slog.Logger
+	Now     func() time.Time
 }
 
 // Login is how a person logs in to the brokers: with a password, or with tokens.
@@ -195,6 +198,7 @@ type request struct {
 	url     *url.URL
 	path    func(string) string // values of the path's placeholders
 	stars   []string            // see starsCookie
+	from    string              // the address of the browser, for an action
 	undo    note                // of an action
 }
 
@@ -312,6 +316,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	}
 	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
 		f.Typed, f.Live = f.Note.typed, "" // an update would empty the form
+	} else if form := se.draftedForm(r.URL.Query().Get("draft")); form != nil {
+		f.Typed, f.Live = form, ""
 	}
 	if v.template == "preview" {
 		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read

@@ -164,13 +164,13 @@ func enterPlan(r *request, form url.Values) (string, string, error) {
 	return "", "/moves/plan?hand=" + r.session.drafts.add(text), nil
 }
 
-// The limits of a session for plans that were entered and not started.
+// The limits of a session for plans and records that wait for their preview.
 const (
 	draftsKept = 3
 	draftMax   = 512 << 10
 )
 
-// drafts are the latest plans that a person has entered, by key.
+// drafts are the latest plans and records that a person has entered, by key.
 type drafts struct {
 	mu   sync.Mutex
 	list []draft
@@ -187,7 +187,7 @@ func (d *drafts) add(text string) (key string) {
 	return key
 }
 
-// get returns a plan, or "" if it is not known.
+// get returns a draft, or "" if it is not known.
 func (d *drafts) get(key string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

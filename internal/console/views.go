@@ -40,6 +40,7 @@ var views = map[string]view{
 	"/topics/new/preview":    {"preview", "topics", previewTopic},
 	"/selected/protect":      {"preview", "topics", previewProtectSelected},
 	"/selected/delete":       {"preview", "topics", previewDeleteSelected},
+	recordPath:               {"preview", "topics", previewRecord},
 	finishPath:               {"preview", "deletions", previewFinish},
 	"/controller/move":       {"preview", "controller", previewHandOver},
 	"/moves/elect":           {"preview", "moves", previewElection},

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/console"
+	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 )
 
@@ -29,6 +30,7 @@ type signedIn struct {
 	console *console.Server
 	url     string
 	browser *http.Client
+	audited chan klammapi.Change
 }
 
 func (s *signedIn) check(err error) {
@@ -44,7 +46,7 @@ func signIn(t *testing.T) *signedIn {
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:admin",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="a" user_admin="a";`,
 	}))
-	s, addr, asAdmin := &signedIn{t: t}, []string{strings.TrimPrefix(r.listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
+	s, addr, asAdmin := &signedIn{t: t, audited: make(chan klammapi.Change, 1)}, []string{strings.TrimPrefix(r.listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
 	var err error
 	s.admin, err = ops.Open(t.Context(), addr, asAdmin)
 	s.check(err)
@@ -63,6 +65,7 @@ func signIn(t *testing.T) *signedIn {
 		{Principal: "User:anna", Operation: "alter-configs", Kind: "cluster", Name: "kafka-cluster"}}))
 	s.check(s.admin.SetPassword(t.Context(), "anna", "first", false))
 	s.console, err = console.New(console.Options{NeedsLogin: true, Changes: true, Masks: []string{"ord*:card"}, Registry: registry.URL(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
+		Audit: func(c klammapi.Change) { s.audited <- c },
 		Connect: func(ctx context.Context, l console.Login) (*ops.Client, error) {
 			return ops.Open(ctx, addr, kgo.SASL(scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()))
 		}})

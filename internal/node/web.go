@@ -196,7 +196,8 @@ func (b *broker) consoleClient() web.Console {
 		host = "127.0.0.1"
 	}
 	s := b.access.listeners[l.name]
-	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry}
+	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry,
+		Audit: b.audit.Note}
 	if s.login != nil {
 		c.Mechanisms = s.login.Mechanisms
 	}

@@ -161,6 +161,13 @@ func (c *Client) askSeed(ctx context.Context, req *klammapi.Request, into any) e
 	return decodeOwn(answer, "the broker of this console", into)
 }
 
+// Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
+func (c *Client) Principal(ctx context.Context) (string, error) {
+	var me Identity
+	err := c.askSeed(ctx, &klammapi.Request{Path: "/identity"}, &me)
+	return me.Principal, err
+}
+
 // askOnce greets a broker, or the controller if broker is negative, and sends it one request. who names the broker in
 // messages. lost reports that the broker greeted back and then did not answer.
 func (c *Client) askOnce(ctx context.Context, broker int32, req *klammapi.Request) (who string, answer kmsg.Response, lost bool, err error) {

@@ -195,6 +195,12 @@ func (c *Client) TopicID(ctx context.Context, name string) (string, error) {
 	return idText(detail.ID), err
 }
 
+// PartitionCount returns the number of a topic's partitions, which is at least 1.
+func (c *Client) PartitionCount(ctx context.Context, name string) (int, error) {
+	detail, err := c.topicDetail(ctx, name)
+	return max(len(detail.Partitions), 1), err
+}
+
 // idText returns a topic id as Kafka's tools and the trash show it.
 func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 

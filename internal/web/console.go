@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/console"
+	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 )
 
@@ -29,6 +30,7 @@ type Console struct {
 	Registry   string             // web.schema.registry.url
 	Masks      []string           // the entries of web.mask
 	Provider   *Provider          // where people can sign in instead; nil for none
+	Audit      func(klammapi.Change)
 }
 
 // newConsole returns nil if people cannot log in although there are access rules. The console would give them the
@@ -43,7 +45,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 		s.o.Log.Warn("everybody who can connect to the web address can change topics and groups, because clients need no login and web.access is full", "web", addr)
 	}
 	return console.New(console.Options{
-		Connect: c.connect, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider,
+		Connect: c.connect, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Broker.Coordination, Version: s.o.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }

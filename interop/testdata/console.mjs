@@ -87,6 +87,7 @@ try {
   await said('Deleted zebra');
   // Write a record, move offsets, and set a quota.
   await page.goto(web + '/topics/orders?value={}');
+  await press('button', 'Preview');
   await press('button', 'Write');
   await said('Written to partition');
   await page.goto(web + '/groups/billing/seek?to=now');

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestARecordIsShownBeforeItIsWrittenAndAuditedWithoutItsContent(t *testing.T) {
+	t.Parallel()
+	s := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"})).visitor(t)
+	s.post("/topics", url.Values{"name": {"orders"}, "partitions": {"7"}})
+	for _, key := range []string{"secret-1", "secret-2", "secret-3", ""} {
+		page := s.post("/topics/orders/record", url.Values{"key": {key}, "value": {"<b>secret"}, "headers": {"h=secret"}})
+		s.shows(page, "cannot be undone", "<dd>&lt;b&gt;secret</dd>", "<dd>h=secret</dd>")
+		back := s.shows(s.follow(page, "Back"), `name="value">&lt;b&gt;secret</textarea>`)
+		if key == "secret-1" {
+			s.shows(back, "No records.")
+		}
+		partition := regexp.MustCompile(`<dd>(\d), chosen`).FindStringSubmatch(page)[1]
+		s.shows(s.press(page, "Write"), "Written to partition "+partition+" ")
+		if audit := s.shows(s.get("/audit"), "produce a record at offset 0 of partition "+partition+" of topic orders"); strings.Contains(audit, "secret") {
+			t.Errorf("the audit has the content of a record: %s", mainPart(audit))
+		}
+	}
+	s.shows(s.get("/topics/orders/record?draft=unknown"), "no longer known")
+}
+
+func TestARefusedRecordIsAuditedWithItsPrincipal(t *testing.T) {
+	t.Parallel()
+	s := signIn(t)
+	s.shows(s.post("/topics/orders/produce", url.Values{"value": {"v"}}), "Not done")
+	if len(s.audited) == 0 {
+		t.Fatal("the audit has no entry")
+	}
+	if c := <-s.audited; c.By != "User:anna" || c.From != "127.0.0.1" || c.Refused == "" {
+		t.Errorf("the audit has %+v", c)
+	}
+}
