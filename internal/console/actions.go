@@ -27,6 +27,7 @@ var actions = map[string]action{
 	"/selected/protect":         protectSelected,
 	"/selected/delete":          deleteSelected,
 	"/selected/restore":         restoreSelected,
+	cancelPath:                  cancelDeletion,
 	finishPath:                  finishDeletion,
 	"/brokers/{broker}/level":   changeLogLevel,
 	"/access/quotas":            changeQuota,

@@ -41,6 +41,7 @@ var views = map[string]view{
 	"/selected/protect":      {"preview", "topics", previewProtectSelected},
 	"/selected/delete":       {"preview", "topics", previewDeleteSelected},
 	recordPath:               {"preview", "topics", previewRecord},
+	cancelPath:               {"preview", "deletions", previewCancelDeletion},
 	finishPath:               {"preview", "deletions", previewFinish},
 	"/controller/move":       {"preview", "controller", previewHandOver},
 	"/moves/elect":           {"preview", "moves", previewElection},
@@ -91,6 +92,7 @@ type deletionRow struct {
 	Reason  string
 	Ends    string
 	Without []int32 // brokers that it could finish without
+	Cancel  bool    // see canCancel
 }
 
 // Copies is the number of replicas.
@@ -155,6 +157,7 @@ func deletions(r *request) (any, error) {
 	if err := cmp.Or(errs[:]...); err != nil { // the rest of the page is still shown
 		p.Problem = sentence(err)
 	}
+	trash := slices.Clone(p.Kept)
 	p.Kept = slices.DeleteFunc(p.Kept, func(k ops.DeletedTopic) bool { // it can only be restored after all brokers have removed it
 		return slices.ContainsFunc(all, func(d ops.Deletion) bool { return d.TopicID == k.TopicID })
 	})
@@ -167,6 +170,7 @@ func deletions(r *request) (any, error) {
 		row := progressOf(d, r.o.Now())
 		if row.Reason != "" {
 			waiting++
+			row.Cancel = canCancel(d, trash)
 		}
 		p.Deletions = append(p.Deletions, row)
 	}
