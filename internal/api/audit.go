@@ -59,6 +59,11 @@ func changeRequests() map[kmsg.Key]describeChange {
 		kmsg.ElectLeaders:              leadersElected,
 		kmsg.OffsetDelete:              offsetsDeleted,
 		kmsg.AlterReplicaLogDirs:       replicasMoved,
+		kmsg.WriteTxnMarkers:           transactionsEnded,
+		kmsg.InitProducerID:            producerFenced,
+		kmsg.CreateDelegationToken:     tokenCreated,
+		kmsg.RenewDelegationToken:      tokenRenewed,
+		kmsg.ExpireDelegationToken:     tokenExpired,
 	}
 }
 
@@ -85,10 +90,13 @@ func (h *Handlers) tellChange(r *wire.Request, item changeItem) {
 		Shows: item.shows, Group: item.group}
 	switch code := cluster.ErrorCode(item.code); code {
 	case cluster.None, cluster.RequestTimedOut: // the change continues after a timeout
-	case cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed:
+	case cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed,
+		cluster.DelegationTokenAuthorizationFailed, cluster.TransactionalIDAuthorizationFailed:
 		c.Refused, c.Undo = "the access rules do not allow it", ""
 	case cluster.PolicyViolation:
 		c.Refused, c.Undo = "the topic is protected", ""
+	case cluster.DelegationTokenOwnerMismatch:
+		c.Refused = "only the owner and the renewers of the token may do that"
 	case cluster.TopicDeletionDisabled:
 		c.Refused, c.Undo = "delete.topic.enable is false", ""
 	default:

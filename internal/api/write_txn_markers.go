@@ -28,7 +28,7 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.WriteTxnMarkersRequest)
 	r.Exempt = true // consumers wait for these markers
 	resp, markers := markersOf(req)
-	isCoordinator := r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	isCoordinator := h.isFromCoordinator(r)
 	if !isCoordinator && !h.allowedOnCluster(r, acl.Alter) {
 		for _, m := range markers {
 			m.setCode(resp, cluster.ClusterAuthorizationFailed)
@@ -66,6 +66,11 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 		}
 		one()
 	})
+}
+
+// isFromCoordinator reports whether the sender of markers has the listener and the permission of a broker.
+func (h *Handlers) isFromCoordinator(r *wire.Request) bool {
+	return r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // marker is a marker for one partition, with its place in the answer.

@@ -14,6 +14,8 @@ const (
 	Key int16 = 20100
 	// Software is the name that klamm's clients send in ApiVersions.
 	Software = "klamm"
+	// ToolVersion is the version that klamm's tools send with that name. Brokers send the same name, but no version.
+	ToolVersion = "1"
 )
 
 // Request asks for the resource at a path. Version 0: the path as a string, the body as bytes.

@@ -93,6 +93,10 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 	if records := reader.PollFetches(ctx).Records(); len(records) != 1 || string(records[0].Value) != "live" {
 		t.Errorf("readers of committed records get %v, want only the committed one", records)
 	}
+	entries := awaitAudited(t, tools, "User:ANONYMOUS: abort the transaction of producer 4021 in 1 partition of topic t")
+	if strings.Contains(strings.Join(entries, " "), "commit the") {
+		t.Errorf("the audit has the markers of a coordinator: %q", entries)
+	}
 }
 
 func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
@@ -108,6 +112,10 @@ func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
 	}
 	if err := first.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the aborted transaction commits")
+	}
+	entries := awaitAudited(t, tools, "User:ANONYMOUS: abort transaction billing")
+	if n := strings.Count(strings.Join(entries, " "), "abort"); n != 1 {
+		t.Errorf("the audit has %d aborts: %q", n, entries)
 	}
 	next := r.beginTransaction(t, "billing", "b", time.Now())
 	if err := tools.AbortTransaction(t.Context(), seen); err == nil || !strings.Contains(err.Error(), "has ended in the meantime") {

@@ -306,6 +306,7 @@ func (b *broker) buildStorage(context.Context) error {
 	b.trash = trash.New(trash.Options{
 		Broker: c.ID, Store: b.store, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Settings: b.dynamic, Log: b.log, Locked: c.TrashLocked,
 		IsController:   func() bool { return b.driver.IsActive() },
+		Audit:          func(c klammapi.Change) { b.audit.Note(c) },
 		RestoreOffsets: func(p int32, o []group.DroppedOffset, done func(bool)) { b.groups.RestoreOffsets(p, o, done) },
 	})
 	return nil

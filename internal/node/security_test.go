@@ -24,6 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"klamm/internal/ops"
 )
 
 // certificate is a self-signed certificate for loopback, which both sides use and trust.
@@ -230,6 +232,9 @@ func TestTokensLogTheirOwnerIn(t *testing.T) {
 	if got := create(cl); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
 		t.Errorf("a token makes a token: %d", got.ErrorCode)
 	}
+	if resp, err := (&kmsg.RenewDelegationTokenRequest{HMAC: made.HMAC, RenewTimeMillis: -1}).RequestWith(ctx, alice); err != nil || resp.ErrorCode != 0 {
+		t.Fatalf("renew: %+v, %v", resp, err)
+	}
 	expire := kmsg.NewPtrExpireDelegationTokenRequest()
 	expire.HMAC, expire.ExpiryPeriodMillis = made.HMAC, -1
 	if resp, err := expire.RequestWith(ctx, alice); err != nil || resp.ErrorCode != 0 {
@@ -237,6 +242,14 @@ func TestTokensLogTheirOwnerIn(t *testing.T) {
 	}
 	if err := byToken().Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a removed token logs in: %v", err)
+	}
+	tools, err := ops.Open(ctx, []string{r.addr}, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tools.Close()
+	for _, verb := range []string{"create", "renew", "expire"} {
+		awaitAudited(t, tools, "User:alice: "+verb+" delegation token "+made.TokenID+" of User:alice")
 	}
 }
 

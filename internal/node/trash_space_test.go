@@ -74,8 +74,9 @@ func dirOnDisk(t *testing.T) string {
 }
 
 func TestDeletedTopicsGiveWayOnAFullDisk(t *testing.T) {
-	_, store := deletedWithRecordsIn(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1"})
+	c, store := deletedWithRecordsIn(t, dirOnDisk(t), map[string]string{"log.trash.disk.percent": "1"})
 	awaitEmptyTrash(t, store)
+	awaitAudited(t, c, "broker 1: remove deleted topic t for good, because a disk is full")
 }
 
 func TestNoRestorationIsPromisedOnAFullDisk(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 func withOwnRequests() []kgo.Opt {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(klammapi.Key, 0)
-	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(klammapi.Software, "1")}
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(klammapi.Software, klammapi.ToolVersion)}
 }
 
 // Ask reads information from the controller that Kafka's protocol does not have. path is a path of the web API, such as
@@ -114,7 +114,7 @@ func (c *Client) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersio
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, "1"
+	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, klammapi.ToolVersion
 	served, err := c.conn.Broker(int(broker)).Request(ctx, hello)
 	if err != nil {
 		return nil, err

@@ -3,11 +3,14 @@ package trash
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/coord"
+	"klamm/internal/klammapi"
 )
 
 // warnAhead is the distance to log.trash.disk.percent, in percent, at which the log warns and names the first
@@ -51,6 +54,8 @@ func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []co
 			if purged {
 				t.o.Log.Warn("removed a deleted topic to free disk space; it can no longer be restored", "topic", oldest.Topic, "id", oldest.TopicID, "dir", d.Path,
 					"used percent", int(used), "log.trash.disk.percent", limit)
+				t.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", t.o.Broker), Topic: oldest.Topic,
+					What: "remove deleted topic " + oldest.Topic + " for good, because a disk is full"})
 			}
 			return errors.Join(errs...) // held is out of date now
 		}

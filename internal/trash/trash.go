@@ -17,6 +17,7 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/group"
+	"klamm/internal/klammapi"
 	"klamm/internal/metadata"
 	"klamm/internal/replica"
 	"klamm/internal/wait"
@@ -46,6 +47,8 @@ type Options struct {
 	RestoreOffsets func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
 	// Locked reports log.trash.locked: nobody can remove deleted topics early.
 	Locked bool
+	// Audit records that a deleted topic was removed from a full disk.
+	Audit func(klammapi.Change)
 }
 
 // Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a

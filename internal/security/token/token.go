@@ -310,10 +310,7 @@ func (m *Manager) moveEnd(ctx context.Context, principal string, secret []byte, 
 
 // changeable returns the token with a secret if the client may change it.
 func (m *Manager) changeable(principal string, secret []byte) (*Token, error) {
-	digest := sha512.Sum512(secret)
-	m.mu.RLock()
-	found := m.mu.bySecret[digest]
-	m.mu.RUnlock()
+	found := m.WithSecret(secret)
 	switch {
 	case found == nil:
 		return nil, ErrNotFound
@@ -322,7 +319,18 @@ func (m *Manager) changeable(principal string, secret []byte) (*Token, error) {
 	case found.expiredAt(time.Now().UnixMilli()):
 		return nil, ErrExpired
 	}
-	return &found.Token, nil
+	return found, nil
+}
+
+// WithSecret returns the token with a secret, or nil. The caller must not change it.
+func (m *Manager) WithSecret(secret []byte) *Token {
+	digest := sha512.Sum512(secret)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if found := m.mu.bySecret[digest]; found != nil {
+		return &found.Token
+	}
+	return nil
 }
 
 func (m *Manager) remove(ctx context.Context, id string) error {

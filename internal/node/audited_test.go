@@ -1,0 +1,25 @@
+package node
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"klamm/internal/ops"
+)
+
+// awaitAudited waits until the audit has an entry, which is written as "BY: WHAT". It returns all entries.
+func awaitAudited(t *testing.T, c *ops.Client, want string) (entries []string) {
+	t.Helper()
+	if !within(30*time.Second, func() bool {
+		changes, _ := c.Changes(t.Context(), 100)
+		entries = nil
+		for _, c := range changes {
+			entries = append(entries, c.By+": "+c.What)
+		}
+		return slices.Contains(entries, want)
+	}) {
+		t.Fatalf("the audit lacks %q: %q", want, entries)
+	}
+	return entries
+}
