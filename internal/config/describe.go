@@ -3,6 +3,7 @@ package config
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // Source is the source of a value, by its number in DescribeConfigs.
@@ -48,6 +49,11 @@ func (d *Dynamic) DescribeTopic(topic string, keys []string) []Entry {
 // DescribeTopicWith describes a topic that has the given settings, as the answer to its creation does.
 func (d *Dynamic) DescribeTopicWith(topic string, overrides map[string]string, keys []string) []Entry {
 	s := d.current.Load()
+	if protectionEnded(overrides, time.Now()) && s.effective.protectsTopic(topic) { // the pattern applies again
+		overrides = maps.Clone(overrides)
+		delete(overrides, DeletionProtectionKey)
+		delete(overrides, ProtectionEndsKey)
+	}
 	values := effectiveTopic(s.effective.topic, overrides)
 	var out []Entry
 	for _, def := range topicDefinitions {
