@@ -46,13 +46,14 @@ func (h *Handlers) handleCreateTopics(ctx context.Context, r *wire.Request) {
 		times[t.Topic]++
 	}
 	mayCreate := h.allowedQuietly(r, acl.Create, acl.Cluster, acl.ClusterName)
-	mayRename := func(deleted string) bool {
-		return h.allowed(r, acl.Read, acl.Topic, deleted) && h.allowed(r, acl.Delete, acl.Topic, deleted)
+	may := func(op acl.Operation) func(string) bool {
+		return func(topic string) bool { return h.allowed(r, op, acl.Topic, topic) }
 	}
+	rights := topics.Rights{Read: may(acl.Read), Write: may(acl.Write), Delete: may(acl.Delete)}
 	c := &createTopics{mutations: h.mutationQuota(r, 6)}
 	c.Timeout, c.ValidateOnly, c.Began, c.Charge = requestTimeout(req.TimeoutMillis), req.ValidateOnly, time.Now(), charging(c.mutations)
 	for _, t := range req.Topics {
-		item := &topics.Creation{NewTopic: newTopicAsked(&t), MayRename: mayRename}
+		item := &topics.Creation{NewTopic: newTopicAsked(&t), Rights: rights}
 		switch {
 		case t.Topic == clusterMetadataTopic:
 			item.Err = cluster.Errorf(cluster.InvalidRequest, "Creation of internal topic %s is prohibited.", clusterMetadataTopic)

@@ -42,3 +42,64 @@ func TestARestorationUnderAnotherNameNeedsRightsOnTheOldOne(t *testing.T) {
 		t.Errorf("%v; want the missing permissions", err)
 	}
 }
+
+// deletedUnderRules starts a broker with an authorizer that allows everything on topics without rules. Topic t is in
+// its trash.
+func deletedUnderRules(t *testing.T) (*ops.Client, *kadm.Client) {
+	t.Helper()
+	r := start(t, configure(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+		"allow.everyone.if.no.acl.found": "true", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.client(t))
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	deleteTopicNamed(t, adm, "t")
+	c, err := ops.Open(t.Context(), []string{r.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c, adm
+}
+
+// allowOnly adds literal rules for the test's clients.
+func allowOnly(t *testing.T, adm *kadm.Client, on *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
+	t.Helper()
+	if _, err := adm.CreateACLs(t.Context(), on.Allow("User:ANONYMOUS").Operations(operations...).ResourcePatternType(kadm.ACLPatternLiteral)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestARestorationUnderAnotherNameNeedsTheRightToWriteToIt(t *testing.T) {
+	t.Parallel()
+	c, adm := deletedUnderRules(t)
+	allowOnly(t, adm, kadm.NewACLs().Topics("payments"), kadm.OpCreate)
+	_, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", As: "payments"}, false)
+	if !ops.Denied.Is(err) || !strings.Contains(err.Error(), "create and write on topic payments") {
+		t.Fatalf("%v; want the missing permissions", err)
+	}
+	allowOnly(t, adm, kadm.NewACLs().Topics("payments"), kadm.OpWrite)
+	if _, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "t", As: "payments"}, false); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestASwapNeedsRightsOnlyOnItsName(t *testing.T) {
+	t.Parallel()
+	c, adm := deletedUnderRules(t)
+	second, err := c.CreateTopic(t.Context(), ops.NewTopic{Name: "t"}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	allowOnly(t, adm, kadm.NewACLs().Topics("*"), kadm.OpDescribe, kadm.OpDescribeConfigs)
+	allowOnly(t, adm, kadm.NewACLs().Topics("t"), kadm.OpCreate)
+	allowOnly(t, adm, kadm.NewACLs().Clusters(), kadm.OpAlter, kadm.OpDescribeConfigs, kadm.OpClusterAction)
+	swap := ops.Restore{Topic: "t", Swap: true}
+	if _, err := c.RestoreTopic(t.Context(), swap, true); !ops.Denied.Is(err) {
+		t.Errorf("a dry run without the right to delete: %v", err)
+	}
+	allowOnly(t, adm, kadm.NewACLs().Topics("t"), kadm.OpDelete)
+	if first, err := c.RestoreTopic(t.Context(), swap, false); err != nil || first.ID == second.ID {
+		t.Errorf("restored %v: %v", first, err)
+	}
+}

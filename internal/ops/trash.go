@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -32,10 +33,11 @@ type DeletedTopic struct {
 	TopicID string          `json:"topicId" col:"ID"`
 }
 
-// restoreKey is the setting of CreateTopics that restores a topic. The others are the retention of deleted topics, of
-// the brokers and of one topic.
+// restoreKey is the setting of CreateTopics that restores a topic, and swapKey validates that as if the name were free.
+// The others are the retention of deleted topics, of the brokers and of one topic.
 const (
 	restoreKey        = "trash.restore"
+	swapKey           = "trash.restore.swap"
 	trashRetentionKey = "log.trash.retention.ms"
 	topicRetentionKey = "trash.retention.ms"
 )
@@ -129,15 +131,16 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 	} else if r.As != "" || r.Swap {
 		return nil, noDeleted(r.Topic)
 	}
-	t, err := c.restore(ctx, name, which, dry)
+	request := NewTopic{Name: name, Settings: map[string]string{restoreKey: which}}
+	t, err := c.restore(ctx, request, dry)
 	if d != nil && errors.Is(err, kerr.TopicAlreadyExists) && c.isBeingDeleted(ctx, d) {
 		return nil, &Error{Kind: TimedOut, Text: d.Topic + " can only be restored after its deletion has ended", Next: "See why: klamm deletion why " + d.Topic, Cause: err}
 	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
-		return c.swap(ctx, name, which, dry)
+		return c.swap(ctx, request, dry)
 	}
 	if d != nil && d.Topic != name && errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return nil, &Error{Kind: Denied, Text: fmt.Sprintf("could not restore %s as %s: this needs the permissions create on topic %[2]s, and read and delete on topic %[1]s", d.Topic, name),
+		return nil, &Error{Kind: Denied, Text: fmt.Sprintf("could not restore %s as %s: this needs the permissions create and write on topic %[2]s, and read and delete on topic %[1]s", d.Topic, name),
 			Next: "An administrator can grant them: klamm acl allow --help", Cause: err}
 	}
 	var e *Error
@@ -159,9 +162,9 @@ const (
 	reportTries = 50
 )
 
-func (c *Client) restore(ctx context.Context, name, id string, dry bool) (*Topic, error) {
+func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Topic, error) {
 	for try := 1; ; try++ {
-		t, err := c.CreateTopic(ctx, NewTopic{Name: name, Settings: map[string]string{restoreKey: id}}, dry)
+		t, err := c.CreateTopic(ctx, request, dry)
 		if !errors.Is(err, kerr.ReplicaNotAvailable) || try == reportTries || !wait.Sleep(ctx, reportPause) {
 			return t, err
 		}
@@ -173,23 +176,22 @@ const swapTries = 5
 
 // swap deletes the topic with a name and restores another one under that name. First it checks that both can be
 // restored.
-func (c *Client) swap(ctx context.Context, name, id string, dry bool) (*Topic, error) {
+func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Topic, error) {
+	name := request.Name
 	if r := c.Restorable(ctx, []string{name}); r.For == 0 || r.AtRisk() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),
 			Next: r.Text("it") + " Restore the deleted one with another name by --as."}
 	}
-	free := name[:min(len(name), 200)] + "-" + id
-	if t, err := c.restore(ctx, free, id, true); err != nil || dry {
-		if t != nil {
-			t.Name = name
-		}
+	trial := NewTopic{Name: name, Settings: maps.Clone(request.Settings)}
+	trial.Settings[swapKey] = "true"
+	if t, err := c.restore(ctx, trial, true); err != nil || dry {
 		return t, err
 	}
 	for try := 1; ; try++ {
 		if _, err := c.DeleteTopics(ctx, []string{name}); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil, err
 		}
-		t, err := c.restore(ctx, name, id, false)
+		t, err := c.restore(ctx, request, false)
 		if !errors.Is(err, kerr.TopicAlreadyExists) || try == swapTries {
 			return t, err
 		}

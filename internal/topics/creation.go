@@ -32,8 +32,8 @@ type Setting struct {
 // Creation is one topic to create, and the outcome.
 type Creation struct {
 	NewTopic
-	// MayRename reports whether the client may restore the deleted topic of another name. Only a restoration calls it.
-	MayRename func(deleted string) bool
+	// Rights are those of the client. Only a restoration needs them.
+	Rights Rights
 
 	Err      cluster.APIError
 	ID       cluster.TopicID
@@ -70,7 +70,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		}
 		return
 	}
-	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing}
+	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
 	for _, c := range items {

@@ -19,6 +19,8 @@ type creationValidator struct {
 	// the request can collide.
 	existing map[string][]string
 	assigned int // partitions of the topics accepted so far
+
+	validateOnly bool
 }
 
 // validate runs the checks in Kafka's order and returns the first failure. It fills in the item's replicas and settings

@@ -19,10 +19,18 @@ import (
 // One write restores the whole topic. The controller sees either nothing or a topic with all its states, and treats it
 // as after a failover. The brokers find the directories that they kept. If the topic is too large for that, the write
 // has all states in one node, and the controller creates the state nodes from it.
+//
+// With trash.restore.swap=true, a request that only validates is checked as if the topic that has the name were deleted.
 const (
 	restoreKey    = "trash.restore"
 	restoreLatest = "latest"
+	swapKey       = "trash.restore.swap"
 )
+
+// Rights report whether a client may do an operation on a topic.
+type Rights struct {
+	Read, Write, Delete func(topic string) bool
+}
 
 // restores returns the value of trash.restore, if the client set it.
 func (c *Creation) restores() (value string, wanted bool) {
@@ -32,6 +40,32 @@ func (c *Creation) restores() (value string, wanted bool) {
 		}
 	}
 	return "", false
+}
+
+// swaps reports whether the client set trash.restore.swap to true.
+func (c *Creation) swaps() bool {
+	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == swapKey && s.Value != nil && *s.Value == "true" })
+}
+
+// otherSettings returns the settings that are not about the restoration itself.
+func (c *Creation) otherSettings() []Setting {
+	return slices.DeleteFunc(slices.Clone(c.Settings), func(s Setting) bool { return s.Name == restoreKey || s.Name == swapKey })
+}
+
+// checkRestoredName checks that the name is free, or that the client may free it for a swap.
+func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
+	_, cached := v.image.Topic(c.Name)
+	switch {
+	case c.swaps() && !v.validateOnly:
+		return cluster.Errorf(cluster.InvalidRequest, "%s is only for requests that validate. Delete topic '%s', and restore the other one without this setting.", swapKey, c.Name)
+	case c.swaps() && !c.Rights.Delete(c.Name):
+		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To swap topic '%s' with a deleted one, you need the right to delete it.", c.Name)
+	case c.swaps() && v.found[c.Name].Exists:
+		return cluster.APIError{}
+	case cached:
+		return topicExists(c.Name)
+	}
+	return v.checkName(c)
 }
 
 // restoration is a deleted topic with the data that was read for its restoration.
@@ -46,15 +80,11 @@ type restoration struct {
 // restore validates the restoration of a topic and returns the writes for it. It marks an item if its error may pass by
 // itself.
 func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation, wanted string) []coord.Op {
-	if _, cached := v.image.Topic(c.Name); cached {
-		c.Err = topicExists(c.Name)
-		return nil
-	}
-	if c.Err = v.checkName(c); c.Err.Failed() {
+	if c.Err = v.checkRestoredName(c); c.Err.Failed() {
 		return nil
 	}
 	switch {
-	case len(c.Settings) > 1:
+	case len(c.otherSettings()) > 0:
 		c.Err = cluster.Errorf(cluster.InvalidConfig, "A restored topic has the settings that it had: leave out all settings but %s, and change them afterwards.", restoreKey)
 	case len(c.Assignment) > 0 || c.Partitions != -1 || c.ReplicationFactor != -1:
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "A restored topic has the partitions and replicas that it had: ask for -1 partitions and replication factor -1.")
@@ -66,8 +96,9 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Err = e; e.Failed() {
 		return nil
 	}
-	if r.topic.Topic != c.Name && !c.MayRename(r.topic.Topic) {
-		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore the topic with id %s under another name, you need the rights to read and to delete it.", r.topic.TopicID)
+	if r.topic.Topic != c.Name && !(c.Rights.Read(r.topic.Topic) && c.Rights.Delete(r.topic.Topic) && c.Rights.Write(c.Name)) {
+		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore the topic with id %s under another name, you need the rights to read and to delete it, and to write to '%s'.",
+			r.topic.TopicID, c.Name)
 		return nil // without the name, which the client may not be allowed to see (KIP-516)
 	}
 	if r.topic.RestoredAs != "" {
