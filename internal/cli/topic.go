@@ -198,8 +198,9 @@ func keyValues(args []string) (map[string]string, error) {
 	return set, nil
 }
 
-func createTopic(in *input) (*result, error) {
-	settings, err := keyValues(in.args[1:])
+// rawSettings returns arguments of the form KEY=VALUE, with the values in the brokers' units.
+func rawSettings(args []string) (map[string]string, error) {
+	settings, err := keyValues(args)
 	if err != nil {
 		return nil, err
 	}
@@ -207,6 +208,14 @@ func createTopic(in *input) (*result, error) {
 		if settings[key], err = ops.Raw(key, value); err != nil {
 			return nil, err
 		}
+	}
+	return settings, nil
+}
+
+func createTopic(in *input) (*result, error) {
+	settings, err := rawSettings(in.args[1:])
+	if err != nil {
+		return nil, err
 	}
 	t, err := in.client.CreateTopic(in, ops.NewTopic{Name: in.args[0], Partitions: in.num("partitions"), Copies: in.num("copies"), Settings: settings}, in.dryRun)
 	if err != nil {

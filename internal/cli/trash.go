@@ -12,8 +12,10 @@ func trashCommands() []command {
 	return []command{
 		{path: "trash list", short: "List deleted topics that can be restored", example: "klamm trash list",
 			long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 0.", run: listDeleted},
-		{path: "trash restore", args: "TOPIC|ID", min: 1, max: 1, short: "Restore a deleted topic with its records and settings",
-			long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration.", example: "klamm trash restore orders",
+		{path: "trash restore", args: "TOPIC|ID [KEY=VALUE...]", min: 1, max: -1, short: "Restore a deleted topic with its records and settings",
+			long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration. " +
+				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
+			example: "klamm trash restore orders",
 			changes: true, complete: deletedNames, run: restoreTopic,
 			flags: func(f *pflag.FlagSet) {
 				f.String("as", "", "restore it with another name")
@@ -42,14 +44,23 @@ func listDeleted(in *input) (*result, error) {
 }
 
 func restoreTopic(in *input) (*result, error) {
-	t, err := in.client.RestoreTopic(in, ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap")}, in.dryRun)
-	switch {
-	case err != nil:
+	settings, err := rawSettings(in.args[1:])
+	if err != nil {
 		return nil, err
-	case in.dryRun:
-		return said(t, "Would restore %s. Nothing has changed.", t.Name), nil
 	}
-	return said(t, "Restored %s with %s. See it: klamm topic show %s", t.Name, ops.Plural(t.Partitions, "partition"), t.Name), nil
+	t, err := in.client.RestoreTopic(in, ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Settings: settings}, in.dryRun)
+	if err != nil {
+		return nil, withSettingHint(err, settings)
+	}
+	r := said(t, "Restored %s with %s. See it: klamm topic show %s", t.Name, ops.Plural(t.Partitions, "partition"), t.Name)
+	keep := "To keep them, run this now: klamm topic set " + t.Name + " retention.ms=forever"
+	if in.dryRun {
+		r, keep = said(t, "Would restore %s. Nothing has changed.", t.Name), "To keep them, add a longer retention to this command: retention.ms=forever"
+	}
+	if t.Expiry != "" {
+		r.head = append(r.head, t.Expiry, keep)
+	}
+	return r, nil
 }
 
 func purgeTopic(in *input) (*result, error) {

@@ -225,7 +225,11 @@ func (r *request) restore(asked ops.Restore, name string) (said, next string, er
 	if r.undo.Preview = deletionAddress(t.Name); asked.Swap && lookupErr == nil {
 		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
-	return fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition")), topicAddress(t.Name), nil
+	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
+	if t.Expiry != "" {
+		said += " " + t.Expiry + " To keep them, raise retention.ms now."
+	}
+	return said, topicAddress(t.Name), nil
 }
 
 func purgeTopic(r *request, form url.Values) (string, string, error) {

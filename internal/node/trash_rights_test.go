@@ -103,3 +103,17 @@ func TestASwapNeedsRightsOnlyOnItsName(t *testing.T) {
 		t.Errorf("restored %v: %v", first, err)
 	}
 }
+
+func TestARestorationWithOtherSettingsNeedsTheRightToChangeThem(t *testing.T) {
+	t.Parallel()
+	c, adm := deletedUnderRules(t)
+	allowOnly(t, adm, kadm.NewACLs().Topics("t"), kadm.OpCreate, kadm.OpDescribe)
+	restore := ops.Restore{Topic: "t", Settings: map[string]string{"retention.ms": "1"}}
+	if _, err := c.RestoreTopic(t.Context(), restore, false); !ops.Denied.Is(err) {
+		t.Fatalf("%v; want a refusal", err)
+	}
+	allowOnly(t, adm, kadm.NewACLs().Topics("t"), kadm.OpAlterConfigs)
+	if _, err := c.RestoreTopic(t.Context(), restore, false); err != nil {
+		t.Error(err)
+	}
+}

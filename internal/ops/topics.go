@@ -445,8 +445,14 @@ type NewTopic struct {
 
 // CreateTopic creates a topic and returns its properties. If dry is set, it only checks the request.
 func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, error) {
+	made, _, err := c.createTopic(ctx, t, dry)
+	return made, err
+}
+
+// createTopic also returns all settings of the topic, if the brokers report them.
+func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, map[string]kadm.Config, error) {
 	if t.Partitions > math.MaxInt32 || t.Copies > math.MaxInt16 {
-		return nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d copies and %d partitions", math.MaxInt16, math.MaxInt32)}
+		return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d copies and %d partitions", math.MaxInt16, math.MaxInt32)}
 	}
 	settings := map[string]*string{}
 	for k, v := range t.Settings {
@@ -458,14 +464,14 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 	}
 	resp, err := create(ctx, int32(cmp.Or(t.Partitions, -1)), int16(cmp.Or(t.Copies, -1)), settings, t.Name)
 	if err != nil {
-		return nil, c.failed("create the topic", err)
+		return nil, nil, c.failed("create the topic", err)
 	}
 	r := resp[t.Name]
 	if errors.Is(r.Err, kerr.TopicAlreadyExists) {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name), Next: "See it: klamm topic show " + t.Name, Cause: r.Err}
+		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name), Next: "See it: klamm topic show " + t.Name, Cause: r.Err}
 	}
 	if r.Err != nil {
-		return nil, refused("create", "topic "+t.Name, r.Err, r.ErrMessage)
+		return nil, nil, refused("create", "topic "+t.Name, r.Err, r.ErrMessage)
 	}
 	made := &Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
 	if made.Partitions <= 0 { // brokers before Kafka 2.4 do not report it
@@ -474,7 +480,7 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 	if r.ID != (kadm.TopicID{}) {
 		made.ID = idText(r.ID)
 	}
-	return made, nil
+	return made, r.Configs, nil
 }
 
 // GrowTopic increases the number of partitions of a topic.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -116,10 +117,48 @@ type Restore struct {
 	As    string // new name; "" for the old one
 	// Swap deletes the topic that has the name now. It can be restored, too.
 	Swap bool
+	// Settings replace those that the topic had.
+	Settings map[string]string
+}
+
+// Restored is a restored topic.
+type Restored struct {
+	Topic
+	// Expiry warns of records whose retention has passed in the trash. It is empty if there are none.
+	Expiry string `json:"expiry,omitempty"`
+
+	retention time.Duration // after which records are removed; negative for never, or if it is not known
+}
+
+// expiryNoticed is the time in the trash from which the loss of the oldest records is worth a warning.
+const expiryNoticed = time.Minute
+
+// expiry returns the warning for a topic with this retention. The age of its records is not known. But the topic held
+// the records of one retention at most, so the time in the trash limits the loss.
+func (d *DeletedTopic) expiry(retention time.Duration, now time.Time) string {
+	switch away := now.Sub(d.DeletedAt); {
+	case retention < 0 || d.Bytes == 0:
+		return ""
+	case away >= retention:
+		return fmt.Sprintf("All its records are older than its retention.ms of %s. The brokers remove them at their next check.", Duration(retention))
+	case away >= expiryNoticed:
+		return fmt.Sprintf("Its records have aged by %s in the trash. The brokers remove those older than its retention.ms of %s at their next check.",
+			Duration(away), Duration(retention))
+	}
+	return ""
+}
+
+// retentionOf returns the age at which a topic with these settings removes records, or a negative one.
+func retentionOf(settings map[string]kadm.Config) time.Duration {
+	policy, age := settings["cleanup.policy"], settings["retention.ms"]
+	if !strings.Contains(policy.MaybeValue(), "delete") {
+		return -1
+	}
+	return Milliseconds(age.MaybeValue())
 }
 
 // RestoreTopic restores a deleted topic. With dry it only checks whether that is possible.
-func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic, error) {
+func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restored, error) {
 	deleted, err := c.DeletedTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -132,19 +171,23 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Topic,
 		return nil, noDeleted(r.Topic)
 	}
 	request := NewTopic{Name: name, Settings: map[string]string{restoreKey: which}}
+	maps.Copy(request.Settings, r.Settings)
 	t, err := c.restore(ctx, request, dry)
 	if d != nil && errors.Is(err, kerr.TopicAlreadyExists) && c.isBeingDeleted(ctx, d) {
 		return nil, &Error{Kind: TimedOut, Text: d.Topic + " can only be restored after its deletion has ended", Next: "See why: klamm deletion why " + d.Topic, Cause: err}
 	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
-		return c.swap(ctx, request, dry)
+		t, err = c.swap(ctx, request, dry)
 	}
-	if d != nil && d.Topic != name && errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err == nil && d != nil {
+		t.Expiry = d.expiry(t.retention, time.Now())
+	}
+	if d != nil && d.Topic != name && !r.Swap && len(r.Settings) == 0 && errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, &Error{Kind: Denied, Text: fmt.Sprintf("could not restore %s as %s: this needs the permissions create and write on topic %[2]s, and read and delete on topic %[1]s", d.Topic, name),
 			Next: "An administrator can grant them: klamm acl allow --help", Cause: err}
 	}
 	var e *Error
-	if errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
+	if !r.Swap && errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
 		e.Next = fmt.Sprintf("Restore the deleted one under another name: klamm trash restore %s --as %s-restored. Or swap the two: --swap", r.Topic, name)
 	}
 	return t, err
@@ -162,11 +205,14 @@ const (
 	reportTries = 50
 )
 
-func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Topic, error) {
+func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Restored, error) {
 	for try := 1; ; try++ {
-		t, err := c.CreateTopic(ctx, request, dry)
+		t, settings, err := c.createTopic(ctx, request, dry)
+		if err == nil {
+			return &Restored{Topic: *t, retention: retentionOf(settings)}, nil
+		}
 		if !errors.Is(err, kerr.ReplicaNotAvailable) || try == reportTries || !wait.Sleep(ctx, reportPause) {
-			return t, err
+			return nil, err
 		}
 	}
 }
@@ -176,7 +222,7 @@ const swapTries = 5
 
 // swap deletes the topic with a name and restores another one under that name. First it checks that both can be
 // restored.
-func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Topic, error) {
+func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Restored, error) {
 	name := request.Name
 	if r := c.Restorable(ctx, []string{name}); r.For == 0 || r.AtRisk() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the topic that has the name %s now could not be restored after the swap", name),

@@ -7,14 +7,16 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 )
 
 // A creation with the setting trash.restore brings a deleted topic back under the requested name, with its id, records
 // and settings. The value is "latest", for the last deleted topic of that name, or a topic id. So every admin client
-// can undo a deletion.
+// can undo a deletion. Other settings of the creation replace those that the topic had.
 //
 // One write restores the whole topic. The controller sees either nothing or a topic with all its states, and treats it
 // as after a failover. The brokers find the directories that they kept. If the topic is too large for that, the write
@@ -29,7 +31,7 @@ const (
 
 // Rights report whether a client may do an operation on a topic.
 type Rights struct {
-	Read, Write, Delete func(topic string) bool
+	Read, Write, Delete, AlterConfigs func(topic string) bool
 }
 
 // restores returns the value of trash.restore, if the client set it.
@@ -84,8 +86,8 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		return nil
 	}
 	switch {
-	case len(c.otherSettings()) > 0:
-		c.Err = cluster.Errorf(cluster.InvalidConfig, "A restored topic has the settings that it had: leave out all settings but %s, and change them afterwards.", restoreKey)
+	case len(c.otherSettings()) > 0 && !c.Rights.AlterConfigs(c.Name):
+		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' with other settings, you need the right to change its settings.", c.Name)
 	case len(c.Assignment) > 0 || c.Partitions != -1 || c.ReplicationFactor != -1:
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "A restored topic has the partitions and replicas that it had: ask for -1 partitions and replication factor -1.")
 	}
@@ -109,6 +111,9 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
 		return nil
 	}
+	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
+		return nil
+	}
 	if c.Err, c.marked = m.findReplicas(ctx, v, r, c.Name); c.Err.Failed() {
 		return nil
 	}
@@ -120,12 +125,30 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 			return nil
 		}
 	}
-	c.ID, c.Own = r.topic.TopicID, r.topic.Config
+	c.ID = r.topic.TopicID
 	c.Replicas = make(map[int32][]cluster.BrokerID, len(r.topic.Partitions))
 	for n, p := range r.topic.Partitions {
 		c.Replicas[n] = p.Replicas
 	}
 	return r.writes(c, v.found[c.Name])
+}
+
+// restoredSettings returns the settings that a topic had, with the client's changes. They are written with the topic,
+// so no check of the retention sees the old ones.
+func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[string]string, cluster.APIError) {
+	if e := nullSettings(given); e.Failed() || len(given) == 0 {
+		return had, e
+	}
+	changes := make([]config.Change, len(given))
+	for i, s := range given {
+		changes[i] = config.Change{Name: s.Name, Op: config.Set, Value: s.Value}
+	}
+	settings, err := m.Config.AlterTopic(had, changes)
+	if err != nil {
+		return nil, cluster.APIError{Code: err.Code, Message: err.Message}
+	}
+	config.DropPassedProtectionEnd(settings, changes, time.Now())
+	return settings, cluster.APIError{}
 }
 
 // findDeleted returns the deleted topic that matches the client's request. By its id, that may be a restored one.

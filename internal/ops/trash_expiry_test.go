@@ -1,0 +1,27 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestARestorationWarnsOfRecordsThatExpiredInTheTrash(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct {
+		away, retention time.Duration
+		bytes           Bytes
+		want            string
+	}{
+		{3 * time.Hour, time.Hour, 1, "All its records"},
+		{3 * time.Hour, 48 * time.Hour, 1, "Its records have aged by 3 h"},
+		{time.Second, time.Hour, 1, ""},
+		{3 * time.Hour, -time.Millisecond, 1, ""},
+		{3 * time.Hour, time.Hour, 0, ""},
+	} {
+		d := DeletedTopic{DeletedAt: now.Add(-c.away), Bytes: c.bytes}
+		if got := d.expiry(c.retention, now); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
