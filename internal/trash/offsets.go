@@ -191,8 +191,17 @@ func (t *Trash) hasName(ctx context.Context, topic *restoredTopic) (bool, error)
 	return true, nil
 }
 
+// coordinates reports whether this broker leads a partition of __consumer_offsets.
+func (t *Trash) coordinates(partition int32) bool {
+	p, ok := t.o.Topics.Image().Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition})
+	return ok && p.Leader == t.o.Broker
+}
+
 func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition int32, topic *restoredTopic) error {
-	if p, ok := t.o.Topics.Image().Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition}); !ok || p.Leader != t.o.Broker {
+	if !t.coordinates(partition) {
+		if !slices.Contains(t.elsewhere, partition) {
+			t.elsewhere = append(t.elsewhere, partition)
+		}
 		return nil // another broker restores them
 	}
 	if has, err := t.hasName(ctx, topic); !has {

@@ -79,6 +79,26 @@ func TestOffsetsAreRestoredSoonAfterTheirCoordinatorHasLoaded(t *testing.T) {
 	})
 }
 
+// The coordinator died at the restoration, and this broker takes its place.
+func TestOffsetsAreRestoredSoonByTheNextCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		accepted := r.saveOffset(1, 0)
+		r.o.Topics.Apply(&kmsg.UpdateMetadataRequest{Version: 8, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: cluster.GroupOffsetsTopic,
+			TopicID: cluster.TopicID{9}, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 2}}}}})
+		r.run()
+		time.Sleep(3 * checkSoon)
+		if synctest.Wait(); len(*accepted) > 0 {
+			t.Fatalf("a broker that is not the coordinator restores the offsets %v", *accepted)
+		}
+		r.announce(cluster.GroupOffsetsTopic, cluster.TopicID{9})
+		time.Sleep(checkSoon / 2)
+		if synctest.Wait(); !slices.Equal(*accepted, []int64{7}) {
+			t.Errorf("the restored topic gets the offsets %v", *accepted)
+		}
+	})
+}
+
 // The topic was restored before the coordinator's broker had saved the offsets.
 func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

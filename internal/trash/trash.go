@@ -29,6 +29,10 @@ const checkEvery = 30 * time.Second
 // checkSoon replaces checkEvery while a disk is too full, or transactions or offsets may wait for the next check.
 const checkSoon = time.Second
 
+// leadersEvery is the interval at which a broker looks in its metadata whether it has become the coordinator of saved
+// offsets.
+const leadersEvery = 100 * time.Millisecond
+
 // checkPause combines deletions and restorations that happen together into one check.
 const checkPause = 20 * time.Millisecond
 
@@ -66,6 +70,7 @@ type Trash struct {
 	awaiting   atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
 	unwritten  bool                                 // the last check found saved markers of restored topics
 	unreadable map[cluster.TopicID]bool             // restored topics whose markers the last check could not read
+	elsewhere  []int32                              // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
 }
 
 // New returns a Trash.
@@ -112,22 +117,36 @@ func (t *Trash) Run(ctx context.Context) error {
 			t.o.Log.Warn("cannot finish the check of deleted and restored topics, retrying; their data and offsets are kept until then", "err", err, "every", next)
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-t.o.Logs.HeldChanged():
-		case <-t.dropped.wake:
-		case <-tick.C:
-		}
-		if !wait.Sleep(ctx, checkPause) {
+		if t.awaitWork(ctx, changed, tick.C); !wait.Sleep(ctx, checkPause) {
 			return nil
 		}
 	}
 }
 
+// awaitWork returns when the next check is due or ctx ends. One reason for a check is that this broker has become the
+// coordinator of saved offsets: consumers that start before these return lose their position.
+func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
+	for !slices.ContainsFunc(t.elsewhere, t.coordinates) {
+		var poll <-chan time.Time
+		if len(t.elsewhere) > 0 {
+			poll = time.After(leadersEvery)
+		}
+		select {
+		case <-poll:
+			continue
+		case <-ctx.Done():
+		case <-changed:
+		case <-t.o.Logs.HeldChanged():
+		case <-t.dropped.wake:
+		case <-due:
+		}
+		return
+	}
+}
+
 // look removes the data of topics that no longer have a record, and reports the data of the others.
 func (t *Trash) look(ctx context.Context) error {
+	t.elsewhere = nil
 	dropped := t.dropped.take()
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
 	leaders := t.o.Topics.Image()
