@@ -86,11 +86,11 @@ mixed:
 	env=$$(bash interop/setup.sh) && eval "$$env" && INTEROP_MIXED="$(RELEASES)" INTEROP_TXN="$(RELEASES)" \
 		go test -tags interop -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
 
-# The long form of interop's random faults and cut links on three broker processes: SEEDS runs of ROUNDS each.
+# The long form of interop's random faults, cut links and restorations on three broker processes: SEEDS runs of ROUNDS each.
 cluster chaos chaos-mixed: ROUNDS = 100
 cluster chaos chaos-mixed: SEEDS = 3
 cluster:
-	KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersBear(RandomFaults|CutLinks)' ./interop
+	KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersBear(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
 
 # Processes, log dirs and the cluster's state fail at random under load: SEEDS runs of ROUNDS each, on etcd and on ZooKeeper. Each prints its seed;
 # KLAMM_INTEROP_SEED repeats it.

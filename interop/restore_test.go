@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -92,5 +93,40 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Each client restores the topic once, right after its deletion and without retries of its own.
+func TestAdminClientsRestoreATopicByCreateTopics(t *testing.T) {
+	b := startBroker(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100")
+	c := &trio{processes: processes{t: t, brokers: []*broker{b}}, patience: []kgo.Opt{kgo.DialTimeout(10 * time.Second), kgo.RequestTimeoutOverhead(10 * time.Second)}}
+	adm := kadm.NewClient(c.client())
+	if _, err := adm.CreateTopic(t.Context(), trioPartitions, 1, nil, "n"); err != nil {
+		t.Fatal(err)
+	}
+	var a acked
+	c.writeNumbers("n", &a)
+	want := c.digests("n", a.next[0].Load())
+	latest := "latest"
+	for name, restore := range map[string]func(){
+		"Java": func() {
+			kafkaTools{t: t, jars: env(t, "KAFKA_JARS_3_9_1")}.run("", filepath.Join("testdata", "Restore.java"), b.addr, "n", latest).ok(t)
+		},
+		"librdkafka": func() {
+			command(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "restore_confluent.py"), b.addr, "n", latest).ok(t)
+		},
+		"franz-go": func() {
+			if _, err := adm.CreateTopic(t.Context(), -1, -1, map[string]*string{"trash.restore": &latest}, "n"); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		if _, err := adm.DeleteTopic(t.Context(), "n"); err != nil {
+			t.Fatal(err)
+		}
+		restore()
+		if got := c.digests("n", a.next[0].Load()); !maps.Equal(got, want) {
+			t.Errorf("%s: the digests are %v, were %v", name, got, want)
+		}
 	}
 }
