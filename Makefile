@@ -90,14 +90,14 @@ mixed:
 cluster chaos chaos-mixed: ROUNDS = 100
 cluster chaos chaos-mixed: SEEDS = 3
 cluster:
-	KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersBear(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
+	KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
 
 # Processes, log dirs and the cluster's state fail at random under load: SEEDS runs of ROUNDS each, on etcd and on ZooKeeper. Each prints its seed;
 # KLAMM_INTEROP_SEED repeats it.
 chaos:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run TestThreeBrokersBearChaos ./interop
+	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run TestThreeBrokersSurviveChaos ./interop
 
-# The same load in clusters of klamm and Kafka 3.9.1, with the faults that Kafka bears.
+# The same load in clusters of klamm and Kafka 3.9.1, with the faults that Kafka survives.
 chaos-mixed:
 	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
 

@@ -20,8 +20,8 @@ import (
 	"klamm/interop/jvm"
 )
 
-// TestChaosBesideKafka is like TestThreeBrokersBearChaosOnZooKeeper, in a cluster of klamm and Kafka 3.9.1. Both kinds
-// are the controller, and both coordinate groups and transactions. make chaos-mixed runs it.
+// TestChaosBesideKafka is like TestThreeBrokersSurviveChaosOnZooKeeper, in a cluster of klamm and Kafka 3.9.1. Both
+// kinds are the controller, and both coordinate groups and transactions. make chaos-mixed runs it.
 func TestChaosBesideKafka(t *testing.T) {
 	c, faults := newMixedTrio(t)
 	c.brokers[1].jars = env(t, "KAFKA_JARS_3_9_1")
@@ -54,7 +54,7 @@ func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
 		"inter.broker.protocol.version=3.9", "auto.create.topics.enable=false", "log.cleaner.dedupe.buffer.size=8388608",
 		"leader.imbalance.check.interval.seconds=5", "leader.imbalance.per.broker.percentage=0", // all lead again after a fault
 	}, chaosProperties...)...)
-	c.patience = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
+	c.timeouts = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
 	store, err := zkstore.Open(t.Context(), zkstore.Options{Connect: z.addr, SessionTimeout: c.session, ConnectionTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)

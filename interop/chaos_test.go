@@ -52,12 +52,12 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).fillDisk,
 }
 
-func TestThreeBrokersBearChaosOnEtcd(t *testing.T) {
+func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
 	c := newTrio(t, chaosProperties...)
 	(&chaos{trio: c, faults: klammFaults, state: &etcdState{c}}).run()
 }
 
-func TestThreeBrokersBearChaosOnZooKeeper(t *testing.T) {
+func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
 	z := startZooKeeper(t)
 	c := newTrioOn(t, z.addr, chaosProperties...)
 	(&chaos{trio: c, faults: klammFaults, state: z}).run()

@@ -45,7 +45,7 @@ func TestKcatListsBrokerAndTopics(t *testing.T) {
 }
 
 // Clients with the protocols of old brokers write and read message sets of magic 0 (0.8) and 1 (0.10).
-func TestKcatOfOldVersionsReadsWhatNewOnesWriteAndTheOtherWayRound(t *testing.T) {
+func TestOldAndNewProtocolsOfKcatReadEachOthersRecords(t *testing.T) {
 	b := startGroupBroker(t)
 	in := numbers(0, 500)
 	for _, version := range []string{"0.8.2.2", "0.10.2.1"} {

@@ -69,7 +69,7 @@ func (v *visitor) sees(state string, b *broker, user string, pages says) {
 	}
 }
 
-// The console says what is wrong during faults, and shows everything that it still can.
+// The console names the problems during faults, and shows all data that is still available.
 func TestTheConsoleDuringFaults(t *testing.T) {
 	v := newVisitor(t)
 	c := newPlane(t, "log.trash.retention.ms=3600000", "offsets.topic.num.partitions=1")

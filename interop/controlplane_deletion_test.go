@@ -106,7 +106,7 @@ func deleteWithAFrozenBroker(c *plane) {
 	c.awaitIdle(0, 1, 2)
 	c.awaitNoFolders("cold", victim)
 	eventually(c.t, 10*time.Second, "the broker that was frozen knows the new topic only", func() (bool, string) {
-		p := speak(c.t, c.brokers[victim].addr).topic("cold").Partitions
+		p := dialProtocol(c.t, c.brokers[victim].addr).topic("cold").Partitions
 		return len(p) == 1, fmt.Sprint(len(p), " partitions")
 	})
 	if n := c.brokers[live[0]].folders("cold"); n == 0 {
@@ -157,7 +157,7 @@ func deleteAndKillTheController(c *plane) {
 		victim := c.controller()
 		live := c.others(victim)
 		_, watch := startWatch(c, live[0])
-		p := speak(c.t, c.brokers[victim].addr)
+		p := dialProtocol(c.t, c.brokers[victim].addr)
 		answered := make(chan bool, 1)
 		go func() {
 			resp, err := p.try(deleteRequest(6, "half"))
@@ -205,7 +205,7 @@ func deleteConcurrently(c *plane) {
 		codes := make([]int16, 6)
 		for i := range codes {
 			wg.Go(func() {
-				p := speak(c.t, controller.addr)
+				p := dialProtocol(c.t, controller.addr)
 				resp, err := p.try(deleteRequest(6, "twice"))
 				if err != nil {
 					c.t.Error(err)
@@ -239,7 +239,7 @@ func deleteConcurrently(c *plane) {
 func deleteThroughAnyBroker(c *plane) {
 	c.createOnAll("asked", 2)
 	other := c.brokers[c.others(c.controller())[0]]
-	if code := speak(c.t, other.addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 41 {
+	if code := dialProtocol(c.t, other.addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 41 {
 		c.t.Errorf("a broker that is not the controller answers %d", code)
 	}
 	other.topics("--delete", "--topic", "asked").ok(c.t)
@@ -341,7 +341,7 @@ func TestR03OneOfTwoLogDirsFails(t *testing.T) {
 	}
 	eventually(t, 30*time.Second, "the partitions of the failed dir have left the ISR, and only they", func() (bool, string) {
 		state, good := "", true
-		for _, p := range speak(t, c.brokers[0].addr).topic("split").Partitions {
+		for _, p := range dialProtocol(t, c.brokers[0].addr).topic("split").Partitions {
 			want := 3
 			if strings.Contains(strings.Join(inB, " "), fmt.Sprint(p.Partition)) {
 				want = 2

@@ -279,7 +279,7 @@ func (c *plane) awaitForgotten(name string, indices ...int) {
 func (c *plane) awaitPartition(i int, topic, what string, want func(kmsg.MetadataResponseTopicPartition) bool) {
 	c.t.Helper()
 	eventually(c.t, 30*time.Second, fmt.Sprintf("broker %d shows %s with %s", i+1, topic, what), func() (bool, string) {
-		ps := speak(c.t, c.brokers[i].addr).topic(topic).Partitions
+		ps := dialProtocol(c.t, c.brokers[i].addr).topic(topic).Partitions
 		if len(ps) == 0 {
 			return false, "no partition"
 		}

@@ -256,7 +256,7 @@ func startWithTheIDOfAnother(c *plane) {
 	}
 	c.createAt("seen", 2)
 	c.awaitPartition(0, "seen", "the first process as leader", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 2 })
-	for _, b := range speak(c.t, c.brokers[0].addr).do(metadataRequest(12)).(*kmsg.MetadataResponse).Brokers {
+	for _, b := range dialProtocol(c.t, c.brokers[0].addr).do(metadataRequest(12)).(*kmsg.MetadataResponse).Brokers {
 		if at := fmt.Sprintf("%s:%d", b.Host, b.Port); b.NodeID == 2 && at != first.addr {
 			c.t.Errorf("broker 2 is at %s now, it was at %s", at, first.addr)
 		}

@@ -241,7 +241,7 @@ func (g *watchedGroup) coordinator() int {
 
 // Members join, leave and die, and so do brokers, most often the group's coordinator. Every record is read only by the
 // member that owns its partition, and committed offsets never decrease. KLAMM_INTEROP_SEED repeats a run.
-func TestAGroupBearsTheDeathsOfMembersAndBrokers(t *testing.T) {
+func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

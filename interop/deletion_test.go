@@ -84,7 +84,7 @@ func load(ctx context.Context, b *broker, topic string) (wait func() map[string]
 
 func TestDeletionOfATopicUnderLoad(t *testing.T) {
 	b := startBroker(t, "log.segment.delete.delay.ms=1500", "log.trash.retention.ms=0", "log.initial.task.delay.ms=100", "auto.create.topics.enable=false")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	const topic = "orders"
 	b.topics("--create", "--topic", topic, "--partitions", "12").ok(t)
 	first := p.topic(topic)
@@ -164,7 +164,7 @@ func TestDeletionEndsByItselfAfterKillNineAtAnyMoment(t *testing.T) {
 			b.topics("--create", "--topic", "kept", "--partitions", "2").ok(t)
 			commandInput(t, strings.Repeat("row\n", 2000), "kcat", "-b", b.addr, "-P", "-t", "doomed").ok(t)
 			commandInput(t, "precious\n", "kcat", "-b", b.addr, "-P", "-t", "kept", "-p", "0").ok(t)
-			deleter := speak(t, b.addr)
+			deleter := dialProtocol(t, b.addr)
 			answered := make(chan error, 1)
 			go func() {
 				_, err := deleter.try(deleteRequest(6, "doomed"))
@@ -175,7 +175,7 @@ func TestDeletionEndsByItselfAfterKillNineAtAnyMoment(t *testing.T) {
 			acknowledged := <-answered == nil
 			b.start()
 
-			p := speak(t, b.addr)
+			p := dialProtocol(t, b.addr)
 			if acknowledged {
 				eventually(t, 10*time.Second, "an acknowledged deletion goes on after the restart", func() (bool, string) {
 					code := p.topic("doomed").ErrorCode

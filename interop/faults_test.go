@@ -275,7 +275,7 @@ func setting(name string, otherwise uint64) uint64 {
 // At least twenty random faults under load: no acknowledged record is lost, duplicated or out of order, and producers
 // continue within the session timeout and a second. KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it
 // longer.
-func TestThreeBrokersBearRandomFaults(t *testing.T) {
+func TestThreeBrokersSurviveRandomFaults(t *testing.T) {
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))

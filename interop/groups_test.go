@@ -79,7 +79,7 @@ func runGroupScript(t *testing.T, script string) {
 	}
 }
 
-// crew is a group of franz-go members. They record what they have read, and commit it before they lose partitions.
+// crew is a group of franz-go members. They record their offsets, and commit them before they lose partitions.
 type crew struct {
 	t     *testing.T
 	b     *broker

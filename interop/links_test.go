@@ -38,7 +38,7 @@ func (c *trio) refuses(i int, batch []byte) {
 		rt.Topic, rp.Partition, rp.Records = probeTopic, p, slices.Clone(batch)
 		rt.Partitions = append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
-		got := speak(c.t, c.brokers[i].addr).do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		got := dialProtocol(c.t, c.brokers[i].addr).do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 		if got.ErrorCode == 0 {
 			c.t.Errorf("broker %d, cut off, acknowledged a record of partition %d", i+1, p)
 		}
@@ -100,7 +100,7 @@ func (c *trio) etcdLeader() int {
 // both directions and in one, its cable, and the link of two brokers that both reach the third. Each happens to the
 // controller, a leader, a follower and the etcd leader, with a fault of a process for each as well, in random order.
 // KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it longer; make cluster runs the long form.
-func TestThreeBrokersBearCutLinks(t *testing.T) {
+func TestThreeBrokersSurviveCutLinks(t *testing.T) {
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

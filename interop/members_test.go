@@ -22,7 +22,7 @@ func (b *broker) members(args ...string) result {
 	return b.klamm(append(append([]string{"cluster", "members"}, args...), "--config", filepath.Join(b.dir, "server.properties"))...)
 }
 
-func TestTheMembersCommandShowsWhoIsDown(t *testing.T) {
+func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
 	c := startTrio(t)
 	if out := c.brokers[0].members("list").ok(t); strings.Count(out, "runs") != 3 || strings.Count(out, "leader") != 1 {
 		t.Errorf("with all up:\n%s", out)

@@ -21,7 +21,7 @@ type protocol struct {
 	correlation int32
 }
 
-func speak(t *testing.T, addr string) *protocol {
+func dialProtocol(t *testing.T, addr string) *protocol {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
 	if err != nil {

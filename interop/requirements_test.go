@@ -28,7 +28,7 @@ import (
 // R04: a flush or roll during a deletion's rename must not fail the log dir.
 func TestR04RollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 	b := startBroker(t, "log.segment.delete.delay.ms=100", "log.trash.retention.ms=0", "auto.create.topics.enable=false", "log.flush.interval.messages=10")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	p.do(createRequest(7, newTopic("other", 1)))
 	cl := client(t, b, kgo.DefaultProduceTopic("hot"), kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.DisableIdempotentWrite())
 	other := client(t, b, kgo.DefaultProduceTopic("other"))
@@ -62,7 +62,7 @@ func TestR04RollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 // R06: topics are only auto-created if the client requests it and it is allowed. The client is logged and counted.
 func TestR06AutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 	b := startBroker(t, "num.partitions=3")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	quiet := metadataRequest(12, "phoenix")
 	if got := p.do(quiet).(*kmsg.MetadataResponse).Topics[0].ErrorCode; got != 3 {
 		t.Errorf("without the flag the answer is error %d, want 3", got)
@@ -78,7 +78,7 @@ func TestR06AutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 		t.Errorf("the log does not name the topic and its client:\n%s", b.stderr.tail(10))
 	}
 	off := startBroker(t, "auto.create.topics.enable=false")
-	p = speak(t, off.addr)
+	p = dialProtocol(t, off.addr)
 	for _, version := range []int16{0, 3, 12} {
 		req := metadataRequest(version, "phoenix")
 		req.AllowAutoTopicCreation = true
@@ -91,7 +91,7 @@ func TestR06AutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 // R07: DescribeConfigs returns the configs of CreateTopics as soon as the call has returned.
 func TestR07ConfigsAreThereWhenCreateReturns(t *testing.T) {
 	b := startBroker(t)
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	for i := range 50 {
 		name := fmt.Sprint("compacted-", i)
 		p.do(createRequest(5, newTopic(name, 1, "cleanup.policy", "compact")))
@@ -170,7 +170,7 @@ func TestR14StartIsRefusedOnForeignData(t *testing.T) {
 func TestR15DeletionsAreIdempotent(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
 	for round := range 20 {
-		p := speak(t, b.addr)
+		p := dialProtocol(t, b.addr)
 		p.do(createRequest(7, newTopic("twice", 3)))
 		var wg sync.WaitGroup
 		codes := make([]int16, 8)
@@ -178,7 +178,7 @@ func TestR15DeletionsAreIdempotent(t *testing.T) {
 			wg.Add(1)
 			go func() {
 				defer wg.Done()
-				q := speak(t, b.addr)
+				q := dialProtocol(t, b.addr)
 				resp, err := q.try(deleteRequest(6, "twice"))
 				if err != nil {
 					t.Error(err)
@@ -214,7 +214,7 @@ func TestR15DeletionsAreIdempotent(t *testing.T) {
 // long poll.
 func TestR16DeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	created := p.do(createRequest(7, newTopic("byname", 1), newTopic("byid", 1))).(*kmsg.CreateTopicsResponse)
 	ids := map[string][16]byte{}
 	for _, c := range created.Topics {
@@ -231,7 +231,7 @@ func TestR16DeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	polled := make(chan int16, 1)
 	started := time.Now()
 	go func() {
-		resp, err := speak(t, b.addr).try(fetch)
+		resp, err := dialProtocol(t, b.addr).try(fetch)
 		if err != nil {
 			polled <- -100
 			return
@@ -280,7 +280,7 @@ func TestR16DeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 // R17: ApiVersions works in every version, and for a newer one as in KIP-511. Every advertised version is served.
 func TestR17EveryAdvertisedVersionAnswers(t *testing.T) {
 	b := startBroker(t)
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	versions := p.do(at(kmsg.NewPtrApiVersionsRequest(), 0)).(*kmsg.ApiVersionsResponse)
 	if versions.ErrorCode != 0 || len(versions.ApiKeys) < 20 {
 		t.Fatalf("ApiVersions v0: error %d, %d keys", versions.ErrorCode, len(versions.ApiKeys))
@@ -310,7 +310,7 @@ func TestR17EveryAdvertisedVersionAnswers(t *testing.T) {
 				case *kmsg.ProduceRequest:
 					r.Acks = -1
 				}
-				if _, err := speak(t, b.addr).try(req); err != nil {
+				if _, err := dialProtocol(t, b.addr).try(req); err != nil {
 					t.Error(err)
 				}
 			})
@@ -322,7 +322,7 @@ func TestR17EveryAdvertisedVersionAnswers(t *testing.T) {
 // Invalid names do not affect the others.
 func TestR18MetadataListsAndErrors(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	p.do(createRequest(7, newTopic("a", 2), newTopic("b", 1)))
 	names := func(m kmsg.Response) string {
 		var out []string
@@ -357,7 +357,7 @@ func TestR19ListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	b := startBroker(t, "listeners=PLAINTEXT://"+one+",SIX://"+two,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT", "advertised.listeners=PLAINTEXT://"+one+",SIX://"+two)
 	for _, addr := range []string{one, two} {
-		m := speak(t, addr).do(metadataRequest(12)).(*kmsg.MetadataResponse)
+		m := dialProtocol(t, addr).do(metadataRequest(12)).(*kmsg.MetadataResponse)
 		got := net.JoinHostPort(m.Brokers[0].Host, fmt.Sprint(m.Brokers[0].Port))
 		if len(m.Brokers) != 1 || got != addr {
 			t.Errorf("by %s the broker is at %s", addr, got)
@@ -370,7 +370,7 @@ func TestR19ListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	local := startBroker(t, "listeners=PLAINTEXT://localhost:0")
 	_, port, _ := net.SplitHostPort(local.addr)
 	for _, host := range []string{"127.0.0.1", "::1"} {
-		speak(t, net.JoinHostPort(host, port)).do(metadataRequest(12))
+		dialProtocol(t, net.JoinHostPort(host, port)).do(metadataRequest(12))
 	}
 }
 
@@ -378,7 +378,7 @@ func TestR19ListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 func TestR20ANewTopicWorksAtOnce(t *testing.T) {
 	b := startBroker(t)
 	batch := recordBatch(t)
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	for i := range 30 {
 		name := fmt.Sprint("fresh-", i)
 		if got := p.do(createRequest(7, newTopic(name, 4))).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; got != 0 {
@@ -491,7 +491,7 @@ func TestR22AnIdleIdempotentProducerContinues(t *testing.T) {
 // R25: the results of CreateTopics that are visible to users.
 func TestR25CreateVerdicts(t *testing.T) {
 	b := startBroker(t, "num.partitions=3", "default.replication.factor=1")
-	p := speak(t, b.addr)
+	p := dialProtocol(t, b.addr)
 	two := newTopic("two", 1)
 	two.ReplicationFactor = 2
 	defaults := newTopic("defaults", -1)

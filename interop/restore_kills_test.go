@@ -45,14 +45,14 @@ type trashRun struct {
 
 // Each round deletes a topic, restores it in one of three ways, and purges it. KLAMM_INTEROP_SEED repeats a run, and
 // KLAMM_INTEROP_ROUNDS makes it longer.
-func TestThreeBrokersBearKillsWhileTopicsAreRestored(t *testing.T) {
+func TestThreeBrokersSurviveKillsWhileTopicsAreRestored(t *testing.T) {
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	c := newTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=1",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true",
 		"etcd.without.tls=true", "auto.create.topics.enable=false", "offsets.topic.num.partitions=3")
 	c.loadEvery = 20 * time.Millisecond
-	c.patience = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
+	c.timeouts = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
 	c.start(0, 1, 2)
 	c.createTopic("n")
 	tools, err := ops.Open(t.Context(), c.addresses())

@@ -99,7 +99,7 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 // Each client restores the topic once, right after its deletion and without retries of its own.
 func TestAdminClientsRestoreATopicByCreateTopics(t *testing.T) {
 	b := startBroker(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100")
-	c := &trio{processes: processes{t: t, brokers: []*broker{b}}, patience: []kgo.Opt{kgo.DialTimeout(10 * time.Second), kgo.RequestTimeoutOverhead(10 * time.Second)}}
+	c := &trio{processes: processes{t: t, brokers: []*broker{b}}, timeouts: []kgo.Opt{kgo.DialTimeout(10 * time.Second), kgo.RequestTimeoutOverhead(10 * time.Second)}}
 	adm := kadm.NewClient(c.client())
 	if _, err := adm.CreateTopic(t.Context(), trioPartitions, 1, nil, "n"); err != nil {
 		t.Fatal(err)

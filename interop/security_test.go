@@ -63,7 +63,7 @@ func securedBroker(t *testing.T) (b *broker, secured, ca string) {
 }
 
 // librdkafka and franz-go write and read over SASL_SSL only if rules allow it.
-func TestClientsOverSASLSSLMayDoWhatRulesAllow(t *testing.T) {
+func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
 	b, secured, ca := securedBroker(t)
 	super, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
 	if err != nil {

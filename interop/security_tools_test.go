@@ -45,7 +45,7 @@ func keytoolBroker(t *testing.T) (k kafkaTools, secured, ca string) {
 
 // Kafka's own tools of 3.9.1 create users, rules and tokens. Java, librdkafka and franz-go write and read over SASL_SSL
 // as the user with these permissions.
-func TestClientsOverSASLSSLMayDoWhatKafkasToolsSay(t *testing.T) {
+func TestRulesOfKafkasToolsApplyToClientsOverSASLSSL(t *testing.T) {
 	k, secured, ca := keytoolBroker(t)
 	plain := []string{"--bootstrap-server", k.b.addr}
 	config := filepath.Join(k.b.dir, "client.properties")

@@ -23,8 +23,8 @@ type trio struct {
 	// zooKeeper is the address of the server with their state; "" if they use etcd members.
 	zooKeeper string
 	loadEvery time.Duration // of startLoad; 0 for the constant
-	// patience has options for all clients, if the timeouts in options are too short.
-	patience []kgo.Opt
+	// timeouts has options for all clients, if the timeouts in options are too short.
+	timeouts []kgo.Opt
 }
 
 // trioPartitions is the number of partitions in a trio's topics.
@@ -34,7 +34,7 @@ const trioPartitions = 4
 // subtracts a second for delays of etcd.
 const (
 	trioSession = 3 * time.Second
-	trioLease   = trioSession - time.Second // what it asks etcd for
+	trioLease   = trioSession - time.Second // requested from etcd
 )
 
 // startTrio starts three brokers.
@@ -124,7 +124,7 @@ func (c *trio) options(more ...kgo.Opt) []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return clientBackoff }), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.DialTimeout(clientOverhead), kgo.RequestTimeoutOverhead(clientOverhead), kgo.ProduceRequestTimeout(clientProduce),
 		kgo.AlwaysRetryEOF(), // a broker can end right after it has accepted a connection; franz-go would take that for missing SASL
-	}, c.patience...), more...)
+	}, c.timeouts...), more...)
 }
 
 func (c *trio) createTopic(name string) {

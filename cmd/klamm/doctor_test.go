@@ -10,7 +10,7 @@ import (
 	"klamm/internal/node"
 )
 
-func TestToolsSayWhatIsWrongWithTheirUse(t *testing.T) {
+func TestToolsExplainUsageErrors(t *testing.T) {
 	dir := t.TempDir()
 	tests := map[string]struct {
 		args string

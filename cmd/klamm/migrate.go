@@ -211,7 +211,7 @@ func (m migration) describe(name string, t migrate.Tree) {
 	fmt.Fprintf(m.stdout, "  sha256 %s\n", t.Checksum())
 }
 
-// preview prints what a copy would write. It does not create a missing target.
+// preview prints the nodes that a copy would write. It does not create a missing target.
 func (m migration) preview(ctx context.Context, source migrate.Tree) error {
 	to, err := m.peekTarget(ctx)
 	if err != nil {

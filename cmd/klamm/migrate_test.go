@@ -32,7 +32,7 @@ func TestAMigrationWaitsForTheSessionsOfStoppedBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := 0
-	m := migration{stdout: &bytes.Buffer{}, stderr: writerFunc(func() { // says that it waits
+	m := migration{stdout: &bytes.Buffer{}, stderr: writerFunc(func() { // reports that it waits
 		said++
 		if err := session.Close(context.Background()); err != nil {
 			t.Error(err)

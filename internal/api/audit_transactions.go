@@ -11,7 +11,7 @@ import (
 	"klamm/internal/wire"
 )
 
-// isFromTool reports whether the client says that it is one of klamm's tools.
+// isFromTool reports whether the client identifies itself as one of klamm's tools.
 func isFromTool(r *wire.Request) bool {
 	software, version := r.Conn.ClientSoftware()
 	return software == klammapi.Software && version == klammapi.ToolVersion

@@ -304,7 +304,7 @@ func TestTheControllersRequestsNeedClusterAction(t *testing.T) {
 }
 
 // R26: a resource that the client may not describe looks the same whether it exists or not.
-func TestWhatAClientMayNotDescribeIsHidden(t *testing.T) {
+func TestResourcesThatAClientMayNotDescribeAreHidden(t *testing.T) {
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		b.lead("hidden", 1)
 		b.lead("seen", 1)
@@ -382,7 +382,7 @@ func TestRulesOutliveTheirTopic(t *testing.T) {
 	})
 }
 
-func TestCreatedConfigsAreHiddenFromWhoMayNotDescribeThem(t *testing.T) {
+func TestCreatedConfigsAreHiddenWithoutDescribeConfigs(t *testing.T) {
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		b.grant(acl.Create, acl.Cluster, acl.ClusterName)
 		req := kmsg.NewPtrCreateTopicsRequest()

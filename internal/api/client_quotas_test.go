@@ -272,7 +272,7 @@ func (b *testBroker) describeQuotas(version int16, strict bool, pairs ...string)
 }
 
 // Kafka: ClientQuotasRequestTest.testDescribeClientQuotasMatchExact, ...MatchPartial.
-func TestDescribeClientQuotasFindsWhatMatches(t *testing.T) {
+func TestDescribeClientQuotasFindsMatchingEntities(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		for i, e := range [][]string{
 			{"client-id", "c"}, {"client-id", "<default>"},

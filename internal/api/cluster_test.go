@@ -84,7 +84,7 @@ func listed(resp kmsg.Response) (out []string) {
 	return out
 }
 
-func TestDescribeTopicPartitionsGoesOnAtTheCursor(t *testing.T) {
+func TestDescribeTopicPartitionsContinuesAtTheCursor(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		one := []cluster.BrokerID{0}
 		b.topic("a", one, one, one)

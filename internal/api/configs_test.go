@@ -173,7 +173,7 @@ func TestAlterConfigsReplacesTheWholeSet(t *testing.T) {
 }
 
 // W9: Kafka overwrites it.
-func TestAlterConfigsKeepsWhatAnotherWriterChanged(t *testing.T) {
+func TestAlterConfigsKeepsConcurrentChanges(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{0})
 		b.store.SetHook(func(c memstore.Call) memstore.Fault {
@@ -322,7 +322,7 @@ func TestConfigsAreLoadedAtStart(t *testing.T) {
 
 func TestConfigNotificationsThatAreNotForUs(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
-		synctest.Wait() // what the broker reads at its start is read
+		synctest.Wait() // the broker has finished the reads of its start
 		calls := b.calls.Load()
 		for path, isError := range map[string]bool{"users/x/y": true, "users/u/clients/c/d": true, "clients/..": true, "ips/%zz": true, "groups/x": false, "brokers/7": false, "topics": true, "topics/../x": true} {
 			if err := b.h.d.Settings.HandleChange(b.ctx, coord.EncodeConfigChange(path)); (err != nil) != isError {

@@ -130,7 +130,7 @@ func TestCreatePartitionsElsewhereTwiceOrOnlyValidated(t *testing.T) {
 	})
 }
 
-func TestCreatePartitionsKeepsWhatAnotherWriterDid(t *testing.T) {
+func TestCreatePartitionsKeepsConcurrentChanges(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		id := b.topic("t", []cluster.BrokerID{1})
 		b.store.SetHook(func(c memstore.Call) memstore.Fault {

@@ -102,7 +102,7 @@ func TestProduceByAnUnknownID(t *testing.T) {
 	})
 }
 
-func TestProduceTellsTheLeaderWhenItIsAnother(t *testing.T) {
+func TestProduceNamesTheNewLeader(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{1, 2}) // not here at all
 		for version := int16(9); version <= 12; version++ {
@@ -219,7 +219,7 @@ func TestFetchReadsInEveryVersion(t *testing.T) { // R17
 	})
 }
 
-func TestFetchOfWhatIsNotThere(t *testing.T) { // R16
+func TestFetchOfMissingPartitionsAndOffsets(t *testing.T) { // R16
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead("t", 1)
 		b.topic("elsewhere", []cluster.BrokerID{1})
@@ -354,7 +354,7 @@ func TestFetchSessionsSendDifferences(t *testing.T) {
 	})
 }
 
-func TestFetchTellsTheLeaderWhenItIsAnother(t *testing.T) {
+func TestFetchNamesTheNewLeader(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{1})
 		for version := int16(15); version <= 17; version++ {

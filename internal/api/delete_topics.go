@@ -19,8 +19,8 @@ import (
 // DESCRIBE.
 //
 // The answer comes when the topics have left this broker's metadata, which is before their data is deleted. After the
-// timeout the others are answered with REQUEST_TIMED_OUT, and their deletion goes on. A timeout of 0 or less answers at
-// once, with REQUEST_TIMED_OUT for successes. A topic that another request is deleting is a success.
+// timeout the others are answered with REQUEST_TIMED_OUT, and their deletion continues. A timeout of 0 or less answers
+// at once, with REQUEST_TIMED_OUT for successes. A topic that another request is deleting is a success.
 //
 // If delete.topic.enable is switched off after the request was accepted, the controller may refuse the deletion. The
 // answer is then the same as for a new request. Messages (v5+) are null, as in Kafka, except for protected topics: they

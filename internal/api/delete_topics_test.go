@@ -155,7 +155,7 @@ func TestDeleteTopicsNeverAnswersBeforeTheNameLeftTheMetadata(t *testing.T) { //
 	})
 }
 
-func TestDeleteTopicsTimesOutAndGoesOn(t *testing.T) {
+func TestADeletionContinuesAfterItsRequestTimesOut(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{0})
 		b.ctl.announces.Store(false)

@@ -36,7 +36,7 @@ func TestFetchByOldConsumersGivesMessageSets(t *testing.T) { // R17
 	})
 }
 
-func TestFetchByOldConsumersOfWhatTheyCannotRead(t *testing.T) {
+func TestOldConsumersAreRefusedFormatsThatTheyCannotRead(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		for _, topic := range []string{"plain", "zstd", "off", "kept"} {
 			b.lead(topic, 1)

@@ -312,7 +312,7 @@ type testController struct {
 
 	mu        sync.Mutex
 	deaf      bool                                    // some broker does not answer the controller
-	untold    []func()                                // what waits for that
+	untold    []func()                                // functions that wait for that
 	listening map[int]func(topic string, czxid int64) // for refused deletions
 	listened  int
 }

@@ -166,7 +166,7 @@ func TestMetadataOfALeaderWithoutTheListener(t *testing.T) {
 	})
 }
 
-func TestMetadataTellsAuthorizedOperationsWhenAsked(t *testing.T) {
+func TestMetadataReturnsAuthorizedOperationsOnRequest(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{0})
 		for version := int16(8); version <= 13; version++ {
@@ -190,7 +190,7 @@ func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) { // R06
 		enable      string
 		allow, want bool
 	}{
-		{0, "true", false, true}, {3, "true", false, true}, // before v4 the request cannot say
+		{0, "true", false, true}, {3, "true", false, true}, // before v4 the request has no such flag
 		{4, "true", true, true}, {4, "true", false, false}, {13, "true", true, true},
 		{3, "false", false, false}, {13, "false", true, false},
 	} {
@@ -213,7 +213,7 @@ func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) { // R06
 	}
 }
 
-func TestMetadataRemembersWhoCreatedATopic(t *testing.T) { // R06
+func TestMetadataRemembersTheCreatorOfATopic(t *testing.T) { // R06
 	inBubble(t, nil, func(b *testBroker) {
 		b.do(1, metadataRequest(true, "t"))
 		same(t, []topics.AutoCreated{{Topic: "t", At: time.Now(), Client: topics.Client{ID: "tester", Remote: "127.0.0.1", Principal: "User:ANONYMOUS"}}}, b.h.AutoCreated())
@@ -247,7 +247,7 @@ func TestMetadataCreatesInternalTopicsWithTheirOwnSettings(t *testing.T) {
 	})
 }
 
-func TestMetadataTellsWhyATopicCannotBeCreated(t *testing.T) {
+func TestMetadataReportsWhyATopicCannotBeCreated(t *testing.T) {
 	inBubble(t, map[string]string{"default.replication.factor": "9"}, func(b *testBroker) {
 		got := b.do(9, metadataRequest(true, "t")).(*kmsg.MetadataResponse)
 		same(t, metadataError("t", cluster.InvalidReplicationFactor), got.Topics[0])

@@ -28,7 +28,7 @@ func TestOnlyKlammsClientsSeeItsOwnRequests(t *testing.T) {
 	})
 }
 
-func TestOwnRequestsAreAnsweredWithWhatTheClientMaySee(t *testing.T) {
+func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
 	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
 	inBubble(t, settings, func(b *testBroker) {
 		b.h.d.Own = func(_ context.Context, r OwnRequest) (int, []byte) {
@@ -44,7 +44,7 @@ func TestOwnRequestsAreAnsweredWithWhatTheClientMaySee(t *testing.T) {
 	})
 }
 
-func TestTheAuditShowsOnlyWhatOtherRequestsWouldShow(t *testing.T) {
+func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
 	inBubble(t, settings, func(b *testBroker) {
 		changes := []klammapi.Change{{What: "delete topic t", Topic: "t"}, {What: "set a=b", Topic: "t", Shows: klammapi.ShowsSettings},

@@ -47,7 +47,7 @@ func (b *testBroker) deleteLater(version int16, names ...string) <-chan *kmsg.De
 }
 
 // delete.topic.enable=false can reach the controller after a request was accepted, but before its marker.
-func TestDeleteTopicsAnswersAtOnceWhatTheControllerRefuses(t *testing.T) {
+func TestDeleteTopicsReturnsTheControllersRefusalAtOnce(t *testing.T) {
 	for version := int16(0); version <= 6; version++ {
 		inBubble(t, nil, func(b *testBroker) {
 			b.topic("t", []cluster.BrokerID{0})

@@ -155,7 +155,7 @@ func TestASecondProducerFencesTheFirst(t *testing.T) {
 }
 
 // KIP-588: after a timeout of its transaction, a producer requests its next epoch and continues.
-func TestAProducerGoesOnAfterATimeout(t *testing.T) {
+func TestAProducerContinuesAfterATimeout(t *testing.T) {
 	inCoordinatorBubble(t, func(b *testBroker) {
 		c := b.begin("a")
 		same(t, []cluster.ErrorCode{0}, c.add("t", 0))

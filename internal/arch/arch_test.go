@@ -1,5 +1,5 @@
-// Package arch holds the house rules of the source tree as tests: who may import whom,
-// what every package must document, what may lie in the root folder.
+// Package arch holds the house rules of the source tree as tests: the allowed imports,
+// the required documentation, and the entries of the root folder.
 package arch
 
 import (
@@ -127,7 +127,7 @@ func TestDurationsAreNotMeasuredByTheWallClock(t *testing.T) {
 	}
 }
 
-// wallClockDuration says in which way an expression measures a duration by the wall clock; "" when it does not.
+// wallClockDuration describes how an expression measures a duration by the wall clock, or returns "".
 func wallClockDuration(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.BinaryExpr:

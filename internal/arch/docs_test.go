@@ -19,7 +19,7 @@ var (
 )
 
 // Every file that a page of the documentation links to or names is there, and every test that it names.
-func TestDocumentationNamesWhatExists(t *testing.T) {
+func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ func testEnv(stdout, stderr *bytes.Buffer) Env {
 }
 
 // Help, completion and the parser use the table, so each row must be complete.
-func TestEveryCommandHasWhatItsHelpNeeds(t *testing.T) {
+func TestEveryCommandHasCompleteHelp(t *testing.T) {
 	for _, c := range commands() {
 		if c.short == "" || strings.HasSuffix(c.short, ".") || c.run == nil {
 			t.Errorf("%s: no short text, one that ends in a full stop, or nothing to run", c.path)

@@ -143,7 +143,7 @@ func (in *input) connect() (*ops.Client, error) {
 	return client, nil
 }
 
-// firstAnswerWait is how long a command waits for its first answer before it says so.
+// firstAnswerWait is how long a command waits for its first answer before it prints a notice.
 const firstAnswerWait = 2 * time.Second
 
 // NoteSilence starts the timer that explains a long wait for the first answer.

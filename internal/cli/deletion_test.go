@@ -16,7 +16,7 @@ const waitingDeletion = `{"topic":"orders","topicId":"AAAAAAAAAAAAAAAAAAAAAQ","p
 {"partition":0,"broker":3,"state":"OfflineReplica","since":"2026-01-01T00:00:02Z","attempts":2,"lastError":"KAFKA_STORAGE_ERROR","waitsFor":{"waitsFor":"broker is offline","broker":3,"liftedBy":"start of the broker"}}]}`
 
 // The output names the broker that a deletion waits for, the waiting time, and the event that ends the wait.
-func TestDeletionsSayWhatTheyWaitFor(t *testing.T) {
+func TestDeletionsReportWhyTheyWait(t *testing.T) {
 	var d ops.Deletion
 	if err := json.Unmarshal([]byte(waitingDeletion), &d); err != nil {
 		t.Fatal(err)

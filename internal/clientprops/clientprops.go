@@ -169,7 +169,7 @@ func dialTLS(dial Dialer, c *tls.Config) Dialer {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		if err := conn.HandshakeContext(ctx); err != nil {
-			_ = raw.Close() // the handshake's error says more
+			_ = raw.Close() // the handshake's error is more useful
 			return nil, fmt.Errorf("TLS with %s: %w", addr, err)
 		}
 		return conn, nil

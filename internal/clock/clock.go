@@ -11,7 +11,7 @@ var origin = time.Now().Add(-100 * 365 * 24 * time.Hour)
 // Nanos returns the nanoseconds since a moment that is fixed for the process. It is above 0 and never goes back.
 func Nanos() int64 { return int64(time.Since(origin)) }
 
-// NanosAt returns what Nanos returned at t, which must come from time.Now.
+// NanosAt returns the value of Nanos at t, which must come from time.Now.
 func NanosAt(t time.Time) int64 { return int64(t.Sub(origin)) }
 
 // Millis returns the milliseconds since the same moment.

@@ -131,7 +131,7 @@ func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
 	if l.LogEndOffset() != end || l.Size() > size/3 {
 		t.Errorf("end %d (%d), %d bytes of %d", l.LogEndOffset(), end, l.Size(), size)
 	}
-	fillTable(t, l, 30) // the next round joins what the first made small
+	fillTable(t, l, 30) // the next round joins the segments that the first one shrank
 	want, end = table(t, l), l.LogEndOffset()
 	segments := l.Segments()
 	for cleanOnce(t, b) {

@@ -183,7 +183,7 @@ func TestDamageBelowTheRecoveryPointIsNotCut(t *testing.T) {
 	}
 }
 
-func TestWhatRecoveryCutsIsKept(t *testing.T) {
+func TestRecordsThatRecoveryCutsAreKept(t *testing.T) {
 	var text strings.Builder
 	b := newBroker(t)
 	b.opts.Log = textLog(&text)

@@ -29,7 +29,7 @@ type history struct {
 	b              *broker
 	durable, acked int64 // the log ends there at least, after a power cut and after the death of the process
 	start          int64 // it starts there at least
-	known          bool  // the broker has been told of it before
+	known          bool  // the broker has received this partition before
 	gone           bool  // it was deleted
 	deleting       bool  // it is being deleted
 }
@@ -283,7 +283,7 @@ func TestDisasterFailureOfEveryFileOperation(t *testing.T) {
 				}
 				return errno
 			})
-			_ = h.live() // ends with the failure, or not: what counts is what was acknowledged
+			_ = h.live() // may fail; only acknowledged records count
 			// The process dies, space is found, the disk is mended.
 			h.check(t, fmt.Sprintf("%v at operation %d (%s %s)", errno, at, what.Kind, what.Name), h.acked, disks[0].Clone(), disks[1].Clone())
 			at = first // a failure from an earlier operation on would be the same

@@ -9,7 +9,7 @@ import (
 
 // A log that was not closed counts as complete if there is no evidence against it. One that ends before its checkpoint
 // is incomplete.
-func TestAStartTellsWhatMayBeMissing(t *testing.T) {
+func TestAStartReportsLogsThatMayLackRecords(t *testing.T) {
 	written := func(t *testing.T) (*broker, Witness) {
 		b := newBroker(t)
 		b.opts.BootID = "one"

@@ -190,7 +190,7 @@ func TestR05FailingRemovalIsRetriedAndStopsNothing(t *testing.T) {
 		if err := failed[tp("stuck", 0)]; len(failed) != 1 || Code(err) != cluster.KafkaStorageError || !errors.Is(err, syscall.EBUSY) {
 			t.Errorf("failed deletes: %v", failed)
 		}
-		mustAppend(t, stuck, batchOf(1, 10, nowMs)) // it goes on serving
+		mustAppend(t, stuck, batchOf(1, 10, nowMs)) // it still serves
 		advance(5 * time.Minute)
 		pending := b.PendingDeletes()
 		if len(pending) != 1 || !errors.Is(pending[0].Err, syscall.EPERM) {

@@ -138,7 +138,7 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 					rt.Fatal(err)
 				}
 				*m = model{start: to, end: to, hw: to}
-				if err := l.Flush(); err != nil { // the new start is only told by a name
+				if err := l.Flush(); err != nil { // only a file name records the new start
 					rt.Fatal(err)
 				}
 			},

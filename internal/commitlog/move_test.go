@@ -165,8 +165,8 @@ func TestALogWithoutRecordsMoves(t *testing.T) {
 	}
 }
 
-// TestACopyFollowsWhatHappensToItsLog changes a log at random while it moves. The copy that replaces it must be equal.
-func TestACopyFollowsWhatHappensToItsLog(t *testing.T) {
+// TestACopyFollowsTheChangesOfItsLog changes a log at random while it moves. The copy that replaces it must be equal.
+func TestACopyFollowsTheChangesOfItsLog(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := newBroker(t, vfs.NewMem(), vfs.NewMem())
 		b.opts.Log = quiet
@@ -219,7 +219,7 @@ func TestACopyFollowsWhatHappensToItsLog(t *testing.T) {
 				b.powerCut(rapid.Uint64().Draw(rt, "seed")).open()
 				l = b.log("t", 0)
 				if l.LogEndOffset() < end {
-					epoch, sequence = epoch+1, 0 // what is lost is written again by another leader
+					epoch, sequence = epoch+1, 0 // another leader writes the lost offsets again
 				}
 				mv = b.startMove(l)
 			},
@@ -302,7 +302,7 @@ func TestAPowerCutAnywhereInAMoveLosesNothing(t *testing.T) {
 			t.Errorf("cut before operation %d: %s", i, d)
 		}
 		if got.Dir() == l.Dir() {
-			got = after.move(got) // goes on with the copy
+			got = after.move(got) // continues the copy
 		}
 		if got.Dir() != after.Manager.dirs[1].path {
 			t.Errorf("cut before operation %d: moved to %s", i, got.Dir())

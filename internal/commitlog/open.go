@@ -162,7 +162,7 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 			d.prune(highWatermarkFile, marks, found), d.prune(cleanerFile, cleaned, found))
 	}
 	if err == nil && !pointKnown && len(logs) == 0 {
-		// From now on a missing checkpoint was removed, and says nothing about the logs.
+		// From now on, a missing checkpoint means that it was removed, and not that the logs are new.
 		err = vfs.WriteFileAtomic(d.fs, recoveryPointFile, encodeOffsets(nil))
 	}
 	if err != nil {

@@ -39,7 +39,7 @@ type producerEntry struct {
 	epoch            int16  // -1: unknown
 	coordinatorEpoch int32  // of the last transaction marker; -1 if there was none
 	lastTimestamp    int64  // producer's timestamp of its last batch, in ms
-	seenMs           int64  // when that batch was written or read here, by Manager.Millis; 0 if a snapshot does not tell
+	seenMs           int64  // when that batch was written or read here, by Manager.Millis; 0 if the snapshot has no time
 	txnFirst         int64  // first offset of the ongoing transaction; -1 if there is none
 	txnSinceMs       int64  // when that transaction began, by clock.Millis; by the wall clock until commit
 	txnID            string // transactional id of that transaction; see OpenTxn

@@ -155,7 +155,7 @@ func TestRecordedReplicasSurviveAPowerCut(t *testing.T) {
 		b.opts.Log = quiet
 		b.open()
 		b.unwritten("t", 3)
-		b.log("later", 0) // not recorded: nobody was told of it
+		b.log("later", 0) // not recorded, because it was never announced
 		if err := b.dirOf(b.Dirs()[0].Path).leave([]cluster.TopicPartition{tp("t", 2)}); err != nil {
 			t.Fatal(err)
 		}

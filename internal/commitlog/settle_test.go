@@ -117,7 +117,7 @@ func TestACloseTouchesNoFileOfALogThatWasSettled(t *testing.T) {
 		}
 		want, got := content(t, lively.dirs[0], "."), content(t, idle.dirs[0], ".")
 		for _, files := range []map[string]string{want, got} {
-			delete(files, metaFile)     // tells when it was written
+			delete(files, metaFile)     // contains the time of writing
 			delete(files, replicasFile) // has a random name of the start
 		}
 		if d := cmp.Diff(want, got); d != "" {
@@ -262,7 +262,7 @@ func checkAfterCrash(t *testing.T, fsys vfs.FS, promised int64) {
 	}
 }
 
-func TestNoPowerCutWhileLogsAreSettledLosesWhatWasFlushed(t *testing.T) {
+func TestNoPowerCutWhileLogsAreSettledLosesFlushedRecords(t *testing.T) {
 	mem := vfs.NewMem()
 	n, promised := uint64(0), int64(0)
 	b := newBroker(t, vfs.NewFault(mem, func(op vfs.Op) error {

@@ -105,7 +105,7 @@ func TestAWrongOffsetIndexHidesNoRecord(t *testing.T) {
 	second := "t-0/" + fileName(bases[1], indexSuffix)
 	wrong := func([]byte) []byte {
 		out := slices.Clone(first)
-		for e := out; len(e) > 0; e = e[offsetEntryWidth:] { // later batches than the entries say
+		for e := out; len(e) > 0; e = e[offsetEntryWidth:] { // the entries now point to later batches
 			binary.BigEndian.PutUint32(e, binary.BigEndian.Uint32(e)/2)
 		}
 		return out

@@ -94,7 +94,7 @@ type Broker struct {
 	NumReplicaFetchers                     int           `key:"num.replica.fetchers" default:"1" is:"high cluster-wide" doc:"Number of fetchers for each broker that this one replicates from."`
 	ReplicaSelector                        string        `key:"replica.selector.class" doc:"Replica that consumers read from: org.apache.kafka.common.replica.RackAwareReplicaSelector for one in the consumer's rack (client.rack), else the leader."`
 
-	// Logs; what single topics can set is in LogDefaults.
+	// Logs. The settings that topics can override are in LogDefaults.
 	LogRetentionCheckInterval             time.Duration `key:"log.retention.check.interval.ms" default:"300000" min:"1" is:"long" doc:"How often logs are checked for segments to delete."`
 	LogFlushSchedulerInterval             time.Duration `key:"log.flush.scheduler.interval.ms" default:"9223372036854775807" is:"long high" doc:"How often logs are checked for records to flush to disk."`
 	LogFlushOffsetCheckpointInterval      time.Duration `key:"log.flush.offset.checkpoint.interval.ms" default:"60000" min:"0" is:"high" doc:"How often the recovery points of logs are saved to disk."`

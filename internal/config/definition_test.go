@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// testdata/kafka-values.tsv is what Kafka 3.9.1's ConfigDef made of values: kind, key, value, ok or error, rendered
+// testdata/kafka-values.tsv has the results of Kafka 3.9.1's ConfigDef: kind, key, value, ok or error, rendered
 // value or message.
 func TestValuesAreJudgedAsKafkaJudgesThem(t *testing.T) {
 	text, err := os.ReadFile("testdata/kafka-values.tsv")

@@ -47,7 +47,7 @@ func lines(entries []Entry) string {
 	return strings.Join(out, "\n")
 }
 
-// The text is what kafka-configs.sh 3.9.1 printed of a topic with two settings of its own.
+// The text is the output of kafka-configs.sh 3.9.1 for a topic with two settings of its own.
 func TestATopicIsDescribedWithKafkasSynonyms(t *testing.T) {
 	d := dynamic(t, nil)
 	d.ApplyTopic("T-a", map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "3600000"})
@@ -156,7 +156,7 @@ func TestDynamicSettingsReachTopicsAndListeners(t *testing.T) {
 	}
 }
 
-func TestWhatAnotherVersionStoredIsSkippedAndNamed(t *testing.T) {
+func TestSettingsOfAnotherVersionAreSkippedAndNamed(t *testing.T) {
 	d := dynamic(t, nil)
 	w := d.ApplyBroker(map[string]string{"broker.id": "9", "log.segment.bytes": "x", "log.segment.delete.delay.ms": "1", "plugin": "y"})
 	var got []string
@@ -285,7 +285,7 @@ func TestBrokerChangesAreRefusedWithKafkasText(t *testing.T) {
 	}
 }
 
-// A broker that takes a Kafka broker's place finds what was set there, passwords in Kafka's encoding among it.
+// A broker that replaces a Kafka broker finds its settings, including passwords in Kafka's encoding.
 func TestSettingsOfAKafkaBrokerThatCannotBeUsedStayWhenOthersAreChanged(t *testing.T) {
 	d := dynamic(t, nil) // without the secret
 	const key, mechanism = "listener.name.tls.ssl.keystore.password", "listener.name.tls.sasl.jaas.config"

@@ -145,7 +145,7 @@ func (k listenerKeys) find(key string) (name, text string) {
 	return key, ""
 }
 
-// value parses a key by its definition; what cannot be parsed is a fault, and zero.
+// value parses a key by its definition. For an invalid value it records a fault and returns zero.
 func value[T any](k listenerKeys, key string) T {
 	name, text := k.find(key)
 	var zero T

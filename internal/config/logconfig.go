@@ -54,7 +54,7 @@ const Forever = time.Duration(math.MaxInt64)
 // millis converts a setting in milliseconds.
 func millis(ms int64) time.Duration { return scaled(ms, time.Millisecond) }
 
-// scaled converts n units; what lies beyond the range of a Duration becomes Forever.
+// scaled converts n units. Values beyond the range of a Duration become Forever.
 func scaled(n int64, unit time.Duration) time.Duration {
 	if n > math.MaxInt64/int64(unit) {
 		return Forever

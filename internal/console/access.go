@@ -55,7 +55,7 @@ func ruleQuery(r ops.Rule) url.Values {
 	return q
 }
 
-// removeAddress returns the address of the page that shows what the removal of a rule changes.
+// removeAddress returns the address of the preview for removing a rule.
 func removeAddress(r ops.Rule) string {
 	q := ruleQuery(r)
 	q.Set("remove", "1")

@@ -86,7 +86,7 @@ func (s *Server) changing(act action) http.Handler {
 		if err != nil {
 			said, next, req.undo = "Not done: "+err.Error(), backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
 		}
-		if said == "" { // the next page speaks for itself
+		if said == "" { // the next page shows the result
 			http.Redirect(w, r, next, http.StatusSeeOther)
 			return
 		}

@@ -9,7 +9,7 @@ import (
 	"klamm/internal/ops"
 )
 
-// brokerPage is the page of one broker. A broker that is away has only what the others know about it.
+// brokerPage is the page of one broker. For a broker that is away, the data comes from the others.
 type brokerPage struct {
 	brokerCard
 	Runs     string // the release, such as "klamm 1.0"
@@ -113,7 +113,7 @@ func waitsFor(id int32, partitions ops.Waiting, deletions []ops.Deletion, leftov
 	}
 	add(offline.First, offline.Count, brokerWait{true, ops.Plural(offline.Count, "partition") + " without a leader", "They cannot be read or written until a broker with a complete copy is back. This broker has one.", "/topics", "Topics"})
 	add(missing.First, missing.Count, brokerWait{false, ops.Plural(missing.Count, "partition") + " with a copy that is not in sync", "They can be read and written. The copy is completed when the broker is back.", "/topics", "Topics"})
-	add(deleting, len(deleting), brokerWait{false, ops.Plural(len(deleting), "deletion") + " waiting", "They go on when the broker answers.", "/deletions", "See why"})
+	add(deleting, len(deleting), brokerWait{false, ops.Plural(len(deleting), "deletion") + " waiting", "They continue when the broker answers.", "/deletions", "See why"})
 	add(removing, len(removing), brokerWait{false, ops.Plural(len(removing), "deleted topic") + " with files on this broker", "The broker removes the files when it is back.", "/deletions", "Deletions"})
 	return out
 }

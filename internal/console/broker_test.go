@@ -30,7 +30,7 @@ func wantText(t *testing.T, page string, texts ...string) {
 	}
 }
 
-func TestABrokerThatIsAwayShowsWhatWaitsForIt(t *testing.T) {
+func TestTheWorkThatWaitsForAnAbsentBrokerIsShown(t *testing.T) {
 	three, other := int32(3), int32(1)
 	var parts ops.Waiting
 	parts.Offline.Add("only-here", 0)

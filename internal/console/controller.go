@@ -93,7 +93,7 @@ func (p *controllerView) measure() {
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// addLeaders fills in what each broker leads.
+// addLeaders adds the number of partitions that each broker leads.
 func (p *controllerView) addLeaders() {
 	for _, id := range slices.Sorted(maps.Keys(p.Partitions.Brokers)) {
 		n := p.Partitions.Brokers[id]

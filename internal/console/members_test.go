@@ -23,7 +23,7 @@ func TestControllersHaveOneTermForEachElection(t *testing.T) {
 	}
 }
 
-func TestChangesAreToldAsSentences(t *testing.T) {
+func TestChangesAreShownAsSentences(t *testing.T) {
 	for _, c := range []struct {
 		change klammapi.Change
 		want   happening

@@ -155,7 +155,7 @@ func parsePlan(text string) (*ops.Plan, error) {
 	return &plan, nil
 }
 
-// enterPlan stores a plan that a person has entered. The next page shows its effect, or what is wrong with it.
+// enterPlan stores a plan that a person has entered. The next page shows its effect or its errors.
 func enterPlan(r *request, form url.Values) (string, string, error) {
 	text := form.Get("plan")
 	if len(text) > draftMax {

@@ -57,7 +57,7 @@ func (a attempt) encode() string {
 }
 
 func decodeAttempt(text string) attempt {
-	v, _ := url.ParseQuery(text) // what is missing does not match
+	v, _ := url.ParseQuery(text) // a missing value does not match
 	return attempt{v.Get("s"), v.Get("n"), v.Get("v"), safeTarget(v.Get("t"))}
 }
 
@@ -120,7 +120,7 @@ func (s *Server) toProvider(w http.ResponseWriter, r *http.Request) {
 func (s *Server) fromProvider(w http.ResponseWriter, r *http.Request) {
 	var a attempt
 	if c, err := r.Cookie(attemptCookie); err == nil {
-		text, _ := url.QueryUnescape(c.Value) // what is missing does not match
+		text, _ := url.QueryUnescape(c.Value) // a missing value does not match
 		a = decodeAttempt(text)
 	}
 	http.SetCookie(w, &http.Cookie{Name: attemptCookie, Path: "/login/", MaxAge: -1})

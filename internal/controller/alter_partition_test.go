@@ -191,7 +191,7 @@ func TestAlterPartitionIsRefusedAsAWhole(t *testing.T) {
 }
 
 // Leaders of Kafka 2.7 to 3.1 cannot handle errors that they do not know. They get the present ISR instead.
-func TestTheFirstVersionOfAlterPartitionAnswersARefusalWithWhatIs(t *testing.T) {
+func TestAlterPartitionV0AnswersARefusalWithThePresentState(t *testing.T) {
 	known := cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: ids(1, 2), PartitionEpoch: 7, ControllerEpoch: 4}
 	for version, want := range []AlterPartitionPartitionResult{{State: known}, {Err: cluster.UnknownServerError}} {
 		r := newRig(t, 1, 2)
@@ -338,7 +338,7 @@ func TestProducerIDsEndWithTheRange(t *testing.T) {
 
 // The answer to a controlled shutdown lists the partitions that the broker still leads, because no other broker can
 // lead them. Partitions with a single replica are not listed. They stay until the process ends.
-func TestControlledShutdownAnswersWithWhatCouldNotBeMoved(t *testing.T) {
+func TestControlledShutdownReturnsThePartitionsThatCouldNotMove(t *testing.T) {
 	r := newRig(t, 1, 2)
 	led := func(name string, isr, replicas []cluster.BrokerID) {
 		p := r.topic(name, replicas, &cluster.LeaderAndISR{Leader: 2, ISR: isr, ControllerEpoch: 4})

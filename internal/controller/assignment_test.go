@@ -40,7 +40,7 @@ func TestReassignToPutsTheTargetFirstAndKeepsTheOrigin(t *testing.T) {
 	}
 }
 
-func TestTheContextAnswersForWhatItKnowsOnly(t *testing.T) {
+func TestTheContextAnswersOnlyForKnownPartitions(t *testing.T) {
 	r := newRig(t, 1, 2, 3)
 	p := r.topic("t", ids(1, 2), nil)
 	p.topic.addPartition(PartitionAssignment{4, cluster.ReplicaAssignment{Replicas: ids(3, 1), Adding: ids(3)}})

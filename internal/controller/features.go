@@ -35,7 +35,7 @@ func (c *Core) setUpFeatures() error {
 }
 
 // compatible removes brokers that do not support a finalized feature. They count as not registered and get no requests
-// (W22: Kafka handles them as new at every BrokerChange, and sends them what a new broker gets).
+// (W22: Kafka handles them as new at every BrokerChange, and sends them the whole state).
 func (c *Core) compatible(brokers []cluster.Broker) []cluster.Broker {
 	x := c.ctx
 	before := x.incompatible

@@ -102,7 +102,7 @@ func TestARefusedElectionIsRetried(t *testing.T) {
 	}
 }
 
-func TestAControllerThatIsRefusedWhatItNeedsMakesRoom(t *testing.T) {
+func TestAControllerResignsIfTheStoreRefusesNecessaryNodes(t *testing.T) {
 	c := New(Config{Broker: 1})
 	removed := false
 	effects := drive(c, 1, Startup{}, func(op StoreOp) (Outcome, StoreValue) {

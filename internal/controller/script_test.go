@@ -29,7 +29,7 @@ type script struct {
 	w       *sim.World
 	out     strings.Builder
 	quiet   bool
-	brokers bool // also show what brokers receive
+	brokers bool // also show the requests that brokers receive
 }
 
 func (s *script) trace(line string) {

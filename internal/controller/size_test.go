@@ -20,7 +20,7 @@ func bigTopic(name string, n, rf, brokers int) TopicRead {
 	return r
 }
 
-// bigStore answers what the creation and deletion of one big topic ask for.
+// bigStore answers the store operations for the creation and deletion of one big topic.
 func (r *rig) bigStore(topic TopicRead) {
 	r.answer = func(s Store) StoreResult {
 		res := StoreResult{Outcome: Applied}

@@ -286,7 +286,7 @@ func TestNothingOfAFailedCallIsSentByTheNext(t *testing.T) {
 				t.Fatalf("error %v", err)
 			}
 			if said := r.said(); len(said) != 0 {
-				t.Errorf("the failed call has told %v", said)
+				t.Errorf("the failed call has sent %v", said)
 			}
 			err := r.do(func() error {
 				_, err := r.c.changePartitionStates([]*partitionContext{next}, OnlinePartition, OfflineStrategy)

@@ -649,7 +649,7 @@ func (c *Core) handleTopicDeletionEnable(ev TopicDeletionEnable) error {
 	}
 	detail := "topics can be deleted"
 	if !ev.Enabled {
-		detail = fmt.Sprintf("topics can no longer be deleted, %d deletions that have begun go on", len(c.ctx.deletions))
+		detail = fmt.Sprintf("topics can no longer be deleted, %d deletions that have begun continue", len(c.ctx.deletions))
 	}
 	c.note(Info, "delete.topic.enable changed", "", detail)
 	return nil

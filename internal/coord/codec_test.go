@@ -126,7 +126,7 @@ func TestNodesThatWereNotRecordedHaveKafkasForm(t *testing.T) {
 	}
 }
 
-func TestWhatIsEncodedIsDecoded(t *testing.T) {
+func TestEncodedNodesAreDecodedUnchanged(t *testing.T) {
 	token := DelegationToken{TokenID: "id", Owner: "User:o", Requester: "User:r", Renewers: []string{"User:x*y"}, IssueTimestampMs: 1, MaxTimestampMs: 3, ExpiryTimestampMs: 2}
 	gotToken, err := DecodeDelegationToken(EncodeDelegationToken(token))
 	check(t, "token", gotToken, token, err)

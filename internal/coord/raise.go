@@ -14,7 +14,7 @@ import (
 // between a backup and its use, so the result is above every epoch in a log. An int32 has room for 2,000 such steps.
 const epochRise = 1_000_000
 
-// InLogs is the evidence in logs of what a store had reached before it was restored to an earlier state. The same
+// InLogs is the evidence in logs of the state that a store had before it was restored to an earlier state. The same
 // backup can be restored again, so the epochs and producer ids after the last restoration are not in it.
 type InLogs struct {
 	LeaderEpoch cluster.LeaderEpoch // the latest one

@@ -200,7 +200,7 @@ type TrashCache struct {
 	topics  map[string]TrashNode // by name of the node
 }
 
-// Read returns what ReadTrash returns.
+// Read returns the same as ReadTrash.
 func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, damaged []string, err error) {
 	// The version is read before the nodes. A restoration in between is then found by the next call.
 	var reads Reads

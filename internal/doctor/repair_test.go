@@ -65,7 +65,7 @@ func examine(t *testing.T, s coord.Store) []Finding {
 	return Analyse(o)
 }
 
-func TestRepairMendsWhatIsSafeAndOnlyThat(t *testing.T) {
+func TestRepairMakesOnlySafeChanges(t *testing.T) {
 	e, s := mendable(t)
 	before := e.Dump()
 	plan := Plan(examine(t, s))
@@ -124,7 +124,7 @@ func TestRepairMendsWhatIsSafeAndOnlyThat(t *testing.T) {
 	}
 }
 
-func TestRepairPassesOverWhatHasChangedMeanwhile(t *testing.T) {
+func TestRepairSkipsNodesThatChangedMeanwhile(t *testing.T) {
 	changes := map[string]coord.Op{
 		"the topic came":           coord.Create(coord.TopicPath("gone"), nil),
 		"the marker went":          coord.Delete(coord.DeleteTopicPath("gone"), coord.AnyVersion),

@@ -22,7 +22,7 @@ type script struct {
 	token  Token
 	newIDs int
 	timers map[Timer]Time
-	log    []Event // what was appended, in order: LoadRecord and TxnEnded
+	log    []Event // the appends, in order: LoadRecord and TxnEnded
 	hold   bool
 	held   []Append
 	open   map[Token]string // requests not answered yet

@@ -143,6 +143,7 @@ type (
 		MemberID string // that the Join had, or would have got
 		Claim    Claim
 	}
+
 	// CollectStats counts the contents of the core. Result: Stats.
 	CollectStats struct{ Token Token }
 )

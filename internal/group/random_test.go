@@ -63,7 +63,7 @@ type randomWorld struct {
 	pending []Append
 	log     []Event
 	clients []*randomClient
-	// lossy lets appends fail that are in the log all the same, and any that are not; then what is loaded may differ.
+	// lossy lets appends fail whether or not they reach the log. The loaded state may then differ.
 	lossy   bool
 	counter int64               // of commits: grows with each
 	floor   map[string]int64    // by group and partition: the highest acknowledged offset
@@ -309,7 +309,7 @@ func (w *randomWorld) settleAppends() {
 func (w *randomWorld) advance(ms Time) {
 	end := w.now + ms
 	for {
-		// A runtime may drop what the core does not need: nothing must hang for want of it.
+		// A runtime may drop events that the core does not need. No request may hang because of that.
 		maps.DeleteFunc(w.timers, func(t Timer, _ Time) bool { return !w.core.Needs(t) })
 		names := slices.SortedFunc(maps.Keys(w.timers), func(a, b Timer) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		var next *Timer

@@ -20,7 +20,7 @@ import (
 	"klamm/internal/cluster"
 )
 
-// recorded is one run of Kafka 3.9.1's tool: testdata/kafka-topics-3.9.1.json holds what it printed, without times,
+// recorded is one run of Kafka 3.9.1's tool: testdata/kafka-topics-3.9.1.json holds its output, without times,
 // stack traces and the text of its help.
 type recorded struct {
 	Desc   string
@@ -54,7 +54,7 @@ func recording(t *testing.T, desc string) recorded {
 	return all[i]
 }
 
-// fakeCluster answers from what a test puts in.
+// fakeCluster answers with the data of a test.
 type fakeCluster struct {
 	topics   []kmsg.MetadataResponseTopic
 	configs  map[string][]kmsg.DescribeConfigsResponseResourceConfig
@@ -111,7 +111,7 @@ func (f *fakeCluster) change(req kmsg.Request) (kmsg.Response, error) {
 	return nil, errors.New("request not known")
 }
 
-// outcome is what a run printed and returned.
+// outcome is the output and the exit code of a run.
 type outcome struct {
 	exit           int
 	stdout, stderr string
@@ -204,7 +204,7 @@ func TestCreationsEndAsInKafka(t *testing.T) {
 	}
 }
 
-func TestACreationAsksForWhatWasGiven(t *testing.T) {
+func TestACreationSendsTheGivenOptions(t *testing.T) {
 	f := &fakeCluster{}
 	runOn(t, f, strings.Fields("--bootstrap-server a:1 --create --topic t --replica-assignment 0:1,1:2 --config retention.ms=5 --config cleanup.policy=compact --config retention.ms=6"))
 	runOn(t, f, strings.Fields("--bootstrap-server a:1 --create --topic t --partitions 3 --replication-factor 2"))
@@ -237,7 +237,7 @@ func TestBadAssignmentsAreNamed(t *testing.T) {
 	}
 }
 
-// clusterOf reads the recorded description of a cluster back into what its brokers answered.
+// clusterOf converts the recorded description of a cluster to the answers of its brokers.
 func clusterOf(t *testing.T, text string) *fakeCluster {
 	t.Helper()
 	f := &fakeCluster{configs: map[string][]kmsg.DescribeConfigsResponseResourceConfig{}}
@@ -318,7 +318,7 @@ func TestListingsAndDescriptionsReadAsInKafka(t *testing.T) {
 	}
 }
 
-func TestReportsShowWhatTheySay(t *testing.T) {
+func TestReportsListThePartitionsThatTheirNamesDescribe(t *testing.T) {
 	two, name := "2", "t"
 	f := &fakeCluster{
 		topics: []kmsg.MetadataResponseTopic{{Topic: &name, Partitions: []kmsg.MetadataResponseTopicPartition{
@@ -405,7 +405,7 @@ func TestADeletionNamesEveryMatchInOneRequest(t *testing.T) {
 	}
 }
 
-// W29: Kafka deletes what the pattern matches.
+// W29: Kafka deletes all topics that match the pattern.
 func TestAPersonIsAskedBeforeSeveralTopicsGo(t *testing.T) {
 	for _, c := range []struct {
 		name, args, answer string

@@ -85,8 +85,8 @@ func TestALeftoverStaysWhileItsTopicCannotBeRead(t *testing.T) {
 	}
 }
 
-// One log with the id of another topic, for example from an old copy, says nothing about the topic's other logs. If it
-// did, their records would stay on disk for ever, and their followers would copy everything again.
+// One log with the id of another topic, for example from an old copy, is no evidence about the topic's other logs.
+// If it were, their records would stay on disk for ever, and their followers would copy everything again.
 func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
 	id, other := cluster.TopicID{1}, cluster.TopicID{2}
 	logs := writtenLogs(t, id, other, id)

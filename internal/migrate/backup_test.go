@@ -37,7 +37,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	}
 }
 
-func TestARestoredStateIsAboveWhatTheClusterHasUsedSince(t *testing.T) {
+func TestARestoredStateExceedsTheEpochsAndIDsUsedSince(t *testing.T) {
 	s := memstore.New().Client()
 	stopped(t, s)
 	state := coord.PartitionsPath("t0") + "/0/state"

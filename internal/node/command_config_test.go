@@ -20,7 +20,7 @@ import (
 )
 
 // klamm's own tools read the same client properties as Kafka's tools.
-func TestToolsConnectAsTheirClientPropertiesSay(t *testing.T) {
+func TestToolsConnectWithTheirClientProperties(t *testing.T) {
 	keys, _ := certificate(t)
 	const plainUser = `org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`
 	for _, c := range []struct {

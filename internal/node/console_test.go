@@ -28,7 +28,7 @@ func get(t testing.TB, address string) (int, string, http.Header) {
 }
 
 // Data from clients is shown as text, and every page has a title that describes it.
-func TestTheConsoleShowsAClusterWithoutRunningWhatClientsSent(t *testing.T) {
+func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
 	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}))
 	client, err := ops.Open(t.Context(), []string{strings.TrimPrefix(c.listeners, "PLAINTEXT://")})
 	if err != nil {
@@ -101,7 +101,7 @@ func TestAReadOnlyConsoleHasNoFormsForChanges(t *testing.T) {
 }
 
 // After a change with a form, the next page shows the result.
-func TestTheConsoleChangesWhatItIsAskedTo(t *testing.T) {
+func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	t.Parallel()
 	c := start(t, configure(t, t.TempDir(), map[string]string{"web.access": "full", "log.trash.retention.ms": "3600000"}))
 	post := func(path string, form url.Values) string {

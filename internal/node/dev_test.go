@@ -113,7 +113,7 @@ func produce(t *testing.T, c DevCluster, n int) {
 	}
 }
 
-func TestADevClusterNamesWhatKeepsItFromStarting(t *testing.T) {
+func TestADevClusterReportsWhyItCannotStart(t *testing.T) {
 	for name, o := range map[string]DevOptions{
 		"no broker":     {},
 		"a wrong value": {Brokers: 1, Settings: map[string]string{"num.partitions": "many"}},

@@ -108,7 +108,7 @@ type entrance struct {
 	dial        dialFunc       // connects to the inter-broker listener at an address
 }
 
-// state has the coordination store, and what the broker knows from it.
+// state has the coordination store, and the broker's view of it.
 type state struct {
 	coordination *Coordination
 	store        coord.Store

@@ -209,7 +209,7 @@ func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 	}
 }
 
-func TestTheWebAddressShowsWhatTheBrokerDoes(t *testing.T) {
+func TestTheWebAddressShowsTheBrokersActivity(t *testing.T) {
 	r := start(t, configure(t, t.TempDir(), nil))
 	adm := kadm.NewClient(r.client(t))
 	if _, err := adm.CreateTopic(t.Context(), 2, 1, nil, "shown"); err != nil {

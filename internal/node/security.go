@@ -27,7 +27,7 @@ import (
 	"klamm/internal/wire"
 )
 
-// access has the parts that decide who may connect, and what each client may do.
+// access has the parts that authenticate and authorize clients.
 type access struct {
 	cfg       *config.Broker
 	log       *slog.Logger

@@ -138,8 +138,8 @@ func TestABrokerServesEachSecurityProtocol(t *testing.T) {
 	}
 }
 
-// A broker has three listeners. Users are created and deleted, and access rules decide what they may do.
-func TestUsersAndRulesDecideWhatClientsMayDo(t *testing.T) {
+// A broker has three listeners. Users are created and deleted, and access rules decide their permissions.
+func TestUsersAndRulesDecideThePermissionsOfClients(t *testing.T) {
 	t.Parallel()
 	keys, clientTLS := certificate(t)
 	r := start(t, configure(t, t.TempDir(), with(keys, map[string]string{

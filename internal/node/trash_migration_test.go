@@ -81,7 +81,7 @@ func TestADeletedTopicWithoutItsDataIsNotRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	deleteTopicNamed(t, adm, "orders")
-	reported := func() bool { // the broker has told what it has of the topic
+	reported := func() bool { // the broker has reported its replicas of the topic
 		topics, _, err := coord.ReadTrash(t.Context(), store)
 		if err != nil || len(topics) != 1 {
 			return false

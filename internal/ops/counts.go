@@ -16,7 +16,7 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// PartitionCounts has the numbers of partitions, and what each broker has of them. Pages for large clusters need these
+// PartitionCounts has the numbers of partitions, and each broker's share of them. Pages for large clusters need these
 // numbers instead of a list of all partitions.
 type PartitionCounts struct {
 	Topics     int `json:"topics"`   // without internal ones

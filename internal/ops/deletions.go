@@ -85,7 +85,7 @@ func (c *Client) Leftovers(ctx context.Context) ([]Leftover, error) {
 	return out, c.Ask(ctx, "/leftovers", &out)
 }
 
-// obstacles has the reasons of the controller in words, and what ends the wait.
+// obstacles has the reasons of the controller in words, and the events that end the wait.
 var obstacles = map[string]struct{ is, ends string }{
 	"waiting for the broker's answer":                           {"it has not answered yet", "when the broker answers or restarts"},
 	"broker is offline":                                         {"it is away", "when the broker is back"},

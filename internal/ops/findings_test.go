@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestFindingsSayWhatNeedsAPerson(t *testing.T) {
+func TestFindingsNameProblemsThatNeedAPerson(t *testing.T) {
 	up := func(id int32) Broker { return Broker{ID: id, Controller: id == 1, Address: "b", Bytes: 10, Free: 90} }
 	whole := PartitionState{Topic: "t", Leader: 1, Copies: Brokers{1, 2}, InSync: Brokers{1, 2}}
 	two := int32(2)

@@ -32,7 +32,7 @@ type Target struct {
 	Topics  []string // none: all
 	Without []int32  // brokers that keep no copies
 	Copies  int      // copies of each partition; 0: as now
-	Least   bool     // move only what must move, and do not spread the rest
+	Least   bool     // move only the necessary replicas, and do not spread the rest
 }
 
 // MakePlan returns the moves that empty brokers, change the number of copies, or spread copies evenly over the live

@@ -13,11 +13,11 @@ import (
 
 // Restorable describes whether topics can be restored after a deletion.
 type Restorable struct {
-	// For is the time during which the topics can be restored. It is 0 if none of them can be.
+	// For is the time during which the topics can be restored. It is 0 if no topic can be restored.
 	For time.Duration
 	// Why is the reason for a For of 0, if that is not the retention of deleted topics.
 	Why string
-	// Unknown is the error if the controller does not tell.
+	// Unknown is the error if the controller does not answer.
 	Unknown error
 	// Final has the topics that are not kept although others are.
 	Final []string

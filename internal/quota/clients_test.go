@@ -107,7 +107,7 @@ func TestAThrottleOfRequestTimeIsOneWindowAtMost(t *testing.T) {
 	}
 }
 
-func TestWhatIsTakenBackIsNotCharged(t *testing.T) {
+func TestRefundedUseIsNotCharged(t *testing.T) {
 	q := newClients()
 	who := Client{"u", "c"}
 	q.SetEntity(Entity{User: NamedPart("u")}, map[Kind]float64{Fetch: 100})

@@ -94,7 +94,7 @@ func TestTheMutationBucketHoldsAllWindowsAndNoMore(t *testing.T) {
 	}
 }
 
-// Kafka: ControllerMutationQuotaTest.testSetUnsetQuota: what was used keeps counting under a new limit.
+// Kafka: ControllerMutationQuotaTest.testSetUnsetQuota. Earlier use still counts under a new limit.
 func TestAChangedMutationRateHoldsForTheNextRequest(t *testing.T) {
 	q := withMutationRate(1)
 	q.MutationQuota(mutator, true).Charge(21, at(0)) // 10 below zero

@@ -14,7 +14,7 @@ import (
 // converted when they arrive (FromMessageSet) and when they are sent (ToMessageSet).
 //
 //	message:  offset int64, size int32, then size bytes of
-//	          crc uint32 (IEEE, over what follows), magic int8, attributes int8,
+//	          crc uint32 (IEEE, over the rest), magic int8, attributes int8,
 //	          [magic 1: timestamp int64], key, value (each: length int32, -1 is null, then the bytes)
 //	attributes: bits 0-2 codec, bit 3 timestamp type (magic 1). With a codec the value is a compressed message set.
 //

@@ -246,7 +246,7 @@ func TestSetsAreThoseOfKafkasOwnClasses(t *testing.T) {
 			if !ok {
 				continue // zstd and the marker
 			}
-			// Small batches grow: the first message is taken whole, and room for all is what more bytes behind give.
+			// Small batches grow. The first message is always complete, and the others need further bytes behind the batch.
 			ours := mustSet(t, roomFor(t, raw, len(theirs)), magic, 5)
 			if codec == "none" && !bytes.Equal(ours, theirs) {
 				t.Errorf("magic %d: %x\nKafka's %x", magic, ours, theirs)

@@ -45,7 +45,7 @@ type testCluster struct {
 type partitionTruth struct {
 	replicas []int32
 	state    cluster.LeaderAndISR
-	fresh    bool // not told to any broker yet
+	fresh    bool // not sent to any broker yet
 }
 
 // clusterBroker is the disk of a broker, and its manager while the broker is running.

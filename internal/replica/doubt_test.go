@@ -81,7 +81,7 @@ func TestALeaderWithoutSessionAndFollowersSendsClientsAway(t *testing.T) {
 		if diff := cmp.Diff(allAnswer(cluster.NotLeaderOrFollower), b.asked()); diff != "" {
 			t.Errorf("in doubt (-want +got):\n%s", diff)
 		}
-		// A follower is never sent away: that it comes is what ends the doubt.
+		// A follower is never refused, because its fetch ends the doubt.
 		if r, _ := b.follow(2, tpT, 1).result(); r.Err != cluster.None {
 			t.Errorf("follower: %v", r.Err)
 		}

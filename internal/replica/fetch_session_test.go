@@ -294,7 +294,7 @@ func TestFollowerSessionAgreesWithTheLeaders(t *testing.T) {
 }
 
 // Regression test for S5.
-func TestSessionsDoNotKeepWhatClientsClaim(t *testing.T) {
+func TestSessionsDoNotKeepUnusablePartitions(t *testing.T) {
 	c := NewFetchSessionCache(10, time.Minute)
 	var claimed []FetchPartition
 	for i := range 1000 {

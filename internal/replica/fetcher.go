@@ -83,7 +83,7 @@ type followed struct {
 	lag        int64 // messages behind the leader's high watermark; -1 unknown
 	served     bool  // returned records in the last response
 	// doubted is set for a member of the ISR whose log may lack records. It is complete when it has reached
-	// leaderEnd, which is -1 until the leader has told the end of its log.
+	// leaderEnd, which is -1 until the leader has reported the end of its log.
 	doubted   bool
 	leaderEnd int64
 }

@@ -121,7 +121,7 @@ func TestAFollowerThatLearnsOfItsLeaderFirstWaitsOnlyShortly(t *testing.T) {
 	})
 }
 
-func TestFollowerCutsWhatItsNewLeaderLacks(t *testing.T) {
+func TestAFollowerCutsRecordsThatItsNewLeaderLacks(t *testing.T) {
 	for _, versions := range []Versions{currentVersions, {Fetch: 11, ListOffsets: 5, OffsetForLeaderEpoch: 3, AlterPartition: 3}} {
 		name := "by fetching"
 		if !versions.TruncationOnFetch {

@@ -98,7 +98,7 @@ func TestISRExpandsAndShrinks(t *testing.T) {
 		if s := b.state(tpT); !cmp.Equal(s.ISR, []cluster.BrokerID{1, 2, 3}) || s.PartitionEpoch != 1 || s.ISRPending {
 			t.Fatalf("after the join: %+v", s)
 		}
-		// Broker 3 stops fetching and broker 2 goes on; at the end of the log both count as caught up.
+		// Broker 3 stops fetching and broker 2 continues; at the end of the log both count as caught up.
 		<-time.After(time.Minute)
 		synctest.Wait()
 		if s := b.state(tpT); len(s.ISR) != 3 {

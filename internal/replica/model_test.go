@@ -102,7 +102,7 @@ func (m *model) step() {
 		m.c.kill(m.down, []string{"clean", "kill", "power"}[m.rng.IntN(3)], m.rng.Uint64())
 	case n < 100 && m.down != 0:
 		m.up()
-		// The ISR is whole again before the next broker goes: what only a dead broker has is lost by right.
+		// The ISR is complete again before the next broker stops. Records that only a dead broker has may be lost.
 		pass(20 * time.Second)
 	}
 	if m.rng.IntN(3) == 0 {

@@ -249,7 +249,7 @@ func TestStrayReplicasAreNamedWithTheReason(t *testing.T) {
 	}
 }
 
-func TestTopicMetricsSumUpWhatIsOverTheLimit(t *testing.T) {
+func TestTopicMetricsAddUpTopicsOverTheLimit(t *testing.T) {
 	b := newTestBroker(t, brokerOptions{})
 	b.alive(1)
 	size := int64(len(testBatch("x")))

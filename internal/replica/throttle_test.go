@@ -42,7 +42,7 @@ func catchUpUnder(t *testing.T, replicas []string, side string) (took time.Durat
 		c.boot(2)
 		for copied := 0; copied < throttledCount && time.Since(began) < 2*time.Minute; copied = len(c.log(2, tpT)) {
 			pass(100 * time.Millisecond)
-			most := int(time.Since(began).Seconds()*throttledRate) + 3*throttledValue // the first answer, and one for what is just free
+			most := int(time.Since(began).Seconds()*throttledRate) + 3*throttledValue // the first answer, and one for the unused quota
 			if got := copied * throttledValue; replicas != nil && got > most {
 				t.Errorf("%d bytes copied after %v", got, time.Since(began))
 			}

@@ -31,7 +31,7 @@ func (k *checks) disk(n *Node) {
 		}
 	}
 	if n.hasLeftovers() {
-		k.w.failf("broker %d has not removed what deletions left", n.id)
+		k.w.failf("broker %d has not removed the leftovers of deletions", n.id)
 	}
 }
 

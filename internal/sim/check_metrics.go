@@ -33,7 +33,7 @@ func (w *World) CheckMetrics() {
 	want.ReplicasIneligibleToDeleteCount = got.ReplicasIneligibleToDeleteCount
 	want.TopicsIneligibleToDeleteCount = got.TopicsIneligibleToDeleteCount
 	if got.TopicsIneligibleToDeleteCount > want.TopicsToDeleteCount {
-		w.failf("%d topics are ineligible of %d that are to be deleted", got.TopicsIneligibleToDeleteCount, want.TopicsToDeleteCount)
+		w.failf("%d topics are ineligible of %d that are queued for deletion", got.TopicsIneligibleToDeleteCount, want.TopicsToDeleteCount)
 	}
 	if got != want {
 		w.failf("metrics of broker %d are %+v, a recount gives %+v", n.id, got, want)

@@ -113,7 +113,7 @@ func TestEveryCheckerCanFail(t *testing.T) {
 		{"brokers remove what deletions left", func(w *World) {
 			w.store.recordLeftover(controller.Leftover{Broker: 3, TopicRef: controller.TopicRef{Name: "old", ID: cluster.TopicID{8}}, Partitions: []int32{0}})
 			w.Final()
-		}, "broker 3 has not removed what deletions left"},
+		}, "broker 3 has not removed the leftovers of deletions"},
 		{"deletions end", func(w *World) { w.store.markers["ghost"] = controller.Marker{Topic: "ghost"}; w.Final() }, "still marked for deletion"},
 		{"reassignments end", func(w *World) {
 			w.store.topics["a"].partitions[0] = cluster.ReplicaAssignment{Replicas: brokers(1, 2), Removing: brokers(2)}

@@ -103,7 +103,7 @@ func TestDeletionsEndWhereverTwoControllersFail(t *testing.T) {
 	}
 }
 
-func TestDeletionsEndWhateverBecomesOfEachStoreOperation(t *testing.T) {
+func TestDeletionsEndAfterAnyStoreFault(t *testing.T) {
 	t.Parallel()
 	w := threeDeletions(t, Options{})
 	total := effectsToEnd(w)

@@ -59,7 +59,7 @@ func deletedAndCreatedAgain(t *testing.T, o Options) (found string, kinds map[st
 
 // A broker does not apply requests that it reads from a connection after the controller has replaced it. Kafka's
 // brokers apply them: a StopReplica names a topic only by its name.
-func TestWhatIsReadOfABrokenConnectionIsNotApplied(t *testing.T) {
+func TestRequestsOfABrokenConnectionAreNotApplied(t *testing.T) {
 	found, kinds := deletedAndCreatedAgain(t, Options{})
 	if found != "" {
 		t.Error(found)

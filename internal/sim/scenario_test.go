@@ -232,9 +232,9 @@ func TestScenariosEndWellWhereverTwoControllersFail(t *testing.T) {
 	}
 }
 
-// TestScenariosEndWellWhateverBecomesOfEachStoreOperation makes every store operation fail in every way, with and
+// TestScenariosEndWellAfterAnyStoreFault makes every store operation fail in every way, with and
 // without a crash right after it.
-func TestScenariosEndWellWhateverBecomesOfEachStoreOperation(t *testing.T) {
+func TestScenariosEndWellAfterAnyStoreFault(t *testing.T) {
 	t.Parallel()
 	var runs tally
 	defer runs.log(t)

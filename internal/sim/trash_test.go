@@ -121,7 +121,7 @@ func restoreWithCrashes(t *testing.T, o Options) {
 
 // A large topic has no state nodes at first. Every write of the controller that creates them can fail, every broker can
 // be away, and the topic can be deleted again before all of them exist.
-func TestLargeTopicsAreRestoredWhateverBecomesOfEachStoreOperation(t *testing.T) {
+func TestLargeTopicsAreRestoredAfterAnyStoreFault(t *testing.T) {
 	t.Parallel()
 	setup := func(seed int) (*World, map[string]cluster.TopicID) {
 		w := withRecords(Options{RestoreInPieces: true, StoreBatchMax: 1, Seed: uint64(seed)})
@@ -164,7 +164,7 @@ func TestLargeTopicsAreRestoredWhateverBecomesOfEachStoreOperation(t *testing.T)
 	}
 }
 
-func TestDeletedTopicsComeBackWhateverBecameOfEachStoreOperation(t *testing.T) {
+func TestDeletedTopicsCanBeRestoredAfterAnyStoreFault(t *testing.T) {
 	t.Parallel()
 	w := withRecords(Options{})
 	deleteAll(w)

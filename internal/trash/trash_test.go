@@ -119,7 +119,7 @@ func TestOfTopicsWithoutRecordsTheLastStay(t *testing.T) {
 	})
 }
 
-// While the store does not say whether the topics of deleted logs exist, their data stays.
+// The data of deleted logs stays until the store reports whether their topics exist.
 func TestNoDataIsRemovedWhileItsTopicCannotBeRead(t *testing.T) {
 	store := memstore.New().Client()
 	tr := New(Options{Broker: 1, Store: store, Topics: metadata.New(slog.New(slog.DiscardHandler)), Log: slog.New(slog.DiscardHandler)})

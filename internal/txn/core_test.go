@@ -125,7 +125,7 @@ func (s *script) open() {
 	s.want("AddPartitions", s.add(1, 0, 0), fine)
 }
 
-func TestWhatFollowsADecisionWaitsForItsMarkers(t *testing.T) {
+func TestRequestsAfterADecisionWaitForItsMarkers(t *testing.T) {
 	s := newScript(t)
 	s.open()
 	s.want("commit", s.end(1, 0, true), asProducer(1, 0))
@@ -335,7 +335,7 @@ func TestEndsAreAnsweredByTheirState(t *testing.T) {
 		want              ProducerResult
 	}{
 		{true, true, asProducer(1, 0)},
-		{true, false, refused(cluster.InvalidProducerIDMapping)}, // the client goes on with another epoch
+		{true, false, refused(cluster.InvalidProducerIDMapping)}, // the client continues with another epoch
 		{false, true, refused(cluster.InvalidTxnState)},
 		{false, false, asProducer(1, 0)},
 	} {

@@ -109,7 +109,7 @@ func (p *producer) die() {
 func (p *producer) act() {
 	if p.waits {
 		if p.w.now-p.sent > 3000 {
-			p.conn = 0 // gives the connection up
+			p.conn = 0 // closes the connection
 			if p.phase == writes && p.w.often(2, "producer", "aborts without the answer to a write") {
 				p.phase, p.txn.wants, p.failed, p.waits = ends, "abort", true, false
 				return
@@ -232,13 +232,13 @@ func (p *producer) add() {
 			p.fenced()
 		case !isRetriable(code):
 			p.w.fail("%v: AddPartitions is refused with %v", p, code)
-		case p.w.rnd.IntN(4) == 0: // gives this transaction up
+		case p.w.rnd.IntN(4) == 0: // abandons this transaction
 			p.phase, p.txn.wants = ends, "abort"
 		}
 	})
 }
 
-// startOver does what clients do after abortable errors: it requests the next epoch.
+// startOver requests the next epoch, as clients do after abortable errors.
 func (p *producer) startOver() {
 	p.phase, p.keeps = begins, true
 }

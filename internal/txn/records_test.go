@@ -46,7 +46,7 @@ func TestStateRecordsAreKafkas(t *testing.T) {
 	}
 }
 
-func TestStateRecordsKeepWhatTheirLayoutHasRoomFor(t *testing.T) {
+func TestStateRecordsKeepTheFieldsOfTheirVersion(t *testing.T) {
 	s := newStatus()
 	s.state, s.producerID, s.epoch, s.lastEpoch, s.previousID, s.nextID, s.version = PrepareAbort, 9, 32767, 32766, 7, 11, 2
 	s.timeoutMs, s.updatedMs, s.startMs = 5, 6, 7

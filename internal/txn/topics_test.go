@@ -16,8 +16,8 @@ func (s topicState) resolve(tp cluster.TopicPartition) Partition {
 	return Partition{tp, cluster.TopicID{byte(s/2 + 1)}}
 }
 
-// topicViews holds the state of topic a in the coordination store, and the states that brokers were told. A
-// controller that crashes, or cannot reach a broker, tells it late.
+// topicViews holds the state of topic a in the coordination store, and the states that brokers received. A
+// controller that crashes, or cannot reach a broker, sends them late.
 type topicViews struct{ inStore, atCoordinator, atLeaders topicState }
 
 // recreateTopic deletes topic a and creates it again.
@@ -40,7 +40,7 @@ func (w *world) recreateTopic(coordinatorLate, leadersLate bool) {
 	w.send(false, change)
 }
 
-// isGone reports whether the store says that the topic of a partition was deleted.
+// isGone reports whether the topic of a partition is deleted in the store.
 func (w *world) isGone(p Partition) bool {
 	stored := w.topics.inStore.resolve(p.TopicPartition)
 	return stored.TopicID.IsZero() || !p.TopicID.IsZero() && p != stored

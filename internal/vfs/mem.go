@@ -32,7 +32,7 @@ type memNode struct {
 	dir   bool
 	mtime time.Time
 
-	data    []byte    // of a file: what readers see
+	data    []byte    // of a file: the content that readers see
 	durable []byte    // of a file: content at its last sync
 	writes  []memEdit // of a file: edits since then, in order
 

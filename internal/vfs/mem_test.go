@@ -137,7 +137,7 @@ func TestNamesDoNotLeaveTheRoot(t *testing.T) {
 	must(t, o.Close())
 }
 
-func TestAPowerCutKeepsWhatWasSyncedAndNothingTorn(t *testing.T) {
+func TestAPowerCutKeepsSyncedDataAndNothingTorn(t *testing.T) {
 	m := NewMem()
 	f := create(t, m, "kept", "synced")
 	must(t, f.Sync())

@@ -14,7 +14,7 @@ type job struct {
 	at int64
 }
 
-// A queue does what a sorted list does, for random operations.
+// A queue behaves like a sorted list under random operations.
 func TestAQueueGivesItemsInTheOrderOfTheirDeadlines(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))

@@ -14,8 +14,8 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// The web address has no login. A client gets what User:ANONYMOUS may describe at its address.
-func TestTheWebAddressShowsOnlyWhatTheRulesAllow(t *testing.T) {
+// The web address has no login. A client has the permissions of User:ANONYMOUS at its address.
+func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	for _, label := range []string{"topic", "consumergroup", "user", "clientId", "client_id", "client_software_name"} {
 		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "test_" + label}, []string{label})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A foreign page can point its own name to the broker's address, and then use what needs no login.
+// A foreign page can point its own name to the broker's address, and then use the pages that need no login.
 func TestAConsoleWithoutALoginOnlyAnswersForNamesThatNoOtherSiteCanHave(t *testing.T) {
 	console := http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusOK) })
 	open, named := access{own: []string{"kafka-1.example.org"}}, access{hosts: []string{"console.example.org"}}

@@ -123,7 +123,7 @@ func countPartitions(image *metadata.Image, sees func(topic string) bool) *ops.P
 	return n
 }
 
-// Status returns what this broker reports about its log dirs.
+// Status returns the state of this broker's log dirs.
 func Status(logs *commitlog.Manager) ops.BrokerStatus {
 	s := ops.UnknownStatus()
 	for _, dir := range logs.Dirs() {

@@ -131,7 +131,7 @@ func TestIllegalSoftwareNamesAreInvalidRequests(t *testing.T) {
 	})
 }
 
-func TestServePanicsOnWhatCannotBeServed(t *testing.T) {
+func TestServePanicsOnAnInvalidAPITable(t *testing.T) {
 	for name, serve := range map[string]func(*APITable){
 		"an unknown key":          func(t *APITable) { t.Serve(500, 0, 0, AllListeners) },
 		"a key twice":             func(t *APITable) { t.Serve(18, 0, 3, AllListeners) },

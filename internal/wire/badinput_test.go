@@ -213,7 +213,7 @@ func decodeCost(key, version int16, body []byte) uint64 {
 
 // Decoded structures are larger than their bytes, by a factor that depends on the message. No claimed length may
 // increase it.
-func TestDecodingTakesMemoryInProportionToWhatArrived(t *testing.T) {
+func TestDecodingTakesMemoryInProportionToTheReceivedBytes(t *testing.T) {
 	const size = 16 << 10
 	rng := rand.New(rand.NewPCG(5, 6))
 	worst, worstName := uint64(0), ""

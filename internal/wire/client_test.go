@@ -311,7 +311,7 @@ func TestVersionsAreNegotiated(t *testing.T) {
 	})
 }
 
-func TestNegotiationFallsBackToWhatAPeerKnows(t *testing.T) {
+func TestNegotiationFallsBackToThePeersVersion(t *testing.T) {
 	for name, tells := range map[string]int16{"a peer that tells its range": 2, "a peer from before KIP-511": -1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

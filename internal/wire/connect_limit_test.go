@@ -55,7 +55,7 @@ func TestTheLimitOfConnectionsGrowsOnceByAttemptsAtTheSameTime(t *testing.T) {
 		all.Wait()
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _ = dial(short, "one:9092") // the caller's end says nothing
+		_, _ = dial(short, "one:9092") // a cancelled call is no failure of the address
 		began := time.Now()
 		_, _ = dial(t.Context(), "one:9092")
 		if took := time.Since(began); took != 20*time.Second {

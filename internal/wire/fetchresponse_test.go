@@ -80,7 +80,7 @@ func randomFetchResponse(rng *rand.Rand, version int16, recordsMax int) *kmsg.Fe
 	return resp
 }
 
-func TestFetchAnswersAreWhatKmsgEncodes(t *testing.T) {
+func TestFetchAnswersEqualTheEncodingOfKmsg(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		var next *FetchResponse
@@ -90,7 +90,7 @@ func TestFetchAnswersAreWhatKmsgEncodes(t *testing.T) {
 			for round := range 60 {
 				recordsMax := 300
 				if round == 0 {
-					recordsMax = 2 << 20 // beyond what is written in one go
+					recordsMax = 2 << 20 // more than one write
 				}
 				theirs := randomFetchResponse(rng, version, recordsMax)
 				if round == 1 { // everything null or empty
@@ -249,7 +249,7 @@ func TestWritingRecordsTakesNoMemoryPerAnswer(t *testing.T) {
 			ask()
 		}
 		runtime.ReadMemStats(&after)
-		// The network in memory copies what passes through it once.
+		// The network in memory copies each byte once.
 		if used := after.TotalAlloc - before.TotalAlloc; used > 3*answers*size {
 			t.Errorf("%d answers of %d bytes took %d bytes of memory", answers, size, used)
 		}

@@ -84,7 +84,7 @@ func TestTopicsWithoutPartitionsTakeNoMemory(t *testing.T) {
 	body = append(body, 0)
 	req := kmsg.NewPtrProduceRequest()
 	req.Version = 9
-	allocs := testing.AllocsPerRun(5, func() { // of several: one run would count what an ending goroutine allocates
+	allocs := testing.AllocsPerRun(5, func() { // a single run would count the allocations of an ending goroutine
 		if err := decodeProduce(req, body); err != nil {
 			t.Fatal(err)
 		}

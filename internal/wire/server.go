@@ -274,7 +274,7 @@ func (s *Server) admit(ctx, connCtx context.Context, l *Listener, nc net.Conn) {
 	if s.place(ctx, connCtx, l, nc, host, false) {
 		return
 	}
-	// The listener must go on, because the next connection may be from an address that can replace another.
+	// The listener must keep accepting, because the next connection may be from an address that can replace another.
 	if s.unplaced.Add(1) > int64(max(1, s.limits.Load().MaxConnections/unplacedShare)) {
 		s.unplaced.Add(-1)
 		s.refuse(l, nc, host, "max.connections is reached, and many connections wait already")

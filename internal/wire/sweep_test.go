@@ -66,7 +66,7 @@ func TestARequestThatComesByteByByteEndsTheConnection(t *testing.T) {
 	})
 }
 
-func TestAClientThatTakesNoAnswersGivesItsMemoryToThoseWhoWait(t *testing.T) {
+func TestAClientThatReadsNoAnswersLosesItsMemoryToWaitingClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := budget.New(30 << 20)
 		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Memory = memory })
@@ -121,7 +121,7 @@ func TestAFullBrokerTakesAPlaceFromTheAddressThatHasTheMost(t *testing.T) {
 	})
 }
 
-// The listener must go on accepting while a connection waits, or it never sees the connections of other addresses.
+// The listener must keep accepting while a connection waits, or it never sees the connections of other addresses.
 func TestConnectionsThatWaitDoNotKeepOtherAddressesOut(t *testing.T) {
 	for _, isBusy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

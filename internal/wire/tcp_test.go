@@ -50,7 +50,7 @@ func serveTCP(t *testing.T, table *APITable, handler HandlerFunc, limits ...Limi
 }
 
 // A request that was given up must not arrive after its repetition on another connection. So the connection is reset,
-// and the kernel drops what the peer has not received.
+// and the kernel drops the bytes that the peer has not received.
 func TestAConnectionWithAnUnansweredRequestIsReset(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -86,7 +86,7 @@ func TestAConnectionWithAnUnansweredRequestIsReset(t *testing.T) {
 
 func TestFranzGoTalksToTheServer(t *testing.T) {
 	records := bytes.Repeat([]byte("0123456789abcdef"), 200_000) // 3.2 MB, several writes
-	var mu sync.Mutex                                            // guards what follows: the client opens several connections
+	var mu sync.Mutex                                            // guards the variables below; the client opens several connections
 	var produced []byte
 	var software [2]string
 	table := NewAPITable()

@@ -62,9 +62,9 @@ zookeeper.ssl.truststore.type=JKS
 	}},
 }
 
-// TestNodesBelongToWhoMadeThemAsKafkas runs a broker of each kind with zookeeper.set.acl. Both log in at ZooKeeper with
-// the same server.properties. Their nodes have the same ACLs, and each can use the nodes of the other.
-func TestNodesBelongToWhoMadeThemAsKafkas(t *testing.T) {
+// TestNodesBelongToTheirCreatorAsWithKafka runs a broker of each kind with zookeeper.set.acl. Both log in at ZooKeeper
+// with the same server.properties. Their nodes have the same ACLs, and each can use the nodes of the other.
+func TestNodesBelongToTheirCreatorAsWithKafka(t *testing.T) {
 	for _, way := range securedWays {
 		t.Run(way.name, func(t *testing.T) {
 			dir := t.TempDir()

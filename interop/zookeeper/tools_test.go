@@ -259,9 +259,9 @@ var newerVersions = [][2]string{
 	{"TxnOffsetCommit(28): 0 to 4", "TxnOffsetCommit(28): 0 to 5"}, {"WriteTxnMarkers(27): 0 to 1", "WriteTxnMarkers(27): 0 to 2"},
 }
 
-// TestKafkasToolsSayTheSameOfKlammOnZooKeeper compares the output of Kafka 3.9.1's tools for three klamm brokers with
-// their output for three Kafka brokers. INTEROP_RECORD=tools records the latter again.
-func TestKafkasToolsSayTheSameOfKlammOnZooKeeper(t *testing.T) {
+// TestKafkasToolsPrintTheSameForKlammOnZooKeeper compares the output of Kafka 3.9.1's tools for three klamm brokers
+// with their output for three Kafka brokers. INTEROP_RECORD=tools records the latter again.
+func TestKafkasToolsPrintTheSameForKlammOnZooKeeper(t *testing.T) {
 	record := os.Getenv("INTEROP_RECORD") == "tools"
 	kinds := []kind{klamm, klamm, klamm}
 	if record {

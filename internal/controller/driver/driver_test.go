@@ -246,7 +246,7 @@ func TestAnExpiredSessionIsReplacedAndTheBrokerStandsAgain(t *testing.T) {
 	})
 }
 
-func TestRequestsAreAnsweredOnceByWhoeverLeads(t *testing.T) {
+func TestRequestsAreAnsweredOnceByTheActiveController(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one, two := c.startTwo()
 		c.createTopic("t", on12)

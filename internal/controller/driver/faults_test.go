@@ -485,7 +485,7 @@ func TestAListThatMayNotBeReadIsReadLater(t *testing.T) {
 	})
 }
 
-func TestAControllerThatMayNotReadWhatItNeedsLeavesItToAnother(t *testing.T) {
+func TestAControllerWithoutReadPermissionResigns(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.addBroker(1, brokerOptions{})
 		one.client.SetHook(func(call memstore.Call) memstore.Fault {

@@ -33,7 +33,7 @@ type testCluster struct {
 	t      *testing.T
 	engine *memstore.Engine
 	net    *wiretest.Net
-	admin  *memstore.Client // what tools and other request handlers use
+	admin  *memstore.Client // for tools and other request handlers
 }
 
 func newCluster(t *testing.T) *testCluster {
@@ -54,7 +54,7 @@ type testBroker struct {
 	client  *memstore.Client
 	session *atomic.Pointer[sessionBox]
 	fake    *fakeBroker
-	cache   *metadata.Cache // what the broker learned from UpdateMetadata
+	cache   *metadata.Cache // filled by UpdateMetadata
 	klamm   bool
 	refuse  atomic.Int32 // how many registrations fail
 	epoch   atomic.Int64 // broker epoch of the newest registration
@@ -71,7 +71,7 @@ type brokerOptions struct {
 	session func(coord.Session) coord.Session
 	config  func(*Options)
 	noFace  bool // nobody listens on the broker's address
-	klamm   bool // its registration says that it is klamm's
+	klamm   bool // it is registered as a klamm broker
 }
 
 // addBroker registers a broker; run starts its driver.
@@ -247,7 +247,7 @@ func (c *testCluster) startTwo() (one, two *testBroker) {
 	return one, two
 }
 
-// createTopic writes what CreateTopics writes.
+// createTopic writes the same nodes as CreateTopics.
 func (c *testCluster) createTopic(name string, replicas ...[]cluster.BrokerID) {
 	c.t.Helper()
 	topic := coord.Topic{ID: cluster.NewTopicID(), Partitions: map[int32]cluster.ReplicaAssignment{}}
@@ -262,7 +262,7 @@ func (c *testCluster) createTopic(name string, replicas ...[]cluster.BrokerID) {
 	}
 }
 
-// deleteTopic writes what DeleteTopics writes.
+// deleteTopic writes the same nodes as DeleteTopics.
 func (c *testCluster) deleteTopic(name string) {
 	c.t.Helper()
 	if _, err := c.admin.Multi(c.t.Context(), coord.Create(coord.DeleteTopicPath(name), nil)); err != nil {

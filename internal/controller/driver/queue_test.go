@@ -72,7 +72,7 @@ func TestAFullQueueRefusesRequestsAndDelaysOtherEvents(t *testing.T) {
 	})
 }
 
-func TestClearAndPutDropsWhatWaitsAndFreesItsPlaces(t *testing.T) {
+func TestClearAndPutDropsWaitingEventsAndFreesTheirPlaces(t *testing.T) {
 	q := newEventQueue(2)
 	q.put(t.Context(), controller.TopicChange{})
 	q.offer(controller.Asked{Token: 7})

@@ -35,7 +35,7 @@ func through[T kmsg.Request](t *testing.T, req kmsg.Request, into T) T {
 	return into
 }
 
-func TestLeaderAndIsrCarriesWhatEachVersionHas(t *testing.T) {
+func TestLeaderAndIsrHasTheFieldsOfEachVersion(t *testing.T) {
 	effect := controller.SendLeaderAndISR{
 		Target: testTarget,
 		Topics: []controller.LeaderAndISRTopic{
@@ -121,7 +121,7 @@ func TestLeaderAndIsrRepliesNameTopicsInEveryVersion(t *testing.T) {
 	}
 }
 
-func TestUpdateMetadataCarriesWhatEachVersionHas(t *testing.T) {
+func TestUpdateMetadataHasTheFieldsOfEachVersion(t *testing.T) {
 	update := &controller.MetadataUpdate{
 		LiveBrokers: []cluster.Broker{{ID: 3, Rack: "r", Endpoints: []cluster.Endpoint{
 			{Listener: "IN", SecurityProtocol: "SSL", Host: "in", Port: 1}, {Listener: "OUT", SecurityProtocol: "PLAINTEXT", Host: "out", Port: 2}}}},

@@ -15,7 +15,7 @@ import (
 	"klamm/internal/wire/wiretest"
 )
 
-// senderUnderTest is a sender to broker 2 with what it delivered.
+// senderUnderTest is a sender to broker 2, with its deliveries.
 type senderUnderTest struct {
 	*sender
 	events []controller.Event
@@ -158,7 +158,7 @@ func TestTheSameRequestIsSentUntilItIsAnswered(t *testing.T) {
 		if got := epochs(b.take()); len(got) != 5 || got[3] != 1 || got[4] != 2 {
 			t.Errorf("requests %v, want 1 four times, then 2", got)
 		}
-		if len(s.events) != 3 { // the first says that the broker is unreachable
+		if len(s.events) != 3 { // the first reports that the broker is unreachable
 			t.Errorf("%d events after %v", len(s.events), time.Since(start))
 		}
 	})

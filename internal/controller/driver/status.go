@@ -173,8 +173,8 @@ func (s *status) clearCore() {
 // meanwhile.
 const heldUpAfter = 10 * time.Second
 
-// Problems describes what blocks the active controller: topics whose nodes the store refuses to change, an event that
-// does not end, and brokers that do not answer. It does not wait. On other brokers it returns none.
+// Problems describes the obstacles of the active controller: topics whose nodes the store refuses to change, an event
+// that does not end, and brokers that do not answer. It does not wait. On other brokers it returns none.
 func (d *Driver) Problems() []controller.Problem {
 	if !d.IsActive() {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"klamm/internal/coord"
 )
 
-// This file writes to both stores of a comparison what brokers, users and tools write.
+// This file applies the writes of brokers, users and tools to both stores of a comparison.
 
 // disturb makes one random change.
 func (x *twins) disturb() {

@@ -132,7 +132,7 @@ func (x *twins) idInTree(id int64) int64 {
 	return x.ids[id-1]
 }
 
-// numbered replaces the tree's change ids in a result by the simulator's, and drops what only the tree has.
+// numbered replaces the tree's change ids in a result by the simulator's, and drops fields that only the tree has.
 func (x *twins) numbered(op controller.StoreOp, v controller.StoreValue) controller.StoreValue {
 	number := func(id int64) int64 {
 		return int64(sort.Search(len(x.ids), func(i int) bool { return x.ids[i] > id }))
@@ -314,7 +314,7 @@ func (x *twins) randomRefs(read controller.StoreOp) []controller.NodeRef {
 	return out
 }
 
-// randomRecord records what absent brokers must remove, or deleted topics.
+// randomRecord records the leftovers of absent brokers, or deleted topics.
 func (x *twins) randomRecord() controller.StoreOp {
 	var leftovers []controller.Leftover
 	var deleted []controller.DeletedTopic

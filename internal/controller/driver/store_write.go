@@ -226,7 +226,7 @@ func (o *storeOp) settingsToDelete(ctx context.Context, topics, paths []string) 
 	// its settings changes, and the deletion fails.
 	again, err := o.readNodes(ctx, pathsOf(topics, coord.TopicPath))
 	if err != nil {
-		return nil, fmt.Errorf("read topics whose settings are to be deleted: %w", err)
+		return nil, fmt.Errorf("read topics before deleting their settings: %w", err)
 	}
 	ops := make([]coord.Op, len(topics))
 	for i := range topics {

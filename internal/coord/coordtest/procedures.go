@@ -21,7 +21,7 @@ var procedureTests = map[string]func(*testing.T, *fixture){
 	"a live broker with the same id or address is named":       registrationConflicts,
 	"a registration of a dead session is waited for":           registrationWaits,
 	"the registration of the own previous session is replaced": registrationReplaces,
-	"a leader writes partition states and tells of them":       leaderWritesStates,
+	"a leader writes partition states and announces them":      leaderWritesStates,
 }
 
 func ensurePaths(t *testing.T, f *fixture) {

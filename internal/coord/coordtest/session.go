@@ -17,7 +17,7 @@ var sessionTests = map[string]func(*testing.T, *fixture){
 	"sessions are independent":                                sessionsAreIndependent,
 	"another process ends a session by its key":               endedByKey,
 	"an ephemeral node in a batch":                            ephemeralInBatch,
-	"a watch tells of the nodes that went with their owner":   watchSeesExpiry,
+	"a watch reports the nodes that ended with their session": watchSeesExpiry,
 	"closing a session twice is fine and Done stays closed":   closeTwice,
 	"a failed transaction with an owner leaves nothing":       failedTransactionWithOwner,
 	"an ephemeral create conflicts with a node that is there": ephemeralConflict,

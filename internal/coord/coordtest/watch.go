@@ -19,7 +19,7 @@ var watchTests = map[string]func(*testing.T, *fixture){
 	"a closed watcher ends Next":                        watchClosed,
 	"no change after Add is missed":                     watchMissesNothing,
 	"every client sees the change":                      watchAcrossClients,
-	"what fired can be read at once":                    watchThenRead,
+	"a change is readable at its event":                 watchThenRead,
 }
 
 func (f *fixture) wantEvents(w coord.Watcher, want ...coord.WatchEvent) {

@@ -166,7 +166,7 @@ func TestAMemberMayMoveToAnotherAddress(t *testing.T) {
 	g.start(1)
 	g.stop(0)
 	g.stop(2)
-	g.start(0, 2) // they find it at the address they were told
+	g.start(0, 2) // they find it at the announced address
 	members, err := g.membership().List(t.Context())
 	if err != nil || members[1].Addr != g.peers[1].Addr || members[1].Err != nil {
 		t.Errorf("members %+v, %v", members, err)

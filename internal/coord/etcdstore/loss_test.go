@@ -202,7 +202,7 @@ func TestOtherBrokersSessionsOutliveARestart(t *testing.T) {
 	}
 }
 
-func TestAWaitForTheMajorityNamesWhoIsMissing(t *testing.T) {
+func TestAWaitForTheMajorityNamesTheMissingMembers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
 	log := &lines{found: make(chan string, 1), want: "waiting for a majority"}

@@ -135,7 +135,7 @@ func TestASessionEndsOnTimeWheneverContactIsLost(t *testing.T) {
 
 // If a process was paused for longer than its session, the session has ended, although the engine would still renew it.
 func TestASessionEndsIfItsProcessWasPausedForTooLong(t *testing.T) {
-	for range 10 { // more than one thing is due when it goes on
+	for range 10 { // several events are due when it continues
 		synctest.Test(t, func(t *testing.T) {
 			b := &faultyBackend{}
 			s, _ := newFaulty(t, b, time.Second)

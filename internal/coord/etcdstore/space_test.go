@@ -132,7 +132,7 @@ func TestTheAlarmOfAMemberThatIsGoneIsShownAndLifted(t *testing.T) {
 }
 
 // A member whose disk is full steps aside if the others have space. Nothing blocks the cluster's state, and the
-// sessions, changes and watches of its broker go on. Only one member does so.
+// sessions, changes and watches of its broker continue. Only one member does so.
 func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)

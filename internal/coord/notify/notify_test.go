@@ -18,7 +18,7 @@ import (
 	"klamm/internal/coord/memstore"
 )
 
-// harness runs a consumer in a synctest bubble and records what it handles.
+// harness runs a consumer in a synctest bubble and records the handled notifications.
 type harness struct {
 	*testing.T
 	engine *memstore.Engine
@@ -26,7 +26,7 @@ type harness struct {
 	reader *memstore.Client
 	log    strings.Builder
 
-	fail error // guarded by mu: what every handling ends with
+	fail error // guarded by mu; the result of every handler call
 
 	mu struct {
 		sync.Mutex

@@ -71,7 +71,7 @@ func TestReadsAndUnsentWritesSurviveALostConnection(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsTooLongForAConnectionWasNotApplied(t *testing.T) {
+func TestARequestThatWaitsTooLongForAConnectionIsNotApplied(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		s := f.open(t, Options{ConnectionTimeout: 5 * time.Second})
 		defer s.Close()
@@ -168,7 +168,7 @@ func TestASessionThatTheServerEndedIsNotReplacedInSilence(t *testing.T) {
 	})
 }
 
-func TestTheWindowBoundsWhatIsUnderWay(t *testing.T) {
+func TestTheWindowLimitsRequestsInFlight(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		s := f.open(t, Options{MaxInFlight: 16, SessionTimeout: time.Hour})
 		defer s.Close()

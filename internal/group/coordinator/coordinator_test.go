@@ -138,7 +138,7 @@ func TestACommitThatIsNotReplicatedIsNotAcknowledged(t *testing.T) {
 	})
 }
 
-func TestACoordinatorThatMayLeadNoMoreSendsMembersAway(t *testing.T) {
+func TestACoordinatorInDoubtRedirectsMembers(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead([]int32{1})
 		j := b.member("m")
@@ -473,7 +473,7 @@ func TestAFailedDiskGivesTheGroupsUp(t *testing.T) {
 }
 
 // Clients choose the duration of their timers. Timers of removed members and groups must not accumulate until then.
-func TestTimersOfWhatIsGoneDoNotPileUp(t *testing.T) {
+func TestObsoleteTimersDoNotAccumulate(t *testing.T) {
 	const cycles = 5 * shard.TimersKept
 	inBubble(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.retention.check.interval.ms": "60000"}, func(b *testBroker) {
 		b.lead([]int32{1})

@@ -161,7 +161,7 @@ func TestADecisionAllocatesNothing(t *testing.T) {
 	}
 }
 
-// The index must give what a walk over all rules gives, through any sequence of changes.
+// The index must return the same as a walk over all rules, after any sequence of changes.
 func TestTheIndexDecidesAsAWalkOverAllRulesDoes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := rapid.SampledFrom([]string{"a", "ab", "abc", "b", "*"})

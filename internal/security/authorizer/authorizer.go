@@ -25,7 +25,7 @@ type Options struct {
 	AllowEveryoneIfNoACL bool     // allow.everyone.if.no.acl.found: everybody may use a resource that no pattern matches
 }
 
-// Authorizer decides what clients may do. It is safe for concurrent use.
+// Authorizer decides the permissions of clients. It is safe for concurrent use.
 type Authorizer struct {
 	store      coord.Store
 	log        *slog.Logger

@@ -144,7 +144,7 @@ func TestConcurrentChangesOfOneResourceAllCount(t *testing.T) {
 	})
 }
 
-func TestANodeThatCannotBeReadLeavesWhatWasKnown(t *testing.T) {
+func TestAnUnreadableNodeKeepsTheKnownState(t *testing.T) {
 	inBubble(t, func(ctx context.Context, s coord.Store, one, _ *Authorizer) {
 		created(t, one.Create(ctx, []acl.Binding{rule(acl.Topic, "t", acl.Literal, alice, acl.Read)}))
 		for _, bad := range []string{`{"acls":[{"operation":"Fly"}],"version":1}`, `{`, `{"version":2,"acls":[]}`} {
@@ -160,7 +160,7 @@ func TestANodeThatCannotBeReadLeavesWhatWasKnown(t *testing.T) {
 	})
 }
 
-func TestANodeThatMayNotBeReadLeavesWhatWasKnown(t *testing.T) {
+func TestAForbiddenNodeKeepsTheKnownState(t *testing.T) {
 	var log strings.Builder
 	s := memstore.New().Client()
 	a := New(Options{Store: s, Log: slog.New(slog.NewTextHandler(&log, nil))})

@@ -83,7 +83,7 @@ func basic() *config.TLS {
 	return &config.TLS{Protocols: []string{"TLSv1.2", "TLSv1.3"}, ClientAuth: "required", VerifyHost: true}
 }
 
-// stores gives the same key and authority in every form that brokers of Kafka have.
+// stores returns the same key and authority in every format of Kafka's brokers.
 func (a *authority) stores(key *ecdsa.PrivateKey, cert *x509.Certificate) map[string]*config.TLS {
 	const password = "changeit"
 	chain, ca := pemOf("CERTIFICATE", cert.Raw), pemOf("CERTIFICATE", a.cert.Raw)
@@ -109,7 +109,7 @@ func (a *authority) stores(key *ecdsa.PrivateKey, cert *x509.Certificate) map[st
 	if err1 != nil || err2 != nil {
 		a.t.Fatal(err1, err2)
 	}
-	// keytool writes PKCS12 into what is configured as JKS.
+	// keytool writes PKCS12 into a file that is configured as JKS.
 	p12.KeyStore = config.Store{Type: "JKS", Location: a.write("key.jks", keys), Password: password}
 	p12.TrustStore = config.Store{Type: "JKS", Location: a.write("trust.jks", trust), Password: password}
 	forms["PKCS12"] = p12
@@ -130,7 +130,7 @@ func (a *authority) stores(key *ecdsa.PrivateKey, cert *x509.Certificate) map[st
 	return forms
 }
 
-// shake makes a connection between two sources and gives what the server saw, and both errors.
+// shake connects two sources. It returns the server's view of the connection, and both errors.
 func shake(t *testing.T, server, client *Source, host string) (tls.ConnectionState, error, error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

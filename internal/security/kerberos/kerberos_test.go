@@ -52,7 +52,7 @@ func acceptor(t testing.TB, rules ...string) *Acceptor {
 	return a
 }
 
-// client is a client with a ticket. Its fields are changed by tests for what must be refused.
+// client is a client with a ticket. Tests change its fields to get a refusal.
 type client struct {
 	name, service, password string
 	life                    time.Duration

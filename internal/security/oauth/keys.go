@@ -35,7 +35,7 @@ type keySet struct {
 		sync.Mutex
 		keys     []jose.JSONWebKey
 		read     time.Time     // of the last attempt
-		fetching chan struct{} // closed when the attempt that goes on has ended; nil for none
+		fetching chan struct{} // closed when the running attempt has ended; nil for none
 	}
 }
 

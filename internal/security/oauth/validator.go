@@ -90,7 +90,7 @@ func (v *Validator) verify(ctx context.Context, token *jwt.JSONWebToken, dest ..
 	return err
 }
 
-// check compares the claims with what the listener expects (Kafka: BrokerJwtValidator).
+// check compares the claims with the listener's settings (Kafka: BrokerJwtValidator).
 func (v *Validator) check(c *jwt.Claims, all map[string]any, now time.Time) (Token, error) {
 	if c.Expiry == nil || c.IssuedAt == nil {
 		return Token{}, errors.New("the token needs the claims exp and iat")

@@ -23,7 +23,7 @@ func TestProofsAreThoseOfTheRFC(t *testing.T) {
 	}
 }
 
-// talk runs a whole exchange and gives what each side thinks of it.
+// talk runs a whole exchange and returns the result of each side.
 func talk(s *Server, c *Client) (serverErr, clientErr error) {
 	var answer []byte
 	for {

@@ -14,7 +14,7 @@ import (
 var ErrRefused = errors.New("invalid credentials")
 
 // Lookup returns the credential of a user, or of a delegation token if token is true (KIP-48). If there is none it
-// returns false and the credential of another user as a sample. Then the exchange goes on until its last step, with a
+// returns false and the credential of another user as a sample. Then the exchange continues until its last step, with a
 // salt and a number of iterations like those of the sample, because a client sees them.
 type Lookup func(user string, token bool) (Credential, bool)
 

@@ -21,7 +21,7 @@ import (
 type world struct {
 	t        *testing.T
 	v        *Verifier
-	requests chan *wire.Request // what the coordinator has got
+	requests chan *wire.Request // received by the coordinator
 	dials    int
 	listen   func() (stop func())
 }

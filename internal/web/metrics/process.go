@@ -12,7 +12,7 @@ const (
 	stateRunning  = 3
 )
 
-// Process covers the broker's state, and what its process reads from and writes to disks.
+// Process covers the broker's state, and the disk IO of its process.
 func Process(serves func() bool) Source {
 	return func(e emitter) {
 		state := stateStarting
