@@ -48,9 +48,22 @@ func restoreTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := in.client.RestoreTopic(in, ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Settings: settings}, in.dryRun)
+	restore := ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Settings: settings}
+	less, err := in.client.KeepsLess(in, restore)
 	if err != nil {
 		return nil, withSettingHint(err, settings)
+	}
+	if less {
+		in.note("With these settings, the brokers may delete records that the topic kept before. Changing the settings back does not restore them.")
+	}
+	if less && !in.dryRun {
+		if err := in.confirm("Restore it with them?"); err != nil {
+			return nil, err
+		}
+	}
+	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
+	if err != nil {
+		return nil, err
 	}
 	r := said(t, "Restored %s with %s. See it: klamm topic show %s", t.Name, ops.Plural(t.Partitions, "partition"), t.Name)
 	keep := "To keep them, run this now: klamm topic set " + t.Name + " retention.ms=forever"

@@ -137,7 +137,7 @@ const expiryNoticed = time.Minute
 // the records of one retention at most, so the time in the trash limits the loss.
 func (d *DeletedTopic) expiry(retention time.Duration, now time.Time) string {
 	switch away := now.Sub(d.DeletedAt); {
-	case retention < 0 || d.Bytes == 0:
+	case retention < 0 || d.Bytes == 0 && len(d.On) > 0: // without reports the size is not known
 		return ""
 	case away >= retention:
 		return fmt.Sprintf("All its records are older than its retention.ms of %s. The brokers remove them at their next check.", Duration(retention))
@@ -191,6 +191,26 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		e.Next = fmt.Sprintf("Restore the deleted one under another name: klamm trash restore %s --as %s-restored. Or swap the two: --swap", r.Topic, name)
 	}
 	return t, err
+}
+
+// KeepsLess reports whether the settings of a restoration may make the topic remove records that its own would keep.
+func (c *Client) KeepsLess(ctx context.Context, r Restore) (bool, error) {
+	if len(r.Settings) == 0 {
+		return false, nil
+	}
+	with, err := c.RestoreTopic(ctx, r, true)
+	if err != nil {
+		return false, err
+	}
+	if size, set := r.Settings["retention.bytes"]; set && size != "-1" || r.Settings["cleanup.policy"] != "" {
+		return true, nil
+	}
+	r.Settings = nil
+	without, err := c.RestoreTopic(ctx, r, true)
+	if err != nil {
+		return false, err
+	}
+	return with.retention >= 0 && (without.retention < 0 || with.retention < without.retention), nil
 }
 
 // isBeingDeleted reports whether the controller is known to have not yet ended the deletion of a topic in the trash.

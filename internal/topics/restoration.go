@@ -22,7 +22,7 @@ import (
 // as after a failover. The brokers find the directories that they kept. If the topic is too large for that, the write
 // has all states in one node, and the controller creates the state nodes from it.
 //
-// With trash.restore.swap=true, a request that only validates is checked as if the topic that has the name were deleted.
+// With trash.restore.swap=true, a request that only validates is checked as if the name were free.
 const (
 	restoreKey    = "trash.restore"
 	restoreLatest = "latest"
