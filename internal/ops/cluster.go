@@ -47,17 +47,21 @@ const seedTimeout = 3 * time.Second
 
 // askSeeds reads metadata from the brokers that the user named, one after the other. The client itself would ask any
 // known broker, and wait for one that is frozen. Its cache is not used either, because the controller may have changed.
+// It begins with the broker that answered last, so that a dead one costs its timeout only once.
 func (c *Client) askSeeds(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	var last error
 	seeds := c.conn.SeedBrokers()
-	for i, seed := range seeds {
+	first := int(c.lastSeed.Load())
+	for i := range seeds {
+		at := (first + i) % len(seeds)
 		one, cancel := ctx, context.CancelFunc(func() {})
 		if i+1 < len(seeds) {
 			one, cancel = context.WithTimeout(ctx, seedTimeout)
 		}
-		resp, err := seed.RetriableRequest(one, req)
+		resp, err := seeds[at].RetriableRequest(one, req)
 		cancel()
 		if err == nil {
+			c.lastSeed.Store(int32(at))
 			return resp.(*kmsg.MetadataResponse), nil
 		}
 		last = err

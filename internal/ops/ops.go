@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,6 +30,7 @@ type Client struct {
 	brokerTimeout time.Duration
 	first         *firstAnswer
 	unanswered    *unanswered
+	lastSeed      atomic.Int32 // index of the named broker that answered last
 
 	reuse     time.Duration // how long the following answers are used again
 	cluster   recent[*Cluster]

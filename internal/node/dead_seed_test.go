@@ -1,0 +1,33 @@
+package node
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"klamm/internal/ops"
+)
+
+func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), nil))
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	c, err := ops.Open(t.Context(), []string{silent.Addr().String(), r.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Cluster(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2900*time.Millisecond) // less than the wait for one broker
+	defer cancel()
+	if _, err := c.Cluster(ctx); err != nil {
+		t.Error(err)
+	}
+}
