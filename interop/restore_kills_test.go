@@ -28,8 +28,6 @@ type incarnation struct {
 	setting string // of retention.bytes
 	group   string
 	offsets map[int32]int64
-	// offsetsAtRisk is set if the group's coordinator was killed at the deletion. See docs/topic-deletion.md.
-	offsetsAtRisk bool
 }
 
 // trashRun deletes, restores and purges topics, and kills a broker at each of these steps.
@@ -74,8 +72,8 @@ func (x *trashRun) round(name, how string) {
 	x.t.Logf("%s: %s", name, how)
 	first := x.fill(name)
 	rules := x.restrict(name)
-	leader, coordinator := x.leader(name, 0), x.coordinator(first.group)
-	first.offsetsAtRisk = x.step("delete", leader, x.deletion(name)) == coordinator
+	leader := x.leader(name, 0)
+	x.step("delete", []int{leader, x.coordinator(first.group)}[x.r.IntN(2)], x.deletion(name))
 	var second *incarnation // takes the name meanwhile
 	if how != "own name" {
 		x.heal()
@@ -119,13 +117,13 @@ func (x *trashRun) until(what string, attempt func(context.Context) error) {
 }
 
 // step kills a broker before, during or right after an action, unless one is down already. The broker starts again at
-// once, or stays down until heal. step returns its index.
-func (x *trashRun) step(what string, leader int, attempt func(context.Context) error) int {
+// once, or stays down until heal.
+func (x *trashRun) step(what string, leader int, attempt func(context.Context) error) {
 	x.t.Helper()
 	role, moment, delay, stays := x.r.IntN(3), x.r.IntN(4), between(x.r, 0, 30*time.Millisecond), x.r.IntN(2) == 0
 	if x.down >= 0 {
 		x.until(what, attempt)
-		return x.down
+		return
 	}
 	controller := -1
 	x.until("there is a controller", func(ctx context.Context) error {
@@ -136,7 +134,7 @@ func (x *trashRun) step(what string, leader int, attempt func(context.Context) e
 		return err
 	})
 	victim := []int{controller, leader, x.others(controller, leader)[0]}[role]
-	x.t.Logf("  %s: kill broker %d (%s) %s; stays down: %t", what, victim+1, []string{"controller", "leader", "other"}[role],
+	x.t.Logf("  %s: kill broker %d (%s) %s; stays down: %t", what, victim+1, []string{"controller", "leader or coordinator", "other"}[role],
 		[]string{"before", "after", fmt.Sprint("at ", delay), fmt.Sprint("at ", delay)}[moment], stays)
 	done := make(chan error, 1)
 	kill := func() {
@@ -164,7 +162,6 @@ func (x *trashRun) step(what string, leader int, attempt func(context.Context) e
 	if stays {
 		x.down = victim
 	}
-	return victim
 }
 
 // heal starts the broker that is down, and waits until the load's topic has all replicas and new records.
@@ -297,15 +294,10 @@ func (x *trashRun) verify(name string, in *incarnation) {
 // verifyOffsets waits for the offsets of the incarnation's group. Those at risk may stay away, but may not be wrong.
 func (x *trashRun) verifyOffsets(name string, in *incarnation) {
 	x.t.Helper()
-	began := time.Now()
 	x.until(in.group+" has its offsets in "+name+", and no others", func(ctx context.Context) error {
 		all, err := x.adm.FetchOffsets(ctx, in.group)
 		if err != nil {
 			return err
-		}
-		if len(all) == 0 && in.offsetsAtRisk && time.Since(began) > 10*time.Second {
-			x.t.Logf("  the offsets of %s were lost with its coordinator", in.group)
-			return nil
 		}
 		got := map[int32]int64{}
 		for p, o := range all[name] {

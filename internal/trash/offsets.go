@@ -34,6 +34,7 @@ type droppedOffsets struct {
 		sync.Mutex
 		lists []droppedList
 		count int
+		saved []func() // called when lists have been written
 	}
 }
 
@@ -60,16 +61,29 @@ func (d *droppedOffsets) take() []droppedList {
 	return out
 }
 
+// takeWaiters returns the functions to call when the offsets so far have been written.
+func (d *droppedOffsets) takeWaiters() []func() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := d.mu.saved
+	d.mu.saved = nil
+	return out
+}
+
 // KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
-// is that of __consumer_offsets. It does not block.
-func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset) {
+// is that of __consumer_offsets. It does not block. saved is called when the offsets are in the store, or when their
+// topic has no record. It is not called after an error.
+func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset, saved func()) {
 	t.dropped.keep(partition, offsets)
+	t.dropped.mu.Lock()
+	t.dropped.mu.saved = append(t.dropped.mu.saved, saved)
+	t.dropped.mu.Unlock()
 	t.dropped.wake.Set()
 }
 
 // keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
-// get no record are dropped.
-func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode) error {
+// get no record are dropped. It calls the functions in saved after the writes.
+func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode, saved []func()) error {
 	var ops []coord.Op
 	var unrecorded []droppedList
 	for _, list := range dropped {
@@ -97,6 +111,9 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 			}
 			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
 		}
+	}
+	for _, f := range saved {
+		f()
 	}
 	if len(ops) > 0 {
 		t.dropped.wake.Set() // their topic may be restored already

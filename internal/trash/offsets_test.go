@@ -105,10 +105,26 @@ func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 		r := newRig(t, false)
 		accepted := r.saveOffset(1, 0)
 		r.run()
-		r.KeepOffsets(0, []group.DroppedOffset{{Group: "h", TopicID: cluster.TopicID{1}, CommitOffset: group.CommitOffset{Offset: 8}}})
+		r.KeepOffsets(0, []group.DroppedOffset{{Group: "h", TopicID: cluster.TopicID{1}, CommitOffset: group.CommitOffset{Offset: 8}}}, func() {})
 		time.Sleep(checkSoon / 2)
 		if synctest.Wait(); !slices.Equal(*accepted, []int64{7, 8}) {
 			t.Errorf("the restored topic gets the offsets %v", *accepted)
+		}
+	})
+}
+
+func TestOffsetsAreReportedAsSavedWhenTheStoreHasThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, false)
+		topic := r.record(1, "")
+		r.run()
+		stored := make(chan []string, 1)
+		r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}}, func() {
+			names, _ := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID))
+			stored <- names
+		})
+		if names := <-stored; len(names) != 1 {
+			t.Errorf("the deleted topic has the offsets %v", names)
 		}
 	})
 }
@@ -122,7 +138,7 @@ func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 		for _, id := range []cluster.TopicID{{1}, {2}} { // the second topic was not kept
 			offsets = append(offsets, group.DroppedOffset{Group: "g", TopicID: id, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"}}})
 		}
-		r.KeepOffsets(0, offsets)
+		r.KeepOffsets(0, offsets, func() {})
 		r.run()
 		time.Sleep(2 * checkEvery)
 		topic := r.record(1, "")
@@ -150,7 +166,7 @@ func TestWaitingOffsetsDoNotHurryTheRetriesAfterAnError(t *testing.T) {
 				}
 				return f
 			})
-			r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}})
+			r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}}, func() {})
 			r.run()
 			if time.Sleep(10 * checkSoon); attempts.Load() > 12 {
 				t.Errorf("%d attempts of %s in ten seconds", attempts.Load(), failing)

@@ -35,8 +35,8 @@ type Options struct {
 	// milliseconds since 1970. It may block until ctx ends.
 	TopicsReplaced func(ctx context.Context, topics []string) (map[string]int64, error)
 	// KeepOffsets, if set, receives the offsets that are removed with a topic, and their partition of
-	// __consumer_offsets. It must not block.
-	KeepOffsets func(partition int32, offsets []group.DroppedOffset)
+	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have them.
+	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
 }
 
 // Coordinator coordinates the groups whose partition of __consumer_offsets this broker leads. It is safe for concurrent

@@ -25,6 +25,7 @@ type groups struct {
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
+	held   []*heldTombstones
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
@@ -86,6 +87,7 @@ func (s *groups) End() { s.step(group.Unload{}) }
 // step passes an event to the core and carries out the effects, in order.
 func (s *groups) step(ev group.Event) {
 	s.core.SetShift(group.Time(s.ShiftMs()))
+	var saving *heldTombstones
 	for _, e := range s.core.Step(group.Time(s.NowMs()), ev) {
 		switch e := e.(type) {
 		case group.Reply:
@@ -93,11 +95,12 @@ func (s *groups) step(ev group.Event) {
 		case group.StartTimer:
 			s.timers.Start(e.Timer, int64(e.At))
 		case group.Append:
-			s.append(e)
-		case group.OffsetsDropped:
-			if keep := s.c.o.KeepOffsets; keep != nil {
-				keep(s.TP().Partition, e.Offsets)
+			if !saving.hold(e) {
+				s.releaseBefore(e)
+				s.append(e)
 			}
+		case group.OffsetsDropped:
+			saving = s.keepOffsets(e.Offsets)
 		case group.StateChange:
 			s.note(e)
 		}

@@ -35,6 +35,7 @@ type testBroker struct {
 	gone     func(topics []string) ([]string, error) // the coordination store's answer; nil: all topics exist
 	replaced map[string]int64                        // the store's answer about topics that were created again
 	dropped  chan []group.DroppedOffset              // the offsets of deleted topics, if the test makes the channel
+	saving   chan func()                             // reports that they are saved, if the test makes the channel; otherwise they are saved at once
 	expired  atomic.Bool                             // this broker's session
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
@@ -120,9 +121,14 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 			}
 			return b.gone(topics)
 		},
-		KeepOffsets: func(_ int32, offsets []group.DroppedOffset) {
+		KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
 			if b.dropped != nil {
 				b.dropped <- offsets
+			}
+			if b.saving == nil {
+				saved()
+			} else {
+				b.saving <- saved
 			}
 		},
 		TopicsReplaced: func(context.Context, []string) (map[string]int64, error) { return b.replaced, nil }})
