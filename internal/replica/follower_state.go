@@ -115,6 +115,7 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 		p.mu.RUnlock()
 		return high, false
 	}
+	lost := p.hasLostRecordsLocked(f.id, f.offset)
 	p.followers.Lock()
 	i := p.followerIndexLocked(f.id)
 	if i < 0 {
@@ -125,6 +126,9 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	state := &p.followers.list[i]
 	endBefore, startBefore := state.endOffset, state.startOffset
 	state.fetched(f.offset, f.startOffset, f.leaderEndOffset, f.brokerEpoch, f.now)
+	if lost {
+		state.caughtUpTime = time.Time{}
+	}
 	p.followers.Unlock()
 	if f.offset != endBefore && p.advanceHighWatermarkLocked(f.now) {
 		high = p.mu.log.HighWatermark()
@@ -133,6 +137,9 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	p.mu.RUnlock()
 	if expand {
 		p.expandISR(f.id, f.offset)
+	}
+	if lost {
+		p.shrinkISR(f.now)
 	}
 	return high, f.startOffset != startBefore
 }

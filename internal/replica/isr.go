@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"klamm/internal/cluster"
@@ -46,6 +47,13 @@ func (p *Partition) mayExpandLocked(id cluster.BrokerID, endOffset int64) bool {
 		endOffset >= p.mu.log.HighWatermark() && endOffset >= p.mu.epochStart && p.env.metadata.Image().HasBroker(id)
 }
 
+// hasLostRecordsLocked reports whether a member of the ISR fetches records that it has acknowledged before. That
+// happens if it lost its disk while all brokers were down. It must leave the ISR at once, because a reassignment to it
+// would delete the complete replicas. (Kafka waits for replica.lag.time.max.ms.) The caller holds mu.
+func (p *Partition) hasLostRecordsLocked(id cluster.BrokerID, endOffset int64) bool {
+	return endOffset < p.mu.log.HighWatermark() && contains(p.mu.isr.committed, id)
+}
+
 // expandISR proposes the follower for the ISR if the conditions still hold.
 func (p *Partition) expandISR(id cluster.BrokerID, endOffset int64) {
 	p.mu.Lock()
@@ -81,21 +89,36 @@ func (p *Partition) checkISR(now time.Time) {
 	if pending := p.mu.isr.pending; pending != nil && pending.parked {
 		pending.parked = false
 		change = pending
-	} else if pending == nil && p.isLeaderLocked() {
-		if lagging := p.laggingLocked(now); len(lagging) > 0 {
-			isr := make([]cluster.BrokerID, 0, len(p.mu.isr.committed))
-			for _, id := range p.mu.isr.committed {
-				if !contains(lagging, id) {
-					isr = append(isr, id)
-				}
-			}
-			change = p.proposeLocked(isr, cluster.NoBroker)
-		}
+	} else {
+		change = p.proposeShrinkLocked(now)
 	}
 	p.mu.Unlock()
 	if change != nil {
 		p.submit(change)
 	}
+}
+
+// shrinkISR removes lagging followers from the ISR, unless another change is pending.
+func (p *Partition) shrinkISR(now time.Time) {
+	p.mu.Lock()
+	change := p.proposeShrinkLocked(now)
+	p.mu.Unlock()
+	if change != nil {
+		p.submit(change)
+	}
+}
+
+// proposeShrinkLocked proposes the ISR without lagging followers, or returns nil. The caller holds mu for writing.
+func (p *Partition) proposeShrinkLocked(now time.Time) *isrChange {
+	if p.mu.isr.pending != nil || !p.isLeaderLocked() {
+		return nil
+	}
+	lagging := p.laggingLocked(now)
+	if len(lagging) == 0 {
+		return nil
+	}
+	isr := slices.DeleteFunc(slices.Clone(p.mu.isr.committed), func(id cluster.BrokerID) bool { return contains(lagging, id) })
+	return p.proposeLocked(isr, cluster.NoBroker)
 }
 
 // laggingLocked lists the ISR members that have not caught up within the allowed lag.

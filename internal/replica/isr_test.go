@@ -79,6 +79,26 @@ func isrOf(reqs []*kmsg.AlterPartitionRequest) (out [][]int32) {
 	return out
 }
 
+// The follower lost its disk while no controller ran, so it is still in the ISR.
+func TestAMemberThatFetchesBelowTheHighWatermarkLeavesTheISRAtOnce(t *testing.T) {
+	c := &scriptedController{}
+	c.answers = append(c.answers, answerAll(cluster.None))
+	withBroker(t, brokerOptions{controller: c}, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2, 3)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2, 3}, isNew: true})
+		b.produce(1, tpT, "a", "b")
+		b.follow(2, tpT, 2)
+		b.follow(3, tpT, 2)
+		b.produce(1, tpT, "c")
+		b.follow(3, tpT, 2) // behind the leader, but with all that it has acknowledged
+		b.follow(2, tpT, 0)
+		synctest.Wait()
+		if isr := b.state(tpT).ISR; !cmp.Equal(isr, []cluster.BrokerID{1, 3}) {
+			t.Errorf("the ISR is %v", isr)
+		}
+	})
+}
+
 func TestISRExpandsAndShrinks(t *testing.T) {
 	c := &scriptedController{}
 	for range 2 {
