@@ -73,7 +73,7 @@ type register struct {
 // registerStart is the first line of a register.
 type registerStart struct {
 	id, before string // random names of this start and the previous one; "" if unknown
-	boot       string // Options.BootID
+	boot       string // see logDir.boot
 	// whole is set if the register lists every replica of the dir. If it was created next to the data of another
 	// program, it does not do so until the controller has named all replicas of this broker.
 	whole bool
@@ -86,7 +86,7 @@ type DirHistory struct {
 	// Clean is set if the last shutdown was clean.
 	Clean bool
 	// PowerCut is set if the machine has stopped, or may have, before all data was on disk. Records that were not
-	// synced may be missing.
+	// synced may be missing. It is also set for a copy of a dir that was in use.
 	PowerCut bool
 	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown. If a
 	// witness has stored another name than Before for that start, the dir was replaced by an older copy.
@@ -189,14 +189,24 @@ func (d *logDir) openRegister(isNew bool) error {
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
 	r.start = registerStart{id: hex.EncodeToString(id[:]), before: last.id, boot: last.boot, whole: last.whole || isNew && len(data) == 0}
-	d.history = DirHistory{New: isNew, Start: r.start.id, Before: last.id, PowerCut: !isNew && (last.boot == "" || last.boot != d.m.o.BootID)}
+	d.history = DirHistory{New: isNew, Start: r.start.id, Before: last.id, PowerCut: !isNew && (last.boot == "" || last.boot != d.boot())}
 	return r.rewrite(d)
+}
+
+// boot identifies the machine's present boot together with this copy of the dir, or is "" if the boot is unknown. A
+// copy that was made while the broker ran lacks the later records, like a dir after a power cut. Without the identity
+// of a file it would look like the complete dir of a killed process.
+func (d *logDir) boot() string {
+	if id := vfs.Identity(d.fs, metaFile); id != "" && d.m.o.BootID != "" {
+		return d.m.o.BootID + "/" + id
+	}
+	return d.m.o.BootID
 }
 
 // noteBoot records the present boot, after the consequences of a power cut were handled. It need not be durable,
 // because the machine's boot is a different one after the next power cut. The caller holds mu.
 func (r *register) noteBoot(d *logDir) error {
-	if boot := d.m.o.BootID; r.start.boot != boot && boot != "" {
+	if boot := d.boot(); r.start.boot != boot && boot != "" {
 		r.start.boot = boot
 		return r.add(d, registerLine("boot "+boot), 1, false)
 	}

@@ -2,6 +2,9 @@ package commitlog
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -181,6 +184,44 @@ func TestADamagedLineOfTheRegisterCostsNoOtherReplica(t *testing.T) {
 		if l, err := b.again("t", p); err != nil || !l.Complete() {
 			t.Errorf("partition %d: %v", p, err)
 		}
+	}
+}
+
+// The copy has the name of the broker's last start, so the coordination store cannot show that it is older.
+func TestACopyOfADirInUseIsDistinguishedFromAKilledProcess(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has boot ids")
+	}
+	open := func(path string) *broker {
+		dir, err := vfs.OpenOS(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = dir.Close() })
+		b := newBroker(t, dir)
+		b.opts.BootID = "a"
+		return b.open()
+	}
+	original, copied := t.TempDir(), t.TempDir()
+	b := open(original)
+	b.unwritten("t", 1)
+	mustAppend(t, b.log("t", 0), batchOf(1, 10, nowMs))
+	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
+		t.Fatal(err)
+	}
+	b.close()
+	if err := os.Remove(filepath.Join(original, ".kafka_cleanshutdown")); err != nil { // as after kill -9
+		t.Fatal(err)
+	}
+	for path, want := range map[string]cluster.MissingRecords{original: cluster.EndUnproven, copied: cluster.EndMissing} {
+		b := open(path)
+		if _, err := b.JudgeStart(nil); err != nil {
+			t.Fatal(err)
+		}
+		if l, err := b.again("t", 0); err != nil || l.Missing() != want {
+			t.Errorf("the log in %s lacks %v, want %v; %v", path, l.Missing(), want, err)
+		}
+		b.close()
 	}
 }
 

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
@@ -68,6 +69,21 @@ func readBeneath(dir syscall.RawConn, name string) (data []byte, done bool, err 
 		}
 	}
 	return data, true, nil
+}
+
+// identityBeneath returns a file's inode number and time of creation. The number alone is soon used again.
+func identityBeneath(dir syscall.RawConn, name string) string {
+	var st unix.Statx_t
+	var err error
+	if gone := dir.Control(func(at uintptr) {
+		err = unix.Statx(int(at), name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &st)
+	}); gone != nil || err != nil {
+		return ""
+	}
+	if st.Mask&unix.STATX_BTIME == 0 {
+		st.Btime = unix.StatxTimestamp{}
+	}
+	return fmt.Sprintf("%d.%d.%d", st.Ino, st.Btime.Sec, st.Btime.Nsec)
 }
 
 // tryLock takes an open-file-description lock. It conflicts with the POSIX locks that Java takes in another process,

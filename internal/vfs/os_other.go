@@ -19,6 +19,9 @@ func openBeneath(syscall.RawConn, string, string, int, fs.FileMode) (f *os.File,
 // readBeneath is Linux's.
 func readBeneath(syscall.RawConn, string) (data []byte, done bool, err error) { return nil, false, nil }
 
+// identityBeneath is Linux's.
+func identityBeneath(syscall.RawConn, string) string { return "" }
+
 // tryLock takes a BSD lock. It conflicts with other klamm processes and with a second open in this process.
 func tryLock(f *os.File) (bool, error) {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)

@@ -65,6 +65,15 @@ func WriteBack(f File) {
 	}
 }
 
+// Identity returns a word that differs between a file and its copies, and stays the same while the file exists. It
+// returns "" if the system has none.
+func Identity(fsys FS, name string) string {
+	if o, ok := fsys.(*OS); ok {
+		return identityBeneath(o.conn, name)
+	}
+	return ""
+}
+
 // Usage is the size of a volume in bytes.
 type Usage struct {
 	Total  int64
