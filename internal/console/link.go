@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -78,6 +79,9 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 		login.Token = func(context.Context) (string, error) { return token, nil }
 	}
 	se, err := s.logIn(ctx, r, login)
+	if err == nil && login.Token != nil {
+		err = se.adoptPrincipal(ctx)
+	}
 	if err != nil {
 		s.o.Log.Info("refused a link to the console", "user", login.User, "client", r.RemoteAddr, "err", err)
 		http.Error(w, "the broker refuses the login", http.StatusForbidden)
@@ -90,6 +94,18 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeLink(w, linkPath+"?key="+key)
+}
+
+// adoptPrincipal names a session after its principal, and closes it if that fails. A token does not prove the name in
+// the form, which would appear in the log and count for the limit of sessions.
+func (se *session) adoptPrincipal(ctx context.Context) error {
+	principal, err := se.client.Principal(ctx)
+	if err != nil {
+		se.client.Close()
+		return err
+	}
+	se.user = strings.TrimPrefix(principal, "User:")
+	return nil
 }
 
 func writeLink(w http.ResponseWriter, path string) {

@@ -25,6 +25,7 @@ import (
 // identityProvider is a small OpenID Connect provider at which everybody is anna.
 type identityProvider struct {
 	*httptest.Server
+	token            func(audience string, more map[string]any) string
 	nonce, challenge atomic.Value // of the last request
 	wrongNonce       atomic.Bool
 	codes            atomic.Int32 // exchanged for tokens
@@ -97,6 +98,7 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 		}
 		answer(w, map[string]any{"access_token": access, "refresh_token": "again", "id_token": token("console", map[string]any{"nonce": nonce}), "token_type": "Bearer", "expires_in": life})
 	})
+	p.token = token
 	p.Server = httptest.NewServer(mux)
 	t.Cleanup(p.Close)
 	return p
@@ -218,4 +220,24 @@ func TestALinkSignsInOnce(t *testing.T) {
 	if status, _ := visit(t, browser(t), r.web+path); status != http.StatusForbidden {
 		t.Errorf("the second use of a link: %d", status)
 	}
+}
+
+func TestALinkForATokenHasTheNameOfItsPrincipal(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	r := startWithLogins(t, p)
+	resp, err := http.PostForm(r.web+"/login/link", url.Values{"user": {"mallory"}, "token": {p.token("kafka", nil)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var link struct{ Path string }
+	if err := json.NewDecoder(resp.Body).Decode(&link); err != nil {
+		t.Fatal(resp.Status, err)
+	}
+	c := browser(t)
+	if _, body := visit(t, c, r.web+link.Path); strings.Contains(body, "mallory") {
+		t.Error("the session has the name in the form")
+	}
+	wantAnna(t, r, c)
 }
