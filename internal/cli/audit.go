@@ -12,6 +12,9 @@ func auditCommands() []command {
 				if err == nil && len(changes) == 0 {
 					return said(changes, "There were no changes since the brokers started."), nil
 				}
+				if err == nil && !in.client.AuditStored(in) {
+					in.note("A broker forgets its changes when it stops. To keep them for 90 days: klamm config set brokers audit.topic.enable=true")
+				}
 				return done(&result{data: changes}, err)
 			},
 			flags: func(f *pflag.FlagSet) { f.IntP("last", "n", 50, "the newest N changes") }},
