@@ -160,11 +160,25 @@ func ownerOf(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicI
 	if !o.TopicID.IsZero() {
 		return o.TopicID, slices.ContainsFunc(topics, func(t coord.TrashNode) bool { return t.TopicID == o.TopicID })
 	}
-	var latest, before int64
+	var named, deleted []coord.TrashNode
 	for _, t := range topics {
-		if t.Topic != o.Topic || t.RestoredAs != "" {
+		if t.Topic != o.Topic {
 			continue
 		}
+		if named = append(named, t); t.RestoredAs == "" {
+			deleted = append(deleted, t)
+		}
+	}
+	if id, known = lastOwner(o, deleted); known {
+		return id, true
+	}
+	return lastOwner(o, named) // the restoration can be faster than the coordinator's successor
+}
+
+// lastOwner returns the topic that was deleted last, and reports whether the offset certainly belongs to it.
+func lastOwner(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
+	var latest, before int64
+	for _, t := range topics {
 		if t.DeletedMs >= latest {
 			id, latest, before = t.TopicID, t.DeletedMs, latest
 		} else {

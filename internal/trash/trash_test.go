@@ -29,6 +29,8 @@ func TestOffsetsBelongToTheTopicThatHadTheNameLast(t *testing.T) {
 		"one":                 {[]coord.TrashNode{deleted(1, hour, "")}, 1},
 		"the later one":       {[]coord.TrashNode{deleted(2, 3*hour, ""), deleted(1, hour, "")}, 2},
 		"a restored one not":  {[]coord.TrashNode{deleted(2, 3*hour, "u"), deleted(1, hour, "")}, 1},
+		"restored meanwhile":  {[]coord.TrashNode{deleted(2, hour, "t"), deleted(1, hour/2, "")}, 2},
+		"restored long ago":   {[]coord.TrashNode{deleted(1, hour/2, "u")}, 0},
 		"two within a moment": {[]coord.TrashNode{deleted(1, hour, ""), deleted(2, hour+1000, "")}, 0},
 		"before the commit":   {[]coord.TrashNode{deleted(1, hour/2, "")}, 0},
 		"none":                {nil, 0},
