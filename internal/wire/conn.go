@@ -26,7 +26,7 @@ const unknownSoftware = "unknown"
 // Conn is one client's connection. Its exported methods are safe for concurrent use.
 //
 // The queue holds the requests that were read and whose responses were not taken for writing, in the order of reading.
-// Only the reader appends to it. Only the writer removes requests, and only ready ones from the front.
+// Only the reader appends to it. The writer removes ready requests from the front, and so does sendNow.
 type Conn struct {
 	id       uint64
 	srv      *Server
@@ -61,6 +61,9 @@ type Conn struct {
 		waiting int // number of unanswered requests in queue
 		sealed  bool
 		closed  bool
+
+		inHandler  *Request // the reader calls sendNow for it when the handler returns
+		writerBusy bool     // the writer has taken responses, and may not have sent them yet
 	}
 	wake wait.Signal // wakes the writer: the front of the queue became ready, or the queue was sealed
 	room wait.Signal // wakes the reader: the queue became shorter
@@ -205,7 +208,7 @@ func (c *Conn) answered(r *Request, a answer) {
 	front := false
 	if !closed {
 		r.answer, r.ready = a, true
-		front = c.mu.queue[0] == r
+		front = c.mu.queue[0] == r && c.mu.inHandler != r
 	}
 	c.mu.Unlock()
 	if closed {
@@ -229,6 +232,7 @@ func (c *Conn) takeReady(batch []*Request) (taken []*Request, more bool) {
 	left := copy(c.mu.queue, c.mu.queue[n:])
 	clear(c.mu.queue[left:])
 	c.mu.queue = c.mu.queue[:left]
+	c.mu.writerBusy = n > 0
 	more = !c.mu.closed && !(c.mu.sealed && left == 0)
 	c.mu.Unlock()
 	if n > 0 {

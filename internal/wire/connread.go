@@ -40,6 +40,7 @@ type connReader struct {
 	streak  int           // requests handled since the last read from the network
 	early   int           // requests before the authentication
 	sasl    saslState
+	now     immediateWriter // see sendNow
 
 	endLongWork func() // see TakeLongTurn; nil without such work
 }
@@ -325,9 +326,18 @@ func (c *Conn) dispatch(frame *buffer) error {
 // handle calls the server's handler.
 func (c *Conn) handle(r *Request) {
 	c.in.current = r
+	sendsNow := c.maySendNow()
+	if sendsNow {
+		c.mu.Lock()
+		c.mu.inHandler = r
+		c.mu.Unlock()
+	}
 	c.srv.cfg.Handler.Handle(c.ctx, r)
 	if !r.busy.queued {
 		r.Waiting()
+	}
+	if sendsNow {
+		c.sendNow(r)
 	}
 	c.in.current = nil
 }

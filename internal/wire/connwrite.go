@@ -89,7 +89,7 @@ func (w *connWriter) add(r *Request) bool {
 		w.flush()
 		return false
 	case a.encoded != nil:
-		w.gather(a.encoded.b)
+		w.gather(a.encoded.b[a.sent:])
 		w.hold(a.encoded)
 		a.encoded = nil
 	case a.fetch != nil:

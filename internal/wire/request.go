@@ -77,6 +77,7 @@ type answer struct {
 	closing    bool           // close the connection here
 
 	correlationID int32 // of unprepared
+	sent          int   // bytes of encoded that the reader has sent
 }
 
 // prepare encodes a fetch response that has a Prepare function.
