@@ -61,6 +61,8 @@ type controllerContext struct {
 	markersLeft            bool // void markers could not be removed
 	idsMissing             bool // ids of topics could not be written, see retryTopicIDs
 	deferredEvents         []deferredEvent
+	// askAgainArmed is set while TimerIncompleteReplicas runs.
+	askAgainArmed bool
 	// deletionTimerAt is when TimerDeletionRetry will fire; 0 if it is not running.
 	deletionTimerAt Time
 }
@@ -124,6 +126,9 @@ type replicaContext struct {
 	// had no contents.
 	answered bool
 	log      *cluster.ReplicaLog
+	// complete is set if the broker's last answer to LeaderAndIsr shows that the replica has all records that it has
+	// acknowledged (complete_replicas.go).
+	complete bool
 	// stray is set if the broker has a log of another incarnation, which it was told to replace.
 	stray bool
 	since Time // of the state
@@ -264,7 +269,7 @@ func (x *controllerContext) forgetBrokerState(ids []cluster.BrokerID) {
 	for _, ref := range x.replicasOn(ids) {
 		r := ref.replica(ref.id)
 		r.offlineDir, r.stray, r.lastError = false, false, cluster.None
-		r.answered, r.log = false, nil
+		r.answered, r.log, r.complete = false, nil, false
 	}
 }
 

@@ -97,6 +97,8 @@ const (
 	TimerPartitionRetry
 	// TimerPartitionRecovery ends the wait for absent replicas that may have more records than the present ones.
 	TimerPartitionRecovery
+	// TimerIncompleteReplicas asks replicas again whose logs may lack records, if a reassignment may wait for them.
+	TimerIncompleteReplicas
 	// TimerLeaderBalance checks the balance of leaders.
 	TimerLeaderBalance
 )

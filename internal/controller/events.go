@@ -87,6 +87,7 @@ func eventKinds() []*eventKind {
 		timer(TimerDeletionRetry, "DeletionRetry", StateTopicDeletion, (*Core).retryDeletions),
 		timer(TimerPartitionRetry, "PartitionRetry", StateBrokerChange, (*Core).retryPartitions),
 		timer(TimerPartitionRecovery, "PartitionRecovery", StateBrokerChange, (*Core).recoverLate),
+		timer(TimerIncompleteReplicas, "IncompleteReplicas", StateAlterPartitionReassignment, (*Core).askIncompleteAgain),
 		timer(TimerLeaderBalance, "AutoPreferredReplicaLeaderElection", StateAutoLeaderBalance, (*Core).balanceLeaders),
 	}
 }

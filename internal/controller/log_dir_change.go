@@ -55,6 +55,7 @@ func (c *Core) handleLeaderAndISRReply(ev LeaderAndISRReply) error {
 	}
 	var lost, found, strays []replicaRef
 	var logs []logReport
+	var proven []*partitionContext
 	for _, pe := range ev.Partitions {
 		ref, asked := ids[pe.Topic]
 		if !asked {
@@ -65,6 +66,9 @@ func (c *Core) handleLeaderAndISRReply(ev LeaderAndISRReply) error {
 			continue
 		}
 		r := p.replica(id)
+		if c.noteComplete(replicaRef{p, id}, pe) {
+			proven = append(proven, p)
+		}
 		if pe.Log != nil || p.recovery != nil {
 			if report, ok := c.takeLogReport(p, id, pe, ev.Request.askedOf(ref, pe.Partition)); ok {
 				logs = append(logs, report)
@@ -104,7 +108,10 @@ func (c *Core) handleLeaderAndISRReply(ev LeaderAndISRReply) error {
 			return err
 		}
 	}
-	return c.replicasFound(id, found)
+	if err := c.replicasFound(id, found); err != nil {
+		return err
+	}
+	return c.completeWhatCan(proven)
 }
 
 // replicasFound handles lost replicas that a broker has created again in a working log dir, because LeaderAndIsr marked

@@ -49,8 +49,8 @@ type logReport struct {
 // takeLogReport records a broker's report about its log of a partition. It returns false if the answer has none. asked
 // is the partition in the request.
 func (c *Core) takeLogReport(p *partitionContext, id cluster.BrokerID, pe PartitionError, asked *LeaderAndISRPartition) (logReport, bool) {
-	if asked == nil || asked.State.Leader != cluster.NoBroker && pe.Log == nil {
-		return logReport{}, false
+	if asked == nil || asked.State.Leader != cluster.NoBroker && (pe.Log == nil || pe.Err != cluster.KafkaStorageError) {
+		return logReport{}, false // the log of a follower changes, so its end says nothing
 	}
 	r := p.replica(id)
 	r.answered, r.log = true, pe.Log

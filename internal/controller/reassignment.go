@@ -186,17 +186,17 @@ func (c *Core) settleTarget(r *reassignment, current cluster.ReplicaAssignment, 
 		if l := r.p.leadership; l != nil && !slices.ContainsFunc(l.ISR, kept) {
 			r.fail(cluster.InvalidReplicaAssignment, "No in-sync replica of partition %s would be left: the ISR is %v.", r.p, l.ISR)
 		}
-		if id, found := c.neededReplica(r.p, difference(current.Replicas, r.to.Replicas)); found && r.err == cluster.None {
-			r.fail(cluster.InvalidReplicaAssignment, "Broker %d may have the only complete log of partition %s. Try again when the partition has a leader.", id, r.p)
+		if id, found := c.neededReplica(r.p, difference(current.Replicas, r.to.Replicas), r.to.Replicas); found && r.err == cluster.None {
+			r.fail(cluster.InvalidReplicaAssignment, "Broker %d may have the only complete log of partition %s. Try again when the other replicas are in sync.", id, r.p)
 		}
 	}
 }
 
-// neededReplica returns one of the replicas that may have the only complete log. That is any replica while logs are
-// compared, and a member of the ISR while no other member is online.
-func (c *Core) neededReplica(p *partitionContext, ids []cluster.BrokerID) (cluster.BrokerID, bool) {
-	for _, id := range ids {
-		if p.recovery != nil || p.leadership != nil && slices.Contains(p.leadership.ISR, id) && c.keepsISR(replicaRef{p, id}) {
+// neededReplica returns one of the dropped replicas that may have the only complete log. That is any replica while logs
+// are compared, and a member of the ISR while no kept member is known to be complete.
+func (c *Core) neededReplica(p *partitionContext, dropped, kept []cluster.BrokerID) (cluster.BrokerID, bool) {
+	for _, id := range dropped {
+		if p.recovery != nil || p.leadership != nil && slices.Contains(p.leadership.ISR, id) && !c.hasComplete(p, kept) {
 			return id, true
 		}
 	}
@@ -461,7 +461,8 @@ func (c *Core) learnLeaderships(ps []*partitionContext) error {
 }
 
 // canComplete reports whether phase B can run: there is nothing to copy, or all target replicas are in sync and one of
-// them can lead. While logs are compared, any replica may be the only complete one, so none is removed.
+// them can lead. While logs are compared, any replica may be the only complete one, so none is removed. Nor is one
+// removed before a target replica is known to be complete.
 func (c *Core) canComplete(p *partitionContext) bool {
 	if !p.assignment.BeingReassigned() || p.leadership == nil {
 		return !p.unread
@@ -471,7 +472,7 @@ func (c *Core) canComplete(p *partitionContext) bool {
 	}
 	target := targetOf(p.assignment)
 	inSync := func(id cluster.BrokerID) bool { return slices.Contains(p.leadership.ISR, id) }
-	return len(filter(target, inSync)) == len(target) &&
+	return len(filter(target, inSync)) == len(target) && c.hasComplete(p, target) &&
 		slices.ContainsFunc(target, func(id cluster.BrokerID) bool { return c.ctx.isReplicaOnline(p, id) })
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/commitlog"
 )
 
 var ignoreTags = cmpopts.IgnoreTypes(kmsg.Tags{})
@@ -195,6 +196,27 @@ func TestPartitionFollowsOnceItsLeaderBecomesKnown(t *testing.T) {
 	b.alive(1, 4)
 	if _, hosted := b.Partition(cluster.TopicPartition{Topic: "u"}); hosted != HostedNone {
 		t.Error("a deleted partition came back with its leader")
+	}
+}
+
+// The controller must not delete other replicas while this one may lack records. It asks by repeating its request.
+func TestAFollowerInTheISRReportsALogThatMayLackRecords(t *testing.T) {
+	b := newTestBroker(t, brokerOptions{})
+	b.alive(1, 3)
+	b.lead(leadState{topic: "t", leader: 3, le: 5, isr: []int32{1, 3}, isNew: true})
+	p, _ := b.Partition(cluster.TopicPartition{Topic: "t"})
+	for i, step := range []struct {
+		epoch             int32
+		isr               []int32
+		complete, reports bool
+	}{{6, []int32{1, 3}, false, true}, {6, []int32{1, 3}, false, true}, {6, []int32{1, 3}, true, false}, {7, []int32{3}, false, false}} {
+		if err := b.logs.SetComplete([]*commitlog.Log{p.Log()}, step.complete); err != nil {
+			t.Fatal(err)
+		}
+		resp := b.HandleLeaderAndISR(leaderAndISRRequest(4, leadState{topic: "t", leader: 3, le: step.epoch, isr: step.isr}))
+		if reports := resp.Partitions[0].UnknownTags.Len() > 0; reports != step.reports {
+			t.Errorf("request %d: the answer has a report: %v", i, reports)
+		}
 	}
 }
 

@@ -186,6 +186,9 @@ func (m *Manager) decide(s *step, kraft bool) (decision, cluster.ErrorCode) {
 		}
 		s.lost = m.control.replaced[s.tp] == replacement{id: s.topicID, lost: true}
 		return apply, cluster.None
+	}
+	s.reportDoubt(m.cfg.ID, log) // the controller repeats a request to learn whether the log is complete now
+	switch {
 	case s.leaderEpoch < local:
 		return ignore, cluster.StaleControllerEpoch
 	case !s.topicID.IsZero() && logID.IsZero() && log != nil:

@@ -19,6 +19,7 @@ import (
 // followed a leader into the ISR, or to the end of its log if they never left the ISR.
 //
 // For the same purpose, a replica reports the end of its log if a request says that its partition has no leader.
+// A follower in the ISR reports a log that may lack records, so that no reassignment deletes the other replicas.
 
 // chosen reports whether the controller has chosen the leader with knowledge of the records that its log may lack. That
 // includes unclean elections by Kafka's controllers.
@@ -54,6 +55,19 @@ func (s *step) mustRefuse(self cluster.BrokerID) bool {
 	return true
 }
 
+// report adds a description of the log to the response.
+func (t *transition) report(log *commitlog.Log) {
+	epoch, end := log.LastRecord()
+	t.answer = &cluster.ReplicaLog{Missing: log.Missing(), Epoch: epoch, End: end}
+}
+
+// reportDoubt describes the log if the request has this broker in the ISR, although the log may lack records.
+func (t *transition) reportDoubt(self cluster.BrokerID, log *commitlog.Log) {
+	if log != nil && contains(t.isr, self) && log.Missing() != cluster.NothingMissing {
+		t.report(log)
+	}
+}
+
 // replacement describes a replica whose log belongs to another topic, for example because an old copy of the log dir
 // was put back. The controller makes the broker delete that log and create a new one, and marks it as new. But if the
 // controller took the replica for an existing one before, it may be in the ISR. It has lost its records then, and the
@@ -86,13 +100,14 @@ func (m *Manager) noteLogs(steps []step) {
 		}
 		switch {
 		case s.refused || s.orphan && s.leader == cluster.NoBroker:
-			epoch, end := s.log.LastRecord()
-			s.answer = &cluster.ReplicaLog{Missing: missing, Epoch: epoch, End: end}
+			s.report(s.log)
 			if s.refused {
 				refused++
 			}
 		case s.leader == m.cfg.ID && missing != cluster.NothingMissing:
 			complete = append(complete, s.log)
+		default:
+			s.reportDoubt(m.cfg.ID, s.log)
 		}
 	}
 	if refused > 0 {

@@ -161,6 +161,10 @@ func (n *Node) leaderAndISR(tp cluster.TopicPartition, id cluster.TopicID, p con
 		n.logs[tp] = log
 		return cluster.None
 	case p.State.LeaderEpoch <= h.state.LeaderEpoch:
+		// The controller repeats a request after a pause, in which a follower has fetched.
+		if leader := n.w.servingLeader(tp); leader != nil && leader != n && log.missing != cluster.NothingMissing {
+			n.w.fetch(leader, n, tp)
+		}
 		return cluster.StaleControllerEpoch
 	case !slices.Contains(p.Assignment.Replicas, n.id):
 		return cluster.UnknownTopicOrPartition

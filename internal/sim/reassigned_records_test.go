@@ -92,3 +92,56 @@ func TestAReassignmentKeepsTheISROfAPartitionWithoutALeader(t *testing.T) {
 	w.SettleFor(20_000)
 	wantAllRecords(t, w, tp)
 }
+
+// afterAStopWithALostDisk returns a running cluster in which one member of the ISR lost its disk while all brokers were
+// down. The brokers have started, but have not answered the controller yet.
+func afterAStopWithALostDisk(t *testing.T, lost cluster.BrokerID) (*World, cluster.TopicPartition) {
+	w, tp := New(Options{}), partition("a", 0)
+	t.Cleanup(w.Close)
+	w.StartAll()
+	w.Settle()
+	w.CreateTopic("a", brokers(1, 2, 3))
+	w.Settle()
+	if !w.Produce(tp) {
+		t.Fatal("the partition accepts no records")
+	}
+	for _, id := range brokers(1, 2, 3) {
+		w.Kill(id)
+	}
+	w.ExpireDead()
+	w.LoseDisk(lost)
+	w.StartAll()
+	w.SettleUntil(func() bool { return w.Active() != nil })
+	return w, tp
+}
+
+// The target was in the ISR, so the controller deleted the other replicas at once.
+func TestAReassignmentToAMemberOfTheISRWaitsUntilItIsComplete(t *testing.T) {
+	for _, lost := range brokers(1, 2, 3) {
+		for _, pause := range []controller.Time{0, 1000} {
+			w, tp := afterAStopWithALostDisk(t, lost)
+			w.SettleFor(pause)
+			w.Request(w.Active().id, reassignmentOf(tp, brokers(lost)))
+			w.SettleFor(20_000)
+			w.Replicate()
+			w.CatchUp()
+			w.SettleFor(settleMs)
+			if got := w.store.topics["a"].partitions[0].Replicas; !slices.Equal(got, brokers(lost)) {
+				t.Errorf("the reassignment to broker %d has not ended: the replicas are %v", lost, got)
+			}
+			wantAllRecords(t, w, tp)
+		}
+	}
+}
+
+// Broker 1 is the origin, and has lost its disk. Broker 2 was added, and has the only complete log.
+func TestACancellationWaitsUntilTheOriginIsComplete(t *testing.T) {
+	w, tp := halfMoved(t)
+	w.LoseDisk(1)
+	w.Start(1)
+	w.Start(2)
+	w.SettleUntil(func() bool { return w.Active() != nil })
+	w.Request(w.Active().id, reassignmentOf(tp, nil))
+	w.SettleFor(20_000)
+	wantAllRecords(t, w, tp)
+}

@@ -71,6 +71,9 @@ func (w *World) fetch(leader, f *Node, tp cluster.TopicPartition) bool {
 	if log.missing > cluster.EndMissing && len(from) > 0 {
 		log.missing = cluster.EndMissing
 	}
+	if !fh.outOfSync {
+		log.missing = cluster.NothingMissing // it never left the ISR, and has reached the end of its leader's log
+	}
 	f.logs[tp] = log
 	return true
 }
@@ -147,7 +150,8 @@ func (n *Node) mustRefuse(log diskLog, p controller.LeaderAndISRPartition) bool 
 // tells returns the log report in the broker's answer, for a partition that it does not lead.
 func (n *Node) tells(tp cluster.TopicPartition, p controller.LeaderAndISRPartition) *cluster.ReplicaLog {
 	log, ok := n.logs[tp]
-	if !ok || n.isKafka() || n.badDirs[log.dir] || p.State.Leader != cluster.NoBroker && !n.mustRefuse(log, p) {
+	doubtedFollower := slices.Contains(p.State.ISR, n.id) && log.missing != cluster.NothingMissing
+	if !ok || n.isKafka() || n.badDirs[log.dir] || p.State.Leader != cluster.NoBroker && !n.mustRefuse(log, p) && !doubtedFollower {
 		return nil
 	}
 	out := &cluster.ReplicaLog{Missing: log.missing, Epoch: cluster.NoLeaderEpoch, End: int64(len(log.records))}

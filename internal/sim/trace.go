@@ -51,7 +51,8 @@ func formatRequest(ev controller.Asked) string {
 
 func timerName(t controller.TimerID) string {
 	return map[controller.TimerID]string{controller.TimerElection: "election", controller.TimerDeletionRetry: "deletion-retry",
-		controller.TimerPartitionRetry: "partition-retry", controller.TimerLeaderBalance: "leader-balance"}[t]
+		controller.TimerPartitionRetry: "partition-retry", controller.TimerPartitionRecovery: "partition-recovery",
+		controller.TimerIncompleteReplicas: "incomplete-replicas", controller.TimerLeaderBalance: "leader-balance"}[t]
 }
 
 func formatErrors(top cluster.ErrorCode, ps []controller.PartitionError) string {
