@@ -44,3 +44,27 @@ func TestTheSamePartitionInTwoDirsTakesOnlyThatPartitionOffline(t *testing.T) {
 		}
 	}
 }
+
+// The shorter log lost its start offset, so deleted records returned if the person kept it.
+func TestTheShorterOfTwoLogsKeepsItsCheckpoints(t *testing.T) {
+	longer := newWitnessed(t, vfs.NewMem())
+	mustAppend(t, longer.written(), batchOf(5, 10, nowMs))
+	longer.close()
+	b := newWitnessed(t, vfs.NewMem())
+	l := b.written()
+	if _, err := l.SetHighWatermark(10); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.MaybeIncrementLogStartOffset(4, "test"); err != nil {
+		t.Fatal(err)
+	}
+	b.close()
+	b.dirs = append(b.dirs, longer.dirs...)
+	b.start().close()
+	if err := b.dirs[1].RemoveAll("t-0"); err != nil {
+		t.Fatal(err)
+	}
+	if l := b.start().log("t", 0); l.LogStartOffset() != 4 || l.HighWatermark() != 10 {
+		t.Errorf("the log starts at %d and has the high watermark %d, want 4 and 10", l.LogStartOffset(), l.HighWatermark())
+	}
+}

@@ -10,8 +10,8 @@ import (
 
 // This file collects the evidence at a start for records that may be missing.
 
-// Witness holds the names of the log dirs' last starts (DirHistory.Start), stored outside of the log dirs. It is nil at
-// the first start.
+// Witness holds the names of the log dirs' last starts (DirHistory.Start), stored outside of the log dirs. Each can
+// have a number of marks (see Manager.Mark). It is nil at the first start.
 type Witness []string
 
 // replacedPrefix marks the names of dirs that were missing while all log dirs were online. If such a dir returns, it is
@@ -44,7 +44,10 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 				continue
 			}
 		}
-		gone = slices.DeleteFunc(gone, func(start string) bool { return strings.TrimPrefix(start, replacedPrefix) == d.history.Before })
+		gone = slices.DeleteFunc(gone, func(entry string) bool {
+			name, _ := splitWitnessed(entry)
+			return strings.TrimPrefix(name, replacedPrefix) == d.history.Before
+		})
 		now = append(now, d.history.Start)
 	}
 	for _, start := range gone {
@@ -65,7 +68,7 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 func (d *logDir) judge(known Witness) error {
 	h, logs := d.history, d.m.logsIn(d)
 	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
-	older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
+	older := known != nil && !known.confirms(h) && (h.Before != "" || len(logs) > 0)
 	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register does not list copies
 	if !h.PowerCut && !older {
 		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence

@@ -178,12 +178,24 @@ func (m *Manager) placeLoaded() error {
 		}
 	}
 	m.settleRenames(renamed)
+	m.noteUnplaced(loaded, doomed)
 	for _, l := range marked {
 		if err := l.unmarkMovedHere(); err != nil {
 			return m.orOffline(l.dir, err)
 		}
 	}
 	return nil
+}
+
+// noteUnplaced records the second logs of partitions that stay on disk.
+func (m *Manager) noteUnplaced(loaded, deleted []*Log) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, l := range loaded {
+		if !l.future.Load() && m.logs[l.tp] != l && !slices.Contains(deleted, l) {
+			l.dir.unplaced = append(l.dir.unplaced, l)
+		}
+	}
 }
 
 // keepOrphan ends the move of a log that is lost, and renames the copy to "<topic>-<p>.<uuid>-stray". The copy may be
@@ -213,7 +225,7 @@ func (m *Manager) keepBoth(a, b *Log) error {
 }
 
 // place enters a loaded log. If the partition has two, loser is the one to delete. If that is unknown, rival is the
-// other log, and the longer one is entered, so that it keeps its values in the checkpoints.
+// other log, and the longer one is entered.
 func (m *Manager) place(l *Log) (loser, rival *Log) {
 	in := m.logs
 	if l.future.Load() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +29,14 @@ type logDir struct {
 	register register
 	history  DirHistory // written while the dir is opened
 	doubted  bool       // this start has marked all its replicas as incomplete; written before the broker registers
+
+	// marked is the number of marks that are on disk, and the sum of the logs' ends at the last one. Only Manager.Mark
+	// uses it.
+	marked struct{ count, ends int64 }
+
+	// unplaced has logs of partitions that are in another dir, too. They keep their entries in the checkpoints, because
+	// a person may remove the other one. It is written while the dir is opened.
+	unplaced []*Log
 
 	// vanished has the replicas whose directories this start has missed, although a checkpoint lists them.
 	vanished []cluster.TopicPartition
@@ -83,7 +92,7 @@ func (d *logDir) writeCheckpoint(name string, logs []*Log, offset func(*Log) (in
 	d.checkpoints.Lock()
 	defer d.checkpoints.Unlock()
 	offsets := map[cluster.TopicPartition]int64{}
-	for _, l := range logs {
+	for _, l := range slices.Concat(d.unplaced, logs) {
 		if o, ok := offset(l); ok && l.onDisk.Load() {
 			offsets[l.tp] = o
 		}

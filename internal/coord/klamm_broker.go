@@ -12,7 +12,7 @@ import (
 type KlammBroker struct {
 	// LogDirs are the names of the last start of each of the broker's log dirs; nil if they were not written yet. At
 	// its start the broker compares them with the names in the dirs. So it notices a dir that is missing, empty or
-	// replaced by an older copy.
+	// replaced by an older copy. The names are a commitlog.Witness.
 	LogDirs []string
 }
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"klamm/internal/ops"
+	"klamm/internal/wait"
 )
 
 // Limits of a History. Groups beyond them have none.
@@ -36,16 +36,8 @@ func NewHistory(r Reader) *History {
 
 // Run takes samples until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	tick := time.NewTicker(ops.TrendEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			h.add(h.read(ctx))
-		}
-	}
+	wait.Every(ctx, ops.TrendEvery, func() { h.add(h.read(ctx)) })
+	return nil
 }
 
 // add records the present state of all groups, and forgets the groups that are no longer coordinated here. An

@@ -3,10 +3,12 @@ package lifecycle
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"klamm/internal/commitlog"
 	"klamm/internal/coord"
+	"klamm/internal/wait"
 )
 
 // StartEvidence finds out whether the log dirs still hold all records that this broker has acknowledged. Each start
@@ -16,6 +18,8 @@ type StartEvidence struct {
 	b      Broker
 	dirs   int               // configured log dirs
 	starts commitlog.Witness // the names of this start
+	// namedAt is when a controller was first seen to have named replicas; zero before.
+	namedAt time.Time
 }
 
 // NewStartEvidence returns the StartEvidence of a broker with open logs.
@@ -41,14 +45,9 @@ func (e *StartEvidence) Judge(ctx context.Context) error {
 
 // Remember writes the names of this start to the store. It runs after the registration, which rejects a second broker
 // with the same id: that one must not change the names of the first one's log dirs.
-func (e *StartEvidence) Remember(ctx context.Context) error { return e.write(ctx, e.starts) }
-
-// HasLostDirs reports whether the store has names of log dirs that are gone. Then ForgetLostDirs has to run.
-func (e *StartEvidence) HasLostDirs() bool { return len(e.starts) > e.dirs }
-
-func (e *StartEvidence) write(ctx context.Context, starts commitlog.Witness) error {
+func (e *StartEvidence) Remember(ctx context.Context) error {
 	err := coord.Retry(ctx, func() error {
-		return coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: starts})
+		return coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: e.starts})
 	})
 	if err != nil {
 		return fmt.Errorf("write the names of the log dirs: %w", err)
@@ -59,26 +58,44 @@ func (e *StartEvidence) write(ctx context.Context, starts commitlog.Witness) err
 // namedWithin is the time for a controller to send the first requests for all replicas of a broker.
 const namedWithin = 30 * time.Second
 
-// ForgetLostDirs deletes the names of lost log dirs from the store when all replicas that were there are marked.
-func (e *StartEvidence) ForgetLostDirs(ctx context.Context) error {
-	for tick := time.NewTicker(namedWithin); ; {
-		named := e.b.Logs.SettledStart() != nil
-		select {
-		case <-ctx.Done():
-			tick.Stop()
-			return nil
-		case <-tick.C:
+// markInterval is the pause between two marks of a log dir whose logs grow.
+const markInterval = 10 * time.Second
+
+// Run keeps the store up to date until ctx ends. It stores the marks of the log dirs, and deletes the names of lost log
+// dirs when all replicas that were there are marked. It only writes while the broker is registered, because another
+// process may have its id otherwise.
+func (e *StartEvidence) Run(ctx context.Context, registered func() bool) error {
+	stored := e.starts
+	wait.Every(ctx, markInterval, func() {
+		e.forgetLostDirs()
+		if !registered() {
+			return
 		}
-		if !named {
-			continue
+		now := e.b.Logs.Mark(e.starts)
+		if slices.Equal(now, stored) {
+			return
 		}
-		if starts := e.b.Logs.SettledStart(); starts != nil {
-			tick.Stop()
-			if err := e.write(ctx, starts); err != nil {
-				e.b.Log.Warn("cannot delete the names of lost log dirs from the store; the next start will warn about them again", "err", err)
-			}
-			<-ctx.Done()
-			return nil
+		// One attempt, so that no write follows the end of the registration. The next tick repeats it.
+		if err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: now}); err == nil {
+			stored = now
+		} else if ctx.Err() == nil {
+			e.b.Log.Warn("cannot store the marks of the log dirs, retrying; a rollback of a volume may go unnoticed until then", "err", err)
 		}
+	})
+	return nil
+}
+
+// forgetLostDirs drops the names of lost log dirs when a controller has had the time to name all replicas.
+func (e *StartEvidence) forgetLostDirs() {
+	if len(e.starts) <= e.dirs {
+		return
+	}
+	switch settled := e.b.Logs.SettledStart(); {
+	case settled == nil:
+		e.namedAt = time.Time{}
+	case e.namedAt.IsZero():
+		e.namedAt = time.Now()
+	case time.Since(e.namedAt) >= namedWithin:
+		e.starts = settled
 	}
 }

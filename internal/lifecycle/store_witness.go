@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/vfs"
+	"klamm/internal/wait"
 )
 
 // storeFile holds the latest change of the coordination store that the broker has seen: the cluster id, the change
@@ -103,16 +104,8 @@ func (w *StoreWitness) IsOther() bool { return w.isOther }
 
 // Run keeps storeFile up to date until ctx ends.
 func (w *StoreWitness) Run(ctx context.Context) error {
-	tick := time.NewTicker(storeWitnessInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			w.Note()
-		}
-	}
+	wait.Every(ctx, storeWitnessInterval, w.Note)
+	return nil
 }
 
 // Note writes the latest change of the store to storeFile. A broker also calls it when it stops.

@@ -281,9 +281,7 @@ func (b *broker) register(ctx context.Context) error {
 	if err := b.evidence.Remember(ctx); err != nil {
 		return err
 	}
-	if b.evidence.HasLostDirs() {
-		b.parts.start("lost log dirs", b.evidence.ForgetLostDirs)
-	}
+	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.Run(ctx, b.registration.Alive) })
 	return nil
 }
 

@@ -14,6 +14,20 @@ const Idle = time.Hour
 // Sleep pauses for d and reports whether it did: false if the context ended before.
 func Sleep(ctx context.Context, d time.Duration) bool { return SleepUnless(ctx, d, nil) }
 
+// Every calls f at each interval until ctx ends.
+func Every(ctx context.Context, interval time.Duration, f func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			f()
+		}
+	}
+}
+
 // SleepUnless is like Sleep, but it also returns false when ended is closed.
 func SleepUnless(ctx context.Context, d time.Duration, ended <-chan struct{}) bool {
 	if d <= 0 {
