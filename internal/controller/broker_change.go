@@ -159,8 +159,11 @@ func (c *Core) replicasOffline(rs []replicaRef) error {
 			serving = append(serving, r)
 		}
 	}
-	var leaderless []*partitionContext
+	var leaderless, doubted []*partitionContext
 	for p := range x.partitions() {
+		if c.doubtAll(p) {
+			doubted = append(doubted, p)
+		}
 		if !p.queued() && p.leadership != nil && p.state != OfflinePartition && !x.leaderOnline(p) {
 			leaderless = append(leaderless, p)
 		}
@@ -168,6 +171,10 @@ func (c *Core) replicasOffline(rs []replicaRef) error {
 	if _, err := c.changePartitionStates(leaderless, OfflinePartition, 0); err != nil {
 		return err
 	}
+	if err := c.compareLogs(doubted); err != nil {
+		return err
+	}
+	c.askForLogs(doubted)
 	elections, err := c.electOfflineAndNew(x.sorted())
 	if err != nil {
 		return err

@@ -73,10 +73,19 @@ func stateWatch(p *partitionContext) Watched {
 
 func (c *Core) handleReassignmentISRChange(ev ReassignmentISRChange) error {
 	p := c.ctx.partition(ev.TopicPartition)
-	if p == nil {
+	if p == nil || !p.isReassigned() {
 		return nil
 	}
-	return c.completeWhatCan([]*partitionContext{p})
+	ps := []*partitionContext{p}
+	if err := c.refreshISRs(ps); err != nil || !c.canComplete(p) {
+		return err
+	}
+	// A klamm broker that had lost its log refuses to lead until it has learned that it is in the ISR again.
+	klamm := filter(targetOf(p.assignment), func(id cluster.BrokerID) bool { return c.ctx.brokers[id].Klamm })
+	if len(klamm) > 0 {
+		c.sendUpdateMetadata(klamm, p)
+	}
+	return c.completeReassignments(ps)
 }
 
 func contextsOf(rs []replicaRef) []*partitionContext {

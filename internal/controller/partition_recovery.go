@@ -24,6 +24,8 @@ type recovery struct {
 	outcome logChoice
 	// minISR is the least min.insync.replicas since the recovery began.
 	minISR int
+	// unasked is set if the state without a leader could not be written, so that the replicas were not asked.
+	unasked bool
 }
 
 // provenBy returns the min.insync.replicas that the partition's records were acknowledged with, as far as it is known.
@@ -126,9 +128,10 @@ func (c *Core) beginRecovery(id cluster.BrokerID, ps []*partitionContext) error 
 			p.leadership = &r.State
 			b.addLeaderAndISR(p, p.assignment.Replicas, false)
 		case ItemConflict:
-			p.leadership = &r.State
+			p.leadership, p.recovery.unasked = &r.State, true
 			c.armPartitionRetry()
 		default:
+			p.recovery.unasked = true
 			c.partitionFailed(p, OfflinePartition, itemError("take the leadership back", r))
 			c.armPartitionRetry()
 		}
@@ -172,22 +175,28 @@ func (c *Core) mustCompare(p *partitionContext) bool {
 // compareLogs starts the recovery of partitions whose logs must be compared. It removes former leaders from the state.
 // The caller must tell the replicas, which then report their logs.
 func (c *Core) compareLogs(ps []*partitionContext) error {
+	var begun []*partitionContext
+	for _, p := range ps {
+		if p.recovery == nil && c.mustCompare(p) {
+			p.recovery, begun = c.newRecovery(), append(begun, p)
+		}
+	}
+	return c.removeLeaders(begun)
+}
+
+// removeLeaders writes states without a leader for partitions in recovery, and starts the wait for their replicas.
+func (c *Core) removeLeaders(ps []*partitionContext) error {
+	if len(ps) == 0 {
+		return nil
+	}
 	var led []*partitionContext
 	var writes []PartitionStateWrite
-	begun := false
 	for _, p := range ps {
-		if p.recovery != nil || !c.mustCompare(p) {
-			continue
-		}
-		begun = true
-		p.recovery = c.newRecovery()
+		p.recovery.lateAt = c.now + Time(c.cfg.ReplicaWaitMs)
 		if s := *p.leadership; s.Leader != cluster.NoBroker {
 			s.Leader, s.LeaderEpoch, s.ControllerEpoch = cluster.NoBroker, s.LeaderEpoch+1, c.ctx.epoch
 			led, writes = append(led, p), append(writes, PartitionStateWrite{p.TopicPartition, s})
 		}
-	}
-	if !begun {
-		return nil
 	}
 	c.emit(StartTimer{TimerPartitionRecovery, c.cfg.ReplicaWaitMs})
 	results, err := c.setStates(writes)
@@ -199,10 +208,41 @@ func (c *Core) compareLogs(ps []*partitionContext) error {
 			p.leadership = &r.State
 		}
 		if results[i].Status != ItemOK {
+			p.recovery.unasked = true
 			c.armPartitionRetry()
 		}
 	}
 	return nil
+}
+
+// retryRecoveries repeats the start of recoveries whose write has failed. Replicas only report their logs when they
+// learn that the partition has no leader.
+func (c *Core) retryRecoveries() error {
+	var ps []*partitionContext
+	for p := range c.ctx.partitions() {
+		if p.recovery != nil && p.recovery.unasked && !p.queued() {
+			p.recovery.unasked, ps = false, append(ps, p)
+		}
+	}
+	if err := c.removeLeaders(ps); err != nil {
+		return err
+	}
+	c.askForLogs(ps)
+	return nil
+}
+
+// askForLogs tells the replicas of partitions in recovery that there is no leader. They answer with their logs.
+func (c *Core) askForLogs(ps []*partitionContext) {
+	if len(ps) == 0 {
+		return
+	}
+	b := c.newBatch()
+	for _, p := range ps {
+		if p.recovery != nil && !p.recovery.unasked {
+			b.addLeaderAndISR(p, p.assignment.Replicas, false)
+		}
+	}
+	b.send()
 }
 
 // noteStarted records that in-sync replicas of partitions without a leader are back.
@@ -337,7 +377,7 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 func (c *Core) logView(p *partitionContext) logView {
 	v := logView{Restored: p.leadership.Restored}
 	if r := p.recovery; r != nil {
-		v.Late = r.lateAt <= c.now
+		v.Late = r.lateAt <= c.now && !r.unasked
 	}
 	for _, id := range p.assignment.Replicas {
 		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id)}

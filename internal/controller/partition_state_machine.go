@@ -427,6 +427,7 @@ func (c *Core) startPartitions() error {
 	var leaderless []*partitionContext
 	for p := range c.ctx.partitions() {
 		if !p.queued() && p.state != OnlinePartition {
+			c.doubtAll(p)
 			leaderless = append(leaderless, p)
 		}
 	}
@@ -492,6 +493,9 @@ func (c *Core) retryPartitions() error {
 		}
 	}
 	if err := c.changeReplicaStates(stuck, OfflineReplica); err != nil {
+		return err
+	}
+	if err := c.retryRecoveries(); err != nil {
 		return err
 	}
 	if _, err := c.electOfflineAndNew(c.ctx.sorted()); err != nil {

@@ -48,6 +48,17 @@ func (p *partitionContext) isrInSync() []cluster.BrokerID {
 	return difference(p.leadership.ISR, p.returned)
 }
 
+// doubtAll ends the preference for members that have run all the time if none of them is left, and reports whether it
+// did. The logs of the returned members then have to be compared. Otherwise no replica could ever lead.
+func (c *Core) doubtAll(p *partitionContext) bool {
+	online := func(id cluster.BrokerID) bool { return c.ctx.isReplicaOnlineOrShuttingDown(p, id) }
+	if len(p.returned) == 0 || p.queued() || slices.ContainsFunc(p.isrInSync(), online) {
+		return false
+	}
+	p.returned, p.unproven = nil, true
+	return true
+}
+
 // ledByReturned reports whether another replica must replace the leader.
 func (p *partitionContext) ledByReturned() bool {
 	return slices.Contains(p.returned, p.leadership.Leader)

@@ -162,6 +162,9 @@ func (w *World) disturb() {
 // disturbDisk copies the disks of a running broker. A stopped broker gets empty disks or the copy, or loses its last
 // records.
 func (w *World) disturbDisk(n *Node) {
+	if !n.up && n.isKafka() { // Kafka's brokers lead with any log, so the records of their partitions may be lost
+		maps.DeleteFunc(w.checks.acked, func(at stray, _ []cluster.LeaderEpoch) bool { _, has := n.logs[at.tp]; return has })
+	}
 	switch {
 	case n.up:
 		n.backup = w.CopyDisk(n.id)
@@ -302,6 +305,10 @@ func (w *World) proposeRandomISR(from, to *Node) {
 	isr := slices.Clone(h.state.ISR)
 	r := h.replicas[w.rng.IntN(len(h.replicas))]
 	if i := slices.Index(isr, r); i < 0 {
+		// The follower may have caught up before it was stopped.
+		if !w.fetch(from, w.nodes[r], tp) && !hasAll(w.nodes[r].logs[tp].records, w.checks.acked[stray{tp: tp, id: h.id}]) {
+			return
+		}
 		isr = append(isr, r)
 	} else if r != from.id {
 		isr = slices.Delete(isr, i, i+1)
