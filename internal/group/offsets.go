@@ -180,7 +180,7 @@ func (c *Core) handleCommit(e Commit) {
 			errs[i] = cluster.UnstableOffsetCommit // it is only needed if that commit fails
 			continue
 		}
-		if javaLength(o.Metadata) > c.cfg.OffsetMetadataMax {
+		if !e.Restored && javaLength(o.Metadata) > c.cfg.OffsetMetadataMax { // a restored one was accepted before
 			errs[i] = cluster.OffsetMetadataTooLarge
 			continue
 		}

@@ -152,3 +152,15 @@ func TestHeldTombstonesDoNotRemoveALaterCommit(t *testing.T) {
 		b.wantCommitted("g", 3)
 	})
 }
+
+// The limit was lowered after the commit. The offset was refused, and its restoration repeated for ever.
+func TestARestoredOffsetIgnoresTheLimitForMetadata(t *testing.T) {
+	inBubble(t, map[string]string{"offset.metadata.max.bytes": "4"}, func(b *testBroker) {
+		b.lead([]int32{1})
+		b.dropped = make(chan []group.DroppedOffset, 1)
+		b.dropped <- []group.DroppedOffset{{Group: "g", CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"},
+			Offset: 7, Metadata: "longer than the limit", ExpireTimestamp: -1}}}
+		b.restoreDropped()
+		b.wantCommitted("g", 7)
+	})
+}
