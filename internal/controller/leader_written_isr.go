@@ -34,6 +34,9 @@ func (c *Core) refreshISRs(ps []*partitionContext) error {
 		return nil
 	}
 	states, err := c.readStates(tps)
+	if err == nil {
+		err = c.checkFenced(states)
+	}
 	if err != nil {
 		return err
 	}

@@ -484,7 +484,7 @@ func (c *Core) retryPartitions() error {
 	for p := range c.ctx.partitions() {
 		for _, r := range p.replicas {
 			serving := r.state == NewReplica || r.state == OnlineReplica || r.state == ReplicaDeletionIneligible
-			if !p.queued() && serving && !c.ctx.isReplicaOnline(p, r.id) && !c.ctx.shuttingDown[r.id] {
+			if !p.queued() && serving && !c.ctx.isReplicaOnlineOrShuttingDown(p, r.id) {
 				stuck = append(stuck, replicaRef{p, r.id})
 			}
 			if r.stray && !p.queued() && p.leadership != nil {

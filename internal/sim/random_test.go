@@ -69,17 +69,22 @@ func TestRandomSchedulesEndInAConsistentCluster(t *testing.T) {
 	t.Logf("%d seeds, %d events", *seedsFlag, events)
 }
 
-// These seeds left a partition without a leader for ever, in longer runs.
+// These seeds have found faults in longer runs.
 func TestSchedulesThatOnceFailed(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
 		2000149, 2000166, // only members that had restarted were left in the ISR
 		2001494, 2002748, // the write that begins the comparison of logs failed
+		3018762, 3028208, // a log dir failed, then a write, and then its broker began to shut down
 	} {
 		verify(t, runSchedule(NewSchedule(seed, 400), Options{}))
 	}
-	// A reassignment elected a broker that did not know yet that it had caught up.
-	verify(t, runSchedule(NewSchedule(2002846, 400), Options{ProtocolRolls: true}))
+	for _, seed := range []uint64{
+		2002846, // a reassignment elected a broker that did not know yet that it had caught up
+		3019227, // a former controller read a state of its successor, and continued
+	} {
+		verify(t, runSchedule(NewSchedule(seed, 400), Options{ProtocolRolls: true}))
+	}
 }
 
 // If leaders write their ISRs themselves, the controller's information is old, and it never learns of some changes.
