@@ -124,14 +124,9 @@ func checkBoards(t *testing.T, metrics string) {
 		series[m[1]] = append(series[m[1]], m[2])
 	}
 	for _, line := range strings.Split(string(text), "\n") {
-		wanted, absent := strings.CutPrefix(line, "- ")
-		wanted, reason, _ := strings.Cut(wanted, " # ")
-		if absent && reason == "" {
-			t.Errorf("%s: there is no reason", line)
-		}
-		if words := strings.Fields(wanted); len(words) > 0 && words[0] != "#" {
-			if found := slices.ContainsFunc(series[words[0]], func(labels string) bool { return hasLabels(labels, words[1:]) }); found == absent {
-				t.Errorf("%s: found %v", line, found)
+		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" {
+			if !slices.ContainsFunc(series[words[0]], func(labels string) bool { return hasLabels(labels, words[1:]) }) {
+				t.Errorf("%s: there is no such series", line)
 			}
 		}
 	}

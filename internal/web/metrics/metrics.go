@@ -23,7 +23,7 @@ type Source func(emitter)
 // New returns a registry of the sources, with the metrics of the Go runtime and of the process.
 func New(sources ...Source) *prometheus.Registry {
 	r := prometheus.NewRegistry()
-	r.MustRegister(Collector(sources), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.MustRegister(Collector(sources), Collector{jvm}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
 
