@@ -51,7 +51,9 @@ func (s *Storage) Add(p StoredPartition, leads bool) {
 	}
 	if len(s.Leads) == 0 || s.Leads[len(s.Leads)-1].Topic != p.Topic {
 		s.Finish()
-		s.Leads, s.Topics = append(s.Leads, LedTopic{Topic: p.Topic}), s.Topics+1
+		s.Leads, s.Topics = slices.Grow(s.Leads, 1)[:len(s.Leads)+1], s.Topics+1
+		last := &s.Leads[len(s.Leads)-1] // reuses the memory of the topic that Finish has dropped
+		*last = LedTopic{Topic: p.Topic, Partitions: last.Partitions[:0]}
 	}
 	t := &s.Leads[len(s.Leads)-1]
 	t.Partitions, t.Bytes = append(t.Partitions, p.Partition), t.Bytes+p.Bytes

@@ -12,25 +12,32 @@ import (
 
 // Storage returns a summary of this broker's partitions. It only names topics that pass sees.
 func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) bool) (out ops.Storage) {
-	sizes := map[string]ops.Bytes{}
+	dirs := logs.Dirs()
+	for _, d := range dirs {
+		out.Dirs = append(out.Dirs, ops.LogDir{Broker: int32(s.Broker), Dir: d.Path, Partitions: d.Logs, Free: ops.Bytes(d.Usage.Usable)})
+	}
+	dirOf := func(log *commitlog.Log) *ops.LogDir {
+		at := 0
+		for out.Dirs[at].Dir != log.Dir() {
+			at++
+		}
+		return &out.Dirs[at]
+	}
 	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
 		tp, size := log.TopicPartition(), ops.Bytes(log.Size())
-		if sizes[log.Dir()] += size; visible {
+		if dirOf(log).Bytes += size; visible {
 			out.Add(ops.StoredPartition{Topic: tp.Topic, Partition: tp.Partition, Bytes: size}, leads)
 		}
 	})
 	out.Finish()
-	arriving := map[string]int{}
 	for _, log := range logs.Futures() {
-		arriving[log.Dir()]++
-		sizes[log.Dir()] += ops.Bytes(log.Size())
+		dirOf(log).Arriving++
+		dirOf(log).Bytes += ops.Bytes(log.Size())
 	}
-	for _, d := range logs.Dirs() {
-		dir := ops.LogDir{Broker: int32(s.Broker), Dir: d.Path, Partitions: d.Logs, Bytes: sizes[d.Path], Free: ops.Bytes(d.Usage.Usable), Arriving: arriving[d.Path]}
+	for i, d := range dirs {
 		if d.Err != nil {
-			dir.Error, dir.Bytes = d.Err.Error(), -1
+			out.Dirs[i].Error, out.Dirs[i].Bytes = d.Err.Error(), -1
 		}
-		out.Dirs = append(out.Dirs, dir)
 	}
 	slices.SortFunc(out.Dirs, func(a, b ops.LogDir) int { return strings.Compare(a.Dir, b.Dir) })
 	return out
