@@ -20,6 +20,7 @@ import (
 	"klamm/internal/ops"
 	"klamm/internal/record"
 	"klamm/internal/topics"
+	"klamm/internal/vfs"
 	"klamm/internal/wait"
 	"klamm/internal/wire"
 )
@@ -45,6 +46,7 @@ type Options struct {
 	Log    *slog.Logger
 	Stored func() bool // reports audit.topic.enable
 	Topics *metadata.Cache
+	Dir    vfs.FS // the log dir in which changes outlast a restart; nil for none
 	// CreateTopic creates a topic that the brokers themselves write to.
 	CreateTopic func(context.Context, topics.NewTopic) error
 	Dial        func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
@@ -53,9 +55,11 @@ type Options struct {
 // Audit remembers the changes that clients made at this broker, and those that were refused. With audit.topic.enable it
 // also writes them to a topic.
 type Audit struct {
-	o    Options
-	wake wait.Signal
-	mu   struct {
+	o       Options
+	wake    wait.Signal // of Run
+	noted   wait.Signal // of RunJournal
+	journal journal
+	mu      struct {
 		sync.Mutex
 		kept     []*klammapi.Change // oldest first; never modified
 		unsent   []*klammapi.Change // for the topic, oldest first
@@ -70,10 +74,17 @@ type refusals struct {
 	told, extra int
 }
 
-// New returns an Audit without changes.
+// New returns an Audit with the changes that the broker remembered before its start.
 func New(o Options) *Audit {
-	a := &Audit{o: o, wake: wait.NewSignal()}
+	a := &Audit{o: o, wake: wait.NewSignal(), noted: wait.NewSignal(), journal: journal{dir: o.Dir}}
 	a.mu.refusals = map[string]*refusals{}
+	if o.Dir == nil {
+		return a
+	}
+	var err error
+	if a.mu.kept, err = a.journal.load(); err != nil {
+		o.Log.Warn("cannot read the audit in the log dir; the changes before this start are lost", "dir", o.Dir.Path(), "file", journalFile, "err", err)
+	}
 	return a
 }
 
@@ -89,6 +100,7 @@ func (a *Audit) Note(c klammapi.Change) {
 		c.Undo = ""
 	}
 	a.mu.kept = appendBounded(a.mu.kept, &c)
+	a.noted.Set()
 	if !a.o.Stored() {
 		return
 	}

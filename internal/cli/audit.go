@@ -10,10 +10,10 @@ func auditCommands() []command {
 			run: func(in *input) (*result, error) {
 				changes, err := in.client.Changes(in, in.num("last"))
 				if err == nil && len(changes) == 0 {
-					return said(changes, "There were no changes since the brokers started."), nil
+					return said(changes, "The brokers remember no changes."), nil
 				}
 				if err == nil && !in.client.AuditStored(in) {
-					in.note("A broker forgets its changes when it stops. To keep them for 90 days: klamm config set brokers audit.topic.enable=true")
+					in.note("This list only has the last 1000 changes of each running broker. To keep all for 90 days: klamm config set brokers audit.topic.enable=true")
 				}
 				return done(&result{data: changes}, err)
 			},

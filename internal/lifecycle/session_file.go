@@ -86,6 +86,16 @@ func (f Files) writeToOne(write func(vfs.FS) error) error {
 	return last
 }
 
+// First returns the first log dir that could be opened, or nil.
+func (f Files) First() vfs.FS {
+	for _, d := range f.Dirs {
+		if d.Err == nil {
+			return d.FS
+		}
+	}
+	return nil
+}
+
 func writeSession(fs vfs.FS, clusterID string, s formerSession) error {
 	text := fmt.Sprintf("%s %x", clusterID, s.id)
 	if len(s.key) > 0 {

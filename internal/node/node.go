@@ -358,7 +358,7 @@ func (b *broker) buildHandlers(context.Context) error {
 			return b.dynamic.Broker().Protection(topic, settings, time.Now()) != ""
 		}}
 	b.audit = audit.New(audit.Options{
-		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dial: b.dialBroker,
+		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dir: b.files().First(), Dial: b.dialBroker,
 		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
 	})
 	b.history = web.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
@@ -386,6 +386,7 @@ func (b *broker) startBackground(ctx context.Context) error {
 		Handle: b.settings.HandleChange, OnStart: b.settings.LoadAll}
 	b.parts.start("coordination store witness", b.storeWitness.Run)
 	b.parts.start("retention witness", b.retention.Run)
+	b.parts.start("audit journal", b.audit.RunJournal) // ends after all parts that note changes
 	b.parts.start("metadata cache", b.cache.Run)
 	b.parts.start("log manager", b.logs.Run)
 	b.parts.start("replica manager", b.replicas.Run)
