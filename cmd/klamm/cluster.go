@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -18,12 +16,13 @@ import (
 	"klamm/internal/cli"
 	"klamm/internal/config"
 	"klamm/internal/node"
+	"klamm/internal/ops"
 )
 
 const clusterHelp = `Show and change the members of the etcd that klamm brokers run (etcd.cluster).
 
 Usage: klamm cluster members [list] [-b HOST:PORT] [-o FORMAT] [--watch]
-       klamm cluster members list   OPTIONS
+       klamm cluster members list   OPTIONS [-o FORMAT] [--watch]
        klamm cluster members add    BROKERID@HOST:PORT OPTIONS
        klamm cluster members remove BROKERID|HOST:PORT OPTIONS
        klamm cluster members defragment OPTIONS
@@ -61,6 +60,8 @@ type clusterOptions struct {
 	config    string
 	endpoints string
 	tls       config.Etcd // only the paths of its files
+	output    string
+	watch     time.Duration
 	words     []string
 	help      bool
 }
@@ -71,6 +72,9 @@ func (o *clusterOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.tls.CAFile, "tls-ca", "", "as etcd.tls.ca")
 	f.StringVar(&o.tls.CertFile, "tls-cert", "", "as etcd.tls.cert")
 	f.StringVar(&o.tls.KeyFile, "tls-key", "", "as etcd.tls.key")
+	f.StringVarP(&o.output, "output", "o", "table", "table, wide, json, yaml or name")
+	f.DurationVar(&o.watch, "watch", 0, "for the list: repeat at this interval until Ctrl-C")
+	f.Lookup("watch").NoOptDefVal = "1s"
 }
 
 func parseCluster(args []string) (o clusterOptions, err error) {
@@ -84,11 +88,8 @@ func (o *clusterOptions) defineWithBrokers(f *pflag.FlagSet) {
 	f.StringP("brokers", "b", "", "for the list: addresses of one or more brokers, host:port,...")
 	f.String("bootstrap-server", "", "the same as --brokers")
 	f.StringP("context", "c", "", "for the list: the cluster to use, by its name in klamm context list")
-	f.StringP("output", "o", "table", "for the list: table, wide, json, yaml or name")
 	f.String("command-config", "", "for the list: file with Kafka's client properties")
 	f.Duration("timeout", 30*time.Second, "for the list: give up after this time")
-	f.Duration("watch", 0, "for the list: repeat at this interval until Ctrl-C")
-	f.Lookup("watch").NoOptDefVal = "1s"
 }
 
 // membersMain runs `klamm cluster members`. A list without the addresses of the members asks a broker.
@@ -106,7 +107,7 @@ func membersMain(args []string, env cli.Env) int {
 	if len(words) == 0 {
 		args = append([]string{"list"}, args...)
 	}
-	return clusterMain(append([]string{"members"}, args...), env.Stdout, env.Stderr)
+	return clusterMain(append([]string{"members"}, args...), env)
 }
 
 // etcd returns the addresses and certificates of the members.
@@ -136,13 +137,14 @@ func (o clusterOptions) etcd() (config.Etcd, error) {
 }
 
 // clusterMain runs `klamm cluster`. It returns 0 for success, 1 for a failure, 2 for wrong usage.
-func clusterMain(args []string, stdout, stderr io.Writer) int {
+func clusterMain(args []string, env cli.Env) int {
+	stdout, stderr := env.Stdout, env.Stderr
 	if len(args) > 0 && stateCommands[args[0]] != nil {
 		return stateMain(args, stdout, stderr)
 	}
 	o, err := parseCluster(args)
 	if err == nil && !o.help {
-		err = checkClusterWords(o.words)
+		err = o.check()
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "klamm cluster: %v\n", err)
@@ -157,69 +159,83 @@ func clusterMain(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "klamm cluster: %v\n", err)
 		return 2
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), clusterTimeout)
-	defer cancel()
-	if o.words[1] == "defragment" { // takes longer for databases of several GB
-		ctx = context.Background()
-	}
-	if err := changeMembers(ctx, o.words[1:], e, stdout); err != nil {
+	if err := o.run(e, env); err != nil {
 		fmt.Fprintf(stderr, "klamm cluster: %v\n", err)
 		return 1
 	}
 	return 0
 }
 
-func checkClusterWords(words []string) error {
-	switch {
-	case len(words) == 2 && words[0] == "members" && (words[1] == "list" || words[1] == "defragment"):
-		return nil
-	case len(words) == 3 && words[0] == "members" && (words[1] == "add" || words[1] == "remove"):
-		return nil
+func (o clusterOptions) check() error {
+	switch words := o.words; {
+	case o.watch != 0 && !slices.Equal(words, []string{"members", "list"}):
+		return errors.New("--watch only repeats the list")
+	case len(words) == 2 && words[0] == "members" && (words[1] == "list" || words[1] == "defragment"),
+		len(words) == 3 && words[0] == "members" && (words[1] == "add" || words[1] == "remove"):
+		return cli.CheckOutput(o.output)
 	}
 	return errors.New("want backup, restore, recover, members list, members add BROKERID@HOST:PORT, members remove BROKERID, or members defragment; see `klamm cluster --help`")
 }
 
-func changeMembers(ctx context.Context, words []string, e config.Etcd, stdout io.Writer) (err error) {
+// run carries out the command and lists the members, once or with --watch until Ctrl-C.
+func (o clusterOptions) run(e config.Etcd, env cli.Env) error {
+	ctx, stop := stopOnSignal()
+	defer stop()
+	once := func(out io.Writer) error {
+		shown, said := env, out
+		if shown.Stdout = out; o.output != "table" && o.output != "wide" {
+			said = env.Stderr // a program reads the standard output
+		}
+		members, err := changeMembers(ctx, o.words[1:], e, said)
+		if err == nil {
+			shown.Write(members, o.output, o.watch > 0)
+		}
+		return err
+	}
+	if o.watch <= 0 {
+		return once(env.Stdout)
+	}
+	env.Watch(ctx, o.watch, o.output, once)
+	return nil
+}
+
+// changeMembers makes the change that words name, if any, and returns the members.
+func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.Writer) (members []ops.EtcdMember, err error) {
+	if words[0] != "defragment" { // takes longer for databases of several GB
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, clusterTimeout)
+		defer cancel()
+	}
 	m, err := node.OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
 	switch words[0] {
 	case "add":
 		member, err := config.ParseEtcdMember(words[1])
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := m.Add(ctx, node.MemberOf(member)); err != nil {
-			return err
+			return nil, err
 		}
-		fmt.Fprintf(stdout, "Added %s. Start broker %d now, with %s in its etcd.cluster and an empty etcd.data.dir: it copies the state and then votes.\n",
+		fmt.Fprintf(said, "Added %s. Start broker %d now, with %s in its etcd.cluster and an empty etcd.data.dir: it copies the state and then votes.\n",
 			member, member.ID, member)
 	case "remove":
 		gone, err := m.Remove(ctx, words[1])
 		if err != nil {
-			return err
+			return nil, err
 		}
-		fmt.Fprintf(stdout, "Removed the member at %s. Remove it from etcd.cluster on all brokers. Its etcd.data.dir is no longer needed.\n", gone.Addr)
-	}
-	if words[0] == "defragment" {
+		fmt.Fprintf(said, "Removed the member at %s. Remove it from etcd.cluster on all brokers. Its etcd.data.dir is no longer needed.\n", gone.Addr)
+	case "defragment":
 		if err := m.Defragment(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	members, err := m.List(ctx)
-	if err != nil {
-		return err
+	infos, err := m.List(ctx)
+	for _, i := range infos {
+		members = append(members, node.DescribeMember(i))
 	}
-	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "BROKER\tADDRESS\tROLE\tSTATE\tDATABASE\tETCD")
-	for _, i := range members {
-		m, size := node.DescribeMember(i), "-"
-		if m.Bytes >= 0 {
-			size = fmt.Sprintf("%d kB", (m.Bytes+999)/1000)
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Broker, m.Address, m.Role, m.State, size, cmp.Or(m.Version, "-"))
-	}
-	return w.Flush()
+	return members, err
 }

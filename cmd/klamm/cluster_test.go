@@ -37,12 +37,15 @@ func brokerWith(t *testing.T, settings string) string {
 
 func TestABrokerListsTheMembersOfItsEtcd(t *testing.T) {
 	member := freeAddress(t)
-	out := command(t, 0, "cluster", "members", "-o", "json", "-b", brokerWith(t, "listeners=PLAINTEXT://127.0.0.1:0\netcd.cluster=1@"+member))
-	var got []ops.EtcdMember
-	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got) != 1 {
-		t.Fatal(err, out)
-	}
-	if m := got[0]; m.Broker != "1" || m.Address != member || m.Role != "leader" || m.State != "runs" || m.Bytes <= 0 {
-		t.Errorf("%+v", m)
+	broker := brokerWith(t, "listeners=PLAINTEXT://127.0.0.1:0\netcd.cluster=1@"+member)
+	for _, source := range []string{"--brokers=" + broker, "--endpoints=" + member} {
+		out := command(t, 0, "cluster", "members", "-o", "json", source)
+		var got []ops.EtcdMember
+		if err := json.Unmarshal([]byte(out), &got); err != nil || len(got) != 1 {
+			t.Fatal(source, err, out)
+		}
+		if m := got[0]; m.Broker != "1" || m.Address != member || m.Role != "leader" || m.State != "runs" || m.Bytes <= 0 {
+			t.Errorf("%s: %+v", source, m)
+		}
 	}
 }

@@ -39,7 +39,6 @@ without members.
   -b, --brokers LIST     brokers to ask (default: KLAMM_BROKERS, the current context,
                          or 127.0.0.1:9092)
   -c, --context NAME     a cluster by its name, see klamm context
-  --watch [DURATION]     repeat at this interval (default 1s) until Ctrl-C
   --timeout DURATION     give up on one check after this time (default 30s)
 
 With --zookeeper or --config it examines the state in ZooKeeper, of Kafka's brokers or
@@ -65,6 +64,7 @@ nodes, and controllers that keep failing or cannot write.
                          older (default 1m)
   -o, --output FORMAT    text (default), json, yaml, or name for the code and the
                          subject of each finding
+  --watch [DURATION]     repeat at this interval (default 1s) until Ctrl-C
   --yes                  repair without asking; needed in a pipe
   --help
 
@@ -130,8 +130,10 @@ func parseDoctor(args []string) (doctorOptions, error) {
 		return o, fmt.Errorf("--output %q: want name, text, json or yaml", o.output)
 	case o.watch < 0 || o.timeout <= 0:
 		return o, errors.New("--watch and --timeout: want a duration above 0")
-	case !o.byBrokers() && (o.watch > 0 || o.timeout != doctorTimeout):
-		return o, errors.New("--watch and --timeout cannot be used with --zookeeper or --config: ask only the brokers, with -b")
+	case !o.byBrokers() && o.timeout != doctorTimeout:
+		return o, errors.New("--timeout cannot be used with --zookeeper or --config: ask only the brokers, with -b")
+	case o.repair && o.watch > 0:
+		return o, errors.New("repair cannot be repeated with --watch")
 	case o.pause < 0:
 		return o, fmt.Errorf("--pause %v: want a duration of 0 or more", o.pause)
 	case o.grace <= 0:
@@ -205,19 +207,35 @@ func runDoctor(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
 	if err != nil {
 		return exitUsage, err
 	}
-	observed, err := doctor.Observe(ctx, c.Store, o.pause, ask, progress(env.Stderr, "reading"))
-	if err != nil {
-		return exitUnavailable, err
+	return o.repeat(ctx, env, func(env cli.Env) (int, error) {
+		observed, err := doctor.Observe(ctx, c.Store, o.pause, ask, progress(env.Stderr, "reading"))
+		if err != nil {
+			return exitUnavailable, err
+		}
+		observed.DeletionGrace = o.grace
+		if o.logDirs != "" {
+			observed.LogDirs = doctor.ReadLogDirs(strings.Split(o.logDirs, ","))
+		}
+		report := doctor.NewReport(c.Name, observed)
+		if o.repair {
+			return repair(ctx, c, report, o.yes, env)
+		}
+		return show(report, o, env)
+	})
+}
+
+// repeat runs an examination once, or with --watch until ctx ends.
+func (o *doctorOptions) repeat(ctx context.Context, env cli.Env, examine func(cli.Env) (int, error)) (int, error) {
+	if o.watch == 0 {
+		return examine(env)
 	}
-	observed.DeletionGrace = o.grace
-	if o.logDirs != "" {
-		observed.LogDirs = doctor.ReadLogDirs(strings.Split(o.logDirs, ","))
-	}
-	report := doctor.NewReport(c.Name, observed)
-	if o.repair {
-		return repair(ctx, c, report, o.yes, env)
-	}
-	return show(report, o, env)
+	env.Watch(ctx, o.watch, o.output, func(out io.Writer) error {
+		buffered := env
+		buffered.Stdout = out
+		_, err := examine(buffered)
+		return err
+	})
+	return 0, nil
 }
 
 // show writes a report and returns the exit code of its worst finding.

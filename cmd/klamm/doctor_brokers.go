@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -25,23 +24,13 @@ func doctorByBrokers(ctx context.Context, o doctorOptions, env cli.Env) (int, er
 	}
 	defer client.Close()
 	defer env.NoteSilence(client).Stop()
-	once := func(env cli.Env) (int, error) {
+	return o.repeat(ctx, env, func(env cli.Env) (int, error) {
 		report, err := examineByBrokers(ctx, client, o)
 		if err != nil {
 			return exitUnavailable, err
 		}
 		return show(report, o, env)
-	}
-	if o.watch == 0 {
-		return once(env)
-	}
-	env.Watch(ctx, o.watch, o.output, func(out io.Writer) error {
-		buffered := env
-		buffered.Stdout = out
-		_, err := once(buffered)
-		return err
 	})
-	return 0, nil
 }
 
 // examineByBrokers asks the brokers for problems. It checks twice with a pause between, so that a leader that is just

@@ -37,7 +37,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	env := cli.OSEnv()
 	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
 	cluster := func(word string) func([]string) int {
-		return func(a []string) int { return clusterMain(append([]string{word}, a...), stdout, stderr) }
+		return func(a []string) int { return clusterMain(append([]string{word}, a...), env) }
 	}
 	state := func(f *pflag.FlagSet) { stateOptions(f, new(string), new(bool)) }
 	externals := []cli.External{

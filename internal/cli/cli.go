@@ -388,8 +388,8 @@ func (c command) build(env Env, g *globals) *cobra.Command {
 		if o := cmd.Flags().Lookup("password-command"); o != nil {
 			in.passwordCommand = o.Value.String()
 		}
-		if !slices.Contains(outputs, g.output) {
-			return usage("--output %q: want table, wide, json, yaml or name", g.output)
+		if err := CheckOutput(g.output); err != nil {
+			return err
 		}
 		return in.execute(c)
 	}
@@ -432,14 +432,11 @@ func (in *input) execute(c command) error {
 		defer in.NoteSilence(client).Stop()
 	}
 	if in.watch <= 0 {
-		r, err := in.once(c)
-		if !c.local {
-			err = in.client.ExplainRefusal(in, err)
-		}
+		r, err := in.explained(c)
 		return cmp.Or(err, in.print(r))
 	}
 	in.Watch(in, in.watch, in.output, func(out io.Writer) error {
-		r, err := in.once(c)
+		r, err := in.explained(c)
 		if err == nil {
 			show := *in
 			show.Stdout = out
@@ -448,6 +445,15 @@ func (in *input) execute(c command) error {
 		return err
 	})
 	return nil
+}
+
+// explained is once with the rule that has caused a refusal.
+func (in *input) explained(c command) (*result, error) {
+	r, err := in.once(c)
+	if !c.local {
+		err = in.client.ExplainRefusal(in, err)
+	}
+	return r, err
 }
 
 // once runs the command within --timeout. Commands that run until the user stops them have no timeout.

@@ -186,11 +186,11 @@ func (o *outcomes) report(topic string, err error) (*result, error) {
 		err = o.mu.err
 	}
 	if err != nil && o.mu.count > 0 {
-		text := fmt.Sprintf("%d of %d records were written; the first failure: %v", o.mu.count, o.sent, err)
 		if o.mu.count == o.sent { // the input has failed
-			text = fmt.Sprintf("wrote %s, then stopped: %v", ops.Plural(o.sent, "record"), err)
+			err = ops.InPart(err, "wrote %s, then stopped", ops.Plural(o.sent, "record"))
+		} else {
+			err = ops.InPart(err, "%d of %d records were written; the first failure", o.mu.count, o.sent)
 		}
-		err = &ops.Error{Kind: ops.Partial, Text: text, Cause: err}
 	}
 	if err != nil {
 		return nil, err

@@ -50,6 +50,23 @@ func (in *input) print(r *result) error {
 	return out.Flush()
 }
 
+// Write prints a list in a format of --output, for commands outside the table. With watching, JSON takes one line.
+func (e Env) Write(list any, output string, watching bool) {
+	in := input{Env: e, globals: globals{output: output}}
+	if watching {
+		in.watch = time.Second
+	}
+	in.write(&result{data: list})
+}
+
+// CheckOutput returns an error if output is not a value of --output.
+func CheckOutput(output string) error {
+	if !slices.Contains(outputs, output) {
+		return usage("--output %q: want table, wide, json, yaml or name", output)
+	}
+	return nil
+}
+
 func (in *input) write(r *result) {
 	if in.Observe != nil {
 		in.Observe(r.data)

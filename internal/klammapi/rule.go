@@ -1,6 +1,7 @@
 package klammapi
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -36,11 +37,18 @@ func (r Rule) Sentence() string {
 	case r.Name == "*":
 		on = "every " + r.Kind
 	}
-	text := r.Principal + may + strings.ReplaceAll(r.Operation, "-", " ") + " " + on
+	action := cmp.Or(actions[r.Operation], r.Operation)
+	text := r.Principal + may + action + " " + on
 	if r.Host != "*" && r.Host != "" {
 		text += " from " + r.Host
 	}
 	return text
+}
+
+// actions has the words for operations whose names are not verbs that take an object.
+var actions = map[string]string{
+	"all": "do everything with", "alter-configs": "alter configs of", "describe-configs": "describe configs of", "cluster-action": "act as a broker in",
+	"idempotent-write": "write idempotently in", "create-tokens": "create tokens for", "describe-tokens": "describe tokens of",
 }
 
 // ResourceKinds has the types of resources by their names in commands.

@@ -49,15 +49,13 @@ func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []strin
 		waits = c.blockedDeletion(ctx, slices.Sorted(slices.Values(gone)))
 	}
 	gone = append(gone, hidden...)
-	var e *Error
-	if !errors.As(first, &e) {
+	switch {
+	case first == nil:
 		return gone, waits
+	case len(gone) > 0:
+		return gone, InPart(first, "%d of %d topics were not deleted; the first", len(names)-len(gone), len(names))
 	}
-	if len(gone) > 0 {
-		e.Kind = Partial
-		e.Text = fmt.Sprintf("%d of %d topics were not deleted; the first: %s", len(names)-len(gone), len(names), e.Text)
-	}
-	return gone, e
+	return nil, first
 }
 
 // awaitDeletions waits until deletions have ended, or until one needs a broker that is away. It returns the topics

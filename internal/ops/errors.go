@@ -55,6 +55,17 @@ func (k Kind) Is(err error) bool {
 	return errors.As(err, &e) && e.Kind == k
 }
 
+// InPart returns the error of an operation that has failed for some things. It describes the outcome before the text of
+// err, and keeps its next step and the permission that it needs.
+func InPart(err error, format string, args ...any) error {
+	partial := Error{Text: err.Error(), Cause: err}
+	if e, ok := err.(*Error); ok {
+		partial.Text, partial.Next, partial.Needs = e.Text, e.Next, e.Needs
+	}
+	partial.Kind, partial.Text = Partial, fmt.Sprintf(format, args...)+": "+partial.Text
+	return &partial
+}
+
 // refused returns the error for a refused action on a thing ("topic orders"). message is the broker's own text; "" for
 // none.
 func refused(action, thing string, err error, message string) error {

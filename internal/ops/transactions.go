@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"klamm/internal/wait"
 	"slices"
 	"strings"
 	"time"
+
+	"klamm/internal/wait"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -201,18 +202,23 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 // unreadPartitions returns an error with the partitions of a set whose producers are not known, or nil.
 func unreadPartitions(set kadm.TopicsSet, answers kadm.DescribedProducersTopics, cause error) error {
 	var names []string
+	var denied error
 	reason := "no answer"
 	if cause != nil {
 		reason = lastCause(cause)
 	}
 	for _, t := range set.Sorted() {
 		for _, p := range t.Partitions {
+			failure := cause
 			switch d, ok := answers[t.Topic].Partitions[p]; {
 			case !ok:
 			case d.Err != nil:
-				reason = lastCause(d.Err)
+				reason, failure = lastCause(d.Err), d.Err
 			default:
 				continue
+			}
+			if denied == nil && deniedKind(failure) != "" {
+				denied = refused("ask for the producers of", "topic "+t.Topic, failure, "")
 			}
 			names = append(names, fmt.Sprintf("%s-%d", t.Topic, p))
 		}
@@ -225,8 +231,11 @@ func unreadPartitions(set kadm.TopicsSet, answers kadm.DescribedProducersTopics,
 	if more := len(names) - shown; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
-	return &Error{Kind: Partial, Text: fmt.Sprintf("transactions may hang in partitions that could not be checked: %s (%s)", text, reason),
-		Next: "Check that they have a leader, and that you may read their topics."}
+	text = "transactions may hang in partitions that could not be checked: " + text
+	if denied != nil {
+		return InPart(denied, "%s. One reason", text)
+	}
+	return &Error{Kind: Partial, Text: fmt.Sprintf("%s (%s)", text, reason), Next: "Check that they have a leader."}
 }
 
 // openPartitions returns the partitions in which a coordinator has an open transaction. It returns an error unless all
