@@ -72,7 +72,7 @@ var allowedImports = map[string][]string{
 	"txn/version":       {"coord"},
 	"node":              {"*"},
 	"lifecycle":         {"cluster", "commitlog", "config", "coord", "metadata", "replica", "settings", "vfs", "wire"},
-	"audit":             {"cluster", "klammapi", "loglevel", "metadata", "ops", "record", "topics", "wire"},
+	"audit":             {"cluster", "klammapi", "loglevel", "metadata", "ops", "record", "topics", "vfs", "wire"},
 	"trash":             {"cluster", "commitlog", "config", "coord", "group", "klammapi", "metadata", "record", "replica"},
 	"web":               {"cluster", "commitlog", "connlimit", "console", "controller", "controller/driver", "coord", "klammapi", "metadata", "ops", "replica", "security/acl", "wire"},
 	"lag":               {"cluster", "commitlog", "group", "metadata", "ops", "wire"},
