@@ -27,6 +27,12 @@ func (c *Core) handleLogDirEventNotification(LogDirEventNotification) error {
 	probes := slices.DeleteFunc(c.ctx.replicasOn(slices.Sorted(maps.Keys(brokers))), func(r replicaRef) bool {
 		return r.queued() || r.inOfflineDir(r.id)
 	})
+	// A broker that cannot be reached names no replicas. It then loses all leaderships that another one can take.
+	for _, r := range probes {
+		if r.leadership != nil && r.leadership.Leader == r.id {
+			r.confirmedEpoch, c.ctx.leadersUnconfirmed = cluster.NoLeaderEpoch, true
+		}
+	}
 	if err := c.changeReplicaStates(probes, OnlineReplica); err != nil {
 		return err
 	}

@@ -467,6 +467,7 @@ func (c *Core) retryIfTransient(r ItemResult) {
 // partitions without one, and replaces logs of earlier incarnations, where that has failed before.
 func (c *Core) retryPartitions() error {
 	c.ctx.partitionRetryArmed = false
+	c.ctx.leadersUnconfirmed = c.ctx.leadersUnconfirmed || len(c.ctx.unreachable) > 0 // their replacement may have failed
 	if err := c.retryOwedEvents(); err != nil {
 		return err
 	}

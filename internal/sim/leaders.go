@@ -128,6 +128,7 @@ func (w *World) proposalAnswered(leader cluster.BrokerID, token controller.Reply
 func (w *World) CatchUp() {
 	w.reconcile()
 	w.GiveUpRecords()
+	w.SettleFor(settleMs) // followers learn of the new leaders
 	for range 20 {
 		grown := w.Active() != nil && w.growISRs()
 		w.tellISRs()

@@ -76,6 +76,8 @@ func TestSchedulesThatOnceFailed(t *testing.T) {
 		2000149, 2000166, // only members that had restarted were left in the ISR
 		2001494, 2002748, // the write that begins the comparison of logs failed
 		3018762, 3028208, // a log dir failed, then a write, and then its broker began to shut down
+		4020698, // a log dir failed on a broker that the controller could not reach
+		4003759, // the write that replaced an unreachable leader failed
 	} {
 		verify(t, runSchedule(NewSchedule(seed, 400), Options{}))
 	}
@@ -85,6 +87,8 @@ func TestSchedulesThatOnceFailed(t *testing.T) {
 	} {
 		verify(t, runSchedule(NewSchedule(seed, 400), Options{ProtocolRolls: true}))
 	}
+	// A leader removed the only member of its ISR that had not restarted.
+	verify(t, runSchedule(NewSchedule(4017981, 400), Options{LeadersWriteISR: true}))
 }
 
 // If leaders write their ISRs themselves, the controller's information is old, and it never learns of some changes.
