@@ -38,7 +38,9 @@ const (
 	undoMax      = 4 << 10
 	writeTimeout = 10 * time.Second
 	retryPause   = 5 * time.Second
-	batchSize    = 200 // changes in one write to the topic
+	// creationPause is the usual time until a new topic has a leader.
+	creationPause = 500 * time.Millisecond
+	batchSize     = 200 // changes in one write to the topic
 )
 
 // Options configures an Audit.
@@ -166,7 +168,7 @@ func (a *Audit) Run(ctx context.Context) error {
 			return nil
 		case <-a.wake:
 		}
-		for failing := false; ; {
+		for failing, created := false, false; ; {
 			a.mu.Lock()
 			batch, lost := slices.Clone(a.mu.unsent[:min(len(a.mu.unsent), batchSize)]), a.mu.lost
 			a.mu.lost = 0
@@ -181,6 +183,11 @@ func (a *Audit) Run(ctx context.Context) error {
 			if err == nil {
 				a.sent(batch)
 				failing = false
+				continue
+			}
+			if errors.Is(err, errJustCreated) && !created {
+				created = true
+				wait.Sleep(ctx, creationPause)
 				continue
 			}
 			if !failing && ctx.Err() == nil {
@@ -201,6 +208,8 @@ func (a *Audit) sent(batch []*klammapi.Change) {
 	a.mu.unsent = slices.DeleteFunc(a.mu.unsent, func(c *klammapi.Change) bool { return slices.Contains(batch, c) })
 }
 
+var errJustCreated = errors.New("the topic has just been created")
+
 // write appends changes to the topic, as any producer does. If the topic does not exist, it creates the topic instead.
 func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
@@ -211,7 +220,7 @@ func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
 		if err := a.o.CreateTopic(ctx, topicSettings(len(image.Brokers()))); err != nil {
 			return err
 		}
-		return errors.New("the topic has just been created")
+		return errJustCreated
 	}
 	if len(topic.Partitions) == 0 || topic.Partitions[0].Leader < 0 {
 		return errors.New("the topic has no leader")
