@@ -17,10 +17,10 @@ import (
 )
 
 // The speed of a virtual machine varies by more than the few percent between two versions of klamm. So both run at the
-// same time, and take turns of some milliseconds.
+// same time, and take turns of a few milliseconds.
 const (
 	processPairs = 40
-	turnsOfAPair = 10
+	turnsOfAPair = 100
 )
 
 // trial is a request that is repeated in one turn.
@@ -41,7 +41,7 @@ func trials() []trial {
 	fetch, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	from.PartitionMaxBytes = 1 << 20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "first", Partitions: []kmsg.FetchRequestTopicPartition{from}}}
-	return []trial{{"produce 64 KiB", produce(64 << 10), 40}, {"fetch 1 MiB", fetch, 10}, {"produce 100 B", produce(100), 60}, {"metadata of a topic", metadata, 60}}
+	return []trial{{"produce 64 KiB", produce(64 << 10), 5}, {"fetch 1 MiB", fetch, 2}, {"produce 100 B", produce(100), 10}, {"metadata of a topic", metadata, 10}}
 }
 
 // take returns the time of one request.
