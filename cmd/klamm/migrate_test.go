@@ -20,6 +20,7 @@ func (f writerFunc) Write(b []byte) (int, error) { f(); return len(b), nil }
 // happens while the source is open.
 // Regression test for L2.
 func TestAMigrationWaitsForTheSessionsOfStoppedBrokers(t *testing.T) {
+	t.Parallel()
 	s := memstore.New().Client()
 	if err := coord.EnsurePersistentPaths(t.Context(), s); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"klamm/internal/testsize"
+
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"klamm/internal/node"
@@ -19,7 +23,8 @@ import (
 
 // TestMain lets scripts run klamm in a separate process.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "5") // scripts mostly wait; the command line overrides it
+	_ = flag.Set("test.parallel", "64")                               // so that the long tour begins at once
+	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
 	testscript.Main(m, map[string]func(){"klamm": checkedMain})
 }
 
@@ -28,9 +33,12 @@ func TestMain(m *testing.M) {
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+	running := make(chan struct{}, 4) // more would delay each other's commands
 	testscript.Run(t, testscript.Params{
 		Dir: filepath.Join("testdata", "sessions"),
 		Setup: func(e *testscript.Env) error {
+			running <- struct{}{}
+			e.Defer(func() { <-running })
 			useCluster(e, cluster)
 			return nil
 		},

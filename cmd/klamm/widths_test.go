@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/cli"
+	"klamm/internal/testsize"
 )
 
 // Every example of the help runs in a pipe, at 60, 100 and 160 columns, and as JSON, which must decode to the original
@@ -65,7 +66,7 @@ func TestExamplesRunAtEveryWidth(t *testing.T) {
 		}
 		args = slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "--watch" })
 		t.Run(strings.ReplaceAll(line, "/", "_"), func(t *testing.T) {
-			for _, width := range []int{0, 60, 100, 160} {
+			for _, width := range testsize.Pick([]int{0, 60}, []int{0, 60, 100, 160}) {
 				code, out, errs := run(width, nil, args...)
 				if code != 0 {
 					t.Fatalf("%d columns: exit code %d\n%s%s", width, code, out, errs)

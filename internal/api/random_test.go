@@ -12,6 +12,8 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/record"
 	"klamm/internal/wire"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 // TestRandomRequestsAreAnsweredOrRefused sends requests with random fields of every API and version. Each must be

@@ -112,6 +112,7 @@ var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitattributes", ".g
 // The wall clock can be set by hours at any moment. A duration is the difference of two time.Time values that come from
 // time.Now, or of two readings of package clock; never of numbers of the wall clock.
 func TestDurationsAreNotMeasuredByTheWallClock(t *testing.T) {
+	t.Parallel()
 	for _, files := range packages(t) {
 		for name, f := range files {
 			if strings.HasSuffix(name, "_test.go") {

@@ -20,6 +20,7 @@ var (
 
 // Every file that a page of the documentation links to or names is there, and every test that it names.
 func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
+	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	if err != nil {
 		t.Fatal(err)

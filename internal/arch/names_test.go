@@ -27,6 +27,7 @@ var writtenFiles = map[string]bool{
 
 // A comment that sends the reader to a test or a file must not be a dead end.
 func TestCommentsNameTestsAndFilesThatExist(t *testing.T) {
+	t.Parallel()
 	known, names := knownTests(t), 0
 	for file, text := range goFiles(t) {
 		n := 0

@@ -27,6 +27,7 @@ var unclearPhrases = map[string]*regexp.Regexp{
 
 // Comments are read in editors beside other windows, and by people whose first language is not English.
 func TestCommentsAreShortAndPlain(t *testing.T) {
+	t.Parallel()
 	for _, top := range []string{"bench", "cmd", "internal", "interop"} {
 		err := filepath.WalkDir(filepath.Join(root, top), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "words_test.go") {

@@ -261,6 +261,7 @@ func TestCompactionKeepsProducersWhoseLastBatchIsTruncatedLater(t *testing.T) {
 }
 
 func TestAPowerCutDuringCompactionLosesNothing(t *testing.T) {
+	t.Parallel()
 	mem := vfs.NewMem()
 	armed := false
 	n, seen := uint64(0), 0
@@ -333,6 +334,7 @@ func TestACompactedLogIsDeletedWhileTheCleanerRuns(t *testing.T) {
 
 // A disk error at any operation of a compaction loses no record: either the output or its sources remain.
 func TestADiskErrorAnywhereInACompactionLosesNothing(t *testing.T) {
+	t.Parallel()
 	failures := 0
 	for at := 1; ; at++ {
 		n, on := 0, false

@@ -243,6 +243,7 @@ func newHistory(t *testing.T, before func(n uint64, op vfs.Op) error) (h *histor
 }
 
 func TestDisasterPowerCutAtEveryFileOperation(t *testing.T) {
+	t.Parallel()
 	operations := uint64(0)
 	var h *history
 	var disks []*vfs.Mem
@@ -266,6 +267,7 @@ func TestDisasterPowerCutAtEveryFileOperation(t *testing.T) {
 }
 
 func TestDisasterFailureOfEveryFileOperation(t *testing.T) {
+	t.Parallel()
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO} {
 		for at, failed := uint64(1), true; failed; at++ {
 			failed = false

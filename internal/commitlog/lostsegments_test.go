@@ -97,6 +97,7 @@ func TestALeaderServesTheRecordsAroundALostSegment(t *testing.T) {
 }
 
 func TestALogWithALostSegmentIsNeverCompleteAfterAPowerCut(t *testing.T) {
+	t.Parallel()
 	withLostSegment(t, func(t *testing.T, b *broker, _, _ int64) {
 		disk, seed := b.kill().dirs[0].(*vfs.Mem), uint64(0)
 		if err := disk.SyncAll(); err != nil {

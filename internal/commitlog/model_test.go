@@ -52,6 +52,7 @@ func (m *model) firstAt(ts int64) (int64, bool) {
 
 // TestALogBehavesLikeItsModel runs random operations, restarts, kills and power cuts against the model.
 func TestALogBehavesLikeItsModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		b := newBroker(t)
 		b.opts.Log = quiet

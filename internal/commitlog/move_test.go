@@ -262,6 +262,7 @@ func (c *opCounter) inject(op vfs.Op) error {
 // TestAPowerCutAnywhereInAMoveLosesNothing cuts the power before every single operation of a move. Kafka does not start
 // after a crash between the two renames.
 func TestAPowerCutAnywhereInAMoveLosesNothing(t *testing.T) {
+	t.Parallel()
 	c := &opCounter{disks: []*vfs.Mem{vfs.NewMem(), vfs.NewMem()}}
 	b := newBroker(t, vfs.NewFault(c.disks[0], c.inject), vfs.NewFault(c.disks[1], c.inject))
 	b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes = 1000, 100

@@ -264,6 +264,7 @@ func TestAPowerCutIsDistinguishedFromAKilledProcess(t *testing.T) {
 }
 
 func TestTheRegisterIsReplacedWhenMostOfItIsOutOfDate(t *testing.T) {
+	t.Parallel()
 	b := newBroker(t)
 	b.opts.Log = quiet
 	b.open()

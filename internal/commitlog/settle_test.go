@@ -130,6 +130,7 @@ func TestACloseTouchesNoFileOfALogThatWasSettled(t *testing.T) {
 }
 
 func TestALogThatTakesARecordNowAndThenIsSettledAFewTimesOnly(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		every   time.Duration

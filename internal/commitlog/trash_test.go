@@ -169,6 +169,7 @@ func TestTheLatestDirectoryOfAReplicaCounts(t *testing.T) {
 }
 
 func TestAHeldDirectoryIsRemovedOnceItIsLetGo(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := holding(t).run()
 		mustAppend(t, b.log("t", 0), batchOf(3, 100, nowMs))

@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 // TestElectionsFollowTheDecisionTables tries every assignment order, ISR order, set of online and set of shutting-down
 // replicas of up to four, for all strategies, and compares the outcome with the tables.
 func TestElectionsFollowTheDecisionTables(t *testing.T) {
+	t.Parallel()
 	cases := 0
 	for n := 0; n <= 4; n++ {
 		all := ids(1, 2, 3, 4)[:n]
@@ -164,6 +167,7 @@ func sublists(list []cluster.BrokerID) [][]cluster.BrokerID {
 // election if the protocol version has that state, and otherwise unchanged. The leader epoch grows by one, and the
 // partition epoch is the version of the node.
 func TestElectionsWriteTheRecoveryState(t *testing.T) {
+	t.Parallel()
 	cases, unclean := 0, 0
 	for n := 1; n <= 3; n++ {
 		for mask := 1; mask < 1<<n; mask++ {

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 // TestRandomSchedulesKeepThePromises runs clients, a log and a clock with a core in random order. It checks four rules.

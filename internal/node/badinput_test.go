@@ -41,7 +41,6 @@ var denied = []string{
 // A broker starts and becomes the controller although any node may be malformed, in a future format or unreadable. It
 // logs the path of each such node and continues without it. When the node is repaired, the broker uses it.
 func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
-	t.Parallel()
 	engine := memstore.New()
 	client := engine.Client()
 	for _, path := range coord.PersistentPaths() {
@@ -60,7 +59,9 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	cfg := configure(t, t.TempDir(), nil)
 	broker := engine.Client()
 	broker.Deny(denied...)
-	r := startOn(t, cfg, broker)
+	r, banner, ended := begin(t, Options{Config: cfg, Coordination: coordinationOn(broker)})
+	t.Parallel() // only now, because the start waits ten seconds for the topics that the controller cannot read
+	awaitStart(t, r, banner, ended)
 	logged := func(paths ...string) {
 		t.Helper()
 		for _, path := range paths {

@@ -69,6 +69,7 @@ func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {
 }
 
 func TestADevClusterReplicatesAndKeepsItsDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	c, stop := runDevCluster(t, dir, 3)
 	if len(c.Bootstrap) != 3 || c.Web == "" {

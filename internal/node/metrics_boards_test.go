@@ -18,6 +18,7 @@ import (
 // Dashboards for Kafka use series with these names and labels. The JMX exporter has two ways to name meters, and both
 // exist.
 func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
+	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), nil))
 	client := r.client(t, kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("orders"), kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(client)

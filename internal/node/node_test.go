@@ -111,6 +111,12 @@ func begin(t testing.TB, o Options) (r *running, banner *bannerWaiter, ended cha
 func startWith(t testing.TB, o Options) *running {
 	t.Helper()
 	r, banner, ended := begin(t, o)
+	return awaitStart(t, r, banner, ended)
+}
+
+// awaitStart waits until a broker of begin is ready.
+func awaitStart(t testing.TB, r *running, banner *bannerWaiter, ended chan error) *running {
+	t.Helper()
 	select {
 	case <-banner.whole:
 	case err := <-ended:

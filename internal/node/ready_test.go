@@ -113,10 +113,12 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 		status, body := r.get(t, "/readyz")
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the coordination store") && strings.Contains(body, "\nnext: ")
 	})
-	await("the store has ended the session", func() bool {
+	if !within(30*time.Second, func() bool {
 		_, err := admin.Get(t.Context(), coord.BrokerPath(1))
 		return errors.Is(err, coord.ErrNoNode)
-	})
+	}) {
+		t.Fatalf("the store has not ended the session\n%s", r.log)
+	}
 	if err := admin.DeleteTree(t.Context(), nil, coord.TopicPath("gone")); err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/ops"
+	"klamm/internal/wait"
 )
 
 // certificate is a self-signed certificate for loopback, which both sides use and trust.
@@ -278,7 +279,7 @@ func TestBrokersReplicateOverSASLSSL(t *testing.T) {
 		t.Fatal(err)
 	}
 	// This is longer than a session, so brokers authenticate again while they replicate.
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); {
+	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); wait.Sleep(ctx, 10*time.Millisecond) {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}

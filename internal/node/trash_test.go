@@ -52,6 +52,7 @@ func readValues(t *testing.T, r *running, topic string, n int) (out []string) {
 }
 
 func TestADeletedTopicIsRestoredByCreateTopics(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cfg := func() *running {
 		return start(t, configure(t, dir, map[string]string{"log.trash.retention.ms": "3600000", "log.segment.delete.delay.ms": "0", "log.initial.task.delay.ms": "1"}))

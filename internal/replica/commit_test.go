@@ -9,6 +9,7 @@ import (
 )
 
 func TestACommitWaitsUntilItsFateIsCertain(t *testing.T) {
+	t.Parallel()
 	tp := cluster.TopicPartition{Topic: cluster.TransactionStateTopic}
 	led := func(isr ...int32) leadState { return leadState{topic: tp.Topic, leader: 1, isr: isr, isNew: true} }
 	for _, tc := range []struct {

@@ -66,6 +66,7 @@ func catchUpUnder(t *testing.T, replicas []string, side string) (took time.Durat
 
 // KIP-73. Kafka: ReplicationQuotasTest.shouldThrottleOldSegments and its siblings.
 func TestThrottledReplicasCatchUpAtTheirRateAndNotSlower(t *testing.T) {
+	t.Parallel()
 	const least, most = 12 * time.Second, 25 * time.Second // 4 MB at 200 kB/s, a megabyte of it at once
 	for _, c := range []struct {
 		name, side string

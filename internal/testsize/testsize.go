@@ -2,7 +2,17 @@
 // "make test" and CI set KLAMM_TESTS=full.
 package testsize
 
-import "os"
+import (
+	"os"
+	"runtime/debug"
+)
+
+// Tests have small heaps, so the collector would run all the time. A full run keeps the setting that brokers have.
+func init() {
+	if !IsFull() && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+}
 
 // IsFull reports whether tests run at full size.
 func IsFull() bool { return os.Getenv("KLAMM_TESTS") == "full" }

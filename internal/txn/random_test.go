@@ -17,6 +17,7 @@ var (
 
 // Three producers, two of them with the same id, work while messages arrive in random order and random faults happen.
 func TestRandomSchedulesEndEveryTransactionOnce(t *testing.T) {
+	t.Parallel()
 	decided := 0
 	for seed := *firstFlag; seed < *firstFlag+*seedsFlag; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/wire/wiretest"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 // trackedSource counts reads and releases.
@@ -81,6 +83,7 @@ func randomFetchResponse(rng *rand.Rand, version int16, recordsMax int) *kmsg.Fe
 }
 
 func TestFetchAnswersEqualTheEncodingOfKmsg(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		var next *FetchResponse

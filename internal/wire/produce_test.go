@@ -14,6 +14,7 @@ import (
 )
 
 func TestProduceIsDecodedAsKmsgDoes(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(11, 12))
 	for version := range kmsg.NewPtrProduceRequest().MaxVersion() + 1 {
 		for range 60 {

@@ -13,6 +13,8 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 // chaos is a cluster of three brokers with random faults by seed.
@@ -27,6 +29,7 @@ type chaos struct {
 // TestAfterAnyFaultsTheClusterConverges runs three brokers with random faults, repairs them, and checks the final
 // state. KLAMM_SEED replays one seed, KLAMM_SEEDS sets the number of runs.
 func TestAfterAnyFaultsTheClusterConverges(t *testing.T) {
+	t.Parallel()
 	first, count := uint64(1), uint64(25)
 	if s := os.Getenv("KLAMM_SEEDS"); s != "" {
 		count, _ = strconv.ParseUint(s, 10, 64)

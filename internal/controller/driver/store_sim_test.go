@@ -25,6 +25,7 @@ var (
 // The simulator has a store of its own, which is fast and can fail in the middle of a write. What it finds about the
 // controller holds for brokers only if both stores answer alike.
 func TestTheSimulatedStoreAnswersLikeTheRealOne(t *testing.T) {
+	t.Parallel()
 	first, end := int64(0), *storeSeeds
 	if *storeSeed >= 0 {
 		first, end = *storeSeed, *storeSeed+1

@@ -205,9 +205,23 @@ func TestMembersThatAreDownAreShown(t *testing.T) {
 	if err != nil || members[2].Err == nil || members[0].Err != nil {
 		t.Errorf("members %+v, %v", members, err)
 	}
+}
+
+func TestAMemberThatTheMajorityNeedsIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	g.stop(2)
 	if _, err := g.membership().Remove(t.Context(), "1"); err == nil {
 		t.Error("a member was removed although no majority would be left")
 	}
+}
+
+func TestAReadWithoutAMajorityEnds(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	g.stop(2)
 	g.stop(1)
 	if _, err := g.members[0].store.Get(t.Context(), "/"); err != nil && !errors.Is(err, coord.ErrUnavailable) {
 		t.Errorf("a read without a majority: %v", err)

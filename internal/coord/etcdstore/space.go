@@ -27,7 +27,6 @@ import (
 const (
 	spaceMin     = 8 << 20
 	spaceEnough  = 24 << 20
-	spaceReserve = 16 << 20
 	reserveName  = "klamm.reserve"
 	spaceEvery   = 200 * time.Millisecond
 	spaceTimeout = 5 * time.Second
@@ -132,15 +131,15 @@ func (w *spaceWatch) look(ctx context.Context) error {
 
 // keepReserve creates the reserve file if there is enough space for it.
 func (w *spaceWatch) keepReserve() {
-	name := filepath.Join(w.dir, reserveName)
-	if free, err := w.free(w.dir); err != nil || free < spaceReserve+spaceMin {
+	name, size := filepath.Join(w.dir, reserveName), 2*wal.SegmentSizeBytes // the present file of the log, and the next
+	if free, err := w.free(w.dir); err != nil || free < uint64(size)+spaceMin {
 		return
 	}
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return
 	}
-	if err := errors.Join(allocate(f, spaceReserve), f.Close()); err != nil {
+	if err := errors.Join(allocate(f, size), f.Close()); err != nil {
 		_ = os.Remove(name) // a part of the file is useless
 	}
 }

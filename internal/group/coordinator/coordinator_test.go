@@ -21,6 +21,8 @@ import (
 	"klamm/internal/record"
 	"klamm/internal/replica"
 	"klamm/internal/shard"
+
+	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
 func TestPartitionCountIsTheTopicsOnceItExists(t *testing.T) {
@@ -199,6 +201,7 @@ func TestOffsetsOfPartitionsDeletedDuringALoadGo(t *testing.T) {
 // The tombstones fit into batches that the log accepts, whatever the number of offsets and the length of the groups'
 // names.
 func TestAnyNumberOfOffsetsGoesAtOnce(t *testing.T) {
+	t.Parallel()
 	const partitions, atOnce = 12_000, 4_000
 	usual := strings.Repeat("g", 80)
 	commitAll := func(b *testBroker, id string, partitions, atOnce int) {
@@ -474,6 +477,7 @@ func TestAFailedDiskGivesTheGroupsUp(t *testing.T) {
 
 // Clients choose the duration of their timers. Timers of removed members and groups must not accumulate until then.
 func TestObsoleteTimersDoNotAccumulate(t *testing.T) {
+	t.Parallel()
 	const cycles = 5 * shard.TimersKept
 	inBubble(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.retention.check.interval.ms": "60000"}, func(b *testBroker) {
 		b.lead([]int32{1})
@@ -555,6 +559,7 @@ func TestListsGatherAllPartitions(t *testing.T) {
 // TestOffsetsNeverGoBackWhileLeadershipMoves commits from several clients while the leadership changes. Acknowledged
 // offsets always remain, and every request gets a response.
 func TestOffsetsNeverGoBackWhileLeadershipMoves(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inBubble(t, nil, func(b *testBroker) {

@@ -34,6 +34,7 @@ func (b *testBroker) restoreDropped() {
 
 // After a swap, the name has a predecessor that was deleted later than these offsets were committed.
 func TestRestoredOffsetsSurviveALoadAndTheNextExpiry(t *testing.T) {
+	t.Parallel()
 	inBubble(t, map[string]string{"offsets.retention.minutes": "120"}, func(b *testBroker) {
 		b.lead([]int32{1})
 		b.wantCode("commit", b.commit("g", 7), cluster.None)
