@@ -60,14 +60,17 @@ type logChoice struct {
 }
 
 // chooseByLogs chooses the leader of a partition after an in-sync replica has reported that its log may lack records.
-// A log with lost segments counts as an empty one, with two exceptions. Its end shows whether another replica has all
-// records. And if records may be lost, it is better than a log that lacks the newest ones.
+// A log with lost segments counts as an empty one, with two exceptions. If all replicas are here, its end shows whether
+// another one can replace it. And if records may be lost, it is better than a log that lacks the newest ones.
 func chooseByLogs(v logView) logChoice {
 	var partial, whole []replicaView
+	var away []cluster.BrokerID
 	v.Replicas = slices.Clone(v.Replicas)
 	for i, r := range v.Replicas {
 		switch {
-		case !r.Online || !r.Answered || r.Log == nil:
+		case !r.Online || !r.Answered:
+			away = append(away, r.ID)
+		case r.Log == nil:
 		case r.missing() == cluster.SegmentsMissing:
 			partial = append(partial, r)
 			v.Replicas[i].Log = &cluster.ReplicaLog{Missing: cluster.AllMissing, Epoch: cluster.NoLeaderEpoch}
@@ -82,6 +85,8 @@ func chooseByLogs(v logView) logChoice {
 	longest := mostComplete(partial)
 	replaceable := len(whole) > 0 && mostComplete(whole).Log.Has(*longest.Log)
 	switch {
+	case choice.Reason == waitsForConsent && longest.InSync && replaceable && len(away) > 0:
+		return waitFor(waitsForOthers, away) // a power cut may have shortened the log, too
 	case choice.Reason == waitsForConsent && longest.InSync && replaceable:
 		return choose(mostComplete(whole), false)
 	case choice.Unclean && !replaceable, choice.Chosen && len(whole) == 0:

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"klamm/internal/cluster"
+	"klamm/internal/controller"
 )
 
 // No acknowledged record is lost while one replica of its partition has all of them, on any disk of any broker, running
@@ -22,10 +23,11 @@ func hasAll(log, acked []cluster.LeaderEpoch) bool {
 func (k *checks) damaged() {
 	byPartition := func(a, b stray) int { return cmp.Or(a.tp.Compare(b.tp), bytes.Compare(a.id[:], b.id[:])) }
 	for _, at := range slices.SortedFunc(maps.Keys(k.acked), byPartition) {
-		acked := k.acked[at]
+		acked, t := k.acked[at], k.w.store.topics[at.tp.Topic]
 		complete := slices.ContainsFunc(k.w.sorted, func(n *Node) bool {
 			log, ok := n.copyOf(at)
-			return ok && hasAll(log.records, acked)
+			movedAway := t != nil && t.id == at.id && !slices.Contains(t.partitions[at.tp.Partition].Replicas, n.id)
+			return ok && hasAll(log.records, acked) && !movedAway
 		})
 		if !complete {
 			k.w.tracef(nil, "no replica of %s has all records any more", at.tp)
@@ -53,6 +55,30 @@ func (k *checks) electing(tp cluster.TopicPartition, id cluster.TopicID, isr []c
 	}
 }
 
+// keepsRecords reports an assignment that drops the last replica with all records. The controller cannot avoid that if
+// a replica that stays has lost its records so recently that the broker has had no request since.
+func (k *checks) keepsRecords(topic string, t *topicNode, next []controller.PartitionAssignment) {
+	for _, pa := range next {
+		at := stray{tp: cluster.TopicPartition{Topic: topic, Partition: pa.Partition}, id: t.id}
+		acked, demanded := k.acked[at]
+		complete := func(id cluster.BrokerID) bool {
+			log, ok := k.w.nodes[id].copyOf(at)
+			return ok && hasAll(log.records, acked)
+		}
+		unseen := func(id cluster.BrokerID) bool { return k.w.nodes[id].isUnseen() || k.w.nodes[id].isKafka() }
+		switch kept := pa.Assignment.Replicas; {
+		case !demanded || k.givenUp(at.tp) || slices.ContainsFunc(kept, complete):
+		case slices.ContainsFunc(t.partitions[pa.Partition].Replicas, complete) && !slices.ContainsFunc(kept, unseen):
+			k.w.failf("%s keeps only the replicas %v, which lack acknowledged records", at.tp, kept)
+		default:
+			delete(k.acked, at)
+		}
+	}
+}
+
+// isUnseen reports whether a controller cannot know the broker's logs, because it has had no request since its start.
+func (n *Node) isUnseen() bool { return !n.up || n.controllerEpoch == 0 }
+
 // cut reports a follower that truncates acknowledged records because its leader lacks them.
 func (k *checks) cut(n *Node, tp cluster.TopicPartition, log diskLog, leaders []cluster.LeaderEpoch) {
 	acked, ok := k.acked[stray{tp: tp, id: log.id}]
@@ -62,14 +88,15 @@ func (k *checks) cut(n *Node, tp cluster.TopicPartition, log diskLog, leaders []
 }
 
 // mayReplaceISR reports whether a broker may lead in place of the in-sync replicas: each of them lacks records, and the
-// broker has all.
+// broker has all. It may also have lost them since its report, and has had no request since. It then refuses to lead.
 func (k *checks) mayReplaceISR(n *Node, tp cluster.TopicPartition, id cluster.TopicID, isr []cluster.BrokerID) bool {
 	for _, m := range isr {
-		if k.w.nodes[m].logs[tp].missing == cluster.NothingMissing {
+		member := k.w.nodes[m]
+		if log, has := member.logs[tp]; log.missing == cluster.NothingMissing && (has || !member.lostDisk) {
 			return false
 		}
 	}
-	return hasAll(n.logs[tp].records, k.acked[stray{tp: tp, id: id}])
+	return hasAll(n.logs[tp].records, k.acked[stray{tp: tp, id: id}]) || n.isUnseen()
 }
 
 func (k *checks) givenUp(tp cluster.TopicPartition) bool {

@@ -18,13 +18,31 @@ var recordSeed = flag.Uint64("sim.record-seed", 0, "play this course of losses a
 // store has faults, and connections break. As long as one disk has all records, none may be missing at the end.
 func TestNoAcknowledgedRecordIsLost(t *testing.T) {
 	t.Parallel()
+	playAllLosses(t, false)
+}
+
+// The same happens while partitions move and leaders are elected by request, and single writes to the store fail.
+func TestNoAcknowledgedRecordIsLostWhilePartitionsMove(t *testing.T) {
+	t.Parallel()
+	playAllLosses(t, true)
+}
+
+// The last member of the ISR had lost segments and its end. A replica with that end led while a complete one was away.
+func TestTheEndOfALogWithLostSegmentsIsNoProof(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{4752, 10099} {
+		playLosses(t, seed, true, nil)
+	}
+}
+
+func playAllLosses(t *testing.T, moves bool) {
 	if *recordSeed != 0 {
-		playLosses(t, *recordSeed, func(line string) { t.Log(line) })
+		playLosses(t, *recordSeed, moves, func(line string) { t.Log(line) })
 		return
 	}
 	acked, checked := 0, 0
 	for seed := range uint64(*recordSeeds) {
-		w := playLosses(t, seed+1, nil)
+		w := playLosses(t, seed+1, moves, nil)
 		for _, log := range w.checks.acked {
 			acked += len(log)
 			checked++
@@ -39,7 +57,7 @@ func TestNoAcknowledgedRecordIsLost(t *testing.T) {
 	}
 }
 
-func playLosses(t *testing.T, seed uint64, trace func(string)) *World {
+func playLosses(t *testing.T, seed uint64, moves bool, trace func(string)) *World {
 	w := New(Options{Seed: seed, MinISR: 2, Trace: trace})
 	defer w.Close()
 	w.StartAll()
@@ -51,9 +69,16 @@ func playLosses(t *testing.T, seed uint64, trace func(string)) *World {
 	if w.rng.IntN(2) == 0 {
 		w.faults = faults{storeUnavailable: w.rng.IntN(4), storeLost: w.rng.IntN(4), replyLost: w.rng.IntN(8), zombie: w.rng.IntN(40), breaks: w.rng.IntN(10)}
 	}
+	if moves {
+		w.faults.itemFails, w.names = w.rng.IntN(4), []string{"a"}
+	}
 	for range 400 {
 		if len(w.failures) > 0 {
 			break
+		}
+		if moves {
+			w.backup = nil // a backup has no assignments
+			w.moveSomething()
 		}
 		w.loseSomething()
 		if w.rng.IntN(3) == 0 {
@@ -72,6 +97,19 @@ func playLosses(t *testing.T, seed uint64, trace func(string)) *World {
 		t.Errorf("seed %d, repeat with -sim.record-seed=%d: %s", seed, seed, f)
 	}
 	return w
+}
+
+// moveSomething sometimes requests a reassignment, its cancellation or a preferred election.
+func (w *World) moveSomething() {
+	switch to, k := w.Active(), w.rng.IntN(100); {
+	case to == nil:
+	case k < 3:
+		w.ask(to, w.nextToken(), controller.AlterPartitionReassignments{Partitions: w.randomReassignment()})
+	case k < 4:
+		w.ask(to, w.nextToken(), controller.ElectLeaders{Type: controller.PreferredElection, Partitions: w.randomPartitions()})
+	case k < 7:
+		w.growISRs()
+	}
 }
 
 // loseSomething makes one change to the cluster, or none.
