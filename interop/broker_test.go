@@ -38,8 +38,12 @@ type broker struct {
 
 	space string // network namespace to run in; "" for that of the test
 
+	// runsKafka is set if the last process was a Kafka. Unlike jars, any goroutine may read it.
+	runsKafka atomic.Bool
 	// wasDeposed is set if this process of Kafka lost the controller role in the middle of a state change.
 	wasDeposed atomic.Bool
+	// lostRequest is set if the session of this process of Kafka expired while it read the settings of a new replica.
+	lostRequest atomic.Bool
 
 	process.Process
 	stdout lines
@@ -110,6 +114,7 @@ var (
 
 func (b *broker) command(properties string) *exec.Cmd {
 	args := []string{klammBinary, "serve", properties}
+	b.runsKafka.Store(b.jars != "")
 	switch {
 	case b.jars != "":
 		args = b.kafka(properties)
@@ -130,6 +135,7 @@ func (b *broker) tryStart() error {
 		return err
 	}
 	b.wasDeposed.Store(false)
+	b.lostRequest.Store(false)
 	cmd := b.command(file)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -149,6 +155,9 @@ func (b *broker) tryStart() error {
 			b.stderr.read(stderr, func(line string) {
 				if b.jars != "" && strings.Contains(line, "Controller moved to another broker when moving") {
 					b.wasDeposed.Store(true)
+				}
+				if b.jars != "" && strings.Contains(line, "Session expired for /config/topics/") {
+					b.lostRequest.Store(true)
 				}
 				if b.jars != "" && kafkaLine.MatchString(line) {
 					close(ready)

@@ -31,7 +31,9 @@ func TestChaosBesideKafka(t *testing.T) {
 	for i, fault := range all {
 		all[i] = faults.unlessDeposed(fault)
 	}
-	(&chaos{trio: c, faults: all}).run()
+	x := &chaos{trio: c, faults: all}
+	c.repair = func() { faults.restartStuck(x) }
+	x.run()
 }
 
 // Under the same load, three brokers of klamm become Kafka's one by one, and then klamm's again. Each keeps its disk.
@@ -126,6 +128,17 @@ func (f mixedFaults) unlessDeposed(fault func(*chaos) string) func(*chaos) strin
 			}
 		}
 		return fault(x)
+	}
+}
+
+// restartStuck restarts a Kafka broker whose session expired during a LeaderAndIsr request. Such a process keeps a
+// partition without a log, fails the next request as a whole, and does not follow its leaders until a restart.
+func (f mixedFaults) restartStuck(x *chaos) {
+	for v, b := range x.brokers {
+		if b.lostRequest.Load() {
+			x.t.Logf("%s (Kafka, its session expired during a LeaderAndIsr request)", x.end(v))
+			f.start(x, v)
+		}
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 type watchedGroup struct {
 	l    *traffic
 	name string
+	cl   *kgo.Client
 	adm  *kadm.Client
 
 	mu        sync.Mutex
@@ -49,7 +50,8 @@ const groupSession = 4 * time.Second
 
 func (l *traffic) watchGroup(name string) *watchedGroup {
 	l.c.t.Helper()
-	return &watchedGroup{l: l, name: name, adm: kadm.NewClient(l.c.client())}
+	cl := l.c.client()
+	return &watchedGroup{l: l, name: name, cl: cl, adm: kadm.NewClient(cl)}
 }
 
 // join adds a member and returns when it runs.
@@ -170,16 +172,13 @@ func (g *watchedGroup) watch(ctx context.Context) {
 		least := g.committed
 		g.mu.Unlock()
 		try, done := context.WithTimeout(ctx, 5*time.Second)
-		got, err := g.adm.FetchOffsets(try, g.name)
+		got, ok := g.l.c.committedOffsets(try, g.cl, g.name, g.l.topic, false)
 		done()
-		if err != nil || got.Error() != nil {
+		if !ok {
 			continue // the coordinator is moving; only answers are checked
 		}
 		for p := range int32(trioPartitions) {
-			at := int64(0)
-			if o, ok := got.Lookup(g.l.topic, p); ok {
-				at = max(0, o.At)
-			}
+			at := got[p]
 			if at < least[p] || at < seen[p] {
 				g.l.c.t.Errorf("partition %d is committed at %d after %d was acknowledged and %d was seen", p, at, least[p], seen[p])
 			}

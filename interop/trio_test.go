@@ -25,6 +25,8 @@ type trio struct {
 	loadEvery time.Duration // of startLoad; 0 for the constant
 	// timeouts has options for all clients, if the timeouts in options are too short.
 	timeouts []kgo.Opt
+	// repair is called while the test waits for replicas. It may be nil.
+	repair func()
 }
 
 // trioPartitions is the number of partitions in a trio's topics.
@@ -139,6 +141,9 @@ func (c *trio) awaitInSync(topics ...string) {
 	for _, b := range c.brokers {
 		cl := kadm.NewClient(client(c.t, b, kgo.MetadataMinAge(20*time.Millisecond)))
 		eventually(c.t, 60*time.Second, "all replicas are in sync", func() (bool, string) {
+			if c.repair != nil {
+				c.repair()
+			}
 			ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 			defer cancel()
 			m, err := cl.Metadata(ctx, topics...)

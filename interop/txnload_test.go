@@ -384,7 +384,6 @@ func (l *txnLoad) readAll(ctx context.Context) {
 
 // watchOffsets checks that the offsets of the copied records are committed when the copies are visible.
 func (l *txnLoad) watchOffsets(ctx context.Context) {
-	admin := kadm.NewClient(l.admin)
 	var known [trioPartitions]bool // partitions with a committed offset
 	for ctx.Err() == nil {
 		var least [trioPartitions]int64
@@ -392,14 +391,14 @@ func (l *txnLoad) watchOffsets(ctx context.Context) {
 			least[p] = l.book.Through(int32(p))
 		}
 		try, done := context.WithTimeout(ctx, 5*time.Second)
-		got, err := admin.FetchOffsets(kadm.RequireStable(try), copyGroup)
+		got, ok := l.c.committedOffsets(try, l.admin, copyGroup, l.source, true)
 		done()
-		if err == nil && got.Error() == nil { // else the coordinator moves, or a transaction is open
+		if ok {
 			for p := range int32(trioPartitions) {
 				// A group's first offset of a partition is not listed while its transaction is open, as in Kafka.
-				if o, listed := got.Lookup(l.source, p); listed || known[p] {
+				if at, listed := got[p]; listed || known[p] {
 					known[p] = true
-					l.book.Offset(p, max(0, o.At), least[p])
+					l.book.Offset(p, at, least[p])
 				}
 			}
 		}
