@@ -106,7 +106,7 @@ func afterAStopWithALostDisk(t *testing.T, lost cluster.BrokerID) (*World, clust
 		t.Fatal("the partition accepts no records")
 	}
 	for _, id := range brokers(1, 2, 3) {
-		w.Kill(id)
+		w.stopInOrder(id)
 	}
 	w.ExpireDead()
 	w.LoseDisk(lost)

@@ -173,7 +173,7 @@ func TestTheLogsDecideTheLeaderAfterTheStoreWasRestored(t *testing.T) {
 			w.Settle()
 		}
 		backup := w.CopyStore()
-		w.Kill(1)
+		w.stopInOrder(1) // so it has no doubt about its log, and would lead
 		w.ExpireDead()
 		w.Settle()
 		for range 2 {
@@ -287,4 +287,10 @@ func TestOnlyTheLogsEndTheWaitForAMoreCompleteReplica(t *testing.T) {
 			}
 		})
 	}
+}
+
+// stopInOrder ends a broker's process with closed logs, but without a controlled shutdown. So it stays in its ISRs.
+func (w *World) stopInOrder(id cluster.BrokerID) {
+	w.Kill(id)
+	w.nodes[id].closed = true
 }
