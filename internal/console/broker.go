@@ -82,14 +82,13 @@ func (p *brokerPage) ask(r *request) {
 		func() { p.Clients = r.client.Connections(r.part, p.ID) },
 		func() { p.Loggers, _ = r.client.Loggers(r.part, p.ID) }, // the settings have the same error
 		func() { p.Stored, errs[0] = r.client.Storage(r.part, p.ID) },
-		func() { p.Settings, errs[1] = r.client.BrokerSettings(r.part, p.ID) },
+		func() { p.Settings, errs[1] = r.client.ChangedBrokerSettings(r.part, p.ID) },
 	)
 	for _, err := range errs {
 		if err != nil {
 			p.Problems = append(p.Problems, sentence(err))
 		}
 	}
-	p.Settings = slices.DeleteFunc(p.Settings, func(s ops.Setting) bool { return s.Source == "default" })
 }
 
 // waitsFor returns the things that wait for a broker, those with data that cannot be read first.

@@ -101,25 +101,49 @@ type Logger struct {
 
 // Loggers returns the loggers of a broker, by name.
 func (c *Client) Loggers(ctx context.Context, broker int32) ([]Logger, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	res := kmsg.NewDescribeConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeBrokerLogger, strconv.Itoa(int(broker))
-	req.Resources = append(req.Resources, res)
-	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
+	configs, err := c.describeBroker(ctx, broker, kmsg.ConfigResourceTypeBrokerLogger, "loggers")
 	if err != nil {
-		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its loggers", broker), err)
+		return nil, err
 	}
 	out := []Logger{}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, refused("read the loggers of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
-		}
-		for _, l := range r.Configs {
-			out = append(out, Logger{l.Name, deref(l.Value)})
-		}
+	for _, l := range configs {
+		out = append(out, Logger{l.Name, deref(l.Value)})
 	}
 	slices.SortFunc(out, func(a, b Logger) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
+}
+
+// ChangedBrokerSettings returns the settings of a broker that are not defaults, by key. They lack the values that they
+// replace, which are most of the cost of BrokerSettings.
+func (c *Client) ChangedBrokerSettings(ctx context.Context, broker int32) ([]Setting, error) {
+	configs, err := c.describeBroker(ctx, broker, kmsg.ConfigResourceTypeBroker, "settings")
+	if err != nil {
+		return nil, err
+	}
+	var changed kadm.ResourceConfig
+	for _, s := range configs {
+		if sourceOf(s.Source) != "default" {
+			changed.Configs = append(changed.Configs, kadm.Config{Key: s.Name, Value: s.Value, Sensitive: s.IsSensitive, Source: s.Source})
+		}
+	}
+	return c.settings(kadm.ResourceConfigs{changed}, nil, "", "")
+}
+
+// describeBroker asks a broker for its settings or its loggers, without synonyms. noun names them in errors.
+func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.ConfigResourceType, noun string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: strconv.Itoa(int(broker))}}
+	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
+	if err != nil {
+		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its %s", broker, noun), err)
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, refused("read the "+noun+" of", fmt.Sprintf("broker %d", broker), err, deref(r.ErrorMessage))
+		}
+		configs = r.Configs
+	}
+	return configs, nil
 }
 
 // SetLogLevel changes the level of a logger until the broker stops. The level "" restores that of the start. With dry

@@ -98,7 +98,11 @@ type Record = kgo.Record
 // Consume calls yield for each record until it returns false, the end is reached, or ctx ends. Records of one partition
 // come in order. With Last they come in the order of their time.
 func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) error {
-	from, until, err := c.span(ctx, r)
+	detail, err := c.topicDetail(ctx, r.Topic)
+	if err != nil {
+		return err
+	}
+	from, until, err := c.span(ctx, r, detail)
 	if err != nil {
 		return err
 	}
@@ -111,10 +115,13 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	present := maps.Clone(until)
 	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
 	newest, bytes := &byTime{}, 0
-	err = c.read(ctx, r, from, present, func(rec *Record) bool {
-		bytes = newest.add(rec, bytes, r)
-		return true
-	})
+	add := func(rec *Record) { bytes = newest.add(rec, bytes, r) }
+	if c.forConsole() && !r.Follow {
+		c.fetchOnce(ctx, detail, r.Committed, from, present, add)
+	}
+	if len(present) > 0 {
+		err = c.read(ctx, r, from, present, func(rec *Record) bool { add(rec); return true })
+	}
 	for newest.Len() > 0 && err == nil {
 		if !yield(heap.Pop(newest).(*Record)) {
 			return nil
@@ -151,11 +158,7 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 }
 
 // span returns the first offset to read for each partition with records to read, and the present end offsets.
-func (c *Client) span(ctx context.Context, r Read) (from, until map[int32]int64, err error) {
-	detail, err := c.topicDetail(ctx, r.Topic)
-	if err != nil {
-		return nil, nil, err
-	}
+func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
 	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
 		return nil, nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, Plural(len(detail.Partitions), "partition"))}
 	}

@@ -1,8 +1,10 @@
 package ops
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -140,7 +142,7 @@ func (c *Client) ownRequest(ctx context.Context, broker int32, req *klammapi.Req
 func decodeOwn(answer kmsg.Response, who string, into any) error {
 	r := answer.(*klammapi.Response)
 	if r.Status == http.StatusOK {
-		return json.Unmarshal(r.Body, into)
+		return decodeJSON(r.Body, into)
 	}
 	var refusal struct {
 		Error string `json:"error"`
@@ -150,6 +152,14 @@ func decodeOwn(answer kmsg.Response, who string, into any) error {
 	}
 	kinds := map[int16]Kind{http.StatusNotFound: NotFound, http.StatusForbidden: Denied, http.StatusConflict: TimedOut}
 	return &Error{Kind: kinds[r.Status], Text: refusal.Error}
+}
+
+// decodeJSON is json.Unmarshal with a shortcut for a long text without escapes, which that would scan three times.
+func decodeJSON(body []byte, into any) error {
+	if u, ok := into.(encoding.TextUnmarshaler); ok && len(body) >= 2 && body[0] == '"' && bytes.IndexByte(body, '\\') < 0 {
+		return u.UnmarshalText(body[1 : len(body)-1])
+	}
+	return json.Unmarshal(body, into)
 }
 
 // askSeed sends one of klamm's own requests to the broker that the console belongs to.
