@@ -111,6 +111,7 @@ func (h *harness) end() {
 	if n := h.srv.stats.ConnectionsOpen.Load(); n != 0 {
 		h.t.Errorf("%d connections are left", n)
 	}
+	synctest.Wait() // a handler may still answer for a closed connection, and its response counts until it is dropped
 	if n := h.srv.budget.Used(); n != 0 {
 		h.t.Errorf("%d bytes are still counted after all connections have ended", n)
 	}
