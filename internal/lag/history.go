@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"klamm/internal/ops"
 	"klamm/internal/wait"
@@ -36,7 +37,7 @@ func NewHistory(r Reader) *History {
 
 // Run takes samples until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	wait.Every(ctx, ops.TrendEvery, func() { h.add(h.read(ctx)) })
+	wait.Every(ctx, ops.TrendEvery, func(time.Time) { h.add(h.read(ctx)) })
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/metadata"
+	"klamm/internal/wait"
 )
 
 // ReconcileInterval is the pause between two checks of a Reconciler.
@@ -29,15 +30,8 @@ type Reconciler struct {
 
 // Run checks every ten seconds until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) error {
-	tick := time.NewTicker(ReconcileInterval)
-	defer tick.Stop()
 	suspects := map[*metadata.Topic]bool{} // missing at the last check, too, so no request about them is on its way
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	wait.Every(ctx, ReconcileInterval, func(time.Time) {
 		unconfirmed := r.Cache.Image().Unconfirmed()
 		var check []*metadata.Topic
 		next := make(map[*metadata.Topic]bool, len(unconfirmed))
@@ -51,7 +45,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		if err := r.forget(ctx, check); err != nil {
 			r.Log.Debug("cannot read from the store which topics exist, retrying", "err", err)
 		}
-	}
+	})
+	return nil
 }
 
 // Settle removes topics that were deleted while the broker was away. A controller must have sent the metadata of all

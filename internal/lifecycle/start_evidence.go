@@ -66,7 +66,7 @@ const markInterval = 10 * time.Second
 // process may have its id otherwise.
 func (e *StartEvidence) Run(ctx context.Context, registered func() bool) error {
 	stored := e.starts
-	wait.Every(ctx, markInterval, func() {
+	wait.Every(ctx, markInterval, func(time.Time) {
 		e.forgetLostDirs()
 		if !registered() {
 			return

@@ -104,7 +104,7 @@ func (w *StoreWitness) IsOther() bool { return w.isOther }
 
 // Run keeps storeFile up to date until ctx ends.
 func (w *StoreWitness) Run(ctx context.Context) error {
-	wait.Every(ctx, storeWitnessInterval, w.Note)
+	wait.Every(ctx, storeWitnessInterval, func(time.Time) { w.Note() })
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/budget"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/wait"
 	"klamm/internal/wire"
 )
 
@@ -122,15 +123,8 @@ func (c *clientLimits) now() []clientLimit {
 
 // watch logs a line when a limit is reached and another when it no longer is.
 func (c *clientLimits) watch(ctx context.Context) error {
-	tick := time.NewTicker(limitCheckInterval)
-	defer tick.Stop()
 	told := map[string]bool{}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	wait.Every(ctx, limitCheckInterval, func(time.Time) {
 		for _, l := range c.now() {
 			switch {
 			case l.reached && !told[l.setting]:
@@ -140,5 +134,6 @@ func (c *clientLimits) watch(ctx context.Context) error {
 			}
 			told[l.setting] = l.reached
 		}
-	}
+	})
+	return nil
 }

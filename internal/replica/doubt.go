@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/wait"
 )
 
 // A leadership is in doubt while this broker has no session with the coordination store and no other in-sync replica
@@ -25,29 +26,22 @@ const doubtEvery = 250 * time.Millisecond
 const silenceFactor = 2
 
 func (m *Manager) runDoubts(ctx context.Context) {
-	tick := time.NewTicker(doubtEvery)
-	defer tick.Stop()
 	doubted := 0
-	for {
-		select {
-		case <-ctx.Done():
+	wait.Every(ctx, doubtEvery, func(now time.Time) {
+		lost := !m.registered()
+		if !lost && doubted == 0 {
 			return
-		case now := <-tick.C:
-			lost := !m.registered()
-			if !lost && doubted == 0 {
-				continue
-			}
-			before := doubted
-			doubted = m.doubt(lost, now)
-			switch {
-			case before == 0 && doubted > 0:
-				m.log.Warn("this broker has no session with the coordination store and no in-sync follower fetches, telling clients to look for other leaders",
-					"partitions", doubted)
-			case before > 0 && doubted == 0:
-				m.log.Info("serving clients of all led partitions again")
-			}
 		}
-	}
+		before := doubted
+		doubted = m.doubt(lost, now)
+		switch {
+		case before == 0 && doubted > 0:
+			m.log.Warn("this broker has no session with the coordination store and no in-sync follower fetches, telling clients to look for other leaders",
+				"partitions", doubted)
+		case before > 0 && doubted == 0:
+			m.log.Info("serving clients of all led partitions again")
+		}
+	})
 }
 
 // doubt checks all leaderships and returns the number of doubtful ones. It wakes the requests of partitions that have

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/wait"
 )
 
 // With an inter.broker.protocol.version below 2.7-IV2, controllers do not support AlterPartition. Leaders write the ISR
@@ -154,18 +155,11 @@ func (n *isrNotices) takeDue(now time.Time) []cluster.TopicPartition {
 
 // runNotices notifies the controller until the context ends. A failed notification is repeated with the next one.
 func (a *alterPartitions) runNotices(ctx context.Context) {
-	tick := time.NewTicker(isrNoticeCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			for part := range slices.Chunk(a.notices.takeDue(now), isrNoticePartitions) {
-				a.notify(ctx, part, now)
-			}
+	wait.Every(ctx, isrNoticeCheck, func(now time.Time) {
+		for part := range slices.Chunk(a.notices.takeDue(now), isrNoticePartitions) {
+			a.notify(ctx, part, now)
 		}
-	}
+	})
 }
 
 func (a *alterPartitions) notify(ctx context.Context, tps []cluster.TopicPartition, now time.Time) {

@@ -19,6 +19,7 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/metadata"
 	"klamm/internal/quota"
+	"klamm/internal/wait"
 )
 
 // PartitionEpoch is a partition with a leader epoch, which is -1 if unknown.
@@ -217,19 +218,12 @@ func (m *Manager) CheckpointHighWatermarks() error {
 }
 
 func (m *Manager) runISRChecks(ctx context.Context) {
-	tick := time.NewTicker(m.cfg.ReplicaLagTimeMax / 2)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			online, _ := m.online()
-			for _, p := range online {
-				p.checkISR(now)
-			}
+	wait.Every(ctx, m.cfg.ReplicaLagTimeMax/2, func(now time.Time) {
+		online, _ := m.online()
+		for _, p := range online {
+			p.checkISR(now)
 		}
-	}
+	})
 }
 
 // SetNumFetchers changes the number of fetchers per leader and moves partitions to their new fetchers.

@@ -14,16 +14,16 @@ const Idle = time.Hour
 // Sleep pauses for d and reports whether it did: false if the context ended before.
 func Sleep(ctx context.Context, d time.Duration) bool { return SleepUnless(ctx, d, nil) }
 
-// Every calls f at each interval until ctx ends.
-func Every(ctx context.Context, interval time.Duration, f func()) {
+// Every calls f at each interval, with the time of the tick, until ctx ends.
+func Every(ctx context.Context, interval time.Duration, f func(now time.Time)) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
-			f()
+		case now := <-tick.C:
+			f(now)
 		}
 	}
 }

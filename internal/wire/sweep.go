@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/clock"
 	"klamm/internal/connlimit"
+	"klamm/internal/wait"
 )
 
 // Some clients hold resources that others need: they do not log in, send a request byte by byte, or do not read their
@@ -26,23 +27,16 @@ const (
 
 // sweep closes connections that take too long, until ctx ends.
 func (s *Server) sweep(ctx context.Context) {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			login, short := s.limits.Load().LoginTimeout, s.budget.Waiting() > 0
-			for _, c := range s.Connections() {
-				if reason := c.overdue(now, login, short); reason != "" && c.ctx.Err() == nil {
-					s.stats.ConnectionsOverdue.Add(1)
-					c.logClose(reason, nil, -1, 0, "")
-					c.close()
-				}
+	wait.Every(ctx, sweepInterval, func(now time.Time) {
+		login, short := s.limits.Load().LoginTimeout, s.budget.Waiting() > 0
+		for _, c := range s.Connections() {
+			if reason := c.overdue(now, login, short); reason != "" && c.ctx.Err() == nil {
+				s.stats.ConnectionsOverdue.Add(1)
+				c.logClose(reason, nil, -1, 0, "")
+				c.close()
 			}
 		}
-	}
+	})
 }
 
 // overdue returns the reason why a connection must be closed now, or "". short is set if clients wait for memory.
