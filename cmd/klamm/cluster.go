@@ -181,19 +181,19 @@ func (o clusterOptions) check() error {
 func (o clusterOptions) run(e config.Etcd, env cli.Env) error {
 	ctx, stop := stopOnSignal()
 	defer stop()
-	once := func(out io.Writer) error {
-		shown, said := env, out
-		if shown.Stdout = out; o.output != "table" && o.output != "wide" {
+	once := func(env cli.Env) error {
+		said := env.Stdout
+		if o.output != "table" && o.output != "wide" {
 			said = env.Stderr // a program reads the standard output
 		}
 		members, err := changeMembers(ctx, o.words[1:], e, said)
 		if err == nil {
-			shown.Write(members, o.output, o.watch > 0)
+			env.Write(members, o.output, o.watch > 0)
 		}
 		return err
 	}
 	if o.watch <= 0 {
-		return once(env.Stdout)
+		return once(env)
 	}
 	env.Watch(ctx, o.watch, o.output, once)
 	return nil

@@ -229,9 +229,7 @@ func (o *doctorOptions) repeat(ctx context.Context, env cli.Env, examine func(cl
 	if o.watch == 0 {
 		return examine(env)
 	}
-	env.Watch(ctx, o.watch, o.output, func(out io.Writer) error {
-		buffered := env
-		buffered.Stdout = out
+	env.Watch(ctx, o.watch, o.output, func(buffered cli.Env) error {
 		_, err := examine(buffered)
 		return err
 	})

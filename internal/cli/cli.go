@@ -435,11 +435,11 @@ func (in *input) execute(c command) error {
 		r, err := in.explained(c)
 		return cmp.Or(err, in.print(r))
 	}
-	in.Watch(in, in.watch, in.output, func(out io.Writer) error {
+	in.Watch(in, in.watch, in.output, func(buffered Env) error {
 		r, err := in.explained(c)
 		if err == nil {
 			show := *in
-			show.Stdout = out
+			show.Env = buffered
 			show.write(r)
 		}
 		return err

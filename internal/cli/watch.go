@@ -3,20 +3,22 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"klamm/internal/wait"
 )
 
-// Watch calls show at an interval until ctx ends, and prints its text. On a terminal it clears the screen first. In a
-// pipe it prints only changes, unless the output is "json", which has one line for each repetition.
-func (e Env) Watch(ctx context.Context, every time.Duration, output string, show func(io.Writer) error) {
+// Watch calls show at an interval until ctx ends. It passes a copy of e whose standard output is a buffer, and prints
+// that buffer. On a terminal it clears the screen first. In a pipe it prints only changes, unless the output is "json",
+// which has one line for each repetition.
+func (e Env) Watch(ctx context.Context, every time.Duration, output string, show func(Env) error) {
 	last := ""
 	for {
 		var out strings.Builder
-		err := show(&out)
+		buffered := e
+		buffered.Stdout = &out
+		err := show(buffered)
 		text := out.String()
 		switch {
 		case ctx.Err() != nil: // Ctrl-C is a normal end
