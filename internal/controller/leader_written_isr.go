@@ -43,7 +43,7 @@ func (c *Core) refreshISRs(ps []*partitionContext) error {
 	for i, p := range known {
 		if s := states[i]; s.Status == ItemOK && s.State.PartitionEpoch != p.leadership.PartitionEpoch {
 			p.leadership = &s.State
-			c.doubtAll(p) // the leader may have removed the members that have run all the time
+			c.doubtAll(p) // the leader may have removed the last member that did not restart
 		}
 	}
 	return nil

@@ -48,8 +48,9 @@ func (p *partitionContext) isrInSync() []cluster.BrokerID {
 	return difference(p.leadership.ISR, p.returned)
 }
 
-// doubtAll ends the preference for members that have run all the time if none of them is left, and reports whether it
-// did. The logs of the returned members then have to be compared. Otherwise no replica could ever lead.
+// doubtAll handles an ISR whose online members have all restarted. Returned members must not lead, so such a partition
+// would never get a leader. doubtAll clears the list of returned members and marks the partition as unproven, so that
+// their logs decide the election. It reports whether it changed the partition.
 func (c *Core) doubtAll(p *partitionContext) bool {
 	online := func(id cluster.BrokerID) bool { return c.ctx.isReplicaOnlineOrShuttingDown(p, id) }
 	if len(p.returned) == 0 || p.queued() || slices.ContainsFunc(p.isrInSync(), online) {

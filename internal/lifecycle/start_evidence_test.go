@@ -40,7 +40,7 @@ func TestTheStoreFollowsTheLogDirsWhileTheBrokerIsRegistered(t *testing.T) {
 		go func() { _ = e.Run(ctx, registered.Load) }()
 		expectAfter := func(pause time.Duration, want ...string) {
 			t.Helper()
-			time.Sleep(pause)
+			time.Sleep(pause) // advances synctest's clock
 			synctest.Wait()
 			got, err := coord.ReadKlammBroker(t.Context(), store, 1)
 			if err != nil || !slices.Equal(got.LogDirs, want) {

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/wait"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/wait"
 )
 
 // Transaction is one line of a list of transactions.
