@@ -18,10 +18,7 @@ import (
 
 // The speed of a virtual machine varies by more than the few percent between two versions of klamm. So both run at the
 // same time, and take turns of a few milliseconds.
-const (
-	processPairs = 40
-	turnsOfAPair = 100
-)
+const turnsOfAPair = 100
 
 // trial is a request that is repeated in one turn.
 type trial struct {
@@ -74,9 +71,9 @@ func (c comparison) add(figure string, side int, value float64) {
 }
 
 // compare prints the times of two binaries of klamm, and their ratio.
-func compare(ctx context.Context, work string, bins [2]string) error {
+func compare(ctx context.Context, work string, bins [2]string, pairs int) error {
 	c := comparison{}
-	for pair := range processPairs {
+	for pair := range pairs {
 		order := []int{pair % 2, 1 - pair%2}
 		for _, side := range order {
 			s, err := startWithRecord(ctx, work, bins[side])
@@ -94,18 +91,24 @@ func compare(ctx context.Context, work string, bins [2]string) error {
 			return err
 		}
 	}
+	c.print()
+	return nil
+}
+
+// print writes the medians of each figure, and the median of the ratios within the pairs.
+func (c comparison) print() {
 	fmt.Println("| | before, ms | after, ms | ratio | its 95 % interval |\n|---|--:|--:|--:|--:|")
 	for _, figure := range slices.Sorted(maps.Keys(c)) {
 		before, after := c[figure][0], c[figure][1]
-		ratios := make([]float64, processPairs)
+		ratios := make([]float64, len(before))
 		for i := range ratios {
 			ratios[i] = after[i] / before[i]
 		}
 		slices.Sort(ratios)
-		outside := int(processPairs/2 - math.Sqrt(processPairs)) // by the sign test
-		fmt.Printf("| %s | %.3g | %.3g | %.3f | %.3f to %.3f |\n", figure, median(before), median(after), median(ratios), ratios[outside], ratios[processPairs-1-outside])
+		pairs := float64(len(ratios))
+		outside := max(0, int(pairs/2-math.Sqrt(pairs))) // by the sign test
+		fmt.Printf("| %s | %.4g | %.4g | %.3f | %.3f to %.3f |\n", figure, median(before), median(after), median(ratios), ratios[outside], ratios[len(ratios)-1-outside])
 	}
-	return nil
 }
 
 func startWithRecord(ctx context.Context, work, bin string) (*server, error) {

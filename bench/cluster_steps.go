@@ -196,10 +196,12 @@ func createAndDelete(ctx context.Context, c *column, t *trio, names []string, pa
 	return nil
 }
 
+// With these topics, each broker leads 1,000 partitions.
+const movedTopics, movedPartitions = 30, 100
+
 // moves kills and stops brokers of a cluster in which each broker leads 1,000 partitions.
 func moves(ctx context.Context, _ options, c *column, t *trio) error {
-	const topics, partitions = 30, 100
-	names, err := t.fill(ctx, topics, partitions, topics)
+	names, err := t.fill(ctx, movedTopics, movedPartitions, movedTopics)
 	if err != nil {
 		return err
 	}

@@ -34,6 +34,7 @@ type options struct {
 	records int
 	bin     string // klamm's binary; "" to build it
 	against string // an earlier binary of klamm; "" to compare with Kafka
+	pairs   int    // measurements of each binary in a comparison
 	args    string // additional arguments of klamm serve
 	work    string // folder for data
 	keep    bool
@@ -47,7 +48,9 @@ func main() {
 	flag.DurationVar(&o.budget, "budget", 210*time.Second, "begin no further round after this long; every step is taken once")
 	flag.IntVar(&o.records, "records", 500_000, "records of 1 KiB to produce and consume in a round")
 	flag.StringVar(&o.bin, "bin", "", "klamm binary to measure instead of building one")
-	flag.StringVar(&o.against, "against", "", "compare with this earlier binary of klamm instead of Kafka: start, stop and single requests")
+	flag.StringVar(&o.against, "against", "", "compare with this earlier binary of klamm instead of Kafka: start, stop and single requests; "+
+		"with -steps moves, or some of moves-controller, moves-kill and moves-shutdown: failovers and controlled shutdowns")
+	flag.IntVar(&o.pairs, "pairs", 40, "with -against, measure each binary this many times")
 	flag.StringVar(&o.args, "args", "", "more arguments for klamm serve, as in -args '--pprof --override web.listen=127.0.0.1:18080'")
 	flag.StringVar(&o.work, "dir", "", "folder for the data (default: a temporary one)")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data and the logs")
@@ -79,8 +82,11 @@ func run(ctx context.Context, o options) error {
 			return fmt.Errorf("build klamm: %w", err)
 		}
 	}
+	if o.against != "" && o.steps != "" {
+		return compareMoves(ctx, o, work)
+	}
 	if o.against != "" {
-		return compare(ctx, work, [2]string{o.against, o.bin})
+		return compare(ctx, work, [2]string{o.against, o.bin}, o.pairs)
 	}
 	columns, clusters := o.columns()
 	if len(columns)+len(clusters) == 0 {
