@@ -127,13 +127,10 @@ func (x *index) spill() error {
 	b := x.encode(x.tail)
 	err := x.seg.briefly(x.name, true, func(f vfs.File) error {
 		end := int64(x.stored * x.width)
-		if x.outdated {
-			if err := f.Truncate(end); err != nil {
-				return err
-			}
+		if _, err := f.WriteAt(b, end); err != nil || !x.outdated {
+			return err
 		}
-		_, err := f.WriteAt(b, end)
-		return err
+		return cutTo(f, end+int64(len(b)))
 	})
 	if err == nil {
 		x.outdated = false
@@ -146,6 +143,16 @@ func (x *index) spill() error {
 	x.tail = x.tail[:0]
 	x.mu.Unlock()
 	return nil
+}
+
+// cutTo shortens a file that is longer than size. Cutting a file before it is rewritten would be much slower: ext4 then
+// starts to write it to the disk when it is closed (auto_da_alloc).
+func cutTo(f vfs.File, size int64) error {
+	have, err := f.Size()
+	if err != nil || have <= size {
+		return err
+	}
+	return f.Truncate(size)
 }
 
 // seal writes the tail to the file, creates the file if necessary, and frees the tail's memory.

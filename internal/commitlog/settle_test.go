@@ -522,7 +522,15 @@ func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
 		}
 		find()
 	}
+	j.begin()
 	write(4)
+	ops := j.of(timeIndexSuffix)
+	at := func(kind string) int {
+		return slices.IndexFunc(ops, func(op string) bool { return strings.HasPrefix(op, kind) })
+	}
+	if at("truncate") < at("write") {
+		t.Errorf("the time index is not cut after it is written; the other order is slow on ext4: %q", ops)
+	}
 	find()
 	b.close()
 	files := content(t, b.dirs[0], "t-0")
