@@ -93,7 +93,7 @@ type Snapshotter interface {
 	Snapshot(ctx context.Context) ([]Node, error)
 }
 
-// Op is one write. Build it with Create, CreateEphemeral, CreateSequential, Set, Delete or Check.
+// Op is one write. Build it with Create, CreateEphemeral, CreateSequential, Set, Overwrite, Delete or Check.
 type Op struct {
 	Kind       OpKind
 	Path       string
@@ -102,6 +102,7 @@ type Op struct {
 	Session    Session // owner of an ephemeral node; nil creates a persistent one
 	Sequential bool    // append a 10-digit counter of the parent node to Path
 	Timed      bool    // keep the Ctime of the created node in every engine
+	Persistent bool    // the node to set is known to be persistent; see Overwrite
 }
 
 // Create creates a persistent node.
@@ -120,6 +121,12 @@ func CreateSequential(path string, data []byte) Op {
 // Set replaces the data of a node if its version matches.
 func Set(path string, data []byte, version int32) Op {
 	return Op{Kind: OpSet, Path: path, Data: data, Version: version}
+}
+
+// Overwrite is Set for a node that is persistent. If version is not AnyVersion, the Stat of its result may have only
+// Version and Mzxid. etcd then need not read the old value, which is a third of its work for a Set.
+func Overwrite(path string, data []byte, version int32) Op {
+	return Op{Kind: OpSet, Path: path, Data: data, Version: version, Persistent: true}
 }
 
 // Delete deletes a node without children if its version matches.

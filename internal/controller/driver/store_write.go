@@ -60,7 +60,7 @@ func (o *storeOp) createStates(ctx context.Context, writes []controller.Partitio
 func (o *storeOp) setStates(ctx context.Context, writes []controller.PartitionStateWrite) (controller.StoreValue, error) {
 	ops := make([]coord.Op, len(writes))
 	for i, w := range writes {
-		ops[i] = coord.Set(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State), int32(w.State.PartitionEpoch))
+		ops[i] = coord.Overwrite(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State), int32(w.State.PartitionEpoch))
 	}
 	results, err := o.d.store.Batch(ctx, o.guard, ops)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 var nodeTests = map[string]func(*testing.T, *fixture){
 	"data versions count sets from 0":                     dataVersionsCountSets,
+	"an overwrite is a set that returns the version":      overwrites,
 	"a recreated node has a new czxid and version 0":      recreatedNodes,
 	"change ids grow with every write":                    changeIDsGrow,
 	"refused writes say why and change nothing":           refusedWrites,
@@ -45,6 +46,23 @@ func dataVersionsCountSets(t *testing.T, f *fixture) {
 		t.Errorf("set at any version gave version %d, want 4", v)
 	}
 	f.wantData("/a", "")
+}
+
+func overwrites(t *testing.T, f *fixture) {
+	f.create("/a")
+	czxid := f.get("/a").Stat.Czxid
+	for i, version := range []int32{0, 1, coord.AnyVersion} {
+		data := []byte{byte('1' + i)}
+		set := f.batch(nil, coord.Overwrite("/a", data, version))[0]
+		got := f.get("/a").Stat
+		if set.Err != nil || set.Stat.Version != int32(i+1) || set.Stat.Mzxid != got.Mzxid || got.Version != int32(i+1) || got.Czxid != czxid {
+			t.Errorf("overwrite at %d answered %+v, then read %+v", version, set, got)
+		}
+		f.wantData("/a", string(data))
+	}
+	f.wantErrors(f.batch(nil, coord.Overwrite("/a", nil, 2), coord.Overwrite("/b", nil, 0)), coord.ErrBadVersion, coord.ErrNoNode)
+	f.wantData("/a", "3")
+	f.wantAbsent("/b")
 }
 
 func recreatedNodes(t *testing.T, f *fixture) {

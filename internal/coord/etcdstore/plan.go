@@ -43,6 +43,8 @@ type pathPlan struct {
 	data    []byte
 	ctime   time.Time
 	session coord.Session
+	// overwritten means that the only write is an Overwrite at a known version. The old value is then not needed.
+	overwritten bool
 
 	stat coord.Stat // after the transaction
 }
@@ -118,6 +120,7 @@ func (p *plan) planExisting(op coord.Op) {
 	switch op.Kind {
 	case coord.OpSet:
 		n.sets++
+		n.overwritten = n.sets == 1 && op.Persistent && n.version != coord.AnyVersion
 		n.data, n.ctime = op.Data, time.Time{}
 	case coord.OpDelete:
 		p.planDelete(n)
@@ -168,6 +171,8 @@ func (p *plan) finish(n *pathPlan) {
 		p.write(n, clientv3.OpPut(key, encodeValue(n.data, n.ctime), opts...))
 	case n.deleted && !n.created:
 		p.write(n, clientv3.OpDelete(key))
+	case n.exists && n.overwritten:
+		p.write(n, clientv3.OpPut(key, encodeValue(n.data, n.ctime)))
 	case n.exists && n.sets > 0:
 		// A plain put would remove the lease of an ephemeral node.
 		p.write(n, clientv3.OpPut(key, encodeValue(n.data, n.ctime), clientv3.WithIgnoreLease(), clientv3.WithPrevKV()))
@@ -226,7 +231,9 @@ func (p *plan) results(responses []*etcdserverpb.ResponseOp, revision int64) []c
 			}
 			continue
 		}
-		n.stat = statOf(responses[i].GetResponsePut().PrevKv)
+		if n.stat.Version = n.version; !n.overwritten {
+			n.stat = statOf(responses[i].GetResponsePut().PrevKv)
+		}
 		n.stat.Mzxid = revision
 		n.stat.Version++
 	}
