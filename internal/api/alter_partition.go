@@ -18,7 +18,13 @@ import (
 //	v3  broker epochs of the ISR's members
 func (h *Handlers) handleAlterPartition(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AlterPartitionRequest)
-	askController(h, alterPartitionAsked(req), func(result controller.AlterPartitionResult) {
+	asked := alterPartitionAsked(req)
+	asked.Conn = uint64(r.Conn.ID())
+	askController(h, asked, func(result controller.AlterPartitionResult) {
+		if result.Err == cluster.NetworkException {
+			r.Close("the leader has a newer connection", nil) // if it still uses this one, it connects again
+			return
+		}
 		r.Respond(alterPartitionResponse(req, result), 0)
 	})
 }

@@ -45,12 +45,33 @@ func TestAlterPartitionOfEachVersionReachesTheController(t *testing.T) {
 					{Partition: 2, State: cluster.LeaderAndISR{Leader: 1, LeaderEpoch: 3, ISR: []cluster.BrokerID{1, 2}, PartitionEpoch: 5}},
 					{Partition: 3, Err: cluster.FencedLeaderEpoch, State: cluster.LeaderAndISR{Leader: 9}}}}}}
 			got := b.doOn(inner, version, req).(*kmsg.AlterPartitionResponse)
-			b.wantAsked(controller.AlterPartition{Broker: 1, BrokerEpoch: 10, Version: version,
+			b.wantAsked(controller.AlterPartition{Broker: 1, BrokerEpoch: 10, Version: version, Conn: b.askedOn(),
 				Topics: []controller.AlterPartitionTopic{{Name: name, ID: sent, Partitions: []controller.AlterPartitionPartition{want}}}})
 			ok, failed := kmsg.NewAlterPartitionResponseTopicPartition(), kmsg.NewAlterPartitionResponseTopicPartition()
 			ok.Partition, ok.LeaderID, ok.LeaderEpoch, ok.ISR, ok.PartitionEpoch = 2, 1, 3, []int32{1, 2}, 5
 			failed.Partition, failed.ErrorCode = 3, int16(cluster.FencedLeaderEpoch)
 			same(t, []kmsg.AlterPartitionResponseTopic{{Topic: name, TopidID: sent, Partitions: []kmsg.AlterPartitionResponseTopicPartition{ok, failed}}}, got.Topics)
+		}
+	})
+}
+
+// askedOn returns the connection of the last AlterPartition.
+func (b *testBroker) askedOn() uint64 { return (*b.ctl.asked.Load()).(controller.AlterPartition).Conn }
+
+func TestAConnectionThatALeaderHasReplacedIsClosed(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		req := kmsg.NewPtrAlterPartitionRequest()
+		req.BrokerID, req.BrokerEpoch = 1, 10
+		former := b.inner()
+		b.doOn(former, 3, req)
+		first := b.askedOn()
+		b.doOn(b.inner(), 3, req)
+		if second := b.askedOn(); first == 0 || second <= first {
+			t.Errorf("the controller is told the connections %d and %d", first, second)
+		}
+		b.ctl.alterPartition = controller.AlterPartitionResult{Err: cluster.NetworkException}
+		if resp, err := former.Request(b.ctx, req); err == nil {
+			t.Errorf("the request is answered: %+v", resp)
 		}
 	})
 }

@@ -19,6 +19,8 @@ type controllerContext struct {
 	brokers map[cluster.BrokerID]cluster.Broker
 	// shuttingDown are the brokers that asked for a controlled shutdown.
 	shuttingDown map[cluster.BrokerID]bool
+	// leaderConns has the newest connection on which each broker has sent an AlterPartition.
+	leaderConns map[cluster.BrokerID]uint64
 	// klamm are the brokers, registered or not, that are known to run klamm.
 	klamm map[cluster.BrokerID]bool
 	// bouncing are brokers that registered again before their failure was handled.
@@ -150,6 +152,7 @@ func newContext(epoch cluster.ControllerEpoch, zkVersion int32) *controllerConte
 		epoch: epoch, zkVersion: zkVersion, inFailover: true,
 		brokers:      map[cluster.BrokerID]cluster.Broker{},
 		shuttingDown: map[cluster.BrokerID]bool{},
+		leaderConns:  map[cluster.BrokerID]uint64{},
 		klamm:        map[cluster.BrokerID]bool{},
 		bouncing:     map[cluster.BrokerID]bool{},
 		silent:       map[cluster.BrokerID]bool{},

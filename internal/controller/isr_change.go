@@ -13,6 +13,8 @@ type AlterPartition struct {
 	BrokerEpoch cluster.BrokerEpoch
 	Version     int16 // of the request: from 2 on, topics are named by id
 	Topics      []AlterPartitionTopic
+	// Conn numbers the connections to this broker in the order in which they were opened. 0 is an unknown connection.
+	Conn uint64
 }
 
 // AlterPartitionTopic is one topic of an AlterPartition. Name is used below version 2, ID from 2 on.
@@ -63,6 +65,7 @@ func (r AlterPartition) detail() string {
 
 // handleAlterPartition lets a leader change the ISR of its partitions. The whole request fails with NOT_CONTROLLER if
 // this broker is not the controller, and with STALE_BROKER_EPOCH if the sender is not registered or has another epoch.
+// It fails with NETWORK_EXCEPTION if the sender has replaced its connection; see isSuperseded.
 // For each partition the first match is the answer:
 //
 //	topic id unknown (v2+)                                    UNKNOWN_TOPIC_ID
@@ -101,6 +104,10 @@ func (r AlterPartition) detail() string {
 func (c *Core) handleAlterPartition(ev AlterPartition) error {
 	if b, known := c.ctx.brokers[ev.Broker]; !known || b.Epoch != ev.BrokerEpoch {
 		c.reply(AlterPartitionResult{Err: cluster.StaleBrokerEpoch})
+		return nil
+	}
+	if c.isSuperseded(ev) {
+		c.reply(AlterPartitionResult{Err: cluster.NetworkException})
 		return nil
 	}
 	result := AlterPartitionResult{Topics: make([]AlterPartitionTopicResult, len(ev.Topics))}
@@ -326,4 +333,15 @@ func (c *Core) handleISRChangeNotification(ISRChangeNotification) error {
 	}
 	_, err = c.remove(DeleteISRChanges{names}, 1)
 	return err
+}
+
+// isSuperseded reports whether the sender has used a newer connection, and otherwise remembers this one.
+//
+// A leader repeats a request on a new connection when the old one breaks. If the controller refuses the new member of
+// the ISR, the leader acknowledges records without it. The first copy can still arrive after that, when the member is
+// eligible again. (Kafka applies it. Broker epochs do not prevent it, because Kafka's ZooKeeper brokers send none.)
+func (c *Core) isSuperseded(ev AlterPartition) bool {
+	newest := c.ctx.leaderConns[ev.Broker]
+	c.ctx.leaderConns[ev.Broker] = max(newest, ev.Conn)
+	return ev.Conn != 0 && ev.Conn < newest
 }

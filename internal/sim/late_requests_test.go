@@ -100,3 +100,34 @@ func TestAProposalThatIsReadLateDoesNotComeTrue(t *testing.T) {
 	w.Final()
 	verify(t, w)
 }
+
+// The controller refuses a follower that is down, so the leader no longer waits for it. A late copy of that proposal
+// must not add the follower after its restart, when it lacks acknowledged records. Kafka's followers send no broker
+// epoch that would prevent this.
+func TestALateCopyOfARefusedProposalAddsNoFollower(t *testing.T) {
+	w := New(Options{Kafka: brokers(3)})
+	defer w.Close()
+	w.StartAll()
+	w.Settle()
+	w.CreateTopic("a", brokers(2, 3))
+	w.Settle()
+	dies(3)(w)
+	w.Settle()
+	tp := partition("a", 0)
+	w.faults.breaks = 100
+	w.propose(w.nodes[2], w.Active(), tp, brokers(2, 3))
+	late := w.inFlight
+	w.faults.breaks, w.inFlight = 0, nil
+	w.Settle()
+	w.Produce(tp)
+	w.Start(3)
+	w.Settle()
+	w.inFlight = late
+	w.Settle()
+	if isr := w.store.topics["a"].states[0].ISR; len(late) != 1 || !slices.Equal(isr, brokers(2)) {
+		t.Errorf("after %d late copies the ISR is %v", len(late), isr)
+	}
+	w.CatchUp()
+	w.Final()
+	verify(t, w)
+}

@@ -51,13 +51,15 @@ func (w *World) propose(leader, to *Node, tp cluster.TopicPartition, isr []clust
 	}
 	h.proposed.token = w.nextToken()
 	req := controller.AlterPartition{
-		Broker: leader.id, BrokerEpoch: leader.epoch, Version: alterPartitionVersion(h.id),
+		Broker: leader.id, BrokerEpoch: leader.epoch, Version: alterPartitionVersion(h.id), Conn: leader.brokenConns + 1,
 		Topics: []controller.AlterPartitionTopic{{Name: tp.Topic, ID: h.id, Partitions: []controller.AlterPartitionPartition{h.proposed.req}}},
 	}
 	if w.chance(w.faults.breaks) {
 		// The connection breaks. The leader repeats the request on another one, and the first copy may be read at any
 		// later time.
-		w.inFlight = append(w.inFlight, flight{to: to.id, asked: &req})
+		w.inFlight = append(w.inFlight, flight{to: to.id, asked: new(req)})
+		leader.brokenConns++
+		req.Conn++
 	}
 	w.ask(to, h.proposed.token, req)
 	return true

@@ -24,9 +24,11 @@ type Node struct {
 	writesISR bool
 	// untold are partitions whose ISR this process has written without a notification yet.
 	untold []cluster.TopicPartition
-	backup Disk // a copy of its disks, for random schedules
-	frozen bool // its session has expired and it has not noticed
-	paused bool // it is suspended
+	// brokenConns counts the broken connections of this broker to controllers.
+	brokenConns uint64
+	backup      Disk // a copy of its disks, for random schedules
+	frozen      bool // its session has expired and it has not noticed
+	paused      bool // it is suspended
 	// unreachable is set while controllers cannot reach the registered broker. missed is set if that happened since the
 	// process started.
 	unreachable, missed bool
