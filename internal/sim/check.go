@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // checks verify the rules for a world. Each rule is in a file of its own, check_*.go. The checks know the requests of
@@ -77,6 +79,17 @@ func (k *checks) state(tp cluster.TopicPartition, t *topicNode, old *cluster.Lea
 	}
 	k.leader(tp, t, old, s)
 	k.counted(tp, old, s)
+}
+
+// topicWritten checks a topic node that is being written.
+func (k *checks) topicWritten(name string, t *topicNode, node coord.Topic) {
+	var assignments []controller.PartitionAssignment
+	for _, p := range slices.Sorted(maps.Keys(node.Partitions)) {
+		assignments = append(assignments, controller.PartitionAssignment{Partition: p, Assignment: node.Partitions[p]})
+	}
+	k.topicID(name, t.id, node.ID)
+	k.assignmentWritten(name, t, assignments)
+	k.keepsRecords(name, t, assignments)
 }
 
 // Final checks a cluster that has settled with all brokers running.

@@ -7,11 +7,8 @@ func (k *checks) everythingEnded() {
 	for name := range s.markers {
 		k.w.failf("topic %s is still marked for deletion", name)
 	}
-	if s.preferred != nil {
-		k.w.failf("the request for preferred elections is left: %v", s.preferred)
-	}
-	if s.reassign != nil {
-		k.w.failf("the request for reassignments is left: %v", s.reassign)
+	for path := range s.requests {
+		k.w.failf("the request %s is left", path)
 	}
 	for name, t := range s.topics {
 		for p, a := range t.partitions {
@@ -20,7 +17,7 @@ func (k *checks) everythingEnded() {
 			}
 		}
 	}
-	if len(s.logDirEvents) > 0 || len(s.isrChanges) > 0 {
-		k.w.failf("notifications are left: %v %v", s.logDirEvents, s.isrChanges)
+	if len(s.notifications) > 0 {
+		k.w.failf("notifications are left: %v", s.notifications)
 	}
 }

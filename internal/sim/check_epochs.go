@@ -2,15 +2,14 @@ package sim
 
 import (
 	"klamm/internal/cluster"
-	"klamm/internal/controller"
 )
 
 // Epochs never go back. The controller epoch grows by one with each election. The leader epoch of a partition starts at
 // 0 and never falls. Each state is written with the present controller epoch.
 
-func (k *checks) elected(before cluster.ControllerEpoch, op controller.Elect) {
-	if op.Epoch != before+1 {
-		k.w.failf("election from epoch %d to %d", before, op.Epoch)
+func (k *checks) elected(before, after cluster.ControllerEpoch) {
+	if after != before+1 {
+		k.w.failf("election from epoch %d to %d", before, after)
 	}
 }
 

@@ -6,9 +6,6 @@ import "klamm/internal/controller"
 // the present epoch of the store, and comes from the process that was elected for this epoch.
 
 func (k *checks) write(n *Node, e controller.Store) {
-	if isRead(e.Op) {
-		return
-	}
 	switch e.Op.(type) {
 	case controller.Elect, controller.CreateControllerEpoch, controller.DeleteController:
 		return // they begin and end terms, see elected
@@ -21,16 +18,6 @@ func (k *checks) write(n *Node, e controller.Store) {
 		k.w.failf("broker %d has %T applied in epoch %d, in which another process had writes applied", n.id, e.Op, epoch)
 	}
 	k.writers[epoch] = n.core
-}
-
-func isRead(op controller.StoreOp) bool {
-	switch op.(type) {
-	case controller.ReadController, controller.ReadControllerEpoch, controller.ReadBrokers, controller.ReadTopicNames,
-		controller.ReadTopics, controller.ReadPartitionStates, controller.ReadDeletionMarkers, controller.ReadTopicConfigs,
-		controller.ReadLogDirEvents, controller.ReadISRChanges, controller.ReadFeatures, controller.ReadProducerIDBlock, controller.ReadPreferredElection, controller.ReadReassignments:
-		return true
-	}
-	return false
 }
 
 // core checks the core's own invariants after every step, and that no two controllers share an epoch.

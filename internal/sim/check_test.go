@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // TestEveryCheckerCanFail shows each check a history that breaks its rule. A check that cannot fail is useless.
@@ -88,7 +89,7 @@ func TestEveryCheckerCanFail(t *testing.T) {
 			s.ControllerEpoch = 7
 			w.checks.state(tp, w.store.topics["a"], &old, s)
 		}, "is written with controller epoch 7"},
-		{"the controller epoch grows by one", func(w *World) { w.checks.elected(4, controller.Elect{Epoch: 6}) }, "election from epoch 4 to 6"},
+		{"the controller epoch grows by one", func(w *World) { w.checks.elected(4, 6) }, "election from epoch 4 to 6"},
 		{"writes are fenced", func(w *World) { w.checks.write(w.Active(), controller.Store{Op: controller.EnsureFeatures{}}) }, "fenced: false"},
 		{"only writes of the controller are applied", func(w *World) {
 			w.checks.write(w.nodes[3], controller.Store{Fenced: true, Op: controller.EnsureFeatures{}})
@@ -111,7 +112,7 @@ func TestEveryCheckerCanFail(t *testing.T) {
 		{"disks have what is assigned", func(w *World) { delete(w.nodes[2].logs, tp); w.Final() }, "broker 2 has no log of a-0"},
 		{"disks have nothing else", func(w *World) { w.nodes[3].logs[tp] = w.nodes[1].logs[tp]; w.Final() }, "broker 3 has a-0, which is on"},
 		{"brokers remove what deletions left", func(w *World) {
-			w.store.recordLeftover(controller.Leftover{Broker: 3, TopicRef: controller.TopicRef{Name: "old", ID: cluster.TopicID{8}}, Partitions: []int32{0}})
+			w.store.put(coord.LeftoverPath(3, cluster.TopicID{8}), coord.EncodeLeftover(coord.Leftover{Topic: "old", TopicID: cluster.TopicID{8}, Partitions: []int32{0}}))
 			w.Final()
 		}, "broker 3 has not removed the leftovers of deletions"},
 		{"deletions end", func(w *World) { w.store.markers["ghost"] = controller.Marker{Topic: "ghost"}; w.Final() }, "still marked for deletion"},
@@ -119,9 +120,9 @@ func TestEveryCheckerCanFail(t *testing.T) {
 			w.store.topics["a"].partitions[0] = cluster.ReplicaAssignment{Replicas: brokers(1, 2), Removing: brokers(2)}
 			w.Final()
 		}, "has not ended"},
-		{"old tools' elections end", func(w *World) { w.store.preferred = []cluster.TopicPartition{tp}; w.Final() }, "preferred elections is left"},
-		{"old tools' reassignments end", func(w *World) { w.store.reassign = []controller.ReassignmentTarget{{}}; w.Final() }, "reassignments is left"},
-		{"notifications are worked off", func(w *World) { w.store.isrChanges["x"] = controller.ISRChange{}; w.Final() }, "notifications are left"},
+		{"old tools' elections end", func(w *World) { w.RequestPreferredElection(tp); w.Final() }, "preferred_replica_election is left"},
+		{"old tools' reassignments end", func(w *World) { w.RequestReassignment(); w.Final() }, "reassign_partitions is left"},
+		{"notifications are worked off", func(w *World) { w.store.addLogDirEvent(1); w.Final() }, "notifications are left"},
 		{"requests are answered", func(w *World) { w.requests[99] = request{1, controller.ElectLeaders{}}; w.Final() }, "is not answered"},
 		{"requests are answered once", func(w *World) { w.answered(controller.Answer{Token: 99}) }, "answered twice, or never asked"},
 		{"everything asked for is answered", func(w *World) {

@@ -1,11 +1,12 @@
 package sim
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // Scripts and scenarios control a world with the functions in this file.
@@ -136,12 +137,11 @@ func (w *World) Step() { w.Active().step() }
 // RequestPreferredElection writes /admin/preferred_replica_election, as old tools do. It returns false if the node
 // exists.
 func (w *World) RequestPreferredElection(tps ...cluster.TopicPartition) bool {
-	if w.store.preferred != nil {
+	if w.store.requests[coord.PreferredElectionPath] {
 		return false
 	}
 	w.tracef(nil, "preferred elections are asked for of %v", tps)
-	w.store.preferred = append([]cluster.TopicPartition{}, tps...)
-	w.store.preferredVersion = 0
+	w.store.put(coord.PreferredElectionPath, coord.EncodePreferredElection(tps))
 	w.store.fire(controller.Watched{Kind: controller.WatchPreferredElection})
 	return true
 }
@@ -182,7 +182,7 @@ func (w *World) TopicID(name string) cluster.TopicID {
 // SetUnclean sets the topic's unclean.leader.election.enable.
 func (w *World) SetUnclean(topic string, on bool) {
 	w.checks.uncleanTopics[topic] = w.checks.uncleanTopics[topic] || on
-	w.store.configs[topic] = &on
+	w.store.put(coord.ConfigEntityPath(coord.TopicConfigs, topic), coord.EncodeConfig(map[string]string{"unclean.leader.election.enable": strconv.FormatBool(on)}))
 }
 
 // Request sends a request to the active controller and runs the cluster until the answer arrives. If the request is
@@ -250,10 +250,8 @@ func (w *World) SwitchDeletion(on bool) {
 
 // ChangeRack changes the rack in the registration of a running broker.
 func (w *World) ChangeRack(id cluster.BrokerID, rack string) {
-	if r, ok := w.store.brokers[id]; ok {
-		r.Rack = rack
-		w.store.brokers[id] = r
-		w.store.fire(controller.Watched{Kind: controller.WatchBroker, Broker: id})
+	if _, ok := w.store.brokers[id]; ok {
+		w.store.put(coord.BrokerPath(id), w.nodes[id].registration(rack))
 	}
 }
 
@@ -274,7 +272,7 @@ func (w *World) WriteISR(tp cluster.TopicPartition, isr ...cluster.BrokerID) boo
 	s = s.Clone()
 	s.ISR = isr
 	s.PartitionEpoch++
-	w.store.putState(t, tp.Partition, s)
+	w.store.putState(tp, s)
 	n.hosted[tp].state = s.Clone()
 	w.tracef(n, "writes the ISR of %s itself: %v", tp, isr)
 	w.store.fire(controller.Watched{Kind: controller.WatchPartition, Topic: tp.Topic, Partition: tp.Partition})
@@ -294,7 +292,7 @@ func (w *World) WriteStateByHand(tp cluster.TopicPartition, isr ...cluster.Broke
 	s := t.states[tp.Partition].Clone()
 	s.ISR = isr
 	s.PartitionEpoch++
-	w.store.putState(t, tp.Partition, s)
+	w.store.putState(tp, s)
 	w.tracef(nil, "the state of %s is written by hand: {%s}", tp, s)
 }
 
@@ -303,13 +301,9 @@ func (n *Node) tellISRs() {
 	if len(n.untold) == 0 {
 		return
 	}
-	w := n.w
-	w.store.zxid++
-	name := fmt.Sprintf("isr_change_%010d", w.store.zxid)
-	w.tracef(n, "tells of its ISRs: %v", n.untold)
-	w.store.isrChanges[name] = controller.ISRChange{Name: name, Partitions: n.untold}
+	n.w.tracef(n, "tells of its ISRs: %v", n.untold)
+	n.w.store.notify(coord.ISRChangePrefix, coord.EncodeISRChange(n.untold), controller.WatchISRChanges)
 	n.untold = nil
-	w.store.fire(controller.Watched{Kind: controller.WatchISRChanges})
 }
 
 // tellISRs makes every leader send its pending notification, as brokers do after a while.

@@ -68,18 +68,6 @@ func (w *World) disturbForLong(n *Node) {
 	}
 }
 
-func stateTopic(w controller.PartitionStateWrite) string { return w.Topic }
-
-// unlessProtected makes writes to the nodes of protected topics fail.
-func unlessProtected[T any](s *store, do func(T) controller.ItemResult, topic func(T) string) func(T) controller.ItemResult {
-	return func(it T) controller.ItemResult {
-		if s.w.protected[topic(it)] {
-			return controller.ItemResult{Status: controller.ItemFailed, Err: "no permission"}
-		}
-		return do(it)
-	}
-}
-
 // reconcile makes klamm's brokers forget topics whose deletion they missed (lifecycle.Reconciler).
 func (w *World) reconcile() {
 	for _, n := range w.Nodes() {

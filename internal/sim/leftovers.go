@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // hasLeftovers reports whether there is a record of replicas that the broker must remove, and the broker can handle it
@@ -66,7 +67,7 @@ func (n *Node) removeLeftovers() {
 				delete(n.hosted, tp)
 			}
 		}
-		delete(n.w.store.leftovers[n.id], l.ID)
+		n.w.store.remove(coord.LeftoverPath(n.id, l.ID))
 	}
 }
 

@@ -229,6 +229,9 @@ func (w *World) askRandom(from *Node) {
 	case 16:
 		w.disturbForLong(from)
 	case 15:
+		if w.opts.ProtocolRolls {
+			break // a broker that returned to a protocol without features could never join again
+		}
 		w.ask(to, token, controller.UpdateFeatures{ValidateOnly: w.rng.IntN(4) == 0, Updates: []controller.FeatureUpdate{
 			{Feature: []string{"f", "g"}[w.rng.IntN(2)], Level: int16(w.rng.IntN(5)), Type: controller.FeatureUpdateType(w.rng.IntN(5))}}})
 	case 12:

@@ -3,17 +3,20 @@ package sim
 import (
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // RequestReassignment writes /admin/reassign_partitions, as old tools do. It returns false if the node exists.
 func (w *World) RequestReassignment(targets ...controller.ReassignmentTarget) bool {
-	if w.store.reassign != nil {
+	if w.store.requests[coord.ReassignPartitionsPath] {
 		return false
 	}
 	w.tracef(nil, "reassignments are written: %v", targets)
-	w.store.reassign = append([]controller.ReassignmentTarget{}, targets...)
-	w.store.reassignVersion = 0
-	w.store.fire(controller.Watched{Kind: controller.WatchReassignments})
+	byPartition := map[cluster.TopicPartition][]cluster.BrokerID{}
+	for _, t := range targets {
+		byPartition[t.TopicPartition] = t.Replicas
+	}
+	w.store.put(coord.ReassignPartitionsPath, coord.EncodeReassignment(byPartition))
 	return true
 }
 

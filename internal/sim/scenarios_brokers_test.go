@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // brokerLives are scenarios with changes of brokers and their disks.
@@ -84,7 +85,7 @@ func controllerLives() []scenario {
 			for _, n := range w.Nodes() {
 				dies(n.id)(w)
 			}
-			w.store.epochExists, w.store.features = true, nil
+			w.store.remove(coord.FeaturePath)
 			w.StartAll()
 		}), expect: func(w *World) string {
 			if w.store.features == nil {

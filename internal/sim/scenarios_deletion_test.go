@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // deletions are scenarios in which topics are deleted while brokers and disks fail.
@@ -82,7 +83,7 @@ func deletionsMeet() []scenario {
 		{name: "a topic is removed from the store by hand and created again at once", before: topic, acts: does(all(removesByHand("a"), createsByHand("a", brokers(3, 2)))), expect: isThere("a")},
 		{name: "a topic is removed from the store by hand while it is being deleted", before: topic, acts: does(all(deletes("a"), half(8), removesByHand("a")))},
 		{name: "state nodes of a topic that is being deleted are removed by hand", before: topic, acts: does(all(func(w *World) {
-			delete(w.store.topics["a"].states, 0)
+			w.store.remove(coord.PartitionStatePath(partition("a", 0)))
 		}, deletes("a")))},
 		{name: "elections are asked for of a topic that is being deleted", before: topic, acts: does(all(deletes("a"), half(5), func(w *World) {
 			w.RequestPreferredElection(partition("a", 0), partition("a", 1))

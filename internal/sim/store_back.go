@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/cluster"
+	"klamm/internal/coord"
 )
 
 // StoreCopy is a backup of the coordination store's partition states.
@@ -40,13 +41,11 @@ func (w *World) PutStoreBack(c StoreCopy) {
 			}
 			old = old.Clone()
 			old.LeaderEpoch, old.Restored = max(old.LeaderEpoch, now.LeaderEpoch)+raised, true
-			old.PartitionEpoch = now.PartitionEpoch + 1 // in a real store it may be lower; no writer expects either
-			s.putState(t, p, old)
+			s.putState(cluster.TopicPartition{Topic: name, Partition: p}, old) // in a real store the version may fall; no writer expects either
 		}
 	}
-	s.epoch += raised
-	s.epochVersion++
-	s.removeController()
+	s.put(coord.ControllerEpochPath, coord.EncodeControllerEpoch(s.epoch+raised))
+	s.remove(coord.ControllerPath)
 }
 
 // everybody returns the ids of all brokers.

@@ -1,66 +1,94 @@
 package sim
 
 import (
-	"fmt"
-	"maps"
-	"slices"
+	"context"
+	"strconv"
+	"time"
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // The functions in this file make the changes to the store that do not come from a controller, and fire watches.
 
+// put writes a node. It creates the node and its parents if they are absent.
+func (s *store) put(path string, data []byte) {
+	ctx := context.Background()
+	if results, err := s.tree.Batch(ctx, nil, []coord.Op{coord.Set(path, data, coord.AnyVersion)}); err != nil || results[0].Err != nil {
+		must(coord.CreateRecursive(ctx, s.tree, path, data))
+	}
+}
+
+// remove deletes a node with its children, if it exists.
+func (s *store) remove(path string) { must(s.tree.DeleteTree(context.Background(), nil, path)) }
+
+// register opens a session for a broker, and replaces the registration of its former process.
 func (s *store) register(n *Node) {
 	s.zxid++
-	s.w.sessions++
-	n.session = s.w.sessions
-	n.epoch = cluster.BrokerEpoch(s.zxid)
-	isKlamm := !slices.Contains(s.w.opts.Kafka, n.id)
-	if isKlamm {
-		s.klamm[n.id] = true
+	session := decoded(s.tree.OpenSession(context.Background(), time.Hour))
+	n.session, n.epoch = session.ID(), cluster.BrokerEpoch(s.zxid)
+	s.sessions[n.session] = session
+	if !n.isKafka() {
+		s.put(coord.KlammBrokerPath(n.id), nil)
 	}
-	s.brokers[n.id] = registration{cluster.Broker{ID: n.id, Epoch: n.epoch, Klamm: isKlamm, WritesISR: n.writesISR, Features: s.w.featuresOf(n.id)}, n.session}
-	s.fire(controller.Watched{Kind: controller.WatchBrokers})
-	s.fire(controller.Watched{Kind: controller.WatchBroker, Broker: n.id})
+	s.remove(coord.BrokerPath(n.id))
+	decoded(s.tree.Multi(context.Background(), coord.CreateEphemeral(coord.BrokerPath(n.id), n.registration(""), session)))
+}
+
+// registration returns the data of the broker's node.
+func (n *Node) registration(rack string) []byte {
+	node := coord.BrokerNode{Rack: rack, Features: n.w.featuresOf(n.id)}
+	if n.writesISR {
+		node.Version = 4 // the format below inter.broker.protocol.version 2.7
+	}
+	if !n.isKafka() {
+		node.Klamm = &coord.KlammRegistration{Version: coord.KlammVersion}
+	}
+	return coord.EncodeBroker(node)
 }
 
 // expire removes a session's ephemeral nodes.
-func (s *store) expire(session int64) {
-	for _, id := range slices.Sorted(maps.Keys(s.brokers)) {
-		if s.brokers[id].session == session {
-			delete(s.brokers, id)
-			s.fire(controller.Watched{Kind: controller.WatchBrokers})
-			s.fire(controller.Watched{Kind: controller.WatchBroker, Broker: id})
-		}
-	}
-	if s.controllerOwner == session {
-		s.removeController()
-	}
-}
+func (s *store) expire(session int64) { s.engine.ExpireSession(session) }
 
+// createTopic creates the nodes of a topic, in place of those of a topic of the same name.
 func (s *store) createTopic(name string, id cluster.TopicID, partitions map[int32]cluster.ReplicaAssignment) {
 	s.zxid++
-	s.configs[name] = nil
-	s.topics[name] = &topicNode{czxid: s.zxid, id: id, partitions: partitions, states: map[int32]cluster.LeaderAndISR{}}
-	s.fire(controller.Watched{Kind: controller.WatchTopic, Topic: name})
-	s.fire(controller.Watched{Kind: controller.WatchTopics})
+	s.put(coord.ConfigEntityPath(coord.TopicConfigs, name), coord.EncodeConfig(nil))
+	s.remove(coord.TopicPath(name))
+	s.putTopic(name, id, partitions)
+}
+
+func (s *store) putTopic(name string, id cluster.TopicID, partitions map[int32]cluster.ReplicaAssignment) {
+	s.put(coord.TopicPath(name), coord.EncodeTopic(coord.Topic{ID: id, Partitions: partitions}))
+}
+
+// putState writes a state node at its next version.
+func (s *store) putState(tp cluster.TopicPartition, state cluster.LeaderAndISR) {
+	s.put(coord.PartitionStatePath(tp), coord.EncodePartitionState(state))
+}
+
+func (s *store) putTopicTrash(name string, id cluster.TopicID, ms int64) {
+	own := coord.TopicSettings{TopicID: id, Config: map[string]string{topicTrashKey: strconv.FormatInt(ms, 10)}}
+	s.put(coord.TopicSettingsPath(name), coord.EncodeTopicSettings(own))
 }
 
 func (s *store) createMarker(name string) {
-	if _, ok := s.markers[name]; ok {
-		return
+	if _, ok := s.markers[name]; !ok {
+		s.zxid++
+		s.put(coord.DeleteTopicPath(name), nil)
 	}
+}
+
+// notify writes a notification for the controller.
+func (s *store) notify(prefix string, data []byte, watch controller.WatchKind) {
 	s.zxid++
-	s.markers[name] = controller.Marker{Topic: name, Czxid: s.zxid}
-	s.fire(controller.Watched{Kind: controller.WatchMarkers})
+	s.put(coord.SequentialPath(prefix, s.zxid), data)
+	s.fire(controller.Watched{Kind: watch})
 }
 
 func (s *store) addLogDirEvent(id cluster.BrokerID) {
-	s.zxid++
-	name := fmt.Sprintf("log_dir_event_%010d", s.zxid)
-	s.logDirEvents[name] = controller.LogDirEvent{Name: name, Broker: id, Valid: true}
-	s.fire(controller.Watched{Kind: controller.WatchLogDirEvents})
+	s.notify(coord.LogDirEventPrefix, coord.EncodeLogDirEvent(id), controller.WatchLogDirEvents)
 }
 
 // fire adds the event of a watch to the queues of all nodes that have set the watch, unless it is already waiting.

@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // The functions in this file keep and restore deleted topics.
@@ -34,14 +35,6 @@ func (n *Node) copyOf(at stray) (diskLog, bool) {
 	return log, ok
 }
 
-func (s *store) recordDeleted(t controller.DeletedTopic) controller.ItemResult {
-	if old, ok := s.trash[t.ID]; !ok || old.Marker != t.Marker {
-		s.w.checks.recorded(t)
-		s.trash[t.ID] = t
-	}
-	return item(controller.ItemOK)
-}
-
 // SetTrashRetention changes log.trash.retention.ms on all brokers, including those that start later.
 func (w *World) SetTrashRetention(ms int64) {
 	w.tracef(nil, "log.trash.retention.ms is %d", ms)
@@ -55,7 +48,7 @@ func (w *World) SetTrashRetention(ms int64) {
 
 // SetTopicTrash sets trash.retention.ms of the present topic of a name.
 func (w *World) SetTopicTrash(name string, ms int64) {
-	w.store.topicTrash[name] = &controller.TopicTrash{ID: w.TopicID(name), Ms: ms}
+	w.store.putTopicTrash(name, w.TopicID(name), ms)
 }
 
 // trashRetention returns how long a topic can be restored if its deletion begins now.
@@ -105,10 +98,11 @@ func (w *World) RestoreTopic(id cluster.TopicID, name string) bool {
 	w.store.createTopic(name, id, partitions)
 	node := w.store.topics[name]
 	if w.opts.RestoreInPieces {
-		node.first, states = states, nil
+		w.store.put(coord.PartitionsPath(name), coord.EncodeFirstStates(coord.FirstStates{TopicID: id, States: states}))
+		states = nil
 	}
 	for _, p := range slices.Sorted(maps.Keys(states)) {
-		w.store.putState(node, p, states[p])
+		w.store.putState(cluster.TopicPartition{Topic: name, Partition: p}, states[p])
 	}
 	w.checks.created(name, node)
 	return true

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
-	"klamm/internal/controller"
 )
 
 // withRecords returns a settled cluster with two topics that have records, and one without records.
@@ -240,7 +239,7 @@ func TestATopicIsKeptForItsOwnTime(t *testing.T) {
 	}
 	w.CreateTopic("a", brokers(1, 2))
 	w.Settle()
-	w.store.topicTrash["a"] = &controller.TopicTrash{ID: ids["a"], Ms: 7_000} // the store did not delete the former one's
+	w.store.putTopicTrash("a", ids["a"], 7_000) // the store did not delete the former one's
 	w.DeleteTopic("a")
 	if f := finish(w); len(f) > 0 {
 		t.Fatal(f[0])

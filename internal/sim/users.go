@@ -1,10 +1,11 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 
 	"klamm/internal/cluster"
-	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // The functions in this file change topics as users and their tools do.
@@ -48,19 +49,25 @@ func (w *World) DeleteTopic(name string) bool {
 	return true
 }
 
+// MarkForDeletion writes a deletion marker, whether or not the topic exists.
+func (w *World) MarkForDeletion(name string) {
+	w.tracef(nil, "topic %s is marked for deletion", name)
+	w.store.createMarker(name)
+}
+
 // AddPartition adds one partition to a topic, even if the topic is marked, because an admin request can race with a
 // deletion.
 func (w *World) AddPartition(name string, replicas []cluster.BrokerID) {
 	t := w.store.topics[name]
 	w.tracef(nil, "topic %s gets a partition on %v", name, replicas)
-	t.partitions[int32(len(t.partitions))] = cluster.ReplicaAssignment{Replicas: replicas}
-	t.version++
-	w.store.fire(controller.Watched{Kind: controller.WatchTopic, Topic: name})
+	partitions := maps.Clone(t.partitions)
+	partitions[int32(len(partitions))] = cluster.ReplicaAssignment{Replicas: replicas}
+	w.store.putTopic(name, t.id, partitions)
 }
 
 // RemoveByHand removes a topic's nodes outside of the protocol.
 func (w *World) RemoveByHand(name string) {
 	w.tracef(nil, "topic %s is removed by hand", name)
 	w.checks.removedByHand(name, w.store.topics[name])
-	w.store.removeTopic(name)
+	w.store.remove(coord.TopicPath(name))
 }

@@ -71,9 +71,8 @@ type World struct {
 	planned      *plannedFault
 	refused      string        // text of the request to a broker that is refused next, see RefuseNext
 	faultAt      map[int]fault // by number of the effect carried out
-	sessions     int64
-	deadSessions []int64  // of processes that ended
-	inFlight     []flight // requests whose sender or connection is gone
+	deadSessions []int64       // of processes that ended
+	inFlight     []flight      // requests whose sender or connection is gone
 	connections  connection
 	ids          uint64
 

@@ -44,7 +44,6 @@ import (
 var ErrNotController = errors.New("this broker is not the active controller")
 
 const (
-	storeTimeout    = 30 * time.Second       // of one operation on the store
 	retryBackoff    = 100 * time.Millisecond // the core's first pause before a retry
 	retryBackoffMax = 30 * time.Second       // the core's longest
 )

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/controller/storeops"
 	"klamm/internal/wait"
 )
 
@@ -220,7 +221,7 @@ func (d *Driver) abandon(reason string) {
 // session also removes the node.
 func (d *Driver) release() bool {
 	s := d.session.Load()
-	ctx, cancel := context.WithTimeout(s.ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, storeops.Timeout)
 	defer cancel()
 	err := d.removeControllerNode(ctx, s)
 	if err == nil || s.ctx.Err() != nil {

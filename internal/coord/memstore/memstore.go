@@ -20,6 +20,13 @@ import (
 
 // Engine is a tree. Clients share it as brokers share a ZooKeeper ensemble.
 type Engine struct {
+	// Observe, if set, is called for each node that a transaction has written, in order. It is called after the
+	// transaction, on the writer's goroutine. Set it before the first call.
+	Observe func(n coord.Node, deleted bool)
+	// ChangeID, if set, returns the id of the next transaction, which must not be lower than the last one. Set it before
+	// the first call.
+	ChangeID func() int64
+
 	mu struct {
 		sync.Mutex
 		nodes       map[string]*node
@@ -83,6 +90,7 @@ func (n *node) export(path string) coord.Node {
 type change struct {
 	path       string
 	membership bool
+	node       *node // after the write; nil if it was deleted
 }
 
 // txn applies operations to the tree and can undo them. Engine.mu is held.
@@ -91,11 +99,14 @@ type txn struct {
 	zxid    int64
 	undo    []func()
 	changes []change
-	deleted map[string]bool // paths that this transaction deleted
+	deleted map[string]bool // paths that this transaction deleted; nil if there are none
 }
 
 func (e *Engine) beginLocked() *txn {
-	return &txn{e: e, zxid: e.mu.zxid + 1, deleted: map[string]bool{}}
+	if e.ChangeID != nil {
+		return &txn{e: e, zxid: e.ChangeID()}
+	}
+	return &txn{e: e, zxid: e.mu.zxid + 1}
 }
 
 // commitLocked completes the transaction. It returns a function that notifies the watchers. Call it after releasing the
@@ -106,11 +117,31 @@ func (t *txn) commitLocked() func() {
 	}
 	t.e.mu.zxid = t.zxid
 	watchers := slices.Clone(t.e.mu.watchers)
+	observe := t.observationLocked()
 	return func() {
+		observe()
 		for _, w := range watchers {
 			for _, c := range t.changes {
 				w.Changed(c.path, c.membership)
 			}
+		}
+	}
+}
+
+// observationLocked returns a function that passes the changed nodes to Engine.Observe.
+func (t *txn) observationLocked() func() {
+	if t.e.Observe == nil {
+		return func() {}
+	}
+	nodes := make([]coord.Node, len(t.changes))
+	for i, c := range t.changes {
+		if nodes[i].Path = c.path; c.node != nil {
+			nodes[i] = c.node.export(c.path)
+		}
+	}
+	return func() {
+		for i, n := range nodes {
+			t.e.Observe(n, t.changes[i].node == nil)
 		}
 	}
 }
@@ -184,7 +215,7 @@ func (t *txn) createLocked(op coord.Op) (string, coord.Stat, error) {
 		t.undo = append(t.undo, func() { parent.counter-- })
 	}
 	t.undo = append(t.undo, func() { t.e.unlinkLocked(path) })
-	t.changes = append(t.changes, change{path, true})
+	t.changes = append(t.changes, change{path, true, n})
 	return path, n.stat, nil
 }
 
@@ -211,7 +242,7 @@ func (t *txn) setLocked(op coord.Op) (coord.Stat, error) {
 	n.data = bytes.Clone(op.Data)
 	n.stat.Mzxid = t.zxid
 	n.stat.Version++
-	t.changes = append(t.changes, change{op.Path, false})
+	t.changes = append(t.changes, change{op.Path, false, n})
 	return n.stat, nil
 }
 
@@ -226,8 +257,11 @@ func (t *txn) deleteLocked(op coord.Op) error {
 	parent := t.e.mu.nodes[coord.ParentPath(op.Path)]
 	t.e.unlinkLocked(op.Path)
 	t.undo = append(t.undo, func() { t.linkLocked(parent, op.Path, n) })
+	if t.deleted == nil {
+		t.deleted = map[string]bool{}
+	}
 	t.deleted[op.Path] = true
-	t.changes = append(t.changes, change{op.Path, true})
+	t.changes = append(t.changes, change{op.Path, true, nil})
 	return nil
 }
 
@@ -241,7 +275,7 @@ func (t *txn) deleteTreeLocked(path string) {
 		t.deleteTreeLocked(path + "/" + name)
 	}
 	t.e.unlinkLocked(path)
-	t.changes = append(t.changes, change{path, true})
+	t.changes = append(t.changes, change{path, true, nil})
 }
 
 func sortedNames(n *node) []string {

@@ -1,4 +1,4 @@
-package driver
+package storeops
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func (o *storeOp) readTopics(ctx context.Context, names []string) (controller.St
 	for i, name := range names {
 		topics[i] = reads.Topic(name)
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read topics: %w", err)
 	}
 	out := controller.TopicsRead{Topics: make([]controller.TopicRead, len(names))}
@@ -42,11 +42,11 @@ func (o *storeOp) readFirstStates(ctx context.Context, topics []controller.Topic
 	var large []*controller.TopicRead
 	var states []*coord.Found[coord.FirstStates]
 	for i := range topics {
-		if t := &topics[i]; len(t.Partitions) > coord.StatesAtOnce {
+		if t := &topics[i]; len(t.Partitions) > o.StatesAtOnce {
 			large, states = append(large, t), append(states, reads.FirstStates(t.Name))
 		}
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return fmt.Errorf("read the first states of restored topics: %w", err)
 	}
 	for i, t := range large {
@@ -86,7 +86,7 @@ func (o *storeOp) readStates(ctx context.Context, tps []cluster.TopicPartition) 
 	for i, tp := range tps {
 		states[i] = reads.PartitionState(tp)
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read partition states: %w", err)
 	}
 	out := make([]controller.ItemResult, len(states))
@@ -119,7 +119,7 @@ func (o *storeOp) mayRead(path string, err error) (bool, error) {
 	case errors.Is(err, coord.ErrNoNode):
 		return false, nil
 	case errors.Is(err, coord.ErrNoPermission):
-		o.d.log.Warn("no permission to read a node of the coordination store, continuing without it. Allow the broker to read it", "path", path, "err", err)
+		o.Log.Warn("no permission to read a node of the coordination store, continuing without it. Allow the broker to read it", "path", path, "err", err)
 		return false, nil
 	}
 	return false, fmt.Errorf("read %s: %w", path, err)
@@ -138,7 +138,7 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 	for i, name := range names {
 		settings[i] = reads.TopicSettings(name)
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read deletion markers: %w", err)
 	}
 	var out controller.MarkersRead
@@ -149,7 +149,7 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 		}
 		if ok {
 			out.Markers = append(out.Markers, controller.Marker{Topic: names[i], Czxid: m.Stat.Czxid, Trash: topicTrash(settings[i])})
-			o.d.history.marked(names[i], m.Stat.Ctime)
+			o.Marked(names[i], m.Stat.Ctime)
 		}
 	}
 	return out, nil
@@ -161,7 +161,7 @@ func (o *storeOp) readTopicConfigs(ctx context.Context, topics []string) (contro
 	for i, t := range topics {
 		configs[i] = reads.Config(coord.TopicConfigs, t)
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read topic configs: %w", err)
 	}
 	out := controller.TopicConfigsRead{Topics: make([]controller.TopicConfigRead, len(topics))}
@@ -211,7 +211,7 @@ func (o *storeOp) readLogDirEvents(ctx context.Context) (controller.StoreValue, 
 	for i, n := range nodes {
 		broker, err := coord.DecodeLogDirEvent(n.Data)
 		if err != nil {
-			o.d.log.Warn("removing a malformed notification about a failed log dir", "path", coord.LogDirEventPath+"/"+names[i], "err", err)
+			o.Log.Warn("removing a malformed notification about a failed log dir", "path", coord.LogDirEventPath+"/"+names[i], "err", err)
 		}
 		out.Events = append(out.Events, controller.LogDirEvent{Name: names[i], Broker: broker, Valid: err == nil})
 	}
@@ -227,7 +227,7 @@ func (o *storeOp) readISRChanges(ctx context.Context) (controller.StoreValue, er
 	for i, n := range nodes {
 		tps, err := coord.DecodeISRChange(n.Data)
 		if err != nil {
-			o.d.log.Warn("removing a malformed notification about ISR changes", "path", coord.ISRChangePath+"/"+names[i], "err", err)
+			o.Log.Warn("removing a malformed notification about ISR changes", "path", coord.ISRChangePath+"/"+names[i], "err", err)
 		}
 		out.Changes = append(out.Changes, controller.ISRChange{Name: names[i], Partitions: tps})
 	}
@@ -257,7 +257,7 @@ func (o *storeOp) notifications(ctx context.Context, root string) (names []strin
 }
 
 func (o *storeOp) readProducerIDBlock(ctx context.Context) (controller.StoreValue, error) {
-	node, err := o.d.store.Get(ctx, coord.ProducerIDBlockPath)
+	node, err := o.Store.Get(ctx, coord.ProducerIDBlockPath)
 	if errors.Is(err, coord.ErrNoNode) {
 		return controller.ProducerIDBlockRead{}, nil
 	}
@@ -306,7 +306,7 @@ func (o *storeOp) readPreferredElection(ctx context.Context) (controller.StoreVa
 
 // request reads a node that old tools write. It returns false if the node is absent or may not be read.
 func (o *storeOp) request(ctx context.Context, path string) (coord.Node, bool, error) {
-	node, err := o.d.store.Get(ctx, path)
+	node, err := o.Store.Get(ctx, path)
 	ok, err := o.mayRead(path, err)
 	return node, ok, err
 }
@@ -318,7 +318,7 @@ func (o *storeOp) readNodes(ctx context.Context, paths []string) ([]*coord.Found
 	for i, path := range paths {
 		nodes[i] = reads.Presence(path)
 	}
-	return nodes, reads.Do(ctx, o.d.store)
+	return nodes, reads.Do(ctx, o.Store)
 }
 
 // pathsOf returns one path for each name.

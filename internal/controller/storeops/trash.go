@@ -1,4 +1,4 @@
-package driver
+package storeops
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 	for i, t := range topics {
 		found[i] = nodes{reads.TrashedTopic(t.ID), reads.Config(coord.TopicConfigs, t.Name), reads.TopicSettings(t.Name)}
 	}
-	if err := reads.Do(ctx, o.d.store); err != nil {
+	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read the settings of topics to delete: %w", err)
 	}
 	items := make([]controller.ItemResult, len(topics))
@@ -86,8 +86,8 @@ func topicTrash(own *coord.Found[coord.TopicSettings]) *controller.TopicTrash {
 }
 
 func (o *storeOp) trashedTopic(t controller.DeletedTopic) coord.TrashedTopic {
-	_, who := o.d.DeletionAsked(t.Name)
-	record := coord.TrashedTopic{Topic: t.Name, TopicID: t.ID, DeletedBy: who, DeletedMs: o.d.wall(t.At), UntilMs: o.d.wall(t.Until), Marker: t.Marker,
+	who := o.DeletedBy(t.Name)
+	record := coord.TrashedTopic{Topic: t.Name, TopicID: t.ID, DeletedBy: who, DeletedMs: o.Wall(t.At), UntilMs: o.Wall(t.Until), Marker: t.Marker,
 		Partitions: make(map[int32]cluster.DeletedPartition, len(t.Partitions))}
 	for _, p := range t.Partitions {
 		record.Partitions[p.Partition] = p.DeletedPartition

@@ -1,4 +1,4 @@
-package driver
+package storeops
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func (o *storeOp) readFeatures(ctx context.Context) (controller.FeaturesRead, er
 
 // features reads /feature. If the node is absent, it returns an empty value and version -1; if it is malformed, nil.
 func (o *storeOp) features(ctx context.Context) (*coord.Features, int32, error) {
-	node, err := o.d.store.Get(ctx, coord.FeaturePath)
+	node, err := o.Store.Get(ctx, coord.FeaturePath)
 	if errors.Is(err, coord.ErrNoNode) {
 		return &coord.Features{}, -1, nil
 	}
@@ -61,7 +61,7 @@ func (o *storeOp) ensureFeatures(ctx context.Context) (controller.StoreValue, er
 	case have == nil:
 		return controller.FeaturesRead{Version: version, Err: "/feature cannot be decoded"}, nil
 	}
-	want := coord.Features{Version: max(1, o.d.versions.FeatureLayout), Enabled: o.d.versions.FeatureLayout > 0}
+	want := coord.Features{Version: max(1, o.FeatureLayout), Enabled: o.FeatureLayout > 0}
 	if want.Enabled && have.Enabled {
 		want.Levels = have.Levels
 		for name, l := range want.Levels {
@@ -88,7 +88,7 @@ func (o *storeOp) ensureFeatures(ctx context.Context) (controller.StoreValue, er
 
 // setFeatures replaces the finalized features. In the older layout, a level with a lower end keeps 1 there.
 func (o *storeOp) setFeatures(ctx context.Context, op controller.SetFeatures) (controller.StoreValue, error) {
-	f := coord.Features{Version: o.d.versions.FeatureLayout, Enabled: true, Levels: map[string]coord.VersionRange{}}
+	f := coord.Features{Version: o.FeatureLayout, Enabled: true, Levels: map[string]coord.VersionRange{}}
 	for name, level := range op.Levels {
 		f.Levels[name] = coord.VersionRange{Min: 1, Max: level}
 	}

@@ -1,16 +1,17 @@
-package driver
+package storeops
 
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"klamm/internal/clock"
 	"klamm/internal/cluster"
+	"klamm/internal/config"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
@@ -29,12 +30,18 @@ func newStoreHarness(t *testing.T, ibp string) *storeHarness {
 	if err := coord.EnsurePersistentPaths(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
-	s, err := store.OpenSession(t.Context(), testTTL)
+	s, err := store.OpenSession(t.Context(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &Driver{store: store, versions: mustVersions(t, ibp), log: quiet(), clock: clock.NewSteady()}
-	return &storeHarness{t, store, &storeOp{d: d, session: s}}
+	version, err := config.ParseProtocolVersion(ibp)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &storeHarness{t, store, &storeOp{Runner: &Runner{
+		Store: store, Session: s, Log: slog.New(slog.DiscardHandler), FeatureLayout: version.FeatureLayout(), StatesAtOnce: coord.StatesAtOnce, TreesInFlight: 2,
+		Wall: func(t controller.Time) int64 { return int64(t) + 1000 }, Marked: func(string, time.Time) {}, DeletedBy: func(string) string { return "" },
+	}}}
 }
 
 func (h *storeHarness) create(path, data string) coord.Stat {
@@ -93,8 +100,7 @@ func TestElectionOperations(t *testing.T) {
 	h := newStoreHarness(t, "3.9")
 	h.want("no controller", controller.ControllerRead{Broker: cluster.NoBroker}, h.run(controller.ReadController{}))
 	h.want("no epoch", controller.ControllerEpochRead{}, h.run(controller.ReadControllerEpoch{}))
-	began := time.Now().UnixMilli()
-	elect := controller.Elect{Broker: 7, At: h.op.d.now(), Epoch: 1, Version: 0}
+	elect := controller.Elect{Broker: 7, At: 234, Epoch: 1, Version: 0}
 	h.want("elect without epoch node", controller.ElectResult{Status: controller.ItemConflict}, h.run(elect))
 	h.want("create epoch", controller.ControllerEpochRead{Exists: true}, h.run(controller.CreateControllerEpoch{}))
 	h.want("create again", controller.ControllerEpochRead{Exists: true}, h.run(controller.CreateControllerEpoch{}))
@@ -103,7 +109,7 @@ func TestElectionOperations(t *testing.T) {
 	h.want("controller", controller.ControllerRead{Broker: 7}, h.run(controller.ReadController{}))
 	h.want("epoch", controller.ControllerEpochRead{Exists: true, Epoch: 1, Version: 1}, h.run(controller.ReadControllerEpoch{}))
 	node, err := coord.DecodeController([]byte(h.data(coord.ControllerPath)))
-	if at := node.TimestampMs; err != nil || node.BrokerID != 7 || at < began-1 || at > time.Now().UnixMilli()+1 {
+	if err != nil || node.BrokerID != 7 || node.TimestampMs != 1234 {
 		t.Errorf("/controller holds %+v (%v), want broker 7 and the time of day", node, err)
 	}
 
@@ -345,10 +351,10 @@ func TestFinalizedFeaturesAreWrittenByVersion(t *testing.T) {
 
 func TestBrokersThatCannotBeReadAreLeftOut(t *testing.T) {
 	h := newStoreHarness(t, "3.9")
-	s := h.create(coord.BrokerPath(3), string(coord.EncodeBroker(coord.BrokerNode{Endpoints: []cluster.Endpoint{endpointOf(3)}, Rack: "r", JMXPort: -1})))
+	endpoints := []cluster.Endpoint{{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: "b", Port: 9092}}
+	s := h.create(coord.BrokerPath(3), string(coord.EncodeBroker(coord.BrokerNode{Endpoints: endpoints, Rack: "r", JMXPort: -1})))
 	h.create(coord.BrokerPath(4), "garbage")
 	h.create(coord.BrokerIDsPath+"/x", "{}")
-	want := brokerOf(3)
-	want.Epoch, want.Rack = cluster.BrokerEpoch(s.Czxid), "r"
+	want := cluster.Broker{ID: 3, Epoch: cluster.BrokerEpoch(s.Czxid), Endpoints: endpoints, Rack: "r"}
 	h.want("brokers", controller.BrokersRead{Brokers: []cluster.Broker{want}}, h.run(controller.ReadBrokers{}))
 }

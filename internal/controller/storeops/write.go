@@ -1,4 +1,4 @@
-package driver
+package storeops
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func (o *storeOp) createStates(ctx context.Context, writes []controller.Partitio
 		at[i] = len(ops)
 		ops = append(ops, coord.Create(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State)))
 	}
-	results, err := o.d.store.Batch(ctx, o.guard, ops)
+	results, err := o.Store.Batch(ctx, o.guard, ops)
 	if err != nil {
 		return nil, fmt.Errorf("create partition states: %w", err)
 	}
@@ -62,7 +62,7 @@ func (o *storeOp) setStates(ctx context.Context, writes []controller.PartitionSt
 	for i, w := range writes {
 		ops[i] = coord.Overwrite(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State), int32(w.State.PartitionEpoch))
 	}
-	results, err := o.d.store.Batch(ctx, o.guard, ops)
+	results, err := o.Store.Batch(ctx, o.guard, ops)
 	if err != nil {
 		return nil, fmt.Errorf("set partition states: %w", err)
 	}
@@ -148,7 +148,7 @@ func (o *storeOp) setTopics(ctx context.Context, topics []controller.TopicWrite)
 }
 
 func (o *storeOp) batch(ctx context.Context, what string, ops []coord.Op) (controller.StoreValue, error) {
-	results, err := o.d.store.Batch(ctx, o.guard, ops)
+	results, err := o.Store.Batch(ctx, o.guard, ops)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
@@ -187,7 +187,7 @@ func (o *storeOp) deleteTopicConfigs(ctx context.Context, topics []string) (cont
 		paths[i] = coord.ConfigEntityPath(coord.TopicConfigs, t)
 	}
 	own := map[string]bool{}
-	if names, err := coord.List(ctx, o.d.store, coord.OwnTopicConfigsPath); err == nil {
+	if names, err := coord.List(ctx, o.Store, coord.OwnTopicConfigsPath); err == nil {
 		for _, t := range names {
 			own[t] = true
 		}
@@ -299,13 +299,13 @@ func (o *storeOp) deleteTrees(ctx context.Context, topics []controller.NodeRef) 
 	// Run them in parallel, because the engine makes transactions durable together. One after the other, each would
 	// wait for the disk.
 	calls, callCtx := errgroup.WithContext(ctx)
-	calls.SetLimit(treesInFlight)
+	calls.SetLimit(o.TreesInFlight)
 	for i, t := range topics {
 		if items[i].Status != 0 {
 			continue
 		}
 		calls.Go(func() error {
-			err := o.d.store.DeleteTree(callCtx, o.guard, coord.TopicPath(t.Topic))
+			err := o.Store.DeleteTree(callCtx, o.guard, coord.TopicPath(t.Topic))
 			switch {
 			case err == nil:
 				items[i].Status = controller.ItemOK
@@ -322,9 +322,6 @@ func (o *storeOp) deleteTrees(ctx context.Context, topics []controller.NodeRef) 
 	}
 	return controller.Written{Items: items}, nil
 }
-
-// treesInFlight limits the number of topics whose nodes are deleted at the same time.
-const treesInFlight = 64
 
 func (o *storeOp) deleteMarkers(ctx context.Context, markers []controller.NodeRef) (controller.StoreValue, error) {
 	items, err := o.ofIncarnation(ctx, markers, coord.DeleteTopicPath)
@@ -353,8 +350,8 @@ func (o *storeOp) deleteMarkers(ctx context.Context, markers []controller.NodeRe
 
 // mergedLeftover adds the partitions to those of the existing record.
 func (o *storeOp) mergedLeftover(ctx context.Context, path string, l controller.Leftover) ([]byte, error) {
-	merged := coord.Leftover{Topic: l.Name, TopicID: l.ID, Partitions: slices.Clone(l.Partitions), TimestampMs: o.d.wall(l.At)}
-	node, err := o.d.store.Get(ctx, path)
+	merged := coord.Leftover{Topic: l.Name, TopicID: l.ID, Partitions: slices.Clone(l.Partitions), TimestampMs: o.Wall(l.At)}
+	node, err := o.Store.Get(ctx, path)
 	if err != nil && !errors.Is(err, coord.ErrNoNode) {
 		return nil, fmt.Errorf("read leftover: %w", err)
 	}
@@ -375,10 +372,10 @@ func (o *storeOp) recordLeftovers(ctx context.Context, leftovers []controller.Le
 			ops = append(ops, coord.Create(coord.LeftoversOfPath(l.Broker), nil))
 		}
 		at[i] = len(ops)
-		data := coord.EncodeLeftover(coord.Leftover{Topic: l.Name, TopicID: l.ID, Partitions: l.Partitions, TimestampMs: o.d.wall(l.At)})
+		data := coord.EncodeLeftover(coord.Leftover{Topic: l.Name, TopicID: l.ID, Partitions: l.Partitions, TimestampMs: o.Wall(l.At)})
 		ops = append(ops, coord.Create(coord.LeftoverPath(l.Broker, l.ID), data))
 	}
-	results, err := o.d.store.Batch(ctx, o.guard, ops)
+	results, err := o.Store.Batch(ctx, o.guard, ops)
 	if err != nil {
 		return nil, fmt.Errorf("record leftovers: %w", err)
 	}
