@@ -310,8 +310,12 @@ type (
 	}
 
 	// CreatePartitionStates creates the state nodes, each after its parents T/partitions and T/partitions/P (those may
-	// exist). Result: Written; ItemExists carries the state found, ItemNoNode means that the topic node is gone.
-	CreatePartitionStates struct{ States []PartitionStateWrite }
+	// exist). Result: Written; ItemExists carries the state found, ItemNoNode means that the topic node is gone
+	// or belongs to another incarnation.
+	CreatePartitionStates struct {
+		States []PartitionStateWrite
+		Topics []NodeRef // the topics of States, each once
+	}
 
 	// SetPartitionStates sets state nodes, each expected at the version State.PartitionEpoch. Result: Written.
 	SetPartitionStates struct{ States []PartitionStateWrite }

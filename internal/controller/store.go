@@ -270,7 +270,7 @@ func resolveSet(read ItemResult, want cluster.LeaderAndISR) ItemResult {
 func (c *Core) createStates(writes []PartitionStateWrite) ([]ItemResult, error) {
 	out := make([]ItemResult, 0, len(writes))
 	err := chunks(c, writes, func(writes []PartitionStateWrite) error {
-		results, err := c.remove(CreatePartitionStates{writes}, len(writes))
+		results, err := c.remove(CreatePartitionStates{writes, c.topicsOf(writes)}, len(writes))
 		if err != nil {
 			return err
 		}
@@ -286,6 +286,19 @@ func (c *Core) createStates(writes []PartitionStateWrite) ([]ItemResult, error) 
 		return nil
 	})
 	return out, err
+}
+
+// topicsOf returns the incarnations of the topics that are written, each once.
+func (c *Core) topicsOf(writes []PartitionStateWrite) []NodeRef {
+	var topics []NodeRef
+	seen := map[string]bool{}
+	for _, w := range writes {
+		if !seen[w.Topic] {
+			seen[w.Topic] = true
+			topics = append(topics, NodeRef{Topic: w.Topic, Czxid: c.ctx.topics[w.Topic].czxid})
+		}
+	}
+	return topics
 }
 
 // fillConflicts reads the states of conflicts for which the driver returned none.

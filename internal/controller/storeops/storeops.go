@@ -142,7 +142,7 @@ func (o *storeOp) run(ctx context.Context, op controller.StoreOp) (controller.St
 	case controller.SetFeatures:
 		return o.setFeatures(ctx, op)
 	case controller.CreatePartitionStates:
-		return o.createStates(ctx, op.States)
+		return o.createStates(ctx, op)
 	case controller.SetPartitionStates:
 		return o.setStates(ctx, op.States)
 	case controller.SetTopics:

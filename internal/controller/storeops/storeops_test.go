@@ -125,7 +125,7 @@ func TestElectionOperations(t *testing.T) {
 
 func TestPartitionStatesAreCreatedWithTheirParentsAndKeptByVersion(t *testing.T) {
 	h := newStoreHarness(t, "3.9")
-	h.create(coord.TopicPath("a"), `{}`)
+	a := h.create(coord.TopicPath("a"), `{}`)
 	at := func(topic string, p int32) cluster.TopicPartition {
 		return cluster.TopicPartition{Topic: topic, Partition: p}
 	}
@@ -133,7 +133,8 @@ func TestPartitionStatesAreCreatedWithTheirParentsAndKeptByVersion(t *testing.T)
 		return controller.PartitionStateWrite{TopicPartition: tp, State: cluster.LeaderAndISR{
 			Leader: leader, ISR: []cluster.BrokerID{leader}, ControllerEpoch: 1, PartitionEpoch: version}}
 	}
-	create := controller.CreatePartitionStates{States: []controller.PartitionStateWrite{write(at("a", 0), 1, 0), write(at("gone", 0), 1, 0), write(at("a", 1), 1, 0)}}
+	create := controller.CreatePartitionStates{States: []controller.PartitionStateWrite{write(at("a", 0), 1, 0), write(at("gone", 0), 1, 0), write(at("a", 1), 1, 0)},
+		Topics: []controller.NodeRef{{Topic: "a", Czxid: a.Czxid}, {Topic: "gone", Czxid: 1}}}
 	h.want("create", []controller.ItemStatus{controller.ItemOK, controller.ItemNoNode, controller.ItemOK}, h.statuses(create))
 	again := h.run(create).(controller.Written)
 	if r := again.Items[0]; r.Status != controller.ItemExists || !r.HasState || r.State.Leader != 1 {
@@ -155,6 +156,45 @@ func TestPartitionStatesAreCreatedWithTheirParentsAndKeptByVersion(t *testing.T)
 	states := h.run(controller.ReadPartitionStates{Partitions: []cluster.TopicPartition{at("a", 0), at("a", 9), at("b", 0)}}).(controller.StatesRead).States
 	if states[0].Status != controller.ItemOK || states[0].State.Leader != 2 || states[1].Status != controller.ItemNoNode || states[2].Status != controller.ItemFailed {
 		t.Errorf("read: %+v", states)
+	}
+}
+
+// firstState returns the creation of the state of partition a-0.
+func firstState(topic coord.Stat) controller.CreatePartitionStates {
+	return controller.CreatePartitionStates{
+		States: []controller.PartitionStateWrite{{TopicPartition: cluster.TopicPartition{Topic: "a"}}},
+		Topics: []controller.NodeRef{{Topic: "a", Czxid: topic.Czxid}},
+	}
+}
+
+func TestATopicThatIsReplacedByHandGetsNoStateOfTheFormerOne(t *testing.T) {
+	for before := range 3 { // each call of the operation
+		h := newStoreHarness(t, "3.9")
+		create := firstState(h.create(coord.TopicPath("a"), `{}`))
+		calls := 0
+		h.store.SetHook(func(memstore.Call) memstore.Fault {
+			if calls++; calls > before {
+				h.store.SetHook(nil)
+				if err := h.store.DeleteTree(t.Context(), nil, coord.TopicPath("a")); err != nil {
+					t.Fatal(err)
+				}
+				h.create(coord.TopicPath("a"), `{}`)
+			}
+			return memstore.Fault{}
+		})
+		h.want(fmt.Sprint("replaced before call ", before), []controller.ItemStatus{controller.ItemNoNode}, h.statuses(create))
+		h.want("the state", "absent", h.data(coord.PartitionStatePath(create.States[0].TopicPartition)))
+	}
+}
+
+func TestAStateWhoseParentMayNotBeCreatedFailsWithThatReason(t *testing.T) {
+	for _, parent := range []string{coord.PartitionsPath("a"), coord.PartitionPath(cluster.TopicPartition{Topic: "a"})} {
+		h := newStoreHarness(t, "3.9")
+		create := firstState(h.create(coord.TopicPath("a"), `{}`))
+		h.store.DenyWrites(parent)
+		if item := h.run(create).(controller.Written).Items[0]; item.Status != controller.ItemFailed || !strings.Contains(item.Err, "not authorized for "+parent) {
+			t.Errorf("without the permission for %s: %+v", parent, item)
+		}
 	}
 }
 

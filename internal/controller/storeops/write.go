@@ -31,30 +31,65 @@ func itemOf(r coord.OpResult) controller.ItemResult {
 }
 
 // createStates creates state nodes with their parents in one batch, in which a child may follow its parent. A parent
-// that exists fails alone, which does no harm. A missing topic node makes all nodes below it fail with ItemNoNode.
-func (o *storeOp) createStates(ctx context.Context, writes []controller.PartitionStateWrite) (controller.StoreValue, error) {
-	ops := make([]coord.Op, 0, 2*len(writes)+8)
-	at := make([]int, len(writes)) // of the state's own operation
-	parents := map[string]bool{}
-	for i, w := range writes {
-		if !parents[w.Topic] {
-			parents[w.Topic] = true
-			ops = append(ops, coord.Create(coord.PartitionsPath(w.Topic), nil))
+// that exists fails alone, which does no harm.
+func (o *storeOp) createStates(ctx context.Context, op controller.CreatePartitionStates) (controller.StoreValue, error) {
+	refused, err := o.prepareTopics(ctx, op.Topics)
+	if err != nil {
+		return nil, err
+	}
+	items := make([]controller.ItemResult, len(op.States))
+	var ops []coord.Op
+	var at []int
+	for i, w := range op.States {
+		if items[i] = refused[w.Topic]; items[i].Status == 0 {
+			at = append(at, i)
+			ops = append(ops, coord.Create(coord.PartitionPath(w.TopicPartition), nil),
+				coord.Create(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State)))
 		}
-		ops = append(ops, coord.Create(coord.PartitionPath(w.TopicPartition), nil))
-		at[i] = len(ops)
-		ops = append(ops, coord.Create(coord.PartitionStatePath(w.TopicPartition), coord.EncodePartitionState(w.State)))
 	}
 	results, err := o.Store.Batch(ctx, o.guard, ops)
 	if err != nil {
 		return nil, fmt.Errorf("create partition states: %w", err)
 	}
-	items := make([]controller.ItemResult, len(writes))
-	for i := range writes {
-		items[i] = stateWritten(results[at[i]])
+	for k, i := range at {
+		if items[i] = itemOf(results[2*k]); items[i].Status != controller.ItemFailed {
+			items[i] = stateWritten(results[2*k+1])
+		}
 	}
-	o.addFresh(ctx, writes, items)
+	o.addFresh(ctx, op.States, items)
 	return controller.Written{Items: items}, nil
+}
+
+// prepareTopics creates the nodes TOPIC/partitions. It returns the reason for each topic that cannot get states.
+//
+// A write cannot depend on the creation id of a node, so the order matters. If a topic is replaced by hand before the
+// read, the read shows it. If it is replaced afterwards, TOPIC/partitions is gone, and no state can be created below it.
+// Otherwise the new topic could begin with a leader and an ISR that are not its replicas.
+func (o *storeOp) prepareTopics(ctx context.Context, topics []controller.NodeRef) (map[string]controller.ItemResult, error) {
+	ops := make([]coord.Op, len(topics))
+	for i, t := range topics {
+		ops[i] = coord.Create(coord.PartitionsPath(t.Topic), nil)
+	}
+	created, err := o.Store.Batch(ctx, o.guard, ops)
+	if err != nil {
+		return nil, fmt.Errorf("create the parents of partitions: %w", err)
+	}
+	found, err := o.ofIncarnation(ctx, topics, coord.TopicPath)
+	if err != nil {
+		return nil, fmt.Errorf("read topics before creating their states: %w", err)
+	}
+	refused := map[string]controller.ItemResult{}
+	for i, t := range topics {
+		switch parent := itemOf(created[i]); {
+		case parent.Status == controller.ItemFailed:
+			refused[t.Topic] = parent
+		case found[i].Status == controller.ItemFailed:
+			refused[t.Topic] = found[i]
+		case found[i].Status != 0:
+			refused[t.Topic] = controller.ItemResult{Status: controller.ItemNoNode, Err: "the topic's node was removed"}
+		}
+	}
+	return refused, nil
 }
 
 func (o *storeOp) setStates(ctx context.Context, writes []controller.PartitionStateWrite) (controller.StoreValue, error) {
