@@ -125,6 +125,7 @@ func TestWaitingProduceEndsWithTheLeadership(t *testing.T) {
 		act  func(b *testBroker)
 		want cluster.ErrorCode
 	}{
+		{"no leader", func(b *testBroker) { b.lead(leadState{topic: "t", leader: -1, le: 1, isr: []int32{1, 2}}) }, cluster.NotLeaderOrFollower},
 		{"another leader", func(b *testBroker) { b.lead(leadState{topic: "t", leader: 2, le: 1, isr: []int32{1, 2}}) }, cluster.NotLeaderOrFollower},
 		{"deletion", func(b *testBroker) {
 			b.HandleStopReplica(stopRequest(3, false, stop{tp: tpT, epoch: -2, delete: true}))

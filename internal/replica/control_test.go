@@ -96,6 +96,7 @@ func TestLeaderAndISRTable(t *testing.T) {
 	led := state{HostedOnline, true, 1, 4, 9, []cluster.BrokerID{1, 2}, id}
 	followed := state{HostedOnline, false, 2, 4, 9, nil, id}
 	change := func(s state, f func(*state)) state { f(&s); return s }
+	stepDown := func(s *state) { s.IsLeader, s.Leader, s.ISR = false, cluster.NoBroker, nil }
 	for _, tc := range []struct {
 		name    string
 		offline bool // a log dir is offline
@@ -136,7 +137,11 @@ func TestLeaderAndISRTable(t *testing.T) {
 		{name: "leader not alive: only the log is opened", request: leadState{topic: "t", id: id, leader: 3, le: 6, isr: []int32{1, 3}, isNew: true},
 			after: state{HostedOnline, false, -1, -1, -1, nil, id}},
 		{name: "no leader any more", before: []leadState{leading}, request: leadState{topic: "t", id: id, leader: -1, le: 6, pe: 12, isr: []int32{1, 2}},
-			after: change(led, func(*state) {})},
+			after: change(led, stepDown)},
+		{name: "no leader any more, follower", before: []leadState{following}, request: leadState{topic: "t", id: id, leader: -1, le: 6, pe: 12, isr: []int32{1, 2}},
+			after: change(followed, stepDown)},
+		{name: "the next leader is not alive", before: []leadState{leading}, request: leadState{topic: "t", id: id, leader: 3, le: 6, pe: 12, isr: []int32{1, 3}},
+			after: change(led, stepDown)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			b := newTestBroker(t, brokerOptions{offlineDir: tc.offline})

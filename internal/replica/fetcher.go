@@ -547,7 +547,7 @@ var (
 func (p *Partition) asFollower(part *followed, fn func(*commitlog.Log) error) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if p.mu.log == nil || p.isLeaderLocked() || p.mu.leaderEpoch != part.epoch {
+	if p.mu.log == nil || p.isLeaderLocked() || p.mu.leader == cluster.NoBroker || p.mu.leaderEpoch != part.epoch {
 		return errNotFollowing
 	}
 	p.following.Lock()

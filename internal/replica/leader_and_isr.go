@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -230,7 +231,7 @@ func (m *Manager) takeStep(s *step, now time.Time) {
 			s.out, s.err = s.p.makeLeader(s.transition, s.log, now)
 		}
 	case s.orphan:
-		s.p.adoptLog(s.log)
+		s.out = s.p.awaitLeader(s.transition, s.log)
 	default:
 		s.out = s.p.makeFollower(s.transition, s.log)
 	}
@@ -332,8 +333,10 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 			}
 		case s.out.changed:
 			change.followers++
-			refetch = append(refetch, s.tp)
 			follow = append(follow, followStart{tp: s.tp, leader: s.leader, epoch: s.leaderEpoch, id: s.topicID, p: s.p, inSync: contains(s.isr, m.cfg.ID)})
+		}
+		if s.leader != m.cfg.ID && s.out.changed {
+			refetch = append(refetch, s.tp)
 			if cluster.IsInternalTopic(s.tp.Topic) {
 				resigned = append(resigned, PartitionEpoch{s.tp, s.leaderEpoch})
 			}
@@ -349,7 +352,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 	if (len(elected) > 0 || len(resigned) > 0) && m.hooks.LeadershipChanged != nil {
 		m.hooks.LeadershipChanged(elected, resigned)
 	}
-	change.wake = append(append(change.wake, refetch...), failed...)
+	change.wake = slices.Concat(change.wake, refetch, failed)
 	return change
 }
 

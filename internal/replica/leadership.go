@@ -28,7 +28,7 @@ type transition struct {
 // outcome is the effect of a transition on its partition.
 type outcome struct {
 	// changed is set for a broker that was not the leader before, and for a follower whose leader epoch has grown, so
-	// that its fetcher has to restart.
+	// that its fetcher has to restart. Without a live leader, it is set if the broker has led or followed until now.
 	changed bool
 }
 
@@ -100,8 +100,24 @@ func (p *Partition) makeFollower(t *transition, log *commitlog.Log) outcome {
 	return outcome{changed: changed}
 }
 
-// adoptLog sets the log of a partition whose leader is not alive, so that its high watermark stays in the checkpoint.
-// It ignores the rest of the transition, in particular the leader epoch.
+// awaitLeader ends this broker's leadership or its following, because the partition has no live leader. The controller
+// may choose the next leader by the ends of the logs, so this log must not grow after its report. (Kafka's broker keeps
+// its role.) The epochs stay, so that the same transition can be applied when its leader is alive.
+func (p *Partition) awaitLeader(t *transition, log *commitlog.Log) outcome {
+	p.adoptLog(log)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed || p.mu.leader == cluster.NoBroker {
+		return outcome{}
+	}
+	p.mu.isr = isrState{}
+	p.setFollowersLocked(nil)
+	p.mu.leader, p.mu.epochStart = cluster.NoBroker, -1
+	return outcome{changed: true}
+}
+
+// adoptLog sets the log of a partition that neither leads nor follows, so that its high watermark stays in the
+// checkpoint.
 func (p *Partition) adoptLog(log *commitlog.Log) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
