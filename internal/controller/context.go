@@ -114,6 +114,8 @@ type partitionContext struct {
 	recovery *recovery
 	// chosen is the leader epoch of a leader that was elected although its log may lack records; otherwise 0.
 	chosen cluster.LeaderEpoch
+	// electedAt is the leader epoch of the last election in this term. Reports about logs from before it are outdated.
+	electedAt cluster.LeaderEpoch
 	// stateWatched reports whether the state node is watched (leader_written_isr.go).
 	stateWatched bool
 }

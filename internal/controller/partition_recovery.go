@@ -54,6 +54,12 @@ func (c *Core) takeLogReport(p *partitionContext, id cluster.BrokerID, pe Partit
 	if asked == nil || asked.State.Leader != cluster.NoBroker && (pe.Log == nil || pe.Err != cluster.KafkaStorageError) {
 		return logReport{}, false // the log of a follower changes, so its end says nothing
 	}
+	if asked.State.LeaderEpoch < p.electedAt {
+		return logReport{}, false // the replica may have followed a leader since
+	}
+	if pe.Err == cluster.InconsistentTopicID {
+		return logReport{}, false // the log belongs to another topic; the broker is asked again when it has replaced it
+	}
 	r := p.replica(id)
 	r.answered, r.log = true, pe.Log
 	if pe.Err == cluster.KafkaStorageError && pe.Log == nil {
@@ -61,6 +67,14 @@ func (c *Core) takeLogReport(p *partitionContext, id cluster.BrokerID, pe Partit
 	}
 	refused := pe.Err == cluster.KafkaStorageError && p.leadership != nil && p.leadership.Leader == id && p.leadership.LeaderEpoch == asked.State.LeaderEpoch
 	return logReport{p, refused}, refused || pe.Log != nil || p.recovery != nil
+}
+
+// forgetLogReports is called after an election. The replicas follow the new leader, so their logs change.
+func (p *partitionContext) forgetLogReports() {
+	p.electedAt = p.leadership.LeaderEpoch
+	for i := range p.replicas {
+		p.replicas[i].answered, p.replicas[i].log = false, nil
+	}
 }
 
 // askedOf returns a partition of the request.

@@ -225,6 +225,7 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 				if decided[i].Chosen {
 					p.chosen = r.State.LeaderEpoch
 				}
+				p.forgetLogReports()
 				c.countUnclean(p, decided[i])
 				b.addLeaderAndISR(p, decided[i].Recipients, false)
 				c.markPartition(p, OnlinePartition)

@@ -88,8 +88,11 @@ func (n *Node) handle(req controller.Effect, on connection) controller.Event {
 			for _, t := range req.Topics {
 				for _, p := range t.Partitions {
 					tp := cluster.TopicPartition{Topic: t.Name, Partition: p.Partition}
-					code := n.leaderAndISR(tp, t.ID, p)
-					r.Partitions = append(r.Partitions, controller.PartitionError{TopicPartition: tp, Err: code, Log: n.tells(tp, p)})
+					answer := controller.PartitionError{TopicPartition: tp, Err: n.leaderAndISR(tp, t.ID, p)}
+					if answer.Err != cluster.InconsistentTopicID {
+						answer.Log = n.tells(tp, p)
+					}
+					r.Partitions = append(r.Partitions, answer)
 				}
 			}
 		}
@@ -192,6 +195,8 @@ func (n *Node) leaderAndISR(tp cluster.TopicPartition, id cluster.TopicID, p con
 		}
 		h.outOfSync = !slices.Contains(p.State.ISR, n.id)
 		h.state, h.replicas, h.proposed = p.State.Clone(), p.Assignment.Replicas, nil
+	} else if !n.isKafka() {
+		h.state.Leader, h.proposed = cluster.NoBroker, nil // the epochs stay
 	}
 	return cluster.None
 }

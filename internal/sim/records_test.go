@@ -18,31 +18,47 @@ var recordSeed = flag.Uint64("sim.record-seed", 0, "play this course of losses a
 // store has faults, and connections break. As long as one disk has all records, none may be missing at the end.
 func TestNoAcknowledgedRecordIsLost(t *testing.T) {
 	t.Parallel()
-	playAllLosses(t, false)
+	playAllLosses(t, onlyLosses)
 }
 
 // The same happens while partitions move and leaders are elected by request, and single writes to the store fail.
 func TestNoAcknowledgedRecordIsLostWhilePartitionsMove(t *testing.T) {
 	t.Parallel()
-	playAllLosses(t, true)
+	playAllLosses(t, withMoves)
 }
+
+// The same happens to two brokers while running followers leave the ISR. The third stays the controller, so that it
+// compares the logs of a partition many times in one term.
+func TestNoAcknowledgedRecordIsLostWhileFollowersLag(t *testing.T) {
+	t.Parallel()
+	playAllLosses(t, withLag)
+}
+
+// lossMode says what happens beside the losses.
+type lossMode uint8
+
+const (
+	onlyLosses lossMode = iota
+	withMoves
+	withLag
+)
 
 // The last member of the ISR had lost segments and its end. A replica with that end led while a complete one was away.
 func TestTheEndOfALogWithLostSegmentsIsNoProof(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{4752, 10099} {
-		playLosses(t, seed, true, nil)
+		playLosses(t, seed, withMoves, nil)
 	}
 }
 
-func playAllLosses(t *testing.T, moves bool) {
+func playAllLosses(t *testing.T, mode lossMode) {
 	if *recordSeed != 0 {
-		playLosses(t, *recordSeed, moves, func(line string) { t.Log(line) })
+		playLosses(t, *recordSeed, mode, func(line string) { t.Log(line) })
 		return
 	}
 	acked, checked := 0, 0
 	for seed := range uint64(*recordSeeds) {
-		w := playLosses(t, seed+1, moves, nil)
+		w := playLosses(t, seed+1, mode, nil)
 		for _, log := range w.checks.acked {
 			acked += len(log)
 			checked++
@@ -57,9 +73,13 @@ func playAllLosses(t *testing.T, moves bool) {
 	}
 }
 
-func playLosses(t *testing.T, seed uint64, moves bool, trace func(string)) *World {
+func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *World {
 	w := New(Options{Seed: seed, MinISR: 2, Trace: trace})
 	defer w.Close()
+	victims := w.sorted
+	if mode == withLag {
+		w.opts.MinISR, victims = 1+int(seed%2), victims[1:]
+	}
 	w.StartAll()
 	w.Settle()
 	tps := []cluster.TopicPartition{partition("a", 0), partition("a", 1), partition("a", 2)}
@@ -69,18 +89,21 @@ func playLosses(t *testing.T, seed uint64, moves bool, trace func(string)) *Worl
 	if w.rng.IntN(2) == 0 {
 		w.faults = faults{storeUnavailable: w.rng.IntN(4), storeLost: w.rng.IntN(4), replyLost: w.rng.IntN(8), zombie: w.rng.IntN(40), breaks: w.rng.IntN(10)}
 	}
-	if moves {
+	if mode == withMoves {
 		w.faults.itemFails, w.names = w.rng.IntN(4), []string{"a"}
 	}
 	for range 400 {
 		if len(w.failures) > 0 {
 			break
 		}
-		if moves {
+		if mode == withMoves {
 			w.backup = nil // a backup has no assignments
 			w.moveSomething()
 		}
-		w.loseSomething()
+		if mode == withLag {
+			w.lagSomewhere(tps)
+		}
+		w.loseSomething(victims[w.rng.IntN(len(victims))])
 		if w.rng.IntN(3) == 0 {
 			w.Produce(tps[w.rng.IntN(len(tps))])
 		}
@@ -112,9 +135,24 @@ func (w *World) moveSomething() {
 	}
 }
 
-// loseSomething makes one change to the cluster, or none.
-func (w *World) loseSomething() {
-	n := w.sorted[w.rng.IntN(len(w.sorted))]
+// lagSomewhere sometimes makes a leader remove all followers from the ISR, or lets them catch up.
+func (w *World) lagSomewhere(tps []cluster.TopicPartition) {
+	switch tp, k := tps[w.rng.IntN(len(tps))], w.rng.IntN(100); {
+	case w.Active() == nil:
+	case k < 8:
+		if leader := w.servingLeader(tp); leader != nil {
+			w.propose(leader, w.Active(), tp, brokers(leader.id))
+		}
+	case k < 12:
+		w.SettleFor(settleMs)
+		w.Replicate()
+	case k < 16:
+		w.growISRs()
+	}
+}
+
+// loseSomething makes one change to a broker or the cluster, or none.
+func (w *World) loseSomething(n *Node) {
 	p := w.progress()
 	switch k := w.rng.IntN(100); {
 	case k < 3 && n.up:
