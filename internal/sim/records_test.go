@@ -34,13 +34,21 @@ func TestNoAcknowledgedRecordIsLostWhileFollowersLag(t *testing.T) {
 	playAllLosses(t, withLag)
 }
 
+// The same happens with moves and lag at once, while processes freeze and links are cut.
+func TestNoAcknowledgedRecordIsLostWhileBrokersAreCutOff(t *testing.T) {
+	t.Parallel()
+	playAllLosses(t, withMoves|withLag|withCuts)
+}
+
 // lossMode says what happens beside the losses.
 type lossMode uint8
 
 const (
-	onlyLosses lossMode = iota
-	withMoves
+	withMoves lossMode = 1 << iota
 	withLag
+	withCuts
+
+	onlyLosses lossMode = 0
 )
 
 // The last member of the ISR had lost segments and its end. A replica with that end led while a complete one was away.
@@ -77,7 +85,7 @@ func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *W
 	w := New(Options{Seed: seed, MinISR: 2, Trace: trace})
 	defer w.Close()
 	victims := w.sorted
-	if mode == withLag {
+	if mode&withLag != 0 {
 		w.opts.MinISR, victims = 1+int(seed%2), victims[1:]
 	}
 	w.StartAll()
@@ -89,25 +97,29 @@ func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *W
 	if w.rng.IntN(2) == 0 {
 		w.faults = faults{storeUnavailable: w.rng.IntN(4), storeLost: w.rng.IntN(4), replyLost: w.rng.IntN(8), zombie: w.rng.IntN(40), breaks: w.rng.IntN(10)}
 	}
-	if mode == withMoves {
+	if mode&withMoves != 0 {
 		w.faults.itemFails, w.names = w.rng.IntN(4), []string{"a"}
 	}
 	for range 400 {
 		if len(w.failures) > 0 {
 			break
 		}
-		if mode == withMoves {
+		if mode&withMoves != 0 {
 			w.backup = nil // a backup has no assignments
 			w.moveSomething()
 		}
-		if mode == withLag {
+		if mode&withLag != 0 {
 			w.lagSomewhere(tps)
+		}
+		if mode&withCuts != 0 {
+			w.cutSomebodyOff()
 		}
 		w.loseSomething(victims[w.rng.IntN(len(victims))])
 		if w.rng.IntN(3) == 0 {
 			w.Produce(tps[w.rng.IntN(len(tps))])
 		}
 	}
+	clear(w.cutLinks)
 	for range 2 { // a broker may be about to stop
 		w.Calm()
 		w.SettleFor(settleMs)
@@ -148,6 +160,23 @@ func (w *World) lagSomewhere(tps []cluster.TopicPartition) {
 		w.Replicate()
 	case k < 16:
 		w.growISRs()
+	}
+}
+
+// cutSomebodyOff sometimes freezes or continues a broker, or cuts or repairs a link.
+func (w *World) cutSomebodyOff() {
+	n, other := w.sorted[w.rng.IntN(len(w.sorted))], w.sorted[w.rng.IntN(len(w.sorted))]
+	switch k := w.rng.IntN(200); {
+	case k < 2 && n.up && n.session != 0 && !n.frozen:
+		w.Pause(n.id)
+	case k < 12 && n.up && n.paused:
+		w.Resume(n.id)
+	case k < 22 && n.up && n.frozen && !n.paused:
+		w.NoticeExpiry(n.id)
+	case k == 22 && n != other:
+		w.CutLink(n.id, other.id)
+	case k > 195:
+		clear(w.cutLinks)
 	}
 }
 
