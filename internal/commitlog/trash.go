@@ -232,7 +232,7 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	}
 	if err != nil {
 		m.removal.add(x)
-		m.log.Error("cannot load the records of a restored partition, they stay in their directory", "partition", tp.String(), "dir", x.dir.path,
+		m.log.Error("cannot load the records of a restored partition, so it is offline on this broker. They stay in their directory: remove the cause and restart the broker", "partition", tp.String(), "dir", x.dir.path,
 			"name", x.name, "errno", errno(err), "err", err)
 		return &StorageError{Dir: x.dir.path, Err: fmt.Errorf("restore %s: %w", x.name, err)}
 	}

@@ -63,8 +63,8 @@ func (o *storeOp) createStates(ctx context.Context, op controller.CreatePartitio
 // prepareTopics creates the nodes TOPIC/partitions. It returns the reason for each topic that cannot get states.
 //
 // A write cannot depend on the creation id of a node, so the order matters. If a topic is replaced by hand before the
-// read, the read shows it. If it is replaced afterwards, TOPIC/partitions is gone, and no state can be created below it.
-// Otherwise the new topic could begin with a leader and an ISR that are not its replicas.
+// read, the read shows it. If it is replaced afterwards, TOPIC/partitions is gone, and no state can be created. So a
+// new topic cannot begin with a leader and an ISR that are not its replicas.
 func (o *storeOp) prepareTopics(ctx context.Context, topics []controller.NodeRef) (map[string]controller.ItemResult, error) {
 	ops := make([]coord.Op, len(topics))
 	for i, t := range topics {
