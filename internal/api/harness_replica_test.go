@@ -66,8 +66,20 @@ func (b *testBroker) lead(name string, partitions int) cluster.TopicID {
 		lists = append(lists, []cluster.BrokerID{0})
 	}
 	id := b.topic(name, lists...)
-	b.sendLeadership(name, id, 1, lists)
+	b.elect(name, id, 1, lists)
 	return id
+}
+
+// elect tells this broker the leader epoch of a topic's partitions, as a replica and in its metadata.
+func (b *testBroker) elect(name string, id cluster.TopicID, leaderEpoch int32, lists [][]cluster.BrokerID) {
+	b.t.Helper()
+	b.sendLeadership(name, id, leaderEpoch, lists)
+	topic, _ := b.inStore(name)
+	state := b.ctl.state(name, topic, false)
+	for i := range state.PartitionStates {
+		state.PartitionStates[i].LeaderEpoch = leaderEpoch
+	}
+	b.ctl.announce([]kmsg.UpdateMetadataRequestTopicState{state})
 }
 
 func (b *testBroker) sendLeadership(name string, id cluster.TopicID, leaderEpoch int32, lists [][]cluster.BrokerID) {

@@ -56,6 +56,7 @@ type testBroker struct {
 	transactions *txncoordinator.Coordinator
 	net          *wiretest.Net
 	disk         testDisk
+	proxy        testProxy        // between the transaction coordinator and the leaders
 	client       *wire.ClientConn // client id "tester", on listener PLAINTEXT
 	calls        atomic.Int64     // store calls of the handlers
 	memory       *budget.Budget
@@ -115,8 +116,12 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	}
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
 	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids,
-		TopicGone: func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
-		Dial:      func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) { return toItself(ctx, id) }})
+		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
+		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
+		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
+			conn, err := toItself(ctx, id)
+			return proxiedConn{conn, &b.proxy}, err
+		}})
 	verify := verifier.New(verifier.Options{Log: log, Cache: b.cache, Timeout: time.Second, Dial: toItself})
 	b.background = append(b.background, b.groups.Run, ids.Run, b.transactions.Run, verify.Run)
 	quotas := quota.NewClients(quota.DefaultWindows, quota.DefaultWindows, time.Now())

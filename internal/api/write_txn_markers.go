@@ -21,6 +21,7 @@ import (
 //
 // Each marker is appended with acks=all. A marker in __consumer_offsets is answered after the group coordinator has
 // applied the outcome. So a client that fetches offsets after the end of the transaction gets the new ones.
+// klamm's coordinators add a tag by which the leader refuses late markers; see cluster.MarkerStamp.
 //
 //	v1  flexible
 //	v2  the transaction.version: from 2 on a marker has a later epoch than its transaction (KIP-1228)
@@ -41,8 +42,9 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 		m := &markers[i]
 		if !isCoordinator {
 			m.CoordinatorEpoch = min(m.CoordinatorEpoch, h.d.Replicas.CoordinatorEpoch(m.tp, m.ProducerID))
+			m.stamp = cluster.MarkerStamp{} // a high one would keep the coordinator's markers out
 		}
-		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch})
+		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch, Stamp: m.stamp})
 	}
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
 		var left atomic.Int32
@@ -80,6 +82,7 @@ type marker struct {
 	topicID                  cluster.TopicID // zero if the sender has named none
 	producer, topic, ordinal int
 	raisesEpoch              bool
+	stamp                    cluster.MarkerStamp
 }
 
 func (m *marker) setCode(resp *kmsg.WriteTxnMarkersResponse, code cluster.ErrorCode) {
@@ -102,6 +105,7 @@ func markersOf(req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse,
 		}
 		m := marker{producer: at, raisesEpoch: in.TransactionVersion >= 2, EndTxnMarker: record.EndTxnMarker{ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch,
 			Type: record.Abort, CoordinatorEpoch: in.CoordinatorEpoch, TimestampMs: now}}
+		m.stamp = wire.TaggedMarkerStamp(&in.UnknownTags)
 		if in.Committed {
 			m.Type = record.Commit
 		}

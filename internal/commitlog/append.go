@@ -36,6 +36,8 @@ type AppendOptions struct {
 	// RaisesEpoch is set if a marker has a later epoch than the transaction that it ends (KIP-890, transaction.version
 	// 2).
 	RaisesEpoch bool
+	// Stamp, if set, makes the log refuse a marker that arrives late.
+	Stamp cluster.MarkerStamp
 	// KnownProducersOnly makes the log return ErrNewProducer instead of creating the state of a producer.
 	KnownProducersOnly bool
 	// Pace is called while a large batch is checked; see record.ProduceOptions.
@@ -216,6 +218,11 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err er
 		}
 		if err := l.producers.check(l.tp, batch, o.Origin); err != nil {
 			return nil, err
+		}
+		if !o.Stamp.IsZero() {
+			if err := l.producers.checkStamp(l.tp, batch.ProducerID, o); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, nil

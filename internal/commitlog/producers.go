@@ -45,6 +45,7 @@ type producerEntry struct {
 	txnID            string // transactional id of that transaction; see OpenTxn
 	n                int    // number of batches in use
 	batches          [duplicateWindow]batchMeta
+	stamp            cluster.MarkerStamp // of the last marker that had one; it is in no file
 }
 
 func unknownProducer(id int64) producerEntry {
@@ -252,6 +253,21 @@ func (p *producerState) checkRaisedEpoch(tp cluster.TopicPartition, h *record.Ba
 	}
 	return refuse(cluster.InvalidProducerEpoch, "The transaction marker for producer %d in partition %s has epoch %d, in which another transaction is open",
 		e.id, tp, h.ProducerEpoch)
+}
+
+// checkStamp refuses a marker that may belong to an earlier transaction of the producer. It does so without an open
+// transaction, too: the marker would void the guard of the next one, or end its offsets in the group coordinator.
+func (p *producerState) checkStamp(tp cluster.TopicPartition, producerID int64, o *AppendOptions) error {
+	e := p.prepare(producerID)
+	switch {
+	case o.Stamp.LeaderEpoch != o.LeaderEpoch:
+		return refuse(cluster.NotLeaderOrFollower, "The transaction marker for producer %d is for leader epoch %d of partition %s, which has %d",
+			e.id, o.Stamp.LeaderEpoch, tp, o.LeaderEpoch)
+	case o.Stamp.IsLate(e.stamp):
+		return refuse(cluster.RequestTimedOut, "The transaction marker for producer %d in partition %s is late: it was written before", e.id, tp)
+	}
+	e.stamp = o.Stamp
+	return nil
 }
 
 // duplicate returns the earlier append of the batch, if there was one.

@@ -320,7 +320,7 @@ func (b *broker) buildCoordinators(context.Context) error {
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas,
 		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, KeepMarker: b.trash.KeepMarker,
-		SharedWithKafka: c.ZooKeeper.Connect != "",
+		BrokerEpoch: b.registration.Epoch, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			return b.dialBroker(ctx, id)
 		}})

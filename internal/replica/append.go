@@ -36,8 +36,9 @@ type AppendPartition struct {
 	Records []byte
 	// Guard is the result of GuardTxn if the records begin a transaction.
 	Guard commitlog.TxnGuard
-	// RaisesEpoch is set for transaction markers; see commitlog.AppendOptions.
+	// RaisesEpoch and Stamp are set for transaction markers; see commitlog.AppendOptions.
 	RaisesEpoch bool
+	Stamp       cluster.MarkerStamp
 }
 
 // CoordinatorEpoch returns the coordinator epoch of the producer's last marker in a partition that this broker leads,
@@ -252,7 +253,7 @@ func (p *Partition) refusesAppendLocked(acks int16) cluster.ErrorCode {
 // appendAsLeader appends records if this broker is the leader. With acks -1 it fails if too few replicas are in sync.
 func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	o := commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, TopicID: part.TopicID, Guard: part.Guard,
-		RaisesEpoch: part.RaisesEpoch, KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
+		RaisesEpoch: part.RaisesEpoch, Stamp: part.Stamp, KnownProducersOnly: req.AdmitProducer != nil, Pace: req.Pace}
 	moves := p.logMoves.Load()
 	log, code := p.logToAppend(req.Acks)
 	if code != cluster.None {

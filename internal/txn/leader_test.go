@@ -246,21 +246,25 @@ func (w *world) build(o record.BuilderOptions, key, value []byte) []byte {
 	return raw
 }
 
-// sendMarker delivers a marker and the response. A broken connection loses either of them.
+// sendMarker delivers a marker and the response. A broken connection loses either of them. A proxy can deliver the
+// marker after that, at any time, or deliver it twice.
 func (w *world) sendMarker(t *term, m Marker) {
 	answer := func(code cluster.ErrorCode) { w.send(false, func() { t.step(MarkerDone{m, code}) }) }
-	switch known := w.topics.atCoordinator.resolve(m.Partition.TopicPartition); {
+	known := w.topics.atCoordinator.resolve(m.Partition.TopicPartition)
+	r := w.markerRequest(t, m, known)
+	deliverLate := func() { w.send(true, func() { w.writeMarker(t, r, func(cluster.ErrorCode) {}) }) }
+	switch {
 	case known.TopicID.IsZero(), !m.Partition.TopicID.IsZero() && known != m.Partition:
 		answer(cluster.UnknownTopicOrPartition)
 	case w.often(8, "network", "loses a marker"):
 		answer(cluster.NetworkException)
-		// Before version 2, a leader cannot recognize a late marker. Coordinators discard it with its connection.
-		if m.Version >= 2 {
-			w.send(true, func() { w.writeMarker(t, m, func(cluster.ErrorCode) {}) })
-		}
+		deliverLate()
+	case w.often(16, "network", "delivers a marker twice"):
+		deliverLate()
+		fallthrough
 	default:
 		w.send(t.over, func() { // a deposed coordinator may be frozen
-			w.writeMarker(t, m, func(code cluster.ErrorCode) {
+			w.writeMarker(t, r, func(code cluster.ErrorCode) {
 				if w.often(8, "network", "loses the answer to a marker") {
 					code = cluster.NetworkException
 				}
@@ -270,7 +274,28 @@ func (w *world) sendMarker(t *term, m Marker) {
 	}
 }
 
-func (w *world) writeMarker(t *term, m Marker, done func(cluster.ErrorCode)) {
+// markerRequest is a marker on its way to a leader.
+type markerRequest struct {
+	Marker
+	topicID cluster.TopicID
+	stamp   cluster.MarkerStamp
+}
+
+// markerRequest addresses a marker to the partition in the coordinator's metadata.
+func (w *world) markerRequest(t *term, m Marker, known Partition) markerRequest {
+	if m.Version >= 2 {
+		return markerRequest{Marker: m, topicID: m.Partition.TopicID}
+	}
+	w.stamps++
+	stamp := cluster.MarkerStamp{Term: cluster.LeaderEpoch(t.epoch), Number: w.stamps}
+	if i := slices.IndexFunc(w.partitions, func(p *dataPartition) bool { return p.Partition == known }); i >= 0 {
+		stamp.LeaderEpoch = w.partitions[i].epoch
+	}
+	return markerRequest{m, known.TopicID, stamp}
+}
+
+func (w *world) writeMarker(t *term, r markerRequest, done func(cluster.ErrorCode)) {
+	m := r.Marker
 	p := w.partition(m.Partition.TopicPartition)
 	// The state records of Kafka have no topic ids. The marker of a deposed coordinator could then end another
 	// transaction in a topic that was created again since; nothing in the protocol prevents it.
@@ -283,8 +308,8 @@ func (w *world) writeMarker(t *term, m Marker, done func(cluster.ErrorCode)) {
 	if m.Commit {
 		marker.Type = record.Commit
 	}
-	w.note("%v receives %+v", p, m)
-	p.append(batch{raw: marker.Batch(), producer: m.ProducerID, commit: m.Commit}, commitlog.AppendOptions{Origin: record.Coordinator, TopicID: m.Partition.TopicID, RaisesEpoch: m.Version >= 2},
+	w.note("%v receives %+v", p, r)
+	p.append(batch{raw: marker.Batch(), producer: m.ProducerID, commit: m.Commit}, commitlog.AppendOptions{Origin: record.Coordinator, TopicID: r.topicID, RaisesEpoch: m.Version >= 2, Stamp: r.stamp},
 		func(code cluster.ErrorCode) {
 			if code == cluster.None && p.groups != nil {
 				p.groups.endTxn(m)

@@ -38,6 +38,7 @@ type world struct {
 	topics     topicViews
 	producers  []*producer
 	conns      uint64
+	stamps     uint64 // of markers
 
 	txns    []*transaction
 	owners  map[string]*producer // who got a producer id and epoch

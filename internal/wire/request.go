@@ -45,7 +45,7 @@ type Request struct {
 	Conn          *Conn
 	// Msg has its version set. Its strings are copies. The Records of a Produce request alias a pooled frame and are
 	// valid until Respond or Close. The byte slices of all other requests may be kept. The values of UnknownTags must not
-	// be read, except with TaggedTopicID.
+	// be read, except with TaggedTopicID and TaggedMarkerStamp.
 	Msg      kmsg.Request
 	Received time.Time // when the frame had arrived completely
 	Size     int       // size of the frame in bytes, without its length field
@@ -271,7 +271,7 @@ var hasByteFields = func() (has [kmsg.MaxKey + 1]bool) {
 			has[key] = holdsBytes(reflect.TypeOf(req).Elem())
 		}
 	}
-	has[kmsg.AddPartitionsToTxn], has[kmsg.WriteTxnMarkers] = true, true // see topicIDTag
+	has[kmsg.AddPartitionsToTxn], has[kmsg.WriteTxnMarkers] = true, true // see topicIDTag and markerStampTag
 	return has
 }()
 

@@ -35,6 +35,8 @@ type Options struct {
 	Cache       *metadata.Cache
 	Replicas    *replica.Manager
 	ProducerIDs *producerid.Manager
+	// BrokerEpoch returns the epoch of this broker's registration. It must not block.
+	BrokerEpoch func() cluster.BrokerEpoch
 	// Dial connects to a broker on the inter-broker listener.
 	Dial func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
 	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is

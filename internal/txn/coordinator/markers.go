@@ -29,6 +29,7 @@ type markerSender struct {
 
 	mu      sync.Mutex // a leaf lock, like those of the channels
 	brokers map[cluster.BrokerID]*markerChannel
+	stamp   cluster.MarkerStamp // the last one
 }
 
 func newMarkerSender(c *Coordinator) *markerSender {
@@ -40,12 +41,16 @@ type outgoing struct {
 	from   *ids
 	marker txn.Marker
 	name   string // of the topic in the metadata, if known. It differs after a restoration under another name.
+	// topicID is that of the topic in the metadata, if known. The leader epoch in the stamp only counts for this topic.
+	topicID cluster.TopicID
+	stamp   cluster.MarkerStamp
 }
 
-// addressed returns the marker with the present name of its topic.
+// addressed returns the marker with the present name and id of its topic.
 func (o outgoing) addressed() txn.Marker {
 	m := o.marker
 	m.Partition.Topic = cmp.Or(o.name, m.Partition.Topic)
+	m.Partition.TopicID = cmp.Or(m.Partition.TopicID, o.topicID)
 	return m
 }
 
@@ -53,13 +58,13 @@ func (o outgoing) done(code cluster.ErrorCode) {
 	o.from.post(txn.MarkerDone{Marker: o.marker, Err: code})
 }
 
-// send queues markers for the present leaders of their partitions.
+// send queues markers for the present leaders of their partitions. It runs on the shard's goroutine.
 func (s *markerSender) send(from *ids, markers []txn.Marker) {
-	im := s.c.o.Cache.Image()
+	im, stamp := s.c.o.Cache.Image(), s.nextStamp(from.epoch)
 	byLeader := map[cluster.BrokerID][]outgoing{}
 	for _, m := range markers {
 		name, _ := im.TopicName(m.Partition.TopicID)
-		o := outgoing{from, m, name}
+		o := outgoing{from: from, marker: m, name: name}
 		m = o.addressed()
 		p, known := im.Partition(m.Partition.TopicPartition)
 		id := im.TopicID(m.Partition.Topic)
@@ -69,12 +74,26 @@ func (s *markerSender) send(from *ids, markers []txn.Marker) {
 		case p.Leader < 0 || !im.HasBroker(p.Leader):
 			o.done(cluster.LeaderNotAvailable)
 		default:
+			if m.Version < 2 { // otherwise the producer's epoch identifies the transaction
+				o.topicID, o.stamp = id, stamp
+				o.stamp.LeaderEpoch = p.LeaderEpoch
+			}
 			byLeader[p.Leader] = append(byLeader[p.Leader], o)
 		}
 	}
 	for leader, batch := range byLeader {
 		s.channel(leader).add(batch)
 	}
+}
+
+// nextStamp returns a stamp that is later than all before, without a leader epoch.
+func (s *markerSender) nextStamp(term cluster.LeaderEpoch) cluster.MarkerStamp {
+	epoch := s.c.o.BrokerEpoch()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A broker has no epoch while it registers again.
+	s.stamp = cluster.MarkerStamp{Term: term, BrokerEpoch: max(epoch, s.stamp.BrokerEpoch), Number: s.stamp.Number + 1}
+	return s.stamp
 }
 
 func (s *markerSender) channel(broker cluster.BrokerID) *markerChannel {
@@ -212,11 +231,12 @@ func markerRequest(batch []outgoing, version int16) *kmsg.WriteTxnMarkersRequest
 		commit     bool
 		coordEpoch int32
 		version    int16
+		stamp      cluster.MarkerStamp
 	}
 	at := map[group]int{}
 	for _, o := range batch {
 		m := o.addressed()
-		g := group{m.ProducerID, m.Epoch, m.Commit, m.CoordinatorEpoch, m.Version}
+		g := group{m.ProducerID, m.Epoch, m.Commit, m.CoordinatorEpoch, m.Version, o.stamp}
 		i, ok := at[g]
 		if !ok {
 			i = len(req.Markers)
@@ -224,6 +244,7 @@ func markerRequest(batch []outgoing, version int16) *kmsg.WriteTxnMarkersRequest
 			out := kmsg.NewWriteTxnMarkersRequestMarker()
 			out.ProducerID, out.ProducerEpoch, out.Committed, out.CoordinatorEpoch = m.ProducerID, m.Epoch, m.Commit, m.CoordinatorEpoch
 			out.TransactionVersion = int8(m.Version)
+			wire.TagMarkerStamp(&out.UnknownTags, o.stamp)
 			req.Markers = append(req.Markers, out)
 		}
 		topics := &req.Markers[i].Topics

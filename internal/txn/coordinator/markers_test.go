@@ -85,3 +85,31 @@ func TestAMarkerHasTheIDAndThePresentNameOfItsTopic(t *testing.T) {
 		t.Errorf("topic %s with id %v", topic.Topic, id)
 	}
 }
+
+func TestStampsIncreaseWhileTheBrokerRegistersAgain(t *testing.T) {
+	var epoch cluster.BrokerEpoch
+	s := newMarkerSender(&Coordinator{o: Options{BrokerEpoch: func() cluster.BrokerEpoch { return epoch }}})
+	var last cluster.MarkerStamp
+	for _, epoch = range []cluster.BrokerEpoch{7, 7, cluster.NoBrokerEpoch, 9} {
+		next := s.nextStamp(1)
+		if next.IsLate(last) {
+			t.Errorf("%+v follows %+v", next, last)
+		}
+		last = next
+	}
+}
+
+func TestEachPartitionGetsTheStampWithItsLeaderEpoch(t *testing.T) {
+	first, second := toPartition(1, true, "a", 0), toPartition(1, true, "a", 1)
+	first.stamp = cluster.MarkerStamp{LeaderEpoch: 1, Term: 2, BrokerEpoch: 3, Number: 4}
+	second.stamp = cluster.MarkerStamp{LeaderEpoch: 5, Term: 2, BrokerEpoch: 3, Number: 4}
+	got := map[int32]cluster.MarkerStamp{}
+	for _, m := range markerRequest([]outgoing{first, second}, 1).Markers {
+		for _, p := range m.Topics[0].Partitions {
+			got[p] = wire.TaggedMarkerStamp(&m.UnknownTags)
+		}
+	}
+	if diff := cmp.Diff(map[int32]cluster.MarkerStamp{0: first.stamp, 1: second.stamp}, got); diff != "" {
+		t.Error(diff)
+	}
+}
