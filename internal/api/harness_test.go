@@ -117,6 +117,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
 	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids,
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
+		Creations:   lifecycle.Topics{Store: b.store}.Creations,
 		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			conn, err := toItself(ctx, id)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/coord"
 	"klamm/internal/record"
 	"klamm/internal/replica"
 	"klamm/internal/vfs"
@@ -155,4 +156,22 @@ func TestPartitionsWithoutFollowersDoNotStopTheLoadOfOthers(t *testing.T) {
 		lead(5, alone, leads)
 		b.begin("a")
 	})
+}
+
+// This broker has transaction.version 0, so it writes state records as Kafka does: without topic ids.
+func TestATransactionWithoutTopicIDsIsAbortedIfItsTopicIsNewer(t *testing.T) {
+	for again, want := range map[bool]cluster.ErrorCode{false: cluster.None, true: cluster.InvalidProducerIDMapping} {
+		inCoordinatorBubble(t, func(b *testBroker) {
+			time.Sleep(time.Minute)
+			c := b.begin("a")
+			c.open()
+			if again {
+				b.put(coord.Create(coord.DeleteTopicPath("t"), nil))
+				b.settle()
+				b.topic("t", []cluster.BrokerID{0})
+			}
+			b.loseState(2)
+			b.wantCode("commit", c.end(3, true).ErrorCode, want)
+		})
+	}
 }

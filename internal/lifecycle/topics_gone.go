@@ -95,6 +95,25 @@ func (t Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicI
 	return slices.ContainsFunc(leftovers, (*coord.Found[struct{}]).Exists), nil
 }
 
+// Creations returns the ids and creation times of those topics that exist and can be read.
+func (t Topics) Creations(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error) {
+	var reads coord.Reads
+	nodes := make([]*coord.Found[coord.Topic], len(topics))
+	for i, name := range topics {
+		nodes[i] = reads.Topic(name)
+	}
+	if err := reads.Do(ctx, t.Store); err != nil {
+		return nil, fmt.Errorf("read topics: %w", err)
+	}
+	out := map[string]cluster.TopicCreation{}
+	for i, n := range nodes {
+		if n.Err == nil {
+			out[topics[i]] = cluster.TopicCreation{ID: n.Value.ID, AtMs: max(n.Stat.Ctime.UnixMilli(), 0)} // etcd has no time
+		}
+	}
+	return out, nil
+}
+
 // Predecessors looks up the deleted topics whose names are in use again. It is safe for concurrent use.
 type Predecessors struct {
 	Store coord.Store

@@ -28,6 +28,7 @@ type Core struct {
 	now        Time
 	shift      int64 // see SetShift
 	entries    map[string]*entry
+	unchecked  map[string]int64 // by transactional id: the time of day before which its topics must have been created
 	loading    bool
 	isFull     bool // a new transactional id was refused, and none was accepted since
 	effects    []Effect
@@ -37,7 +38,8 @@ type Core struct {
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.
 func New(cfg Config) *Core {
-	return &Core{cfg: cfg, version: cfg.Version, entries: map[string]*entry{}, loading: true, appends: map[AppendID]func(cluster.ErrorCode){}}
+	return &Core{cfg: cfg, version: cfg.Version, entries: map[string]*entry{}, unchecked: map[string]int64{}, loading: true,
+		appends: map[AppendID]func(cluster.ErrorCode){}}
 }
 
 // Again returns a new core that waits for all records again.
@@ -83,6 +85,8 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.markerDone(e)
 	case TopicAnswer:
 		c.topicAnswered(e)
+	case CreationsAnswer:
+		c.checkCreations(e)
 	case ProducerAnswer:
 		c.producerAnswered(e)
 	case TimerFired:
@@ -173,6 +177,7 @@ func (c *Core) change(e *entry, next status) {
 		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: next.state, ProducerID: next.producerID, Epoch: next.epoch, Reason: reasonTexts[e.reason]})
 	}
 	e.status, e.reason = next, noReason
+	delete(c.unchecked, e.id) // only an abort can precede the check
 }
 
 // unload replies to all waiting requests and removes all transactional ids.
@@ -184,6 +189,7 @@ func (c *Core) unload() {
 		}
 	}
 	c.appends, c.entries, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*entry{}, true
+	clear(c.unchecked)
 }
 
 // fireTimer processes a timer. It does nothing if the timer is not needed any more.
@@ -201,6 +207,8 @@ func (c *Core) fireTimer(t Timer) {
 		c.retry(e)
 	case TimerOffsets:
 		c.serveQueue(e)
+	case TimerCreations:
+		c.askCreations(e)
 	}
 }
 
@@ -211,7 +219,7 @@ func (c *Core) Needs(t Timer) bool {
 		return false
 	}
 	switch t.Kind {
-	case TimerTimeout:
+	case TimerTimeout, TimerCreations:
 		return e.state == Ongoing
 	case TimerWait:
 		return len(e.queue)+len(e.served) > 0

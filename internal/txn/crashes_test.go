@@ -114,6 +114,9 @@ func (w *world) disturb(p *producer) {
 		w.recreateTopic(false, true)
 	case w.happens("controller", "creates a topic again and dies before it tells any broker", when):
 		w.recreateTopic(true, true)
+	case w.happens("controller", "creates a topic again and moves the coordinator", when):
+		w.recreateTopic(false, false)
+		w.send(false, func() { w.elect(len(w.log)) })
 	}
 }
 

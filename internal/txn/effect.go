@@ -48,6 +48,12 @@ type (
 		Partitions []cluster.TopicPartition // of the transaction in that topic; shared with the core
 	}
 
+	// AskCreations asks the coordination store when topics were created. The result is a CreationsAnswer event.
+	AskCreations struct {
+		ID     string
+		Topics []string
+	}
+
 	// AskProducer asks the partition's leader for the state of the marker's producer. The result is a ProducerAnswer
 	// event.
 	AskProducer struct{ Marker Marker }
@@ -82,10 +88,11 @@ type TimerKind uint8
 
 // Timer kinds.
 const (
-	TimerTimeout TimerKind = iota + 1 // timeout of an open transaction
-	TimerWait                         // timeout of a waiting request
-	TimerRetry                        // retry of markers and records
-	TimerOffsets                      // end of the pause before offsets
+	TimerTimeout   TimerKind = iota + 1 // timeout of an open transaction
+	TimerWait                           // timeout of a waiting request
+	TimerRetry                          // retry of markers and records
+	TimerOffsets                        // end of the pause before offsets
+	TimerCreations                      // retry of AskCreations
 )
 
 // Timer identifies a timer.
@@ -99,6 +106,7 @@ func (Append) effect()         {}
 func (TakeProducerID) effect() {}
 func (SendMarker) effect()     {}
 func (AskTopic) effect()       {}
+func (AskCreations) effect()   {}
 func (AskProducer) effect()    {}
 func (StartTimer) effect()     {}
 func (StateChange) effect()    {}

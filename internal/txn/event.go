@@ -140,6 +140,13 @@ type (
 		ReplicasLeft bool
 	}
 
+	// CreationsAnswer is the result of AskCreations.
+	CreationsAnswer struct {
+		ID     string
+		Topics map[string]cluster.TopicCreation // lacks topics that do not exist or cannot be read
+		Failed bool                             // the store has not answered
+	}
+
 	// ProducerAnswer is the result of AskProducer: the state of the producer at the partition's leader.
 	ProducerAnswer struct {
 		Marker           Marker
@@ -183,6 +190,7 @@ func (Appended) event()        {}
 func (ProducerIDTaken) event() {}
 func (MarkerDone) event()      {}
 func (TopicAnswer) event()     {}
+func (CreationsAnswer) event() {}
 func (ProducerAnswer) event()  {}
 func (TimerFired) event()      {}
 func (Expire) event()          {}

@@ -14,6 +14,7 @@ type transaction struct {
 	tid          string
 	wants        string // "commit" or "abort" once the producer has asked for it
 	answered     bool
+	wroteLate    bool // to a leader that had missed the deletion of its topic
 	ended        map[Partition]string
 	acknowledged map[Partition]int
 }
@@ -53,8 +54,11 @@ func (x *transaction) end(w *world, p Partition, outcome string) {
 		}
 	}
 	x.ended[p] = outcome
+	if x.wroteLate && w.leader().core.layout() == plain {
+		return // the new topic may be older than the transaction, and only an id would show that it is another one
+	}
 	for other := range x.acknowledged {
-		if outcome == "commit" && other.Topic == p.Topic && other.TopicID != p.TopicID && w.leader().core.layout() != plain {
+		if outcome == "commit" && other.Topic == p.Topic && other.TopicID != p.TopicID {
 			w.fail("%v is committed in a new topic %s, and has lost its records in the deleted one", x, p.Topic)
 		}
 	}

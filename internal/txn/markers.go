@@ -34,6 +34,7 @@ func backoff(failures int) Time { return min(Time(retryMinMs)<<min(failures-1, 1
 func (c *Core) resume(e *entry) {
 	if e.state == Ongoing {
 		c.startTimer(TimerTimeout, e.id, e.expiresAt())
+		c.askCreations(e)
 		return
 	}
 	c.sendMarkers(e)

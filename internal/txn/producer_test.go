@@ -257,6 +257,7 @@ func (p *producer) write() {
 		switch code := v.(cluster.ErrorCode); {
 		case code == cluster.None:
 			p.txn.acknowledged[last.Partition]++
+			p.txn.wroteLate = p.txn.wroteLate || w.isGone(last.Partition)
 			p.sequences[tp]++
 			p.parts = p.parts[1:]
 			p.maybeEnd()

@@ -51,9 +51,14 @@ const (
 	noReason reason = iota
 	beganAgain
 	timedOut
+	topicMayBeNewer
 )
 
-var reasonTexts = [...]string{beganAgain: "the producer began again", timedOut: "its time was over"}
+var reasonTexts = [...]string{
+	beganAgain:      "the producer began again",
+	timedOut:        "its time was over",
+	topicMayBeNewer: "one of its topics may have been deleted or created again since it began, and its record has no topic ids",
+}
 
 func newEntry(id string) *entry {
 	return &entry{id: id, status: newStatus(), freshID: NoProducerID}
@@ -137,6 +142,9 @@ func (c *Core) refuseID(r InitProducer) {
 
 // serve replies to a request or starts its transition. It returns false if the request has to wait.
 func (c *Core) serve(e *entry, w *waiter) bool {
+	if c.awaitsCheck(e, w.request) {
+		return false
+	}
 	switch r := w.request.(type) {
 	case InitProducer:
 		return c.initProducer(e, w, r)

@@ -199,6 +199,7 @@ func (c *Core) load(r LoadRecord) {
 		}
 		return
 	}
+	delete(c.unchecked, id)
 	if r.Value == nil {
 		delete(c.entries, id)
 		return
@@ -211,6 +212,7 @@ func (c *Core) load(r LoadRecord) {
 		c.effects = append(c.effects, Problem{ID: id, Err: cluster.CoordinatorNotAvailable,
 			Reason: "the transactional id is unavailable, its last state record cannot be read: " + err.Error()})
 	}
+	c.noteUnchecked(id, &e.status)
 	e.status = *e.shifted(-c.shift)
 	// The clock of the former coordinator may have been ahead. The transaction would then stay open until that time, and
 	// nobody could read the committed records after its first one.

@@ -18,13 +18,17 @@ func (s topicState) resolve(tp cluster.TopicPartition) Partition {
 
 // topicViews holds the state of topic a in the coordination store, and the states that brokers received. A
 // controller that crashes, or cannot reach a broker, sends them late.
-type topicViews struct{ inStore, atCoordinator, atLeaders topicState }
+type topicViews struct {
+	inStore, atCoordinator, atLeaders topicState
+	changed                           Time // in the store; 0 if it never has
+}
 
 // recreateTopic deletes topic a and creates it again.
 func (w *world) recreateTopic(coordinatorLate, leadersLate bool) {
 	v := &w.topics
 	change := func() {
 		v.inStore++
+		v.changed = w.now
 		state := v.inStore
 		w.note("topic a has state %d in the store", state)
 		tell := func(who string, view *topicState, late bool) {
@@ -49,4 +53,22 @@ func (w *world) isGone(p Partition) bool {
 // hasReplicas reports whether the leaders have not removed the topic with this id yet.
 func (w *world) hasReplicas(p Partition) bool {
 	return !p.TopicID.IsZero() && w.topics.atLeaders.resolve(p.TopicPartition) == p
+}
+
+// creations reads topics in the store, whose clock is behind as far as coordinators allow.
+func (w *world) creations(q AskCreations) CreationsAnswer {
+	if w.often(5, "store", "does not answer") {
+		return CreationsAnswer{ID: q.ID, Failed: true}
+	}
+	topics := map[string]cluster.TopicCreation{}
+	for _, name := range q.Topics {
+		c := cluster.TopicCreation{ID: w.topics.inStore.resolve(cluster.TopicPartition{Topic: name}).TopicID, AtMs: 1}
+		if name == "a" && w.topics.changed != 0 {
+			c.AtMs = int64(w.topics.changed) - clockMarginMs
+		}
+		if !c.ID.IsZero() {
+			topics[name] = c
+		}
+	}
+	return CreationsAnswer{ID: q.ID, Topics: topics}
 }

@@ -280,6 +280,9 @@ func (t *term) changed(e StateChange) {
 	if t.over {
 		return
 	}
+	if e.Reason == reasonTexts[topicMayBeNewer] && w.topics.changed == 0 {
+		w.fail("%s is aborted, although its topics are older", e.ID)
+	}
 	if e.Epoch < w.epochs[e.ProducerID] {
 		w.fail("the epoch of producer %d falls from %d to %d", e.ProducerID, w.epochs[e.ProducerID], e.Epoch)
 	}
@@ -313,6 +316,11 @@ func (t *term) carryOut(e Effect) {
 		w.send(false, func() {
 			p := e.Marker.Partition
 			t.step(TopicAnswer{e.Marker, w.isGone(p), w.hasReplicas(p)})
+		})
+	case AskCreations:
+		w.send(false, func() {
+			answer := w.creations(e)
+			w.send(false, func() { t.step(answer) })
 		})
 	case AskProducer:
 		w.send(false, func() { t.step(w.describeProducer(e.Marker)) })

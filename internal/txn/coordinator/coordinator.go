@@ -44,6 +44,8 @@ type Options struct {
 	TopicGone func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
 	// ReplicasLeft reports whether a broker may still have replicas of a deleted topic. It may block until ctx ends.
 	ReplicasLeft func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
+	// Creations returns the ids and creation times of those topics that exist. It may block until ctx ends.
+	Creations func(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error)
 	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
 	// complete. state and epoch identify the coordinator.
 	KeepMarker func(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error)

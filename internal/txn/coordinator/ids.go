@@ -110,6 +110,8 @@ func (s *ids) step(ev txn.Event) {
 			markers = append(markers, e.Marker)
 		case txn.AskTopic:
 			s.askTopic(e.Marker, e.Partitions)
+		case txn.AskCreations:
+			s.askCreations(e)
 		case txn.AskProducer:
 			s.askProducer(e.Marker)
 		case txn.StateChange:
@@ -182,6 +184,20 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	}
 	a.Gone, err = s.c.o.KeepMarker(ctx, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
 	return a, err
+}
+
+// askCreations asks the coordination store when the topics of a transaction were created.
+func (s *ids) askCreations(q txn.AskCreations) {
+	s.c.tasks.start(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		topics, err := s.c.o.Creations(ctx, q.Topics)
+		if err != nil {
+			s.Log().Warn("cannot check the topics of an open transaction, which waits until the coordination store answers",
+				"transactional_id", q.ID, "err", err)
+		}
+		s.post(txn.CreationsAnswer{ID: q.ID, Topics: topics, Failed: err != nil})
+	})
 }
 
 // note logs and counts changes of transactional ids.

@@ -1,0 +1,7 @@
+package cluster
+
+// TopicCreation describes the present topic of a name in the coordination store.
+type TopicCreation struct {
+	ID   TopicID // may be zero
+	AtMs int64   // time of day by the store's clock; 0 if it is unknown
+}
