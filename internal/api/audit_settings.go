@@ -61,10 +61,7 @@ func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluste
 	}
 	broker := h.d.Config.Broker()
 	maps.DeleteFunc(ids, func(name string, id cluster.TopicID) bool {
-		if ms, set := own[name].Value.For(id)["trash.retention.ms"]; set && (ms != "0" || !broker.TrashLocked) {
-			return ms == "0"
-		}
-		return broker.TrashRetention == 0
+		return !own[name].Value.IsKept(id, broker.TrashRetention > 0, broker.TrashLocked)
 	})
 	return ids
 }

@@ -26,6 +26,15 @@ func (s TopicSettings) For(id cluster.TopicID) map[string]string {
 	return s.Config
 }
 
+// IsKept reports whether the topic with the given id goes to the trash when it is deleted. byDefault is the result
+// without a trash.retention.ms of the topic. locked is log.trash.locked.
+func (s TopicSettings) IsKept(id cluster.TopicID, byDefault, locked bool) bool {
+	if ms, set := s.For(id)["trash.retention.ms"]; set && (ms != "0" || !locked) {
+		return ms != "0"
+	}
+	return byDefault
+}
+
 // EncodeTopicSettings returns the data of the node.
 func EncodeTopicSettings(s TopicSettings) []byte {
 	b := appendString([]byte(`{"version":1,"topic_id":`), s.TopicID.String())

@@ -32,27 +32,61 @@ type partitionID struct {
 // allPartitions stands for the partitions of a topic whose saved markers cannot be read.
 const allPartitions = -1
 
+var errNotRecorded = errors.New("the controller has not recorded the topic in the trash yet, so the marker cannot be saved")
+
 // KeepMarker saves a marker for a deleted topic. state and epoch identify the coordinator. It reports whether the
-// transaction may complete. It must not if the topic was restored, or the coordinator was replaced.
-func (t *Trash) KeepMarker(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error) {
+// transaction may complete. It must not if the topic was restored, or the coordinator was replaced. It returns an error
+// while the topic lacks a record that it will get.
+func (t *Trash) KeepMarker(ctx context.Context, name string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
+	epoch cluster.LeaderEpoch) (bool, error) {
+	isDue, err := t.isRecordDue(ctx, name, id) // read first, because the controller writes the record before it removes the topic
+	if err != nil {
+		return false, fmt.Errorf("read the deleted topic %s: %w", name, err)
+	}
 	var reads coord.Reads
 	topic, coordinator := reads.TrashedTopic(id), reads.PartitionState(state)
 	switch err := reads.Do(ctx, t.o.Store); {
 	case err != nil:
 		return false, fmt.Errorf("read the record of a deleted topic: %w", err)
-	case !topic.Exists(), topic.Malformed, topic.Value.Purging: // it cannot be restored
-		return true, nil
+	case !topic.Exists(), topic.Malformed, topic.Value.Purging:
+		if isDue {
+			return false, errNotRecorded
+		}
+		return true, nil // it cannot be restored
 	case topic.Err != nil:
 		return false, fmt.Errorf("read %s: %w", topic.Path, topic.Err)
 	case topic.Value.RestoredAs != "", coordinator.Err != nil, coordinator.Value.LeaderEpoch > epoch:
 		return false, nil
 	}
 	// Only the first outcome of a producer counts, because its later transactions have no records in the topic.
-	_, err := t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(coord.TrashedMarkerPath(topic.Value, m.ProducerID), coord.EncodeTrashedMarker(m)))
+	_, err = t.o.Store.Multi(ctx, coord.Check(topic.Path, topic.Stat.Version), coord.Create(coord.TrashedMarkerPath(topic.Value, m.ProducerID), coord.EncodeTrashedMarker(m)))
 	if err != nil && !errors.Is(err, coord.ErrNodeExists) {
 		return false, fmt.Errorf("save a transaction marker for the deleted topic %s: %w", topic.Value.Topic, err)
 	}
 	return true, nil
+}
+
+// isRecordDue reports whether the controller may still write the record of a topic that brokers take for deleted. A new
+// controller leaves marked topics out of its metadata, even those that it has failed to record. A node that cannot be
+// read counts as a reason to wait, which ends with the deletion.
+func (t *Trash) isRecordDue(ctx context.Context, name string, id cluster.TopicID) (bool, error) {
+	var reads coord.Reads
+	present, own, controller := reads.Topic(name), reads.TopicSettings(name), reads.Controller()
+	if err := reads.Do(ctx, t.o.Store); err != nil || !present.Exists() || present.Err == nil && present.Value.ID != id {
+		return false, err
+	}
+	// A locked trash has at least the retention in the broker's file.
+	byDefault := t.o.Locked || t.o.Settings.Broker().TrashRetention > 0
+	if (own.Err == nil || !own.Exists()) && !own.Value.IsKept(id, byDefault, t.o.Locked) {
+		return false, nil
+	}
+	if controller.Err != nil {
+		return true, nil
+	}
+	reads = coord.Reads{}
+	klamm := reads.Presence(coord.KlammBrokerPath(controller.Value.BrokerID)) // Kafka's controllers record nothing
+	err := reads.Do(ctx, t.o.Store)
+	return klamm.Exists(), err
 }
 
 // AwaitsMarkers reports whether a partition may lack saved markers. All do until the trash has been read.

@@ -148,7 +148,7 @@ func TestOnlyTheFirstOutcomeFromThePresentCoordinatorIsKept(t *testing.T) {
 		keep := func(when string, producer int64, commit bool, epoch cluster.LeaderEpoch, want bool) {
 			t.Helper()
 			m := coord.TrashedMarker{ProducerID: producer, Commit: commit, Partitions: []int32{1}}
-			if got, err := tr.KeepMarker(ctx, topic.TopicID, m, state, epoch); got != want || err != nil {
+			if got, err := tr.KeepMarker(ctx, topic.Topic, topic.TopicID, m, state, epoch); got != want || err != nil {
 				t.Fatalf("%s: the transaction may complete: %v, %v", when, got, err)
 			}
 		}

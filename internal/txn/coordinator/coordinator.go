@@ -48,7 +48,8 @@ type Options struct {
 	Creations func(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error)
 	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
 	// complete. state and epoch identify the coordinator.
-	KeepMarker func(ctx context.Context, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition, epoch cluster.LeaderEpoch) (bool, error)
+	KeepMarker func(ctx context.Context, topic string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
+		epoch cluster.LeaderEpoch) (bool, error)
 	// SharedWithKafka is passed to txn.Config.
 	SharedWithKafka bool
 }

@@ -161,7 +161,7 @@ func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 		answer, err := s.topicState(ctx, m, partitions)
 		if err != nil {
 			answer = txn.TopicAnswer{Marker: m}
-			s.Log().Warn("cannot end a transaction in a topic that may be deleted, retrying until the coordination store answers",
+			s.Log().Warn("cannot end a transaction in a topic that may be deleted, retrying",
 				"transactional_id", m.ID, "data_topic", m.Partition.Topic, "err", err)
 		}
 		s.post(answer)
@@ -182,7 +182,7 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	for _, tp := range partitions {
 		kept.Partitions = append(kept.Partitions, tp.Partition)
 	}
-	a.Gone, err = s.c.o.KeepMarker(ctx, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
+	a.Gone, err = s.c.o.KeepMarker(ctx, topic, id, kept, s.TP(), cluster.LeaderEpoch(m.CoordinatorEpoch))
 	return a, err
 }
 
