@@ -129,22 +129,57 @@ func TestOnlyTheTransactionThatWasLookedAtIsAborted(t *testing.T) {
 	}
 }
 
-// Brokers do not list transactions that the client may not describe. These must not be taken for hanging ones.
-func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
-	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+// withAccessRules starts a broker with transactions whose clients log in. Only the user broker has permissions.
+func withAccessRules(t *testing.T) *running {
+	t.Helper()
+	return start(t, configure(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}))
-	as := func(user, password string) kgo.Opt {
-		return kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())
+}
+
+func asUser(user, password string) kgo.Opt {
+	return kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())
+}
+
+// Brokers deny single topics of DescribeProducers, and answer the others.
+func TestTheSearchForHangingTransactionsNamesTheDeniedTopic(t *testing.T) {
+	t.Parallel()
+	r := withAccessRules(t)
+	adm := kadm.NewClient(r.client(t, asUser("broker", "b")))
+	permitted := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+	if made, err := adm.CreateTopics(t.Context(), 1, 1, nil, append(permitted, "secret")...); err != nil || made.Error() != nil {
+		t.Fatal(err, made)
 	}
-	adm := kadm.NewClient(r.client(t, as("broker", "b")))
+	for operation, topics := range map[kadm.ACLOperation][]string{kadm.OpRead: permitted, kadm.OpDescribe: {"secret"}} {
+		rules := kadm.NewACLs().Allow("User:alice").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Topics(topics...).Operations(operation)
+		if made, err := adm.CreateACLs(t.Context(), rules); err != nil || made[0].Err != nil {
+			t.Fatal(err, made)
+		}
+	}
+	tools, err := ops.Open(t.Context(), []string{r.addr}, asUser("alice", "secret"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tools.Close()
+	for range 10 { // the topics of a request are in random order
+		_, err := tools.HangingTransactions(t.Context(), "", time.Minute)
+		if err == nil || !strings.Contains(err.Error(), "checked: secret-0.") || !strings.Contains(err.Error(), "read on topic secret") {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Brokers do not list transactions that the client may not describe. These must not be taken for hanging ones.
+func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
+	t.Parallel()
+	r := withAccessRules(t)
+	adm := kadm.NewClient(r.client(t, asUser("broker", "b")))
 	if made, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil || made.Err != nil {
 		t.Fatal(err, made.Err)
 	}
-	r.beginTransaction(t, "other-1", "v", time.Now().Add(-time.Hour), as("broker", "b"))
+	r.beginTransaction(t, "other-1", "v", time.Now().Add(-time.Hour), asUser("broker", "b"))
 	allow := func() *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:alice").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral)
 	}
@@ -163,7 +198,7 @@ func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
 		if made, err := adm.CreateACLs(t.Context(), step.rules); err != nil || made[0].Err != nil {
 			t.Fatal(err, made)
 		}
-		tools, err := ops.Open(t.Context(), []string{r.addr}, as("alice", "secret"))
+		tools, err := ops.Open(t.Context(), []string{r.addr}, asUser("alice", "secret"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -171,11 +171,11 @@ func (c *Client) topicsOrAll(ctx context.Context, topic string) (kadm.TopicDetai
 // unended returns the open transactions of partitions whose last write is before a time. unread names the partitions
 // without an answer.
 func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Time) (found []HangingTransaction, unread, err error) {
-	all, err := c.adm.DescribeProducers(ctx, set)
-	if err != nil && len(all) == 0 {
+	all, err := c.describeProducers(ctx, set)
+	if err != nil {
 		return nil, nil, c.failed("ask for the producers", err)
 	}
-	unread = unreadPartitions(set, all, err)
+	unread = unreadPartitions(set, all)
 	found = []HangingTransaction{}
 	for _, p := range all.SortedProducers() {
 		if last := time.UnixMilli(p.LastTimestamp).UTC(); p.CurrentTxnStartOffset >= 0 && last.Before(before) {
@@ -200,25 +200,22 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 }
 
 // unreadPartitions returns an error with the partitions of a set whose producers are not known, or nil.
-func unreadPartitions(set kadm.TopicsSet, answers kadm.DescribedProducersTopics, cause error) error {
+func unreadPartitions(set kadm.TopicsSet, answers kadm.DescribedProducersTopics) error {
 	var names []string
 	var denied error
 	reason := "no answer"
-	if cause != nil {
-		reason = lastCause(cause)
-	}
 	for _, t := range set.Sorted() {
 		for _, p := range t.Partitions {
-			failure := cause
-			switch d, ok := answers[t.Topic].Partitions[p]; {
+			d, ok := answers[t.Topic].Partitions[p]
+			switch {
 			case !ok:
 			case d.Err != nil:
-				reason, failure = lastCause(d.Err), d.Err
+				reason = lastCause(d.Err)
 			default:
 				continue
 			}
-			if denied == nil && deniedKind(failure) != "" {
-				denied = refused("ask for the producers of", "topic "+t.Topic, failure, "")
+			if denied == nil && deniedKind(d.Err) != "" {
+				denied = refused("ask for the producers of", "topic "+t.Topic, d.Err, "")
 			}
 			names = append(names, fmt.Sprintf("%s-%d", t.Topic, p))
 		}
