@@ -407,3 +407,19 @@ func TestADescriptionDoesNotCopyThePartitions(t *testing.T) {
 		t.Errorf("the description changed from %v to %v; the transaction has %v", before, first, describe())
 	}
 }
+
+// Kafka lists all ids without a transaction, too, because their start time is -1.
+func TestOnlyOpenTransactionsAreListedByDuration(t *testing.T) {
+	s := newScript(t)
+	listed := func() int {
+		s.now += 100
+		return len(s.ask(List{LongerThanMs: 10}).(ListResult).Transactions)
+	}
+	s.init(-1, -1)
+	s.want("before the first transaction", listed(), 0)
+	s.add(1, 0, 0)
+	s.want("while it is open", listed(), 1)
+	s.end(1, 0, true)
+	s.complete(cluster.None)
+	s.want("after its end", listed(), 0)
+}
