@@ -259,6 +259,14 @@ func (w *world) sendMarker(t *term, m Marker) {
 	case w.often(8, "network", "loses a marker"):
 		answer(cluster.NetworkException)
 		deliverLate()
+	case w.happens("network", "delays a marker", "while its leader is replaced"):
+		answer(cluster.NetworkException)
+		deliverLate()
+		w.send(false, func() {
+			if p := w.partition(m.Partition.TopicPartition); p != nil {
+				p.elect(len(p.batches))
+			}
+		})
 	case w.often(16, "network", "delivers a marker twice"):
 		deliverLate()
 		fallthrough
