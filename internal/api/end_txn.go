@@ -31,6 +31,8 @@ func (h *Handlers) handleEndTxn(_ context.Context, r *wire.Request) {
 	e := txn.End{ID: req.TransactionalID, Conn: r.Conn.ID(), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if req.Version >= 5 {
 		e.Conn, e.Version = 0, 2 // the epoch identifies late requests
+	} else if h.d.LikeKafka39 || !h.d.Config.Broker().TransactionPartitionVerification {
+		e.TopicID = h.d.Cache.Image().TopicID // some leaders may not verify
 	}
 	if !h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		answer(txn.Refusal(e, cluster.TransactionalIDAuthorizationFailed))

@@ -10,10 +10,9 @@ import (
 // The state records of Kafka's coordinators have no topic ids. So an open transaction in such a record may have written
 // to a topic that was deleted and created again. It may only continue if all these topics are older than itself. They
 // then get their ids, as if it had begun here. Otherwise it is aborted like one that has timed out.
-
-// clockMarginMs is the time by which the topics must be older. The two times are from different clocks: those of the
-// coordination store and of the former coordinator.
-const clockMarginMs = 10_000
+//
+// The two times are from the clocks of the coordination store and of the former coordinator. There is no margin for
+// their difference, because applications often begin a transaction right after they have created its topic.
 
 // topicsWithoutID returns the topics of the transaction whose ids are unknown.
 func (s *status) topicsWithoutID() (topics []string) {
@@ -31,7 +30,7 @@ func (c *Core) noteUnchecked(id string, s *status) {
 		return
 	}
 	ahead := max(s.updatedMs-int64(c.now)-c.shift, 0) // the former coordinator's clock, compared with this one
-	c.unchecked[id] = s.startMs - ahead - clockMarginMs
+	c.unchecked[id] = s.startMs - ahead
 }
 
 // awaitsCheck reports whether a request has to wait for the check. An abort does not.
@@ -83,4 +82,19 @@ func (c *Core) checkCreations(a CreationsAnswer) {
 	e.topicIDs = ids
 	delete(c.unchecked, e.id)
 	c.serveQueue(e)
+}
+
+// abortsInReplacedTopic begins the abort of an open transaction instead of its commit, if one of its topics has been
+// created again. Leaders that verify transactions keep its records out of the new topic, but Kafka before 3.5 does not.
+func (c *Core) abortsInReplacedTopic(e *entry, r End) bool {
+	if !r.Commit || r.TopicID == nil || e.state != Ongoing || e.checkOwner(r.ProducerID, r.Epoch) != cluster.None {
+		return false
+	}
+	isReplaced := func(tp cluster.TopicPartition) bool { return e.isOfAnotherTopic(Partition{tp, r.TopicID(tp.Topic)}) }
+	if !slices.ContainsFunc(e.partitions, isReplaced) {
+		return false
+	}
+	e.reason = topicReplaced
+	c.fence(e, true)
+	return true
 }

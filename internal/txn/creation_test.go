@@ -8,7 +8,7 @@ import (
 
 const begunMs = 1_000_000
 
-var longBefore = cluster.TopicCreation{ID: topicT(0).TopicID, AtMs: begunMs - clockMarginMs - 1}
+var justBefore = cluster.TopicCreation{ID: topicT(0).TopicID, AtMs: begunMs - 1}
 
 // takenOver returns a coordinator that has loaded an open transaction in t-0 from a record of Kafka. Its clock is
 // behind that of the former coordinator by the given time.
@@ -33,13 +33,13 @@ func TestATransactionOfKafkaCommitsOnlyInOlderTopics(t *testing.T) {
 		behind  Time
 		commits bool
 	}{
-		"an older topic":                        {topic: longBefore, commits: true},
-		"an older topic without an id":          {topic: cluster.TopicCreation{AtMs: longBefore.AtMs}, commits: true},
-		"a newer topic":                         {topic: cluster.TopicCreation{ID: longBefore.ID, AtMs: begunMs + 1}},
-		"a topic within the margin":             {topic: cluster.TopicCreation{ID: longBefore.ID, AtMs: longBefore.AtMs + 1}},
+		"an older topic":                        {topic: justBefore, commits: true},
+		"an older topic without an id":          {topic: cluster.TopicCreation{AtMs: justBefore.AtMs}, commits: true},
+		"a newer topic":                         {topic: cluster.TopicCreation{ID: justBefore.ID, AtMs: begunMs + 1}},
+		"a topic of the same millisecond":       {topic: cluster.TopicCreation{ID: justBefore.ID, AtMs: justBefore.AtMs + 1}},
 		"a deleted topic":                       {},
-		"a store without times":                 {topic: cluster.TopicCreation{ID: longBefore.ID}},
-		"a former coordinator's clock is ahead": {topic: longBefore, behind: 1},
+		"a store without times":                 {topic: cluster.TopicCreation{ID: justBefore.ID}},
+		"a former coordinator's clock is ahead": {topic: justBefore, behind: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := takenOver(t, c.behind)
@@ -64,7 +64,7 @@ func TestATransactionOfKafkaKeepsTheTopicsThatWereChecked(t *testing.T) {
 	again := Partition{topicT(0).TopicPartition, cluster.TopicID{9}}
 	s.ask(Verify{ID: "x", ProducerID: 1, Partitions: []Partition{again}})
 	s.ask(AddPartitions{ID: "x", ProducerID: 1, Partitions: []Partition{again}})
-	s.created(longBefore)
+	s.created(justBefore)
 	s.want("verification", s.answers[s.tokens-1], VerifyResult{Errs: []cluster.ErrorCode{cluster.TransactionAbortable}})
 	s.want("the new topic", s.answers[s.tokens], ErrorResult{cluster.UnknownProducerID})
 	s.want("the old one", s.add(1, 0, 1), fine)
@@ -93,4 +93,30 @@ func TestAnAbortDoesNotWaitForTheCheckOfTopics(t *testing.T) {
 	s.want("the next transaction", s.add(1, 0, 0), fine)
 	s.created(cluster.TopicCreation{})
 	s.want("its commit after the late answer", s.end(1, 0, true), asProducer(1, 0))
+}
+
+// A leader that does not verify has accepted records for the new topic, and those in the deleted one are gone.
+func TestATransactionDoesNotCommitInATopicThatWasCreatedAgain(t *testing.T) {
+	for present, commits := range map[cluster.TopicID]bool{topicT(0).TopicID: true, {}: true, {9}: false} {
+		s := newScript(t)
+		s.open()
+		got := s.ask(End{ID: "x", ProducerID: 1, Commit: true, TopicID: func(string) cluster.TopicID { return present }})
+		s.complete(cluster.None)
+		if commits {
+			s.want("commit", got, asProducer(1, 0))
+			continue
+		}
+		s.want("commit", got, refused(cluster.InvalidProducerIDMapping))
+		s.want("state", s.state(), CompleteAbort)
+		s.want("the next epoch", s.init(1, 0), asProducer(1, 1))
+	}
+}
+
+func TestACommitInAReplacedTopicFailsWhileItsAbortIsRefused(t *testing.T) {
+	s := newScript(t)
+	s.open()
+	s.refuse = true
+	got := s.ask(End{ID: "x", ProducerID: 1, Commit: true, TopicID: func(string) cluster.TopicID { return cluster.TopicID{9} }})
+	s.want("commit", got, refused(cluster.CoordinatorNotAvailable))
+	s.want("state", s.state(), Ongoing)
 }

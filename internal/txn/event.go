@@ -88,6 +88,9 @@ type (
 		Epoch      int16
 		Commit     bool
 		Version    int16 // from transaction.version 2 on, each transaction has its own epoch
+		// TopicID returns the id of the present topic of a name, or zero. It must be a pure function. It is nil if all
+		// leaders verify transactions.
+		TopicID func(topic string) cluster.TopicID
 	}
 
 	// Describe reads one transactional id. Result: Description.

@@ -120,10 +120,10 @@ func (c *Core) fence(e *entry, ownerLivesOn bool) {
 // attempt.
 func (c *Core) failFence(e *entry, code cluster.ErrorCode) {
 	if len(e.queue) > 0 {
-		if r, ok := e.queue[0].request.(InitProducer); ok {
-			w := e.queue[0]
+		switch w := e.queue[0]; w.request.(type) {
+		case InitProducer, End:
 			e.queue = e.queue[1:]
-			c.answer(w, Refusal(r, appendError(code)))
+			c.answer(w, Refusal(w.request, appendError(code)))
 		}
 	}
 	c.startTimer(TimerTimeout, e.id, max(c.now+retryMaxMs, e.expiresAt()))

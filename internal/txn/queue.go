@@ -52,12 +52,14 @@ const (
 	beganAgain
 	timedOut
 	topicMayBeNewer
+	topicReplaced
 )
 
 var reasonTexts = [...]string{
 	beganAgain:      "the producer began again",
 	timedOut:        "its time was over",
 	topicMayBeNewer: "one of its topics may have been deleted or created again since it began, and its record has no topic ids",
+	topicReplaced:   "one of its topics was deleted and created again",
 }
 
 func newEntry(id string) *entry {

@@ -55,7 +55,7 @@ func (w *world) hasReplicas(p Partition) bool {
 	return !p.TopicID.IsZero() && w.topics.atLeaders.resolve(p.TopicPartition) == p
 }
 
-// creations reads topics in the store, whose clock is behind as far as coordinators allow.
+// creations reads topics in the store.
 func (w *world) creations(q AskCreations) CreationsAnswer {
 	if w.often(5, "store", "does not answer") {
 		return CreationsAnswer{ID: q.ID, Failed: true}
@@ -64,7 +64,7 @@ func (w *world) creations(q AskCreations) CreationsAnswer {
 	for _, name := range q.Topics {
 		c := cluster.TopicCreation{ID: w.topics.inStore.resolve(cluster.TopicPartition{Topic: name}).TopicID, AtMs: 1}
 		if name == "a" && w.topics.changed != 0 {
-			c.AtMs = int64(w.topics.changed) - clockMarginMs
+			c.AtMs = int64(w.topics.changed)
 		}
 		if !c.ID.IsZero() {
 			topics[name] = c
