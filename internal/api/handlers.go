@@ -136,7 +136,7 @@ type Handlers struct {
 	allTopics   allTopicsCache
 	denials     denialLog
 	writers     writers
-	kept        *keptState
+	kept        *budget.Ledger
 	members     *memberStates
 	control     *controlCheck
 	controlLog  logBudget // of refused requests in the controller's name
@@ -163,7 +163,7 @@ func New(d Deps) *Handlers {
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer)},
-		kept:        newKeptState(),
+		kept:        new(budget.Ledger),
 		members:     &memberStates{groups: d.Groups},
 		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
 	}
@@ -171,6 +171,7 @@ func New(d Deps) *Handlers {
 		hosted: d.Replicas.Hosted, topicID: d.Replicas.TopicID}
 	if d.Memory != nil {
 		h.sessions.CountIn(d.Memory)
+		h.kept = d.Memory.Ledger()
 	}
 	h.deferral = newDeferral(h.adminLanes)
 	h.autoTopics = topics.NewAutoCreation(h.topics)

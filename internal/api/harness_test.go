@@ -109,13 +109,13 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.put(coord.Create(coord.ControllerPath, coord.EncodeController(coord.ControllerNode{BrokerID: 0, KRaftEpoch: coord.NoKRaftEpoch})),
 		coord.Create(coord.ControllerEpochPath, coord.EncodeControllerEpoch(1)))
 	replicas := newTestReplicas(t, ctx, b, log)
-	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas,
+	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory,
 		TopicsGone: func(context.Context, []string) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
 		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial})
 	}
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
-	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids,
+	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, Memory: b.memory,
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Creations:   lifecycle.Topics{Store: b.store}.Creations,
 		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
@@ -132,7 +132,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		Log: log, BrokerID: 0, ClusterID: "test-cluster", BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: b.store,
 		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Link: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
-		Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
+		Memory: b.memory, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
 	})
 	b.background = append(b.background, b.h.d.Features.(*lifecycle.FinalizedFeatures).Run)
 	b.h.topics.Intn = func(int) int { return 0 } // assignments start at the first broker

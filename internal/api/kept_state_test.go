@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/record"
 )
@@ -23,7 +24,7 @@ func TestAProducerThatBeginsAgainIsCountedOnce(t *testing.T) {
 		}
 		before := b.memory.Used()
 		one := write(1, 0)
-		if one-before < producerStateBytes {
+		if one-before < budget.ProducerBytes {
 			t.Errorf("a producer counts for %d bytes", one-before)
 		}
 		for epoch := int16(1); epoch < 10; epoch++ {
@@ -31,7 +32,7 @@ func TestAProducerThatBeginsAgainIsCountedOnce(t *testing.T) {
 				t.Errorf("%d bytes are in use after epoch %d, want %d", got, epoch, one)
 			}
 		}
-		if two := write(2, 0); two-one < producerStateBytes {
+		if two := write(2, 0); two-one < budget.ProducerBytes {
 			t.Errorf("a second producer counts for %d bytes", two-one)
 		}
 	})
@@ -48,7 +49,7 @@ func TestAProducerIsCountedWhateverItsFirstSequenceIs(t *testing.T) {
 		}
 		before := b.memory.Used()
 		one := write(1, 7)
-		if one-before < producerStateBytes {
+		if one-before < budget.ProducerBytes {
 			t.Errorf("a producer counts for %d bytes", one-before)
 		}
 		if got := write(1, 8); got != one {

@@ -5,18 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/txn"
 	"klamm/internal/wire"
 )
 
 const (
-	// fewOpenPartitions is the number of partitions of a transaction that count as part of the transactional id.
-	fewOpenPartitions = 16
-	// openPartitionBytes is the approximate memory of another one: in the coordinator, while its marker is written, and
-	// here. openTopicBytes is that of a topic, without its name.
-	openPartitionBytes = 150
-	openTopicBytes     = 100
+	// openTopicBytes is the approximate memory of a topic in a transaction, without its name.
+	openTopicBytes = 100
 	// openPartitionsCheck is the time between two checks whether the transaction still has the partitions.
 	openPartitionsCheck = 30 * time.Second
 )
@@ -47,19 +44,19 @@ func (h *Handlers) awaitOpenPartitions(ctx context.Context, r *wire.Request, id 
 	switch {
 	case now.Err != cluster.None && now.Err != cluster.TransactionalIDNotFound: // the id may be about to be stored
 		return now.Err, false
-	case len(now.Partitions)+len(parts) <= fewOpenPartitions:
+	case len(now.Partitions)+len(parts) <= budget.FewOpenPartitions:
 		return cluster.None, false
 	}
-	items := make([]keptItem, len(parts))
+	items := make([]budget.Item, len(parts))
 	for i, p := range parts {
-		items[i] = h.kept.item(0, p.Partition, "open", id, p.Topic)
+		items[i] = budget.OpenPartitionItem(id, p.Topic, p.Partition)
 	}
-	added := h.kept.count(items)
+	added := h.kept.Mark(items...)
 	if len(added) == 0 {
 		return cluster.None, false
 	}
-	o := &openPartitions{coordinator: h.d.TxnCoordinator, id: id, forget: h.kept.forgets(items, added)}
-	size := len(added) * openPartitionBytes
+	o := &openPartitions{coordinator: h.d.TxnCoordinator, id: id, forget: h.kept.Forgets(items, added)}
+	size := len(added) * budget.OpenPartitionBytes
 	for i, at := range added {
 		o.partitions = append(o.partitions, parts[at].TopicPartition)
 		if i == 0 || o.partitions[i-1].Topic != parts[at].Topic {

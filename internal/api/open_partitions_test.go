@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 )
 
@@ -33,16 +34,16 @@ func TestManyPartitionsOfATransactionCountUntilItEnds(t *testing.T) {
 		}
 		before := used()
 		for range 2 {
-			add(0, fewOpenPartitions)
+			add(0, budget.FewOpenPartitions)
 			if got := used(); got != before {
 				t.Errorf("a few partitions count for %d bytes", got-before)
 			}
-			add(fewOpenPartitions, 100)
+			add(budget.FewOpenPartitions, 100)
 			open := used()
-			if got := open - before; got < (100-fewOpenPartitions)*openPartitionBytes {
+			if got := open - before; got < (100-budget.FewOpenPartitions)*budget.OpenPartitionBytes {
 				t.Errorf("100 partitions count for %d bytes", got)
 			}
-			add(fewOpenPartitions, 100)
+			add(budget.FewOpenPartitions, 100)
 			time.Sleep(5 * time.Minute) // advances synctest's clock
 			if got := used(); got != open {
 				t.Errorf("%d bytes are in use after five minutes, want %d", got, open)

@@ -51,10 +51,14 @@ type Budget struct {
 
 	strangers *group
 
+	state   atomic.Pointer[Budget] // used by Lend; nil until then
+	whole   *Budget                // the budget whose state this one counts; nil for that one
+	unowned atomic.Int64           // counted by keepers, and not part of used
+	ledger  Ledger
+
 	mu struct {
 		sync.Mutex
 		clients map[string]*group
-		state   *Budget       // used by Lend; nil until then
 		freed   chan struct{} // closed when memory is returned while an account waits
 	}
 }
@@ -85,13 +89,23 @@ func (b *Budget) SetMax(max int64) {
 }
 
 // Used returns the number of bytes in use.
-func (b *Budget) Used() int64 { return b.used.Load() }
+func (b *Budget) Used() int64 { return b.used.Load() + b.unowned.Load() }
 
 // Waiting returns the number of accounts that are waiting for memory.
-func (b *Budget) Waiting() int64 { return b.waiting.Load() }
+func (b *Budget) Waiting() int64 {
+	if state := b.state.Load(); state != nil {
+		return b.waiting.Load() + state.Waiting()
+	}
+	return b.waiting.Load()
+}
 
 // Stalls returns how often a client had to wait for memory or did not get it.
-func (b *Budget) Stalls() int64 { return b.stalls.Load() }
+func (b *Budget) Stalls() int64 {
+	if state := b.state.Load(); state != nil {
+		return b.stalls.Load() + state.Stalls()
+	}
+	return b.stalls.Load()
+}
 
 // Account counts the memory of one connection. It is safe for concurrent use.
 type Account struct {
@@ -171,7 +185,7 @@ func (a *Account) take(n int64) bool {
 func (a *Account) fits(n int64) bool {
 	b := a.b
 	most := b.max.Load()
-	free := most - b.used.Load() - n
+	free := most - b.used.Load() - b.unownedForRequests(most) - n
 	own := a.used.Load() + n
 	switch {
 	case free < 0:
@@ -181,7 +195,7 @@ func (a *Account) fits(n int64) bool {
 	}
 	all := a.group.used.Load() + n
 	if a.lent { // a client may have any number of such accounts
-		return all <= 2*free
+		return b.fitsState(n, all)
 	}
 	return own <= least || own <= little(most) && all/littleFactor <= free || own <= free/2 && all <= 2*free
 }
@@ -247,7 +261,7 @@ const stateShare = 2
 // Lend reserves n bytes for state that the broker keeps for a client, such as a member of a group. It releases them
 // after keep. If isKept is not nil, Lend calls it then, and keeps the reservation for another such time if the answer
 // is true. It waits like Wait. All such state may use half of the budget, so that requests still get memory when that
-// is exhausted. One client may use two thirds of that half.
+// is exhausted. One client may use two thirds of what the keepers leave of that half.
 func (b *Budget) Lend(ctx context.Context, client string, n int64, keep time.Duration, isKept func(answer func(bool)), timeout time.Duration) error {
 	a := b.stateBudget().Client(client)
 	a.lent = true
@@ -283,10 +297,10 @@ func (b *Budget) Lend(ctx context.Context, client string, n int64, keep time.Dur
 }
 
 func (b *Budget) stateBudget() *Budget {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.mu.state == nil {
-		b.mu.state = New(b.max.Load() / stateShare)
+	if b.state.Load() == nil {
+		state := New(b.max.Load() / stateShare)
+		state.whole = b
+		b.state.CompareAndSwap(nil, state)
 	}
-	return b.mu.state
+	return b.state.Load()
 }

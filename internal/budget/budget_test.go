@@ -151,7 +151,7 @@ func TestStateLeavesHalfOfTheBudgetToRequests(t *testing.T) {
 		a.Give(15 * mib)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		if b.Used() != 0 || len(b.mu.state.mu.clients) != 0 {
+		if b.Used() != 0 || len(b.state.Load().mu.clients) != 0 {
 			t.Errorf("%d bytes are used after the state has gone", b.Used())
 		}
 	})

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -146,9 +147,10 @@ func (g *group) restore(v *kmsg.GroupMetadataValue, shift Time) {
 		g.protocol = *v.Protocol
 	}
 	for _, mv := range v.Members {
+		// Without copies, one member would keep the memory of the whole record.
 		m := &member{id: mv.MemberID, clientID: mv.ClientID, clientHost: mv.ClientHost, sessionTimeoutMs: int64(mv.SessionTimeoutMillis),
-			rebalanceTimeoutMs: int64(mv.RebalanceTimeoutMillis), assignment: mv.Assignment,
-			protocols: []Protocol{{g.protocol, mv.Subscription}}}
+			rebalanceTimeoutMs: int64(mv.RebalanceTimeoutMillis), assignment: bytes.Clone(mv.Assignment),
+			protocols: []Protocol{{g.protocol, bytes.Clone(mv.Subscription)}}}
 		if v.Version == 0 || m.rebalanceTimeoutMs < 0 {
 			m.rebalanceTimeoutMs = m.sessionTimeoutMs
 		}

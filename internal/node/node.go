@@ -314,11 +314,11 @@ func (b *broker) buildStorage(context.Context) error {
 func (b *broker) buildCoordinators(context.Context) error {
 	c := b.cfg
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
-	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas,
+	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
 		TopicsGone: known.Gone, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
-	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas,
+	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
 		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, Creations: known.Creations, KeepMarker: b.trash.KeepMarker,
 		BrokerEpoch: b.registration.Epoch, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
@@ -458,6 +458,7 @@ func (b *broker) serve(context.Context) error {
 	if b.txnVersion != nil {
 		b.parts.start("transaction version", b.txnVersion.Run)
 	}
+	b.countProducers()
 	b.parts.start("request server", server.Run)
 	b.limits = &clientLimits{server: server, memory: b.memory, logs: b.logs, log: b.log}
 	b.parts.start("limits of clients", b.limits.watch)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/group"
@@ -22,6 +23,7 @@ type groups struct {
 	requests shard.Requests[group.Token]
 	timers   *shard.Timers[group.Timer]
 	codec    record.Codec
+	keeper   *budget.Keeper
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
@@ -29,7 +31,7 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()), keeper: c.o.Memory.Keeper(),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g
@@ -76,13 +78,19 @@ func (s *groups) RunTimers() time.Duration {
 }
 
 // Tick implements shard.Machine.
-func (s *groups) Tick() { s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())}) }
+func (s *groups) Tick() {
+	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
+	s.count()
+}
 
 // Reelected implements shard.Machine. Groups do not use leader epochs.
 func (s *groups) Reelected(cluster.LeaderEpoch) {}
 
 // End implements shard.Machine.
-func (s *groups) End() { s.step(group.Unload{}) }
+func (s *groups) End() {
+	s.step(group.Unload{})
+	s.keeper.Close()
+}
 
 // step passes an event to the core and carries out the effects, in order.
 func (s *groups) step(ev group.Event) {

@@ -32,6 +32,7 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		if len(replaced) > 0 {
 			s.step(group.TopicsReplaced{Deleted: replaced})
 		}
+		s.count()
 	})
 }
 

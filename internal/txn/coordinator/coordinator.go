@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/config"
 	"klamm/internal/coord"
@@ -28,7 +29,7 @@ import (
 	"klamm/internal/txn/producerid"
 )
 
-// Options configure a Coordinator. All fields except SharedWithKafka are required.
+// Options configure a Coordinator. All fields except Memory and SharedWithKafka are required.
 type Options struct {
 	Log         *slog.Logger
 	Config      *config.Dynamic
@@ -37,6 +38,8 @@ type Options struct {
 	ProducerIDs *producerid.Manager
 	// BrokerEpoch returns the epoch of this broker's registration. It must not block.
 	BrokerEpoch func() cluster.BrokerEpoch
+	// Memory counts the transactional ids that count for no client, such as loaded ones.
+	Memory *budget.Budget
 	// Dial connects to a broker on the inter-broker listener.
 	Dial func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
 	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is

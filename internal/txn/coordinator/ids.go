@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/record"
@@ -22,11 +23,12 @@ type ids struct {
 	epoch    cluster.LeaderEpoch
 	requests shard.Requests[txn.Token]
 	timers   *shard.Timers[txn.Timer]
+	keeper   *budget.Keeper
 }
 
 func (c *Coordinator) newIDs(s *shard.Shard) *ids {
 	b := c.o.Config.Broker()
-	i := &ids{Shard: s, c: c, epoch: s.FirstEpoch(), core: txn.New(txn.Config{
+	i := &ids{Shard: s, c: c, epoch: s.FirstEpoch(), keeper: c.o.Memory.Keeper(), core: txn.New(txn.Config{
 		MaxTimeoutMs: b.TransactionMaxTimeout.Milliseconds(), ExpirationMs: b.TransactionalIDExpiration.Milliseconds(), Version: c.currentVersion(),
 		SharedWithKafka: c.o.SharedWithKafka, MaxIDs: b.TransactionalIDsMax, CommitVisible: b.TransactionCommitVisible,
 	})}
@@ -62,7 +64,10 @@ func (s *ids) Load(b record.Batch, from int64) error {
 
 // FinishLoad implements shard.Machine. The core refuses requests until the followers have all records. FinishLoad does
 // not wait for that, because it may take for ever, and only a few partitions are loaded at a time.
-func (s *ids) FinishLoad(context.Context, func(func()) error) error {
+func (s *ids) FinishLoad(_ context.Context, run func(func()) error) error {
+	if err := run(s.count); err != nil {
+		return err
+	}
 	s.c.o.Replicas.AwaitCommit(s.TP(), func(outcome replica.CommitOutcome) {
 		if outcome != replica.Committed {
 			s.Abandon()
@@ -79,7 +84,30 @@ func (s *ids) RunTimers() time.Duration {
 }
 
 // Tick implements shard.Machine.
-func (s *ids) Tick() { s.step(txn.Expire{Behind: txn.Time(s.BehindMs())}) }
+func (s *ids) Tick() {
+	s.step(txn.Expire{Behind: txn.Time(s.BehindMs())})
+	s.count()
+}
+
+// count counts the transactional ids that count for no client.
+func (s *ids) count() { s.keeper.Count(s.items, 0) }
+
+// items returns the transactional ids, and the partitions of transactions that have many.
+func (s *ids) items(yield func(budget.Item) bool) {
+	for id, partitions := range s.core.IDs() {
+		if !yield(budget.TransactionalIDItem(id)) {
+			return
+		}
+		if len(partitions) <= budget.FewOpenPartitions {
+			continue
+		}
+		for _, tp := range partitions {
+			if !yield(budget.OpenPartitionItem(id, tp.Topic, tp.Partition)) {
+				return
+			}
+		}
+	}
+}
 
 // Reelected implements shard.Machine.
 func (s *ids) Reelected(epoch cluster.LeaderEpoch) {
@@ -88,7 +116,10 @@ func (s *ids) Reelected(epoch cluster.LeaderEpoch) {
 }
 
 // End implements shard.Machine.
-func (s *ids) End() { s.step(txn.Unload{}) }
+func (s *ids) End() {
+	s.step(txn.Unload{})
+	s.keeper.Close()
+}
 
 // step passes an event to the core and carries out the effects, in order.
 func (s *ids) step(ev txn.Event) {
