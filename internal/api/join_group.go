@@ -15,7 +15,8 @@ import (
 // JoinGroup, key 11, versions 0-9. It needs READ on the group. The answer comes with the group's next generation; the
 // leader gets the metadata of all members.
 //
-// A member with more than protocolsMax protocols is refused with INCONSISTENT_GROUP_PROTOCOL.
+// A member with more than protocolsMax protocols is refused with INCONSISTENT_GROUP_PROTOCOL, and one whose
+// metadata does not fit into its group with GROUP_MAX_SIZE_REACHED; see group.SizeLimit.
 //
 //	v0  no rebalance timeout: the session timeout stands for it
 //	v4  a first join without an id gets MEMBER_ID_REQUIRED with the id to use (KIP-394)

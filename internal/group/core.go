@@ -29,6 +29,7 @@ type Core struct {
 	cfg        Config
 	now        Time
 	shift      Time // see SetShift
+	sizeLimit  SizeLimit
 	groups     map[string]*group
 	loading    bool
 	effects    []Effect

@@ -42,6 +42,7 @@ type group struct {
 
 	// supporters maps the name of a protocol to the number of members that list it.
 	supporters map[string]int
+	size       int // of all members; see SizeLimit
 
 	// Join phase.
 	awaitingJoin   int  // members with a waiting join
@@ -70,6 +71,7 @@ type member struct {
 	rebalanceTimeoutMs   int64
 	protocols            []Protocol
 	claim                Claim // of the protocols
+	size                 int   // as counted in group.size
 	assignment           []byte
 	isNew                bool          // was never in a generation
 	deadline             Time          // end of the session; 0 while a waiting join or sync keeps the member alive
@@ -120,6 +122,10 @@ func (g *group) count(m *member, by int) {
 	if m.join != nil {
 		g.awaitingJoin += by
 	}
+	if by > 0 {
+		m.size = sizeOf(m.protocols, m.id, m.instance, m.clientID, m.clientHost)
+	}
+	g.size += by * m.size
 	if g.supporters == nil {
 		g.supporters = map[string]int{}
 	}

@@ -35,13 +35,28 @@ func (c *Core) handleJoin(e Join) {
 		c.turnAway(g, e)
 	case !g.supports(e.ProtocolType, e.Protocols):
 		c.reply(e.Token, joinError(cluster.InconsistentGroupProtocol, e.MemberID))
+	default:
+		c.admit(g, e)
+	}
+	c.maybeCompleteJoin(g)
+	c.maybeForget(g)
+}
+
+// admit handles a join if there is room for the member's metadata.
+func (c *Core) admit(g *group, e Join) {
+	admitted, evicted := c.makeRoom(g, &e)
+	size := g.size
+	switch {
+	case !admitted:
+		c.refuseLarge(g, e)
 	case e.MemberID == "":
 		c.joinNew(g, e)
 	default:
 		c.joinKnown(g, e)
 	}
-	c.maybeCompleteJoin(g)
-	c.maybeForget(g)
+	if evicted != nil && g.size > size { // a join that only gets an id, or is invalid, needs no room
+		c.evict(g, evicted)
+	}
 }
 
 // isFull reports whether the group has no room for the joining member (Kafka: acceptJoiningMember).
@@ -184,9 +199,9 @@ func because(why, client string) string {
 
 // update stores the member's fields of a join.
 func (g *group) update(m *member, e Join) {
-	g.setProtocols(m, e.Protocols)
 	m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.SessionTimeoutMs, e.RebalanceTimeoutMs
 	m.clientID, m.clientHost, m.claim = e.ClientID, e.ClientHost, e.Claim
+	g.setProtocols(m, e.Protocols) // last, because it counts the names, too
 }
 
 // replaceStatic assigns the place of a static member to a new process with the same instance id (KIP-345).

@@ -18,12 +18,13 @@ import (
 // group.Core. The shard's goroutine owns the fields.
 type groups struct {
 	*shard.Shard
-	c        *Coordinator
-	core     *group.Core
-	requests shard.Requests[group.Token]
-	timers   *shard.Timers[group.Timer]
-	codec    record.Codec
-	keeper   *budget.Keeper
+	c           *Coordinator
+	core        *group.Core
+	requests    shard.Requests[group.Token]
+	timers      *shard.Timers[group.Timer]
+	codec       record.Codec
+	keeper      *budget.Keeper
+	answerLimit group.SizeLimit
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
@@ -31,7 +32,7 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()), keeper: c.o.Memory.Keeper(),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()), keeper: c.o.Memory.Keeper(), answerLimit: c.answerLimit(),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g
@@ -49,6 +50,9 @@ func (c *Coordinator) coreConfig() group.Config {
 // ask queues a request. It refuses the request at once if the shard has ended or the inbox is full.
 func (s *groups) ask(client string, r group.Request, done func(any)) {
 	s.Ask(client, func() {
+		if _, isJoin := r.(group.Join); isJoin {
+			s.core.SetSizeLimit(s.sizeLimit())
+		}
 		s.step(r.WithToken(s.requests.Add(done)))
 	}, func(code cluster.ErrorCode) { done(group.Refusal(r, code)) })
 }
@@ -111,6 +115,8 @@ func (s *groups) step(ev group.Event) {
 			saving = s.keepOffsets(e.Offsets)
 		case group.StateChange:
 			s.note(e)
+		case group.MemberTooLarge:
+			s.noteTooLarge(e)
 		}
 	}
 }

@@ -32,6 +32,7 @@ type testBroker struct {
 	cache    *metadata.Cache
 	disk     *brokenDisk
 	files    *vfs.Mem
+	logged   *logLines
 	gone     func(topics []string) ([]string, error) // the coordination store's answer; nil: all topics exist
 	replaced map[string]int64                        // the store's answer about topics that were created again
 	dropped  chan []group.DroppedOffset              // the offsets of deleted topics, if the test makes the channel
@@ -43,6 +44,25 @@ type testBroker struct {
 }
 
 var offsetsTopic = cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}
+
+// logLines has the warnings and errors of the log.
+type logLines struct {
+	mu   sync.Mutex
+	text string
+}
+
+func (l *logLines) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text += string(p)
+	return len(p), nil
+}
+
+func (l *logLines) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text
+}
 
 // brokenDisk fails every operation once it is broken.
 type brokenDisk struct {
@@ -90,9 +110,10 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(slog.DiscardHandler)
+	logged := &logLines{}
+	log := slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	dynamic := config.NewDynamic(static)
-	b := &testBroker{t: t, cache: metadata.New(log), disk: &brokenDisk{}, files: vfs.NewMem()}
+	b := &testBroker{t: t, logged: logged, cache: metadata.New(log), disk: &brokenDisk{}, files: vfs.NewMem()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.logs, err = commitlog.Open(b.ctx, commitlog.Options{
 		Dirs: []commitlog.DirSpec{{Path: "/data", FS: vfs.NewFault(b.files, b.disk.inject)}}, BrokerID: 1, ClusterID: "test", Log: log,
