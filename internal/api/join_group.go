@@ -38,9 +38,12 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 	instance := text(req.InstanceID)
 	// The metadata aliases the request, so the group keeps all of its bytes, and copies of the names.
 	size := memberStateBytes + r.Size + len(req.Group) + len(req.ProtocolType) + 3*(len(r.ClientID)+len(instance)) // member ids contain them
+	var protocols []group.Protocol
 	for _, p := range req.Protocols {
 		size += protocolBytes + len(p.Name)
+		protocols = append(protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
+	size += group.SubscriptionBytes(req.ProtocolType, protocols)
 	newID := newMemberID(r.ClientID, instance)
 	state := h.members.await(r, req.Group, cmp.Or(req.MemberID, newID), size)
 	if state == nil {
@@ -49,14 +52,11 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 	e := group.Join{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: instance, ClientID: r.ClientID, ClientHost: "/" + r.Conn.RemoteHost(),
 		NewMemberID: newID, Claim: state.holds.Claim, SessionTimeoutMs: int64(req.SessionTimeoutMillis),
-		RebalanceTimeoutMs: int64(req.RebalanceTimeoutMillis), ProtocolType: req.ProtocolType,
+		RebalanceTimeoutMs: int64(req.RebalanceTimeoutMillis), ProtocolType: req.ProtocolType, Protocols: protocols,
 		Reason: reason(req.Reason), RequireKnownMember: req.Version >= 4 && instance == "", SupportsSkippingAssignment: req.Version >= 9,
 	}
 	if req.Version == 0 {
 		e.RebalanceTimeoutMs = e.SessionTimeoutMs
-	}
-	for _, p := range req.Protocols {
-		e.Protocols = append(e.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.JoinResult) {
 		state.answered.Store(true)

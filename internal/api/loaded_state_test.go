@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"runtime"
@@ -161,6 +162,25 @@ func TestGroupsWithOneOffsetCountAsMuchAsTheyUse(t *testing.T) {
 		}
 		if heap, used := liveHeap()-before, b.memory.Used(); heap > used*3/2 { // the log is in memory, too
 			t.Errorf("a group uses %d bytes and counts for %d", heap/groups, used/groups)
+		}
+	})
+}
+
+// The group has a set of the topics that its members subscribe to.
+func TestASubscriptionCountsAsMuchAsItUses(t *testing.T) {
+	inGroupBubble(t, func(b *testBroker) {
+		const topics = 100_000
+		join := joinRequest("g", "", nil)
+		metadata := binary.BigEndian.AppendUint32([]byte{0, 0}, topics)
+		for i := range topics {
+			metadata = append(metadata, 0, 3, byte(i>>16), byte(i>>8), byte(i))
+		}
+		join.Protocols[0].Metadata = metadata
+		before := liveHeap()
+		b.wantCode("join", b.do(3, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.None)
+		b.settle()
+		if heap, used := liveHeap()-before, b.memory.Used(); heap > used*3/2 {
+			t.Errorf("the member uses %d bytes and counts for %d", heap, used)
 		}
 	})
 }

@@ -48,6 +48,7 @@ func (c *Core) Unclaimed() (bytes int) {
 			if m.claim == 0 {
 				isLoaded = true
 				bytes += loadedMemberBytes + len(m.id) + len(m.instance) + len(m.clientID) + len(m.metadata(g.protocol))
+				bytes += SubscriptionBytes(g.protocolType, m.protocols)
 			}
 			if g.assigned == 0 {
 				bytes += len(m.assignment)

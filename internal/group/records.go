@@ -213,6 +213,23 @@ func (g *group) subscribedTopics() map[string]bool {
 	return topics
 }
 
+// subscribedTopicBytes is the approximate memory of a topic in group.subscribed, without its name.
+const subscribedTopicBytes = 40
+
+// SubscriptionBytes returns the approximate memory for the set of a member's topics. It can be several times the size
+// of the metadata. Any of the protocols may be selected.
+func SubscriptionBytes(protocolType string, protocols []Protocol) (bytes int) {
+	for _, p := range protocols {
+		if protocolType != consumerProtocol || len(p.Metadata) < 6 {
+			continue
+		}
+		if topics := min(int64(binary.BigEndian.Uint32(p.Metadata[2:])), int64(len(p.Metadata)/2)); topics > 0 {
+			bytes = max(bytes, int(topics)*subscribedTopicBytes+len(p.Metadata))
+		}
+	}
+	return bytes
+}
+
 // addSubscription adds a member's topics. All versions of the consumer protocol begin with the fields of version 0. It
 // parses no further than the topics, because some clients send invalid later fields.
 func addSubscription(topics map[string]bool, metadata []byte) bool {
