@@ -2,9 +2,7 @@ package api
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
@@ -154,16 +152,7 @@ func TestListsOfAllRulesAndReplicasWaitForMemory(t *testing.T) {
 
 // A set that begins with a plain message becomes a plain batch, even if the rest of it is compressed to a thousandth.
 func TestMessageSetsThatGrowNeedMemory(t *testing.T) {
-	growing := func(size int) []byte {
-		packed, err := record.Compress(nil, oldMessage(0, 0, nil, make([]byte, size)), record.Compression{Codec: record.Gzip})
-		if err != nil {
-			t.Fatal(err)
-		}
-		wrapper := oldMessage(0, 0, nil, packed)
-		wrapper[17] = byte(record.Gzip)
-		binary.BigEndian.PutUint32(wrapper[12:], crc32.ChecksumIEEE(wrapper[16:]))
-		return append(oldMessage(0, 0, nil, nil), wrapper...)
-	}
+	growing := func(size int) []byte { return append(oldMessage(0, 0, nil, nil), gzippedSet(t, size)...) }
 	inBubble(t, nil, func(b *testBroker) {
 		const size, memory = 500 << 10, 6 << 20
 		b.lead("t", 1)

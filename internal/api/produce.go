@@ -2,11 +2,13 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/metadata"
@@ -162,9 +164,13 @@ func (h *Handlers) checkProduced(r *wire.Request, im *metadata.Image, tp cluster
 // thousand times as large as its set, if the messages of the set have different codecs.
 func (h *Handlers) convertUp(r *wire.Request, topic string, set []byte) ([]byte, cluster.ErrorCode) {
 	r.TakeTurn() // the records are decompressed, converted and compressed
-	batch, n, err := record.FromMessageSet(set)
+	batch, n, err := fromMessageSet(r, set)
 	h.convertedUp.Add(int64(n))
 	switch {
+	case errors.Is(err, budget.ErrTooMuch):
+		return nil, cluster.MessageTooLarge
+	case errors.Is(err, budget.ErrFull):
+		return nil, cluster.RequestTimedOut
 	case len(batch) <= 2*len(set)+record.HeaderSize:
 		return batch, record.Code(err)
 	case len(batch) > h.d.Config.LogConfig(topic).MaxMessageBytes:
@@ -173,6 +179,29 @@ func (h *Handlers) convertUp(r *wire.Request, topic string, set []byte) ([]byte,
 		return nil, cluster.RequestTimedOut // clients send it again
 	}
 	return batch, cluster.None
+}
+
+const (
+	// usualSetBytes is the decompressed size up to which the conversion of a set needs no memory of its own. Only one
+	// runs on each processor.
+	usualSetBytes = 4 << 20
+	// largeSetMemory is the memory for converting a larger set, as a multiple of that size.
+	largeSetMemory = 4
+)
+
+// fromMessageSet converts a set. Its decompressed size is not known in advance, so each attempt has twice the memory of
+// the one before.
+func fromMessageSet(r *wire.Request, set []byte) (batch []byte, messages int, err error) {
+	batch, messages, err = record.FromMessageSet(set, usualSetBytes)
+	for most := 2 * usualSetBytes; record.Code(err) == cluster.MessageTooLarge && most <= record.DefaultMaxDecompressed; most *= 2 {
+		giveBack, refused := r.Borrow(largeSetMemory * most)
+		if refused != nil {
+			return nil, 0, refused
+		}
+		batch, messages, err = record.FromMessageSet(set, most)
+		giveBack()
+	}
+	return batch, messages, err
 }
 
 func checkBatch(records []byte, version int16) cluster.ErrorCode {

@@ -211,7 +211,7 @@ func (a *Account) Wait(ctx context.Context, n int64, timeout time.Duration) erro
 		return nil
 	}
 	a.b.stalls.Add(1)
-	if a.never(n) {
+	if !a.CanHold(n) {
 		return ErrTooMuch
 	}
 	a.b.waiting.Add(1)
@@ -233,13 +233,13 @@ func (a *Account) Wait(ctx context.Context, n int64, timeout time.Duration) erro
 	}
 }
 
-// never reports whether n bytes exceed the maximum of the account.
-func (a *Account) never(n int64) bool {
+// CanHold reports whether the account could have n bytes while all others are idle.
+func (a *Account) CanHold(n int64) bool {
 	most := a.b.max.Load()
 	if a.group == a.b.strangers {
-		return n > max(most/(strangerShare+1), least)
+		return n <= max(most/(strangerShare+1), least)
 	}
-	return n > max(most/3, little(most))
+	return n <= max(most/3, little(most))
 }
 
 func (b *Budget) freed() <-chan struct{} {

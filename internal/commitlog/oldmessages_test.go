@@ -26,7 +26,7 @@ func oldSegment(t *testing.T, magic int8, codec record.Codec, from, to int64) (r
 		}
 		tail := make([]byte, 4096) // a batch that is cut off, which leaves room for all messages
 		tail[10], tail[11], tail[16] = 0xff, 0xff, 2
-		set, _, err := record.ToMessageSet(append(batch, tail...), magic, 0)
+		set, _, err := record.ToMessageSet(append(batch, tail...), magic, 0, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,7 @@ package record
 
 import (
 	"encoding/binary"
-	"errors"
+	"fmt"
 	"hash/crc32"
 	"math"
 
@@ -28,17 +28,10 @@ const (
 
 // FromMessageSet converts a message set to a batch of magic 2 with the same codec, like Kafka's LogValidator. It does
 // not keep the offsets, because the log assigns new ones. It also returns the number of messages. Errors are of type
-// *BatchError.
-func FromMessageSet(set []byte) (batch []byte, messages int, err error) {
-	c := messageSetReader{left: wholeMax}
-	err = c.read(set, 0)
-	if errors.Is(err, errBatchTooLarge) {
-		largeConversion.Lock()
-		defer largeConversion.Unlock()
-		c = messageSetReader{left: DefaultMaxDecompressed}
-		err = c.read(set, 0)
-	}
-	if err != nil {
+// *BatchError, with MESSAGE_TOO_LARGE if the set decompresses to more than maxBytes.
+func FromMessageSet(set []byte, maxBytes int) (batch []byte, messages int, err error) {
+	c := messageSetReader{left: maxBytes}
+	if err := c.read(set, 0); err != nil {
 		return nil, 0, err
 	}
 	if c.builder == nil {
@@ -159,13 +152,12 @@ func nullableField(b []byte) (field, rest []byte, ok bool) {
 // Batches with zstd cannot be converted (KIP-110). The set ends before such a batch. If it is the first one, the error
 // is a *BatchError with UNSUPPORTED_COMPRESSION_TYPE. If b contains no complete batch, the set is TruncatedMessage,
 // which shows the consumer that it requested too few bytes. If b only contains markers, the set is empty.
-func ToMessageSet(b []byte, magic int8, fromOffset int64) (set []byte, messages int, err error) {
-	w := messageSetWriter{magic: magic, from: fromOffset, limit: len(b)}
-	defer func() {
-		if w.large {
-			largeConversion.Unlock()
-		}
-	}()
+//
+// A large compressed batch becomes several compressed messages. So the memory for the conversion depends only on the
+// largest record. The set ends before a compressed record above recordMax, which is at least 4 MiB. If that is the
+// first one, the error is a *LargeRecordError.
+func ToMessageSet(b []byte, magic int8, fromOffset int64, recordMax int) (set []byte, messages int, err error) {
+	w := messageSetWriter{magic: magic, from: fromOffset, limit: len(b), recordMax: max(recordMax, wholeMax)}
 	whole := false
 	for rest := b; len(rest) > 0; {
 		batch, next, err := NextBatch(rest)
@@ -202,91 +194,126 @@ var errZstdDown = &BatchError{cluster.UnsupportedCompressionType, "Down-conversi
 // LazyDownConversionRecordsSend.buildOverflowBatch).
 const TruncatedMessage = "\xff\xff\xff\xff\xff\xff\xff\xff\x7f\xff\xff\xff"
 
-type messageSetWriter struct {
-	magic    int8
-	from     int64
-	limit    int
-	out      []byte
-	inner    []byte
-	messages int
-	plain    int  // decompressed bytes of the converted batches
-	large    bool // holds largeConversion
+// LargeRecordError is returned if a conversion needs a higher limit for its first record.
+type LargeRecordError struct{ Size int }
+
+// Error implements error.
+func (e *LargeRecordError) Error() string {
+	return fmt.Sprintf("a compressed record has %d bytes", e.Size)
 }
 
-// convertedMax is the number of decompressed bytes after which a conversion takes no further batch, because other
-// clients wait for its end.
-const convertedMax = 4 * wholeMax
+type messageSetWriter struct {
+	magic     int8
+	from      int64
+	limit     int
+	recordMax int
+	out       []byte
+	messages  int
+	plain     int // decompressed bytes of the compressed messages in out
+	piece     piece
+}
 
-// errLarge stops reading a batch that needs largeConversion. That lock must be taken before the batch is read, because
-// its stream may hold largeMemory.
-var errLarge = errors.New("the batch is converted alone")
+// piece has the messages that are compressed together next.
+type piece struct {
+	set                       []byte
+	messages                  int
+	first, last, maxTimestamp int64
+}
+
+const (
+	// pieceMax is the number of bytes after which a piece takes no further message.
+	pieceMax = 1 << 20
+	// convertedMax is the number of decompressed bytes after which a conversion takes no further piece, because other
+	// clients wait for its end.
+	convertedMax = 4 * wholeMax
+)
 
 // add converts one batch. full is set if the limit was reached. The first message is added whatever its size.
 func (w *messageSetWriter) add(b Batch) (full bool, err error) {
 	if b.Codec() == None {
-		return w.addPlain(b)
+		err = w.addPlain(b)
+	} else {
+		err = w.addPacked(b)
 	}
-	if full, err = w.addPacked(b); err == errLarge {
-		largeConversion.Lock()
-		w.large = true
-		full, err = w.addPacked(b)
+	if err == errSetFull {
+		return true, nil
 	}
-	return full, err
+	return false, err
 }
 
-func (w *messageSetWriter) addPacked(b Batch) (full bool, err error) {
+func (w *messageSetWriter) addPacked(b Batch) error {
 	attributes := byte(b.TimestampType()) << 3
-	first, last, maxTimestamp, messages := int64(-1), int64(-1), NoTimestamp, 0
-	w.inner = w.inner[:0]
-	most := wholeMax
-	if w.large {
-		most = DefaultMaxDecompressed
-	}
-	err = b.ForEach(most, func(r *Record) error {
-		if len(w.inner) > wholeMax && !w.large {
-			return errLarge
+	err := b.forEach(DefaultMaxDecompressed, w.recordMax, nil, func(r *Record) error {
+		if r.isSkimmed {
+			return w.endBefore(b, r)
 		}
-		if first < 0 {
-			first = r.Offset
+		p := &w.piece
+		if p.messages == 0 {
+			p.first, p.maxTimestamp = r.Offset, NoTimestamp
 		}
-		last, maxTimestamp = r.Offset, max(maxTimestamp, r.Timestamp)
-		messages++
-		w.plain += r.Size
+		p.last, p.maxTimestamp = r.Offset, max(p.maxTimestamp, r.Timestamp)
+		p.messages++
 		offset := r.Offset
 		if w.magic > 0 {
-			offset -= first
+			offset -= p.first
 		}
-		w.inner = appendMessage(w.inner, message{offset, w.magic, attributes, r.Timestamp, r.Key, r.Value})
-		return nil
+		if p.set = appendMessage(p.set, message{offset, w.magic, attributes, r.Timestamp, r.Key, r.Value}); len(p.set) < pieceMax {
+			return nil
+		}
+		return w.pack(b)
 	})
-	if errors.Is(err, errBatchTooLarge) && !w.large {
-		err = errLarge
-	}
-	if err != nil || first < 0 {
-		return false, err
-	}
-	packed, err := Compress(nil, w.inner, Compression{Codec: b.Codec()})
 	if err != nil {
-		return false, err
+		return err
+	}
+	return w.pack(b)
+}
+
+// endBefore ends the set before a record that is too large, unless the consumer has that record already.
+func (w *messageSetWriter) endBefore(b Batch, r *Record) error {
+	if r.Offset < w.from {
+		return nil
+	}
+	if err := w.pack(b); err != nil {
+		return err
+	}
+	if len(w.out) > 0 {
+		return errSetFull
+	}
+	return &LargeRecordError{Size: r.Size + binary.MaxVarintLen64}
+}
+
+// pack compresses the piece of a batch and adds it, unless the consumer has all of its messages already.
+func (w *messageSetWriter) pack(b Batch) error {
+	p := w.piece
+	w.piece = piece{set: p.set[:0]}
+	if p.messages == 0 || p.last < w.from {
+		return nil
+	}
+	packed, err := Compress(nil, p.set, Compression{Codec: b.Codec()})
+	if err != nil {
+		return err
 	}
 	if b.Codec() == LZ4 && w.magic == 0 {
 		setLZ4HeaderChecksum(packed, true)
 	}
-	wrapper := message{last, w.magic, attributes | byte(b.Codec()), maxTimestamp, nil, packed}
+	wrapper := message{p.last, w.magic, byte(b.TimestampType())<<3 | byte(b.Codec()), p.maxTimestamp, nil, packed}
 	if len(w.out) > 0 && len(w.out)+wrapper.size() > w.limit {
-		return true, nil
+		return errSetFull
 	}
 	w.out = appendMessage(w.out, wrapper)
-	w.messages += messages
-	return len(w.out) >= w.limit || w.plain >= convertedMax && last >= w.from, nil
+	w.messages, w.plain = w.messages+p.messages, w.plain+len(p.set)
+	if len(w.out) >= w.limit || w.plain >= convertedMax {
+		return errSetFull
+	}
+	return nil
 }
 
 // errSetFull stops reading a batch.
 var errSetFull = &BatchError{cluster.None, "message set is full"}
 
-func (w *messageSetWriter) addPlain(b Batch) (full bool, err error) {
+func (w *messageSetWriter) addPlain(b Batch) error {
 	attributes := byte(b.TimestampType()) << 3
-	err = b.ForEach(0, func(r *Record) error {
+	return b.ForEach(0, func(r *Record) error {
 		if r.Offset < w.from {
 			return nil
 		}
@@ -298,10 +325,6 @@ func (w *messageSetWriter) addPlain(b Batch) (full bool, err error) {
 		w.messages++
 		return nil
 	})
-	if err == errSetFull {
-		return true, nil
-	}
-	return false, err
 }
 
 // message is a message in a set.

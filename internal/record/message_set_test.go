@@ -91,7 +91,7 @@ func TestMessageSetsBecomeBatches(t *testing.T) {
 
 func mustConvert(t *testing.T, set []byte) []string {
 	t.Helper()
-	batch, _, err := FromMessageSet(set)
+	batch, _, err := FromMessageSet(set, wholeMax)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestMessageSetsThatAreRefused(t *testing.T) {
 		"garbage as gzip":                 {oldMessage(1, Gzip, 5, nil, []byte("x")), cluster.CorruptMessage},
 		"a set within a set within a set": {packed(t, 1, Gzip, packed(t, 1, Gzip, good)), cluster.CorruptMessage},
 	} {
-		if _, _, err := FromMessageSet(c.set); Code(err) != c.want {
+		if _, _, err := FromMessageSet(c.set, wholeMax); Code(err) != c.want {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -210,7 +210,7 @@ func walkSet(t *testing.T, set []byte, fn func(oldRecord)) {
 
 func mustSet(t *testing.T, batches []byte, magic int8, from int64) []byte {
 	t.Helper()
-	set, n, err := ToMessageSet(batches, magic, from)
+	set, n, err := ToMessageSet(batches, magic, from, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +252,7 @@ func TestSetsAreThoseOfKafkasOwnClasses(t *testing.T) {
 				t.Errorf("magic %d: %x\nKafka's %x", magic, ours, theirs)
 			}
 			sameLines(t, messages(t, theirs), messages(t, ours))
-			if _, n, err := FromMessageSet(theirs); err != nil || n != len(messages(t, theirs)) {
+			if _, n, err := FromMessageSet(theirs, wholeMax); err != nil || n != len(messages(t, theirs)) {
 				t.Errorf("%s, magic %d: %v", codec, magic, err)
 			}
 		}
@@ -309,7 +309,7 @@ func TestBatchesBecomeMessageSets(t *testing.T) {
 	sameLines(t, nil, set(1, 0, marker))
 	sameLines(t, nil, set(1, 11, build(None, 7)))
 	sameLines(t, []string{"7@50 k=v", "10@40 null="}, set(1, 0, build(None, 7), build(Zstd, 11)))
-	if _, _, err := ToMessageSet(append(build(Zstd, 7), build(None, 11)...), 1, 7); Code(err) != cluster.UnsupportedCompressionType {
+	if _, _, err := ToMessageSet(append(build(Zstd, 7), build(None, 11)...), 1, 7, 0); Code(err) != cluster.UnsupportedCompressionType {
 		t.Errorf("zstd first: %v", err)
 	}
 }
@@ -367,7 +367,7 @@ func FuzzToMessageSet(f *testing.F) {
 		f.Add(sample(f, c, 2), int8(1))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, magic int8) {
-		set, _, err := ToMessageSet(b, magic&1, 1)
+		set, _, err := ToMessageSet(b, magic&1, 1, 0)
 		if err != nil || string(set) == TruncatedMessage {
 			return
 		}
@@ -379,7 +379,7 @@ func FuzzMessageSets(f *testing.F) {
 	f.Add(oldMessage(0, None, 0, []byte("k"), []byte("v")))
 	f.Add(oldMessage(1, None, 5, nil, []byte("v")))
 	f.Fuzz(func(t *testing.T, set []byte) {
-		if batch, _, err := FromMessageSet(set); err == nil {
+		if batch, _, err := FromMessageSet(set, wholeMax); err == nil {
 			printed(t, batch)
 		}
 	})

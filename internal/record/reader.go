@@ -27,6 +27,7 @@ type Record struct {
 	offsetDelta int32
 	numHeaders  int32
 	headers     []byte
+	isSkimmed   bool // the key and the value are missing; see Reader.keepMax
 }
 
 // Headers decodes the headers. Their values alias the record.
@@ -60,7 +61,7 @@ type Reader struct {
 	stream  *stream // the bytes after data; nil if there are none
 	max     int     // limit for the output of stream; 0 means no limit
 	total   int     // output of stream so far
-	skim    bool    // keys and values are not needed
+	keepMax int     // larger records of a stream are read without key, value and headers; 0 means no limit
 	pace    func()  // called before a stream begins and after every wholeMax bytes; may be nil
 	paced   int     // value of total at the last call
 	h       BatchHeader
@@ -135,6 +136,7 @@ func (r *Reader) Next() bool {
 		return false
 	}
 	if r.stream != nil {
+		r.rec.isSkimmed = false
 		if large, err := r.fill(); err != nil {
 			r.err = streamError(err, r.h.Codec())
 			return false
@@ -199,23 +201,23 @@ var readerPool = sync.Pool{New: func() any { return new(Reader) }}
 // ForEach calls fn for every record. It decompresses at most maxBytes (0 means no limit). It stops at the first error
 // of fn and returns it. For an invalid batch it returns a *BatchError. A record is only valid during the call.
 func (b Batch) ForEach(maxBytes int, fn func(*Record) error) error {
-	return b.forEach(maxBytes, false, nil, fn)
+	return b.forEach(maxBytes, 0, nil, fn)
 }
 
 // ForEachStamp does the same for callers that only need offsets and timestamps. Keys and values may be missing. pace
 // may be nil; see ProduceOptions.Pace.
 func (b Batch) ForEachStamp(pace func(), fn func(*Record) error) error {
-	return b.forEach(0, true, pace, fn)
+	return b.forEach(0, wholeMax, pace, fn)
 }
 
-func (b Batch) forEach(maxBytes int, skim bool, pace func(), fn func(*Record) error) error {
+func (b Batch) forEach(maxBytes, keepMax int, pace func(), fn func(*Record) error) error {
 	r := readerPool.Get().(*Reader)
 	defer func() {
 		r.Close()
 		r.pace = nil
 		readerPool.Put(r)
 	}()
-	r.skim, r.pace = skim, pace
+	r.keepMax, r.pace = keepMax, pace
 	if err := r.Reset(b, maxBytes); err != nil {
 		return err
 	}

@@ -23,9 +23,8 @@ const (
 	largeWindowMax = 128 << 20
 )
 
-// A stream that needs more than windowMax holds largeMemory, so there is only one at a time. A conversion of that size
-// holds largeConversion. A conversion may wait for largeMemory, but the holder of largeMemory never waits for
-// largeConversion.
+// A stream that needs more than windowMax holds largeMemory, so there is only one at a time. Likewise, a batch above
+// wholeMax holds largeConversion while its codec is changed.
 var (
 	largeMemory     sync.Mutex
 	largeConversion sync.Mutex
@@ -155,7 +154,7 @@ func (r *snappyReader) close() {
 }
 
 // fill makes r.data contain the next record completely. It grows the buffer as data arrives, whatever length a record
-// claims. If the reader skims, a record that is too large stays in the stream, and large is its length.
+// claims. A record above keepMax stays in the stream, and large is its length.
 func (r *Reader) fill() (large int, err error) {
 	for {
 		length, n := binary.Varint(r.data)
@@ -165,7 +164,7 @@ func (r *Reader) fill() (large int, err error) {
 			return 0, nil // parseRecord returns the error
 		case n > 0 && want <= len(r.data):
 			return 0, nil
-		case n > 0 && r.skim && want > wholeMax:
+		case n > 0 && r.keepMax > 0 && want > r.keepMax:
 			r.data = r.data[n:]
 			return int(length), nil
 		case n > 0 && want > DefaultMaxDecompressed:
@@ -218,7 +217,7 @@ func (r *Reader) skimRecord(length int) error {
 	s := skimmer{r: r, left: length}
 	s.skip(1)
 	timestampDelta := s.varint()
-	r.rec = Record{offsetDelta: int32(s.varint()), Size: length}
+	r.rec = Record{offsetDelta: int32(s.varint()), Size: length, isSkimmed: true}
 	r.rec.Key, r.rec.Value = s.field(), s.field()
 	headers := s.varint()
 	for i := int64(0); i < headers && s.err == nil; i++ {

@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -123,11 +124,11 @@ func TestADamagedStreamIsRefused(t *testing.T) {
 			"a record less than there is": func(b *Batch) { b.NumRecords-- },
 			"cut off":                     func(b *Batch) { b.Raw = b.Raw[:len(b.Raw)/2] },
 		} {
-			for _, skim := range []bool{false, true} {
+			for _, keepMax := range []int{0, wholeMax} {
 				batch := first(t, bytes.Clone(raw))
 				change(&batch)
-				if err := batch.forEach(0, skim, nil, func(*Record) error { return nil }); err == nil {
-					t.Errorf("%s, %s, skim %v: no error", c, name, skim)
+				if err := batch.forEach(0, keepMax, nil, func(*Record) error { return nil }); err == nil {
+					t.Errorf("%s, %s, records up to %d: no error", c, name, keepMax)
 				}
 			}
 		}
@@ -159,26 +160,64 @@ func TestOneConversionDecompressesLittle(t *testing.T) {
 		const batches = 40
 		raw := bytes.Repeat(largeBatch(t, Gzip, 1, size), batches)
 		Assign(raw, 0, 0, -1)
-		_, messages, err := ToMessageSet(raw, 1, 0)
+		_, messages, err := ToMessageSet(raw, 1, 0, 3*wholeMax)
 		if converted := messages / 2 * size; err != nil || messages == 0 || converted > 5*wholeMax {
 			t.Errorf("records of %d bytes: %d bytes were converted at once; %v", size, converted, err)
 		}
 	}
 }
 
-// Conversions of many clients run at the same time, and must not hold a large record each.
-func TestALargeRecordIsConvertedAlone(t *testing.T) {
-	b := NewBuilder(BuilderOptions{Compression: Compression{Codec: Gzip}})
-	b.Append(1000, nil, make([]byte, 2*wholeMax))
-	raw, err := b.Build()
+// Conversions of many clients run at the same time, and must not hold a large record without memory for it.
+func TestAConsumerGetsEachRecordOfALargeBatch(t *testing.T) {
+	sizes := []int{10, pieceMax, 10, 3 * wholeMax, 2 * wholeMax, 10, pieceMax / 2, pieceMax / 2, pieceMax / 2, wholeMax, 10}
+	for _, c := range []Codec{Gzip, Snappy, LZ4} {
+		b := NewBuilder(BuilderOptions{BaseOffset: 100, Compression: Compression{Codec: c}})
+		for i, size := range sizes {
+			b.Append(1000, nil, bytes.Repeat([]byte{byte(i)}, size))
+		}
+		raw, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for magic := range int8(2) {
+			next, refused := int64(100), 0
+			for range sizes { // each set has at least one new record
+				set, _, err := ToMessageSet(raw, magic, next, 0)
+				if large, ok := errors.AsType[*LargeRecordError](err); ok {
+					refused++
+					set, _, err = ToMessageSet(raw, magic, next, large.Size)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				next = readOn(t, set, next, func(offset int64) []byte { return bytes.Repeat([]byte{byte(offset - 100)}, sizes[offset-100]) })
+			}
+			if next != int64(100+len(sizes)) || refused == 0 {
+				t.Errorf("%s, magic %d: the consumer is at offset %d after %d large records", c, magic, next, refused)
+			}
+		}
+	}
+}
+
+// readOn checks the messages of a set from an offset on, and returns the offset after them.
+func readOn(t *testing.T, set []byte, next int64, want func(offset int64) []byte) int64 {
+	t.Helper()
+	batches, _, err := ConvertMessages(set)
+	for err == nil && len(batches) > 0 {
+		b := first(t, batches)
+		batches = batches[len(b.Raw):]
+		err = b.ForEach(0, func(r *Record) error {
+			if r.Offset > next || !bytes.Equal(r.Value, want(r.Offset)) {
+				t.Errorf("offset %d has %d bytes, and the consumer is at %d", r.Offset, len(r.Value), next)
+			}
+			next = max(next, r.Offset+1)
+			return nil
+		})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := messageSetWriter{magic: 1, limit: len(raw)}
-	if _, err := w.add(first(t, raw)); err != nil || w.messages != 1 || !w.large {
-		t.Fatalf("%d messages were converted, alone: %v; %v", w.messages, w.large, err)
-	}
-	largeConversion.Unlock()
+	return next
 }
 
 // The check of a batch with a large window cannot pause, and a megabyte of zstd can have 32 GiB.

@@ -103,39 +103,6 @@ func (w *connWriter) add(r *Request) bool {
 	return w.size < flushBytes || w.flush()
 }
 
-// conversionMemory is the memory for converting records for old consumers, as a multiple of their size.
-const conversionMemory = 3
-
-// prepare encodes a fetch response that has a Prepare function. It waits for memory first.
-func (w *connWriter) prepare(a *answer) bool {
-	account := w.c.memory()
-	n := conversionMemory * a.unprepared.recordBytes()
-	if err := w.c.awaitMemory(account, n); err != nil {
-		w.logNoMemory(err)
-		return false
-	}
-	turns := w.c.srv.turns
-	hasTurn := turns.Take(w.c.ctx, w.c.Client())
-	if !hasTurn {
-		account.Give(int64(n))
-		return false
-	}
-	defer func() {
-		if hasTurn {
-			turns.Give()
-		}
-	}()
-	a.prepare(func() bool {
-		if hasTurn && turns.Wanted() {
-			turns.Give()
-			hasTurn = turns.Take(w.c.ctx, w.c.Client())
-		}
-		return hasTurn
-	})
-	a.fetch.head.account, a.fetch.head.counted = account, int64(n)
-	return hasTurn
-}
-
 // logNoMemory logs that a connection is closed because its client may not use the memory for a response.
 func (w *connWriter) logNoMemory(err error) {
 	var refused *violation
@@ -153,11 +120,7 @@ func (w *connWriter) addFetch(f *fetchFrame) bool {
 		cut := &f.cuts[i]
 		w.gather(head[at:cut.at])
 		at = cut.at
-		sent, ok := w.sendRecords(f, cut)
-		if !sent {
-			ok = ok && w.readRecords(cut, left)
-		}
-		if !ok {
+		if !w.addRecords(f, cut, left) {
 			return false
 		}
 		left -= cut.n
@@ -167,6 +130,16 @@ func (w *connWriter) addFetch(f *fetchFrame) bool {
 	}
 	w.gather(head[at:])
 	return true
+}
+
+// addRecords sends or collects the records of one partition. left is the size of these and all later ones.
+func (w *connWriter) addRecords(f *fetchFrame, cut *recordCut, left int) bool {
+	if b, inMemory := cut.src.(BytesSource); inMemory && f.isPrepared {
+		w.gather(b) // a copy would wait for the memory that this response holds
+		return true
+	}
+	sent, ok := w.sendRecords(f, cut)
+	return ok && (sent || w.readRecords(cut, left))
 }
 
 // holdHead retains the head of a fetch response, because vecs alias it after f is released.

@@ -61,9 +61,9 @@ type FetchResponse struct {
 
 	// Prepare, if set, is called with the response before it is encoded, on the connection's writer goroutine. It is
 	// for work that would take too long for the caller of Respond. It may change all fields except Version. It
-	// must call pause between the parts of its work, so that other clients get their turns. It may skip the rest if
-	// pause returns false, because the connection is closed.
-	Prepare func(resp *FetchResponse, pause func() bool)
+	// must call Pause between the parts of its work, and reserve the memory for the work and for the records that it
+	// leaves in a BytesSource. It may skip the rest if Pause returns false.
+	Prepare func(resp *FetchResponse, p *Preparation)
 }
 
 // FetchTopic is a topic of a FetchResponse. Topic is sent up to v12, TopicID from v13 on.
@@ -113,18 +113,6 @@ func (f *FetchResponse) Release() {
 	}
 }
 
-// recordBytes returns the number of bytes in all sources.
-func (f *FetchResponse) recordBytes() (n int) {
-	for t := range f.Topics {
-		for p := range f.Topics[t].Partitions {
-			if src := f.Topics[t].Partitions[p].Records; src != nil {
-				n += src.Len()
-			}
-		}
-	}
-	return n
-}
-
 // recordCut is a position in an encoded response where record bytes are inserted.
 type recordCut struct {
 	at  int // offset in the encoded bytes
@@ -134,9 +122,10 @@ type recordCut struct {
 
 // fetchFrame is an encoded fetch response: all bytes except the records, and the positions of these.
 type fetchFrame struct {
-	head    *buffer
-	cuts    []recordCut
-	records int // number of bytes of all cuts
+	head       *buffer
+	cuts       []recordCut
+	records    int  // number of bytes of all cuts
+	isPrepared bool // head counts for the records in memory, too
 }
 
 // release releases the buffer and the remaining sources.

@@ -96,6 +96,18 @@ func (r *Request) Take(n int) bool {
 	return true
 }
 
+// Borrow reserves n bytes for a part of the handler's work, until it calls giveBack. It returns budget.ErrFull if the
+// client may not use that much now, and budget.ErrTooMuch if it never may.
+func (r *Request) Borrow(n int) (giveBack func(), err error) {
+	switch {
+	case r.account.Take(int64(n)):
+		return func() { r.account.Give(int64(n)) }, nil
+	case r.account.CanHold(int64(n)):
+		return nil, budget.ErrFull
+	}
+	return nil, budget.ErrTooMuch
+}
+
 // AwaitMemory does the same as Take for handlers that run on the connection's reader, but waits until the client may
 // use the bytes. It returns false if that takes too long or the client has closed the connection. The request is then
 // closed.

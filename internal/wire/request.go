@@ -80,14 +80,6 @@ type answer struct {
 	sent          int   // bytes of encoded that the reader has sent
 }
 
-// prepare encodes a fetch response that has a Prepare function.
-func (a *answer) prepare(pause func() bool) {
-	resp := a.unprepared
-	resp.Prepare(resp, pause)
-	a.fetch = resp.mustEncode(a.correlationID)
-	a.unprepared = nil
-}
-
 func (a *answer) release() {
 	if a.encoded != nil {
 		a.encoded.release()

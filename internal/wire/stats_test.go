@@ -47,7 +47,7 @@ func TestFetchesOfFollowersAreCountedApartByVersionAndError(t *testing.T) {
 		h := start(t, func(_ context.Context, r *Request) {
 			resp := &FetchResponse{ErrorCode: 3}
 			if r.Version == 4 {
-				resp.Prepare = func(resp *FetchResponse, _ func() bool) { resp.ErrorCode = 2 }
+				resp.Prepare = func(resp *FetchResponse, _ *Preparation) { resp.ErrorCode = 2 }
 			}
 			r.Respond(resp, 0)
 		})

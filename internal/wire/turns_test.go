@@ -95,9 +95,9 @@ func TestOtherClientsGetTurnsBetweenThePartsOfAConversion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		firstPart, secondPart := make(chan struct{}), make(chan struct{})
 		h := start(t, func(_ context.Context, r *Request) {
-			r.Respond(&FetchResponse{Prepare: func(_ *FetchResponse, pause func() bool) {
+			r.Respond(&FetchResponse{Prepare: func(_ *FetchResponse, p *Preparation) {
 				<-firstPart
-				pause()
+				p.Pause()
 				<-secondPart
 			}}, 0)
 		}).withOneTurn()
