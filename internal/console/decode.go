@@ -1,10 +1,10 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"unicode/utf8"
 
 	"klamm/internal/ops"
 )
@@ -14,14 +14,23 @@ type shownRecord struct {
 	ops.Record
 	size   ops.Bytes // of the stored key and value
 	schema string    // the schema with which it was decoded, or why that failed; "" for none
+	memory int       // reserved for the decoded key and value
 }
 
-// decode applies the schemas and the masks to a copy of a record. as is topicPage.As.
-func (s *Server) decode(ctx context.Context, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
+// decode applies the schemas and the masks to a copy of a record. as is topicPage.As. The caller releases the
+// memory of the result.
+func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
 	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value))}
+	reserve := func(n int) error {
+		err := meter.Reserve(ctx, n)
+		if err == nil {
+			out.memory += n
+		}
+		return err
+	}
 	if as == "" {
-		key, ofKey, keyErr := s.registry.Decode(ctx, rec.Key)
-		value, ofValue, valueErr := s.registry.Decode(ctx, rec.Value)
+		key, ofKey, keyErr := s.registry.DecodeWithin(ctx, rec.Key, reserve)
+		value, ofValue, valueErr := s.registry.DecodeWithin(ctx, rec.Value, reserve)
 		out.Key, out.Value, out.schema = key, value, cmp.Or(ofValue, ofKey)
 		if err := errors.Join(valueErr, keyErr); err != nil {
 			out.schema = cut(err.Error(), valueShown)
@@ -31,9 +40,18 @@ func (s *Server) decode(ctx context.Context, rec *ops.Record, hidden hiddenField
 	return out
 }
 
-// trim frees the part of a decoded record that no page shows.
-func (r *shownRecord) trim() {
-	if r.schema != "" {
-		r.Key, r.Value = bytes.Clone(r.Key[:min(len(r.Key), valueOpened)]), bytes.Clone(r.Value[:min(len(r.Value), valueOpened)])
+// trimmed returns the record without the part of its key and value that no page shows.
+func (r *shownRecord) trimmed() *ops.Record {
+	out := r.Record
+	out.Key, out.Value = beginning(r.Key), beginning(r.Value)
+	return &out
+}
+
+// beginning returns about valueOpened bytes. It keeps the last letter whole, so that text stays text.
+func beginning(b []byte) []byte {
+	n := min(len(b), valueOpened)
+	for n < min(len(b), valueOpened+utf8.UTFMax) && !utf8.RuneStart(b[n]) {
+		n++
 	}
+	return b[:n]
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -22,6 +23,7 @@ const (
 
 // tail collects the new records of a topic for one browser.
 type tail struct {
+	meter *ops.Meter
 	mu    sync.Mutex
 	limit int
 	as    string // see topicPage.As
@@ -29,16 +31,27 @@ type tail struct {
 	kept  []*shownRecord
 }
 
-// add keeps the newest records, so a topic that is written fast needs no memory.
-func (t *tail) add(rec *shownRecord) {
-	rec.trim()
+// add keeps the newest records, so a topic that is written fast needs little memory.
+func (t *tail) add(ctx context.Context, rec *shownRecord) error {
+	own, err := t.meter.Keep(ctx, rec.trimmed())
+	if err != nil {
+		return err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.seen++
 	if len(t.kept) == t.limit {
+		t.release(t.kept[:1])
 		t.kept = append(t.kept[:0], t.kept[1:]...)
 	}
-	t.kept = append(t.kept, rec)
+	t.kept = append(t.kept, &shownRecord{Record: *own, size: rec.size, schema: rec.schema})
+	return nil
+}
+
+func (t *tail) release(records []*shownRecord) {
+	for _, rec := range records {
+		t.meter.Release(ops.MemoryOf(&rec.Record))
+	}
 }
 
 func (t *tail) take() (kept []*shownRecord, seen int) {
@@ -67,22 +80,15 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.tails.Add(-1)
-	t := &tail{limit: tailShown, as: r.URL.Query().Get("as")}
+	t := &tail{meter: se.client.Meter(), limit: tailShown, as: r.URL.Query().Get("as")}
+	defer t.meter.Close()
 	if r.URL.Query().Get("filter") != "" {
 		t.limit = tailMatches
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
 	defer cancel()
-	hidden := s.hiddenFields(ctx, se, r.PathValue("topic"))
 	var failure error
-	ended := background(func() {
-		failure = se.client.Consume(ctx, ops.Read{Topic: r.PathValue("topic"), Partition: -1, Offset: -1, Follow: true, New: true}, func(rec *ops.Record) bool {
-			if shown := s.decode(ctx, rec, hidden, t.as); keep(&shown.Record) {
-				t.add(shown)
-			}
-			return true
-		})
-	})
+	ended := background(func() { failure = s.follow(ctx, se, r.PathValue("topic"), t, keep) })
 	defer func() {
 		if cancel(); ended != nil {
 			<-ended
@@ -109,8 +115,24 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// follow adds the new records of a topic to a tail, until ctx ends or a read fails.
+func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, keep func(*ops.Record) bool) error {
+	hidden := s.hiddenFields(ctx, se, topic)
+	var refused error
+	err := se.client.Consume(ctx, ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Meter: t.meter}, func(rec *ops.Record) bool {
+		shown := s.decode(ctx, t.meter, rec, hidden, t.as)
+		defer t.meter.Release(shown.memory)
+		if refused = t.meter.Err(); refused == nil && keep(&shown.Record) {
+			refused = t.add(ctx, shown)
+		}
+		return refused == nil
+	})
+	return cmp.Or(err, refused)
+}
+
 func (s *Server) sendTail(events *events, t *tail) error {
 	kept, seen := t.take()
+	defer t.release(kept)
 	var rows bytes.Buffer
 	for i := len(kept) - 1; i >= 0; i-- {
 		if err := render(&rows, "topic", "message", messageOf(kept[i], tailOpened, t.as)); err != nil {

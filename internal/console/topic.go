@@ -194,11 +194,15 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	}
 	hidden := r.hiddenFields(r, r.session, topic)
 	p.Hidden = hidden != nil
+	read.Meter = r.client.Meter()
+	defer read.Meter.Close()
 	began, room := time.Now(), openedTogether
 	look := func(rec *ops.Record) bool { // returns false at a limit
 		p.Looked++
 		p.Reached = rec.Timestamp
-		if shown := r.decode(r, rec, hidden, p.As); keep(&shown.Record) {
+		shown := r.decode(r, read.Meter, rec, hidden, p.As)
+		defer read.Meter.Release(shown.memory)
+		if keep(&shown.Record) {
 			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
 			if r.o.Changes && !p.Hidden && shown.schema == "" {
 				m.Again = againOf(rec)
@@ -207,10 +211,11 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			p.Messages = append(p.Messages, m)
 		}
 		p.Stopped = p.Filter != "" && time.Since(began) > filterTime
-		return len(p.Messages) < messagesShown && p.Looked < messagesLooked && !p.Stopped
+		return len(p.Messages) < messagesShown && p.Looked < messagesLooked && !p.Stopped && read.Meter.Err() == nil
 	}
 	if read.Last == 0 {
-		return r.client.Consume(r, read, look)
+		err = r.client.Consume(r, read, look)
+		return cmp.Or(err, read.Meter.Err())
 	}
 	var newest []*ops.Record
 	err = r.client.Consume(r, read, func(rec *ops.Record) bool {
@@ -222,7 +227,7 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			break
 		}
 	}
-	return err
+	return cmp.Or(err, read.Meter.Err())
 }
 
 // filterOf returns the condition of a filter: one word is a text that the key or the value contains, everything else is
@@ -381,7 +386,7 @@ func cut(s string, n int) string {
 	if r := []rune(s); len(r) > n {
 		return string(r[:n]) + "…"
 	}
-	return s
+	return strings.Clone(s) // s may be the beginning of a large value
 }
 
 // colored marks names, texts and numbers of JSON, which may be incomplete. It escapes all text of the record.

@@ -197,7 +197,7 @@ func (b *broker) consoleClient() web.Console {
 	}
 	s := b.access.listeners[l.name]
 	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry,
-		Audit: b.audit.Note}
+		Audit: b.audit.Note, Memory: b.memory}
 	if s.login != nil {
 		c.Mechanisms = s.login.Mechanisms
 	}

@@ -1,61 +1,87 @@
 package ops
 
 import (
+	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
 	"klamm/internal/record"
 )
 
-// The console reads records in a broker's process, and a batch of some kilobytes may decompress to gigabytes. The
-// client library decodes all batches of a response at once.
+// The console reads records in a broker's process. A batch of some kilobytes may decompress to gigabytes, and small
+// records grow to forty times their size when they are decoded.
 const (
-	batchMemoryMax = 64 << 20 // for the records of one batch
-	pollMemory     = 16 << 20 // from this much memory on, further batches wait for the next poll
-	// consoleFetchBytes limits a response. Small records grow to forty times their size, also without compression.
-	consoleFetchBytes = 4 << 20
+	batchMemoryMax = 64 << 20 // for the records of one compressed batch
+	firstAttempt   = 1 << 20  // the limit with which a batch is decompressed first
 
 	// The approximate memory of a decoded record and of a header, without their bytes.
 	recordMemory = 300
 	headerMemory = 80
 )
 
-var (
-	// errNextPoll refuses a batch for now. The client library fetches it again.
-	errNextPoll      = errors.New("the batch waits for the next poll")
-	errBatchTooLarge = fmt.Errorf("a batch needs more than %d MiB when it is decompressed, so only klamm consume shows it", batchMemoryMax>>20)
-)
+var errBatchTooLarge = fmt.Errorf("a batch needs more than %d MiB when it is decompressed, so only klamm consume shows it", batchMemoryMax>>20)
 
-// boundedDecompressor is a kgo.Decompressor that limits the memory of the records between two polls.
-type boundedDecompressor struct{ used atomic.Int64 }
-
-// Decompress implements kgo.Decompressor.
-func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if d.used.Load() >= pollMemory {
-		return nil, errNextPoll
-	}
-	out, err := record.Decompress(nil, src, record.Codec(codec), batchMemoryMax)
-	memory := decodedMemory(out)
-	if err != nil || memory > batchMemoryMax {
-		d.used.Add(pollMemory) // the other partitions need not try
-		if err == nil || record.Code(err) == cluster.MessageTooLarge {
-			err = errBatchTooLarge
-		}
-		return nil, err
-	}
-	d.used.Add(memory)
-	return out, nil
+// batchDecoder decodes one batch. It reserves the memory before the client library allocates it.
+type batchDecoder struct {
+	ctx      context.Context
+	meter    *Meter
+	reserved int
+	refused  error // by the meter
 }
 
-// polled makes room for the batches of the next poll.
-func (d *boundedDecompressor) polled() { d.used.Store(0) }
+// decode returns the records of the batch from an offset on, and the offset after it.
+func (d *batchDecoder) decode(topic string, partition int32, from int64, batch []byte) (records []*Record, next int64, err error) {
+	if h, err := record.ParseHeader(batch); err == nil && h.Codec() == record.None && !d.reserve(decodedMemory(batch[record.HeaderSize:])) {
+		return nil, 0, d.refused
+	}
+	options := kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: from}
+	got, next := kgo.ProcessFetchPartition(options, &kmsg.FetchResponseTopicPartition{Partition: partition, RecordBatches: batch}, d, nil)
+	if d.refused != nil {
+		return nil, 0, d.refused
+	}
+	return got.Records, next, unreadable(topic, partition, got.Err)
+}
 
-// decodedMemory returns the approximate memory of encoded records when they are decoded. It stops at an invalid one.
+// Decompress implements kgo.Decompressor. The size is not known in advance, so each attempt has twice the memory of the
+// one before.
+func (d *batchDecoder) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	for most := firstAttempt; most <= batchMemoryMax; most *= 2 {
+		if !d.reserve(2 * int64(most)) { // the buffer is copied when it grows
+			return nil, d.refused
+		}
+		out, err := record.Decompress(nil, src, record.Codec(codec), most)
+		switch memory := decodedMemory(out); {
+		case record.Code(err) == cluster.MessageTooLarge:
+		case err != nil:
+			return nil, err
+		case memory > batchMemoryMax:
+			return nil, errBatchTooLarge
+		case !d.reserve(int64(cap(out)) + memory):
+			return nil, d.refused
+		default:
+			return out, nil
+		}
+	}
+	return nil, errBatchTooLarge
+}
+
+// reserve replaces the reservation, and reports whether it could.
+func (d *batchDecoder) reserve(n int64) bool {
+	if d.refused = d.meter.change(d.ctx, d.reserved, int(n)); d.refused != nil {
+		n = 0
+	}
+	d.reserved = int(n)
+	return d.refused == nil
+}
+
+func (d *batchDecoder) release() { d.meter.Release(d.reserved) }
+
+// decodedMemory returns the approximate memory of encoded records when they are decoded, with one copy of their bytes.
+// It stops at an invalid one.
 func decodedMemory(records []byte) int64 {
 	memory := int64(len(records))
 	for {

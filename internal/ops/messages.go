@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -87,6 +88,9 @@ type Read struct {
 	Committed bool      // only records of committed transactions
 	// Skipped is called for each partition that is left out, because no leader has reported its offsets. It may be nil.
 	Skipped func(partition int32)
+	// Meter counts the memory of the console. It may be nil. With Last, the records count until it is closed. Otherwise
+	// a record only counts during the call of yield.
+	Meter *Meter
 }
 
 // silence is how long Consume waits for records that should exist.
@@ -109,29 +113,39 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	if len(from) == 0 {
 		return nil
 	}
+	read := c.read
+	if c.forConsole() && !r.Committed { // batches of aborted transactions can only be recognized in a whole response
+		if r.Meter == nil {
+			r.Meter = c.Meter()
+			defer r.Meter.Close()
+		}
+		r.MaxBytes = r.Meter.share(cmp.Or(r.MaxBytes, math.MaxInt), newestShare)
+		read = func(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
+			return c.fetch(ctx, r, detail, from, until, yield)
+		}
+	}
 	if r.Last == 0 {
-		return c.read(ctx, r, from, until, yield)
+		return read(ctx, r, from, until, yield)
 	}
 	present := maps.Clone(until)
 	maps.DeleteFunc(present, func(p int32, end int64) bool { return from[p] >= end }) // only of interest with Follow
-	newest, bytes := &byTime{}, 0
-	add := func(rec *Record) { bytes = newest.add(rec, bytes, r) }
-	if c.forConsole() && !r.Follow {
-		c.fetchOnce(ctx, detail, r.Committed, from, present, add)
-	}
+	kept := &newest{r: r}
 	if len(present) > 0 {
-		err = c.read(ctx, r, from, present, func(rec *Record) bool { add(rec); return true })
+		err = read(ctx, r, from, present, func(rec *Record) bool { return kept.add(ctx, rec) })
 	}
-	for newest.Len() > 0 && err == nil {
-		if !yield(heap.Pop(newest).(*Record)) {
+	if err = cmp.Or(err, kept.err); err != nil {
+		return err
+	}
+	for kept.records.Len() > 0 {
+		if !yield(heap.Pop(&kept.records).(*Record)) {
 			return nil
 		}
 	}
-	if err != nil || !r.Follow {
-		return err
+	if !r.Follow {
+		return nil
 	}
 	r.Last = 0
-	return c.read(ctx, r, until, nil, yield)
+	return read(ctx, r, until, nil, yield)
 }
 
 // read is poll with a new consumer, which begins at the given offsets.
@@ -145,16 +159,12 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	if r.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	bounded := &boundedDecompressor{}
-	if c.forConsole() {
-		opts = append(opts, kgo.WithDecompressor(bounded), kgo.FetchMaxBytes(consoleFetchBytes))
-	}
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return c.poll(ctx, client, bounded, r, until, yield)
+	return c.poll(ctx, client, r, until, yield)
 }
 
 // span returns the first offset to read for each partition with records to read, and the present end offsets.
@@ -195,7 +205,7 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 			continue
 		}
 		if err := cmp.Or(start.Err, end.Err, then.Err); err != nil {
-			return nil, nil, refused("read", fmt.Sprintf("partition %d of %s", p, r.Topic), err, "")
+			return nil, nil, unreadable(r.Topic, p, err)
 		}
 		first := max(start.Offset, min(r.Offset, end.Offset))
 		switch o, ok := after.Lookup(r.Topic, p); {
@@ -217,7 +227,7 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 }
 
 // poll reads until each partition has reached its offset in until. If r.Follow is set, it does not end.
-func (c *Client) poll(ctx context.Context, client *kgo.Client, bounded *boundedDecompressor, r Read, until map[int32]int64, yield func(*Record) bool) error {
+func (c *Client) poll(ctx context.Context, client *kgo.Client, r Read, until map[int32]int64, yield func(*Record) bool) error {
 	left := map[int32]int64{}
 	for p, end := range until {
 		left[p] = end
@@ -229,13 +239,10 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, bounded *boundedD
 			wait, cancel = context.WithTimeout(ctx, silence)
 		}
 		fetches := client.PollFetches(wait)
-		bounded.polled()
 		silent := wait.Err() != nil
 		cancel()
 		if ctx.Err() == nil && silent && fetches.NumRecords() == 0 {
-			p := slices.Min(slices.Collect(maps.Keys(left)))
-			return &Error{Kind: TimedOut, Text: fmt.Sprintf("partition %d of %s sent no records for %v, although it ends at offset %d", p, r.Topic, silence, left[p]),
-				Next: "Compaction may have removed its last records."}
+			return silentPartition(r.Topic, left, until)
 		}
 		if ctx.Err() != nil {
 			if endless && errors.Is(ctx.Err(), context.Canceled) {
@@ -243,10 +250,8 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, bounded *boundedD
 			}
 			return c.failed("read "+r.Topic, ctx.Err())
 		}
-		for _, e := range fetches.Errors() {
-			if !errors.Is(e.Err, errNextPoll) {
-				return refused("read", fmt.Sprintf("partition %d of %s", e.Partition, e.Topic), e.Err, "")
-			}
+		if failed := fetches.Errors(); len(failed) > 0 {
+			return unreadable(failed[0].Topic, failed[0].Partition, failed[0].Err)
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			rec := it.Next()
@@ -266,34 +271,17 @@ func (c *Client) poll(ctx context.Context, client *kgo.Client, bounded *boundedD
 	return nil
 }
 
-// byTime is a heap with the oldest record on top.
-type byTime []*Record
-
-// add adds a record and removes the oldest ones above the limits of r. It takes and returns the size of all records.
-func (h *byTime) add(rec *Record, bytes int, r Read) int {
-	heap.Push(h, rec)
-	bytes += len(rec.Key) + len(rec.Value)
-	for h.Len() > r.Last || r.MaxBytes > 0 && bytes > r.MaxBytes && h.Len() > 1 {
-		old := heap.Pop(h).(*Record)
-		bytes -= len(old.Key) + len(old.Value)
-	}
-	return bytes
+// silentPartition returns the error for a read whose open partitions send no records.
+func silentPartition(topic string, open, until map[int32]int64) error {
+	p := slices.Min(slices.Collect(maps.Keys(open)))
+	return &Error{Kind: TimedOut, Text: fmt.Sprintf("partition %d of %s sent no records for %v, although it ends at offset %d", p, topic, silence, until[p]),
+		Next: "Compaction may have removed its last records."}
 }
 
-func (h byTime) Len() int      { return len(h) }
-func (h byTime) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *byTime) Push(x any)   { *h = append(*h, x.(*Record)) }
-
-func (h byTime) Less(i, j int) bool {
-	if !h[i].Timestamp.Equal(h[j].Timestamp) {
-		return h[i].Timestamp.Before(h[j].Timestamp)
+// unreadable describes the error of a partition. It returns nil for nil.
+func unreadable(topic string, partition int32, err error) error {
+	if err == nil {
+		return nil
 	}
-	return cmp.Or(cmp.Compare(h[i].Partition, h[j].Partition), cmp.Compare(h[i].Offset, h[j].Offset)) < 0
-}
-
-func (h *byTime) Pop() any {
-	old := *h
-	x := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return x
+	return refused("read", fmt.Sprintf("partition %d of %s", partition, topic), err, "")
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/budget"
 )
 
 // Client talks to one cluster. It is safe for concurrent use.
@@ -28,6 +30,7 @@ type Client struct {
 	// brokerTimeout limits the wait for single brokers if a partial result is useful; 0 for the limit of the caller's
 	// context.
 	brokerTimeout time.Duration
+	memory        *budget.Budget // see CountIn
 	first         *firstAnswer
 	unanswered    *unanswered
 	lastSeed      atomic.Int32 // index of the named broker that answered last
@@ -87,7 +90,7 @@ func Open(ctx context.Context, brokers []string, opts ...kgo.Opt) (*Client, erro
 func (c *Client) Again(clientID string) (*Client, error) {
 	other, err := newClient(c.brokers, append(slices.Clone(c.opts), kgo.ClientID(clientID)))
 	if err == nil {
-		other.brokerTimeout = c.brokerTimeout
+		other.brokerTimeout, other.memory = c.brokerTimeout, c.memory
 	}
 	return other, err
 }

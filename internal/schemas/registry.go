@@ -82,6 +82,11 @@ func (limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
 // Decode returns a key or a value as JSON, and a description of its schema. It returns data unchanged if that names no
 // schema, if r is nil, and with an error.
 func (r *Registry) Decode(ctx context.Context, data []byte) (decoded []byte, description string, err error) {
+	return r.DecodeWithin(ctx, data, func(int) error { return nil })
+}
+
+// DecodeWithin is like Decode. It calls reserve with the estimated memory before it decodes, and stops at its error.
+func (r *Registry) DecodeWithin(ctx context.Context, data []byte, reserve func(bytes int) error) (decoded []byte, description string, err error) {
 	if r == nil {
 		return data, "", nil
 	}
@@ -101,6 +106,9 @@ func (r *Registry) Decode(ctx context.Context, data []byte) (decoded []byte, des
 	description = fmt.Sprintf("%s schema %d", s.format, id)
 	if most := maxDecoded / s.growth; len(data) > most {
 		return data, "", fmt.Errorf("klamm decodes at most %d bytes with %s", most, description)
+	}
+	if err := reserve(len(data) * s.growth); err != nil {
+		return data, "", err
 	}
 	if decoded, err = s.toJSON(rest); err != nil {
 		return data, "", fmt.Errorf("cannot decode with %s: %w", description, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/budget"
 	"klamm/internal/console"
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
@@ -31,6 +32,7 @@ type Console struct {
 	Masks      []string           // the entries of web.mask
 	Provider   *Provider          // where people can sign in instead; nil for none
 	Audit      func(klammapi.Change)
+	Memory     *budget.Budget // counts the records that pages read; nil for no limit
 }
 
 // newConsole returns nil if people cannot log in although there are access rules. The console would give them the
@@ -50,9 +52,17 @@ func (s *Server) newConsole() (*console.Server, error) {
 	})
 }
 
-// connect opens a client of this broker for a user. A user may have a password for one of the SCRAM mechanisms only, so
-// connect tries all of them.
+// connect opens a client of this broker for a user.
 func (c Console) connect(ctx context.Context, l console.Login) (*ops.Client, error) {
+	client, err := c.logIn(ctx, l)
+	if err == nil {
+		client.CountIn(c.Memory)
+	}
+	return client, err
+}
+
+// logIn tries all mechanisms, because a user may have a password for only one of those of SCRAM.
+func (c Console) logIn(ctx context.Context, l console.Login) (*ops.Client, error) {
 	base := []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)} // a page does not wait for a broker that is stuck
 	if c.TLS != nil {
 		base = append(base, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -1,0 +1,132 @@
+package node
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"runtime/metrics"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/record"
+)
+
+// startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40
+// times its size when it is decoded. The first record names a schema.
+func startWithTinyRecords(t *testing.T, records int, registry string) (r *running, writeAgain func()) {
+	r = start(t, configure(t, t.TempDir(), map[string]string{"klamm.client.memory.max": fmt.Sprint(64 << 20), "web.schema.registry.url": registry}))
+	cl := r.client(t)
+	topic, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func() {
+		b := record.NewBuilder(record.BuilderOptions{})
+		b.Append(time.Now().UnixMilli(), nil, append([]byte{0, 0, 0, 0, 1}, make([]byte, 100<<10)...))
+		for range records {
+			b.Append(time.Now().UnixMilli(), nil, nil)
+		}
+		writeBatch(t, cl, topic, b)
+	}
+	write()
+	return r, write
+}
+
+// peakHeap returns the most by which the live heap has grown during a call.
+func peakHeap(call func()) (peak int64) {
+	live := func() int64 {
+		runtime.GC()
+		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(sample)
+		return int64(sample[0].Value.Uint64())
+	}
+	before, done := live(), make(chan struct{})
+	go func() {
+		defer close(done)
+		call()
+	}()
+	for {
+		select {
+		case <-done:
+			return peak
+		default:
+			peak = max(peak, live()-before)
+		}
+	}
+}
+
+func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
+	const pages, memory = 40, 64 << 20
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	r, _ := startWithTinyRecords(t, 50_000, silent.URL) // all pages wait for the schema at the same time
+	bodies := make([]string, pages)
+	peak := peakHeap(func() {
+		var all sync.WaitGroup
+		for i := range bodies {
+			all.Go(func() {
+				if resp, err := http.Get(r.web + "/topics/t?from=oldest&filter=nothing"); err == nil {
+					body, _ := io.ReadAll(resp.Body)
+					bodies[i] = string(body)
+					resp.Body.Close()
+				}
+			})
+		}
+		all.Wait()
+	})
+	if peak > 2*memory { // the heap also has what was allocated during a collection
+		t.Errorf("the pages took %d MiB, and clients may use %d", peak>>20, memory>>20)
+	}
+	for _, body := range bodies {
+		if !strings.Contains(body, "Checked ") && !strings.Contains(body, "klamm.client.memory.max") {
+			t.Errorf("a page has neither records nor the setting: %s", mainPart(body))
+		}
+	}
+	if used := r.clientMemory(t); used > 1<<20 {
+		t.Errorf("%d bytes count afterwards", used)
+	}
+	if _, body := r.get(t, "/topics/t?from=oldest&filter=nothing&as=text"); !strings.Contains(body, "Checked ") {
+		t.Errorf("a later page has no records: %s", mainPart(body))
+	}
+}
+
+func TestAPageAndATailNameTheSettingIfABatchDoesNotFit(t *testing.T) {
+	t.Parallel()
+	r, writeAgain := startWithTinyRecords(t, 90_000, "")
+	if _, body := r.get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") {
+		t.Errorf("the page lacks the setting: %.500s", mainPart(body))
+	}
+	resp, err := http.Get(r.web + "/topics/t/tail")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); lines.Scan() && !strings.Contains(lines.Text(), "event: rows"); {
+		if strings.Contains(lines.Text(), "klamm.client.memory.max") {
+			return
+		}
+		if strings.Contains(lines.Text(), "Shows new records") { // the tail begins with the records after its start
+			writeAgain()
+		}
+	}
+	t.Error("the tail shows the records, or ends without the setting")
+}
+
+func TestARecordIsDecodedOnlyWithMemoryForIt(t *testing.T) {
+	t.Parallel()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"schemaType":"PROTOBUF","schema":"syntax = \"proto3\"; message M {}"}`)
+	}))
+	defer registry.Close()
+	r, _ := startWithTinyRecords(t, 0, registry.URL)
+	if _, body := r.get(t, "/topics/t"); !strings.Contains(body, "klamm.client.memory.max") || strings.Contains(body, "cannot decode") {
+		t.Errorf("the page does not say that the record needs too much memory: %.500s", mainPart(body))
+	}
+}
