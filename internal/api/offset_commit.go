@@ -82,6 +82,7 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 		*code = int16(refused)
 		return
 	}
+	o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
 }
 

@@ -41,6 +41,9 @@ type Core struct {
 	staged  map[int64]map[string]struct{}
 	orphans map[int64][]orphan // by producer
 	owed    map[string]owed    // by the key of the record
+	// unsaved has the deleted topics without a receipt, and the number of their OffsetsDropped without OffsetsSaved.
+	unsaved map[cluster.TopicID]int
+	found   map[cluster.TopicID][]DroppedOffset // while loading: dropped offsets without a receipt
 
 	// unusedBytes is the memory of the groups that were left without any state since the last round of expiry.
 	unusedBytes int
@@ -54,7 +57,8 @@ func New(cfg Config) *Core {
 		cfg.NewMemberJoinTimeout = newMemberJoinTimeoutMs
 	}
 	return &Core{cfg: cfg, groups: map[string]*group{}, loading: true, appends: map[AppendID]func(cluster.ErrorCode){},
-		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{}}
+		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{},
+		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{}}
 }
 
 // Anew returns a core that replaces one whose load has not ended, and waits for all records again. It keeps the list of
@@ -104,7 +108,9 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 	case PartitionsDeleted:
 		c.removePartitions(e)
 	case TopicsReplaced:
-		c.removeReplaced(e.Deleted)
+		c.removeReplaced(e)
+	case OffsetsSaved:
+		c.handleSaved(e.TopicID)
 	case ExpireOffsets:
 		c.expireOffsets(e.Behind)
 	case TimerFired:
@@ -138,7 +144,7 @@ func (c *Core) stepLoading(ev Event) {
 		c.unload()
 	case Request:
 		c.reply(tokenOf(e), whileLoading(e))
-	case ExpireOffsets, TimerFired, Appended, TopicsReplaced:
+	case ExpireOffsets, TimerFired, Appended, TopicsReplaced, OffsetsSaved:
 		// There is no state yet. Offsets expire in the next round.
 	}
 }
@@ -186,6 +192,8 @@ func (c *Core) unload() {
 	clear(c.staged)
 	clear(c.orphans)
 	clear(c.owed)
+	clear(c.unsaved)
+	clear(c.found)
 }
 
 // transition changes a group's state and emits a StateChange.

@@ -222,7 +222,7 @@ func (s *script) apply(e Effect) {
 func (s *script) appended(a Append, code cluster.ErrorCode) {
 	if code == cluster.None {
 		for _, r := range a.Records {
-			s.log = append(s.log, LoadRecord{r.Key, r.Value, a.Txn})
+			s.log = append(s.log, LoadRecord{r.Key, r.Value, r.Note, a.Txn})
 		}
 	}
 	s.step(Appended{a.ID, code})

@@ -38,21 +38,24 @@ type StateChange struct {
 // AppendID identifies an Append effect. It increases by one with each.
 type AppendID uint64
 
-// OffsetsDropped lists committed offsets that are removed with their partitions. If the topic is restored,
-// Commit.Restored brings them back.
-type OffsetsDropped struct{ Offsets []DroppedOffset }
+// OffsetsDropped lists committed offsets that were removed with one topic. The runtime saves them, and then sends
+// OffsetsSaved. If the topic is restored, Commit.Restored brings them back.
+type OffsetsDropped struct {
+	TopicID cluster.TopicID // zero for all topics whose id is unknown
+	Offsets []DroppedOffset
+}
 
 // DroppedOffset is an offset of a group that is removed.
 type DroppedOffset struct {
-	Group   string
-	TopicID cluster.TopicID // zero if it is unknown
+	Group string
 	CommitOffset
 }
 
 func (OffsetsDropped) effect() {}
 
-// Record has a key and a value. A nil value is a tombstone.
-type Record struct{ Key, Value []byte }
+// Record has a key and a value. A nil value is a tombstone. The runtime stores a note with the record, and returns it
+// in LoadRecord.
+type Record struct{ Key, Value, Note []byte }
 
 // TimerKind is the purpose of a timer.
 type TimerKind uint8

@@ -155,11 +155,21 @@ type (
 	PartitionsDeleted struct {
 		Partitions []cluster.TopicPartition
 		TopicIDs   map[string]cluster.TopicID // as far as they are known
+		// Successors are the ids of other topics that have the names now. Their offsets stay.
+		Successors map[string]cluster.TopicID
 	}
 
-	// TopicsReplaced reports topics that were deleted and created again while no broker coordinated these groups, with the
-	// time of the deletion. Offsets that were committed before are removed. It follows Loaded.
-	TopicsReplaced struct{ Deleted map[string]Time }
+	// TopicsReplaced reports topics that were deleted and created again while no broker coordinated these groups. The
+	// offsets of the deleted ones are removed. It follows Loaded.
+	TopicsReplaced struct {
+		// IDs has the present topics. Offsets with other ids are removed.
+		IDs map[string]cluster.TopicID
+		// Deleted has the times of the deletions. Offsets without an id that were committed before are removed.
+		Deleted map[string]Time
+	}
+
+	// OffsetsSaved reports that the offsets of one OffsetsDropped are saved, or that nobody needs them.
+	OffsetsSaved struct{ TopicID cluster.TopicID }
 
 	// ExpireOffsets removes expired offsets and groups. The runtime sends it every offsets.retention.check.interval.ms.
 	// Behind is the difference to a clock that shows an earlier time, because the time of day may be wrong.
@@ -177,6 +187,7 @@ type (
 	// LoadRecord contains one record of the partition. The events come in log order before Loaded. A null value is nil.
 	LoadRecord struct {
 		Key, Value []byte
+		Note       []byte    // see Record
 		Txn        *Producer // for a record of a transactional batch, which becomes valid with TxnEnded
 	}
 
@@ -229,6 +240,7 @@ type MemberIdentity struct {
 // CommitOffset is an offset to commit.
 type CommitOffset struct {
 	cluster.TopicPartition
+	TopicID     cluster.TopicID // zero if unknown
 	Offset      int64
 	LeaderEpoch int32 // -1 if unknown
 	Metadata    string
@@ -252,6 +264,7 @@ func (Holds) event()             {}
 func (CollectStats) event()      {}
 func (PartitionsDeleted) event() {}
 func (TopicsReplaced) event()    {}
+func (OffsetsSaved) event()      {}
 func (ExpireOffsets) event()     {}
 func (TimerFired) event()        {}
 func (Appended) event()          {}

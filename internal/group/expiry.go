@@ -73,8 +73,8 @@ func (c *Core) maybeEnd(g *group) []Record {
 // appendAll writes tombstones.
 func (c *Core) appendAll(records []Record) { c.appendTombstones(records, func(cluster.ErrorCode) {}) }
 
-// tombstoneBatchBytes limits the size of the keys in one batch of tombstones, unless a single key is longer. The log
-// refuses a batch above max.message.bytes as a whole, including the tombstones of unrelated groups.
+// tombstoneBatchBytes limits the size of the keys and notes in one batch of tombstones, unless a single one is longer.
+// The log refuses a batch above max.message.bytes as a whole, including the tombstones of unrelated groups.
 const tombstoneBatchBytes = 64 << 10
 
 // appendTombstones writes tombstones in batches of limited size. It calls then when all appends have a result, with the
@@ -83,8 +83,8 @@ func (c *Core) appendTombstones(records []Record, then func(cluster.ErrorCode)) 
 	var batches [][]Record
 	for len(records) > 0 {
 		n := 1
-		for bytes := len(records[0].Key); n < len(records); n++ {
-			if bytes += len(records[n].Key); bytes > tombstoneBatchBytes {
+		for bytes := len(records[0].Key) + len(records[0].Note); n < len(records); n++ {
+			if bytes += len(records[n].Key) + len(records[n].Note); bytes > tombstoneBatchBytes {
 				break
 			}
 		}

@@ -24,6 +24,7 @@ func FuzzLoadRecord(f *testing.F) {
 		c := New(Config{MaxSize: 10, MaxSessionTimeoutMs: 10_000})
 		for _, ev := range []Event{
 			LoadRecord{Key: key, Value: value}, LoadRecord{Key: key, Value: value, Txn: &Producer{ID: 1}}, LoadRecord{Key: key},
+			LoadRecord{Key: key, Value: plain.Value, Note: value}, LoadRecord{Key: key, Note: value},
 			LoadRecord{Key: key, Value: value}, TxnEnded{ProducerID: 1, Commit: true}, Loaded{}, ExpireOffsets{}, List{},
 			Join{Group: "g", NewMemberID: "n", SessionTimeoutMs: 10, ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}}},
 			PartitionsDeleted{Partitions: []cluster.TopicPartition{tp}}, Unload{},

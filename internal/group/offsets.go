@@ -11,6 +11,7 @@ import (
 
 // offset is a committed offset.
 type offset struct {
+	topicID     cluster.TopicID // zero if unknown, such as for a commit at a coordinator of Kafka
 	offset      int64
 	leaderEpoch int32
 	metadata    string
@@ -19,7 +20,7 @@ type offset struct {
 	// order is the position of its record in the log, relative to others. An append with a late result must not replace
 	// a later offset.
 	order AppendID
-	// restoredFrom is the time of day of the original commit if this core has restored the offset, and otherwise 0.
+	// restoredFrom is the time of day of the original commit if the offset was restored, and otherwise 0.
 	restoredFrom Time
 }
 
@@ -229,7 +230,7 @@ func (c *Core) settle(g *group, tp cluster.TopicPartition, v offset, txn *Produc
 		delete(g.removed, tp)
 	}
 	if txn != nil && code != cluster.None {
-		c.removeOrphans(txn.ID, func(o staged) bool { return o.order == v.order })
+		c.endOrphans(txn.ID, false, func(o staged) bool { return o.order == v.order })
 	}
 	switch {
 	case g.state == Dead || takenBack:
@@ -251,7 +252,7 @@ func javaLength(s string) (n int) {
 }
 
 func (c *Core) toStore(o CommitOffset, order AppendID) offset {
-	s := offset{offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, committed: c.now, expires: -1, order: order}
+	s := offset{topicID: o.TopicID, offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, committed: c.now, expires: -1, order: order}
 	if o.CommitTimestamp >= 0 {
 		s.committed = Time(o.CommitTimestamp) - c.shift
 	}
@@ -300,9 +301,7 @@ func (c *Core) stage(g *group, producer *Producer, tp cluster.TopicPartition, v 
 // endTxn makes the offsets of a transaction valid, or removes them (Kafka: handleTxnCompletion).
 func (c *Core) endTxn(e TxnEnded) {
 	ofNext := func(v staged) bool { return e.NextEpoch > 0 && v.epoch >= e.NextEpoch }
-	if orphans := c.removeOrphans(e.ProducerID, func(v staged) bool { return !ofNext(v) }); e.Commit {
-		c.dropOrphans(orphans)
-	}
+	c.endOrphans(e.ProducerID, e.Commit, func(v staged) bool { return !ofNext(v) })
 	for _, id := range sortedKeys(c.staged[e.ProducerID]) {
 		g := c.groups[id]
 		if g == nil {
@@ -352,65 +351,6 @@ func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 		r.Offsets = append(r.Offsets, f)
 	}
 	return r
-}
-
-// Committed lists the partitions with committed offsets, including those of open transactions, in no particular order.
-// It may be called during a load.
-func (c *Core) Committed() []cluster.TopicPartition {
-	all := map[cluster.TopicPartition]struct{}{}
-	for _, g := range c.groups {
-		for tp := range g.offsets {
-			all[tp] = struct{}{}
-		}
-		for _, staged := range g.txn {
-			for tp := range staged {
-				all[tp] = struct{}{}
-			}
-		}
-	}
-	return slices.Collect(maps.Keys(all))
-}
-
-// removePartitions removes the offsets of deleted partitions and writes their tombstones.
-func (c *Core) removePartitions(e PartitionsDeleted) {
-	c.removeOffsets(e.TopicIDs, func(*group) []cluster.TopicPartition { return e.Partitions })
-}
-
-// removeReplaced removes the offsets of topics that were deleted and created again. Groups would skip the records of
-// the new topics up to these offsets.
-func (c *Core) removeReplaced(deleted map[string]Time) {
-	c.removeOffsets(nil, func(g *group) (old []cluster.TopicPartition) {
-		for tp, o := range g.offsets {
-			if at, replaced := deleted[tp.Topic]; replaced && o.committed+c.shift < at && g.inFlight[tp] == 0 {
-				old = append(old, tp)
-			}
-		}
-		slices.SortFunc(old, cluster.TopicPartition.Compare)
-		return old
-	})
-}
-
-// removeOffsets removes the selected offsets of each group and writes their tombstones.
-func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*group) []cluster.TopicPartition) {
-	var records []Record
-	var dropped []DroppedOffset
-	for _, id := range sortedKeys(c.groups) {
-		g := c.groups[id]
-		for _, tp := range selected(g) {
-			if o, has := g.offsets[tp]; has {
-				dropped = append(dropped, c.dropped(id, tp, topicIDs[tp.Topic], o))
-			}
-			c.keepOrphans(g, tp, topicIDs[tp.Topic])
-			if g.forget(tp, c.nextAppend) {
-				records = append(records, offsetTombstone(id, tp))
-			}
-		}
-		records = append(records, c.maybeEnd(g)...)
-	}
-	if len(dropped) > 0 {
-		c.effects = append(c.effects, OffsetsDropped{dropped})
-	}
-	c.appendAll(records)
 }
 
 // sortedKeys returns the keys of a map in an order that is the same in every run.

@@ -269,7 +269,7 @@ func (w *randomWorld) step(ev Event) {
 
 func loadEvents(a Append) (out []Event) {
 	for _, r := range a.Records {
-		out = append(out, LoadRecord{r.Key, r.Value, a.Txn})
+		out = append(out, LoadRecord{r.Key, r.Value, r.Note, a.Txn})
 	}
 	return out
 }

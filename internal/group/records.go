@@ -11,7 +11,7 @@ import (
 
 // The records of __consumer_offsets equal Kafka's: OffsetCommitKey v1 with OffsetCommitValue v3 (v1 if the client has
 // set a retention), and GroupMetadataKey v2 with GroupMetadataValue v3 (Kafka: GroupMetadataManager,
-// inter.broker.protocol >= 2.3).
+// inter.broker.protocol >= 2.3). notes.go describes what klamm adds.
 
 func offsetKey(group string, tp cluster.TopicPartition) []byte {
 	k := kmsg.NewOffsetCommitKey()
@@ -26,7 +26,7 @@ func offsetRecord(group string, tp cluster.TopicPartition, o offset) Record {
 	if o.expires >= 0 {
 		v.Version, v.ExpireTimestamp = 1, int64(o.expires)
 	}
-	return Record{offsetKey(group, tp), v.AppendTo(nil)}
+	return Record{offsetKey(group, tp), v.AppendTo(nil), offsetNote(o)}
 }
 
 func offsetTombstone(group string, tp cluster.TopicPartition) Record {
@@ -62,7 +62,7 @@ func groupRecord(g *group, assignments map[string][]byte, shift Time) Record {
 		mv.Subscription, mv.Assignment = m.metadata(g.protocol), assignments[m.id]
 		v.Members = append(v.Members, mv)
 	}
-	return Record{groupKey(g.id), v.AppendTo(nil)}
+	return Record{Key: groupKey(g.id), Value: v.AppendTo(nil)}
 }
 
 // load applies one record of the log. Later records replace earlier ones. It ignores unknown kinds of records, such as
@@ -87,6 +87,7 @@ func (c *Core) loadOffset(r LoadRecord) {
 	tp := cluster.TopicPartition{Topic: k.Topic, Partition: k.Partition}
 	g := c.groups[k.Group]
 	if r.Value == nil {
+		c.loadTombstoneNote(k.Group, tp, r.Note)
 		switch {
 		case g == nil:
 		case r.Txn != nil:
@@ -96,8 +97,8 @@ func (c *Core) loadOffset(r LoadRecord) {
 		}
 		return
 	}
-	v := kmsg.NewOffsetCommitValue()
-	if err := v.ReadFrom(r.Value); err != nil {
+	o, ok := c.parseOffset(r.Value)
+	if !ok {
 		return
 	}
 	if g == nil {
@@ -105,20 +106,30 @@ func (c *Core) loadOffset(r LoadRecord) {
 		c.groups[k.Group] = g
 	}
 	c.nextAppend++
-	o := offset{offset: v.Offset, leaderEpoch: v.LeaderEpoch, metadata: v.Metadata, committed: Time(v.CommitTimestamp), expires: -1, order: c.nextAppend}
-	if v.Version < 3 {
-		o.leaderEpoch = -1
-	}
-	if v.Version == 1 && v.ExpireTimestamp >= 0 {
-		o.expires = Time(v.ExpireTimestamp)
-	}
-	o = o.shifted(-c.shift)
+	o.order = c.nextAppend
+	o = o.withNote(r.Note)
 	if r.Txn != nil {
 		c.stage(g, r.Txn, tp, o)
 		g.unstage(r.Txn.ID, tp, func(v staged) bool { return v.order < o.order })
 	} else {
 		g.put(tp, o)
 	}
+}
+
+// parseOffset parses the value of an offset's record.
+func (c *Core) parseOffset(value []byte) (o offset, ok bool) {
+	v := kmsg.NewOffsetCommitValue()
+	if err := v.ReadFrom(value); err != nil {
+		return o, false
+	}
+	o = offset{offset: v.Offset, leaderEpoch: v.LeaderEpoch, metadata: v.Metadata, committed: Time(v.CommitTimestamp), expires: -1}
+	if v.Version < 3 {
+		o.leaderEpoch = -1
+	}
+	if v.Version == 1 && v.ExpireTimestamp >= 0 {
+		o.expires = Time(v.ExpireTimestamp)
+	}
+	return o.shifted(-c.shift), true
 }
 
 func (c *Core) loadGroup(r LoadRecord) {
@@ -188,6 +199,7 @@ func (c *Core) finishLoading() {
 		}
 		c.maybeForget(g)
 	}
+	c.dropFound()
 	for _, e := range c.deleted {
 		c.removePartitions(e)
 	}

@@ -45,6 +45,22 @@ func (t Topics) Gone(ctx context.Context, topics []string) (gone []string, err e
 	return gone, nil
 }
 
+// IDs returns the ids of those topics that exist and can be read. A store that was restored from a backup may have
+// earlier topics with the names, so the result is empty then.
+func (t Topics) IDs(ctx context.Context, topics []string) (map[string]cluster.TopicID, error) {
+	var reads coord.Reads
+	restored := reads.Presence(coord.RestoredPath)
+	if err := reads.Do(ctx, t.Store); err != nil || restored.Exists() {
+		return nil, err
+	}
+	present, err := coord.ReadTopics(ctx, t.Store, topics)
+	ids := make(map[string]cluster.TopicID, len(present))
+	for name, topic := range present {
+		ids[name] = topic.ID
+	}
+	return ids, err
+}
+
 // IsGone reports whether the topic with this id does not exist; with a zero id, whether no topic of the name exists.
 // A topic with a deletion marker is gone as soon as it is missing from this broker's metadata.
 func (t Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {

@@ -85,8 +85,14 @@ func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
 	if got, err := p.DeletedAt(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
 		t.Errorf("got %v, %v", got, err)
 	}
+	if got, err := (Topics{Store: store}).IDs(t.Context(), []string{"again", "gone"}); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
+		t.Errorf("ids: %v, %v", got, err)
+	}
 	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
 		t.Fatal(err)
+	}
+	if got, err := (Topics{Store: store}).IDs(t.Context(), asked); err != nil || len(got) > 0 {
+		t.Errorf("ids in a restored store: %v, %v", got, err)
 	}
 	if got, err := p.DeletedAt(t.Context(), asked); err != nil || len(got) > 0 {
 		t.Errorf("in a restored store: %v, %v", got, err)

@@ -315,7 +315,7 @@ func (b *broker) buildCoordinators(context.Context) error {
 	c := b.cfg
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
-		TopicsGone: known.Gone, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
+		TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,

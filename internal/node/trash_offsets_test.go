@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -81,5 +82,27 @@ func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 		if within(30*time.Second, func() bool { return at(name) >= 0 }); at(name) != int64(offset) {
 			t.Errorf("the group continues the %s topic at %d, not at %d", name, at(name), offset)
 		}
+	}
+}
+
+// A later coordinator needs the id to tell the topic from the next one with its name.
+func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}))
+	client := r.client(t)
+	adm := kadm.NewClient(client)
+	made, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var committed kadm.Offsets
+	committed.AddOffset("orders", 0, 7, -1)
+	if err := adm.CommitAllOffsets(t.Context(), "billing", committed); err != nil {
+		t.Fatal(err)
+	}
+	client.AddConsumeTopics(cluster.GroupOffsetsTopic)
+	records := client.PollFetches(t.Context()).Records()
+	if len(records) != 1 || len(records[0].Headers) != 1 || !bytes.Equal(records[0].Headers[0].Value, made.ID[:]) {
+		t.Errorf("the log has %+v", records)
 	}
 }

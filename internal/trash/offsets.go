@@ -34,23 +34,24 @@ type droppedOffsets struct {
 		sync.Mutex
 		lists []droppedList
 		count int
-		saved []func() // called when lists have been written
 	}
 }
 
 type droppedList struct {
 	partition int32 // of __consumer_offsets
 	offsets   []group.DroppedOffset
+	saved     func() // see KeepOffsets
 }
 
 // keep adds offsets for the next check.
-func (d *droppedOffsets) keep(partition int32, offsets []group.DroppedOffset) {
+func (d *droppedOffsets) keep(lists ...droppedList) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.count+len(offsets) > droppedMax {
-		return // the store has not answered for a long time
+	for _, list := range lists {
+		if d.mu.count+len(list.offsets) <= droppedMax { // otherwise their coordinator finds them at its next load
+			d.mu.lists, d.mu.count = append(d.mu.lists, list), d.mu.count+len(list.offsets)
+		}
 	}
-	d.mu.lists, d.mu.count = append(d.mu.lists, droppedList{partition, offsets}), d.mu.count+len(offsets)
 }
 
 func (d *droppedOffsets) take() []droppedList {
@@ -61,29 +62,17 @@ func (d *droppedOffsets) take() []droppedList {
 	return out
 }
 
-// takeWaiters returns the functions to call when the offsets so far have been written.
-func (d *droppedOffsets) takeWaiters() []func() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	out := d.mu.saved
-	d.mu.saved = nil
-	return out
-}
-
 // KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
 // is that of __consumer_offsets. It does not block. saved is called when the offsets are in the store, or when their
-// topic has no record. It is not called after an error.
+// topic is gone without a record.
 func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset, saved func()) {
-	t.dropped.keep(partition, offsets)
-	t.dropped.mu.Lock()
-	t.dropped.mu.saved = append(t.dropped.mu.saved, saved)
-	t.dropped.mu.Unlock()
+	t.dropped.keep(droppedList{partition, offsets, saved})
 	t.dropped.wake.Set()
 }
 
 // keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
-// get no record are dropped. It calls the functions in saved after the writes.
-func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode, saved []func()) error {
+// get no record are dropped.
+func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode) error {
 	var ops []coord.Op
 	var unrecorded []droppedList
 	for _, list := range dropped {
@@ -97,7 +86,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 				others = append(others, o)
 			}
 		}
-		unrecorded = append(unrecorded, droppedList{list.partition, others})
+		unrecorded = append(unrecorded, droppedList{list.partition, others, list.saved})
 		for id, offsets := range byTopic {
 			for part := range slices.Chunk(offsets, offsetsPerNode) {
 				ops = append(ops, coord.CreateSequential(coord.TrashOffsetsPrefix(id, list.partition), coord.EncodeTrashedOffsets(part)))
@@ -106,14 +95,9 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 	}
 	for _, op := range ops {
 		if _, err := t.o.Store.Multi(ctx, op); err != nil && !errors.Is(err, coord.ErrNoNode) { // otherwise it was purged in the meantime
-			for _, list := range dropped { // writing an offset twice does no harm
-				t.dropped.keep(list.partition, list.offsets)
-			}
+			t.dropped.keep(dropped...) // writing an offset twice does no harm
 			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
 		}
-	}
-	for _, f := range saved {
-		f()
 	}
 	if len(ops) > 0 {
 		t.dropped.wake.Set() // their topic may be restored already
@@ -122,7 +106,8 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 }
 
 // awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check.
-// Brokers can learn of a deletion while the controller is unable to write the record.
+// Brokers can learn of a deletion while the controller is unable to write the record. It reports the other lists as
+// saved.
 func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
 	type nodes struct {
 		topic  *coord.Found[coord.Topic]
@@ -139,13 +124,15 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 	}
 	err := reads.Do(ctx, t.o.Store)
 	for _, list := range unrecorded {
-		waiting := slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
+		list.offsets = slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
 			n := found[o.TopicID]
 			isGone := !n.topic.Exists() || n.topic.Err == nil && n.topic.Value.ID != o.TopicID
 			return err == nil && n.record.Err != nil && isGone
 		})
-		if len(waiting) > 0 {
-			t.dropped.keep(list.partition, waiting)
+		if len(list.offsets) > 0 {
+			t.dropped.keep(list)
+		} else {
+			list.saved()
 		}
 	}
 	return err
@@ -153,9 +140,9 @@ func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) erro
 
 // ownerOf returns the topic in the trash that an offset belongs to. The topic may be restored already.
 //
-// A coordinator that has missed the deletion only knows the name. The owner is then the last topic with that name,
-// unless two were deleted shortly after each other. An offset that was committed later belongs to a topic that was not
-// kept.
+// Kafka's coordinators store no topic id with an offset. If the coordinator has also missed the deletion, it only knows
+// the name. The owner is then the last topic with that name, unless two were deleted shortly after each other. An
+// offset that was committed later belongs to a topic that was not kept.
 func ownerOf(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
 	if !o.TopicID.IsZero() {
 		return o.TopicID, slices.ContainsFunc(topics, func(t coord.TrashNode) bool { return t.TopicID == o.TopicID })
@@ -252,7 +239,7 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	offsets := make([]group.DroppedOffset, len(kept))
 	for i, o := range kept {
 		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
-			Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
+			TopicID: topic.id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
 	}
 	safe := make(chan bool, 1)
 	t.o.RestoreOffsets(partition, offsets, func(ok bool) { safe <- ok })

@@ -105,7 +105,7 @@ func TestOffsetsThatAreSavedAfterTheRestorationReturn(t *testing.T) {
 		r := newRig(t, false)
 		accepted := r.saveOffset(1, 0)
 		r.run()
-		r.KeepOffsets(0, []group.DroppedOffset{{Group: "h", TopicID: cluster.TopicID{1}, CommitOffset: group.CommitOffset{Offset: 8}}}, func() {})
+		r.KeepOffsets(0, []group.DroppedOffset{{Group: "h", CommitOffset: group.CommitOffset{TopicID: cluster.TopicID{1}, Offset: 8}}}, func() {})
 		time.Sleep(checkSoon / 2)
 		if synctest.Wait(); !slices.Equal(*accepted, []int64{7, 8}) {
 			t.Errorf("the restored topic gets the offsets %v", *accepted)
@@ -119,7 +119,7 @@ func TestOffsetsAreReportedAsSavedWhenTheStoreHasThem(t *testing.T) {
 		topic := r.record(1, "")
 		r.run()
 		stored := make(chan []string, 1)
-		r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}}, func() {
+		r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", CommitOffset: group.CommitOffset{TopicID: topic.TopicID}}}, func() {
 			names, _ := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID))
 			stored <- names
 		})
@@ -136,19 +136,22 @@ func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 		r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}}))
 		var offsets []group.DroppedOffset
 		for _, id := range []cluster.TopicID{{1}, {2}} { // the second topic was not kept
-			offsets = append(offsets, group.DroppedOffset{Group: "g", TopicID: id, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"}}})
+			offsets = append(offsets, group.DroppedOffset{Group: "g", CommitOffset: group.CommitOffset{TopicID: id, TopicPartition: cluster.TopicPartition{Topic: "t"}}})
 		}
-		r.KeepOffsets(0, offsets, func() {})
+		var reports atomic.Int64
+		r.KeepOffsets(0, offsets, func() { reports.Add(1) })
 		r.run()
-		time.Sleep(2 * checkEvery)
+		if time.Sleep(2 * checkEvery); reports.Load() > 0 {
+			t.Error("offsets that are only in memory are reported as saved")
+		}
 		topic := r.record(1, "")
 		time.Sleep(checkSoon)
 		synctest.Wait()
 		if saved, err := r.store.Children(t.Context(), coord.TrashedTopicPath(topic.TopicID)); len(saved) != 1 || err != nil {
 			t.Errorf("the deleted topic has the offsets %v, %v", saved, err)
 		}
-		if left := r.dropped.take(); len(left) > 0 {
-			t.Errorf("offsets are left in memory: %v", left)
+		if left := r.dropped.take(); len(left) > 0 || reports.Load() != 1 {
+			t.Errorf("after %d reports, these offsets are left in memory: %v", reports.Load(), left)
 		}
 	})
 }
@@ -166,7 +169,7 @@ func TestWaitingOffsetsDoNotHurryTheRetriesAfterAnError(t *testing.T) {
 				}
 				return f
 			})
-			r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", TopicID: topic.TopicID}}, func() {})
+			r.KeepOffsets(0, []group.DroppedOffset{{Group: "g", CommitOffset: group.CommitOffset{TopicID: topic.TopicID}}}, func() {})
 			r.run()
 			if time.Sleep(10 * checkSoon); attempts.Load() > 12 {
 				t.Errorf("%d attempts of %s in ten seconds", attempts.Load(), failing)

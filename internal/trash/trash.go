@@ -147,7 +147,6 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 // look removes the data of topics that no longer have a record, and reports the data of the others.
 func (t *Trash) look(ctx context.Context) error {
 	t.elsewhere = nil
-	saved := t.dropped.takeWaiters() // first, so that their offsets are in dropped or were written earlier
 	dropped := t.dropped.take()
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
 	leaders := t.o.Topics.Image()
@@ -161,9 +160,7 @@ func (t *Trash) look(ctx context.Context) error {
 		if errors.Is(err, coord.ErrNoPermission) && t.awaiting.Load() == nil {
 			t.awaitMarkers(nil, held)
 		}
-		for _, list := range dropped {
-			t.dropped.keep(list.partition, list.offsets)
-		}
+		t.dropped.keep(dropped...)
 		return err
 	}
 	recorded := map[cluster.TopicID]bool{}
@@ -186,7 +183,7 @@ func (t *Trash) look(ctx context.Context) error {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, t.keepOffsets(ctx, dropped, topics, saved), t.restoreOffsets(ctx, restored), t.report(ctx, topics, held),
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, held),
 		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
 }
 

@@ -23,7 +23,7 @@ import (
 	"klamm/internal/shard"
 )
 
-// Options configure a Coordinator. All fields except Memory, TopicsReplaced and KeepOffsets are required.
+// Options configure a Coordinator. All fields except Memory, TopicIDs, TopicsReplaced and KeepOffsets are required.
 type Options struct {
 	Log      *slog.Logger
 	Config   *config.Dynamic
@@ -34,6 +34,9 @@ type Options struct {
 	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
 	// store. It may block until ctx ends.
 	TopicsGone func(ctx context.Context, topics []string) ([]string, error)
+	// TopicIDs returns the ids of those topics that exist, according to the coordination store. It may block until ctx
+	// ends.
+	TopicIDs func(ctx context.Context, topics []string) (map[string]cluster.TopicID, error)
 	// TopicsReplaced returns those of the topics that had a predecessor of the same name, with the time of its deletion in
 	// milliseconds since 1970. It may block until ctx ends.
 	TopicsReplaced func(ctx context.Context, topics []string) (map[string]int64, error)
@@ -72,7 +75,12 @@ func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpo
 // PartitionsRemoved implements replica.Hooks.PartitionsRemoved. It removes the committed offsets of the partitions. It
 // does not block.
 func (c *Coordinator) PartitionsRemoved(changes metadata.Changes) {
-	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs}
+	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs, Successors: map[string]cluster.TopicID{}}
+	for name, deleted := range changes.RemovedIDs {
+		if id := c.o.Cache.Image().TopicID(name); !id.IsZero() && id != deleted {
+			e.Successors[name] = id
+		}
+	}
 	for _, s := range c.shards.Machines() {
 		// A commit that waits already is for the deleted topic, and a later one may be for the next topic of the name.
 		s.PostInOrder(func() { s.step(e) })

@@ -380,7 +380,7 @@ func (b *testBroker) batches(partition int32) (out []record.Batch) {
 // commitInTxn adds an offset of topic t, partition 0, to a transaction.
 func (b *testBroker) commitInTxn(id string, pid, offset int64) {
 	b.t.Helper()
-	c := commit(id, cluster.TopicPartition{Topic: "t"}, offset)
+	c := b.withID(commit(id, cluster.TopicPartition{Topic: "t"}, offset))
 	c.Txn = &group.Producer{ID: pid, Epoch: 3, Guard: commitlog.Unverified}
 	b.wantCode("commit", ask[group.CommitResult](b, c).Errs[0], cluster.None)
 }

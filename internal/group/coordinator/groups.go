@@ -28,7 +28,6 @@ type groups struct {
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
-	held   []*heldTombstones
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
@@ -99,7 +98,6 @@ func (s *groups) End() {
 // step passes an event to the core and carries out the effects, in order.
 func (s *groups) step(ev group.Event) {
 	s.core.SetShift(group.Time(s.ShiftMs()))
-	var saving *heldTombstones
 	for _, e := range s.core.Step(group.Time(s.NowMs()), ev) {
 		switch e := e.(type) {
 		case group.Reply:
@@ -107,18 +105,25 @@ func (s *groups) step(ev group.Event) {
 		case group.StartTimer:
 			s.timers.Start(e.Timer, int64(e.At))
 		case group.Append:
-			if !saving.hold(e) {
-				s.releaseBefore(e)
-				s.append(e)
-			}
+			s.append(e)
 		case group.OffsetsDropped:
-			saving = s.keepOffsets(e.Offsets)
+			s.keepOffsets(e)
 		case group.StateChange:
 			s.note(e)
 		case group.MemberTooLarge:
 			s.noteTooLarge(e)
 		}
 	}
+}
+
+// keepOffsets passes dropped offsets on, and tells the core when they are saved.
+func (s *groups) keepOffsets(e group.OffsetsDropped) {
+	saved := func() { s.Post(func() { s.step(group.OffsetsSaved{TopicID: e.TopicID}) }) }
+	if s.c.o.KeepOffsets == nil {
+		saved()
+		return
+	}
+	s.c.o.KeepOffsets(s.TP().Partition, e.Offsets, saved)
 }
 
 // note logs and counts changes of groups. Groups that only store offsets are logged at the debug level.
@@ -137,7 +142,10 @@ func (s *groups) note(e group.StateChange) {
 
 // append writes records as one batch, waits for all in-sync replicas and posts the result.
 func (s *groups) append(a group.Append) {
-	batch, err := s.batch(a)
+	batch, err := s.batch(a, true)
+	if len(batch) > s.c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes {
+		batch, err = s.batch(a, false) // a commit that fits into Kafka's log must not fail
+	}
 	if err != nil {
 		s.Log().Error("cannot build a batch of group records", "err", err)
 		s.Post(func() { s.appended(a.ID, cluster.UnknownServerError) })
@@ -156,7 +164,10 @@ func (s *groups) append(a group.Append) {
 	})
 }
 
-func (s *groups) batch(a group.Append) ([]byte, error) {
+// noteHeader is the key of the header with the note of a record.
+const noteHeader = "klamm"
+
+func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
 	o := record.BuilderOptions{Compression: record.Compression{Codec: s.codec}}
 	if a.Txn != nil {
 		o.Transactional, o.ProducerID, o.ProducerEpoch = true, a.Txn.ID, a.Txn.Epoch
@@ -164,7 +175,11 @@ func (s *groups) batch(a group.Append) ([]byte, error) {
 	b := record.NewBuilder(o)
 	now := s.NowMs()
 	for _, r := range a.Records {
-		b.Append(now, r.Key, r.Value)
+		if withNotes && r.Note != nil {
+			b.Append(now, r.Key, r.Value, record.Header{Key: noteHeader, Value: r.Note})
+		} else {
+			b.Append(now, r.Key, r.Value)
+		}
 	}
 	return b.Build()
 }

@@ -33,11 +33,12 @@ type testBroker struct {
 	disk     *brokenDisk
 	files    *vfs.Mem
 	logged   *logLines
-	gone     func(topics []string) ([]string, error) // the coordination store's answer; nil: all topics exist
-	replaced map[string]int64                        // the store's answer about topics that were created again
-	dropped  chan []group.DroppedOffset              // the offsets of deleted topics, if the test makes the channel
-	saving   chan func()                             // reports that they are saved, if the test makes the channel; otherwise they are saved at once
-	expired  atomic.Bool                             // this broker's session
+	gone     func(topics []string) ([]string, error)    // the coordination store's answer; nil: all topics exist
+	replaced map[string]int64                           // the store's answer about topics that were created again
+	ids      func() (map[string]cluster.TopicID, error) // the store's answer about the ids of topics; nil: it has none
+	dropped  chan []group.DroppedOffset                 // the offsets of deleted topics, if the test makes the channel
+	saving   chan func()                                // reports that they are saved, if the test makes the channel; otherwise they are saved at once
+	expired  atomic.Bool                                // this broker's session
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	epoch    int32 // leader epoch of the last lead or follow
@@ -141,6 +142,12 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 				return nil, nil
 			}
 			return b.gone(topics)
+		},
+		TopicIDs: func(context.Context, []string) (map[string]cluster.TopicID, error) {
+			if b.ids == nil {
+				return nil, nil
+			}
+			return b.ids()
 		},
 		KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
 			if b.dropped != nil {
@@ -274,7 +281,13 @@ func commit(id string, tp cluster.TopicPartition, offset int64) group.Commit {
 // commit stores an offset of topic t, partition 0, and returns the error code.
 func (b *testBroker) commit(id string, offset int64) cluster.ErrorCode {
 	b.t.Helper()
-	return ask[group.CommitResult](b, commit(id, cluster.TopicPartition{Topic: "t"}, offset)).Errs[0]
+	return ask[group.CommitResult](b, b.withID(commit(id, cluster.TopicPartition{Topic: "t"}, offset))).Errs[0]
+}
+
+// withID adds the id of the topic to a commit, as package api does.
+func (b *testBroker) withID(c group.Commit) group.Commit {
+	c.Offsets[0].TopicID = b.cache.Image().TopicID(c.Offsets[0].Topic)
+	return c
 }
 
 // committed returns that offset, or -1 if there is none.

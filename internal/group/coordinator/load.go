@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -17,8 +18,12 @@ func (s *groups) Reset() { s.core, s.ended = s.core.Anew(), nil }
 // FinishLoad implements shard.Machine. It removes the offsets of topics that were deleted while no broker coordinated
 // these groups.
 func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
-	var committed []cluster.TopicPartition
+	var committed []group.CommittedPartition
 	if err := run(func() { committed = s.core.Committed() }); err != nil {
+		return err
+	}
+	ids, err := s.presentIDs(ctx, committed)
+	if err != nil {
 		return err
 	}
 	gone, replaced := s.deletedUnseen(ctx, committed), s.replacedUnseen(ctx, committed)
@@ -29,32 +34,64 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		s.loaded, s.ended = true, nil
 		s.step(group.PartitionsDeleted{Partitions: gone})
 		s.step(group.Loaded{})
-		if len(replaced) > 0 {
-			s.step(group.TopicsReplaced{Deleted: replaced})
+		if len(ids)+len(replaced) > 0 {
+			s.step(group.TopicsReplaced{IDs: ids, Deleted: replaced})
 		}
 		s.count()
 	})
 }
 
+// presentIDs returns the ids in the store of those topics whose offsets have an id that the metadata does not confirm.
+// If the metadata has another id, either the metadata or the offsets are old. Only the store knows which, so the load
+// fails without its answer.
+func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPartition) (map[string]cluster.TopicID, error) {
+	im := s.c.o.Cache.Image()
+	names, disputed := map[string]bool{}, ""
+	for _, p := range committed {
+		if known := im.TopicID(p.Topic); !p.TopicID.IsZero() && p.TopicID != known {
+			if names[p.Topic] = true; !known.IsZero() {
+				disputed = p.Topic
+			}
+		}
+	}
+	if s.c.o.TopicIDs == nil || len(names) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
+	defer cancel()
+	ids, err := s.c.o.TopicIDs(ctx, slices.Sorted(maps.Keys(names)))
+	switch {
+	case err != nil && disputed != "":
+		return nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w", disputed, err)
+	case err != nil:
+		s.Log().Warn(unknownPredecessors, "err", err)
+	}
+	return ids, nil
+}
+
+const unknownPredecessors = "cannot read from the coordination store which topics were created again; they may have the committed offsets of their predecessors"
+
 // clockSkew is the largest difference between the clocks of two brokers that must not cost a committed offset.
 const clockSkew = time.Minute
 
-// replacedUnseen returns the topics with committed offsets that were deleted and created again, with the time before
-// which an offset belongs to the deleted topic. Normally the coordinator has removed those offsets. But the partition
-// may have had no leader at that time.
-func (s *groups) replacedUnseen(ctx context.Context, committed []cluster.TopicPartition) map[string]group.Time {
-	if s.c.o.TopicsReplaced == nil || len(committed) == 0 {
-		return nil
-	}
+// replacedUnseen is for offsets without a topic id. It returns their topics that were deleted and created again, with
+// the time before which an offset belongs to the deleted topic. Normally the coordinator has removed those offsets. But
+// the partition may have had no leader at that time.
+func (s *groups) replacedUnseen(ctx context.Context, committed []group.CommittedPartition) map[string]group.Time {
 	names := map[string]bool{}
-	for _, tp := range committed {
-		names[tp.Topic] = true
+	for _, p := range committed {
+		if p.TopicID.IsZero() {
+			names[p.Topic] = true
+		}
+	}
+	if s.c.o.TopicsReplaced == nil || len(names) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
 	deleted, err := s.c.o.TopicsReplaced(ctx, slices.Sorted(maps.Keys(names)))
 	if err != nil {
-		s.Log().Warn("cannot read from the coordination store which topics were created again; they may have the committed offsets of their predecessors", "err", err)
+		s.Log().Warn(unknownPredecessors, "err", err)
 		return nil
 	}
 	out := make(map[string]group.Time, len(deleted))
@@ -71,7 +108,7 @@ const topicsGoneTimeout = 2 * time.Second
 // because the partition had no leader or its leader died at the same time. Otherwise a new topic of the same name would
 // get their offsets. (Kafka keeps them.) The metadata alone is not sufficient, because a broker may lead before it
 // knows all topics.
-func (s *groups) deletedUnseen(ctx context.Context, committed []cluster.TopicPartition) (gone []cluster.TopicPartition) {
+func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedPartition) (gone []cluster.TopicPartition) {
 	im := s.c.o.Cache.Image()
 	asked := map[string]bool{} // maps a topic to whether it is deleted
 	for _, tp := range committed {
@@ -94,7 +131,7 @@ func (s *groups) deletedUnseen(ctx context.Context, committed []cluster.TopicPar
 	}
 	for _, tp := range committed {
 		if asked[tp.Topic] {
-			gone = append(gone, tp)
+			gone = append(gone, tp.TopicPartition)
 		}
 	}
 	if len(gone) > 0 {
@@ -133,11 +170,22 @@ func appendEvents(events []group.Event, b record.Batch, from int64) ([]group.Eve
 	}
 	err := b.ForEach(0, func(r *record.Record) error {
 		if r.Offset >= from {
-			events = append(events, group.LoadRecord{Key: clone(r.Key), Value: clone(r.Value), Txn: producer})
+			events = append(events, group.LoadRecord{Key: clone(r.Key), Value: clone(r.Value), Note: noteOf(r), Txn: producer})
 		}
 		return nil
 	})
 	return events, err
+}
+
+// noteOf returns a copy of a record's note, or nil.
+func noteOf(r *record.Record) []byte {
+	headers, _ := r.Headers() // the record is valid without them
+	for _, h := range headers {
+		if h.Key == noteHeader {
+			return clone(h.Value)
+		}
+	}
+	return nil
 }
 
 // clone copies bytes. It returns nil for nil, which is null, and a non-nil slice for empty bytes.

@@ -14,7 +14,9 @@ import (
 // deleteTopic deletes topic t.
 func (b *testBroker) deleteTopic() {
 	b.dropped = make(chan []group.DroppedOffset, 10)
-	b.announce(topicState("t", 1, int32(cluster.LeaderDuringDelete)))
+	deleted := topicState("t", 1, int32(cluster.LeaderDuringDelete))
+	deleted.TopicID = b.cache.Image().TopicID("t")
+	b.announce(deleted)
 	synctest.Wait()
 }
 
@@ -103,55 +105,6 @@ func TestARestoredOffsetWaitsForAnOpenTransaction(t *testing.T) {
 			b.wantCommitted("g", want)
 		})
 	}
-}
-
-// deleteTopicUnsaved deletes topic t, in which group g has an offset, and returns the function that reports the offset
-// as saved.
-func (b *testBroker) deleteTopicUnsaved() (saved func()) {
-	b.t.Helper()
-	b.lead([]int32{1})
-	b.wantCode("commit", b.commit("g", 7), cluster.None)
-	b.saving = make(chan func(), 10)
-	b.deleteTopic()
-	b.wantCommitted("g", -1)
-	<-b.dropped
-	return <-b.saving
-}
-
-func TestOffsetsStayInTheLogUntilTheyAreSaved(t *testing.T) {
-	for name, c := range map[string]struct {
-		then func(saved func())
-		want int // lists of offsets that the next coordinator finds
-	}{
-		"not saved":  {func(func()) {}, 1},
-		"saved":      {func(saved func()) { saved() }, 0},
-		"saved late": {func(saved func()) { time.Sleep(saveTimeout) }, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, nil, func(b *testBroker) {
-				c.then(b.deleteTopicUnsaved())
-				synctest.Wait()
-				b.gone = func(topics []string) ([]string, error) { return topics, nil }
-				b.follow()
-				b.lead([]int32{1})
-				if synctest.Wait(); len(b.dropped) != c.want {
-					t.Errorf("the next coordinator has saved %d lists of offsets, want %d", len(b.dropped), c.want)
-				}
-			})
-		})
-	}
-}
-
-func TestHeldTombstonesDoNotRemoveALaterCommit(t *testing.T) {
-	inBubble(t, nil, func(b *testBroker) {
-		saved := b.deleteTopicUnsaved()
-		b.wantCode("a commit for the next topic", b.commit("g", 3), cluster.None)
-		saved()
-		time.Sleep(2 * saveTimeout)
-		b.follow()
-		b.lead([]int32{1})
-		b.wantCommitted("g", 3)
-	})
 }
 
 // The limit was lowered after the commit. The offset was refused, and its restoration repeated for ever.
