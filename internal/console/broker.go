@@ -3,7 +3,9 @@ package console
 import (
 	"errors"
 	"fmt"
+	"html/template"
 	"slices"
+	"strconv"
 	"strings"
 
 	"klamm/internal/ops"
@@ -12,8 +14,7 @@ import (
 // brokerPage is the page of one broker. For a broker that is away, the data comes from the others.
 type brokerPage struct {
 	brokerCard
-	Runs     string // the release, such as "klamm 1.0"
-	Behind   int    // copies on this broker that are not in sync
+	Behind   int // copies on this broker that are not in sync
 	Waits    []brokerWait
 	Stored   ops.Storage
 	Settings []ops.Setting
@@ -24,6 +25,30 @@ type brokerPage struct {
 
 // Gone reports whether the broker is down.
 func (b brokerPage) Gone() bool { return b.Away() }
+
+// LedRows returns the rows of the topics that the broker leads. A template would take several times as long.
+func (b brokerPage) LedRows() template.HTML {
+	var rows strings.Builder
+	for _, t := range b.Stored.Leads {
+		rows.WriteString(storedRow(t.Topic, "break", t.Partitions.String(), t.Bytes))
+	}
+	return template.HTML(rows.String())
+}
+
+// LargestRows returns the rows of the broker's largest partitions.
+func (b brokerPage) LargestRows() template.HTML {
+	var rows strings.Builder
+	for _, p := range b.Stored.Largest {
+		rows.WriteString(storedRow(p.Topic, "n", strconv.Itoa(int(p.Partition)), p.Bytes))
+	}
+	return template.HTML(rows.String())
+}
+
+func storedRow(topic, class, partitions string, size ops.Bytes) string {
+	esc := template.HTMLEscapeString
+	return `<tr><td class="break"><a class="name" href="` + esc(topicAddress(topic)) + `?tab=partitions">` + esc(topic) + `</a></td><td class="` + class + `">` +
+		partitions + `</td><td class="n nowrap">` + size.String() + `</td></tr>`
+}
 
 // brokerWait is something that waits until the broker is back, or has caught up.
 type brokerWait struct {
@@ -44,15 +69,13 @@ func broker(r *request) (any, error) {
 	var waiting ops.Waiting
 	var deletions []ops.Deletion
 	var leftovers []ops.Leftover
-	var deleted []ops.DeletedTopic
 	var t traffic
 	var errs [2]error
 	together(
 		func() { list, errs[0] = r.client.BrokerList(r) },
-		func() { waiting, errs[1] = r.client.WaitingFor(r, id) },
+		func() { waiting, errs[1] = r.waitingFor(id) },
 		func() { deletions, _ = r.client.Deletions(r.part) }, // only klamm's controllers know them
 		func() { leftovers, _ = r.client.Leftovers(r.part) },
-		func() { deleted, _ = r.client.DeletedTopics(r.part) },
 		func() { t = r.traffic() },
 	)
 	if err := errors.Join(errs[:]...); err != nil {
@@ -65,7 +88,7 @@ func broker(r *request) (any, error) {
 	}
 	p := brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1, Total: -1}}}
 	if at >= 0 {
-		p.brokerCard = cards(list[at:at+1], t, deleted)[0]
+		p.brokerCard = cards(list[at:at+1], t, nil)[0]
 	}
 	p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, deletions, leftovers)
 	if !p.Away() {
@@ -74,11 +97,24 @@ func broker(r *request) (any, error) {
 	return p, nil
 }
 
+// waitingFor returns the partitions that wait for a broker. It asks only if the counts show that any wait.
+func (r *request) waitingFor(id int32) (ops.Waiting, error) {
+	counts, err := r.client.Counts(r)
+	if err != nil || counts.NotInSync+counts.Leaderless == 0 {
+		return ops.Waiting{}, err
+	}
+	return r.client.WaitingFor(r, id)
+}
+
 // ask fills in the answers of the broker itself.
 func (p *brokerPage) ask(r *request) {
 	var errs [2]error
 	together(
-		func() { p.Runs = r.client.Runs(r.part, p.ID) },
+		func() {
+			if p.Runs == "" || p.Runs == "Kafka" { // the status has no release
+				p.Runs = r.client.Runs(r.part, p.ID)
+			}
+		},
 		func() { p.Clients = r.client.Connections(r.part, p.ID) },
 		func() { p.Loggers, _ = r.client.Loggers(r.part, p.ID) }, // the settings have the same error
 		func() { p.Stored, errs[0] = r.client.Storage(r.part, p.ID) },

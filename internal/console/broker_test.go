@@ -64,7 +64,7 @@ func TestABrokerShowsItsPartitionsAndSettings(t *testing.T) {
 	if leads := stored.Leads; leads[1].Topic != "small-39" || leads[0].Topic != "orders" || leads[0].Partitions.String() != "0,2" || leads[0].Bytes != 4<<20 {
 		t.Fatalf("leads: %+v", leads)
 	}
-	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 1, Address: "127.0.0.1:9092"}}, Runs: "klamm 1.0", Stored: stored,
+	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 1, Address: "127.0.0.1:9092", Runs: "klamm 1.0"}}, Stored: stored,
 		Settings: []ops.Setting{{Key: "log.retention.ms", Value: "60000", Source: "file"}}}, false)
 	wantText(t, page, "klamm 1.0", "the largest 25 of 41 topics", "/data/a", "disk failed", "log.retention.ms", "file")
 }

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -327,11 +328,16 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	s.send(w, r, v, f)
 }
 
+// pageBuffers are shared, because a buffer that grows to the size of a long page costs as much as filling it.
+var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // send writes a page, or the rest of it after a placeholder.
 func (s *Server) send(w http.ResponseWriter, r *http.Request, v view, f *frame) {
-	var out bytes.Buffer
+	out := pageBuffers.Get().(*bytes.Buffer)
+	defer pageBuffers.Put(out)
+	out.Reset()
 	status := http.StatusOK
-	if err := render(&out, v.template, "frame.html", f); err != nil {
+	if err := render(out, v.template, "frame.html", f); err != nil {
 		s.o.Log.Error("cannot render a page of the console", "page", r.URL.Path, "err", err)
 		out.Reset()
 		out.WriteString("<p>This page cannot be shown. The broker's log has the reason.</p>")
@@ -340,6 +346,7 @@ func (s *Server) send(w http.ResponseWriter, r *http.Request, v view, f *frame) 
 		status = f.Failed.Status
 	}
 	if !f.Begun {
+		w.Header().Set("Content-Length", strconv.Itoa(out.Len())) // chunks would need more writes
 		w.WriteHeader(status)
 	}
 	_, _ = w.Write(out.Bytes()) // the browser has disconnected

@@ -16,7 +16,7 @@ import (
 // functions are the functions of the templates. Those that return template.HTML write numbers and fixed text, and
 // escape everything else.
 var functions = template.FuncMap{
-	"icon": icon, "chart": chart, "lines": lines, "bars": bars, "spark": spark, "disk": disk, "share": share, "bar": bar, "leads": leads, "wait": wait, "colored": colored, "late": late, "drawTerms": drawTerms, "drawRecords": drawRecords,
+	"chart": chart, "lines": lines, "bars": bars, "spark": spark, "disk": disk, "share": share, "bar": bar, "leads": leads, "wait": wait, "colored": colored, "late": late, "drawTerms": drawTerms, "drawRecords": drawRecords,
 	"names":      func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
 	"ruleFields": fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,
 	"shortWho": func(principal string) string { return strings.TrimPrefix(principal, "User:") },
@@ -149,8 +149,8 @@ var icons = map[string]string{
 	"undo":       `<path d="M5.5 3 2.5 6l3 3M2.5 6h7a4 4 0 0 1 0 8H6"/>`,
 }
 
-func icon(name string) template.HTML {
-	return template.HTML(`<svg viewBox="0 0 16 16" fill="none" stroke="currentColor" stroke-width="1.4" stroke-linecap="round" stroke-linejoin="round" aria-hidden="true">` + icons[name] + `</svg>`)
+func icon(name string) string {
+	return `<svg viewBox="0 0 16 16" fill="none" stroke="currentColor" stroke-width="1.4" stroke-linecap="round" stroke-linejoin="round" aria-hidden="true">` + icons[name] + `</svg>`
 }
 
 // nice returns a round number that is at least v.

@@ -3,6 +3,7 @@ package console
 import (
 	"html/template"
 	"io"
+	"strings"
 	"sync"
 )
 
@@ -24,5 +25,25 @@ func render(w io.Writer, page, part string, data any) error {
 }
 
 func parsePage(page string) (*template.Template, error) {
-	return template.New("frame.html").Funcs(functions).ParseFS(files, "pages/frame.html", "pages/"+page+".html")
+	t := template.New("page").Funcs(functions)
+	for _, name := range []string{"frame.html", page + ".html"} {
+		text, err := files.ReadFile("pages/" + name)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := t.New(name).Parse(withIcons(string(text))); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// withIcons replaces each {{icon "name"}} by the drawing. As calls, the twenty icons of the frame would cost time for
+// each page.
+func withIcons(text string) string {
+	var pairs []string
+	for name := range icons {
+		pairs = append(pairs, `{{icon "`+name+`"}}`, icon(name))
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
 }

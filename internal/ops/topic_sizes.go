@@ -93,20 +93,24 @@ func (c *Client) ledSizes(ctx context.Context) (total TopicSizes, complete bool)
 	if err != nil {
 		return nil, false
 	}
-	var parts TopicSizes
-	answered, mu := 0, sync.Mutex{}
+	var answers []TopicSizes
+	var mu sync.Mutex
 	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/sizes"}, func(_ int32, answer func(any) error) {
 		var some TopicSizes
 		if answer(&some) == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			parts, answered = append(parts, some...), answered+1
+			answers = append(answers, some)
 		}
 	})
+	if complete = len(answers) == len(cluster.Brokers); len(answers) == 1 {
+		return answers[0], complete
+	}
+	parts := slices.Concat(answers...)
 	slices.SortFunc(parts, func(a, b TopicSize) int { return strings.Compare(a.Name, b.Name) })
 	total = parts[:0]
 	for _, p := range parts {
 		total = total.Add(p.Name, p.Bytes)
 	}
-	return total, answered == len(cluster.Brokers)
+	return total, complete
 }

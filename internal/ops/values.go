@@ -16,7 +16,7 @@ func (b Bytes) String() string {
 		return "-"
 	}
 	if b < 1000 {
-		return fmt.Sprintf("%d B", int64(b))
+		return strconv.Itoa(int(b)) + " B"
 	}
 	v, unit := float64(b), ""
 	for _, unit = range []string{"kB", "MB", "GB", "TB", "PB"} {
@@ -25,9 +25,9 @@ func (b Bytes) String() string {
 		}
 	}
 	if v < 9.95 {
-		return fmt.Sprintf("%.1f %s", v, unit)
+		return strconv.FormatFloat(v, 'f', 1, 64) + " " + unit
 	}
-	return fmt.Sprintf("%.0f %s", v, unit)
+	return strconv.FormatFloat(v, 'f', 0, 64) + " " + unit
 }
 
 // Rate is a number of bytes a second.

@@ -27,7 +27,7 @@ func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(to
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
 	image := s.Topics.Image()
-	out := selectTopics(image, q, sees)
+	out := s.selectTopics(image, q, sees)
 	if len(out.Topics) == 0 {
 		return out, nil
 	}
@@ -38,17 +38,18 @@ func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(to
 	return out, nil
 }
 
-func selectTopics(image *metadata.Image, q ops.TopicQuery, sees func(topic string) bool) *ops.TopicSelection {
-	out := &ops.TopicSelection{Topics: []ops.Topic{}}
+func (s *Resources) selectTopics(image *metadata.Image, q ops.TopicQuery, sees func(topic string) bool) *ops.TopicSelection {
+	limit := min(q.Limit, selectedMax, image.TopicCount())
+	out := &ops.TopicSelection{Topics: make([]ops.Topic, 0, limit)}
 	add := func(t *metadata.Topic) {
 		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil {
 			return
 		}
-		if out.Matches++; out.Matches > q.Skip && len(out.Topics) < min(q.Limit, selectedMax) {
+		if out.Matches++; out.Matches > q.Skip && len(out.Topics) < limit {
 			out.Topics = append(out.Topics, topicRow(t))
 		}
 	}
-	first := map[string]bool{}
+	first := make(map[string]bool, min(len(q.First), limit))
 	for _, name := range q.First {
 		if t, ok := image.Topic(name); ok && !first[name] && sees(name) {
 			first[name] = true
@@ -56,6 +57,14 @@ func selectTopics(image *metadata.Image, q ops.TopicQuery, sees func(topic strin
 		}
 	}
 	for t := range image.Topics() {
+		if len(out.Topics) == limit && q.SelectsAll() { // the rest would only be counted
+			n := s.countsOf(image, sees)
+			if out.All = n.Topics; q.Internal {
+				out.All += n.Internal
+			}
+			out.Matches = out.All
+			break
+		}
 		if !q.Internal && isInternal(t) || !sees(t.Name) {
 			continue
 		}
@@ -94,7 +103,10 @@ type countedImage struct {
 
 // counts is countPartitions with a cache for users who see all topics. Every page of the console needs the result.
 func (s *Resources) counts(sees func(topic string) bool) *ops.PartitionCounts {
-	image := s.Topics.Image()
+	return s.countsOf(s.Topics.Image(), sees)
+}
+
+func (s *Resources) countsOf(image *metadata.Image, sees func(topic string) bool) *ops.PartitionCounts {
 	for _, name := range image.TopicNames() {
 		if !sees(name) {
 			return countPartitions(image, sees)

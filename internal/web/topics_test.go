@@ -29,10 +29,11 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 	}{
 		{ops.TopicQuery{Limit: 10}, "Orders-us orders-eu payments", 3, 3},
 		{ops.TopicQuery{Limit: 2, First: []string{"payments", "secret-orders", "gone"}}, "payments Orders-us", 3, 3},
+		{ops.TopicQuery{Limit: 1, Skip: 1, Internal: true}, "__consumer_offsets", 4, 4},
 		{ops.TopicQuery{Limit: 10, Text: "ORDERS", Internal: true}, "Orders-us orders-eu", 4, 2},
 		{ops.TopicQuery{Limit: 1, Patterns: []string{"orders*", "pay*"}}, "orders-eu", 3, 2},
 	} {
-		got := selectTopics(cache.Image(), c.query, sees)
+		got := new(Resources).selectTopics(cache.Image(), c.query, sees)
 		if names := strings.Join(got.Names(), " "); names != c.want || got.All != c.all || got.Matches != c.matches {
 			t.Errorf("%+v: %s, %d of %d", c.query, names, got.Matches, got.All)
 		}
