@@ -51,8 +51,20 @@ func newVisitor(t *testing.T) *visitor {
 // browser reports an error, or if a page scrolls sideways.
 func (v *visitor) sees(state string, b *broker, user string, pages says) {
 	v.t.Helper()
+	v.ask(state, map[string]any{"web": b.web, "user": user, "password": user, "pages": pages})
+}
+
+// seesEarly is sees without scripts, for the time in which the pages wait for a broker.
+func (v *visitor) seesEarly(state string, b *broker, pages says) {
+	v.t.Helper()
+	v.ask(state, map[string]any{"web": b.web, "early": true, "pages": pages})
+}
+
+func (v *visitor) ask(state string, question map[string]any) {
+	v.t.Helper()
 	began := time.Now()
-	ask, err := json.Marshal(map[string]any{"name": state, "web": b.web, "user": user, "password": user, "pages": pages})
+	question["name"] = state
+	ask, err := json.Marshal(question)
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -110,7 +122,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	command(t, klammBinary, "-b", watch.addr, "topic", "delete", "old", "--yes")
 	waits := fmt.Sprintf("It waits for broker %d", frozen+1)
 	v.sees("a deletion that waits", watch, "", says{
-		"/":                             {"The deletion of old waits.", fmt.Sprintf("Broker %d does not answer.", frozen+1), "orders"},
+		"/":                             {"The deletion of old waits.", fmt.Sprintf("Broker %d does not answer.", frozen+1), "orders", fmt.Sprintf("The traffic lacks broker %d", frozen+1)},
 		"/deletions":                    {waits, "0 of 2", "klamm deletion why old"},
 		"/topics/orders?tab=partitions": {"4 partitions", "Next offset"},
 	})
@@ -126,6 +138,29 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	v.sees("a killed broker", watch, "", says{
 		"/":                                   {fmt.Sprintf("Broker %d is away.", controller+1), "became the controller", "orders"},
 		fmt.Sprint("/brokers/", controller+1): {"away", "What waits for it"},
+	})
+}
+
+// A page shows its other parts while it waits for a frozen broker, also without scripts.
+func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
+	v := newVisitor(t)
+	c := newPlane(t)
+	c.start(0, 1, 2)
+	c.createOnAll("orders", 6)
+	c.write("orders", 6)
+	controller := c.controller()
+	frozen := (controller + 1) % 3
+	c.freeze(frozen)
+	waits := fmt.Sprintf("Waiting for broker %d.", frozen+1)
+	v.seesEarly("a late page", c.brokers[(controller+2)%3], says{
+		"/":                               {waits, "Not fully replicated", "Broker 3"},
+		"/brokers":                        {waits, "is the controller", "up"},
+		fmt.Sprint("/brokers/", frozen+1): {waits, "has copies of", "Log dirs"},
+		"/topics":                         {waits, "1 topic", "orders"},
+		"/topics/orders":                  {waits, "6 partitions, 3 copies each"},
+		"/topics/orders?tab=partitions":   {waits, "Next offset"},
+		"/groups":                         {waits, "Furthest behind"},
+		"/deletions":                      {waits, "Nothing is being deleted.", "% full"},
 	})
 }
 

@@ -81,60 +81,71 @@ func ruleOf(form url.Values) ops.Rule {
 	return r
 }
 
-func access(r *request) (any, error) {
-	var p accessPage
-	var errs [3]error
-	var quotas []ops.Quota
-	var uses []klammapi.QuotaUse
-	var connections []ops.Connections
-	var changes []klammapi.Change
+func access(r *request) builder {
+	rules := begin(r, "rules", func() ([]ops.Rule, error) { return r.client.Rules(r, "") })
+	users := begin(r, "users", func() ([]ops.User, error) { return r.client.Users(r) })
+	quotas := begin(r, "quotas", func() ([]ops.Quota, error) { return r.client.Quotas(r) })
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Refused: true})
+	connections := optional(r, "connections", func() []ops.Connections { return r.client.Connections(r.part, r.liveBrokers()...) })
+	uses := optional(r, "uses", func() []klammapi.QuotaUse { return r.client.QuotaUses(r.part) })
 	form := r.url.Query()
-	a := &answer{Rule: ruleOf(form)}
-	together(
-		func() { p.Rules, errs[0] = r.client.Rules(r, "") },
-		func() { p.Users, errs[1] = r.client.Users(r) },
-		func() { quotas, errs[2] = r.client.Quotas(r) },
-		func() {
-			changes, _ = r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Refused: true})
-		},
-		func() {
-			if cluster, err := r.client.Cluster(r); err == nil {
-				connections = r.client.Connections(r.part, cluster.Brokers...)
-			}
-		},
-		func() { uses = r.client.QuotaUses(r.part) },
-		func() {
-			if a.Rule.Principal != "" {
-				a.match(r)
-			}
-		},
-	)
-	for i, into := range []*string{&p.NoRules, &p.NoUsers, &p.NoQuotas} {
-		if errs[i] != nil {
-			*into = sentence(errs[i])
-			p.Denied = p.Denied || ops.Denied.Is(errs[i])
-		}
-	}
-	p.Open = errors.Is(errs[0], kerr.SecurityDisabled)
-	p.Quotas, p.Principals = quotaRows(quotas, uses), principalRows(&p, quotas, connections, changes, r.o.Now())
-	if a.Rule.Principal == "" {
-		return p, nil
-	}
-	if form.Get("remove") != "" {
-		p.Remove = a
-		if cluster, err := r.client.Cluster(r); err == nil {
-			a.Uses = r.client.RuleUses(r.part, a.Rule, cluster.Brokers)
-		}
-		for _, c := range connections {
-			if c.Principal == a.Rule.Principal {
-				a.Connections += c.Count
-			}
+	rule, removes := ruleOf(form), form.Get("remove") != ""
+	asked := optional(r, "answer", func() answer { return lookUpRule(r, rule, removes) })
+	return func() (any, error) {
+		p := accessPage{Rules: rules.value(), Users: users.value(), Open: errors.Is(rules.failure(), kerr.SecurityDisabled)}
+		p.NoRules, p.NoUsers, p.NoQuotas = p.problem(rules.failure()), p.problem(users.failure()), p.problem(quotas.failure())
+		p.Quotas = quotaRows(quotas.value(), uses.value())
+		p.Principals = principalRows(&p, quotas.value(), connections.value(), changes.value(), r.o.Now())
+		if rule.Principal != "" {
+			p.addAnswer(asked.or(answer{Rule: rule}), removes, connections.value())
 		}
 		return p, nil
 	}
-	p.Asked, p.Answer = a.Rule, a
-	a.decide(p.Rules)
-	return p, nil
+}
+
+// liveBrokers returns nil if they are not known.
+func (r *request) liveBrokers() ops.Brokers {
+	cluster, err := r.client.Cluster(r)
+	if err != nil {
+		return nil
+	}
+	return cluster.Brokers
+}
+
+// problem returns the reason why a part is missing, or "".
+func (p *accessPage) problem(err error) string {
+	if err == nil {
+		return ""
+	}
+	p.Denied = p.Denied || ops.Denied.Is(err)
+	return sentence(err)
+}
+
+// lookUpRule returns the facts about a rule that only brokers know.
+func lookUpRule(r *request, rule ops.Rule, removes bool) answer {
+	a := answer{Rule: rule}
+	if rule.Principal == "" {
+		return a
+	}
+	if a.match(r); removes {
+		a.Uses = r.client.RuleUses(r.part, rule, r.liveBrokers())
+	}
+	return a
+}
+
+// addAnswer adds the answer to a question, or the effect of removing a rule.
+func (p *accessPage) addAnswer(a answer, removes bool, connections []ops.Connections) {
+	if !removes {
+		p.Asked, p.Answer = a.Rule, &a
+		a.decide(p.Rules)
+		return
+	}
+	p.Remove = &a
+	for _, c := range connections {
+		if c.Principal == a.Rule.Principal {
+			a.Connections += c.Count
+		}
+	}
 }
 
 // match finds the existing topics or groups to which the rule applies. The page is useful without them.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"html/template"
@@ -60,41 +61,39 @@ type brokerWait struct {
 
 const namesShown = 5
 
-func broker(r *request) (any, error) {
+func broker(r *request) builder {
 	id, err := r.brokerID()
 	if err != nil {
-		return nil, err
+		return built(nil, err)
 	}
-	var list []ops.Broker
-	var waiting ops.Waiting
-	var deletions []ops.Deletion
-	var leftovers []ops.Leftover
-	var t traffic
-	var errs [2]error
-	together(
-		func() { list, errs[0] = r.client.BrokerList(r) },
-		func() { waiting, errs[1] = r.waitingFor(id) },
-		func() { deletions, _ = r.client.Deletions(r.part) }, // only klamm's controllers know them
-		func() { leftovers, _ = r.client.Leftovers(r.part) },
-		func() { t = r.traffic() },
-	)
-	if err := errors.Join(errs[:]...); err != nil {
-		return nil, err
+	t, leftovers := r.beginTraffic(), r.beginLeftovers()
+	one, err := r.beginBrokers(id)
+	waiting, waitingErr := r.waitingFor(id)
+	if err := errors.Join(err, waitingErr); err != nil {
+		return built(nil, err)
 	}
-	leftovers = slices.DeleteFunc(leftovers, func(l ops.Leftover) bool { return l.Broker != id })
-	at := slices.IndexFunc(list, func(b ops.Broker) bool { return b.ID == id })
-	if at < 0 && len(leftovers) == 0 {
-		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "No partition has a copy on it, and nothing waits for it."}
+	answers := optional(r, "answers", func() (p brokerPage) {
+		if len(one.known) > 0 && !one.known[0].Away() {
+			p.Broker = one.wait()[0]
+			p.ask(r)
+		}
+		return p
+	})
+	return func() (any, error) {
+		left := slices.DeleteFunc(slices.Clone(leftovers.value()), func(l ops.Leftover) bool { return l.Broker != id })
+		if len(one.known)+len(left) == 0 {
+			return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "No partition has a copy on it, and nothing waits for it."}
+		}
+		p := answers.value()
+		runs := p.Runs
+		p.brokerCard = brokerCard{Broker: ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
+		if len(one.known) > 0 {
+			p.brokerCard = one.cards(t.value(), nil)[0]
+		}
+		p.Runs = cmp.Or(runs, p.Runs)
+		p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, r.deletions.value(), left) // only klamm's controllers know the deletions
+		return p, nil
 	}
-	p := brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1, Total: -1}}}
-	if at >= 0 {
-		p.brokerCard = cards(list[at:at+1], t, nil)[0]
-	}
-	p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, deletions, leftovers)
-	if !p.Away() {
-		p.ask(r)
-	}
-	return p, nil
 }
 
 // waitingFor returns the partitions that wait for a broker. It asks only if the counts show that any wait.

@@ -182,11 +182,11 @@ func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(text) // the browser has disconnected
 }
 
-// view is a page: a template, and the function that collects its data.
+// view is a page: a template, and the function that asks for its data.
 type view struct {
 	template string
 	nav      string
-	show     func(*request) (any, error)
+	show     func(*request) builder
 }
 
 // request is one request for a page.
@@ -201,6 +201,11 @@ type request struct {
 	stars   []string            // see starsCookie
 	from    string              // the address of the browser, for an action
 	undo    note                // of an action
+
+	parts *parts // of a page
+	// The frame needs these parts, so each page has them.
+	counts    *part[*ops.PartitionCounts]
+	deletions *part[[]ops.Deletion]
 }
 
 func (r *request) query(name string) string { return r.url.Query().Get(name) }
@@ -232,7 +237,12 @@ type frame struct {
 	Live      string // the address of this page for updates
 	Failed    *failed
 	Typed     url.Values // to fill a form again
-	Begun     bool       // the placeholder was sent
+	Begun     bool       // an early version was sent
+
+	// These fields are for the early versions of a late page.
+	Awaits string          // names the brokers that have not answered; "" in the complete page
+	Late   map[string]bool // the names of the missing parts
+	Blank  bool            // not even this broker has answered
 }
 
 // Health returns the CSS class for the state of the cluster.
@@ -244,6 +254,8 @@ func (f *frame) Health() string {
 		return "bad"
 	case f.counts.NotInSync > 0 || f.Waiting > 0:
 		return "warn"
+	case f.Late["deletions"]:
+		return "off"
 	}
 	return ""
 }
@@ -287,12 +299,9 @@ const (
 	partTimeout = 2 * time.Second  // how long it waits for an optional part
 )
 
-// waiting returns the number of deletions that wait.
-func waiting(r *request) int { return len(r.stuckDeletions()) }
-
+// stuckDeletions returns the deletions that wait, to a builder. The page about deletions shows the error.
 func (r *request) stuckDeletions() []ops.Deletion {
-	all, _ := r.client.Deletions(r.part) // the page about deletions shows the error
-	return slices.DeleteFunc(all, func(d ops.Deletion) bool { return !d.IsStuck(r.o.Now()) })
+	return slices.DeleteFunc(slices.Clone(r.deletions.value()), func(d ops.Deletion) bool { return !d.IsStuck(r.o.Now()) })
 }
 
 func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
@@ -308,11 +317,14 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	var f *frame
-	collect := func() { f = s.fill(ctx, v, request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r)}) }
+	asked := request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
+	f := s.newFrame(v, asked)
+	empty := *f
+	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Awaited(versionsEvery/2)) }
+	collect := func() { s.fill(ctx, v, asked, f) }
 	if !isNavigation(r) {
 		collect()
-	} else if withPlaceholder(w, &frame{Nav: v.nav, Engine: s.o.Engine, Stamp: s.stamp}, se.client.Awaited, collect) {
+	} else if withPlaceholders(w, v.template, early, collect) {
 		f.Begun = true
 	}
 	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
@@ -331,7 +343,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 // pageBuffers are shared, because a buffer that grows to the size of a long page costs as much as filling it.
 var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// send writes a page, or the rest of it after a placeholder.
+// send writes a page, or the rest of it after an early version.
 func (s *Server) send(w http.ResponseWriter, r *http.Request, v view, f *frame) {
 	out := pageBuffers.Get().(*bytes.Buffer)
 	defer pageBuffers.Put(out)
@@ -358,27 +370,37 @@ func withQuery(address, query string) string {
 	return path + "?" + strings.Trim(query+"&"+rest, "&")
 }
 
-// fill collects the data of a page and its frame. asked has the session, the address and the stars.
-func (s *Server) fill(ctx context.Context, v view, asked request) *frame {
-	r, se := &asked, asked.session
-	r.Context, r.Server, r.client = ctx, s, se.client
-	f := &frame{Nav: v.nav, Engine: s.o.Engine, Version: s.o.Version, User: se.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp, Live: r.url.RequestURI(), Typed: r.url.Query()}
+// newFrame returns a frame without the answers of brokers.
+func (s *Server) newFrame(v view, asked request) *frame {
+	return &frame{Nav: v.nav, Engine: s.o.Engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
+		Live: asked.url.RequestURI(), Typed: asked.url.Query()}
+}
+
+// fill collects the data of a page and its frame. asked has the session, the address, the stars and empty parts.
+func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
+	r := &asked
+	r.Context, r.Server, r.client = ctx, s, asked.session.client
 	var cancel context.CancelFunc
 	r.part, cancel = context.WithTimeout(ctx, partTimeout)
 	defer cancel()
-	cluster, err := se.client.Cluster(ctx)
-	if err == nil {
-		f.Cluster = *cluster
-		together(func() { f.Page, err = v.show(r) }, func() { f.Waiting = waiting(r) }, func() {
-			if counts, err := r.client.Counts(r.part); err == nil {
-				f.counts = counts
-			}
-		})
-	}
+	cluster, err := r.client.Cluster(ctx)
 	if err != nil {
 		f.Failed = failure(err)
+		return
 	}
-	return f
+	r.counts = begin(r, "counts", func() (*ops.PartitionCounts, error) { return r.client.Counts(r) })
+	r.deletions = begin(r, "deletions", func() ([]ops.Deletion, error) { return r.client.Deletions(r.part) })
+	build := v.show(r)
+	r.parts.complete(f, func(f *frame) {
+		f.Cluster, f.Waiting = *cluster, len(r.stuckDeletions())
+		if counts, err := r.counts.get(); err == nil {
+			f.counts = counts
+		}
+		var err error
+		if f.Page, err = build(); err != nil {
+			f.Failed = failure(err)
+		}
+	})
 }
 
 func failure(err error) *failed {

@@ -35,43 +35,42 @@ type leaderRow struct {
 	Leads, Prefers int
 }
 
-func controllerPage(r *request) (any, error) {
-	var c *ops.ControllerReport
-	var counts *ops.PartitionCounts
-	var members []klammapi.MemberChange
-	var cluster *ops.Cluster
-	var unknown, countsErr, err error
-	together(
-		func() { c, err = r.client.Controller(r.part) },
-		func() { counts, countsErr = r.client.Counts(r) },
-		func() {
-			if cluster, unknown = r.client.Cluster(r); unknown == nil {
-				members = memberChanges(r.client.Histories(r, cluster.Brokers))
-			}
-		},
-	)
-	if err := cmp.Or(unknown, countsErr); err != nil {
-		return nil, err
+func controllerPage(r *request) builder {
+	report := begin(r, "report", func() (*ops.ControllerReport, error) { return r.client.Controller(r.part) })
+	t := r.beginTraffic()
+	cluster, unknown := r.client.Cluster(r)
+	return func() (any, error) {
+		counts, err := r.counts.get()
+		if err := cmp.Or(unknown, err); err != nil {
+			return nil, err
+		}
+		p := controllerView{All: r.query("all") != "", Partitions: counts}
+		if c, err := report.get(); err == nil {
+			p.ControllerReport = *c
+		} else { // the rest of the page is still shown
+			p.Controller, p.Problem = cluster.Controller, sentence(err)
+		}
+		p.addMembers(t.value().members, r.o.Now())
+		p.measure()
+		p.addLeaders()
+		return p, nil
 	}
-	p := controllerView{ControllerReport: *c, All: r.query("all") != "", Partitions: counts}
-	if err != nil { // the rest of the page is still shown
-		p.Controller, p.Problem = cluster.Controller, sentence(err)
-	}
-	p.Terms = termsOf(members, r.o.Now())
+}
+
+// addMembers adds the former controllers, and the last broker that left.
+func (p *controllerView) addMembers(members []klammapi.MemberChange, now time.Time) {
+	p.Terms = termsOf(members, now)
 	for i, m := range members {
 		if m.Kind == klammapi.Left && m.Leaders > 0 {
 			p.LastLoss = &members[i]
 		}
 	}
-	p.measure()
-	p.addLeaders()
-	return p, nil
 }
 
 // measure fills in the figures about events.
 func (p *controllerView) measure() {
 	if !p.All { // most events are answers of brokers
-		p.Events = slices.DeleteFunc(p.Events, func(e ops.ControllerEvent) bool { return e.Writes == 0 })
+		p.Events = slices.DeleteFunc(slices.Clone(p.Events), func(e ops.ControllerEvent) bool { return e.Writes == 0 })
 	}
 	var took []time.Duration
 	for _, e := range slices.Backward(p.Events) {

@@ -20,6 +20,7 @@ type groupsPage struct {
 	Sort   string // "name", or "" for the furthest behind first
 	More   int
 	Lead   string
+	Open   string       // the name of the open group; "" for none
 	Group  *groupDetail // the open group
 }
 
@@ -58,35 +59,38 @@ func offsetMoves(all []klammapi.Change, group string, now time.Time) (out []offs
 	return out
 }
 
-func groups(r *request) (any, error) { return r.groupsWith("") }
+func groups(r *request) builder { return r.groupsWith("") }
 
-func group(r *request) (any, error) { return r.groupsWith(r.path("group")) }
+func group(r *request) builder { return r.groupsWith(r.path("group")) }
 
 // groupsWith returns the list of groups, with the details of one of them; "" for none.
-func (r *request) groupsWith(name string) (any, error) {
-	p := groupsPage{Filter: r.query("filter"), Sort: r.query("sort")}
-	var all []ops.Group
-	var open *ops.GroupReport
-	var changes []klammapi.Change
-	var listErr, err error
-	together(func() { all, listErr = r.client.Groups(r, "") }, func() {
-		if name != "" {
-			open, err = r.client.Group(r, name)
-		}
-	}, func() {
-		if name != "" {
-			changes, _ = r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: "group"}) // the page is useful without them
-		}
-	})
-	if err == nil {
-		err = listErr
+func (r *request) groupsWith(name string) builder {
+	asked := groupsPage{Filter: r.query("filter"), Sort: r.query("sort"), Open: name}
+	list := begin(r, "groups", func() (groupsPage, error) { return asked.withList(r) })
+	if name == "" {
+		return func() (any, error) { return list.or(asked), list.failure() }
 	}
+	report := begin(r, "group", func() (*ops.GroupReport, error) { return r.client.Group(r, name) })
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: "group"}) // the page is useful without them
+	return func() (any, error) {
+		p, now := list.or(asked), r.o.Now()
+		if open, err := report.get(); err == nil {
+			p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * ops.TrendEvery),
+				Most: open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now)}
+		}
+		return p, cmp.Or(report.failure(), list.failure())
+	}
+}
+
+// withList returns the page with the groups that match its filter.
+func (p groupsPage) withList(r *request) (groupsPage, error) {
+	all, err := r.client.Groups(r, "")
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 	for _, g := range all {
 		if strings.Contains(strings.ToLower(g.Name+" "+strings.Join(g.Topics, " ")), strings.ToLower(p.Filter)) {
-			p.Groups = append(p.Groups, groupRow{Group: g, Open: g.Name == name})
+			p.Groups = append(p.Groups, groupRow{Group: g, Open: g.Name == p.Open})
 		}
 	}
 	if p.Sort == "name" {
@@ -99,10 +103,6 @@ func (r *request) groupsWith(name string) (any, error) {
 		p.More, p.Groups = len(p.Groups)-rowsShown, p.Groups[:rowsShown]
 	}
 	r.addTrends(p.Groups)
-	if now := r.o.Now(); open != nil {
-		p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * ops.TrendEvery),
-			Most: open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes, name, now)}
-	}
 	return p, nil
 }
 

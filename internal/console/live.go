@@ -97,7 +97,9 @@ func changed(from, to []string) (event, text string) {
 func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	f := s.fill(limited, v, asked)
+	asked.parts = new(parts)
+	f := s.newFrame(v, asked)
+	s.fill(limited, v, asked, f)
 	if ctx.Err() != nil { // the window was closed, so the data is not complete
 		return nil, ctx.Err()
 	}

@@ -19,13 +19,6 @@ type overviewPage struct {
 	Happened       []happening
 }
 
-// brokerCard is a broker with its work.
-type brokerCard struct {
-	ops.Broker
-	Written []float64
-	Trash   ops.Bytes // of deleted topics
-}
-
 type topicRow struct {
 	ops.Topic
 	Written []float64 // bytes a second, by minute
@@ -39,40 +32,40 @@ const (
 	largestOf = 50
 )
 
-func overview(r *request) (any, error) {
-	var state ops.State
-	var errs [3]error
-	var behind map[string]*ops.Behind
-	var changes []klammapi.Change
-	p := overviewPage{}
-	together(
-		func() {
-			state.Brokers, errs[0] = r.client.BrokerList(r)
-			state.LeftThrottle = r.client.LeftThrottle(r.part, state.Brokers)
-		},
-		func() { state.Partitions, errs[1] = r.client.Counts(r) },
-		func() {
-			p.Traffic = r.traffic()
-			p.Busiest, errs[2] = r.busiest(p.Traffic)
-		},
-		func() { behind = r.client.FurthestBehind(r) },
-		func() { state.Groups, _ = r.client.Groups(r.part, "") }, // users without permission on groups still see the rest
-		func() { state.Deletions = r.stuckDeletions() },
-		func() { changes, _ = r.client.Changes(r.part, changesShown) },
-		func() { state.Trash, _ = r.client.DeletedTopics(r.part) },
-		func() { state.Rules = r.client.TrashRules(r.part) },
-	)
-	if err := cmp.Or(errs[:]...); err != nil {
-		return nil, err
+func overview(r *request) builder {
+	t, behind, trash, rules := r.beginTraffic(), r.beginBehind(), r.beginTrash(), r.beginTrashRules()
+	busiest := begin(r, "busiest", func() ([]topicRow, error) {
+		written, _ := t.wait()
+		return r.busiest(written)
+	})
+	groups := begin(r, "groups", func() ([]ops.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: changesShown})
+	brokers, err := r.beginBrokers()
+	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
+	return func() (any, error) {
+		counts, countsErr := r.counts.get()
+		if err := cmp.Or(err, countsErr, busiest.failure()); err != nil {
+			return nil, err
+		}
+		p := overviewPage{Partitions: counts, Traffic: t.value(), Busiest: slices.Clone(busiest.value()), Brokers: brokers.cards(t.value(), trash.value())}
+		for i, t := range p.Busiest {
+			p.Busiest[i].Behind = behind.value()[t.Name]
+		}
+		if n := len(p.Traffic.Behind); n > 0 { // the last sample can be 20 seconds older than the number above the chart
+			p.Traffic.Behind = append(p.Traffic.Behind[:n-1:n-1], float64(counts.NotInSync))
+		}
+		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
+		p.judge(r, ops.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
+			Rules: rules.value(), LeftThrottle: throttle.value()})
+		return p, nil
 	}
-	for i, t := range p.Busiest {
-		p.Busiest[i].Behind = behind[t.Name]
-	}
-	p.Partitions = state.Partitions
-	if n := len(p.Traffic.Behind); n > 0 { // the last sample can be 20 seconds older than the number above the chart
-		p.Traffic.Behind[n-1] = float64(p.Partitions.NotInSync)
-	}
-	p.Happened = happenings(changes, p.Traffic.members, changesShown)
+}
+
+// BusiestRows returns the number of rows that the table of the busiest topics will have, with its head.
+func (p overviewPage) BusiestRows() int { return 1 + min(p.Partitions.Topics, busiestShown) }
+
+// judge adds the findings and the first sentences.
+func (p *overviewPage) judge(r *request, state ops.State) {
 	p.Findings = linked(state.Findings())
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
 	p.Headline, p.Lead = headline(p.Findings), "Every partition has a leader and all its copies."
@@ -86,78 +79,63 @@ func overview(r *request) (any, error) {
 	} else if len(p.Findings) > 0 {
 		p.Lead = "No partition is offline."
 	}
-	p.Brokers = cards(state.Brokers, p.Traffic, state.Trash)
-	return p, nil
 }
 
 // busiest returns the topics with the most traffic, and then the largest ones.
 func (r *request) busiest(t traffic) ([]topicRow, error) {
-	rows, _, err := r.topicRows(ops.TopicQuery{First: t.mostWritten(), Limit: largestOf}, t, nil)
+	selected, err := r.client.SelectTopics(r, ops.TopicQuery{First: t.mostWritten(), Limit: largestOf})
+	if err != nil {
+		return nil, err
+	}
+	rows := t.rows(r.withSizes(selected.Topics, nil))
 	slices.SortStableFunc(rows, func(a, b topicRow) int {
 		return cmp.Or(cmp.Compare(latest(b.Written), latest(a.Written)), cmp.Compare(b.Bytes, a.Bytes))
 	})
-	return rows[:min(len(rows), busiestShown)], err
+	return rows[:min(len(rows), busiestShown)], nil
 }
 
-// topicRows returns the rows of the selected topics, with their sizes. It asks for those that are not known.
-func (r *request) topicRows(q ops.TopicQuery, t traffic, known ops.TopicSizes) ([]topicRow, *ops.TopicSelection, error) {
-	selected, err := r.client.SelectTopics(r, q)
-	if err != nil {
-		return nil, nil, err
-	}
+// withSizes returns a copy of the topics with their sizes. It asks for those that are not known.
+func (r *request) withSizes(topics []ops.Topic, known ops.TopicSizes) []ops.Topic {
 	sizes := make(map[string]ops.Bytes, len(known))
 	for _, s := range known {
 		sizes[s.Name] = s.Bytes
 	}
-	rows := make([]topicRow, len(selected.Topics))
+	topics = slices.Clone(topics)
 	var unknown []*ops.Topic
-	for i, topic := range selected.Topics {
-		topic.Bytes = sizes[topic.Name]
-		if rows[i] = t.row(topic); topic.Bytes == 0 {
-			unknown = append(unknown, &rows[i].Topic)
+	for i := range topics {
+		if topics[i].Bytes = sizes[topics[i].Name]; topics[i].Bytes == 0 {
+			unknown = append(unknown, &topics[i])
 		}
 	}
 	if len(unknown) > 0 {
 		r.client.AddSizes(r, unknown)
 	}
-	return rows, selected, nil
+	return topics
 }
 
-func (t traffic) row(topic ops.Topic) topicRow {
-	return topicRow{topic, t.topicWritten[topic.Name], t.topicRead[topic.Name]}
+func (t traffic) rows(topics []ops.Topic) []topicRow {
+	rows := make([]topicRow, len(topics))
+	for i, topic := range topics {
+		rows[i] = topicRow{topic, t.topicWritten[topic.Name], t.topicRead[topic.Name]}
+	}
+	return rows
 }
 
-func cards(brokers []ops.Broker, t traffic, deleted []ops.DeletedTopic) []brokerCard {
-	out := make([]brokerCard, len(brokers))
-	for i, b := range brokers {
-		out[i] = brokerCard{Broker: b, Written: t.Brokers[b.ID]}
-		for _, d := range deleted {
-			out[i].Trash += d.On[b.ID]
+// beginTraffic asks all brokers for their last hour.
+func (r *request) beginTraffic() *part[traffic] {
+	return optional(r, "traffic", func() traffic {
+		live := r.liveBrokers()
+		if live == nil { // the client would use the empty answer again
+			return traffic{}
 		}
-	}
-	return out
+		all := r.client.Histories(r, live)
+		t := sumTraffic(all, time.Now())
+		t.Without = slices.DeleteFunc(slices.Clone(live), func(id int32) bool { _, has := all[id]; return has })
+		return t
+	})
 }
 
-// traffic asks all brokers for their last hour.
-func (r *request) traffic() traffic {
-	cluster, err := r.client.Cluster(r)
-	if err != nil {
-		return traffic{}
-	}
-	return sumTraffic(r.client.Histories(r, cluster.Brokers), time.Now())
-}
-
-type brokersPage struct {
-	Brokers []brokerCard
-	Rules   ops.TrashRules
-}
-
-func brokers(r *request) (any, error) {
-	var list []ops.Broker
-	var err error
-	var t traffic
-	var deleted []ops.DeletedTopic
-	var rules ops.TrashRules
-	together(func() { list, err = r.client.BrokerList(r) }, func() { t = r.traffic() }, func() { deleted, _ = r.client.DeletedTopics(r.part) }, func() { rules = r.client.TrashRules(r.part) })
-	return brokersPage{cards(list, t, deleted), rules}, err
+// beginBehind asks for the group that is furthest behind in each topic.
+func (r *request) beginBehind() *part[map[string]*ops.Behind] {
+	return optional(r, "behind", func() map[string]*ops.Behind { return r.client.FurthestBehind(r) })
 }

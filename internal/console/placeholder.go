@@ -1,21 +1,23 @@
 package console
 
 import (
+	"bytes"
 	"fmt"
-	"html"
-	"io"
+	"html/template"
 	"net/http"
+	"strings"
 	"time"
 
 	"klamm/internal/ops"
 )
 
-// If the data of a page is late, the response begins with the navigation and a placeholder. The page follows in the
-// same response, and the style sheet then hides the placeholder. So this needs no script and no second request.
+// If parts of a page are late, the response begins with a version that has grey blocks in their place. Later versions
+// follow in the same response, and the style sheet shows only the last one. So this needs no script and no second
+// request.
 
 const (
 	placeholderAfter = 80 * time.Millisecond
-	namesEvery       = time.Second // how often the placeholder learns which brokers are late
+	versionsEvery    = time.Second // how often a late page gets more parts, and learns which brokers are late
 )
 
 // isNavigation reports whether a browser shows the response while it arrives. Browsers send Sec-Fetch-Mode only with
@@ -27,13 +29,13 @@ func isNavigation(r *http.Request) bool {
 	return r.Header.Get("Upgrade-Insecure-Requests") == "1"
 }
 
-// withPlaceholder calls collect. It sends the placeholder if that takes long, and reports whether it did. The status is
-// 200 then. awaited returns the brokers that have not answered for some time.
-func withPlaceholder(w http.ResponseWriter, early *frame, awaited func(time.Duration) ops.Brokers, collect func()) (sent bool) {
+// withPlaceholders calls collect. If that takes long, it sends the early versions of a page, and reports that it did.
+// The status is 200 then.
+func withPlaceholders(w http.ResponseWriter, page string, early func() *frame, collect func()) (sent bool) {
 	ended := background(collect)
 	timer := time.NewTimer(placeholderAfter)
 	defer timer.Stop()
-	for said := ""; ; timer.Reset(namesEvery) {
+	for last := ""; ; timer.Reset(versionsEvery) {
 		select {
 		case fault := <-ended:
 			if fault != nil {
@@ -42,25 +44,67 @@ func withPlaceholder(w http.ResponseWriter, early *frame, awaited func(time.Dura
 			return sent
 		case <-timer.C:
 		}
+		f := early()
+		var out bytes.Buffer
+		if render(&out, page, "early", f) != nil || out.String() == last {
+			continue // the complete page reports errors
+		}
 		// The writes only fail if the browser has disconnected, which also ends collect.
 		if !sent {
-			_ = render(w, "placeholder", "placeholder", early)
-			sent = true
+			_ = render(w, page, "early-start", f)
 		}
-		if text := placeholderText(awaited(namesEvery / 2)); text != said {
-			_, _ = io.WriteString(w, `<p class="mute">`+html.EscapeString(text)+"</p>")
-			said = text
-		}
+		_, _ = w.Write(out.Bytes())
 		_ = http.NewResponseController(w).Flush()
+		last, sent = out.String(), true
 	}
 }
 
-func placeholderText(late ops.Brokers) string {
+// earlyFrame returns a page with the parts that have arrived. late are the brokers that it waits for.
+func earlyFrame(empty frame, ps *parts, late ops.Brokers) *frame {
+	empty.Awaits = awaitsText(late)
+	if f := empty; ps.addArrived(&f) && f.counts != nil {
+		return &f
+	}
+	empty.Blank = true
+	return &empty
+}
+
+func awaitsText(late ops.Brokers) string {
 	switch len(late) {
 	case 0:
 		return "Waiting for the brokers."
 	case 1:
-		return fmt.Sprintf("Waiting for broker %s, which has not answered yet.", late)
+		return fmt.Sprintf("Waiting for broker %s.", late)
 	}
-	return fmt.Sprintf("Waiting for brokers %s, which have not answered yet.", late)
+	return fmt.Sprintf("Waiting for brokers %s.", late)
+}
+
+// Lacks reports whether one of these parts is late.
+func (f *frame) Lacks(parts ...string) bool {
+	for _, name := range parts {
+		if f.Late[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// greyWord stands for a late figure in a sentence or in a table.
+const greyWord template.HTML = `<span class="grey word" role="img" aria-label="not known yet"></span>`
+
+// Word returns greyWord.
+func (*frame) Word() template.HTML { return greyWord }
+
+// orGrey returns some HTML, or greyWord if a part is late.
+func (f *frame) orGrey(part, html string) string {
+	if f.Late[part] {
+		return string(greyWord)
+	}
+	return html
+}
+
+// Block returns a grey block that is as high as some rows of a table, and names the brokers that the page waits for.
+// The content policy allows no attribute with a height.
+func (f *frame) Block(rows int) template.HTML {
+	return template.HTML(`<div class="grey"><p>` + template.HTMLEscapeString(f.Awaits) + `</p>` + strings.Repeat("<i></i>", min(max(rows, 1), rowsShown)) + `</div>`)
 }

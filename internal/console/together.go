@@ -28,6 +28,11 @@ func together(all ...func()) {
 	for _, f := range all {
 		running = append(running, background(f))
 	}
+	await(running)
+}
+
+// await waits for functions in the background. If one has panicked, await panics after all have ended.
+func await(running []<-chan error) {
 	var fault error
 	for _, ended := range running {
 		if err := <-ended; err != nil {

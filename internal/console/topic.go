@@ -70,14 +70,44 @@ const (
 	headersShown   = 20
 )
 
-func topic(r *request) (any, error) {
+func topic(r *request) builder {
 	name := r.path("topic")
-	p := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
-	var err, tabErr error
-	together(func() { p.TopicReport, err = r.client.Topic(r, name) }, func() { p.Written = r.traffic().topicWritten[name] }, func() { tabErr = p.fillTab(r, name) })
+	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
+	t := r.beginTraffic()
+	tab := optional(r, "tab", func() topicPage {
+		p := asked
+		if err := p.fillTab(r, name); err != nil { // the rest of the page is still shown
+			p.Problem = sentence(err)
+		}
+		return p
+	})
+	outline, err := r.client.TopicOutline(r, name)
 	if err != nil {
-		return nil, err
+		return built(nil, err)
 	}
+	report := begin(r, "report", func() (*ops.TopicReport, error) { return r.client.CompleteTopic(r, *outline) })
+	timeline := optional(r, "timeline", func() (counted *ops.Timeline) {
+		if whole, err := report.wait(); err == nil && asked.Tab == "messages" {
+			counted, _ = r.session.records.Count(r.part, whole, r.o.Now()) // the page is useful without it
+		}
+		return counted
+	})
+	return func() (any, error) {
+		if err := report.failure(); err != nil {
+			return nil, err
+		}
+		p := tab.or(asked)
+		p.TopicReport, p.Timeline, p.Written = report.or(outline), timeline.value(), t.value().topicWritten[name]
+		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
+		if p.addBrokers(); !report.late {
+			p.addReaders()
+		}
+		return p, nil
+	}
+}
+
+// addBrokers lists the brokers with copies.
+func (p *topicPage) addBrokers() {
 	for _, part := range p.Partitions {
 		for _, b := range part.Copies {
 			if !slices.Contains(p.Brokers, b) {
@@ -86,17 +116,14 @@ func topic(r *request) (any, error) {
 		}
 	}
 	slices.Sort(p.Brokers)
-	if p.Tab == "messages" {
-		p.Timeline, _ = r.session.records.Count(r.part, p.TopicReport, r.o.Now()) // the page is useful without it
-		for i := range p.Messages {
-			p.Messages[i].ReadBy = readBy(p.Readers, p.Messages[i])
-		}
+}
+
+// addReaders adds the groups that have read each message.
+func (p *topicPage) addReaders() {
+	p.Messages = slices.Clone(p.Messages)
+	for i := range p.Messages {
+		p.Messages[i].ReadBy = readBy(p.Readers, p.Messages[i])
 	}
-	p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
-	if tabErr != nil { // the rest of the page is still shown
-		p.Problem = sentence(tabErr)
-	}
-	return p, nil
 }
 
 func (p *topicPage) fillTab(r *request, name string) (err error) {

@@ -20,9 +20,9 @@ type topicsPage struct {
 	Filter, Sort, Only string
 	All                bool // with internal topics
 	Count, Matches     int
-	Skip               int // matches before the first row
+	Skip               int    // matches before the first row
+	Gap                string // see traffic.Gap
 	stars              []string
-	sizes              ops.TopicSizes // if the page is sorted by them
 }
 
 const (
@@ -35,37 +35,74 @@ const (
 	unusedFor  = 30 * 24 * time.Hour
 )
 
-func topics(r *request) (any, error) {
-	p := topicsPage{Filter: r.query("filter"), All: r.query("all") != "", Sort: r.query("sort"), Only: r.query("only"), stars: r.stars}
+func topics(r *request) builder {
+	asked := topicsPage{Filter: r.query("filter"), All: r.query("all") != "", Sort: r.query("sort"), Only: r.query("only"), stars: r.stars}
 	skip, _ := strconv.Atoi(r.query("skip")) // another text skips none
-	p.Skip = max(skip, 0)
-	var t traffic
-	var behind map[string]*ops.Behind
-	together(func() { t = r.traffic() }, func() { behind = r.client.FurthestBehind(r) })
-	q, err := p.query(r, t, behind)
-	if err != nil {
-		return nil, err
+	asked.Skip = max(skip, 0)
+	t, behind := r.beginTraffic(), r.beginBehind()
+	var largest ops.TopicSizes // if the page is sorted by them
+	selected := begin(r, "topics", func() (*ops.TopicSelection, error) {
+		if asked.Sort == "size" {
+			largest = r.client.LargestTopics(r)
+		}
+		q, err := asked.query(r, largest, t, behind)
+		if largest = largest[:min(len(largest), len(q.First))]; err != nil {
+			return nil, err
+		}
+		return r.client.SelectTopics(r, q)
+	})
+	sized := begin(r, "sizes", func() ([]ops.Topic, error) {
+		s, err := selected.wait()
+		if err != nil {
+			return nil, err
+		}
+		return r.withSizes(s.Topics, largest), nil
+	})
+	return func() (any, error) {
+		p := asked
+		if err := selected.failure(); err != nil {
+			return nil, err
+		}
+		if !selected.late {
+			p.add(selected.value(), sized.value(), t.value(), behind.value())
+		} else if counts := r.counts.value(); counts != nil {
+			p.count(counts)
+		}
+		return p, nil
 	}
-	rows, selected, err := r.topicRows(q, t, p.sizes[:min(len(p.sizes), len(q.First))])
-	if err != nil {
-		return nil, err
-	}
-	for i := range rows {
-		rows[i].Behind = behind[rows[i].Name]
-	}
-	p.Topics, p.Count, p.Matches = rows, selected.All, selected.Matches
-	return p, nil
 }
 
-// query returns the selection and the order of the page's topics.
-func (p *topicsPage) query(r *request, t traffic, behind map[string]*ops.Behind) (q ops.TopicQuery, err error) {
+// count sets the number of topics while their selection is late.
+func (p *topicsPage) count(counts *ops.PartitionCounts) {
+	if p.Count = counts.Topics; p.All {
+		p.Count += counts.Internal
+	}
+}
+
+// add adds the rows. sized is nil if the sizes are late.
+func (p *topicsPage) add(s *ops.TopicSelection, sized []ops.Topic, t traffic, behind map[string]*ops.Behind) {
+	if sized == nil {
+		sized = s.Topics
+	}
+	p.Topics, p.Count, p.Matches, p.Gap = t.rows(sized), s.All, s.Matches, t.Gap()
+	for i, row := range p.Topics {
+		p.Topics[i].Behind = behind[row.Name]
+	}
+}
+
+// query returns the selection and the order of the page's topics. It waits only for the parts that decide them.
+func (p topicsPage) query(r *request, largest ops.TopicSizes, t *part[traffic], lag *part[map[string]*ops.Behind]) (q ops.TopicQuery, err error) {
 	q = ops.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
+	var behind map[string]*ops.Behind
+	if p.Sort == "behind" || p.Only == "behind" {
+		behind, _ = lag.wait()
+	}
 	switch p.Sort {
 	case "size":
-		p.sizes = r.client.LargestTopics(r)
-		q.First = p.sizes.Names()
+		q.First = largest.Names()
 	case "written":
-		q.First = t.mostWritten()
+		written, _ := t.wait()
+		q.First = written.mostWritten()
 	case "behind":
 		q.First = slices.SortedFunc(maps.Keys(behind), func(a, b string) int {
 			return cmp.Or(cmp.Compare(behind[b].Age, behind[a].Age), cmp.Compare(behind[b].Records, behind[a].Records), strings.Compare(a, b))
@@ -115,7 +152,7 @@ func queryOf(parameters map[string]string) string {
 func (p topicsPage) End() int { return p.Skip + len(p.Topics) }
 
 // Rows returns the rows of the table. A template would take several times as long for hundreds of rows.
-func (p topicsPage) Rows(selectable bool) template.HTML {
+func (p topicsPage) Rows(f *frame) template.HTML {
 	esc := template.HTMLEscapeString
 	var b strings.Builder
 	b.Grow(600 * len(p.Topics))
@@ -127,7 +164,7 @@ func (p topicsPage) Rows(selectable bool) template.HTML {
 	for _, t := range p.Topics {
 		name := esc(t.Name)
 		write(`<tr class="pick" id="t-`, name, `"><td class="break">`)
-		if selectable {
+		if f.CanChange {
 			write(`<input type="checkbox" name="topic" value="`, name, `" aria-label="Select `, name, `"> `)
 		}
 		write(`<a class="name" href="`, topicAddress(t.Name), `">`, name, `</a> <button type="button" class="star" data-star="`, name,
@@ -138,12 +175,13 @@ func (p topicsPage) Rows(selectable bool) template.HTML {
 		if t.Problems != nil {
 			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
 		}
-		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies), `</td><td class="desk gauge">`, string(spark(t.Written, "c1")),
-			`</td><td class="n">`, ops.Rate(latest(t.Written)).String(), `</td><td class="n desk">`, ops.Rate(t.Read).String(), `</td><td class="n">`, t.Bytes.String(), `</td><td class="desk">`)
+		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies),
+			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", ops.Rate(latest(t.Written)).String()),
+			`</td><td class="n desk">`, f.orGrey("traffic", ops.Rate(t.Read).String()), `</td><td class="n">`, f.orGrey("sizes", t.Bytes.String()), `</td><td class="desk">`)
 		if t.Behind != nil {
 			write(`<a class="link" href="`, esc(groupAddress(t.Behind.Group)), `">`, esc(cut(t.Behind.Group, valueShown)), `</a> <small>`, string(late(t.Behind.Age, t.Behind.Records)), `</small>`)
 		} else {
-			write(`<span class="dim">-</span>`)
+			write(f.orGrey("behind", `<span class="dim">-</span>`))
 		}
 		write("</td></tr>\n")
 	}

@@ -18,6 +18,7 @@ type traffic struct {
 	AckHalf, AckMost       []float64           // milliseconds
 	Behind                 []float64           // partitions
 	Brokers                map[int32][]float64 // written, by broker
+	Without                ops.Brokers         // live brokers that have not reported theirs
 	topicWritten           map[string][]float64
 	topicRead              map[string]float64
 	members                []klammapi.MemberChange
@@ -73,6 +74,17 @@ func sumTraffic(all map[int32]ops.BrokerHistory, now time.Time) traffic {
 		}
 	}
 	return t
+}
+
+// Gap names the brokers that are missing from the sums, or returns "".
+func (t traffic) Gap() string {
+	switch len(t.Without) {
+	case 0:
+		return ""
+	case 1:
+		return "The traffic lacks broker " + t.Without.String() + ", which has not reported it."
+	}
+	return "The traffic lacks brokers " + t.Without.String() + ", which have not reported it."
 }
 
 // mostWritten returns the topics that are written now, the busiest first.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/url"
 	"slices"
@@ -22,34 +23,36 @@ var views = map[string]view{
 	"/brokers":               {"brokers", "brokers", brokers},
 	"/brokers/{broker}":      {"broker", "brokers", broker},
 	"/topics":                {"topics", "topics", topics},
-	"/topics/new":            {"newtopic", "topics", func(*request) (any, error) { return nil, nil }},
+	"/topics/new":            {"newtopic", "topics", withoutData},
 	"/topics/{topic}":        {"topic", "topics", topic},
 	"/topics/{topic}/{$}":    {"topic", "topics", topic}, // see topicAddress
-	"/topics/{topic}/delete": {"deletetopic", "topics", topicToDelete},
+	"/topics/{topic}/delete": {"deletetopic", "topics", whole(topicToDelete)},
 	"/groups":                {"groups", "groups", groups},
 	"/groups/{group}":        {"groups", "groups", group},
-	"/groups/{group}/seek":   {"seek", "groups", seekPreview},
+	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
 	"/deletions":             {"deletions", "deletions", deletions},
-	"/trash/{id}":            {"trash", "deletions", trash},
+	"/trash/{id}":            {"trash", "deletions", whole(trash)},
 	"/controller":            {"controller", "controller", controllerPage},
 	"/moves":                 {"moves", "moves", moves},
-	"/moves/plan":            {"plan", "moves", planMoves},
+	"/moves/plan":            {"plan", "moves", whole(planMoves)},
 	"/access":                {"access", "access", access},
 	"/audit":                 {"audit", "audit", audit},
-	"/settings":              {"preview", "topics", previewSetting},
-	"/topics/new/preview":    {"preview", "topics", previewTopic},
-	"/selected/protect":      {"preview", "topics", previewProtectSelected},
-	"/selected/delete":       {"preview", "topics", previewDeleteSelected},
-	recordPath:               {"preview", "topics", previewRecord},
-	cancelPath:               {"preview", "deletions", previewCancelDeletion},
-	finishPath:               {"preview", "deletions", previewFinish},
-	"/controller/move":       {"preview", "controller", previewHandOver},
-	"/moves/elect":           {"preview", "moves", previewElection},
-	"/moves/cancel":          {"preview", "moves", previewCancel},
-	"/access/rules":          {"preview", "access", previewRule},
-	"/access/quotas":         {"preview", "access", previewQuota},
-	"/more":                  {"more", "more", func(*request) (any, error) { return nil, nil }},
+	"/settings":              {"preview", "topics", whole(previewSetting)},
+	"/topics/new/preview":    {"preview", "topics", whole(previewTopic)},
+	"/selected/protect":      {"preview", "topics", whole(previewProtectSelected)},
+	"/selected/delete":       {"preview", "topics", whole(previewDeleteSelected)},
+	recordPath:               {"preview", "topics", whole(previewRecord)},
+	cancelPath:               {"preview", "deletions", whole(previewCancelDeletion)},
+	finishPath:               {"preview", "deletions", whole(previewFinish)},
+	"/controller/move":       {"preview", "controller", whole(previewHandOver)},
+	"/moves/elect":           {"preview", "moves", whole(previewElection)},
+	"/moves/cancel":          {"preview", "moves", whole(previewCancel)},
+	"/access/rules":          {"preview", "access", whole(previewRule)},
+	"/access/quotas":         {"preview", "access", whole(previewQuota)},
+	"/more":                  {"more", "more", withoutData},
 }
+
+func withoutData(*request) builder { return built(nil, nil) }
 
 type deletionsPage struct {
 	Deletions []deletionRow
@@ -125,56 +128,56 @@ const (
 	deletionsShown = 20
 )
 
-func deletions(r *request) (any, error) {
-	p := deletionsPage{Pattern: strings.TrimSpace(r.query("protect"))}
-	var all []ops.Deletion
-	var brokers []ops.Broker
-	var errs [2]error
-	together(
-		func() { all, errs[0] = r.client.Deletions(r.part) },
-		func() { p.Leftovers, _ = r.client.Leftovers(r.part) },
-		func() { p.Kept, errs[1] = r.client.DeletedTopics(r.part) },
-		func() { brokers, _ = r.client.BrokerList(r.part) },
-		func() {
-			p.Rules = r.client.TrashRules(r.part)
-			if len(p.Rules.Protected) > 0 {
-				p.Matching = r.matching(p.Rules.Protected...)
-			}
-		},
-		func() { p.Refused = refusedDeletions(r) },
-		func() {
-			if groups, err := r.client.GroupsOfDeleted(r.part); err == nil {
-				p.Groups = groups
-			}
-		},
-		func() { p.OwnRules = ownRules(r) },
-		func() {
-			if p.Pattern != "" {
-				p.New = r.matching(p.Pattern)
-			}
-		},
-	)
-	if err := cmp.Or(errs[:]...); err != nil { // the rest of the page is still shown
-		p.Problem = sentence(err)
+func deletions(r *request) builder {
+	pattern := strings.TrimSpace(r.query("protect"))
+	trash, rules := r.beginTrash(), r.beginTrashRules()
+	leftovers := r.beginLeftovers()
+	protected := optional(r, "rules", func() ops.TopicSelection {
+		known, _ := rules.wait()
+		return r.matching(known.Protected...)
+	})
+	added := optional(r, "rules", func() ops.TopicSelection { return r.matching(pattern) })
+	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
+	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
+	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
+	brokers, _ := r.beginBrokers() // the page is useful without them
+	return func() (any, error) {
+		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), New: added.value(),
+			Refused: refused.value(), OwnRules: own.value()}
+		if groups.failure() == nil {
+			p.Groups = groups.value()
+		}
+		if err := cmp.Or(r.deletions.failure(), trash.failure()); err != nil { // the rest of the page is still shown
+			p.Problem = sentence(err)
+		}
+		p.add(r.deletions.value(), trash.value(), brokers, r.o.Now())
+		return p, nil
 	}
-	trash := slices.Clone(p.Kept)
-	p.Kept = slices.DeleteFunc(p.Kept, func(k ops.DeletedTopic) bool { // it can only be restored after all brokers have removed it
+}
+
+func (r *request) beginLeftovers() *part[[]ops.Leftover] {
+	return begin(r, "leftovers", func() ([]ops.Leftover, error) { return r.client.Leftovers(r.part) })
+}
+
+// add adds the deletions and the trash.
+func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, brokers brokerParts, now time.Time) {
+	p.Kept = slices.DeleteFunc(slices.Clone(trash), func(k ops.DeletedTopic) bool { // it can only be restored after all brokers have removed it
 		return slices.ContainsFunc(all, func(d ops.Deletion) bool { return d.TopicID == k.TopicID })
 	})
-	p.Room = cards(brokers, traffic{}, p.Kept)
+	p.Room = brokers.cards(traffic{}, p.Kept)
 	for _, d := range p.Kept {
 		p.KeptBytes += max(d.Bytes, 0)
 	}
 	waiting := 0
 	for _, d := range all {
-		row := progressOf(d, r.o.Now())
+		row := progressOf(d, now)
 		if row.Reason != "" {
 			waiting++
 			row.Cancel = canCancel(d, trash)
 		}
 		p.Deletions = append(p.Deletions, row)
 	}
-	p.Lead = p.sentence(waiting, r.o.Now())
+	p.Lead = p.sentence(waiting, now)
 	slices.SortStableFunc(p.Deletions, func(a, b deletionRow) int { // those that wait come first
 		if (a.Reason == "") == (b.Reason == "") {
 			return 0
@@ -185,11 +188,13 @@ func deletions(r *request) (any, error) {
 	p.Deletions = p.Deletions[:len(p.Deletions)-p.Running]
 	p.KeptCount = len(p.Kept)
 	p.Kept = p.Kept[:min(p.KeptCount, rowsShown)]
-	return p, nil
 }
 
 // matching returns the topics whose names match one of the patterns, or none if they are not known.
 func (r *request) matching(patterns ...string) ops.TopicSelection {
+	if cmp.Or(patterns...) == "" {
+		return ops.TopicSelection{}
+	}
 	selected, err := r.client.SelectTopics(r.part, ops.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
 	if err != nil {
 		return ops.TopicSelection{}
@@ -337,18 +342,26 @@ func (m *movePace) measure(left ops.Bytes, now time.Time) ops.Bytes {
 	return 0
 }
 
-func moves(r *request) (any, error) {
-	var all []ops.Reassignment
-	var counts *ops.PartitionCounts
-	var brokers []ops.Broker
-	var errs [2]error
-	together(func() { all, errs[0] = r.client.Reassignments(r) }, func() { counts, errs[1] = r.client.Counts(r) },
-		func() { brokers, _ = r.client.BrokerList(r.part) }) // only for the throttle
-	if err := cmp.Or(errs[:]...); err != nil {
-		return nil, err
+func moves(r *request) builder {
+	running := begin(r, "moves", func() (movesPage, error) { return runningMoves(r) })
+	brokers, _ := r.beginBrokers() // only for the throttle
+	return func() (any, error) {
+		counts, err := r.counts.get()
+		if err := cmp.Or(running.failure(), err); err != nil {
+			return nil, err
+		}
+		p := running.value()
+		p.Unled, p.Throttle = counts.ToElect, ops.ThrottleOf(brokers.list())
+		return p, nil
 	}
-	p := movesPage{Moves: all, Unled: counts.ToElect, Throttle: ops.ThrottleOf(brokers)}
-	for _, m := range all {
+}
+
+// runningMoves returns the moves with their progress.
+func runningMoves(r *request) (p movesPage, err error) {
+	if p.Moves, err = r.client.Reassignments(r); err != nil {
+		return p, err
+	}
+	for _, m := range p.Moves {
 		p.Bytes, p.Left = p.Bytes+max(m.Bytes, 0), p.Left+max(m.Left, 0)
 	}
 	now := r.o.Now()
@@ -369,15 +382,24 @@ type auditPage struct {
 	Stored  bool // the brokers write them to a topic
 }
 
-func audit(r *request) (any, error) {
-	p := auditPage{Filter: r.query("filter"), Refused: r.query("refused") != "", Stored: r.client.AuditStored(r)}
+func audit(r *request) builder {
+	filter, refused := r.query("filter"), r.query("refused")
 	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
 	shown = min(max(shown, firstChanges), mostChanges)
-	all, err := r.client.SelectChanges(r, klammapi.ChangeQuery{Last: shown + 1, Refused: p.Refused, Text: p.Filter})
-	if p.Changes = all[:min(len(all), shown)]; len(all) > shown && shown < mostChanges {
-		p.More = "/audit?" + queryOf(map[string]string{"filter": p.Filter, "refused": r.query("refused"), "last": strconv.Itoa(4 * shown)})
+	stored := optional(r, "stored", func() bool { return r.client.AuditStored(r) })
+	changes := r.beginChanges(r, klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter})
+	return func() (any, error) {
+		all := changes.value()
+		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(), Changes: all[:min(len(all), shown)]}
+		if len(all) > shown && shown < mostChanges {
+			p.More = "/audit?" + queryOf(map[string]string{"filter": filter, "refused": refused, "last": strconv.Itoa(4 * shown)})
+		}
+		return p, changes.failure()
 	}
-	return p, err
+}
+
+func (r *request) beginChanges(ctx context.Context, q klammapi.ChangeQuery) *part[[]klammapi.Change] {
+	return begin(r, "changes", func() ([]klammapi.Change, error) { return r.client.SelectChanges(ctx, q) })
 }
 
 // topicAddress returns the page of a topic. /topics/new is the form for a new one.

@@ -1,17 +1,43 @@
 package node
 
 import (
+	"bufio"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 )
 
-func TestABrowserLearnsWhichBrokerAPageWaitsFor(t *testing.T) {
+// latePage has the texts that a page must show, and must not show, before a frozen broker's time is over.
+type latePage struct{ shows, lacks []string }
+
+// Broker 2 is frozen, and leads a partition of the topic orders.
+var latePages = map[string]latePage{
+	"/":                             {[]string{"<h1>Overview</h1>", "Broker 2", "Not fully replicated", "All 2 topics"}, []string{"All is well", "records a second", "remember no changes"}},
+	"/brokers":                      {[]string{"Broker 1 is the controller", "klamm test", "127.0.0.1:"}, []string{"does not answer"}},
+	"/brokers/1":                    {[]string{"?tab=partitions", "Set for 10 minutes", "log.dirs"}, nil},
+	"/brokers/2":                    {[]string{"Leads 1 partition", "Log dirs"}, []string{">up<", "It leads no partition", "All settings have", "has not reported"}},
+	"/topics":                       {[]string{"2 topics", ">orders</a>"}, []string{`<td class="n">-</td>`}},
+	"/topics?sort=size":             {[]string{"2 topics"}, []string{"No topics", ">orders</a>"}},
+	"/topics/orders":                {[]string{"2 partitions, 1 copy each"}, []string{"No group has read", "No records", "Keeps"}},
+	"/topics/orders?tab=partitions": {[]string{"leads partition 1"}, []string{`<td class="n">-</td>`}},
+	"/topics/orders?tab=groups":     {[]string{"<h1>orders"}, []string{"No group has read"}},
+	"/groups":                       {[]string{"<h1>Groups"}, []string{"No groups", "0 groups"}},
+	"/groups/billing":               {[]string{">billing</h2>"}, []string{"No groups", "no offsets"}},
+	"/deletions":                    {[]string{"Nothing is being deleted", " full, "}, []string{">not known<", "no refused deletion"}},
+	"/controller":                   {[]string{"Broker 1 is the controller", "one waited at most"}, []string{"No change since", "No broker has left"}},
+	"/moves":                        {[]string{"No partition is being moved"}, nil},
+	"/access":                       {[]string{"<h1>Users"}, []string{"No user has a password"}},
+	"/audit":                        {[]string{"<h1>Audit"}, []string{"remember no changes"}},
+}
+
+func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the system accepts connections, and nobody reads them
 	if err != nil {
@@ -19,29 +45,63 @@ func TestABrowserLearnsWhichBrokerAPageWaitsFor(t *testing.T) {
 	}
 	defer frozen.Close()
 	s := memstore.New().Client()
-	r := startOn(t, configure(t, t.TempDir(), nil), s)
+	r := startOn(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}), s)
 	r.addKafkaAt(t, s, int32(frozen.Addr().(*net.TCPAddr).Port))
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, r.web+"/brokers", http.NoBody)
+	for name, replicas := range map[string]string{"orders": `"0":[1],"1":[2]`, "other": `"0":[1]`} {
+		if _, err := s.Multi(t.Context(), coord.Create(coord.TopicPath(name), []byte(`{"version":2,"partitions":{`+replicas+`}}`))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for path, want := range latePages {
+		var early string
+		// On a busy machine, even this broker may be late, or the time for the other one may be over.
+		if !within(30*time.Second, func() bool { early = firstVersion(t, r.web+path); return want.matches(early) }) {
+			t.Errorf("%s must show %q without %q: %s", path, want.shows, want.lacks, early)
+		}
+	}
+	var early, page string
+	if !within(30*time.Second, func() bool {
+		body, _ := io.ReadAll(navigate(t, r.web+"/brokers")) // a part fails the checks
+		early, page, _ = strings.Cut(string(body), "<title>Brokers - klamm</title>")
+		return strings.Contains(early, "Waiting for broker 2.") && strings.Contains(mainPart(page), "does not answer")
+	}) {
+		t.Fatalf("no version names the broker, or the page does not follow: %s%s", early, page)
+	}
+	if strings.Count(early+page, "<body>") != 1 || strings.Count(early, "<div") != strings.Count(early, "</div>") {
+		t.Errorf("the page is not one document: %s", early)
+	}
+}
+
+func (p latePage) matches(early string) bool {
+	has := func(text string) bool { return strings.Contains(early, text) }
+	return has(`class="early"`) && !slices.ContainsFunc(p.lacks, has) && !slices.ContainsFunc(p.shows, func(text string) bool { return !has(text) })
+}
+
+// navigate asks for a page as a browser does.
+func navigate(t *testing.T, address string) io.ReadCloser {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
 	req.Header.Set("Sec-Fetch-Mode", "navigate")
-	var body, early, page string
-	// On a busy machine, the time for the broker may be over before the placeholder names it.
-	if !within(30*time.Second, func() bool {
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp.Body
+}
+
+// firstVersion returns a page up to the navigation for phones, which is the end of each version.
+func firstVersion(t *testing.T, address string) (text string) {
+	body := navigate(t, address)
+	defer body.Close()
+	for lines := bufio.NewReader(body); !strings.HasSuffix(text, `<nav class="tabbar" aria-label="Pages">`); {
+		tag, err := lines.ReadString('>')
+		if text += tag; err != nil {
+			break
 		}
-		defer resp.Body.Close()
-		text, _ := io.ReadAll(resp.Body) // a part fails the checks
-		body = string(text)
-		early, page, _ = strings.Cut(body, "<title>Brokers - klamm</title>")
-		return strings.Contains(early, "Waiting for broker 2, which") && strings.Contains(mainPart(page), "is the controller")
-	}) {
-		t.Fatalf("the placeholder does not name the broker, or the page does not follow: %s", body)
 	}
-	if strings.Count(body, "<body>") != 1 || strings.Count(early, "<div") != strings.Count(early, "</div>") {
-		t.Errorf("the page is not one document: %s", early)
-	}
+	return text
 }

@@ -195,6 +195,13 @@ func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error)
 // BrokerList returns the live brokers, and those that only appear in assignments. The latter have the address
 // AwayAddress.
 func (c *Client) BrokerList(ctx context.Context) ([]Broker, error) {
+	out, err := c.KnownBrokers(ctx)
+	c.addStatus(ctx, out)
+	return out, err
+}
+
+// KnownBrokers is BrokerList without the status of the brokers. It asks only one broker.
+func (c *Client) KnownBrokers(ctx context.Context) ([]Broker, error) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err
@@ -207,7 +214,6 @@ func (c *Client) BrokerList(ctx context.Context) ([]Broker, error) {
 	for i, b := range cluster.hosts {
 		out[i] = Broker{ID: b.NodeID, Controller: b.NodeID == cluster.Controller, Address: fmt.Sprintf("%s:%d", b.Host, b.Port), Rack: deref(b.Rack), Bytes: -1, Free: -1, Total: -1}
 	}
-	c.addStatus(ctx, out)
 	for id := range counts.Brokers {
 		if !slices.Contains(cluster.Brokers, id) {
 			out = append(out, Broker{ID: id, Address: AwayAddress, Bytes: -1, Free: -1, Total: -1})
@@ -222,15 +228,23 @@ func (c *Client) BrokerList(ctx context.Context) ([]Broker, error) {
 	return out, nil
 }
 
-// addStatus asks all brokers at once. What they do not report in time stays unknown.
+// addStatus asks all brokers at once.
 func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
-	ctx, cancel := c.soon(ctx)
-	defer cancel()
 	var all sync.WaitGroup
 	for i := range brokers {
-		all.Go(func() { brokers[i].set(c.status(ctx, brokers[i].ID)) })
+		all.Go(func() { brokers[i] = c.WithStatus(ctx, brokers[i]) })
 	}
 	all.Wait()
+}
+
+// WithStatus asks a live broker for its status. What it does not report in time stays unknown.
+func (c *Client) WithStatus(ctx context.Context, b Broker) Broker {
+	if !b.Away() {
+		ctx, cancel := c.soon(ctx)
+		defer cancel()
+		b.set(c.status(ctx, b.ID))
+	}
+	return b
 }
 
 func (b *Broker) set(s BrokerStatus, err error) {

@@ -275,6 +275,7 @@ type TopicReport struct {
 	Writers []klammapi.Writer `json:"writers,omitempty"`
 
 	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
+	detail  kadm.TopicDetail
 }
 
 // Allows reports whether the access rules allow the user an operation on the topic, such as "alter-configs".
@@ -312,19 +313,37 @@ type Partition struct {
 
 // Topic reports on one topic.
 func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
+	outline, err := c.TopicOutline(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.CompleteTopic(ctx, *outline)
+}
+
+// TopicOutline returns the part of a report that each broker knows: the partitions with their leaders and copies.
+func (c *Client) TopicOutline(ctx context.Context, name string) (*TopicReport, error) {
 	detail, err := c.topicDetail(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	r := &TopicReport{Name: name, Settings: map[string]string{}, Bytes: -1, Readers: []Reader{}, allowed: detail.AuthorizedOperations}
+	r := &TopicReport{Name: name, Bytes: -1, Partitions: outlinePartitions(detail), allowed: detail.AuthorizedOperations, detail: detail}
 	if detail.ID != (kadm.TopicID{}) {
 		r.ID = idText(detail.ID)
 	}
-	if r.Partitions, err = c.partitions(ctx, detail); err != nil {
+	for _, p := range r.Partitions {
+		r.Copies = max(r.Copies, len(p.Copies))
+	}
+	return r, nil
+}
+
+// CompleteTopic returns the whole report for a result of TopicOutline.
+func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *TopicReport, err error) {
+	r, name := &outline, outline.Name
+	r.Settings = map[string]string{}
+	if r.Partitions, err = c.partitions(ctx, r.detail); err != nil {
 		return nil, err
 	}
 	for _, p := range r.Partitions {
-		r.Copies = max(r.Copies, len(p.Copies))
 		if p.Bytes >= 0 {
 			r.Bytes = max(r.Bytes, 0) + p.Bytes
 		}
@@ -394,9 +413,9 @@ func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail) ([]Par
 			return nil, c.failed("list offsets", errs[i])
 		}
 	}
-	parts := make([]Partition, 0, len(detail.Partitions))
-	for _, p := range detail.Partitions.Sorted() {
-		out := Partition{Topic: name, Partition: p.Partition, Leader: p.Leader, Copies: p.Replicas, InSync: p.ISR, First: -1, Next: -1}
+	parts := outlinePartitions(detail)
+	for i, p := range parts {
+		out := &parts[i]
 		if o, ok := starts.Lookup(name, p.Partition); ok && o.Err == nil {
 			out.First = Count(o.Offset)
 		}
@@ -404,9 +423,17 @@ func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail) ([]Par
 			out.Next = Count(o.Offset)
 		}
 		out.Bytes = sizes.of(name, p.Partition)
-		parts = append(parts, out)
 	}
 	return parts, nil
+}
+
+// outlinePartitions returns a topic's partitions without offsets and sizes.
+func outlinePartitions(detail kadm.TopicDetail) []Partition {
+	parts := make([]Partition, 0, len(detail.Partitions))
+	for _, p := range detail.Partitions.Sorted() {
+		parts = append(parts, Partition{Topic: detail.Topic, Partition: p.Partition, Leader: p.Leader, Copies: p.Replicas, InSync: p.ISR, First: -1, Next: -1, Bytes: -1})
+	}
+	return parts
 }
 
 func (c *Client) readers(ctx context.Context, topic string) []Reader {

@@ -1,6 +1,8 @@
 // Opens pages of the console in Chromium while the cluster has faults. Each line of the standard input is a state as JSON:
 // {"name": ..., "web": address, "user": ..., "password": ..., "pages": {path: [texts]}}. A page must show its texts within 20 seconds,
-// without a reload. The script answers with a line: "ok", or the problems.
+// without a reload. With "early": true, it must show them without scripts while it is still loading.
+// The script answers with a line: "ok", or the problems.
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 
@@ -34,15 +36,57 @@ async function look(state) {
       await page.setViewportSize({ width, height: 900 });
       const wide = await page.evaluate(() => document.documentElement.scrollWidth);
       if (wide > width) problems.push(`${path}: ${wide} pixels wide on a screen of ${width}`);
-      if (pictures) await page.screenshot({ path: `${pictures}/${state.name.replace(/\W+/g, '-')}${path.replace(/\W+/g, '-')}${width}.png`, fullPage: true });
+      if (pictures) await page.screenshot({ path: pictureOf(state, path, width), fullPage: true });
     }
   }
   await page.close();
   return problems;
 }
 
+const pictureOf = (state, path, width) => `${pictures}/${state.name.replace(/\W+/g, '-')}${path.replace(/\W+/g, '-')}${width}.png`;
+
+// shownEarly returns the visible early version of a page as soon as it has the texts, or the last one before the page.
+async function shownEarly(page, texts) {
+  for (let last = null; ; await page.waitForTimeout(20)) {
+    const now = await page.evaluate(() => {
+      const shown = [...document.querySelectorAll('.early')].filter(e => e.checkVisibility());
+      return { ended: !!document.querySelector('main'), versions: shown.length, wide: document.documentElement.scrollWidth,
+        text: shown.map(e => e.innerText.replace(/\s+/g, ' ')).join(), grey: shown.some(e => e.querySelector('.grey')) };
+    });
+    if (now.ended) return last;
+    last = { ...now, found: now.versions === 1 && now.grey && texts.every(t => now.text.includes(t)) };
+    if (last.found) return last;
+  }
+}
+
+async function lookEarly(state) {
+  const problems = [];
+  const page = await browser.newPage({ javaScriptEnabled: false });
+  const tools = await page.context().newCDPSession(page); // page.screenshot would wait for the whole page
+  page.on('console', m => { if (m.type() === 'error') problems.push(m.text()); });
+  for (const [path, texts] of Object.entries(state.pages)) {
+    let widths = [390, 1440], seen;
+    for (let tries = 0; tries < 5 && widths.length; tries++) { // a busy machine may miss the time in which the page waits
+      if (tries) await page.waitForTimeout(1100); // the console uses answers again for a second
+      await page.goto(state.web + path, { waitUntil: 'commit' });
+      for (; widths.length; widths.shift()) {
+        await page.setViewportSize({ width: widths[0], height: 900 });
+        if (!(seen = await shownEarly(page, texts))?.found) break;
+        if (seen.wide > widths[0]) problems.push(`${path}: ${seen.wide} pixels wide on a screen of ${widths[0]}`);
+        if (pictures) writeFileSync(pictureOf(state, path, widths[0]), (await tools.send('Page.captureScreenshot')).data, 'base64');
+      }
+      await page.waitForLoadState('load');
+    }
+    if (widths.length) problems.push(`${path} does not say ${JSON.stringify(texts)} early, but: ${JSON.stringify(seen)}`);
+    if (await page.locator('.early:visible').count() || !await page.locator('main').isVisible()) problems.push(`${path}: the page does not replace its early versions`);
+  }
+  await page.close();
+  return problems;
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
-  const problems = await look(JSON.parse(line)).catch(e => [e.message]);
+  const state = JSON.parse(line);
+  const problems = await (state.early ? lookEarly : look)(state).catch(e => [e.message]);
   console.log(problems.length ? [...new Set(problems)].join('; ').replace(/\s+/g, ' ') : 'ok');
 }
 await browser.close();

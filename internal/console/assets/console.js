@@ -1,7 +1,7 @@
 // Keeps a page current, and makes it usable by keys. Every page works without this script.
 'use strict';
 const $ = (s, e = document) => e.querySelector(s);
-$('.early')?.remove(); // the placeholder of a late page
+for (const early of document.querySelectorAll('.early')) early.remove(); // versions of a late page
 
 // Light or dark, as the person chose it here.
 const root = document.documentElement;
