@@ -74,6 +74,11 @@ func topic(r *request) builder {
 	name := r.path("topic")
 	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
 	t := r.beginTraffic()
+	outline, err := r.client.TopicOutline(r, name)
+	if err != nil {
+		return built(nil, err)
+	}
+	asked.TopicReport = outline
 	tab := optional(r, "tab", func() topicPage {
 		p := asked
 		if err := p.fillTab(r, name); err != nil { // the rest of the page is still shown
@@ -81,10 +86,6 @@ func topic(r *request) builder {
 		}
 		return p
 	})
-	outline, err := r.client.TopicOutline(r, name)
-	if err != nil {
-		return built(nil, err)
-	}
 	report := begin(r, "report", func() (*ops.TopicReport, error) { return r.client.CompleteTopic(r, *outline) })
 	timeline := optional(r, "timeline", func() (counted *ops.Timeline) {
 		if whole, err := report.wait(); err == nil && asked.Tab == "messages" {
@@ -194,7 +195,7 @@ func (p topicPage) HasJSON() bool {
 // readMessages reads the newest or the oldest records, or those from a time on. Filter is a text that the record must
 // contain.
 func (p *topicPage) readMessages(r *request, topic string) error {
-	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, MaxBytes: messagesBytes}
+	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, MaxBytes: messagesBytes, Outline: p.TopicReport}
 	if p.Part != "" {
 		id, err := strconv.ParseInt(p.Part, 10, 32)
 		if err != nil || id < 0 {

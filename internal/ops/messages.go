@@ -91,6 +91,8 @@ type Read struct {
 	// Meter counts the memory of the console. It may be nil. With Last, the records count until it is closed. Otherwise
 	// a record only counts during the call of yield.
 	Meter *Meter
+	// Outline is a result of TopicOutline, or nil. It saves the requests that its report needs, too.
+	Outline *TopicReport
 }
 
 // silence is how long Consume waits for records that should exist.
@@ -102,7 +104,7 @@ type Record = kgo.Record
 // Consume calls yield for each record until it returns false, the end is reached, or ctx ends. Records of one partition
 // come in order. With Last they come in the order of their time.
 func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) error {
-	detail, err := c.topicDetail(ctx, r.Topic)
+	detail, err := c.detailFor(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -167,22 +169,40 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	return c.poll(ctx, client, r, until, yield)
 }
 
-// span returns the first offset to read for each partition with records to read, and the present end offsets.
-func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
-	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
-		return nil, nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, Plural(len(detail.Partitions), "partition"))}
+func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error) {
+	if r.Outline != nil {
+		return r.Outline.detail, nil
 	}
-	starts, err := c.adm.ListStartOffsets(ctx, r.Topic)
-	if err != nil && len(starts) == 0 {
+	return c.topicDetail(ctx, r.Topic)
+}
+
+// boundsFor returns the first offsets and the ends of the partitions whose leaders answer.
+func (c *Client) boundsFor(ctx context.Context, r Read) (starts, ends kadm.ListedOffsets, err error) {
+	if r.Outline != nil && !r.Committed {
+		b := r.Outline.bounds()
+		return b.starts, b.ends, b.err
+	}
+	if starts, err = c.adm.ListStartOffsets(ctx, r.Topic); err != nil && len(starts) == 0 {
 		return nil, nil, c.failed("list offsets", err)
 	}
 	list := c.adm.ListEndOffsets
 	if r.Committed {
 		list = c.adm.ListCommittedOffsets
 	}
-	ends, err := list(ctx, r.Topic)
-	if err != nil && len(ends) == 0 {
+	if ends, err = list(ctx, r.Topic); err != nil && len(ends) == 0 {
 		return nil, nil, c.failed("list offsets", err)
+	}
+	return starts, ends, nil
+}
+
+// span returns the first offset to read for each partition with records to read, and the present end offsets.
+func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
+	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
+		return nil, nil, &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d, it has %s", r.Topic, r.Partition, Plural(len(detail.Partitions), "partition"))}
+	}
+	starts, ends, err := c.boundsFor(ctx, r)
+	if err != nil {
+		return nil, nil, err
 	}
 	var after kadm.ListedOffsets
 	if !r.Since.IsZero() {

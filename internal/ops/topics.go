@@ -276,6 +276,7 @@ type TopicReport struct {
 
 	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
 	detail  kadm.TopicDetail
+	bounds  func() topicBounds // only of an outline; it asks the leaders once
 }
 
 // Allows reports whether the access rules allow the user an operation on the topic, such as "alter-configs".
@@ -321,12 +322,14 @@ func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
 }
 
 // TopicOutline returns the part of a report that each broker knows: the partitions with their leaders and copies.
+// The result can be used until ctx ends.
 func (c *Client) TopicOutline(ctx context.Context, name string) (*TopicReport, error) {
 	detail, err := c.topicDetail(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	r := &TopicReport{Name: name, Bytes: -1, Partitions: outlinePartitions(detail), allowed: detail.AuthorizedOperations, detail: detail}
+	r.bounds = sync.OnceValue(func() topicBounds { return c.bounds(ctx, name) })
 	if detail.ID != (kadm.TopicID{}) {
 		r.ID = idText(detail.ID)
 	}
@@ -340,7 +343,7 @@ func (c *Client) TopicOutline(ctx context.Context, name string) (*TopicReport, e
 func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *TopicReport, err error) {
 	r, name := &outline, outline.Name
 	r.Settings = map[string]string{}
-	if r.Partitions, err = c.partitions(ctx, r.detail); err != nil {
+	if r.Partitions, err = c.partitions(ctx, r.detail, r.bounds); err != nil {
 		return nil, err
 	}
 	for _, p := range r.Partitions {
@@ -394,32 +397,47 @@ func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail
 	return d, nil
 }
 
-// partitions returns a topic's partitions with offsets and sizes. What brokers do not report in time is unknown.
-func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail) ([]Partition, error) {
-	name := detail.Topic
+// topicBounds has the first offsets and the ends of a topic's partitions, as far as their leaders have answered.
+type topicBounds struct {
+	starts, ends kadm.ListedOffsets
+	err          error // no leader has answered
+	late         bool  // the time for single brokers is over
+}
+
+func (c *Client) bounds(ctx context.Context, topic string) (b topicBounds) {
 	brief, cancel := c.soon(ctx)
 	defer cancel()
-	var starts, ends kadm.ListedOffsets
-	var sizes partitionSizes
 	var errs [2]error
-	var all sync.WaitGroup
-	all.Go(func() { starts, errs[0] = c.adm.ListStartOffsets(brief, name) })
-	all.Go(func() { ends, errs[1] = c.adm.ListEndOffsets(brief, name) })
-	all.Go(func() { sizes = c.sizes(ctx, kadm.TopicDetails{name: detail}.TopicsSet()) })
-	all.Wait()
-	late := ctx.Err() == nil && brief.Err() != nil
-	for i, listed := range []kadm.ListedOffsets{starts, ends} {
-		if errs[i] != nil && len(listed) == 0 && !late {
-			return nil, c.failed("list offsets", errs[i])
+	var first sync.WaitGroup
+	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topic) })
+	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topic)
+	first.Wait()
+	b.late = ctx.Err() == nil && brief.Err() != nil
+	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {
+		if errs[i] != nil && len(listed) == 0 {
+			b.err = c.failed("list offsets", errs[i])
 		}
+	}
+	return b
+}
+
+// partitions returns a topic's partitions with offsets and sizes. What brokers do not report in time is unknown.
+func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail, bounds func() topicBounds) ([]Partition, error) {
+	name := detail.Topic
+	var sizes partitionSizes
+	var sized sync.WaitGroup
+	sized.Go(func() { sizes = c.sizes(ctx, kadm.TopicDetails{name: detail}.TopicsSet()) })
+	b := bounds()
+	if sized.Wait(); b.err != nil && !b.late {
+		return nil, b.err
 	}
 	parts := outlinePartitions(detail)
 	for i, p := range parts {
 		out := &parts[i]
-		if o, ok := starts.Lookup(name, p.Partition); ok && o.Err == nil {
+		if o, ok := b.starts.Lookup(name, p.Partition); ok && o.Err == nil {
 			out.First = Count(o.Offset)
 		}
-		if o, ok := ends.Lookup(name, p.Partition); ok && o.Err == nil {
+		if o, ok := b.ends.Lookup(name, p.Partition); ok && o.Err == nil {
 			out.Next = Count(o.Offset)
 		}
 		out.Bytes = sizes.of(name, p.Partition)
