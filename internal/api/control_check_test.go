@@ -222,6 +222,7 @@ func TestTheControllersRequestsAreBelievedWhileBrokersComeAndGo(t *testing.T) {
 			coord.Set(coord.ControllerEpochPath, coord.EncodeControllerEpoch(2), coord.AnyVersion))
 		next := updateMetadata(2, all[:2]...)
 		next.ControllerID = 1
+		synctest.Wait() // the first read of the finalized features may still be due
 		calls := b.calls.Load()
 		send(next)
 		asked := b.calls.Load() - calls
