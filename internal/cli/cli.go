@@ -433,7 +433,10 @@ func (in *input) execute(c command) error {
 	}
 	if in.watch <= 0 {
 		r, err := in.explained(c)
-		return cmp.Or(err, in.print(r))
+		if err = cmp.Or(err, in.print(r)); err == nil {
+			in.warnOfSilence(c)
+		}
+		return err
 	}
 	in.Watch(in, in.watch, in.output, func(buffered Env) error {
 		r, err := in.explained(c)
@@ -445,6 +448,16 @@ func (in *input) execute(c command) error {
 		return err
 	})
 	return nil
+}
+
+// warnOfSilence names the brokers that a successful command has stopped waiting for.
+func (in *input) warnOfSilence(c command) {
+	if c.local || c.changes || c.path == "consume" || c.path == "produce" {
+		return
+	}
+	if silent := in.client.Silent(time.Time{}); len(silent) > 0 {
+		in.note("No answer from %s, so the result may be incomplete. See: klamm broker list", silent.Named())
+	}
 }
 
 // explained is once with the rule that has caused a refusal.

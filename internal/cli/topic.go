@@ -151,7 +151,10 @@ func (in *input) writtenBy(writers []ops.Writer) string {
 }
 
 func behindText(n ops.Count, age ops.Age) string {
-	if n == 0 {
+	switch {
+	case n < 0:
+		return "not known how far behind"
+	case n == 0:
 		return "up to date"
 	}
 	text := ops.Plural(int(n), "record") + " behind"

@@ -236,8 +236,9 @@ type frame struct {
 	Stamp     string
 	Live      string // the address of this page for updates
 	Failed    *failed
-	Typed     url.Values // to fill a form again
-	Begun     bool       // an early version was sent
+	Typed     url.Values  // to fill a form again
+	Begun     bool        // an early version was sent
+	Silent    ops.Brokers // the page lacks their answers
 
 	// These fields are for the early versions of a late page.
 	Awaits string          // names the brokers that have not answered; "" in the complete page
@@ -380,6 +381,7 @@ func (s *Server) newFrame(v view, asked request) *frame {
 func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
 	r := &asked
 	r.Context, r.Server, r.client = ctx, s, asked.session.client
+	began := time.Now()
 	var cancel context.CancelFunc
 	r.part, cancel = context.WithTimeout(ctx, partTimeout)
 	defer cancel()
@@ -401,6 +403,7 @@ func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
 			f.Failed = failure(err)
 		}
 	})
+	f.Silent = r.client.Silent(began)
 }
 
 func failure(err error) *failed {

@@ -2,7 +2,6 @@ package console
 
 import (
 	"bytes"
-	"fmt"
 	"html/template"
 	"net/http"
 	"strings"
@@ -70,13 +69,10 @@ func earlyFrame(empty frame, ps *parts, late ops.Brokers) *frame {
 }
 
 func awaitsText(late ops.Brokers) string {
-	switch len(late) {
-	case 0:
+	if len(late) == 0 {
 		return "Waiting for the brokers."
-	case 1:
-		return fmt.Sprintf("Waiting for broker %s.", late)
 	}
-	return fmt.Sprintf("Waiting for brokers %s.", late)
+	return "Waiting for " + late.Named() + "."
 }
 
 // Lacks reports whether one of these parts is late.

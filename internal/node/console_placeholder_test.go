@@ -70,6 +70,10 @@ func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 	if strings.Count(early+page, "<body>") != 1 || strings.Count(early, "<div") != strings.Count(early, "</div>") {
 		t.Errorf("the page is not one document: %s", early)
 	}
+	body, _ := io.ReadAll(navigate(t, r.web+"/groups"))
+	if _, page, _ := strings.Cut(string(body), `<main id="main"`); !strings.Contains(page, "No answer from broker 2.") || !strings.Contains(page, "<h1>Groups") {
+		t.Errorf("the complete page of the groups does not name the silent broker: %s", page)
+	}
 }
 
 func (p latePage) matches(early string) bool {

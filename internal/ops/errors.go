@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -121,7 +122,11 @@ func (c *Client) failed(action string, err error) error {
 		}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return &Error{Kind: TimedOut, Text: fmt.Sprintf("no answer from %s in time while trying to %s", strings.Join(c.brokers, ","), action),
+		from := strings.Join(c.brokers, ",")
+		if silent := c.Silent(time.Time{}); len(silent) > 0 {
+			from = silent.Named()
+		}
+		return &Error{Kind: TimedOut, Text: fmt.Sprintf("no answer from %s in time while trying to %s", from, action),
 			Next: "Try again, or use a longer --timeout.", Cause: err}
 	}
 	return refused(action, "at "+strings.Join(c.brokers, ","), err, "")

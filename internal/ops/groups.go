@@ -47,7 +47,6 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 		g := Group{Name: l.Group, State: strings.ToLower(l.State), Members: len(l.Members), Topics: []string{}, Broker: l.Coordinator.NodeID}
 		for _, t := range l.Lag.TotalByTopic().Sorted() {
 			g.Topics = append(g.Topics, t.Topic)
-			g.Behind += Count(max(t.Lag, 0))
 			g.Age = max(g.Age, ages.oldest(l.Lag[t.Topic]))
 		}
 		for _, p := range l.Lag.Sorted() {
@@ -55,7 +54,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 				g.Next, g.End = g.Next+Count(p.Commit.At), g.End+Count(p.End.Offset)
 			}
 		}
-		if l.Error() != nil {
+		if g.Behind = totalBehind(l.Lag); l.Error() != nil {
 			g.Behind = -1
 		}
 		groups = append(groups, g)
@@ -149,7 +148,8 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &GroupReport{Name: name, State: strings.ToLower(l.State), Protocol: l.Protocol, Coordinator: l.Coordinator.NodeID, Members: len(l.Members), Offsets: []GroupOffset{}, Consumers: membersOf(l)}
+	r := &GroupReport{Name: name, State: strings.ToLower(l.State), Protocol: l.Protocol, Coordinator: l.Coordinator.NodeID, Members: len(l.Members), Offsets: []GroupOffset{}, Consumers: membersOf(l),
+		Behind: totalBehind(l.Lag)}
 	ages := c.agesOf(ctx, unread(l))
 	for _, p := range l.Lag.Sorted() {
 		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
@@ -159,7 +159,7 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 		if p.Member != nil {
 			o.Member = fmt.Sprintf("%s (%s)", cmp.Or(deref(p.Member.InstanceID), p.Member.ClientID), strings.TrimPrefix(p.Member.ClientHost, "/"))
 		}
-		r.Behind, r.Age = r.Behind+max(o.Behind, 0), max(r.Age, o.Age)
+		r.Age = max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
 	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
@@ -179,7 +179,7 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 // Why returns the likely reason why the group is behind, or "" if there is no sign of one.
 func (g *GroupReport) Why() string {
 	switch most := g.Furthest(); {
-	case g.Behind == 0:
+	case g.Behind <= 0:
 		return ""
 	case g.Members == 0:
 		return "It has no members. Start its consumers."
@@ -216,12 +216,12 @@ func notYet(errs ...error) bool {
 // groupLag returns a group with its offsets. A "dead" group does not exist: Kafka returns this state for any unknown
 // name.
 func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroupLag, error) {
-	lags, err := c.adm.Lag(ctx, name)
+	lags, err := c.lagsOf(ctx, name)
 	for try := 0; try < coordinatorTries && notYet(err, lags[name].DescribeErr, lags[name].FetchErr); try++ {
 		if !wait.Sleep(ctx, coordinatorPause) {
 			return kadm.DescribedGroupLag{}, c.failed("look up the group", ctx.Err())
 		}
-		lags, err = c.adm.Lag(ctx, name)
+		lags, err = c.lagsOf(ctx, name)
 	}
 	if deniedKind(err) != "" && len(lags) == 0 {
 		return kadm.DescribedGroupLag{}, refused("look up", "group "+name, err, "")

@@ -96,7 +96,7 @@ func (c *Client) Again(clientID string) (*Client, error) {
 }
 
 func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
-	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}}
+	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}, givenUp: map[int32]time.Time{}}
 	conn, err := kgo.NewClient(append(opts, kgo.WithHooks(first, open))...)
 	if err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (c *Client) Refresh() {
 func (c *Client) allLags(ctx context.Context) (kadm.DescribedGroupLags, error) {
 	return c.lags.get(c.reuse, func() (kadm.DescribedGroupLags, error) {
 		defer c.ages.forget() // they belong to the former offsets
-		lags, err := c.adm.Lag(ctx)
+		lags, err := c.askLags(ctx)
 		if len(lags) > 0 { // some coordinators have answered
 			err = nil
 		}

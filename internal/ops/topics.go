@@ -404,13 +404,13 @@ type topicBounds struct {
 	late         bool  // the time for single brokers is over
 }
 
-func (c *Client) bounds(ctx context.Context, topic string) (b topicBounds) {
+func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
 	brief, cancel := c.soon(ctx)
 	defer cancel()
 	var errs [2]error
 	var first sync.WaitGroup
-	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topic) })
-	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topic)
+	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topics...) })
+	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topics...)
 	first.Wait()
 	b.late = ctx.Err() == nil && brief.Err() != nil
 	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {

@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -13,7 +15,12 @@ import (
 type unanswered struct {
 	mu    sync.Mutex
 	since map[int32]time.Time
+	// givenUp has the time at which a broker refused a connection or a long wait ended, until it answers again.
+	givenUp map[int32]time.Time
 }
+
+// silentAfter is the wait after which a broker counts as silent. Shorter waits also end when a caller is done.
+const silentAfter = time.Second
 
 // OnBrokerWrite implements kgo.HookBrokerWrite.
 func (u *unanswered) OnBrokerWrite(b kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
@@ -24,17 +31,31 @@ func (u *unanswered) OnBrokerWrite(b kgo.BrokerMetadata, _ int16, _ int, _, _ ti
 	}
 }
 
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (u *unanswered) OnBrokerConnect(b kgo.BrokerMetadata, waited time.Duration, _ net.Conn, err error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err != nil && b.NodeID >= 0 && (waited >= silentAfter || !errors.Is(err, context.Canceled)) {
+		u.givenUp[b.NodeID] = time.Now()
+	}
+}
+
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (u *unanswered) OnBrokerRead(b kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, _ error) {
-	u.forget(b.NodeID)
+func (u *unanswered) OnBrokerRead(b kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
+	u.endWait(b.NodeID, err == nil)
 }
 
 // OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
-func (u *unanswered) OnBrokerDisconnect(b kgo.BrokerMetadata, _ net.Conn) { u.forget(b.NodeID) }
+func (u *unanswered) OnBrokerDisconnect(b kgo.BrokerMetadata, _ net.Conn) { u.endWait(b.NodeID, false) }
 
-func (u *unanswered) forget(broker int32) {
+func (u *unanswered) endWait(broker int32, answered bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if began, waits := u.since[broker]; answered {
+		delete(u.givenUp, broker)
+	} else if waits && time.Since(began) >= silentAfter {
+		u.givenUp[broker] = time.Now()
+	}
 	delete(u.since, broker)
 }
 
@@ -50,4 +71,19 @@ func (c *Client) Awaited(least time.Duration) (ids Brokers) {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// Silent returns the brokers that have left a request unanswered since a time, by id. Results that combine the answers
+// of all brokers lack their parts. That includes results that the client uses again.
+func (c *Client) Silent(since time.Time) Brokers {
+	ids := c.Awaited(silentAfter)
+	c.unanswered.mu.Lock()
+	defer c.unanswered.mu.Unlock()
+	for id, at := range c.unanswered.givenUp {
+		if !at.Before(since.Add(-c.reuse)) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

@@ -75,6 +75,14 @@ func (b Brokers) String() string {
 	return strings.Join(parts, ",")
 }
 
+// Named returns "broker 2" or "brokers 2,3".
+func (b Brokers) Named() string {
+	if len(b) == 1 {
+		return "broker " + b.String()
+	}
+	return "brokers " + b.String()
+}
+
 // Plural returns "1 partition", "2 partitions".
 func Plural(n int, noun string) string {
 	if n == 1 {
