@@ -47,17 +47,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 		}
 		ops, at = append(ops, op), append(at, i)
 	}
-	if len(ops) == 0 {
-		return controller.Written{Items: items}, nil
-	}
-	value, err := o.batch(ctx, "record deleted topics", ops)
-	if err != nil {
-		return nil, err
-	}
-	for k, item := range value.(controller.Written).Items {
-		items[at[k]] = item
-	}
-	return controller.Written{Items: items}, nil
+	return writeSome(items, at, func() (controller.StoreValue, error) { return o.batch(ctx, "record deleted topics", ops) })
 }
 
 const topicTrashKey = "trash.retention.ms"
@@ -86,9 +76,8 @@ func topicTrash(own *coord.Found[coord.TopicSettings]) *controller.TopicTrash {
 }
 
 func (o *storeOp) trashedTopic(t controller.DeletedTopic) coord.TrashedTopic {
-	who := o.DeletedBy(t.Name)
-	record := coord.TrashedTopic{Topic: t.Name, TopicID: t.ID, DeletedBy: who, DeletedMs: o.Wall(t.At), UntilMs: o.Wall(t.Until), Marker: t.Marker,
-		Partitions: make(map[int32]cluster.DeletedPartition, len(t.Partitions))}
+	record := coord.TrashedTopic{Topic: t.Name, TopicID: t.ID, DeletedBy: o.DeletedBy(t.Name), DeletedMs: o.Wall(t.At), UntilMs: o.Wall(t.Until),
+		Marker: t.Marker, Partitions: make(map[int32]cluster.DeletedPartition, len(t.Partitions))}
 	for _, p := range t.Partitions {
 		record.Partitions[p.Partition] = p.DeletedPartition
 	}

@@ -169,10 +169,15 @@ func (o *storeOp) setTopics(ctx context.Context, topics []controller.TopicWrite)
 		}
 		ops, at = append(ops, coord.Set(coord.TopicPath(t.Name), coord.EncodeTopic(node), t.Version)), append(at, i)
 	}
-	if len(ops) == 0 {
+	return writeSome(items, at, func() (controller.StoreValue, error) { return o.batch(ctx, "set topics", ops) })
+}
+
+// writeSome returns items with the kth result of write at index at[k]. It does not call write if at is empty.
+func writeSome(items []controller.ItemResult, at []int, write func() (controller.StoreValue, error)) (controller.StoreValue, error) {
+	if len(at) == 0 {
 		return controller.Written{Items: items}, nil
 	}
-	value, err := o.batch(ctx, "set topics", ops)
+	value, err := write()
 	if err != nil {
 		return nil, err
 	}
@@ -370,17 +375,7 @@ func (o *storeOp) deleteMarkers(ctx context.Context, markers []controller.NodeRe
 			paths, at = append(paths, coord.DeleteTopicPath(m.Topic)), append(at, i)
 		}
 	}
-	if len(paths) == 0 {
-		return controller.Written{Items: items}, nil
-	}
-	value, err := o.remove(ctx, paths)
-	if err != nil {
-		return nil, err
-	}
-	for k, item := range value.(controller.Written).Items {
-		items[at[k]] = item
-	}
-	return controller.Written{Items: items}, nil
+	return writeSome(items, at, func() (controller.StoreValue, error) { return o.remove(ctx, paths) })
 }
 
 // mergedLeftover adds the partitions to those of the existing record.
