@@ -450,9 +450,12 @@ func (in *input) execute(c command) error {
 	return nil
 }
 
+// streams reports whether the command runs until its input ends or the user stops it.
+func (c command) streams() bool { return c.path == "consume" || c.path == "produce" }
+
 // warnOfSilence names the brokers that a successful command has stopped waiting for.
 func (in *input) warnOfSilence(c command) {
-	if c.local || c.changes || c.path == "consume" || c.path == "produce" {
+	if c.local || c.changes || c.streams() {
 		return
 	}
 	if silent := in.client.Silent(time.Time{}); len(silent) > 0 {
@@ -474,7 +477,7 @@ func (in *input) once(c command) (*result, error) {
 	limited := *in
 	limited.untimed, limited.endTimeout = in.Context, func() {}
 	defer func() { limited.endTimeout() }()
-	if c.path == "consume" || c.path == "produce" {
+	if c.streams() {
 		return c.run(&limited)
 	}
 	limited.restartTimeout()
