@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -26,7 +25,10 @@ func (c *Client) CountIn(b *budget.Budget) { c.memory = b }
 
 // Meter returns a meter for one read. The caller must close it.
 func (c *Client) Meter() *Meter {
-	b := cmp.Or(c.memory, budget.New(math.MaxInt64/4))
+	b := c.memory
+	if b == nil {
+		b = budget.New(math.MaxInt64 / 4)
+	}
 	return &Meter{account: b.Client("console"), max: b.Max()}
 }
 
