@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// renewalPeriod is the time between two renewals of a broker's session. The time until a session expires depends on the
-// moment of the kill within this period.
+// renewalPeriod bounds the random pause before a kill. It is longer than the time between two renewals of a broker's
+// session, because the time until the session expires depends on the moment of the kill between them.
 const renewalPeriod = 2 * time.Second
 
 // filledTrio is a cluster in which each broker leads 1,000 partitions.
