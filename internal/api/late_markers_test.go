@@ -44,7 +44,7 @@ func (c *txnClient) open() {
 func (c *txnClient) commit() int64 {
 	c.b.t.Helper()
 	c.b.wantCode("commit", c.end(3, true).ErrorCode, cluster.None)
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // fake time
 	return c.b.stable(0)
 }
 

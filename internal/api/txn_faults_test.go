@@ -162,7 +162,7 @@ func TestPartitionsWithoutFollowersDoNotStopTheLoadOfOthers(t *testing.T) {
 func TestATransactionWithoutTopicIDsIsAbortedIfItsTopicIsNewer(t *testing.T) {
 	for again, want := range map[bool]cluster.ErrorCode{false: cluster.None, true: cluster.InvalidProducerIDMapping} {
 		inCoordinatorBubble(t, func(b *testBroker) {
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) // fake time
 			c := b.begin("a")
 			c.open()
 			if again {

@@ -36,7 +36,7 @@ func TestAnEarlyVersionHasThePartsThatHaveArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &request{parts: new(parts)}
 		after := func(name string, d time.Duration) *part[string] {
-			return optional(r, name, func() string { time.Sleep(d); return name })
+			return optional(r, name, func() string { time.Sleep(d); return name }) // fake time
 		}
 		a, b := after("a", time.Second), after("b", 3*time.Second)
 		var whole frame
@@ -47,7 +47,7 @@ func TestAnEarlyVersionHasThePartsThatHaveArrived(t *testing.T) {
 			if r.parts.addArrived(&f); fmt.Sprint(f.Page, " ", f.Late) != want {
 				t.Errorf("got %v with %v, want %s", f.Page, f.Late, want)
 			}
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // fake time
 		}
 		if synctest.Wait(); whole.Page != "ab" {
 			t.Errorf("the complete page is %v", whole.Page)

@@ -75,7 +75,7 @@ func benchmarkPage(b *testing.B, address string, pause time.Duration) {
 	var used []time.Duration
 	for b.Loop() {
 		b.StopTimer()
-		time.Sleep(pause)
+		time.Sleep(pause) // a page costs more after an idle time
 		b.StartTimer()
 		before := processorTime(b)
 		load(b, address)

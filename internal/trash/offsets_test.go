@@ -141,7 +141,7 @@ func TestOffsetsWaitForTheRecordOfTheirTopic(t *testing.T) {
 		var reports atomic.Int64
 		r.KeepOffsets(0, offsets, func() { reports.Add(1) })
 		r.run()
-		if time.Sleep(2 * checkEvery); reports.Load() > 0 {
+		if time.Sleep(2 * checkEvery); reports.Load() > 0 { // fake time
 			t.Error("offsets that are only in memory are reported as saved")
 		}
 		topic := r.record(1, "")

@@ -115,7 +115,7 @@ func TestALoadWaitsForTheStoreIfAnotherTopicSeemsToHaveTheName(t *testing.T) {
 		b.lead([]int32{1})
 		_, code := b.committed("g")
 		b.wantCode("without the store", code, cluster.CoordinatorLoadInProgress)
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // fake time
 		b.wantCommitted("g", -1)
 		b.wantDropped("g 1 7")
 	})
@@ -129,7 +129,7 @@ func TestTheNextCoordinatorSavesOffsetsThatTheLastOneCouldNot(t *testing.T) {
 		at        int64
 	}{
 		"at once":        {func(*testBroker) {}, -1},
-		"an hour later":  {func(*testBroker) { time.Sleep(time.Hour) }, -1},
+		"an hour later":  {func(*testBroker) { time.Sleep(time.Hour) }, -1}, // fake time
 		"new topic":      {func(b *testBroker) { b.createTopic(2) }, -1},
 		"its own offset": {func(b *testBroker) { b.createTopic(2); b.commit("g", 3) }, 3},
 	} {
@@ -183,7 +183,7 @@ func TestOffsetsOfAnOpenTransactionAreRestoredAfterAFailover(t *testing.T) {
 
 func (b *testBroker) play(steps string, decision record.ControlType) {
 	for _, step := range steps {
-		switch time.Sleep(time.Minute); step {
+		switch time.Sleep(time.Minute); step { // fake time
 		case 'r':
 			b.createTopic(1)
 			b.restoreDropped()
