@@ -459,7 +459,11 @@ func (in *input) warnOfSilence(c command) {
 		return
 	}
 	if silent := in.client.Silent(time.Time{}); len(silent) > 0 {
-		in.note("No answer from %s, so the result may be incomplete. See: klamm broker list", silent.Named())
+		next := "klamm broker list"
+		if strings.HasPrefix(c.path, "broker ") {
+			next = "klamm doctor"
+		}
+		in.note("No answer from %s, so the result may be incomplete. See: %s", silent.Named(), next)
 	}
 }
 

@@ -113,6 +113,9 @@ func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
 		if use.Rules > 0 {
 			lines = append(lines, fmt.Sprintf("  rules       %d for this topic only; they stay", use.Rules))
 		}
+		if gap := use.Gap(); gap != "" {
+			lines = append(lines, "  "+gap)
+		}
 	}
 	if len(others) > 0 {
 		lines = append(lines, in.lines(others)...)

@@ -63,6 +63,9 @@ func previewDeleteSelected(r *request) (any, error) {
 			p.Warnings = append(p.Warnings, u.Name+" stays, because you lack the permission delete on it.")
 		default:
 			deleted = append(deleted, u.Name)
+			if gap := u.Gap(); gap != "" {
+				p.Warnings = append(p.Warnings, u.Name+": "+gap)
+			}
 			p.Facts = append(p.Facts, fact{u.Name, fmt.Sprintf("%s. Last write: %s. Read by %s.", u.Bytes, u.Written(r.o.Now()), u.ReadBy())})
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 )
@@ -37,30 +39,51 @@ var latePages = map[string]latePage{
 	"/audit":                        {[]string{"<h1>Audit"}, []string{"remember no changes"}},
 }
 
-func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
-	t.Parallel()
-	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the system accepts connections, and nobody reads them
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer frozen.Close()
+// besideFrozenBroker starts a broker that has not noticed yet that broker 2 is frozen. Later pages would not wait.
+func besideFrozenBroker(t *testing.T) *running {
 	s := memstore.New().Client()
 	r := startOn(t, configure(t, t.TempDir(), map[string]string{"web.access": "full"}), s)
-	r.addKafkaAt(t, s, int32(frozen.Addr().(*net.TCPAddr).Port))
+	r.addKafkaAt(t, s, int32(listenSilently(t).Addr().(*net.TCPAddr).Port))
 	for name, replicas := range map[string]string{"orders": `"0":[1],"1":[2]`, "other": `"0":[1]`} {
 		if _, err := s.Multi(t.Context(), coord.Create(coord.TopicPath(name), []byte(`{"version":2,"partitions":{`+replicas+`}}`))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for path, want := range latePages {
-		var early string
-		// On a busy machine, even this broker may be late, or the time for the other one may be over.
-		if !within(30*time.Second, func() bool { early = firstVersion(t, r.web+path); return want.matches(early) }) {
-			t.Errorf("%s must show %q without %q: %s", path, want.shows, want.lacks, early)
-		}
+	r.awaitTopics(t, "orders", "other")
+	return r
+}
+
+// awaitTopics returns when the broker knows the partitions of the topics.
+func (r *running) awaitTopics(t *testing.T, topics ...string) {
+	seed := r.client(t).SeedBrokers()[0]
+	if !within(10*time.Second, func() bool {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), seed)
+		return err == nil && len(resp.Topics) == len(topics)
+	}) {
+		t.Fatalf("the broker does not know the topics %q", topics)
 	}
+}
+
+func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
+	t.Parallel()
+	for path, want := range latePages {
+		t.Run(path, func(t *testing.T) {
+			t.Parallel()
+			var early string
+			// On a busy machine, even this broker may be late, or the time for the other one may be over.
+			if !within(30*time.Second, func() bool { early = firstVersion(t, besideFrozenBroker(t).web+path); return want.matches(early) }) {
+				t.Errorf("%s must show %q without %q: %s", path, want.shows, want.lacks, early)
+			}
+		})
+	}
+}
+
+func TestTheCompletePageFollowsALateOne(t *testing.T) {
+	t.Parallel()
+	var r *running
 	var early, page string
 	if !within(30*time.Second, func() bool {
+		r = besideFrozenBroker(t)
 		body, _ := io.ReadAll(navigate(t, r.web+"/brokers")) // a part fails the checks
 		early, page, _ = strings.Cut(string(body), "<title>Brokers - klamm</title>")
 		return strings.Contains(early, "Waiting for broker 2.") && strings.Contains(mainPart(page), "does not answer")

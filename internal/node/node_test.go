@@ -137,7 +137,8 @@ func awaitStart(t testing.TB, r *running, banner *bannerWaiter, ended chan error
 
 func (r *running) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr)}, opts...)...)
+	// By default, the client would use old metadata for 5 seconds.
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr), kgo.MetadataMinAge(20 * time.Millisecond)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,8 +31,8 @@ func (r *running) addKafkaAt(t *testing.T, s coord.Store, port int32) {
 	}
 	cl := r.client(t)
 	if !within(10*time.Second, func() bool {
-		brokers, err := kadm.NewClient(cl).ListBrokers(t.Context())
-		return err == nil && len(brokers) == 2
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0])
+		return err == nil && len(resp.Brokers) == 2
 	}) {
 		t.Fatal("broker 1 does not know broker 2")
 	}

@@ -133,7 +133,7 @@ func (c *Client) ChangedBrokerSettings(ctx context.Context, broker int32) ([]Set
 func (c *Client) describeBroker(ctx context.Context, broker int32, kind kmsg.ConfigResourceType, noun string) (configs []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: strconv.Itoa(int(broker))}}
-	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, req)
+	resp, err := c.readFrom(ctx, broker, req)
 	if err != nil {
 		return nil, c.brokerFailed(ctx, broker, fmt.Sprintf("ask broker %d for its %s", broker, noun), err)
 	}

@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -165,14 +164,14 @@ const statusTries = 3
 func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error) {
 	s := UnknownStatus()
 	err := c.AskBroker(ctx, broker, "/status", &s)
-	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !errors.Is(err, context.DeadlineExceeded); try++ {
+	for try := 1; try < statusTries && kgo.IsRetryableBrokerErr(err) && !timedOut(err); try++ {
 		err = c.AskBroker(ctx, broker, "/status", &s)
 	}
 	if !isNotKlamm(err) {
 		return s, err
 	}
 	s.Runs = "Kafka"
-	resp, err := c.conn.Broker(int(broker)).RetriableRequest(ctx, kmsg.NewPtrDescribeLogDirsRequest())
+	resp, err := c.readFrom(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return s, err
 	}
@@ -248,7 +247,7 @@ func (c *Client) WithStatus(ctx context.Context, b Broker) Broker {
 }
 
 func (b *Broker) set(s BrokerStatus, err error) {
-	b.Silent = errors.Is(err, context.DeadlineExceeded)
+	b.Silent = timedOut(err)
 	b.SetStatus(s)
 }
 

@@ -16,6 +16,7 @@ type TopicUse struct {
 	*TopicReport
 	LastWrite time.Time // zero if there is no record, or if it is not known
 	Rules     int       // access rules that name only this topic
+	Silent    Brokers   // the report lacks their records, writers and groups
 }
 
 // Records returns the number of offsets between the start and the end of all partitions.
@@ -28,7 +29,7 @@ func (t *TopicReport) Records() (n Count) {
 
 // TopicUse reports on the use of a topic. It leaves out the parts that the user may not see.
 func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
-	u := &TopicUse{}
+	u, began := &TopicUse{}, time.Now()
 	var err error
 	var all sync.WaitGroup
 	brief, cancel := c.soon(ctx)
@@ -50,16 +51,22 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 	if err != nil {
 		return nil, err
 	}
+	u.Silent = c.Silent(began)
 	if len(u.Writers) > 0 { // clients choose the timestamps of records
 		u.LastWrite = u.Writers[0].At
 	}
 	return u, nil
 }
 
+// counted reports whether Records includes all partitions.
+func (t *TopicReport) counted() bool {
+	return !slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.First < 0 || p.Next < 0 })
+}
+
 // Written describes the last write, and the clients that write.
 func (u *TopicUse) Written(now time.Time) string {
 	switch {
-	case u.LastWrite.IsZero() && u.Records() == 0:
+	case u.LastWrite.IsZero() && u.Records() == 0 && u.counted():
 		return "no records"
 	case u.LastWrite.IsZero():
 		return "not known"
@@ -77,7 +84,10 @@ func (u *TopicUse) Written(now time.Time) string {
 
 // ReadBy describes the groups of the topic.
 func (u *TopicUse) ReadBy() string {
-	if len(u.Readers) == 0 {
+	switch {
+	case len(u.Readers) == 0 && len(u.Silent) > 0:
+		return "no known group"
+	case len(u.Readers) == 0:
 		return "no group"
 	}
 	active := len(slices.DeleteFunc(slices.Clone(u.Readers), func(r Reader) bool { return r.Members == 0 }))
@@ -86,4 +96,15 @@ func (u *TopicUse) ReadBy() string {
 		text += fmt.Sprintf("; %s has %s still to read", furthest.Group, Plural(int(furthest.Behind), "record"))
 	}
 	return text
+}
+
+// Gap returns a sentence about the parts that the report lacks, or "" if it is complete.
+func (u *TopicUse) Gap() string {
+	switch {
+	case len(u.Silent) > 0:
+		return "No answer from " + u.Silent.Named() + ". There may be more records, writers and groups."
+	case !u.counted():
+		return "Some partitions have not reported their records. There may be more records and writers."
+	}
+	return ""
 }

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -92,7 +91,7 @@ func refused(action, thing string, err error, message string) error {
 		e.Kind = NotFound
 	case errors.Is(err, kerr.PolicyViolation):
 		e.Kind = Protected
-	case errors.Is(err, kerr.RequestTimedOut), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, kerr.RequestTimedOut), timedOut(err):
 		e.Kind = TimedOut
 	}
 	e.Text = fmt.Sprintf("could not %s %s: %s", action, thing, strings.TrimSuffix(reason, "."))
@@ -121,7 +120,7 @@ func (c *Client) failed(action string, err error) error {
 			return &Error{Kind: Denied, Text: "the brokers refuse the login: " + loginRefusal(code, err), Next: "Check the sasl.* settings of --command-config.", Cause: err}
 		}
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	if timedOut(err) {
 		from := strings.Join(c.brokers, ",")
 		if silent := c.Silent(time.Time{}); len(silent) > 0 {
 			from = silent.Named()

@@ -384,7 +384,7 @@ func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) 
 
 // Seek commits the offsets of a plan. It returns an error while the group has members.
 func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error {
-	described, err := c.adm.DescribeGroups(ctx, group)
+	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, group)
 	if err != nil && len(described) == 0 {
 		return c.failed("look up the group", err)
 	}

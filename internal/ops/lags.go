@@ -36,7 +36,7 @@ func (c *Client) listGroups(ctx context.Context) (names []string, err error) {
 	var all sync.WaitGroup
 	for i, id := range cluster.Brokers {
 		all.Go(func() {
-			answers[i], errs[i] = c.conn.Broker(int(id)).RetriableRequest(ctx, kmsg.NewPtrListGroupsRequest())
+			answers[i], errs[i] = c.readFrom(ctx, id, kmsg.NewPtrListGroupsRequest())
 		})
 	}
 	all.Wait()
@@ -58,30 +58,75 @@ func (c *Client) listGroups(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// lagsOf returns the lags of some groups. Partitions whose leaders do not answer in time have an error.
+// lagsOf returns the lags of some groups. Groups whose coordinators do not answer have an error, and so have partitions
+// whose leaders do not answer in time.
 func (c *Client) lagsOf(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
-	brief, cancel := c.soon(ctx)
-	defer cancel()
-	if lags, err := c.adm.Lag(brief, groups...); brief.Err() == nil || ctx.Err() != nil {
-		return lags, err
-	}
-	described, err := c.adm.DescribeGroups(ctx, groups...)
+	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, groups...)
 	if len(described) == 0 {
 		return nil, err
 	}
-	fetched := c.adm.FetchManyOffsets(ctx, described.Names()...)
-	read := described.AssignedPartitions()
-	read.Merge(fetched.CommittedPartitions())
-	var b topicBounds
-	if len(read) > 0 {
-		b = c.bounds(ctx, read.Topics()...)
-	}
-	lags := kadm.DescribedGroupLags{}
+	lags := undescribed(err)
 	for name, g := range described {
 		lags[name] = kadm.DescribedGroupLag{Group: name, Coordinator: g.Coordinator, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-			Members: g.Members, Lag: kadm.CalculateGroupLagWithStartOffsets(g, fetched[name].Fetched, b.starts, b.ends), DescribeErr: g.Err, FetchErr: fetched[name].Err}
+			Members: g.Members, DescribeErr: g.Err}
+		if g.Err != nil {
+			delete(described, name)
+		}
+	}
+	if len(described) == 0 {
+		return lags, nil
+	}
+	fetched := c.adm.FetchManyOffsets(ctx, described.Names()...)
+	read := described.AssignedPartitions()
+	read.MergeTopics(described.JoinTopics())
+	read.Merge(fetched.CommittedPartitions())
+	b, err := c.boundsOfRead(ctx, read)
+	if err != nil {
+		return nil, err
+	}
+	for name, g := range described {
+		l := lags[name]
+		if l.FetchErr = fetched[name].Err; l.FetchErr == nil {
+			l.Lag = kadm.CalculateGroupLagWithStartOffsets(g, fetched[name].Fetched, b.starts, b.ends)
+		}
+		lags[name] = l
 	}
 	return lags, nil
+}
+
+// undescribed returns the groups that an error of DescribeGroups concerns.
+func undescribed(err error) kadm.DescribedGroupLags {
+	lags := kadm.DescribedGroupLags{}
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		for _, shard := range shards.Errs {
+			if req, ok := shard.Req.(*kmsg.DescribeGroupsRequest); ok {
+				for _, name := range req.Groups {
+					lags[name] = kadm.DescribedGroupLag{Group: name, Coordinator: shard.Broker, DescribeErr: shard.Err}
+				}
+			}
+		}
+	}
+	return lags
+}
+
+// boundsOfRead returns the bounds of the partitions that groups read. It only fails for lack of a permission.
+func (c *Client) boundsOfRead(ctx context.Context, read kadm.TopicsSet) (b topicBounds, err error) {
+	if len(read) == 0 {
+		return b, nil // an empty list would ask for all topics
+	}
+	b = c.bounds(ctx, read.Topics()...)
+	if denied, ok := errors.AsType[*kadm.AuthError](b.err); ok {
+		return b, denied
+	}
+	for topic, listed := range b.ends {
+		if whole, ok := listed[-1]; ok { // kadm reports a deleted topic as this partition
+			delete(listed, -1)
+			for p := range read[topic] {
+				listed[p] = kadm.ListedOffset{Topic: topic, Partition: p, Err: whole.Err}
+			}
+		}
+	}
+	return b, nil
 }
 
 // totalBehind returns the records that a group has not read, as far as the leaders have answered. It returns -1

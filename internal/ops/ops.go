@@ -33,6 +33,7 @@ type Client struct {
 	memory        *budget.Budget // see CountIn
 	first         *firstAnswer
 	unanswered    *unanswered
+	stopProbes    context.CancelFunc
 	lastSeed      atomic.Int32 // index of the named broker that answered last
 
 	reuse     time.Duration // how long the following answers are used again
@@ -82,8 +83,18 @@ func Open(ctx context.Context, brokers []string, opts ...kgo.Opt) (*Client, erro
 		return nil, err
 	}
 	opts = append(append(withOwnRequests(), kgo.ClientID("klamm"), kgo.SeedBrokers(brokers...), kgo.DisableClientMetrics(),
-		kgo.RequestRetries(5), kgo.RetryTimeout(10*time.Second), kgo.RequestTimeoutOverhead(silentBroker), kgo.MetadataMinAge(100*time.Millisecond)), opts...)
+		kgo.RequestRetries(6), kgo.RetryBackoffFn(retryPause), kgo.RetryTimeout(10*time.Second),
+		kgo.RequestTimeoutOverhead(silentBroker), kgo.MetadataMinAge(100*time.Millisecond)), opts...)
 	return newClient(brokers, opts)
+}
+
+// retryPause returns the wait after a request has failed n times. The first is short, because the next attempt often
+// goes to another broker.
+func retryPause(n int) time.Duration {
+	if n <= 1 {
+		return 10 * time.Millisecond
+	}
+	return min(250*time.Millisecond<<min(n-2, 4), 2500*time.Millisecond)
 }
 
 // Again returns another client with the same login and new connections. Brokers show its id in their audit.
@@ -97,16 +108,27 @@ func (c *Client) Again(clientID string) (*Client, error) {
 
 func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
 	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}, givenUp: map[int32]time.Time{}}
-	conn, err := kgo.NewClient(append(opts, kgo.WithHooks(first, open))...)
+	ctx, stop := context.WithCancel(context.Background())
+	silent, err := newSilentBrokers(ctx, opts)
 	if err != nil {
+		stop()
+		return nil, err
+	}
+	// The dialer of silent includes the client's TLS.
+	conn, err := kgo.NewClient(append(slices.Clone(opts), kgo.WithHooks(first, open, silent), kgo.DialTLSConfig(nil), kgo.Dialer(silent.dial))...)
+	if err != nil {
+		stop()
 		return nil, err
 	}
 	first.close.Store(conn.Close)
-	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open}, nil
+	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open, stopProbes: stop}, nil
 }
 
 // Close ends the connections.
-func (c *Client) Close() { c.conn.Close() }
+func (c *Client) Close() {
+	c.stopProbes()
+	c.conn.Close()
+}
 
 // Brokers returns the addresses that the client was opened with.
 func (c *Client) Brokers() []string { return c.brokers }

@@ -94,7 +94,7 @@ func (g *greetings) get(broker int32) *recent[*kmsg.ApiVersionsResponse] {
 
 // noAnswer returns the error for a request to one broker, which who names.
 func (c *Client) noAnswer(who string, err error) error {
-	if errors.Is(err, context.DeadlineExceeded) {
+	if timedOut(err) {
 		return &Error{Kind: TimedOut, Text: who + " does not answer", Next: "If it is stuck, other brokers take over its work within seconds.", Cause: err}
 	}
 	return c.failed("ask "+strings.TrimSuffix(who, ","), err)
@@ -115,13 +115,18 @@ func (c *Client) greet(ctx context.Context, broker int32) (*kmsg.ApiVersionsResp
 func (c *Client) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, klammapi.ToolVersion
-	served, err := c.conn.Broker(int(broker)).Request(ctx, hello)
+	served, err := c.conn.Broker(int(broker)).Request(ctx, newHello())
 	if err != nil {
 		return nil, err
 	}
 	return served.(*kmsg.ApiVersionsResponse), nil
+}
+
+// newHello returns the request for the versions that a broker supports.
+func newHello() *kmsg.ApiVersionsRequest {
+	hello := kmsg.NewPtrApiVersionsRequest()
+	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, klammapi.ToolVersion
+	return hello
 }
 
 // ownRequest sends one of klamm's own requests to a broker, or to the controller if broker is negative.

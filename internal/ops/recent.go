@@ -160,7 +160,7 @@ func (c *Client) askLogDirs(ctx context.Context, set kadm.TopicsSet) []brokerDir
 			req := kmsg.NewPtrDescribeLogDirsRequest()
 			req.Topics = topics
 			out[i] = brokerDirs{broker: id}
-			resp, err := c.conn.Broker(int(id)).RetriableRequest(ctx, req)
+			resp, err := c.readFrom(ctx, id, req)
 			if err != nil {
 				out[i].err = err
 				return

@@ -354,7 +354,7 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 	brief, cancel := c.soon(ctx)
 	defer cancel()
 	settings, err := c.TopicSettings(brief, name)
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, context.DeadlineExceeded) {
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !timedOut(err) {
 		return nil, err
 	}
 	all := map[string]string{}
@@ -401,7 +401,7 @@ func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail
 type topicBounds struct {
 	starts, ends kadm.ListedOffsets
 	err          error // no leader has answered
-	late         bool  // the time for single brokers is over
+	late         bool  // a broker has not answered in time
 }
 
 func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
@@ -412,7 +412,7 @@ func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
 	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topics...) })
 	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topics...)
 	first.Wait()
-	b.late = ctx.Err() == nil && brief.Err() != nil
+	b.late = ctx.Err() == nil && (brief.Err() != nil || slices.ContainsFunc(errs[:], timedOut))
 	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {
 		if errs[i] != nil && len(listed) == 0 {
 			b.err = c.failed("list offsets", errs[i])
@@ -456,8 +456,6 @@ func outlinePartitions(detail kadm.TopicDetail) []Partition {
 
 func (c *Client) readers(ctx context.Context, topic string) []Reader {
 	readers := []Reader{}
-	ctx, cancel := c.soon(ctx)
-	defer cancel()
 	lags, err := c.allLags(ctx)
 	if err != nil && len(lags) == 0 {
 		return readers

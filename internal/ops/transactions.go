@@ -29,10 +29,10 @@ func (t Transaction) Open() bool {
 	return t.State == "Ongoing" || strings.HasPrefix(t.State, "Prepare")
 }
 
-// Transactions returns the transactions of all brokers, by id.
+// Transactions returns the transactions of all brokers that answer, by id.
 func (c *Client) Transactions(ctx context.Context) ([]Transaction, error) {
 	all, err := c.adm.ListTransactions(ctx, nil, nil)
-	if err != nil && len(all) == 0 {
+	if err != nil && len(all) == 0 && !onlySomeAreSilent(err) {
 		return nil, c.failed("list transactions", err)
 	}
 	out := []Transaction{}
@@ -59,18 +59,14 @@ type TransactionPart struct {
 
 // Transaction reports on one transaction.
 func (c *Client) Transaction(ctx context.Context, id string) (*TransactionReport, error) {
-	known, err := c.Transactions(ctx) // asks no coordinator, because the first request to one creates its topic
-	if err != nil {
-		return nil, err
-	}
-	names := make([]string, len(known))
-	for i, t := range known {
-		names[i] = t.ID
-	}
-	if !slices.Contains(names, id) {
+	known, err := c.adm.ListTransactions(ctx, nil, nil) // asks no coordinator, because the first request to one creates its topic
+	names := known.TransactionalIDs()
+	if _, listed := known[id]; !listed && err != nil { // the broker that failed may have it
+		return nil, c.failed("list transactions", err)
+	} else if !listed {
 		return nil, missing("transaction", id, names)
 	}
-	all, err := c.adm.DescribeTransactions(ctx, id)
+	all, err := viaCoordinators(ctx, c.adm.DescribeTransactions, id)
 	t, ok := all[id]
 	if err != nil && !ok {
 		return nil, c.failed("look up the transaction", err)
@@ -271,7 +267,7 @@ func (c *Client) openPartitions(ctx context.Context) (map[openPart]bool, error) 
 	if len(ids) == 0 {
 		return open, nil
 	}
-	described, err := c.adm.DescribeTransactions(ctx, ids...)
+	described, err := viaCoordinators(ctx, c.adm.DescribeTransactions, ids...)
 	if err != nil {
 		return nil, c.failed("look up transactions", err) // a transaction that cannot be described may be open
 	}
