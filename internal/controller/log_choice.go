@@ -101,8 +101,8 @@ func chooseByLogs(v logView) logChoice {
 //	                                              have each acknowledged record by min.insync.replicas
 //	an in-sync replica is here and complete       it leads, and all complete ones are in the ISR
 //	a broker has not answered, and is not late    wait for the answer
-//	an in-sync replica is absent                  wait for it; when it is late, continue if some of those here were
-//	                                              only not closed in order
+//	an in-sync replica is absent                  wait for it; when it is late, continue if two of those here were
+//	                                              only not closed in order. One alone may have been rolled back
 //	in-sync replicas were not closed in order     the most complete of all leads: a controller may have removed others
 //	                                              from the ISR in favour of a registration whose process was dead
 //	an in-sync replica may lack only its last     wait for the replicas outside of the ISR, then the most
@@ -158,7 +158,7 @@ func chooseByLogEnds(v logView) logChoice {
 		return choose(mostComplete(sound), false)
 	case v.Restored:
 		return waitFor(waitsForAll, append(membersAway, othersAway...))
-	case len(membersAway) > 0 && (len(unproven) == 0 || !v.Late):
+	case len(membersAway) > 0 && (len(unproven) < 2 || !v.Late):
 		return waitFor(waitsForMembers, membersAway)
 	case len(unproven) > 0 && len(membersAway) > 0:
 		return choose(mostComplete(members), false)

@@ -57,19 +57,15 @@ func RaisedControllerEpoch(e cluster.ControllerEpoch, known InLogs) cluster.Cont
 // it twice. It returns the number of partitions.
 //
 // known is the evidence in the caller's logs. lost are brokers whose machines will not return. A partition that has a
-// replica on one other broker only has no logs to compare, so its ISR stays as it was.
+// replica on one other broker only has no logs to compare. That replica leads if it is in the ISR.
 func RaiseEpochs(ctx context.Context, s Store, note Restored, known InLogs, lost ...cluster.BrokerID) (int, error) {
 	states, replicas, err := partitionStates(ctx, s)
 	if err != nil {
 		return 0, err
 	}
-	alone := func(path string) bool {
-		left := slices.DeleteFunc(slices.Clone(replicas[path]), func(id cluster.BrokerID) bool { return slices.Contains(lost, id) })
-		return len(lost) > 0 && len(left) <= 1
-	}
 	raised := 0
 	for len(states) > 0 {
-		n, again, err := raiseStates(ctx, s, states, replicas, known, alone)
+		n, again, err := raiseStates(ctx, s, states, replicas, known, lost)
 		if err != nil {
 			return raised, err
 		}
@@ -107,9 +103,8 @@ func partitionStates(ctx context.Context, s Store) ([]string, map[string][]clust
 }
 
 // raiseStates raises the leader epochs of partition states, and creates missing states. replicas has the replicas of
-// each partition by path. alone reports whether only one replica is left, so that no logs need to be compared. again
-// has the paths that another writer changed at the same time.
-func raiseStates(ctx context.Context, s Store, paths []string, replicas map[string][]cluster.BrokerID, known InLogs, alone func(path string) bool) (raised int, again []string, err error) {
+// each partition by path. again has the paths that another writer changed at the same time.
+func raiseStates(ctx context.Context, s Store, paths []string, replicas map[string][]cluster.BrokerID, known InLogs, lost []cluster.BrokerID) (raised int, again []string, err error) {
 	var reads Reads
 	found := make([]*Found[cluster.LeaderAndISR], len(paths))
 	for i, path := range paths {
@@ -121,8 +116,7 @@ func raiseStates(ctx context.Context, s Store, paths []string, replicas map[stri
 	var ops, created []Op
 	for _, f := range found {
 		if errors.Is(f.Err, ErrNoNode) {
-			state := LostState(replicas[f.Path], known)
-			state.Restored = !alone(f.Path)
+			state := afterLoss(LostState(replicas[f.Path], known), replicas[f.Path], lost)
 			partition := ParentPath(f.Path)
 			created = append(created, Create(ParentPath(partition), nil), Create(partition, nil), Create(f.Path, EncodePartitionState(state)))
 			continue
@@ -130,8 +124,7 @@ func raiseStates(ctx context.Context, s Store, paths []string, replicas map[stri
 		if f.Err != nil {
 			continue // the controller reports the error
 		}
-		state := PutBack(f.Value, known)
-		state.Restored = !alone(f.Path)
+		state := afterLoss(PutBack(f.Value, known), replicas[f.Path], lost)
 		ops = append(ops, Set(f.Path, EncodePartitionState(state), f.Stat.Version))
 	}
 	// Parents may exist, and the topic may have been deleted meanwhile.
@@ -157,6 +150,23 @@ func raiseStates(ctx context.Context, s Store, paths []string, replicas map[stri
 		}
 	}
 	return raised, again, nil
+}
+
+// afterLoss adapts the state of a partition that has at most one replica outside the lost brokers. No logs need to be
+// compared then, and a member of the ISR must not wait for the lost ones.
+func afterLoss(s cluster.LeaderAndISR, replicas, lost []cluster.BrokerID) cluster.LeaderAndISR {
+	left := slices.DeleteFunc(slices.Clone(replicas), func(id cluster.BrokerID) bool { return slices.Contains(lost, id) })
+	if len(lost) == 0 || len(left) > 1 {
+		return s
+	}
+	s.Restored = false
+	if len(left) == 1 && slices.Contains(s.ISR, left[0]) {
+		s.ISR = left
+		if s.Leader != left[0] {
+			s.Leader = cluster.NoBroker
+		}
+	}
+	return s
 }
 
 // producerIDRise is the number of producer ids to skip. No cluster allocates that many between a backup and its use.

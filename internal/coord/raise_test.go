@@ -2,6 +2,7 @@ package coord_test
 
 import (
 	"cmp"
+	"slices"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -41,6 +42,9 @@ func TestPartitionsWithOneReplicaLeftDoNotWaitForLostBrokers(t *testing.T) {
 			state, err := coord.DecodePartitionState(n.Data, n.Stat.Version)
 			if err != nil || state.Restored != compared || state.LeaderEpoch <= 1_000_000 {
 				t.Errorf("lost %v, partition %d: %+v, %v; want logs compared: %v", lost, p, state, err, compared)
+			}
+			if alone := slices.Equal(state.ISR, []cluster.BrokerID{1}) && state.Leader == cluster.NoBroker; alone == compared {
+				t.Errorf("lost %v, partition %d: the leader is %d and the ISR %v", lost, p, state.Leader, state.ISR)
 			}
 		}
 	}

@@ -108,6 +108,18 @@ func (w *World) PowerCut(id cluster.BrokerID) {
 	w.checks.damaged()
 }
 
+// RollBack removes the last half of each log of a killed broker, as the rollback of its volume to a recent snapshot
+// does. To the broker it looks like the kill alone.
+func (w *World) RollBack(id cluster.BrokerID) {
+	n := w.nodes[id]
+	w.tracef(nil, "the volume of broker %d was rolled back", id)
+	for tp, log := range n.logs {
+		log.records = slices.Clone(log.records[:len(log.records)/2])
+		n.logs[tp] = log
+	}
+	w.checks.damaged()
+}
+
 // lostRecord takes the place of a record in a lost segment.
 const lostRecord cluster.LeaderEpoch = -2
 
