@@ -166,7 +166,19 @@ func checkDatabase(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, unreadable(filepath.Dir(file), freeBytes, err))
 	}
+	trimDatabase(db)
 	return db.Close()
+}
+
+// trimDatabase cuts off the end of a database file that no page has used yet, as a snapshot does. bbolt extends the
+// file by 16 MiB at a time, and etcd reads all of it into memory when it starts. The lock of db keeps writers away.
+func trimDatabase(db *bolt.DB) {
+	_ = db.View(func(tx *bolt.Tx) error { // an error only costs memory
+		if info, err := os.Stat(db.Path()); err != nil || info.Size() <= tx.Size() {
+			return err
+		}
+		return os.Truncate(db.Path(), tx.Size())
+	})
 }
 
 // newServer converts etcd's panics about unreadable data into errors. Its logger panics instead of exiting.

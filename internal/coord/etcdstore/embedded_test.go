@@ -200,6 +200,29 @@ func TestARestartKeepsNodesAndEndsSessions(t *testing.T) {
 	}
 }
 
+func TestAStartDoesNotReadTheUnusedEndOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	e := startEmbedded(t, dir)
+	value := bytes.Repeat([]byte("v"), 200_000)
+	if _, err := e.Store().Multi(t.Context(), coord.Create("/a", value)); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "member", "snap", "db")
+	if err := checkDatabase(file); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(file); err != nil || info.Size() > 1<<20 {
+		t.Errorf("the database is %+v, with error %v", info, err)
+	}
+	if n, err := startEmbedded(t, dir).Store().Get(t.Context(), "/a"); err != nil || !bytes.Equal(n.Data, value) {
+		t.Errorf("the node has %d bytes after the start, with error %v", len(n.Data), err)
+	}
+}
+
 func TestAnEngineThatWasClosedIsStopped(t *testing.T) {
 	t.Parallel()
 	e := startEmbedded(t, t.TempDir())
