@@ -14,6 +14,7 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testsize"
 )
 
 // spoilt are nodes with malformed data or a future format. The log must contain their paths.
@@ -41,6 +42,9 @@ var denied = []string{
 // A broker starts and becomes the controller although any node may be malformed, in a future format or unreadable. It
 // logs the path of each such node and continues without it. When the node is repaired, the broker uses it.
 func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
+	if !testsize.IsFull() {
+		t.Skip("it waits ten seconds for a timeout: make test runs it")
+	}
 	engine := memstore.New()
 	client := engine.Client()
 	for _, path := range coord.PersistentPaths() {

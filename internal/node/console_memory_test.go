@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/record"
+	"klamm/internal/testsize"
+	"klamm/internal/wait"
 )
 
 // startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40
@@ -64,7 +66,10 @@ func peakHeap(call func()) (peak int64) {
 
 func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 	const pages, memory = 40, 64 << 20
-	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		wait.Sleep(r.Context(), testsize.Pick(500*time.Millisecond, time.Hour)) // the pages pile up meanwhile
+		http.NotFound(w, r)
+	}))
 	defer silent.Close()
 	r, _ := startWithTinyRecords(t, 50_000, silent.URL) // all pages wait for the schema at the same time
 	bodies := make([]string, pages)

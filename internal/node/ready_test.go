@@ -102,17 +102,19 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 	}
 	await := func(what string, cond func() bool) {
 		t.Helper()
-		for end := time.Now().Add(30 * time.Second); !cond(); {
+		for end := time.Now().Add(30 * time.Second); !cond(); { // without a pause, so that the next step follows at once
 			if time.Now().After(end) {
 				t.Fatalf("not seen in 30 s: %s\n%s", what, r.log)
 			}
 		}
 	}
 	client.Disconnect()
-	await("the broker is not ready", func() bool {
+	if !within(30*time.Second, func() bool {
 		status, body := r.get(t, "/readyz")
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the coordination store") && strings.Contains(body, "\nnext: ")
-	})
+	}) {
+		t.Fatalf("the broker is still ready\n%s", r.log)
+	}
 	if !within(30*time.Second, func() bool {
 		_, err := admin.Get(t.Context(), coord.BrokerPath(1))
 		return errors.Is(err, coord.ErrNoNode)
