@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,8 +79,8 @@ func (s *Server) changing(act action) http.Handler {
 		// The audit has the address of this broker for every change. The client id adds that of the browser.
 		err := withNewClient(r.Context(), se.client, "console for "+req.from, func(ctx context.Context, c *ops.Client) (err error) {
 			req.Context, req.part, req.client = ctx, ctx, c
-			said, next, err = act(req, r.PostForm)
-			return err
+			busy := s.pages.run(ctx, visitorOf(se, r), se.client, func() { said, next, err = act(req, r.PostForm) })
+			return cmp.Or(busy, err)
 		})
 		se.client.Refresh()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))

@@ -70,14 +70,15 @@ type Server struct {
 	masks    []mask
 	tails    atomic.Int32 // open ones
 	logins   *turns.Turns // see logIn
-	provider *signIn      // nil without an identity provider
+	pages    *pageTurns
+	provider *signIn // nil without an identity provider
 	assets   map[string][]byte
 	stamp    string // changes with the assets, so that browsers can cache them
 }
 
 // New returns a console. Run must run while the console serves.
 func New(o Options) (*Server, error) {
-	s := &Server{o: o, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax)}
+	s := &Server{o: o, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax), pages: newPageTurns()}
 	s.sessions.init(o)
 	if o.Provider != nil && o.NeedsLogin {
 		s.provider = &signIn{Provider: o.Provider}
@@ -118,6 +119,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Tidy ends sessions that are old or whose login is no longer valid, and restores changed log levels.
 func (s *Server) Tidy(ctx context.Context, now time.Time) {
+	s.pages.freeLists()
 	s.sessions.endOld(now)
 	s.sessions.endRefused(ctx)
 	s.restoreLevels(ctx, now)
@@ -194,6 +196,7 @@ type request struct {
 	context.Context
 	*Server
 	session *session
+	visitor string // see visitorOf
 	client  *ops.Client
 	part    context.Context // for optional parts of the page; it ends earlier
 	url     *url.URL
@@ -318,7 +321,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	asked := request{session: se, url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
+	asked := request{session: se, visitor: visitorOf(se, r), url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
 	f := s.newFrame(v, asked)
 	empty := *f
 	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Awaited(versionsEvery/2)) }
@@ -377,8 +380,15 @@ func (s *Server) newFrame(v view, asked request) *frame {
 		Live: asked.url.RequestURI(), Typed: asked.url.Query()}
 }
 
-// fill collects the data of a page and its frame. asked has the session, the address, the stars and empty parts.
+// fill collects the data of a page and its frame. asked has the session, the visitor, the address, the stars and empty
+// parts.
 func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
+	if err := s.pages.run(ctx, asked.visitor, asked.session.client, func() { s.fillNow(ctx, v, asked, f) }); err != nil {
+		f.Failed = &failed{Title: "The console is busy", Text: sentence(err), Status: http.StatusServiceUnavailable}
+	}
+}
+
+func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 	r := &asked
 	r.Context, r.Server, r.client = ctx, s, asked.session.client
 	began := time.Now()

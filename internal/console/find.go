@@ -33,11 +33,12 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 	var cluster *ops.Cluster
 	asked := strings.ToLower(r.URL.Query().Get("q"))
 	topics := &ops.TopicSelection{}
-	together(func() {
+	lookups := []func(){func() {
 		if found, err := se.client.SelectTopics(ctx, ops.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
 			topics = found
 		}
-	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }) // pages are found in any case
+	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
+	_ = s.pages.run(ctx, visitorOf(se, r), se.client, func() { together(lookups...) }) // pages are found in any case
 	if cluster != nil {
 		for _, id := range cluster.Brokers {
 			all = append(all, hit{fmt.Sprint("Broker ", id), "broker", fmt.Sprint("/brokers/", id)})

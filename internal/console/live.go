@@ -38,7 +38,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	asked := request{session: se, url: at, path: path, stars: starsOf(r)}
+	asked := request{session: se, visitor: visitorOf(se, r), url: at, path: path, stars: starsOf(r)}
 	key := at.RequestURI() + " " + strings.Join(asked.stars, " ")
 	shared := se.live.open(key)
 	defer se.live.close(key)

@@ -17,7 +17,6 @@ import (
 
 	"klamm/internal/record"
 	"klamm/internal/testsize"
-	"klamm/internal/wait"
 )
 
 // startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40
@@ -41,15 +40,16 @@ func startWithTinyRecords(t *testing.T, records int, registry string) (r *runnin
 	return r, write
 }
 
+func liveHeap() int64 {
+	runtime.GC()
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}
+
 // peakHeap returns the most by which the live heap has grown during a call.
 func peakHeap(call func()) (peak int64) {
-	live := func() int64 {
-		runtime.GC()
-		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		metrics.Read(sample)
-		return int64(sample[0].Value.Uint64())
-	}
-	before, done := live(), make(chan struct{})
+	before, done := liveHeap(), make(chan struct{})
 	go func() {
 		defer close(done)
 		call()
@@ -59,17 +59,17 @@ func peakHeap(call func()) (peak int64) {
 		case <-done:
 			return peak
 		default:
-			peak = max(peak, live()-before)
+			peak = max(peak, liveHeap()-before)
 		}
 	}
 }
 
 func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
+	if !testsize.IsFull() {
+		t.Skip("it collects garbage for five seconds: make test runs it")
+	}
 	const pages, memory = 40, 64 << 20
-	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		wait.Sleep(r.Context(), testsize.Pick(500*time.Millisecond, time.Hour)) // the pages pile up meanwhile
-		http.NotFound(w, r)
-	}))
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
 	r, _ := startWithTinyRecords(t, 50_000, silent.URL) // all pages wait for the schema at the same time
 	bodies := make([]string, pages)

@@ -84,7 +84,7 @@ func Open(ctx context.Context, brokers []string, opts ...kgo.Opt) (*Client, erro
 	}
 	opts = append(append(withOwnRequests(), kgo.ClientID("klamm"), kgo.SeedBrokers(brokers...), kgo.DisableClientMetrics(),
 		kgo.RequestRetries(6), kgo.RetryBackoffFn(retryPause), kgo.RetryTimeout(10*time.Second),
-		kgo.RequestTimeoutOverhead(silentBroker), kgo.MetadataMinAge(100*time.Millisecond)), opts...)
+		kgo.RequestTimeoutOverhead(silentBroker), kgo.MetadataMinAge(metadataLife)), opts...)
 	return newClient(brokers, opts)
 }
 

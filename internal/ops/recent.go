@@ -53,7 +53,20 @@ func (r *recent[T]) get(life time.Duration, ask func() (T, error)) (T, error) {
 func (r *recent[T]) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.at = time.Time{}
+	r.forgetLocked()
+}
+
+// free is like forget, but leaves an answer alone that is being requested.
+func (r *recent[T]) free() {
+	if r.mu.TryLock() {
+		defer r.mu.Unlock()
+		r.forgetLocked()
+	}
+}
+
+func (r *recent[T]) forgetLocked() {
+	var none T
+	r.value, r.at = none, time.Time{}
 }
 
 // ForConsole prepares a client for the console of a klamm broker, which must be the only one that the client was opened
@@ -62,16 +75,42 @@ func (c *Client) ForConsole(life time.Duration) { c.reuse = life }
 
 func (c *Client) forConsole() bool { return c.reuse > 0 }
 
+// keptAnswer is a recent of any type.
+type keptAnswer interface {
+	forget()
+	free()
+}
+
+func (c *Client) keptAnswers() []keptAnswer {
+	return []keptAnswer{&c.cluster, &c.counts, &c.metadata, &c.logDirs, &c.lags, &c.ages, &c.histories, &c.deletions}
+}
+
 // Refresh makes the client ask again, because something has changed.
 func (c *Client) Refresh() {
-	c.cluster.forget()
-	c.counts.forget()
-	c.metadata.forget()
-	c.logDirs.forget()
-	c.lags.forget()
-	c.ages.forget()
-	c.histories.forget()
-	c.deletions.forget()
+	for _, a := range c.keptAnswers() {
+		a.forget()
+	}
+}
+
+// FreeAnswers frees the answers that the client could use again. It does not wait for running requests.
+func (c *Client) FreeAnswers() {
+	for _, a := range c.keptAnswers() {
+		a.free()
+	}
+	time.AfterFunc(metadataLife, c.pruneMetadata)
+}
+
+// metadataLife is how long kgo uses metadata again.
+const metadataLife = 100 * time.Millisecond
+
+// pruneMetadata makes kgo drop its old metadata. It only does that when it gets metadata of other topics, so this asks
+// for a topic id that does not exist.
+func (c *Client) pruneMetadata() {
+	ctx, cancel := c.soon(context.Background())
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: [16]byte{0: 0xff}}}
+	_, _ = c.conn.Request(ctx, req) // after an error, the next request for metadata does the same
 }
 
 // allLags returns all groups with their offsets. The caller must not change them.
