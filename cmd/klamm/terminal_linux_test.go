@@ -36,8 +36,11 @@ import (
 
 // The tour runs the commands of testdata/tour.txtar in a pipe, and on terminals of three widths.
 func TestTheTourFitsEveryTerminal(t *testing.T) {
+	if !testsize.IsFull() {
+		t.Skip("it starts hundreds of processes: make test runs it")
+	}
 	t.Parallel()
-	for _, columns := range testsize.Pick([]int{60}, []int{0, 60, 100, 160}) {
+	for _, columns := range []int{0, 60, 100, 160} {
 		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {
 			t.Parallel()
 			cluster, dir := devClusterWithDir(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
