@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -102,7 +103,7 @@ func serve(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := stopOnSignal()
 	defer stop()
 	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: stdout, Version: version(), Pprof: opts.pprof,
-		Ready: func(node.Endpoint) { startup.End() }})
+		Ready: func(node.Endpoint) { time.AfterFunc(time.Second, startup.End) }}) // the first clients need not wait for a collection
 	if err != nil && !errors.Is(err, context.Canceled) {
 		fmt.Fprintf(stderr, "klamm serve: %v\n", err)
 		if errors.Is(err, node.ErrInUse) || errors.Is(err, syscall.EADDRINUSE) {
