@@ -139,3 +139,21 @@ func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
 		}
 	}
 }
+
+// The registration of the absent broker outlived the kill. The controller removed the two others from the ISRs in its
+// favour, and no partition had a leader afterwards.
+func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
+	c := startTrio(t)
+	c.createTopic("n")
+	var a acked
+	for absent := range c.brokers {
+		c.writeNumbers("n", &a)
+		for _, b := range c.brokers {
+			b.kill()
+		}
+		c.start((absent+1)%3, (absent+2)%3)
+		c.writeNumbers("n", &a)
+		c.start(absent)
+		c.verifyEach("n", &a)
+	}
+}

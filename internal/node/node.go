@@ -442,7 +442,8 @@ func (b *broker) driverOptions() driver.Options {
 	return driver.Options{
 		Config: b.dynamic.Broker(), TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
 		Store: b.store, Session: b.registration.Session(), Reregister: b.registration.Renew,
-		Log: b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),
+		BeforeElection: func(ctx context.Context) { b.presence.AwaitOlderBrokers(ctx) },
+		Log:            b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),
 		Dial: func(ctx context.Context, addr string) (driver.Conn, error) { return dial(ctx, addr) },
 	}
 }

@@ -68,6 +68,8 @@ type Options struct {
 	// new broker epoch. It is called after the core has ended its term. An error is logged, and it is called again a
 	// second later.
 	Reregister func(ctx context.Context, previousSession int64) (coord.Session, error)
+	// BeforeElection is called before each attempt to become the controller, and can delay it. It may be nil.
+	BeforeElection func(ctx context.Context)
 	// Dial connects to a broker's address, "host:port".
 	Dial func(ctx context.Context, addr string) (Conn, error)
 	Log  *slog.Logger
@@ -94,16 +96,17 @@ func (o *Options) validate() error {
 
 // Driver runs a broker's controller module. Its exported methods are safe for concurrent use.
 type Driver struct {
-	cfg         *config.Broker
-	limits      Limits
-	versions    Versions
-	store       coord.Store
-	reregister  func(ctx context.Context, previousSession int64) (coord.Session, error)
-	dial        func(ctx context.Context, addr string) (Conn, error)
-	log         *slog.Logger
-	stateChange *stateChangeLog
-	members     memberChanges
-	clock       clock.Steady // of the core
+	cfg            *config.Broker
+	limits         Limits
+	versions       Versions
+	store          coord.Store
+	reregister     func(ctx context.Context, previousSession int64) (coord.Session, error)
+	beforeElection func(ctx context.Context) // may be nil
+	dial           func(ctx context.Context, addr string) (Conn, error)
+	log            *slog.Logger
+	stateChange    *stateChangeLog
+	members        memberChanges
+	clock          clock.Steady // of the core
 
 	queue    *eventQueue
 	replies  *replies
@@ -137,7 +140,8 @@ func New(o Options) (*Driver, error) {
 	}
 	d := &Driver{
 		cfg: cfg, limits: limits, versions: VersionsFor(cfg.InterBrokerProtocol), store: o.Store, reregister: o.Reregister, dial: o.Dial,
-		log: o.Log, stateChange: newStateChangeLog(o.StateChange),
+		beforeElection: o.BeforeElection,
+		log:            o.Log, stateChange: newStateChangeLog(o.StateChange),
 		clock: clock.NewSteady(), queue: newEventQueue(limits.EventQueue), replies: newReplies(), status: newStatus(),
 	}
 	d.watches = newWatches(o.Store)

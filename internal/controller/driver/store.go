@@ -22,6 +22,9 @@ func (d *Driver) runStore(op controller.Store) controller.StoreResult {
 	if !wait.Sleep(s.ctx, time.Duration(op.DelayMs)*time.Millisecond) {
 		return controller.StoreResult{Token: op.Token, Outcome: controller.Closed, Err: "the session has ended"}
 	}
+	if _, elects := op.Op.(controller.Elect); elects && d.beforeElection != nil {
+		d.beforeElection(s.ctx)
+	}
 	runner := storeops.Runner{
 		Store: d.store, Session: s, Log: d.log, FeatureLayout: d.versions.FeatureLayout, StatesAtOnce: coord.StatesAtOnce, TreesInFlight: treesInFlight,
 		Wall: d.wall, Marked: d.history.marked,

@@ -1,0 +1,70 @@
+package lifecycle
+
+import (
+	"context"
+	"time"
+
+	"klamm/internal/cluster"
+	"klamm/internal/coord"
+	"klamm/internal/wait"
+)
+
+// When all brokers have died, their registrations outlive them: an etcd that starts again gives each session its full
+// time. A controller would take such a broker for one that has run without interruption, and remove the restarted ones
+// from the ISRs. If it never returned, its partitions would need an unclean election.
+//
+// So a broker that has just registered leaves the election to older ones. One that runs wins it at once. The
+// registrations of the others end within a session's time.
+
+const (
+	olderBrokersPoll = 20 * time.Millisecond
+	// olderBrokersNotice is the wait after which the log names the brokers.
+	olderBrokersNotice = time.Second
+)
+
+// AwaitOlderBrokers returns when this broker may stand for election as the controller. It returns at once if a
+// controller has announced it since its latest registration.
+func (p *Presence) AwaitOlderBrokers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*sessionTTL(p.o.Registration.o.Config))
+	defer cancel()
+	began, noticed := time.Now(), false
+	for !p.stopping.Load() && !p.o.Cluster.Image().IsFor(p.o.Registration.Epoch()) {
+		older, err := olderCandidates(ctx, p.o.Broker.Store, p.o.Registration.Epoch())
+		if err == nil && len(older) == 0 {
+			return
+		}
+		if err == nil && !noticed && time.Since(began) >= olderBrokersNotice {
+			noticed = true
+			p.o.Broker.Log.Info("the election of a controller waits for brokers that are still registered; it begins when they start or their sessions end", "brokers", older)
+		}
+		if !wait.Sleep(ctx, olderBrokersPoll) {
+			return
+		}
+	}
+}
+
+// olderCandidates returns the brokers that have registered before an epoch. It returns none if there is a controller.
+func olderCandidates(ctx context.Context, s coord.Store, before cluster.BrokerEpoch) (older []cluster.BrokerID, err error) {
+	if active, err := coord.ActiveController(ctx, s); err != nil || active != cluster.NoBroker {
+		return nil, err
+	}
+	ids, err := coord.BrokerIDs(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	var reads coord.Reads
+	found := make([]*coord.Found[coord.BrokerNode], len(ids))
+	for i, id := range ids {
+		found[i] = reads.Broker(id)
+	}
+	if err := reads.Do(ctx, s); err != nil {
+		return nil, err
+	}
+	for i, f := range found {
+		// A node without a session was made by hand, and never ends.
+		if f.Err == nil && f.Stat.EphemeralOwner != 0 && cluster.BrokerEpoch(f.Stat.Czxid) < before {
+			older = append(older, ids[i])
+		}
+	}
+	return older, nil
+}
