@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/metadata"
 	"klamm/internal/wait"
 )
 
@@ -17,7 +18,7 @@ import (
 // registrations of the others end within a session's time.
 
 const (
-	olderBrokersPoll = 20 * time.Millisecond
+	olderBrokersPoll = 50 * time.Millisecond
 	// olderBrokersNotice is the wait after which the log names the brokers.
 	olderBrokersNotice = time.Second
 )
@@ -28,7 +29,8 @@ func (p *Presence) AwaitOlderBrokers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*sessionTTL(p.o.Registration.o.Config))
 	defer cancel()
 	began, noticed := time.Now(), false
-	for !p.stopping.Load() && !p.o.Cluster.Image().IsFor(p.o.Registration.Epoch()) {
+	isAnnounced := func(im *metadata.Image) bool { return im.IsFor(p.o.Registration.Epoch()) }
+	for !p.stopping.Load() && !isAnnounced(p.o.Cluster.Image()) {
 		older, err := olderCandidates(ctx, p.o.Broker.Store, p.o.Registration.Epoch())
 		if err == nil && len(older) == 0 {
 			return
@@ -37,7 +39,7 @@ func (p *Presence) AwaitOlderBrokers(ctx context.Context) {
 			noticed = true
 			p.o.Broker.Log.Info("the election of a controller waits for brokers that are still registered; it begins when they start or their sessions end", "brokers", older)
 		}
-		if !wait.Sleep(ctx, olderBrokersPoll) {
+		if _, err := p.await(ctx, nil, olderBrokersPoll, isAnnounced); err != nil {
 			return
 		}
 	}
@@ -67,4 +69,13 @@ func olderCandidates(ctx context.Context, s coord.Store, before cluster.BrokerEp
 		}
 	}
 	return older, nil
+}
+
+// awaitController waits a moment until this broker's own controller knows the active one. After AwaitOlderBrokers, it
+// may learn that later than the broker gets its metadata.
+func (p *Presence) awaitController(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for p.o.Controller() == cluster.NoBroker && wait.Sleep(ctx, time.Millisecond) {
+	}
 }

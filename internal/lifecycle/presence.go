@@ -146,6 +146,7 @@ func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) erro
 	if err := p.o.Reconciler.Settle(ctx); err != nil {
 		return err
 	}
+	p.awaitController(ctx)
 	p.missing.Store(nil)
 	p.gate.Open()
 	return nil
