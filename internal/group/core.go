@@ -179,7 +179,7 @@ func (c *Core) unload() {
 		g.state = Dead // before the appends fail, so that their callbacks do not continue
 	}
 	for _, id := range sortedKeys(c.appends) {
-		c.appends[id](cluster.NotCoordinator)
+		c.handleAppended(Appended{Append: id, Err: cluster.NotCoordinator})
 	}
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]

@@ -63,7 +63,7 @@ func (c *Core) maybeWriteReceipt(id cluster.TopicID) {
 		}
 	}
 	delete(c.unsaved, id)
-	c.append([]Record{receipt(id)}, nil) // after an error, the next core saves the offsets again
+	c.append([]Record{receipt(id)}, func(cluster.ErrorCode) {}) // after an error, the next core saves the offsets again
 }
 
 // loadTombstoneNote processes the note of a tombstone, before the tombstone removes anything.

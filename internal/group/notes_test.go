@@ -25,3 +25,19 @@ func TestATombstoneIsEnoughToSaveAnOffset(t *testing.T) {
 		t.Errorf("the next core has the effects %+v", effects)
 	}
 }
+
+// The broker crashed when it lost the partition before the receipt was replicated.
+func TestACoreIsUnloadedWhileAReceiptIsWritten(t *testing.T) {
+	offset := CommitOffset{TopicPartition: cluster.TopicPartition{Topic: "t"}, TopicID: cluster.TopicID{1}, Offset: 7, ExpireTimestamp: -1}
+	c := New(Config{})
+	c.Step(100, Loaded{})
+	stored := c.Step(100, Commit{Group: "g", Generation: -1, Offsets: []CommitOffset{offset}})[0].(Append)
+	c.Step(100, Appended{Append: stored.ID})
+	c.Step(100, PartitionsDeleted{Partitions: []cluster.TopicPartition{offset.TopicPartition}})
+	if effects := c.Step(100, OffsetsSaved{TopicID: offset.TopicID}); len(effects) != 1 {
+		t.Fatalf("the core has the effects %+v instead of a receipt", effects)
+	}
+	if effects := c.Step(100, Unload{}); len(effects) != 0 {
+		t.Errorf("the core has the effects %+v at its end", effects)
+	}
+}

@@ -63,6 +63,7 @@ type randomWorld struct {
 	open    map[Token]func(any)
 	timers  map[Timer]Time
 	pending []Append
+	saving  []cluster.TopicID // of dropped offsets that the core waits for
 	log     []Event
 	clients []*randomClient
 	// lossy lets appends fail whether or not they reach the log. The loaded state may then differ.
@@ -116,6 +117,7 @@ func (w *randomWorld) act() {
 		w.advance(Time(w.rnd.IntN(3000)))
 	case 16, 17, 18:
 		w.finishOneAppend()
+		w.finishOneSaving()
 	case 19:
 		w.rarely(c)
 	}
@@ -259,6 +261,8 @@ func (w *randomWorld) step(ev Event) {
 			done(e.Value)
 		case StartTimer:
 			w.timers[e.Timer] = e.At
+		case OffsetsDropped:
+			w.saving = append(w.saving, e.TopicID)
 		case Append:
 			w.noteTombstones(e)
 			w.pending = append(w.pending, e)
@@ -302,6 +306,15 @@ func (w *randomWorld) finishOneAppend() {
 	w.step(Appended{a.ID, code})
 }
 
+// finishOneSaving sometimes reports that dropped offsets are saved, so that the core writes a receipt.
+func (w *randomWorld) finishOneSaving() {
+	if len(w.saving) > 0 && w.rnd.IntN(2) == 0 {
+		id := w.saving[0]
+		w.saving = w.saving[1:]
+		w.step(OffsetsSaved{TopicID: id})
+	}
+}
+
 func (w *randomWorld) settleAppends() {
 	for len(w.pending) > 0 {
 		w.finishOneAppend()
@@ -338,7 +351,7 @@ func (w *randomWorld) reload() {
 	settled := len(w.pending) == 0 && !w.lossy
 	before := snapshot(w.core)
 	w.step(Unload{})
-	w.pending, w.timers = nil, map[Timer]Time{}
+	w.pending, w.saving, w.timers = nil, nil, map[Timer]Time{}
 	w.newCore()
 	clear(w.deleted) // append ids begin again, and nothing is under way
 	for _, ev := range w.log {
