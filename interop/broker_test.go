@@ -82,6 +82,9 @@ func newBroker(t *testing.T, properties ...string) *broker {
 		if b.Running() {
 			b.kill()
 		}
+		if crash := b.stderr.crash(); crash != "" { // a test that restarts brokers would not notice it
+			t.Errorf("the broker has crashed:\n%s", crash)
+		}
 		if t.Failed() {
 			t.Logf("last lines of klamm's log:\n%s", b.stderr.tail(60))
 			if kept, is := b.stderr.copy.(*os.File); is {
@@ -319,6 +322,18 @@ func (l *lines) at(i int) string {
 }
 
 // contains reports whether any line has the text.
+// crash returns the start of the first report of a panic or a fatal error of the runtime, or "".
+func (l *lines) crash() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, line := range l.all {
+		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+			return strings.Join(l.all[i:min(i+30, len(l.all))], "\n")
+		}
+	}
+	return ""
+}
+
 func (l *lines) contains(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
