@@ -321,7 +321,6 @@ func (l *lines) at(i int) string {
 	return l.all[i]
 }
 
-// contains reports whether any line has the text.
 // crash returns the start of the first report of a panic or a fatal error of the runtime, or "".
 func (l *lines) crash() string {
 	l.mu.Lock()
@@ -334,6 +333,7 @@ func (l *lines) crash() string {
 	return ""
 }
 
+// contains reports whether any line has the text.
 func (l *lines) contains(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
