@@ -11,8 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/wait"
 )
 
 // visitor is a browser that looks at the console.
@@ -54,13 +57,36 @@ func (v *visitor) sees(state string, b *broker, user string, pages says) {
 	v.ask(state, map[string]any{"web": b.web, "user": user, "password": user, "pages": pages})
 }
 
-// seesEarly is sees without scripts, for the time in which the pages wait for a broker.
-func (v *visitor) seesEarly(state string, b *broker, pages says) {
+// seesEarly is sees without scripts, for the time in which the pages wait for a frozen broker. The console waits only
+// once for a broker, so that one continues for a moment before each page.
+func (v *visitor) seesEarly(state string, b, frozen *broker, pages says) {
 	v.t.Helper()
-	v.ask(state, map[string]any{"web": b.web, "early": true, "pages": pages})
+	for path, texts := range pages {
+		answer := ""
+		for try := 0; try < 5 && answer != "ok\n"; try++ { // a busy machine may miss the time in which the page waits
+			frozen.signal(syscall.SIGCONT)
+			eventually(v.t, 30*time.Second, "all brokers answer the console", func() (bool, string) {
+				_, page := b.get("/groups")
+				return !strings.Contains(page, "No answer from"), page
+			})
+			frozen.signal(syscall.SIGSTOP)
+			wait.Sleep(v.t.Context(), 1100*time.Millisecond) // the console uses answers again for a second
+			answer = v.answerTo(state, map[string]any{"web": b.web, "early": true, "pages": says{path: texts}})
+		}
+		if answer != "ok\n" {
+			v.t.Errorf("%s: %s", state, answer)
+		}
+	}
 }
 
 func (v *visitor) ask(state string, question map[string]any) {
+	v.t.Helper()
+	if answer := v.answerTo(state, question); answer != "ok\n" {
+		v.t.Errorf("%s: %s", state, answer)
+	}
+}
+
+func (v *visitor) answerTo(state string, question map[string]any) string {
 	v.t.Helper()
 	began := time.Now()
 	question["name"] = state
@@ -76,9 +102,7 @@ func (v *visitor) ask(state string, question map[string]any) {
 		v.t.Fatalf("%s: the browser ended: %v", state, err)
 	}
 	v.t.Logf("%s: %v", state, time.Since(began).Round(time.Millisecond))
-	if answer != "ok\n" {
-		v.t.Errorf("%s: %s", state, answer)
-	}
+	return answer
 }
 
 // The console names the problems during faults, and shows all data that is still available.
@@ -144,7 +168,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 // A page shows its other parts while it waits for a frozen broker, also without scripts.
 func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 	v := newVisitor(t)
-	c := newPlane(t)
+	c := newPlane(t, "broker.session.timeout.ms=120000") // so that the frozen broker keeps its session when it continues
 	c.start(0, 1, 2)
 	c.createOnAll("orders", 6)
 	c.write("orders", 6)
@@ -152,7 +176,7 @@ func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 	frozen := (controller + 1) % 3
 	c.freeze(frozen)
 	waits := fmt.Sprintf("Waiting for broker %d.", frozen+1)
-	v.seesEarly("a late page", c.brokers[(controller+2)%3], says{
+	v.seesEarly("a late page", c.brokers[(controller+2)%3], c.brokers[frozen], says{
 		"/":                               {waits, "Not fully replicated", "Broker 3"},
 		"/brokers":                        {waits, "is the controller", "up"},
 		fmt.Sprint("/brokers/", frozen+1): {waits, "has copies of", "Log dirs"},

@@ -77,7 +77,7 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
-			c := startTrio(t, "log.trash.retention.ms=3600000", "log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=1")
+			c := startTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=1")
 			c.createTopic("n")
 			var a acked
 			for range 2 {

@@ -66,17 +66,14 @@ async function lookEarly(state) {
   page.on('console', m => { if (m.type() === 'error') problems.push(m.text()); });
   for (const [path, texts] of Object.entries(state.pages)) {
     let widths = [390, 1440], seen;
-    for (let tries = 0; tries < 5 && widths.length; tries++) { // a busy machine may miss the time in which the page waits
-      if (tries) await page.waitForTimeout(1100); // the console uses answers again for a second
-      await page.goto(state.web + path, { waitUntil: 'commit' });
-      for (; widths.length; widths.shift()) {
-        await page.setViewportSize({ width: widths[0], height: 900 });
-        if (!(seen = await shownEarly(page, texts))?.found) break;
-        if (seen.wide > widths[0]) problems.push(`${path}: ${seen.wide} pixels wide on a screen of ${widths[0]}`);
-        if (pictures) writeFileSync(pictureOf(state, path, widths[0]), (await tools.send('Page.captureScreenshot')).data, 'base64');
-      }
-      await page.waitForLoadState('load');
+    await page.goto(state.web + path, { waitUntil: 'commit' });
+    for (; widths.length; widths.shift()) {
+      await page.setViewportSize({ width: widths[0], height: 900 });
+      if (!(seen = await shownEarly(page, texts))?.found) break;
+      if (seen.wide > widths[0]) problems.push(`${path}: ${seen.wide} pixels wide on a screen of ${widths[0]}`);
+      if (pictures) writeFileSync(pictureOf(state, path, widths[0]), (await tools.send('Page.captureScreenshot')).data, 'base64');
     }
+    await page.waitForLoadState('load');
     if (widths.length) problems.push(`${path} does not say ${JSON.stringify(texts)} early, but: ${JSON.stringify(seen)}`);
     if (await page.locator('.early:visible').count() || !await page.locator('main').isVisible()) problems.push(`${path}: the page does not replace its early versions`);
   }
