@@ -27,37 +27,28 @@ var errBusy = &ops.Error{Kind: ops.TimedOut, Text: "the console is busy with oth
 // pageTurns limits the pages in work, and the lists that stay afterwards.
 type pageTurns struct {
 	all *turns.Turns
+	own *turns.Places // by visitor
 
-	mu       sync.Mutex
-	visitors map[string]*visitor
-	keepers  []*ops.Client // the one that was used last is at the end
-}
-
-// visitor is a user, or a network if clients need no login.
-type visitor struct {
-	places chan struct{}
-	pages  int // in work or waiting; guarded by pageTurns.mu
+	mu      sync.Mutex
+	keepers []*ops.Client // the one that was used last is at the end
 }
 
 func newPageTurns() *pageTurns {
-	return &pageTurns{all: turns.NewTurns(pagesMax), visitors: map[string]*visitor{}}
+	return &pageTurns{all: turns.NewTurns(pagesMax), own: turns.NewPlaces(pagesOfOneMax)}
 }
 
-// visitorOf returns the name under which a request takes turns.
+// visitorOf returns the name under which a request takes turns: its user, or its network if clients need no login.
 func visitorOf(se *session, r *http.Request) string {
 	return cmp.Or(se.user, connlimit.Network(hostOf(r)))
 }
 
 // run calls work in the visitor's turn. work may leave lists in client. It returns errBusy if ctx ends before the turn.
 func (p *pageTurns) run(ctx context.Context, name string, client *ops.Client, work func()) error {
-	v := p.count(name, 1)
-	defer p.count(name, -1)
-	select {
-	case v.places <- struct{}{}:
-		defer func() { <-v.places }()
-	case <-ctx.Done():
+	give := p.own.Take(ctx, name)
+	if give == nil {
 		return errBusy
 	}
+	defer give()
 	if !p.all.Take(ctx, name) {
 		return errBusy
 	}
@@ -65,21 +56,6 @@ func (p *pageTurns) run(ctx context.Context, name string, client *ops.Client, wo
 	defer p.keep(client)
 	work()
 	return nil
-}
-
-// count changes the number of a visitor's pages.
-func (p *pageTurns) count(name string, by int) *visitor {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	v := p.visitors[name]
-	if v == nil {
-		v = &visitor{places: make(chan struct{}, pagesOfOneMax)}
-		p.visitors[name] = v
-	}
-	if v.pages += by; v.pages == 0 {
-		delete(p.visitors, name)
-	}
-	return v
 }
 
 // keep lets a client keep its lists, instead of the one that was used least recently.

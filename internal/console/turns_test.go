@@ -41,8 +41,8 @@ func TestAVisitorWithManySlowPagesLeavesPlacesToOthers(t *testing.T) {
 		<-late.Done()
 		close(end)
 		synctest.Wait()
-		if n := refused.Load(); n != 61-pagesMax || len(p.visitors) != 0 {
-			t.Errorf("%d pages were refused, and %d visitors are left", n, len(p.visitors))
+		if n := refused.Load(); n != 61-pagesMax {
+			t.Errorf("%d pages were refused", n)
 		}
 	})
 }
