@@ -33,7 +33,6 @@ type Client struct {
 	memory        *budget.Budget // see CountIn
 	first         *firstAnswer
 	unanswered    *unanswered
-	stopProbes    context.CancelFunc
 	lastSeed      atomic.Int32 // index of the named broker that answered last
 
 	reuse     time.Duration // how long the following answers are used again
@@ -108,27 +107,22 @@ func (c *Client) Again(clientID string) (*Client, error) {
 
 func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
 	first, open := &firstAnswer{addr: brokers[0]}, &unanswered{since: map[int32]time.Time{}, givenUp: map[int32]time.Time{}}
-	ctx, stop := context.WithCancel(context.Background())
-	silent, err := newSilentBrokers(ctx, opts)
+	silent, err := newSilentBrokers(opts)
 	if err != nil {
-		stop()
 		return nil, err
 	}
 	// The dialer of silent includes the client's TLS.
 	conn, err := kgo.NewClient(append(slices.Clone(opts), kgo.WithHooks(first, open, silent), kgo.DialTLSConfig(nil), kgo.Dialer(silent.dial))...)
 	if err != nil {
-		stop()
 		return nil, err
 	}
+	silent.ctx = conn.Context()
 	first.close.Store(conn.Close)
-	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open, stopProbes: stop}, nil
+	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open}, nil
 }
 
 // Close ends the connections.
-func (c *Client) Close() {
-	c.stopProbes()
-	c.conn.Close()
-}
+func (c *Client) Close() { c.conn.Close() }
 
 // Brokers returns the addresses that the client was opened with.
 func (c *Client) Brokers() []string { return c.brokers }

@@ -39,7 +39,7 @@ type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // every few of them, until kgo has no time left to ask another one. So a request that has timed out starts a probe of
 // its broker. While the probe has no answer, connections to that broker fail at once.
 type silentBrokers struct {
-	ctx  context.Context // ends with the client
+	ctx  context.Context // that of the client, set before its first request
 	opts []kgo.Opt       // for probes
 	next dialFunc
 
@@ -59,13 +59,13 @@ const probeLife = time.Minute
 
 // newSilentBrokers returns the guard for a client with these options. The client must use its dial method, and have it
 // as a hook.
-func newSilentBrokers(ctx context.Context, opts []kgo.Opt) (*silentBrokers, error) {
+func newSilentBrokers(opts []kgo.Opt) (*silentBrokers, error) {
 	plain, err := kgo.NewClient(opts...) // only a client can tell which dialer the options set
 	if err != nil {
 		return nil, err
 	}
 	defer plain.Close()
-	return &silentBrokers{ctx: ctx, opts: slices.Clone(opts), next: plain.OptValue(kgo.Dialer).(dialFunc),
+	return &silentBrokers{opts: slices.Clone(opts), next: plain.OptValue(kgo.Dialer).(dialFunc),
 		probes: map[string]*probe{}, answered: map[string]bool{}}, nil
 }
 
