@@ -57,13 +57,16 @@ func (v *visitor) sees(state string, b *broker, user string, pages says) {
 	v.ask(state, map[string]any{"web": b.web, "user": user, "password": user, "pages": pages})
 }
 
+// missedEarly is the answer if the browser has missed the early version, and has found no other problem.
+const missedEarly = "missed\n"
+
 // seesEarly is sees without scripts, for the time in which the pages wait for a frozen broker. The console waits only
 // once for a broker, so that one continues for a moment before each page.
 func (v *visitor) seesEarly(state string, b, frozen *broker, pages says) {
 	v.t.Helper()
 	for path, texts := range pages {
-		answer := ""
-		for try := 0; try < 5 && answer != "ok\n"; try++ { // a busy machine may miss the time in which the page waits
+		answer := missedEarly
+		for try := 0; try < 5 && answer == missedEarly; try++ { // a busy machine may miss the time in which the page waits
 			frozen.signal(syscall.SIGCONT)
 			eventually(v.t, 30*time.Second, "all brokers answer the console", func() (bool, string) {
 				_, page := b.get("/groups")
@@ -71,7 +74,7 @@ func (v *visitor) seesEarly(state string, b, frozen *broker, pages says) {
 			})
 			frozen.signal(syscall.SIGSTOP)
 			wait.Sleep(v.t.Context(), 1100*time.Millisecond) // the console uses answers again for a second
-			answer = v.answerTo(state, map[string]any{"web": b.web, "early": true, "pages": says{path: texts}})
+			answer = v.answerTo(state, map[string]any{"web": b.web, "early": true, "mayMiss": try < 4, "pages": says{path: texts}})
 		}
 		if answer != "ok\n" {
 			v.t.Errorf("%s: %s", state, answer)

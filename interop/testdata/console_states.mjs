@@ -1,7 +1,7 @@
 // Opens pages of the console in Chromium while the cluster has faults. Each line of the standard input is a state as JSON:
 // {"name": ..., "web": address, "user": ..., "password": ..., "pages": {path: [texts]}}. A page must show its texts within 20 seconds,
 // without a reload. With "early": true, it must show them without scripts while it is still loading.
-// The script answers with a line: "ok", or the problems.
+// The script answers with a line: "ok", or the problems. With "mayMiss": true, it answers "missed" if it only has not seen the early version.
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
@@ -61,6 +61,7 @@ async function shownEarly(page, texts) {
 
 async function lookEarly(state) {
   const problems = [];
+  let missed = false;
   const page = await browser.newPage({ javaScriptEnabled: false });
   const tools = await page.context().newCDPSession(page); // page.screenshot would wait for the whole page
   page.on('console', m => { if (m.type() === 'error') problems.push(m.text()); });
@@ -74,11 +75,12 @@ async function lookEarly(state) {
       if (pictures) writeFileSync(pictureOf(state, path, widths[0]), (await tools.send('Page.captureScreenshot')).data, 'base64');
     }
     await page.waitForLoadState('load');
-    if (widths.length) problems.push(`${path} does not say ${JSON.stringify(texts)} early, but: ${JSON.stringify(seen)}`);
+    if (widths.length && state.mayMiss) missed = true;
+    else if (widths.length) problems.push(`${path} does not say ${JSON.stringify(texts)} early, but: ${JSON.stringify(seen)}`);
     if (await page.locator('.early:visible').count() || !await page.locator('main').isVisible()) problems.push(`${path}: the page does not replace its early versions`);
   }
   await page.close();
-  return problems;
+  return missed && !problems.length ? ['missed'] : problems;
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
