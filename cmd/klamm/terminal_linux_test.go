@@ -36,9 +36,7 @@ import (
 
 // The tour runs the commands of testdata/tour.txtar in a pipe, and on terminals of three widths.
 func TestTheTourFitsEveryTerminal(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("it starts hundreds of processes: make test runs it")
-	}
+	testsize.SkipInSample(t, "it starts hundreds of processes")
 	t.Parallel()
 	for _, columns := range []int{0, 60, 100, 160} {
 		t.Run(fmt.Sprint(columns, " columns"), func(t *testing.T) {

@@ -42,9 +42,7 @@ var denied = []string{
 // A broker starts and becomes the controller although any node may be malformed, in a future format or unreadable. It
 // logs the path of each such node and continues without it. When the node is repaired, the broker uses it.
 func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("it waits ten seconds for a timeout: make test runs it")
-	}
+	testsize.SkipInSample(t, "it waits ten seconds for a timeout")
 	engine := memstore.New()
 	client := engine.Client()
 	for _, path := range coord.PersistentPaths() {

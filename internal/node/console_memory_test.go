@@ -65,9 +65,7 @@ func peakHeap(call func()) (peak int64) {
 }
 
 func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("it collects garbage for five seconds: make test runs it")
-	}
+	testsize.SkipInSample(t, "it collects garbage for five seconds")
 	const pages, memory = 40, 64 << 20
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()

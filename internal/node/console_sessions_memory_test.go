@@ -33,9 +33,7 @@ func (r *running) signedIn(t *testing.T) *http.Client {
 
 // Each session kept its lists of all partitions until it ended.
 func TestOnlyAFewSessionsKeepTheirLists(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("it takes seconds of both processors: make test runs it")
-	}
+	testsize.SkipInSample(t, "it takes seconds of both processors")
 	const sessions = 60 // an address may have 64 connections
 	r := start(t, configure(t, t.TempDir(), map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"net"
 	"testing"
 	"time"
 
@@ -12,11 +11,7 @@ import (
 func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {
 	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), nil))
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
+	silent := listenSilently(t)
 	c, err := ops.Open(t.Context(), []string{silent.Addr().String(), r.addr})
 	if err != nil {
 		t.Fatal(err)

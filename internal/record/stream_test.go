@@ -136,9 +136,7 @@ func TestADamagedStreamIsRefused(t *testing.T) {
 }
 
 func TestACompactedTopicRefusesBatchesThatItCouldNotClean(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("decompresses 256 MiB")
-	}
+	testsize.SkipInSample(t, "decompresses 256 MiB")
 	b := NewBuilder(BuilderOptions{Compression: Compression{Codec: Gzip, Level: 1}})
 	value := make([]byte, 16<<20)
 	for range 17 {

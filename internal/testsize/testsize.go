@@ -5,6 +5,7 @@ package testsize
 import (
 	"os"
 	"runtime/debug"
+	"testing"
 )
 
 // Tests have small heaps, so the collector would run all the time. A full run keeps the setting that brokers have.
@@ -16,6 +17,14 @@ func init() {
 
 // IsFull reports whether tests run at full size.
 func IsFull() bool { return os.Getenv("KLAMM_TESTS") == "full" }
+
+// SkipInSample skips a test unless tests run at full size. cost says why the test is slow.
+func SkipInSample(t testing.TB, cost string) {
+	t.Helper()
+	if !IsFull() {
+		t.Skip(cost + ": make test runs it")
+	}
+}
 
 // Pick returns the value for the size of this run.
 func Pick[T any](sample, full T) T {

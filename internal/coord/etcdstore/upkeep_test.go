@@ -39,9 +39,7 @@ func leaveUnused(t *testing.T, e *Engine) {
 // A member does nothing else while it defragments its database, so the cluster must have all others. The test runs
 // alone, because the load of others can cause an election, which changes the order.
 func TestMembersAreDefragmentedInTurnAndTheLeaderLast(t *testing.T) {
-	if !testsize.IsFull() {
-		t.Skip("all other tests would wait five seconds for it: make test runs it")
-	}
+	testsize.SkipInSample(t, "all other tests would wait five seconds for it")
 	g := newGroup(t, 3)
 	g.unused = 2 << 20
 	g.start(0, 1, 2)
