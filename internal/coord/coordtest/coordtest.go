@@ -27,8 +27,9 @@ type Engine struct {
 	LongLists bool
 }
 
-// sessionTTL is short, because an engine may notice an expired session only at its next heartbeat.
-const sessionTTL = time.Second
+// SessionTTL is the ttl of the tests' sessions. It is long enough for a machine that pauses for some seconds. It is not
+// longer, because an engine may notice an expired session only at its next heartbeat.
+const SessionTTL = 8 * time.Second
 
 // eventTimeout limits every wait for an event that must happen.
 const eventTimeout = 60 * time.Second
@@ -176,7 +177,7 @@ func (f *fixture) session() coord.Session {
 
 func (f *fixture) sessionOf(s coord.Store) coord.Session {
 	f.Helper()
-	sess, err := s.OpenSession(f.ctx, sessionTTL)
+	sess, err := s.OpenSession(f.ctx, SessionTTL)
 	if err != nil {
 		f.Fatalf("open session: %v", err)
 	}

@@ -296,7 +296,7 @@ func closedStore(t *testing.T, f *fixture) {
 	_, getErr := s.Get(f.ctx, "/")
 	_, multiErr := s.Multi(f.ctx, coord.Create("/a", nil))
 	_, batchErr := s.Batch(f.ctx, nil, []coord.Op{coord.Create("/a", nil)})
-	_, sessErr := s.OpenSession(f.ctx, sessionTTL)
+	_, sessErr := s.OpenSession(f.ctx, SessionTTL)
 	_, nextErr := w.Next(f.ctx)
 	_, lateErr := s.NewWatcher().Next(f.ctx)
 	for what, err := range map[string]error{"get": getErr, "multi": multiErr, "batch": batchErr, "session": sessErr, "next": nextErr, "new watcher": lateErr} {

@@ -99,13 +99,15 @@ func TestASessionThatDiedEndsInACluster(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
-	s, err := g.members[0].store.OpenSession(t.Context(), time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
 	other := g.members[1].store
-	if _, err := other.Multi(t.Context(), coord.CreateEphemeral("/e", nil, s)); err != nil {
-		t.Fatal(err)
+	var s coord.Session
+	for err := coord.ErrSessionExpired; err != nil; { // a slow disk can end so short a session before it has its node
+		if !errors.Is(err, coord.ErrSessionExpired) {
+			t.Fatal(err)
+		}
+		if s, err = g.members[0].store.OpenSession(t.Context(), time.Second); err == nil {
+			_, err = other.Multi(t.Context(), coord.CreateEphemeral("/e", nil, s))
+		}
 	}
 	w := other.NewWatcher()
 	defer w.Close()

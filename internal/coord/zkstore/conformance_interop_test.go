@@ -39,7 +39,7 @@ func conform(t *testing.T, addr string, small bool) {
 		only    []string
 	}{
 		"sessions beside the connection": {10 * time.Second, false, nil},
-		"the connection's own session":   {time.Second, false, []string{"session", "procedures"}},
+		"the connection's own session":   {coordtest.SessionTTL, false, []string{"session", "procedures"}},
 		"one-shot watches as before 3.6": {10 * time.Second, true, []string{"watch", "procedures"}},
 	}
 	for name, v := range variants {
