@@ -108,7 +108,8 @@ func findDeleted(all []DeletedTopic, topic string) *DeletedTopic {
 }
 
 func noDeleted(topic string) error {
-	return &Error{Kind: NotFound, Text: fmt.Sprintf("no deleted topic %q can be restored", topic), Next: "See those that can: klamm trash list"}
+	return &Error{Kind: NotFound, Text: fmt.Sprintf("no deleted topic %q can be restored", topic),
+		Next: "See those that can: klamm trash list. If it was purged, or removed from a full disk, klamm audit says so"}
 }
 
 // Restore is a request to restore a deleted topic.

@@ -172,7 +172,8 @@ func (m *Manager) findDeleted(ctx context.Context, name, wanted string) (*restor
 		if wanted == restoreLatest {
 			what = "name '" + name + "'"
 		}
-		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, or log.trash.retention.ms was 0 when it was deleted.", what)
+		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
+			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
 	t := slices.MaxFunc(topics, func(a, b coord.TrashNode) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
 	return &restoration{topic: t}, cluster.APIError{}

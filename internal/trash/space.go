@@ -32,7 +32,7 @@ func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []co
 			delete(t.warned, d.Path)
 			continue
 		}
-		used := 100 * (1 - float64(d.Usage.Usable)/float64(d.Usage.Total))
+		used := d.Usage.UsedPercent()
 		switch {
 		case used < limit-warnAhead:
 			delete(t.warned, d.Path)

@@ -13,6 +13,10 @@ func volumeUsage(dir string) (Usage, error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
+	return usageOf(&st), nil
+}
+
+func usageOf(st *unix.Statfs_t) Usage {
 	block := int64(st.Bsize)
-	return Usage{Total: int64(st.Blocks) * block, Usable: int64(st.Bavail) * block}, nil
+	return Usage{Total: int64(st.Blocks) * block, Usable: int64(st.Bavail) * block, Reserved: max(int64(st.Bfree)-int64(st.Bavail), 0) * block}
 }

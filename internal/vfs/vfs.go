@@ -78,6 +78,23 @@ func Identity(fsys FS, name string) string {
 type Usage struct {
 	Total  int64
 	Usable int64 // free space for an unprivileged process
+	// Reserved is the free space that an unprivileged process cannot use. On a volume with a quota, or on a thin one,
+	// it can be most of Total.
+	Reserved int64
+}
+
+// Capacity returns the space that is in use or usable.
+func (u Usage) Capacity() int64 { return u.Total - u.Reserved }
+
+// UsedPercent returns the used share of the capacity, as df does. It returns 0 if the size is unknown.
+func (u Usage) UsedPercent() float64 {
+	switch {
+	case u.Total <= 0:
+		return 0
+	case u.Usable <= 0:
+		return 100
+	}
+	return 100 * (1 - float64(u.Usable)/float64(u.Capacity()))
 }
 
 // LockedError is returned if another process, or another holder in this one, has the lock.

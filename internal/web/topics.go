@@ -143,7 +143,7 @@ func Status(logs *commitlog.Manager) ops.BrokerStatus {
 			s.FailedDirs = append(s.FailedDirs, dir.Path)
 			continue
 		}
-		s.AddDir(0, ops.Bytes(dir.Usage.Usable), ops.Bytes(dir.Usage.Total))
+		s.AddDir(0, ops.Bytes(dir.Usage.Usable), ops.Bytes(dir.Usage.Capacity()))
 	}
 	if s.Bytes >= 0 {
 		s.Bytes = ops.Bytes(logs.Size())
