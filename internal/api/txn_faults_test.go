@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -172,6 +173,28 @@ func TestATransactionWithoutTopicIDsIsAbortedIfItsTopicIsNewer(t *testing.T) {
 			}
 			b.loseState(2)
 			b.wantCode("commit", c.end(3, true).ErrorCode, want)
+		})
+	}
+}
+
+func TestWithoutVerificationTheStoreShowsThatATopicWasCreatedAgain(t *testing.T) {
+	properties := maps.Clone(txnProperties)
+	properties["transaction.partition.verification.enable"] = "false"
+	for again, want := range map[bool]cluster.ErrorCode{false: cluster.None, true: cluster.InvalidProducerIDMapping} {
+		inBubble(t, properties, func(b *testBroker) {
+			b.lead(cluster.TransactionStateTopic, 2)
+			b.lead("t", 2)
+			b.settle()
+			c := b.begin("a")
+			c.open()
+			known := b.cache.Image().TopicID("t")
+			b.ctl.announces.Store(false)
+			if topic, _ := b.inStore("t"); again {
+				topic.ID = cluster.NewTopicID()
+				b.put(coord.Set(coord.TopicPath("t"), coord.EncodeTopic(topic), coord.AnyVersion))
+			}
+			b.wantCode("commit", c.end(3, true).ErrorCode, want)
+			same(t, known, b.cache.Image().TopicID("t")) // the metadata was no help
 		})
 	}
 }

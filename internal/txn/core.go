@@ -87,6 +87,8 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.topicAnswered(e)
 	case CreationsAnswer:
 		c.checkCreations(e)
+	case TopicIDsAnswer:
+		c.topicIDsAnswered(e)
 	case ProducerAnswer:
 		c.producerAnswered(e)
 	case TimerFired:

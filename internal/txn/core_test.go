@@ -18,7 +18,7 @@ type script struct {
 	tokens  Token
 	answers map[Token]any
 	markers []Marker
-	asked   []Effect // AskTopic, AskCreations and AskProducer
+	asked   []Effect // questions to the store and to leaders
 	appends []Append // of the last step
 	refuse  bool     // state records
 	hold    bool     // state records, in held
@@ -55,7 +55,7 @@ func (s *script) step(ev Event) {
 				events = append(events, ProducerIDTaken{ID: e.ID, ProducerID: s.lastID})
 			case SendMarker:
 				s.markers = append(s.markers, e.Marker)
-			case AskTopic, AskCreations, AskProducer:
+			case AskTopic, AskCreations, AskTopicIDs, AskProducer:
 				s.asked = append(s.asked, e)
 			}
 		}

@@ -83,18 +83,3 @@ func (c *Core) checkCreations(a CreationsAnswer) {
 	delete(c.unchecked, e.id)
 	c.serveQueue(e)
 }
-
-// abortsInReplacedTopic begins the abort of an open transaction instead of its commit, if one of its topics has been
-// created again. Leaders that verify transactions keep its records out of the new topic, but Kafka before 3.5 does not.
-func (c *Core) abortsInReplacedTopic(e *entry, r End) bool {
-	if !r.Commit || r.TopicID == nil || e.state != Ongoing || e.checkOwner(r.ProducerID, r.Epoch) != cluster.None {
-		return false
-	}
-	isReplaced := func(tp cluster.TopicPartition) bool { return e.isOfAnotherTopic(Partition{tp, r.TopicID(tp.Topic)}) }
-	if !slices.ContainsFunc(e.partitions, isReplaced) {
-		return false
-	}
-	e.reason = topicReplaced
-	c.fence(e, true)
-	return true
-}

@@ -94,29 +94,3 @@ func TestAnAbortDoesNotWaitForTheCheckOfTopics(t *testing.T) {
 	s.created(cluster.TopicCreation{})
 	s.want("its commit after the late answer", s.end(1, 0, true), asProducer(1, 0))
 }
-
-// A leader that does not verify has accepted records for the new topic, and those in the deleted one are gone.
-func TestATransactionDoesNotCommitInATopicThatWasCreatedAgain(t *testing.T) {
-	for present, commits := range map[cluster.TopicID]bool{topicT(0).TopicID: true, {}: true, {9}: false} {
-		s := newScript(t)
-		s.open()
-		got := s.ask(End{ID: "x", ProducerID: 1, Commit: true, TopicID: func(string) cluster.TopicID { return present }})
-		s.complete(cluster.None)
-		if commits {
-			s.want("commit", got, asProducer(1, 0))
-			continue
-		}
-		s.want("commit", got, refused(cluster.InvalidProducerIDMapping))
-		s.want("state", s.state(), CompleteAbort)
-		s.want("the next epoch", s.init(1, 0), asProducer(1, 1))
-	}
-}
-
-func TestACommitInAReplacedTopicFailsWhileItsAbortIsRefused(t *testing.T) {
-	s := newScript(t)
-	s.open()
-	s.refuse = true
-	got := s.ask(End{ID: "x", ProducerID: 1, Commit: true, TopicID: func(string) cluster.TopicID { return cluster.TopicID{9} }})
-	s.want("commit", got, refused(cluster.CoordinatorNotAvailable))
-	s.want("state", s.state(), Ongoing)
-}

@@ -54,6 +54,14 @@ type (
 		Topics []string
 	}
 
+	// AskTopicIDs asks the coordination store for the ids of topics, for the commit with this token. The result is a
+	// TopicIDsAnswer event.
+	AskTopicIDs struct {
+		ID     string
+		Token  Token
+		Topics []string
+	}
+
 	// AskProducer asks the partition's leader for the state of the marker's producer. The result is a ProducerAnswer
 	// event.
 	AskProducer struct{ Marker Marker }
@@ -107,6 +115,7 @@ func (TakeProducerID) effect() {}
 func (SendMarker) effect()     {}
 func (AskTopic) effect()       {}
 func (AskCreations) effect()   {}
+func (AskTopicIDs) effect()    {}
 func (AskProducer) effect()    {}
 func (StartTimer) effect()     {}
 func (StateChange) effect()    {}

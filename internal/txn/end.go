@@ -22,7 +22,7 @@ func completed(commit bool) State {
 
 // end commits or aborts a transaction. It replies when the decision is committed, before any marker is written.
 func (c *Core) end(e *entry, w *waiter, r End) bool {
-	if e.writing || e.takingID || c.abortsInReplacedTopic(e, r) {
+	if e.writing || e.takingID || !c.hasSameTopics(e, w, r) {
 		return false
 	}
 	if r.Version >= 2 {

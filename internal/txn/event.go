@@ -91,6 +91,8 @@ type (
 		// TopicID returns the id of the present topic of a name, or zero. It must be a pure function. It is nil if all
 		// leaders verify transactions.
 		TopicID func(topic string) cluster.TopicID
+		// AskStore is set if TopicID is not sufficient for a commit, because it may lag behind the coordination store.
+		AskStore bool
 	}
 
 	// Describe reads one transactional id. Result: Description.
@@ -150,6 +152,14 @@ type (
 		Failed bool                             // the store has not answered
 	}
 
+	// TopicIDsAnswer is the result of AskTopicIDs.
+	TopicIDsAnswer struct {
+		ID     string
+		Token  Token
+		IDs    map[string]cluster.TopicID // lacks topics that do not exist or cannot be read
+		Failed bool                       // the store has not answered
+	}
+
 	// ProducerAnswer is the result of AskProducer: the state of the producer at the partition's leader.
 	ProducerAnswer struct {
 		Marker           Marker
@@ -194,6 +204,7 @@ func (ProducerIDTaken) event() {}
 func (MarkerDone) event()      {}
 func (TopicAnswer) event()     {}
 func (CreationsAnswer) event() {}
+func (TopicIDsAnswer) event()  {}
 func (ProducerAnswer) event()  {}
 func (TimerFired) event()      {}
 func (Expire) event()          {}

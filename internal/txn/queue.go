@@ -75,6 +75,9 @@ type waiter struct {
 	token    Token
 	deadline Time
 	answered bool
+	// askedStore is set for a commit that has asked for the ids of its topics. storeIDs is the answer; nil before.
+	askedStore bool
+	storeIDs   map[string]cluster.TopicID
 	// committed is the reply to a commit that waits for its markers, and nil for other requests.
 	committed *ProducerResult
 }

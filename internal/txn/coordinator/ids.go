@@ -143,6 +143,8 @@ func (s *ids) step(ev txn.Event) {
 			s.askTopic(e.Marker, e.Partitions)
 		case txn.AskCreations:
 			s.askCreations(e)
+		case txn.AskTopicIDs:
+			s.askTopicIDs(e)
 		case txn.AskProducer:
 			s.askProducer(e.Marker)
 		case txn.StateChange:
@@ -228,6 +230,20 @@ func (s *ids) askCreations(q txn.AskCreations) {
 				"transactional_id", q.ID, "err", err)
 		}
 		s.post(txn.CreationsAnswer{ID: q.ID, Topics: topics, Failed: err != nil})
+	})
+}
+
+// askTopicIDs asks the coordination store for the ids of a transaction's topics.
+func (s *ids) askTopicIDs(q txn.AskTopicIDs) {
+	s.c.tasks.start(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		ids, err := s.c.o.TopicIDs(ctx, q.Topics)
+		if err != nil {
+			s.Log().Warn("cannot check the topics of a transaction, whose commit waits until the coordination store answers",
+				"transactional_id", q.ID, "err", err)
+		}
+		s.post(txn.TopicIDsAnswer{ID: q.ID, Token: q.Token, IDs: ids, Failed: err != nil})
 	})
 }
 
