@@ -27,6 +27,7 @@ type chaos struct {
 	*trio
 	faults []func(*chaos) string
 	r      *rand.Rand
+	load   *traffic
 	state  clusterState // nil if no fault restores it
 	saved  string       // an older copy of the state
 	old    [3]string    // an older copy of each broker's log dir
@@ -44,7 +45,9 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).freezeProcesses,
 	(*chaos).emptyLogDir,
 	(*chaos).emptyLogDirWhileAllAreDown,
+	(*chaos).keepOneAway,
 	(*chaos).putOldLogDirBack,
+	(*chaos).rollBackVolume,
 	(*chaos).removeSegments,
 	(*chaos).restoreOldState,
 	(*chaos).registerWrongAddress,
@@ -81,6 +84,7 @@ func (x *chaos) run() {
 	c.createTopic(newcomersTopic)
 	c.createCompacted(tableTopic)
 	l := c.startLoad("n")
+	x.load = l
 	table := c.startTable()
 	txns := c.startTransactions(seed)
 	g := l.watchGroup("workers")
@@ -257,6 +261,38 @@ func (x *chaos) putOldLogDirBack() string {
 	replaceDir(x.t, x.brokers[v].logDir(), x.old[v])
 	x.start(victims...)
 	return fmt.Sprintf("%s, log dir of broker %d exchanged for an older copy", what, v+1)
+}
+
+// keepOneAway kills all brokers. Two of them must accept records again before the third starts.
+func (x *chaos) keepOneAway() string {
+	order := x.r.Perm(3)
+	for _, v := range order {
+		x.brokers[v].signal(syscall.SIGKILL)
+	}
+	for _, b := range x.brokers {
+		<-b.Exited
+	}
+	absent := x.r.IntN(3)
+	x.start(x.others(absent)...)
+	x.load.awaitProgress(60 * time.Second)
+	x.start(absent)
+	return fmt.Sprintf("kill -9 of brokers %v, and broker %d stays away until the others accept records", ids(order), absent+1)
+}
+
+// rollBackVolume returns a broker's volume to a snapshot from shortly before all brokers were killed. That broker and
+// another one start first.
+func (x *chaos) rollBackVolume() string {
+	order := x.r.Perm(3)
+	rollBack := x.brokers[order[0]].snapshotVolume(x.t)
+	x.load.awaitProgress(60 * time.Second)
+	for _, b := range x.brokers {
+		b.kill()
+	}
+	rollBack()
+	x.start(order[:2]...)
+	<-time.After(between(x.r, 0, 3*x.session)) // sometimes long enough for an election without the third
+	x.start(order[2])
+	return fmt.Sprintf("kill -9 of all brokers, volume of broker %d rolled back, broker %d starts last", order[0]+1, order[2]+1)
 }
 
 func (x *chaos) restoreOldState() string {

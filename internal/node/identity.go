@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 )
 
@@ -98,10 +99,11 @@ func (b *broker) checkClusterID(ctx context.Context) error {
 	return b.resolveBrokerID(ctx)
 }
 
-// bootID returns Linux's id of the machine's current boot, or "" on other systems.
-func bootID() string {
+// bootID returns Linux's id of the machine's current boot, or "" on other systems. It also returns "" if the same boot
+// is no proof that the log dirs have all records of a killed process.
+func bootID(c *config.Broker) string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
+	if err != nil || c.LogDirsMayRollBack {
 		return ""
 	}
 	return strings.TrimSpace(string(id))

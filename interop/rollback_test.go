@@ -1,0 +1,89 @@
+//go:build interop
+
+package interop
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// snapshotVolume copies the log dir of a running broker at one instant. The returned function puts the copy back while
+// the broker is down. meta.properties keeps its inode, as it does when a volume is rolled back.
+func (b *broker) snapshotVolume(t *testing.T) (rollBack func()) {
+	t.Helper()
+	snapshot := filepath.Join(t.TempDir(), "snapshot")
+	b.signal(syscall.SIGSTOP)
+	defer b.signal(syscall.SIGCONT)
+	eventually(t, 10*time.Second, "the log dir is copied", func() (bool, string) { // a file can vanish before all threads stop
+		err := os.RemoveAll(snapshot)
+		if err == nil {
+			err = os.CopyFS(snapshot, os.DirFS(b.logDir()))
+		}
+		return err == nil, fmt.Sprint(err)
+	})
+	return func() {
+		t.Helper()
+		const meta = "meta.properties"
+		err := os.Rename(filepath.Join(b.logDir(), meta), filepath.Join(snapshot, meta))
+		if err := errors.Join(err, os.RemoveAll(b.logDir()), os.Rename(snapshot, b.logDir())); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// wantNoLeaders fails if a partition of the topic gets a leader, in the time after which the controller stops waiting
+// for killed brokers.
+func (c *trio) wantNoLeaders(topic string) {
+	c.t.Helper()
+	<-time.After(c.session + 7*time.Second) // no event shows that an election does not happen
+	for _, p := range c.metadata(topic).Topics[topic].Partitions {
+		if p.Leader >= 0 {
+			c.t.Errorf("broker %d leads partition %d", p.Leader, p.Partition)
+		}
+	}
+}
+
+// No controller waits for replicas outside of the ISR, so the broker must notice the rollback by itself.
+func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
+	t.Parallel()
+	c := newTrioOn(t, startZooKeeper(t).addr)
+	c.start(0, 1, 2)
+	c.createTopic("n")
+	var a acked
+	c.writeNumbers("n", &a)
+	rollBack := c.brokers[0].snapshotVolume(t)
+	c.writeNumbers("n", &a)
+	c.brokers[1].stop()
+	c.brokers[2].stop()
+	c.brokers[0].kill()
+	rollBack()
+	c.start(0)
+	c.wantNoLeaders("n")
+	c.start(1, 2)
+	c.verifyEach("n", &a)
+}
+
+func TestReplicasWhoseVolumesMayRollBackWaitForAllOthersAfterAKill(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, "log.dirs.may.roll.back=true")
+	c.createTopic("n")
+	var a acked
+	c.writeNumbers("n", &a)
+	rollBacks := []func(){c.brokers[0].snapshotVolume(t), c.brokers[1].snapshotVolume(t)}
+	c.writeNumbers("n", &a)
+	for _, b := range c.brokers {
+		b.kill()
+	}
+	for _, rollBack := range rollBacks {
+		rollBack()
+	}
+	c.start(0, 1)
+	c.wantNoLeaders("n")
+	c.start(2)
+	c.verifyEach("n", &a)
+}
