@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -64,6 +65,15 @@ func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
 	rollBack()
 	c.start(0)
 	c.wantNoLeaders("n")
+	for _, args := range []string{"doctor", "partition list --leaderless", "partition elect n --unclean --dry-run"} {
+		r := c.brokers[0].klamm(append(strings.Fields(args), "--bootstrap-server", c.brokers[0].addr)...)
+		said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
+		for _, want := range []string{"n-0 waits:", "Start broker 2 and broker 3", "elect broker 1 by an unclean leader election", "end offset 100"} {
+			if !strings.Contains(said, want) {
+				t.Errorf("klamm %s does not say %q:\n%s", args, want, said)
+			}
+		}
+	}
 	c.start(1, 2)
 	c.verifyEach("n", &a)
 }

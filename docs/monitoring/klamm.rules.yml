@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions cannot be read or written"
-          description: All brokers with a complete copy are away. klamm partition list --leaderless names them.
+          description: No broker that is here is known to have all records. klamm partition list --leaderless names them.
       - alert: KlammBelowMinISR
         expr: sum(kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 2m

@@ -49,7 +49,24 @@ func listPartitions(in *input) (*result, error) {
 	if len(shown) == 0 {
 		r.head = []string{"There are no such partitions."}
 	}
+	if slices.ContainsFunc(shown, func(p ops.PartitionState) bool { return p.Leader < 0 }) {
+		in.noteRecoveries(topic)
+	}
 	return r, nil
+}
+
+// recoveriesNoted limits the partitions whose wait is explained.
+const recoveriesNoted = 10
+
+// noteRecoveries explains why partitions of a topic, or of all, wait for a more complete replica.
+func (in *input) noteRecoveries(topic string) {
+	all := slices.DeleteFunc(in.client.Recoveries(in), func(r ops.Recovery) bool { return topic != "" && r.Topic != topic })
+	for _, r := range all[:min(len(all), recoveriesNoted)] {
+		in.note("%s", r)
+	}
+	if more := len(all) - recoveriesNoted; more > 0 {
+		in.note("%d more wait for a more complete copy.", more)
+	}
 }
 
 func electLeaders(in *input) (*result, error) {
@@ -67,6 +84,9 @@ func electLeaders(in *input) (*result, error) {
 	}
 	if len(parts) == 0 {
 		return said(parts, "Nothing to elect."), in.waitingForPreferred(topic)
+	}
+	if unclean {
+		in.noteRecoveries(topic)
 	}
 	if in.dryRun {
 		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil

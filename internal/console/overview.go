@@ -42,6 +42,12 @@ func overview(r *request) builder {
 	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: changesShown})
 	brokers, err := r.beginBrokers()
 	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
+	recoveries := optional(r, "recoveries", func() []ops.Recovery {
+		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
+			return nil
+		}
+		return r.client.Recoveries(r.part)
+	})
 	return func() (any, error) {
 		counts, countsErr := r.counts.get()
 		if err := cmp.Or(err, countsErr, busiest.failure()); err != nil {
@@ -56,7 +62,7 @@ func overview(r *request) builder {
 		}
 		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
 		p.judge(r, ops.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
-			Rules: rules.value(), LeftThrottle: throttle.value()})
+			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value()})
 		return p, nil
 	}
 }

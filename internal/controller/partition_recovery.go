@@ -3,6 +3,7 @@ package controller
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"klamm/internal/cluster"
 )
@@ -444,9 +445,9 @@ func (c *Core) explainRecovery(p *partitionContext) string {
 	o := p.recovery.outcome
 	text := string(o.Reason)
 	if len(o.For) > 0 {
-		text += fmt.Sprintf("; start broker %v", o.For)
+		text += ". Start " + brokerNames(o.For)
 	} else {
-		text += fmt.Sprintf("; bring back the log dirs of broker %v", p.leadership.ISR)
+		text += ". Bring back the log dirs of " + brokerNames(p.leadership.ISR)
 	}
 	var here []replicaView
 	for _, r := range c.logView(p).Replicas {
@@ -456,7 +457,16 @@ func (c *Core) explainRecovery(p *partitionContext) string {
 	}
 	if len(here) > 0 {
 		best := mostComplete(here)
-		text += fmt.Sprintf(", or elect broker %d by an unclean leader election, which keeps the records that it has (%s) and gives up all later ones", best.ID, best.Log)
+		text += fmt.Sprintf(". Or elect broker %d by an unclean leader election. That keeps its records (%s) and loses all later ones", best.ID, best.Log)
 	}
 	return text
+}
+
+// brokerNames returns a text such as "broker 2 and broker 3".
+func brokerNames(ids []cluster.BrokerID) string {
+	var names []string
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		names = append(names, fmt.Sprint("broker ", id))
+	}
+	return strings.Join(names, " and ")
 }

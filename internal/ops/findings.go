@@ -38,6 +38,7 @@ type State struct {
 	Brokers    []Broker
 	Partitions *PartitionCounts // nil if unknown
 	Deletions  []Deletion       // nil if unknown
+	Recoveries []Recovery
 	Groups     []Group
 	Trash      []DeletedTopic
 	Rules      TrashRules
@@ -87,6 +88,9 @@ func (c *Client) Examine(ctx context.Context) (State, error) {
 	}
 	if s.Partitions, err = c.Counts(ctx); err != nil {
 		return s, err
+	}
+	if s.Partitions.Leaderless > 0 {
+		s.Recoveries = c.Recoveries(ctx)
 	}
 	if c.Ask(ctx, "/deletions", &s.Deletions) != nil {
 		s.Deletions = nil
@@ -176,14 +180,25 @@ func (s State) diskFindings() []Finding {
 	return out
 }
 
+func (s State) leaderlessFinding(partitions int) Finding {
+	f := Finding{Code: "no-leader", Severity: SeverityError, Subject: "cluster", What: Plural(partitions, "partition") + " cannot be read or written.",
+		Means: "No broker that is here is known to have all records.", Next: "klamm partition list --leaderless",
+		Ends: "It ends by itself when the other brokers with copies return. If they are lost, accept the loss with klamm partition elect --unclean."}
+	if len(s.Recoveries) > 0 {
+		f.Means, f.Ends = s.Recoveries[0].String(), "It ends by itself when these brokers return. The command for the election is klamm partition elect --unclean."
+	}
+	return f
+}
+
 func (s State) partitionFindings() []Finding {
 	if s.Partitions == nil {
 		return nil
 	}
 	var out []Finding
+	others := " Clients use the copies on other brokers."
 	if n := s.Partitions.Leaderless; n > 0 {
-		out = append(out, Finding{Code: "no-leader", Severity: SeverityError, Subject: "cluster", What: Plural(n, "partition") + " cannot be read or written.",
-			Means: "All brokers with a complete copy are away.", Ends: "It ends by itself when one of these brokers returns.", Next: "klamm partition list --leaderless"})
+		others = ""
+		out = append(out, s.leaderlessFinding(n))
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Partitions.Brokers)) {
 		missing, subject := s.Partitions.Brokers[id].Behind, fmt.Sprintf("broker %d", id)
@@ -191,7 +206,7 @@ func (s State) partitionFindings() []Finding {
 		case missing == 0:
 		case slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id && b.Address == AwayAddress }):
 			out = append(out, Finding{Code: "broker-down", Severity: SeverityWarning, Subject: subject, What: fmt.Sprintf("Broker %d is away.", id),
-				Means: "It has copies of " + Plural(missing, "partition") + ". Clients use the copies on other brokers.", Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
+				Means: "It has copies of " + Plural(missing, "partition") + "." + others, Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
 		default:
 			out = append(out, Finding{Code: "replicas-behind", Severity: SeverityWarning, Subject: subject, What: fmt.Sprintf("Broker %d is behind with %s.", id, Plural(missing, "partition")),
 				Means: "These partitions lack one complete copy.", Ends: "It normally ends by itself. If it does not, the broker's disk or network is too slow.", Next: "klamm partition list --behind"})

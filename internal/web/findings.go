@@ -82,6 +82,9 @@ func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
 	if in.whole {
 		state.Deletions, _ = s.Deletions(ctx, in.local, in.topic)
 	}
+	if in.whole && !in.local && state.Partitions.Leaderless > 0 {
+		state.Recoveries, _ = s.recoveries(ctx, in.topic) // other brokers than the controller leave them out
+	}
 	if in.throttle && s.Controller.IsActive() {
 		state.LeftThrottle = s.leftThrottle(ctx, slices.Clone(state.Brokers))
 	}

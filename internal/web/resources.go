@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/klammapi"
@@ -51,6 +52,8 @@ func (s *Resources) read(ctx context.Context, path string, sees func(topic strin
 		if id, err := strconv.ParseInt(strings.TrimPrefix(path, "/waiting/"), 10, 32); err == nil {
 			return waitingFor(s.Topics.Image(), cluster.BrokerID(id), sees), nil
 		}
+	case path == "/recoveries":
+		return s.recoveries(ctx, sees)
 	case path == "/brokers":
 		return s.klammBrokers(ctx)
 	case path == "/leftovers":
@@ -65,6 +68,23 @@ func (s *Resources) read(ctx context.Context, path string, sees func(topic strin
 		return s.deletion(ctx, topic, true, sees)
 	}
 	return nil, &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("this broker has no resource %q; it may be older than the client", path)}
+}
+
+// recoveries returns the partitions that wait for a more complete replica, of the topics that pass sees. Only the
+// controller knows them.
+func (s *Resources) recoveries(ctx context.Context, sees func(topic string) bool) ([]ops.Recovery, error) {
+	waiting, err := s.Controller.WaitingPartitions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(waiting, func(a, b controller.WaitingPartition) int { return a.Compare(b.TopicPartition) })
+	out := []ops.Recovery{}
+	for _, p := range waiting {
+		if sees(p.Topic) {
+			out = append(out, ops.Recovery{Topic: p.Topic, Partition: p.Partition, Reason: p.Detail})
+		}
+	}
+	return out, nil
 }
 
 // klammBrokers returns the brokers that run klamm, or have run it when they were last up.

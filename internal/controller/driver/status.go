@@ -252,6 +252,19 @@ func (d *Driver) Metrics() Metrics {
 	return m
 }
 
+// WaitingPartitions returns the partitions that wait for a more complete replica. It waits for the event in progress.
+// It returns ErrNotController if this broker is not the active controller.
+func (d *Driver) WaitingPartitions(ctx context.Context) ([]controller.WaitingPartition, error) {
+	if !d.IsActive() {
+		return nil, ErrNotController
+	}
+	var out []controller.WaitingPartition
+	if err := d.query(ctx, func(c *controller.Core) { out = c.WaitingPartitions() }); err != nil {
+		return nil, fmt.Errorf("explain partitions without a leader: %w", err)
+	}
+	return out, nil
+}
+
 // Deletions explains every topic queued for deletion, with times of the wall clock. It waits for the event in progress.
 // It returns ErrNotController if this broker is not the active controller.
 func (d *Driver) Deletions(ctx context.Context) ([]controller.DeletionExplanation, error) {
