@@ -73,12 +73,12 @@ func TestFewRefusedRecordsOfARequestAreDescribed(t *testing.T) {
 func TestAMemberCountsAsItsWholeRequest(t *testing.T) {
 	inGroupBubble(t, func(b *testBroker) {
 		const size = 100 << 10
-		before := b.memory.Used()
+		before := b.usedMemory()
 		join := joinRequest("g", "", pointer("i"))
 		join.UnknownTags.Set(1000, make([]byte, size))
 		j := b.do(6, join).(*kmsg.JoinGroupResponse)
 		b.wantCode("join", j.ErrorCode, cluster.None)
-		joined := b.memory.Used()
+		joined := b.usedMemory()
 		if joined-before < size {
 			t.Errorf("a member with a request of %d bytes counts as %d", size, joined-before)
 		}
@@ -87,7 +87,7 @@ func TestAMemberCountsAsItsWholeRequest(t *testing.T) {
 		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: []byte{1}}}
 		sync.UnknownTags.Set(1000, make([]byte, size))
 		b.wantCode("sync", b.do(4, sync).(*kmsg.SyncGroupResponse).ErrorCode, cluster.None)
-		if used := b.memory.Used() - joined; used < size {
+		if used := b.usedMemory() - joined; used < size {
 			t.Errorf("an assignment with a request of %d bytes counts as %d", size, used)
 		}
 	})
@@ -196,7 +196,7 @@ func TestAnswersWithTheStateOfGroupsNeedMemory(t *testing.T) {
 		// refused sends a request while the client may not use the memory for its answer, and again afterwards.
 		refused := func(version int16, req kmsg.Request, code func(kmsg.Response) int16) kmsg.Response {
 			t.Helper()
-			b.memory.SetMax(b.memory.Used() + size/2)
+			b.memory.SetMax(b.usedMemory() + size/2)
 			b.wantCode(fmt.Sprintf("%T without memory", req), code(b.do(version, req)), cluster.CoordinatorNotAvailable)
 			b.memory.SetMax(1 << 30)
 			resp := b.do(version, req)
@@ -223,7 +223,7 @@ func TestAListOfLongTransactionalIDsNeedsMemory(t *testing.T) {
 			init.TransactionalID, init.TransactionTimeoutMillis = pointer(fmt.Sprintf("%030000d", i)), 1000
 			b.wantCode("init", b.do(1, init).(*kmsg.InitProducerIDResponse).ErrorCode, cluster.None)
 		}
-		b.memory.SetMax(b.memory.Used() + 100<<10)
+		b.memory.SetMax(b.usedMemory() + 100<<10)
 		b.wantCode("list", b.do(0, &kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode, cluster.CoordinatorNotAvailable)
 	})
 }

@@ -379,16 +379,16 @@ func TestLongNamesCountAsState(t *testing.T) {
 	inGroupBubble(t, func(b *testBroker) {
 		const size = 30_000
 		long := strings.Repeat("x", size)
-		before := b.memory.Used()
+		before := b.usedMemory()
 		b.commit(7, long, "t", 1)
-		if used := b.memory.Used() - before; used < size {
+		if used := b.usedMemory() - before; used < size {
 			t.Errorf("an offset of a group with a name of %d bytes counts as %d", size, used)
 		}
-		before = b.memory.Used()
+		before = b.usedMemory()
 		join := joinRequest("g", "", nil)
 		join.ProtocolType = long
 		b.wantCode("join", b.do(2, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.None)
-		if used := b.memory.Used() - before; used < size {
+		if used := b.usedMemory() - before; used < size {
 			t.Errorf("a member with a protocol type of %d bytes counts as %d", size, used)
 		}
 	})
@@ -412,11 +412,11 @@ func TestTheStateOfAMemberCountsUntilItLeaves(t *testing.T) {
 			time.Sleep(5 * time.Second) // advances synctest's clock
 			b.wantCode("heartbeat", b.do(3, beat).(*kmsg.HeartbeatResponse).ErrorCode, cluster.None)
 		}
-		if used := b.memory.Used(); used < size*3/2 || used > size*2 {
+		if used := b.usedMemory(); used < size*3/2 || used > size*2 {
 			t.Errorf("a member with %d bytes counts as %d", size*3/2, used)
 		}
 		time.Sleep(2 * time.Minute) // advances synctest's clock
-		if used := b.memory.Used(); used > 1000 {
+		if used := b.usedMemory(); used > 1000 {
 			t.Errorf("%d bytes count after the end of its session", used)
 		}
 	})
@@ -456,7 +456,7 @@ func TestSmallRequestsDoNotHideTheStateOfAMember(t *testing.T) {
 			b.wantCode("sync", b.do(3, sync).(*kmsg.SyncGroupResponse).ErrorCode, cluster.None)
 			small(b, j)
 			time.Sleep(3 * memberCheck) // advances synctest's clock
-			if used := b.memory.Used(); used < 2*size {
+			if used := b.usedMemory(); used < 2*size {
 				t.Errorf("after %s, a member with %d bytes counts as %d", what, 2*size, used)
 			}
 		})
@@ -476,7 +476,7 @@ func TestAMemberThatJoinsAgainCountsOnce(t *testing.T) {
 				}
 			}
 			time.Sleep(3 * memberCheck) // advances synctest's clock
-			if used := b.memory.Used(); used < size || used > size*3/2 {
+			if used := b.usedMemory(); used < size || used > size*3/2 {
 				t.Errorf("a member with %d bytes counts as %d", size, used)
 			}
 		})
@@ -490,10 +490,10 @@ func TestAPendingMemberCountsUntilItsTimeIsOver(t *testing.T) {
 		join.SessionTimeoutMillis = 100_000
 		b.wantCode("join", b.do(4, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.MemberIDRequired)
 		time.Sleep(90 * time.Second) // advances synctest's clock
-		if used := b.memory.Used(); used < memberStateBytes {
+		if used := b.usedMemory(); used < memberStateBytes {
 			t.Errorf("a pending member counts as %d bytes", used)
 		}
 		time.Sleep(30 * time.Second) // advances synctest's clock
-		same(t, int64(0), b.memory.Used())
+		same(t, int64(0), b.usedMemory())
 	})
 }

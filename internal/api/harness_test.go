@@ -241,6 +241,13 @@ func (b *testBroker) put(ops ...coord.Op) {
 	}
 }
 
+// usedMemory returns the counted memory of all clients. It waits first, because a request is released after its answer
+// was sent.
+func (b *testBroker) usedMemory() int64 {
+	synctest.Wait()
+	return b.memory.Used()
+}
+
 // inStore reads a topic. It returns false if there is none.
 func (b *testBroker) inStore(name string) (coord.Topic, bool) {
 	b.t.Helper()

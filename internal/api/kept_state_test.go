@@ -20,9 +20,9 @@ func TestAProducerThatBeginsAgainIsCountedOnce(t *testing.T) {
 			t.Helper()
 			req := produceRequest("t", -1, batch(t, record.BuilderOptions{Idempotent: true, ProducerID: producer, ProducerEpoch: epoch}, "v"))
 			b.wantCode("write", b.do(9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, cluster.None)
-			return b.memory.Used()
+			return b.usedMemory()
 		}
-		before := b.memory.Used()
+		before := b.usedMemory()
 		one := write(1, 0)
 		if one-before < budget.ProducerBytes {
 			t.Errorf("a producer counts for %d bytes", one-before)
@@ -45,9 +45,9 @@ func TestAProducerIsCountedWhateverItsFirstSequenceIs(t *testing.T) {
 			t.Helper()
 			records := batch(t, record.BuilderOptions{Idempotent: true, ProducerID: producer, BaseSequence: sequence}, "v")
 			b.wantCode("write", b.produce(9, "t", -1, records).ErrorCode, cluster.None)
-			return b.memory.Used()
+			return b.usedMemory()
 		}
-		before := b.memory.Used()
+		before := b.usedMemory()
 		one := write(1, 7)
 		if one-before < budget.ProducerBytes {
 			t.Errorf("a producer counts for %d bytes", one-before)
@@ -64,12 +64,12 @@ func TestTheGuardOfARefusedTransactionIsCounted(t *testing.T) {
 		id := strings.Repeat("x", 30_000)
 		req := produceRequest("t", -1, batch(t, record.BuilderOptions{Idempotent: true, Transactional: true, ProducerID: 1, BaseSequence: 7}, "v"))
 		req.TransactionID = &id
-		before := b.memory.Used()
+		before := b.usedMemory()
 		if b.do(9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0 {
 			t.Fatal("the batch of an unknown transaction was appended")
 		}
 		synctest.Wait()
-		if got := b.memory.Used() - before; got < int64(len(id)) {
+		if got := b.usedMemory() - before; got < int64(len(id)) {
 			t.Errorf("the guard counts for %d bytes", got)
 		}
 	})

@@ -46,7 +46,7 @@ func (b *testBroker) largeMember(id string, metadata, assignment int) *kmsg.Join
 func (b *testBroker) wantUsed(what string, least, most int64) {
 	b.t.Helper()
 	b.settle()
-	if got := b.memory.Used(); got < least || got > most {
+	if got := b.usedMemory(); got < least || got > most {
 		b.t.Errorf("%s: %d bytes count, want %d to %d", what, got, least, most)
 	}
 }
@@ -160,7 +160,7 @@ func TestGroupsWithOneOffsetCountAsMuchAsTheyUse(t *testing.T) {
 		for i := range groups {
 			b.wantCode("commit", b.commit(7, fmt.Sprint(i), "t", 1)[0].ErrorCode, cluster.None)
 		}
-		if heap, used := liveHeap()-before, b.memory.Used(); heap > used*3/2 { // the log is in memory, too
+		if heap, used := liveHeap()-before, b.usedMemory(); heap > used*3/2 { // the log is in memory, too
 			t.Errorf("a group uses %d bytes and counts for %d", heap/groups, used/groups)
 		}
 	})
@@ -179,7 +179,7 @@ func TestASubscriptionCountsAsMuchAsItUses(t *testing.T) {
 		before := liveHeap()
 		b.wantCode("join", b.do(3, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.None)
 		b.settle()
-		if heap, used := liveHeap()-before, b.memory.Used(); heap > used*3/2 {
+		if heap, used := liveHeap()-before, b.usedMemory(); heap > used*3/2 {
 			t.Errorf("the member uses %d bytes and counts for %d", heap, used)
 		}
 	})

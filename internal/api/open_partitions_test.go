@@ -20,7 +20,7 @@ func TestManyPartitionsOfATransactionCountUntilItEnds(t *testing.T) {
 		c.id, c.epoch = resp.ProducerID, resp.ProducerEpoch
 		used := func() int64 {
 			b.settle()
-			return b.memory.Used()
+			return b.usedMemory()
 		}
 		add := func(from, to int32) {
 			t.Helper()
