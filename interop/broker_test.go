@@ -321,16 +321,11 @@ func (l *lines) at(i int) string {
 	return l.all[i]
 }
 
-// crash returns the start of the first report of a panic or a fatal error of the runtime, or "".
+// crash returns the report of a crash, or "".
 func (l *lines) crash() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, line := range l.all {
-		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-			return strings.Join(l.all[i:min(i+30, len(l.all))], "\n")
-		}
-	}
-	return ""
+	return process.Crash(l.all)
 }
 
 // contains reports whether any line has the text.

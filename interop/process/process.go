@@ -45,6 +45,16 @@ func Env() []string {
 	})
 }
 
+// Crash returns the start of the first report of a panic or a fatal error of Go's runtime in a log, or "".
+func Crash(log []string) string {
+	for i, line := range log {
+		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+			return strings.Join(log[i:min(i+30, len(log))], "\n")
+		}
+	}
+	return ""
+}
+
 // Process is a running server, or one that has ended.
 type Process struct {
 	Cmd    *exec.Cmd

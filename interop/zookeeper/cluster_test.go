@@ -202,6 +202,10 @@ func (c *cluster) killAll() {
 			_ = b.proc.Cmd.Process.Kill()
 			<-b.proc.Exited
 		}
+		log, _ := os.ReadFile(b.proc.log) // of all its processes; a test that restarts brokers would not notice a crash
+		if crash := process.Crash(strings.Split(string(log), "\n")); crash != "" {
+			c.Errorf("broker %d has crashed:\n%s", b.id, crash)
+		}
 		if c.Failed() {
 			c.Logf("broker %d (%s) said last:\n%s", b.id, b.kind, tail(b.proc.log))
 		}
