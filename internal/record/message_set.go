@@ -34,7 +34,7 @@ func FromMessageSet(set []byte, maxBytes int) (batch []byte, messages int, err e
 	if err := c.read(set, 0); err != nil {
 		return nil, 0, err
 	}
-	if c.builder == nil {
+	if c.builder == nil || c.builder.Len() == 0 { // a compressed message can be empty, too
 		return nil, 0, invalid("Message set is empty")
 	}
 	if batch, err = c.builder.Build(); err != nil {

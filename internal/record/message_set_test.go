@@ -110,6 +110,7 @@ func TestMessageSetsThatAreRefused(t *testing.T) {
 		want cluster.ErrorCode
 	}{
 		"nothing":                         {nil, cluster.InvalidRecord},
+		"a compressed set of nothing":     {packed(t, 1, Gzip, nil), cluster.InvalidRecord},
 		"a checksum that is off":          {changed(12, good[12]+1), cluster.CorruptMessage},
 		"a size beyond the set":           {changed(11, 200), cluster.CorruptMessage},
 		"a negative size":                 {changed(8, 0xff), cluster.CorruptMessage},
