@@ -60,12 +60,11 @@ disasters:
 interop:
 	env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop -count=1 -timeout 60m ./interop/... ./internal/coord/zkstore
 
-# Every fuzz test for FUZZTIME each. A failing input is stored in testdata/fuzz of the package, and "go test" then repeats it. Go keeps
-# the other inputs that it finds in its cache.
+# The fuzz tests whose names match FUZZ, for FUZZTIME each. They continue from the inputs in internal/fuzz/corpus, and add to them.
 FUZZTIME = 1m
+FUZZ = .
 fuzz:
-	@grep -rEo '^func Fuzz[A-Za-z0-9]+' --include='*_test.go' internal | sort | sed 's|/[^/]*_test.go:func | |' | while read -r dir name; do \
-		echo "$$dir $$name"; go test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) ./$$dir </dev/null || exit 1; done
+	bash internal/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
 # Random requests of every key to Kafka and klamm with the same random rules: both must refuse the same.
 authorization:

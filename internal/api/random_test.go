@@ -13,6 +13,7 @@ import (
 	"klamm/internal/record"
 	"klamm/internal/wire"
 
+	"klamm/internal/fuzz"
 	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
@@ -112,6 +113,7 @@ func FuzzHandle(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(body))
 		req := kmsg.RequestForKey(key)
 		if req == nil {
 			return

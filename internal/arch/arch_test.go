@@ -37,6 +37,7 @@ var allowedImports = map[string][]string{
 	"wire/wiretest":       {},
 	"testdisk":            {},
 	"testsize":            {},
+	"fuzz":                {},
 	"config":              {"cluster", "record"},
 	"metadata":            {"cluster", "wire"},
 	"quota":               {},

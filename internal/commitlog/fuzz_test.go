@@ -2,12 +2,17 @@ package commitlog
 
 import (
 	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
+	"klamm/internal/fuzz"
+	"klamm/internal/record"
 	"klamm/internal/vfs"
 )
 
@@ -17,6 +22,7 @@ func FuzzDecodeOffsets(f *testing.F) {
 	f.Add([]byte("1\n0\n"))
 	f.Add([]byte("0\n99999999999\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
 		got, err := decodeOffsets(b)
 		if err != nil {
 			return
@@ -32,6 +38,7 @@ func FuzzDecodeEpochs(f *testing.F) {
 	f.Add([]byte("0\n2\n0 0\n3 17\n"))
 	f.Add([]byte("0\n1\n-1 0\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
 		got, err := decodeEpochs(b)
 		if err != nil {
 			return
@@ -50,6 +57,10 @@ func FuzzDecodeSnapshot(f *testing.F) {
 	f.Add(encodeSnapshot(map[int64]*producerEntry{7: &e}, time.Hour))
 	f.Add(encodeSnapshot(nil, time.Hour))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
+		if b = bytes.Clone(b); len(b) >= snapshotHeader { // random changes would never pass the checksum
+			binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[snapshotCRCFrom:], castagnoli))
+		}
 		entries, err := decodeSnapshot(b)
 		if err != nil {
 			return
@@ -68,6 +79,7 @@ func FuzzDecodeAborted(f *testing.F) {
 	f.Add(abortedEntry{1, 2, 3, 4}.encode())
 	f.Add(make([]byte, 33))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
 		entries, err := decodeAborted(b)
 		if err != nil {
 			return
@@ -85,8 +97,19 @@ func FuzzDecodeAborted(f *testing.F) {
 func FuzzDecodeMeta(f *testing.F) {
 	f.Add([]byte("#\n#date\nbroker.id=0\nversion=0\ncluster.id=x\n"))
 	f.Add([]byte("version: 0\ntopic_id: iXSowKrDRC-SdTPijpkHgQ"))
+	f.Add([]byte("begin 1 a - b whole\nboot c\nmarks 1\n+ iXSowKrDRC-SdTPijpkHgQ 0 t"))
+	f.Add([]byte("t-0 0:10 5:20"))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
 		_, _ = decodeMeta(b)
+		var checked []byte // random changes would never pass the checksums
+		for line := range strings.SplitSeq(string(b), "\n") {
+			checked = append(checked, registerLine(line)...)
+		}
+		for _, data := range [][]byte{b, checked} {
+			decodeRegister(data)
+			decodeSegmentList("t-0", data)
+		}
 		if id, err := decodePartitionMeta(b); err == nil && !id.IsZero() {
 			again, err := decodePartitionMeta(encodePartitionMeta(id))
 			if err != nil || again != id {
@@ -104,9 +127,14 @@ func FuzzIndexAndSegmentFiles(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 2, 0, 0, 0, 0}, []byte{0, 0, 0, 0, 0, 0, 3, 232, 0, 0, 0, 2}, good, true)
 	f.Add([]byte{0, 0, 0, 2, 0, 0, 0, 200}, []byte{}, append(good, good[:40]...), false)
 	f.Fuzz(func(t *testing.T, index, timeIndex, log []byte, clean bool) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(index)+len(timeIndex)+len(log))
 		m := vfs.NewMem()
 		if err := m.Mkdir("t-0", vfs.DirPerm); err != nil {
 			t.Fatal(err)
+		}
+		log = bytes.Clone(log)
+		if b, _, err := record.NextBatch(log); err == nil { // random changes would never pass the checksum
+			binary.BigEndian.PutUint32(b.Raw[17:], crc32.Checksum(b.Raw[21:], castagnoli))
 		}
 		files := map[string][]byte{indexSuffix: index, timeIndexSuffix: timeIndex, logSuffix: log}
 		for suffix, data := range files {

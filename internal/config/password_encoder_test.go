@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"klamm/internal/fuzz"
 )
 
 // Encoded by Kafka 3.9.1's PasswordEncoder with "the secret".
@@ -54,6 +56,7 @@ func FuzzStoredPasswordsNeverPanic(f *testing.F) {
 	}
 	f.Add("iterations:1,keyLength:7")
 	f.Fuzz(func(t *testing.T, stored string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(stored))
 		_, _ = PasswordEncoder{Secret: "s"}.Decode(stored)
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"klamm/internal/fuzz"
 )
 
 func TestPropertiesFollowJavasRules(t *testing.T) {
@@ -33,6 +35,7 @@ func TestAMalformedUnicodeEscapeNamesItsLine(t *testing.T) {
 func FuzzProperties(f *testing.F) {
 	f.Add("a=1\\\n b:\\u0041")
 	f.Fuzz(func(t *testing.T, text string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(text))
 		props, err := parseProperties(text)
 		if err != nil {
 			return

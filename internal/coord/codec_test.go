@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/fuzz"
 )
 
 // recode decodes a recorded node and encodes it again; it returns nil for paths that no codec owns.
@@ -259,7 +260,11 @@ func FuzzDecoders(f *testing.F) {
 	f.Add([]byte(`{"partitions":{"0":[0,2,1]},"topic_id":"iXSowKrDRC-SdTPijpkHgQ","adding_replicas":{},"removing_replicas":{},"version":3}`))
 	f.Add([]byte(`{"controller_epoch":1,"leader":0,"version":1,"leader_epoch":0,"isr":[0,2,1]}`))
 	f.Add([]byte(`{"features":{},"listener_security_protocol_map":{"P":"SSL"},"endpoints":["P://h:1"],"jmx_port":-1,"port":1,"host":"h","version":5,"timestamp":"1"}`))
+	for _, data := range otherNodes() {
+		f.Add(data)
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(data))
 		if v, err := DecodeTopic(data); err == nil {
 			w, err := DecodeTopic(EncodeTopic(v))
 			check(t, "topic", w.ID, v.ID, err)
@@ -272,5 +277,39 @@ func FuzzDecoders(f *testing.F) {
 			w, err := DecodeBroker(EncodeBroker(v))
 			check(t, "broker", w.Rack, v.Rack, err)
 		}
+		for _, decode := range otherDecoders {
+			decode(data)
+		}
 	})
+}
+
+// discarding turns a decoder into a function without results.
+func discarding[T any](decode func([]byte) (T, error)) func([]byte) {
+	return func(data []byte) { _, _ = decode(data) }
+}
+
+var otherDecoders = []func([]byte){
+	discarding(DecodeFirstStates), discarding(DecodeTrashedTopic), discarding(DecodeTrashReport), discarding(DecodeTrashedOffsets),
+	discarding(DecodeController), discarding(DecodeControllerEpoch), discarding(DecodeClusterID), discarding(DecodeFeatures),
+	discarding(DecodeConfig), discarding(DecodeConfigChange), discarding(DecodeMigration), discarding(DecodeACLs),
+	discarding(DecodeACLChange), discarding(DecodeExtendedACLChange), discarding(DecodeDelegationToken), discarding(DecodeTopicSettings),
+	discarding(DecodeKlammBroker), discarding(DecodeISRChange), discarding(DecodePreferredElection), discarding(DecodeReassignment),
+	discarding(DecodeLogDirEvent), discarding(DecodeLeftover), func(data []byte) { _, _, _ = DecodeProducerIDBlock(data) },
+}
+
+// otherNodes returns valid data for otherDecoders.
+func otherNodes() [][]byte {
+	id, tp, settings := cluster.TopicID{1}, cluster.TopicPartition{Topic: "t"}, map[string]string{"k": "v"}
+	return [][]byte{
+		EncodeFirstStates(FirstStates{TopicID: id, States: map[int32]cluster.LeaderAndISR{0: {ISR: []cluster.BrokerID{1}}}}),
+		EncodeTrashedTopic(TrashedTopic{Topic: "t", TopicID: id, Partitions: map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{1}}}}),
+		EncodeTrashReport(TrashReport{Partitions: map[int32]int64{0: 1}, Lost: []int32{1}}), EncodeTrashedOffsets([]TrashedOffset{{Group: "g"}}),
+		EncodeController(ControllerNode{}), EncodeClusterID("c"), EncodeFeatures(Features{Levels: map[string]VersionRange{"f": {}}}),
+		EncodeConfig(settings), EncodeConfigChange("topics/t"), EncodeACLs([]ACLEntry{{"User:a", "Allow", "*", "Read"}}),
+		EncodeExtendedACLChange(ACLChange{"TOPIC", "t", "PREFIXED"}), EncodeTopicSettings(TopicSettings{TopicID: id, Config: settings}),
+		EncodeDelegationToken(DelegationToken{TokenID: "i", Owner: "User:a", Requester: "User:a", Renewers: []string{"User:b"}}),
+		EncodeKlammBroker(KlammBroker{LogDirs: []string{"d"}}), EncodeISRChange([]cluster.TopicPartition{tp}), EncodeLogDirEvent(1),
+		EncodeReassignment(map[cluster.TopicPartition][]cluster.BrokerID{tp: {1}}), EncodeProducerIDBlock(ProducerIDBlock{}),
+		EncodeLeftover(Leftover{Topic: "t", TopicID: id, Partitions: []int32{0}}),
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/fuzz"
 )
 
 // mendable returns a small cluster with every repairable problem.
@@ -227,6 +228,7 @@ func FuzzAnalyse(f *testing.F) {
 	f.Add("/controller", []byte(`{"brokerid":-1}`))
 	f.Add("/klamm/leftovers/x/y", []byte{0xff})
 	f.Fuzz(func(t *testing.T, path string, data []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(path)+len(data))
 		if !coord.ValidPath(path) || path == "/" {
 			return
 		}

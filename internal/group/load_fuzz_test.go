@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/fuzz"
 )
 
 // FuzzLoadRecord loads arbitrary bytes, as from a log that other brokers have written, or from a damaged one. The core
@@ -21,6 +22,7 @@ func FuzzLoadRecord(f *testing.F) {
 	f.Add(old.Key, old.Value)
 	f.Add([]byte{0, 3, 0}, []byte{0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(key)+len(value))
 		c := New(Config{MaxSize: 10, MaxSessionTimeoutMs: 10_000})
 		for _, ev := range []Event{
 			LoadRecord{Key: key, Value: value}, LoadRecord{Key: key, Value: value, Txn: &Producer{ID: 1}}, LoadRecord{Key: key},

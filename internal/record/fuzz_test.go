@@ -3,16 +3,22 @@ package record
 import (
 	"runtime"
 	"testing"
+
+	"klamm/internal/fuzz"
 )
 
 // FuzzBatches passes arbitrary bytes to all parsers. It also tries them with a correct checksum, because otherwise few
 // inputs would pass the first check.
+// codecAllowance has room for the buffers of a compressor and a decompressor. LZ4 has blocks of up to 4 MiB.
+const codecAllowance = 32 << 20
+
 func FuzzBatches(f *testing.F) {
 	for _, c := range codecs {
 		f.Add(sample(f, c, 2), true)
 	}
 	f.Add(EndTxnMarker{ProducerID: 1, Type: Commit}.Batch(), false)
 	f.Fuzz(func(t *testing.T, b []byte, seal bool) {
+		fuzz.LimitAllocations(t, codecAllowance, len(b))
 		if batch, _, err := NextBatch(b); err == nil && seal {
 			reseal(batch.Raw)
 		}
@@ -56,6 +62,7 @@ func FuzzDecompress(f *testing.F) {
 		f.Add(packed, int8(c))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, c int8) {
+		fuzz.LimitAllocations(t, codecAllowance, len(b))
 		out, err := Decompress(nil, b, Codec(c), 100_000)
 		if err == nil && len(out) > 100_000 {
 			t.Fatalf("%d bytes over a cap of 100000", len(out))

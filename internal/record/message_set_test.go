@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
+	"klamm/internal/fuzz"
 )
 
 // oldMessage returns a message of magic 0 or 1.
@@ -35,7 +36,7 @@ func oldMessage(magic byte, codec Codec, timestamp int64, key, value []byte) []b
 	return append(out, body...)
 }
 
-func packed(t *testing.T, magic byte, codec Codec, set []byte) []byte {
+func packed(t testing.TB, magic byte, codec Codec, set []byte) []byte {
 	t.Helper()
 	value, err := Compress(nil, set, Compression{Codec: codec})
 	if err != nil {
@@ -368,6 +369,7 @@ func FuzzToMessageSet(f *testing.F) {
 		f.Add(sample(f, c, 2), int8(1))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, magic int8) {
+		fuzz.LimitAllocations(t, codecAllowance, len(b))
 		set, _, err := ToMessageSet(b, magic&1, 1, 0)
 		if err != nil || string(set) == TruncatedMessage {
 			return
@@ -376,10 +378,34 @@ func FuzzToMessageSet(f *testing.F) {
 	})
 }
 
+// resealed returns a copy of a message set with correct checksums, which random changes would never have.
+func resealed(set []byte) []byte {
+	set = bytes.Clone(set)
+	for rest := set; len(rest) >= messageOverhead+4; {
+		end := messageOverhead + int64(binary.BigEndian.Uint32(rest[8:]))
+		if end < messageOverhead+4 || end > int64(len(rest)) {
+			break
+		}
+		binary.BigEndian.PutUint32(rest[messageOverhead:], crc32.ChecksumIEEE(rest[messageOverhead+4:end]))
+		rest = rest[end:]
+	}
+	return set
+}
+
 func FuzzMessageSets(f *testing.F) {
-	f.Add(oldMessage(0, None, 0, []byte("k"), []byte("v")))
-	f.Add(oldMessage(1, None, 5, nil, []byte("v")))
-	f.Fuzz(func(t *testing.T, set []byte) {
+	for magic := range byte(2) {
+		plain := oldMessage(magic, None, 5, []byte("k"), []byte("v"))
+		f.Add(plain, false)
+		f.Add(plain, true)
+		for _, codec := range []Codec{Gzip, Snappy, LZ4} {
+			f.Add(packed(f, magic, codec, plain), false)
+		}
+	}
+	f.Fuzz(func(t *testing.T, set []byte, nested bool) {
+		fuzz.LimitAllocations(t, codecAllowance, len(set))
+		if set = resealed(set); nested {
+			set = packed(t, 1, Snappy, set)
+		}
 		if batch, _, err := FromMessageSet(set, wholeMax); err == nil {
 			printed(t, batch)
 		}

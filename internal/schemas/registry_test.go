@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"klamm/internal/fuzz"
 )
 
 // serve returns the client of a registry with schemas from id 1 on, and the number of its requests.
@@ -129,6 +131,7 @@ func FuzzRecordsWithSchemas(f *testing.F) {
 	f.Add(byte(1), "\x18\x02\x0441\x00")
 	f.Add(byte(3), "\x00\x08\x0c\x12\x04\x0a\x0241")
 	f.Fuzz(func(t *testing.T, id byte, data string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(data))
 		s, err := r.schema(t.Context(), 1+int(id)%len(shop))
 		if err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
+	"klamm/internal/fuzz"
 )
 
 func unhex(s string) []byte {
@@ -102,7 +103,8 @@ func FuzzLoadedRecordsNeverPanic(f *testing.F) {
 		r := stateRecord("pay", &s, l)
 		f.Add(r.Key, r.Value)
 	}
-	f.Fuzz(func(_ *testing.T, key, value []byte) {
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(key)+len(value))
 		c := New(Config{MaxTimeoutMs: 1000, ExpirationMs: 1000})
 		c.Step(1, LoadRecord{key, value})
 		c.Step(1, Loaded{})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/fuzz"
 	"klamm/internal/wire/wiretest"
 )
 
@@ -23,6 +24,7 @@ func FuzzDecodeRequest(f *testing.F) {
 		f.Add(key, int16(version), AppendRequestBody(nil, wiretest.RandomRequest(rng, key, int16(version))))
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(body))
 		req := kmsg.RequestForKey(key)
 		if req == nil || version < 0 || version > req.MaxVersion() {
 			return
@@ -48,6 +50,7 @@ func FuzzDecodeResponse(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(body))
 		resp := kmsg.ResponseForKey(key)
 		if resp == nil || version < 0 || version > resp.MaxVersion() {
 			return
@@ -68,6 +71,7 @@ func FuzzConnection(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Add([]byte{0, 0, 0, 8, 0, 18, 0, 99, 0, 0, 0, 1})
 	f.Fuzz(func(t *testing.T, sent []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(sent))
 		synctest.Test(t, func(t *testing.T) {
 			network := wiretest.NewNet()
 			l, _ := network.Listen(testAddr)

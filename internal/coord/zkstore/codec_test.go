@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/fuzz"
 )
 
 func TestConnectStringsAreRead(t *testing.T) {
@@ -97,6 +98,7 @@ func FuzzDecoding(f *testing.F) {
 	f.Add(appendInt(nil, 1<<30))
 	f.Add([]byte(`realm="zk-sasl-md5",nonce="a\"b"`))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(b))
 		_, _ = readFrame(bytes.NewReader(b), 1<<10)
 		_, _, _ = readAnswer(bufio.NewReader(bytes.NewReader(b)), 16)
 		_, _ = decodeConnected(b)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"klamm/internal/config"
+	"klamm/internal/fuzz"
 )
 
 // FuzzStores reads files with anything in them as key stores, trust stores and lists of revoked certificates.
@@ -19,6 +20,7 @@ func FuzzStores(f *testing.F) {
 	f.Add([]byte("-----BEGIN X509 CRL-----\nMAA=\n-----END X509 CRL-----\n"), "")
 	path := filepath.Join(f.TempDir(), "store")
 	f.Fuzz(func(t *testing.T, data []byte, password string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(data)+len(password))
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -37,6 +39,7 @@ func FuzzPrincipal(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, subject []byte, rules string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(subject)+len(rules))
 		name, err := mapper.Principal(tls.ConnectionState{PeerCertificates: []*x509.Certificate{{RawSubject: subject}}})
 		if err == nil && !strings.HasPrefix(name, "User:") {
 			t.Errorf("the principal is %q", name)

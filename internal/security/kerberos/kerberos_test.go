@@ -17,6 +17,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"klamm/internal/fuzz"
 )
 
 const (
@@ -280,6 +282,7 @@ func FuzzExchange(f *testing.F) {
 	a := acceptor(f)
 	f.Add(newClient().ticket(f), []byte{5, 4, 0, 0xff, 0, 12, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, first, second []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(first)+len(second))
 		e := a.Begin()
 		for _, message := range [][]byte{first, second, second} {
 			if _, user, _ := e.Step(message); user != "" {

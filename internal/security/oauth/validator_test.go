@@ -17,6 +17,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"klamm/internal/fuzz"
 )
 
 // provider is a token provider with one key at a time.
@@ -192,6 +194,7 @@ func FuzzToken(f *testing.F) {
 	f.Add("eyJhbGciOiJub25lIn0.e30.")
 	f.Add("eyJhbGciOiJFUzI1NiIsImtpZCI6ImZpcnN0In0.eyJzdWIiOiJhIn0.AAAA")
 	f.Fuzz(func(t *testing.T, text string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(text))
 		if got, err := v.Validate(t.Context(), text); err == nil {
 			t.Errorf("a token without the provider's signature is valid for %q", got.Subject)
 		}
@@ -201,6 +204,7 @@ func FuzzToken(f *testing.F) {
 func FuzzKeySet(f *testing.F) {
 	f.Add([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"AA","y":"AA"},{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"oct","k":"AA"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(text))
 		keys, _ := parseKeys(text)
 		for _, k := range keys {
 			if !k.IsPublic() {

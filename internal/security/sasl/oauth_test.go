@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/fuzz"
 )
 
 func bearer() *oauthExchange {
@@ -52,6 +54,7 @@ func TestABadTokenIsAnsweredWithTheReasonAndThenRefused(t *testing.T) {
 func FuzzBearerMessage(f *testing.F) {
 	f.Add("n,a=alice,\x01auth=Bearer good\x01traceId=7\x01\x01")
 	f.Fuzz(func(t *testing.T, message string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(message))
 		if _, who, err := bearer().Step([]byte(message)); err == nil && who != nil && !strings.Contains(message, "good") {
 			t.Errorf("%q logs in", message)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/fuzz"
 	"klamm/internal/security/scram"
 	"klamm/internal/wire"
 	"klamm/internal/wire/wiretest"
@@ -148,6 +149,7 @@ func FuzzPlainToken(f *testing.F) {
 	f.Add("\x00alice\x00secret")
 	f.Add("alice\x00alice\x00secret")
 	f.Fuzz(func(t *testing.T, token string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(token))
 		if who, err := plain(token); err == nil && (who != "User:alice" || !strings.HasSuffix(token, "\x00alice\x00secret")) {
 			t.Errorf("%q logs in as %s", token, who)
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"klamm/internal/fuzz"
 )
 
 // RFC 7677 section 3 has this exchange of user "user" with password "pencil".
@@ -157,6 +159,7 @@ func FuzzServerMessages(f *testing.F) {
 	f.Add("n,,n=user,r=abc", "c=biws,r=abc,p=AAAA")
 	credential := SHA256.NewCredential("p", 4096)
 	f.Fuzz(func(t *testing.T, first, final string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(first)+len(final))
 		s := SHA256.NewServer(func(string, bool) (Credential, bool) { return credential, true }, nil)
 		if _, done, _ := s.Step([]byte(first)); done {
 			t.Fatal("done after one message")
