@@ -173,6 +173,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	b := &broker{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor()}
 	b.memory, b.access = budget.New(clientMemory(b.cfg)), &access{cfg: b.cfg, log: b.log, users: users.New()}
+	go growFileTable()
 	err := b.start(ctx)
 	if err == nil {
 		b.serving = true

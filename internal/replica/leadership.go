@@ -59,9 +59,6 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 	p.mu.assignment = t.assignment
 	// A partition in the state RECOVERING counts as recovered at once. The next AlterPartition request reports that.
 	p.mu.isr = isrState{committed: t.isr}
-	if len(t.isr) < len(t.assignment.Replicas) {
-		p.env.isrShrunk()
-	}
 	p.setFollowersLocked(without(t.assignment.Replicas, p.env.self))
 	if newEpoch {
 		p.resetFollowersLocked(now, newLeader)
