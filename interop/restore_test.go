@@ -6,9 +6,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -94,6 +96,31 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A partition that never had a record used to wait for the absent broker, although that one had reported it as empty.
+func TestATopicWithAnEmptyPartitionIsRestoredWhileABrokerIsDown(t *testing.T) {
+	c := startTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100")
+	c.createTopic("n")
+	if err := c.client().ProduceSync(t.Context(), &kgo.Record{Topic: "n", Partition: 1, Value: []byte("kept")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	run := func(args ...string) string {
+		return c.brokers[0].klamm(append(args, "--bootstrap-server", c.brokers[0].addr)...).ok(t)
+	}
+	run("topic", "delete", "n", "--yes")
+	eventually(t, 30*time.Second, "all brokers have reported their copies", func() (bool, string) {
+		var deleted []struct{ On map[string]int64 }
+		list := run("trash", "list", "-o", "json")
+		return json.Unmarshal([]byte(list), &deleted) == nil && len(deleted) == 1 && len(deleted[0].On) == 3, list
+	})
+	c.brokers[2].stop()
+	run("trash", "restore", "n")
+	if got := run("consume", "n"); !strings.Contains(got, "kept") {
+		t.Errorf("the restored topic has %q", got)
+	}
+	c.start(2)
+	c.awaitInSync("n")
 }
 
 // Each client restores the topic once, right after its deletion and without retries of its own.

@@ -33,12 +33,15 @@ type Restored struct {
 
 // RestoredState returns the state in which a deleted partition is restored. Every acknowledged record is on every
 // member of the last ISR, so a member that still has its records leads. A member without its records must not lead,
-// because the others would truncate their logs to match. It joins the ISR again after it has caught up.
+// because the others would truncate their logs to match. It joins the ISR again after it has caught up. A partition
+// only begins without records if all members have reported that they have none. They need not be live for that.
 func (p DeletedPartition) RestoredState(held func(BrokerID) HeldReplica) Restored {
 	leader, best := NoBroker, int64(-1)
-	var isr, empty, silent, away []BrokerID
+	var isr, empty, silent, away, awayEmpty []BrokerID
 	for _, id := range p.ISR {
 		switch h := held(id); {
+		case !h.Live && h.Known && !h.HasRecords:
+			awayEmpty = append(awayEmpty, id)
 		case !h.Live:
 			away = append(away, id)
 		case !h.Known:
@@ -59,7 +62,7 @@ func (p DeletedPartition) RestoredState(held func(BrokerID) HeldReplica) Restore
 			return Restored{Silent: silent, Away: away}
 		}
 		if isr = empty; len(isr) == 0 {
-			return Restored{} // the partition never had a state
+			return Restored{Away: awayEmpty} // no member can lead, or the partition never had a state
 		}
 		leader = isr[0] // no member has records
 	}

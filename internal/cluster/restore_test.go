@@ -23,6 +23,9 @@ func TestARestoredPartitionIsLedByAMemberOfItsISRThatHasTheRecords(t *testing.T)
 		"the last leader is away":                      {[4]HeldReplica{has(9), away, silent, has(99)}, state(1, 1)},
 		"nobody ever wrote":                            {[4]HeldReplica{none, none, none, none}, state(1, 1, 2, 3)},
 		"only a broker that is away may have records":  {[4]HeldReplica{none, away, none, has(9)}, Restored{Away: []BrokerID{2}}},
+		"a broker that is away has reported none":      {[4]HeldReplica{none, {Known: true}, none, none}, state(1, 1, 3)},
+		"a broker that is away has reported records":   {[4]HeldReplica{none, {Known: true, HasRecords: true}, none, none}, Restored{Away: []BrokerID{2}}},
+		"all are away and have reported none":          {[4]HeldReplica{{Known: true}, {Known: true}, {Known: true}, none}, Restored{Away: []BrokerID{1, 2, 3}}},
 		"a broker has still to say what it has":        {[4]HeldReplica{none, silent, away, has(9)}, Restored{Silent: []BrokerID{2}, Away: []BrokerID{3}}},
 		"a replica outside of the ISR does not matter": {[4]HeldReplica{none, none, none, has(9)}, state(1, 1, 2, 3)},
 	} {

@@ -514,7 +514,11 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name), Next: "See it: klamm topic show " + t.Name, Cause: r.Err}
 	}
 	if r.Err != nil {
-		return nil, nil, refused("create", "topic "+t.Name, r.Err, r.ErrMessage)
+		verb := "create"
+		if t.Settings[restoreKey] != "" && !errors.Is(r.Err, kerr.TopicAuthorizationFailed) { // the permission is called create
+			verb = "restore"
+		}
+		return nil, nil, refused(verb, "topic "+t.Name, r.Err, r.ErrMessage)
 	}
 	made := &Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
 	if made.Partitions <= 0 { // brokers before Kafka 2.4 do not report it

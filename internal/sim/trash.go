@@ -84,7 +84,10 @@ func (w *World) RestoreTopic(id cluster.TopicID, name string) bool {
 			log, there := n.held[heldAs(id, cluster.TopicPartition{Partition: p.Partition})]
 			there = there && !n.badDirs[log.dir]
 			_, live := w.store.brokers[b]
-			return cluster.HeldReplica{Live: live, Known: there || n.badDirs == [2]bool{}, HasRecords: there && len(log.records) > 0, HighWatermark: int64(len(log.records))}
+			// A broker that is away has only reported if it has deleted its replica before.
+			missed := !live && n.logs[cluster.TopicPartition{Topic: t.Name, Partition: p.Partition}].id == id
+			return cluster.HeldReplica{Live: live, Known: !missed && (there || n.badDirs == [2]bool{}),
+				HasRecords: there && len(log.records) > 0, HighWatermark: int64(len(log.records))}
 		})
 		if len(r.Silent)+len(r.Away) > 0 {
 			return false

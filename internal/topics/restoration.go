@@ -245,8 +245,8 @@ func (m *Manager) decideStates(r *restoration, brokers map[cluster.BrokerID]clus
 			return cluster.Errorf(cluster.ReplicaNotAvailable, "Brokers %s have not yet reported whether they have records of partition %d of the deleted topic '%s'. Try again soon. If one of their log dirs is offline, repair it.",
 				joinIDs(s.Silent), n, r.topic.Topic), true
 		case len(s.Away) > 0:
-			return cluster.Errorf(cluster.ReplicaNotAvailable, "Only brokers that are not running may have the records of partition %d of the deleted topic '%s'. Start one of the brokers %s and restore the topic again.",
-				n, r.topic.Topic, joinIDs(s.Away)), false
+			return cluster.Errorf(cluster.ReplicaNotAvailable, "No running broker has the records of partition %d of the deleted topic '%s', but one that is down may have them. "+
+				"Start it and restore the topic again. The brokers that are down: %s.", n, r.topic.Topic, joinIDs(s.Away)), false
 		case len(s.State.ISR) > 0:
 			r.states[n] = s.State
 		}
