@@ -141,7 +141,7 @@ func waitsFor(id int32, partitions ops.Waiting, deletions []ops.Deletion, leftov
 	var out []brokerWait
 	add := func(names []string, count int, w brokerWait) {
 		if len(names) > 0 {
-			w.Means += " " + firstNames(names, count) + "."
+			w.Means += " Affected: " + firstNames(names, count) + "."
 			out = append(out, w)
 		}
 	}

@@ -69,7 +69,7 @@ func previewCancelDeletion(r *request) (any, error) {
 		return nil, err
 	}
 	p := preview{Title: "Cancel the deletion of " + d.Topic + " and restore it?", Back: "/deletions", Button: "Restore", Action: r.url.Path,
-		Lead:     "The deletion is finished without the absent copies. Then the topic is restored from the other copies, with its settings and offsets.",
+		Lead:     "The topic returns with its records, settings and offsets, from the copies on the running brokers. For that, the deletion stops waiting for the others.",
 		Warnings: []string{"If only an absent broker may have the records of a partition, the topic stays in the trash. Restore it when the broker is back."}}
 	for _, id := range d.Absent() {
 		p.Facts = append(p.Facts, fact{fmt.Sprint("Broker ", id), "A klamm broker catches up when it returns. On a Kafka broker, remove the copies of " + d.Topic + " by hand before it starts."})

@@ -78,7 +78,7 @@ func (p deletionsPage) Returns(d ops.DeletedTopic) string {
 	if p.Groups == nil {
 		return "-"
 	}
-	text := "no groups"
+	text := "no group offsets"
 	if n := p.Groups[d.TopicID]; n > 0 {
 		text = ops.Plural(n, "group")
 	}
