@@ -396,7 +396,8 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 		}
 	}()
 	sound := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.broken.Load() != nil })
-	if err := forEachLog(ctx, sound, "close", (*Log).complete); err != nil {
+	few := len(sound) < manyLogs
+	if err := forEachLog(ctx, sound, "close", func(l *Log) error { return l.complete(few) }); err != nil {
 		return err
 	}
 	m.ahead.Wait()

@@ -238,12 +238,18 @@ func (l *Log) discardDurably(list []*segment) error {
 }
 
 // complete ends the use of the log at shutdown. It writes the data that appends have left in memory, without a sync. It
-// has nothing to do for a log without changes since the start or since it was settled.
-func (l *Log) complete() error {
+// has nothing to do for a log without changes since the start or since it was settled. flushedAlone is set if
+// flushRest follows. The checkpoints are then written durably at once, because it would write them again.
+func (l *Log) complete(flushedAlone bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.gone.Load() {
 		return nil
+	}
+	if flushedAlone && l.touched {
+		if err := l.saveCheckpoints(true); err != nil {
+			return err
+		}
 	}
 	if l.onDisk.Load() {
 		if err := l.writeRest(); err != nil {
