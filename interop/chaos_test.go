@@ -99,6 +99,9 @@ func (x *chaos) run() {
 
 	if x.state != nil {
 		x.keepFirstCopies()
+		// After that restart an ISR may lack a replica. Its partition then rightly waits for a member that stays away.
+		c.awaitInSync("n", newcomersTopic, tableTopic, "librdkafka", "java", txns.source, txns.target)
+		l.awaitProgress(60 * time.Second)
 	}
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt)
 	defer stop()
