@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -182,6 +183,13 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 	} {
 		if body := post(step.path, step.form); !strings.Contains(body, step.want) {
 			t.Errorf("%s %v: without %q: %s", step.path, step.form, step.want, mainPart(body))
+		}
+		// The broker applies a setting a moment after it was stored.
+		if step.path == "/deletions/protect" && !within(30*time.Second, func() bool {
+			_, page := c.get(t, "/deletions")
+			return strings.Contains(page, `<code class="tag">pay*</code>`)
+		}) {
+			t.Fatal("the console does not show the pattern")
 		}
 	}
 }
