@@ -68,6 +68,9 @@ func (l *Log) takeCut() int64 {
 // align truncates a copy that another Move has made, perhaps before a crash that removed the end of either log. It
 // compares offsets and leader epochs, as brokers do (KIP-279).
 func (mv *Move) align() error {
+	if start := mv.from.LogStartOffset(); mv.to.LogStartOffset() > start {
+		return mv.to.TruncateFullyAndStartAt(start) // only the copy's new start has survived the crash
+	}
 	if end := mv.from.LogEndOffset(); mv.to.LogEndOffset() > end {
 		if _, err := mv.to.TruncateTo(end); err != nil {
 			return err

@@ -165,6 +165,31 @@ func TestALogWithoutRecordsMoves(t *testing.T) {
 	}
 }
 
+// A power cut can take back a new start of the log, and leave that of its copy.
+func TestACopyThatStartsAfterItsLogIsMadeAgain(t *testing.T) {
+	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
+	b.open()
+	l := b.log("t", 0)
+	for range 3 {
+		mustAppend(t, l, batchOf(1, 10, nowMs))
+	}
+	mv := b.startMove(l)
+	_, _, err := mv.Step(1 << 20)
+	mv.to.MaybeIncrementHighWatermark(3)
+	if err = errors.Join(err, mv.to.MaybeIncrementLogStartOffset(2, "test")); err != nil {
+		t.Fatal(err)
+	}
+	if mv, err = NewMove(l, mv.to); err == nil {
+		err = mv.Finish()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if moved := b.log("t", 0); moved.LogStartOffset() != 0 || len(readAll(t, moved, 0)) != 3 {
+		t.Errorf("the moved log has the offsets %d to %d, want 0 to 3", moved.LogStartOffset(), moved.LogEndOffset())
+	}
+}
+
 // TestACopyFollowsTheChangesOfItsLog changes a log at random while it moves. The copy that replaces it must be equal.
 func TestACopyFollowsTheChangesOfItsLog(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
