@@ -89,10 +89,17 @@ func (l *Log) load(at loadState) error {
 	if err := ld.checkSegments(); err != nil {
 		return err
 	}
-	for _, s := range *l.segments.Load() {
-		s.suspendFiles() // thousands of logs may be loaded, and few of them used soon
-	}
+	ld.closeUnneeded()
 	return nil
+}
+
+// closeUnneeded closes the files of the loaded log. The active segment stays open while there is ample room, because a
+// failover would otherwise have to open the files of all partitions at once.
+func (ld *loader) closeUnneeded() {
+	l := ld.l
+	for _, s := range *l.segments.Load() {
+		s.suspendFiles(s == l.active() && l.m.files.hasAmpleRoom())
+	}
 }
 
 // list reads the directory and removes files that a crash has left unfinished.

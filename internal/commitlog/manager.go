@@ -371,7 +371,11 @@ func (m *Manager) SyncAhead() {
 // Close makes all records durable, completes the files and writes the clean-shutdown mark in every dir where that
 // succeeded. Call it after Run has returned. If ctx ends first, the remaining logs stay as they are, and their dirs get
 // no mark.
-func (m *Manager) Close(ctx context.Context) error {
+func (m *Manager) Close(ctx context.Context) error { return m.CloseBeside(ctx, func() {}) }
+
+// CloseBeside is like Close, while another goroutine still writes to the log dirs. They stay open and locked until
+// await returns.
+func (m *Manager) CloseBeside(ctx context.Context, await func()) error {
 	if m.closed.Swap(true) {
 		return nil
 	}
@@ -380,6 +384,9 @@ func (m *Manager) Close(ctx context.Context) error {
 		if d.online() {
 			errs = append(errs, m.closeDir(ctx, d))
 		}
+	}
+	await()
+	for _, d := range m.dirs {
 		errs = append(errs, d.closeHandles())
 	}
 	return errors.Join(errs...)

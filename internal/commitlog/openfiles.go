@@ -78,6 +78,13 @@ func (t *openFiles) add(f *segmentFile) {
 	}
 }
 
+// hasAmpleRoom reports whether at most half of the limit is used.
+func (t *openFiles) hasAmpleRoom() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.max == 0 || len(t.open) <= t.max/2
+}
+
 // suspendIdle closes all files that are not in use.
 func (t *openFiles) suspendIdle() {
 	t.mu.Lock()

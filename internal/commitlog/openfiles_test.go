@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"io/fs"
 	"sync"
 	"syscall"
@@ -75,9 +76,6 @@ func TestALogKeepsOneFileOpenThroughStopAndCrash(t *testing.T) {
 		l.release()
 	}
 	b.open()
-	if count.now > passing {
-		t.Errorf("%d files are open after recovery, although no log is in use", count.now)
-	}
 	logs(write)
 	logs(func(l *Log) error { _, err := l.TruncateTo(1); return err })
 	if count.most > partitions+passing {
@@ -86,6 +84,40 @@ func TestALogKeepsOneFileOpenThroughStopAndCrash(t *testing.T) {
 	b.close()
 	if count.now != 0 {
 		t.Errorf("%d files are open after close", count.now)
+	}
+}
+
+// A failover then has no files to open, and a start with more logs than the limit does not reach it.
+func TestLoadedLogsStayOpenUpToHalfOfTheLimit(t *testing.T) {
+	const partitions = 300
+	for _, c := range []struct{ limit, least, most int }{{1000, partitions, partitions}, {200, 50, 100}} {
+		b := newBroker(t)
+		b.opts.Log, b.opts.MaxOpenFiles = quiet, c.limit
+		b.open()
+		for p := range int32(partitions) {
+			mustAppend(t, b.log("t", p), batchOf(2, 100, nowMs))
+		}
+		for _, stop := range []func(){func() { b.kill() }, func() { b.close() }} {
+			stop()
+			b.open()
+			if u := b.OpenFiles(); u.Open < c.least || u.Open > c.most || u.Reached {
+				t.Errorf("after the start: %+v, want %d to %d open files", u, c.least, c.most)
+			}
+		}
+	}
+}
+
+func TestLogDirsStayUsableWhileTheCloseWaits(t *testing.T) {
+	dir, err := vfs.OpenOS(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := newBroker(t, dir)
+	b.open()
+	err = errors.New("the close has not waited")
+	closeErr := b.CloseBeside(t.Context(), func() { err = vfs.WriteFileAtomic(dir, ".other", nil) })
+	if err != nil || closeErr != nil {
+		t.Errorf("write: %v, close: %v", err, closeErr)
 	}
 }
 

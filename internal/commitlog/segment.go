@@ -111,13 +111,14 @@ func (s *segment) closeFiles() {
 	}
 }
 
-// suspendFiles closes the segment's files until their next use, except those that are in use.
-func (s *segment) suspendFiles() {
+// suspendFiles closes the segment's files until their next use, except those that are in use. keepLog also leaves the
+// .log file open.
+func (s *segment) suspendFiles(keepLog bool) {
 	s.files.Lock()
 	open := s.files.open
 	s.files.Unlock()
 	for _, f := range open {
-		if f != nil {
+		if f != nil && !(keepLog && f.suffix == logSuffix) {
 			f.suspend()
 		}
 	}

@@ -534,9 +534,8 @@ func (b *broker) stopInOrder() error {
 	if b.replicas != nil {
 		errs = append(errs, b.replicas.CheckpointHighWatermarks())
 	}
-	noting.Wait() // closing the logs also closes their dirs
 	if b.logs != nil {
-		if err := b.logs.Close(ctx); err != nil {
+		if err := b.logs.CloseBeside(ctx, noting.Wait); err != nil {
 			errs = append(errs, fmt.Errorf("close logs: %w", err))
 		}
 	}
