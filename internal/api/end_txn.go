@@ -31,10 +31,8 @@ func (h *Handlers) handleEndTxn(_ context.Context, r *wire.Request) {
 	e := txn.End{ID: req.TransactionalID, Conn: r.Conn.ID(), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if req.Version >= 5 {
 		e.Conn, e.Version = 0, 2 // the epoch identifies late requests
-	} else if verifies := h.d.Config.Broker().TransactionPartitionVerification; h.d.LikeKafka39 || !verifies {
-		// Some leaders may not verify. An old Kafka broker alone is no reason to ask the store, because commits would then
-		// stop with ZooKeeper, while they continue with Kafka's coordinators.
-		e.TopicID, e.AskStore = h.d.Cache.Image().TopicID, !verifies
+	} else {
+		e.Unverified = !h.d.Config.Broker().TransactionPartitionVerification
 	}
 	if !h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		answer(txn.Refusal(e, cluster.TransactionalIDAuthorizationFailed))

@@ -118,7 +118,6 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, Memory: b.memory,
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Creations:   lifecycle.Topics{Store: b.store}.Creations,
-		TopicIDs:    lifecycle.Topics{Store: b.store}.IDs,
 		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			conn, err := toItself(ctx, id)

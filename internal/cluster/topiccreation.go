@@ -4,4 +4,7 @@ package cluster
 type TopicCreation struct {
 	ID   TopicID // may be zero
 	AtMs int64   // time of day by the store's clock; 0 if it is unknown
+	// Change is the number of the store's change that created the topic; 0 if it is unknown.
+	Change     int64
+	Partitions int32 // their present number; 0 if it is unknown
 }

@@ -124,7 +124,8 @@ func (t Topics) Creations(ctx context.Context, topics []string) (map[string]clus
 	out := map[string]cluster.TopicCreation{}
 	for i, n := range nodes {
 		if n.Err == nil {
-			out[topics[i]] = cluster.TopicCreation{ID: n.Value.ID, AtMs: max(n.Stat.Ctime.UnixMilli(), 0)} // etcd has no time
+			out[topics[i]] = cluster.TopicCreation{ID: n.Value.ID, Change: n.Stat.Czxid, Partitions: int32(len(n.Value.Partitions)),
+				AtMs: max(n.Stat.Ctime.UnixMilli(), 0)} // etcd has no time
 		}
 	}
 	return out, nil

@@ -320,7 +320,7 @@ func (b *broker) buildCoordinators(context.Context) error {
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
-		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, Creations: known.Creations, TopicIDs: known.IDs,
+		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, Creations: known.Creations,
 		KeepMarker: b.trash.KeepMarker, BrokerEpoch: b.registration.Epoch, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			return b.dialBroker(ctx, id)

@@ -18,22 +18,24 @@ type Config struct {
 	// read all records.
 	SharedWithKafka bool
 	CommitVisible   bool // transaction.commit.visible
+	NoTopicIDs      bool // inter.broker.protocol.version is below 2.8
 }
 
 // Core holds the transactional ids of one partition of __transaction_state. Only one goroutine may use it.
 type Core struct {
-	cfg        Config
-	version    int16
-	epoch      cluster.LeaderEpoch
-	now        Time
-	shift      int64 // see SetShift
-	entries    map[string]*entry
-	unchecked  map[string]int64 // by transactional id: the time of day before which its topics must have been created
-	loading    bool
-	isFull     bool // a new transactional id was refused, and none was accepted since
-	effects    []Effect
-	nextAppend AppendID
-	appends    map[AppendID]func(cluster.ErrorCode)
+	cfg          Config
+	version      int16
+	versionSince Time // the last change of the version, or the end of the load
+	epoch        cluster.LeaderEpoch
+	now          Time
+	shift        int64 // see SetShift
+	entries      map[string]*entry
+	unchecked    map[string]int64 // by transactional id: the time of day before which its topics must have been created
+	loading      bool
+	isFull       bool // a new transactional id was refused, and none was accepted since
+	effects      []Effect
+	nextAppend   AppendID
+	appends      map[AppendID]func(cluster.ErrorCode)
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.
@@ -86,9 +88,11 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 	case TopicAnswer:
 		c.topicAnswered(e)
 	case CreationsAnswer:
-		c.checkCreations(e)
-	case TopicIDsAnswer:
-		c.topicIDsAnswered(e)
+		if e.Token == 0 {
+			c.checkCreations(e)
+		} else {
+			c.storeAnswered(e)
+		}
 	case ProducerAnswer:
 		c.producerAnswered(e)
 	case TimerFired:

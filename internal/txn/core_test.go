@@ -55,7 +55,7 @@ func (s *script) step(ev Event) {
 				events = append(events, ProducerIDTaken{ID: e.ID, ProducerID: s.lastID})
 			case SendMarker:
 				s.markers = append(s.markers, e.Marker)
-			case AskTopic, AskCreations, AskTopicIDs, AskProducer:
+			case AskTopic, AskCreations, AskProducer:
 				s.asked = append(s.asked, e)
 			}
 		}

@@ -50,7 +50,7 @@ func (c *Core) awaitsCheck(e *entry, r Request) bool {
 // askCreations begins the check, if the transaction needs it.
 func (c *Core) askCreations(e *entry) {
 	if _, unchecked := c.unchecked[e.id]; unchecked {
-		c.effects = append(c.effects, AskCreations{e.id, e.topicsWithoutID()})
+		c.effects = append(c.effects, AskCreations{ID: e.id, Topics: e.topicsWithoutID()})
 	}
 }
 
@@ -72,14 +72,16 @@ func (c *Core) checkCreations(a CreationsAnswer) {
 		c.startTimer(TimerCreations, e.id, c.now+retryMaxMs) // also for an abort whose record is refused
 		return
 	}
-	ids := map[string]cluster.TopicID{}
+	ids, createdBy := map[string]cluster.TopicID{}, map[string]int64{}
 	maps.Copy(ids, e.topicIDs)
 	for _, topic := range topics {
-		if id := a.Topics[topic].ID; !id.IsZero() {
-			ids[topic] = id
+		if present := a.Topics[topic]; present.ID.IsZero() || c.cfg.NoTopicIDs {
+			createdBy[topic] = present.Change
+		} else {
+			ids[topic] = present.ID
 		}
 	}
-	e.topicIDs = ids
+	e.topicIDs, e.createdBy = ids, createdBy
 	delete(c.unchecked, e.id)
 	c.serveQueue(e)
 }

@@ -19,7 +19,7 @@ func takenOver(t *testing.T, behind Time) *script {
 	s.now -= behind
 	s.core.cfg.SharedWithKafka = true
 	next := s.again()
-	next.want("questions", next.asked, []Effect{AskCreations{"x", []string{"t"}}})
+	next.want("questions", next.asked, []Effect{AskCreations{ID: "x", Topics: []string{"t"}}})
 	return next
 }
 
@@ -46,6 +46,7 @@ func TestATransactionOfKafkaCommitsOnlyInOlderTopics(t *testing.T) {
 			s.want("commit, before the check", s.end(1, 0, true), nil)
 			s.created(c.topic)
 			if c.commits {
+				s.inStore(c.topic)
 				s.want("commit", s.answers[s.tokens], asProducer(1, 0))
 				s.want("topic of the marker", s.markers[0].Partition.TopicID, c.topic.ID)
 				return
@@ -92,5 +93,7 @@ func TestAnAbortDoesNotWaitForTheCheckOfTopics(t *testing.T) {
 	s.complete(cluster.None)
 	s.want("the next transaction", s.add(1, 0, 0), fine)
 	s.created(cluster.TopicCreation{})
-	s.want("its commit after the late answer", s.end(1, 0, true), asProducer(1, 0))
+	s.end(1, 0, true)
+	s.inStore(justBefore)
+	s.want("its commit after the late answer", s.answers[s.tokens], asProducer(1, 0))
 }

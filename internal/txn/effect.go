@@ -51,15 +51,10 @@ type (
 	// AskCreations asks the coordination store when topics were created. The result is a CreationsAnswer event.
 	AskCreations struct {
 		ID     string
+		Token  Token // of the request that waits; 0 for the check of a loaded transaction
 		Topics []string
-	}
-
-	// AskTopicIDs asks the coordination store for the ids of topics, for the commit with this token. The result is a
-	// TopicIDsAnswer event.
-	AskTopicIDs struct {
-		ID     string
-		Token  Token
-		Topics []string
+		// IDsOnly is set if the answer needs nothing but the topics' ids. It must not be older than that of any leader.
+		IDsOnly bool
 	}
 
 	// AskProducer asks the partition's leader for the state of the marker's producer. The result is a ProducerAnswer
@@ -115,7 +110,6 @@ func (TakeProducerID) effect() {}
 func (SendMarker) effect()     {}
 func (AskTopic) effect()       {}
 func (AskCreations) effect()   {}
-func (AskTopicIDs) effect()    {}
 func (AskProducer) effect()    {}
 func (StartTimer) effect()     {}
 func (StateChange) effect()    {}

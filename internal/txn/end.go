@@ -90,7 +90,8 @@ func (c *Core) endV2(e *entry, w *waiter, r End) bool {
 	}
 	next := e.status
 	if e.state != Ongoing { // an abort without a transaction: the client gets its next epoch
-		next.partitions, next.topicIDs, next.startMs = nil, nil, int64(c.now)
+		next.clearPartitions()
+		next.startMs = int64(c.now)
 	}
 	next.state, next.epoch, next.lastEpoch, next.version = prepared(r.Commit), e.epoch+1, e.epoch, r.Version
 	next.unmarked = nil

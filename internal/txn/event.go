@@ -88,11 +88,7 @@ type (
 		Epoch      int16
 		Commit     bool
 		Version    int16 // from transaction.version 2 on, each transaction has its own epoch
-		// TopicID returns the id of the present topic of a name, or zero. It must be a pure function. It is nil if all
-		// leaders verify transactions.
-		TopicID func(topic string) cluster.TopicID
-		// AskStore is set if TopicID is not sufficient for a commit, because it may lag behind the coordination store.
-		AskStore bool
+		Unverified bool  // leaders have accepted the transaction's records without asking the coordinator
 	}
 
 	// Describe reads one transactional id. Result: Description.
@@ -143,21 +139,17 @@ type (
 		Gone   bool
 		// ReplicasLeft is set if a broker may not know of the deletion, and still lead a partition. It needs a topic id.
 		ReplicasLeft bool
+		// Present is the topic that has the name now. It is only needed if leaders may have accepted records of the
+		// transaction without comparing the topic's id.
+		Present cluster.TopicCreation
 	}
 
 	// CreationsAnswer is the result of AskCreations.
 	CreationsAnswer struct {
 		ID     string
+		Token  Token
 		Topics map[string]cluster.TopicCreation // lacks topics that do not exist or cannot be read
 		Failed bool                             // the store has not answered
-	}
-
-	// TopicIDsAnswer is the result of AskTopicIDs.
-	TopicIDsAnswer struct {
-		ID     string
-		Token  Token
-		IDs    map[string]cluster.TopicID // lacks topics that do not exist or cannot be read
-		Failed bool                       // the store has not answered
 	}
 
 	// ProducerAnswer is the result of AskProducer: the state of the producer at the partition's leader.
@@ -204,7 +196,6 @@ func (ProducerIDTaken) event() {}
 func (MarkerDone) event()      {}
 func (TopicAnswer) event()     {}
 func (CreationsAnswer) event() {}
-func (TopicIDsAnswer) event()  {}
 func (ProducerAnswer) event()  {}
 func (TimerFired) event()      {}
 func (Expire) event()          {}

@@ -184,6 +184,7 @@ func TestOffsetsPauseBetweenTransactionsBesideKafka(t *testing.T) {
 			s.open()
 			s.want("the first offsets", s.ask(add), fine)
 			s.end(1, 0, true)
+			s.inStore(cluster.TopicCreation{ID: topicT(0).TopicID})
 			s.complete(cluster.None)
 			s.want("records of the next transaction", s.add(1, 0, 0), fine)
 			if got := s.ask(add); (got == nil) != test.pauses {

@@ -37,7 +37,8 @@ func (c *Core) initProducer(e *entry, w *waiter, r InitProducer) bool {
 		c.effects = append(c.effects, TakeProducerID{e.id})
 		return false
 	}
-	next.state, next.timeoutMs, next.partitions, next.topicIDs, next.startMs = Empty, r.TimeoutMs, nil, nil, -1
+	next.state, next.timeoutMs, next.startMs = Empty, r.TimeoutMs, -1
+	next.clearPartitions()
 	next.unmarked = nil
 	usesFreshID := next.producerID == e.freshID
 	c.awaitCommit(e, next, func() {

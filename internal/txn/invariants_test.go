@@ -14,7 +14,9 @@ type transaction struct {
 	tid          string
 	wants        string // "commit" or "abort" once the producer has asked for it
 	answered     bool
-	wroteLate    bool // to a leader that had missed the deletion of its topic
+	wroteLate    bool       // to a leader that had missed the deletion of its topic
+	beganLate    bool       // the same, for a topic that was already deleted when the producer added its partitions
+	topicA       topicState // in the store when the producer had added its partitions
 	ended        map[Partition]string
 	acknowledged map[Partition]int
 }
@@ -57,6 +59,9 @@ func (x *transaction) end(w *world, p Partition, outcome string) {
 	if x.wroteLate && w.leader().core.layout() == plain {
 		return // the new topic may be older than the transaction, and only an id would show that it is another one
 	}
+	if x.beganLate && w.kafkaLeads {
+		return // the transaction knows only the new topic, and Kafka's leader does not say that it has another one
+	}
 	for other := range x.acknowledged {
 		if outcome == "commit" && other.Topic == p.Topic && other.TopicID != p.TopicID {
 			w.fail("%v is committed in a new topic %s, and has lost its records in the deleted one", x, p.Topic)
@@ -86,8 +91,11 @@ func (w *world) check() {
 
 // checkKnown checks that the coordinator will end an open transaction.
 func (p *dataPartition) checkKnown(producerID int64, x *transaction) {
-	t := p.w.leader()
-	if e := t.core.entries[x.tid]; t.loaded && (e == nil || e.producerID != producerID || !e.has(p.Partition)) {
+	t, known := p.w.leader(), p.Partition
+	if p.w.kafkaLeads {
+		known.TopicID = cluster.TopicID{} // an abort also goes to a later topic of the name
+	}
+	if e := t.core.entries[x.tid]; t.loaded && (e == nil || e.producerID != producerID || !e.has(known)) {
 		p.w.fail("%v is open in %v, but its coordinator has %+v", x, p, e)
 	}
 }

@@ -224,6 +224,9 @@ func (p *dataPartition) verify(r write, done func(cluster.ErrorCode)) {
 	w := p.w
 	w.send(false, func() {
 		parts := []Partition{p.Partition}
+		if w.kafkaLeads {
+			parts[0] = w.named(w.topics.atCoordinator.resolve(p.TopicPartition))
+		}
 		if r.version >= 2 {
 			w.leader().ask(AddPartitions{ID: r.txn.tid, ProducerID: r.id, Epoch: r.epoch, Partitions: parts, Version: 2}, func(v any) { done(v.(ErrorResult).Err) })
 			return
@@ -272,6 +275,11 @@ func (w *world) sendMarker(t *term, m Marker) {
 		fallthrough
 	default:
 		w.send(t.over, func() { // a deposed coordinator may be frozen
+			r := r
+			if w.kafkaLeads && !t.over {
+				// Late markers keep their id and stamp. Kafka's leaders have no defence against them, as documented.
+				r.topicID = cluster.TopicID{}
+			}
 			w.writeMarker(t, r, func(code cluster.ErrorCode) {
 				if w.often(8, "network", "loses the answer to a marker") {
 					code = cluster.NetworkException

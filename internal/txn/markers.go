@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
@@ -26,6 +27,8 @@ type markerState struct {
 	leaderless       bool  // the partition had no leader at the last attempt
 	awaitsTopic      bool  // it waits for the TopicAnswer about its topic
 	coordinatorEpoch int32 // sent instead of this coordinator's own; -1 if not needed
+	// successor is the id of a later topic of the same name, if the marker goes there instead; otherwise zero.
+	successor cluster.TopicID
 }
 
 func backoff(failures int) Time { return min(Time(retryMinMs)<<min(failures-1, 10), retryMaxMs) }
@@ -58,7 +61,7 @@ func (c *Core) sendMarker(e *entry, tp cluster.TopicPartition) {
 		epoch = m.coordinatorEpoch
 	}
 	c.effects = append(c.effects, SendMarker{Marker{ID: e.id, ProducerID: e.producerID, Epoch: e.epoch, Commit: e.state == PrepareCommit,
-		Partition: Partition{tp, e.topicIDs[tp.Topic]}, CoordinatorEpoch: epoch, Version: e.version}})
+		Partition: Partition{tp, cmp.Or(m.successor, e.topicIDs[tp.Topic])}, CoordinatorEpoch: epoch, Version: e.version}})
 }
 
 // awaited returns the state of a marker, or nil if the marker is not needed any more.
@@ -67,7 +70,11 @@ func (c *Core) awaited(m Marker) (*entry, *markerState) {
 	if e == nil || !e.isPrepared() || e.producerID != m.ProducerID || e.epoch != m.Epoch {
 		return nil, nil
 	}
-	return e, e.markers[m.Partition.TopicPartition]
+	state := e.markers[m.Partition.TopicPartition]
+	if state != nil && !state.successor.IsZero() && state.successor != m.Partition.TopicID {
+		return nil, nil // a late answer about the deleted topic
+	}
+	return e, state
 }
 
 // markerDone processes the response of a partition's leader.
@@ -177,16 +184,36 @@ func (c *Core) topicAnswered(a TopicAnswer) {
 	if a.Gone && a.ReplicasLeft && e.version < 2 {
 		a.Gone = e.noteUnmarked(a.Marker.Partition)
 	}
+	asked := m.successor
 	for _, tp := range e.partitionsOf(a.Marker.Partition.Topic) {
 		if !e.awaitsTopic(tp) {
 			continue
 		}
 		e.markers[tp].awaitsTopic, a.Marker.Partition.TopicPartition = false, tp
-		if a.Gone {
-			c.markerWritten(e, a.Marker)
-		} else {
-			c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition)
+		if e.markers[tp].successor != asked {
+			c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition) // it needs an answer about another topic
+			continue
 		}
+		c.redirectMarker(e, a)
+	}
+}
+
+// redirectMarker continues with a marker whose partition was not found.
+func (c *Core) redirectMarker(e *entry, a TopicAnswer) {
+	p := a.Marker.Partition
+	isPresent := p.Partition < a.Present.Partitions
+	switch {
+	case a.Gone && isPresent && !a.Marker.Commit && !a.Present.ID.IsZero() && a.Present.ID != p.TopicID && !p.TopicID.IsZero():
+		// The new topic may have records of the transaction. Without a marker, they would hold back its readers, and
+		// the producer's next commit would include them. A commit has proved that there are none; see hasSameTopics.
+		e.markers[p.TopicPartition].successor = a.Present.ID
+		c.sendMarker(e, p.TopicPartition)
+	case a.Gone:
+		c.markerWritten(e, a.Marker)
+	case p.TopicID.IsZero() && a.Present.Partitions > 0 && !isPresent:
+		c.markerWritten(e, a.Marker) // the topic was created again with fewer partitions
+	default:
+		c.markerFailed(e, a.Marker, cluster.UnknownTopicOrPartition)
 	}
 }
 
@@ -217,7 +244,8 @@ func (c *Core) maybeComplete(e *entry) {
 		e.offsetsAt = c.now + offsetsPauseMs
 	}
 	next := e.status
-	next.state, next.partitions, next.topicIDs = completed(e.state == PrepareCommit), nil, nil
+	next.state = completed(e.state == PrepareCommit)
+	next.clearPartitions()
 	if e.nextID != NoProducerID {
 		next.previousID, next.producerID, next.epoch, next.nextID = e.producerID, e.nextID, 0, NoProducerID
 	}

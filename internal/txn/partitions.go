@@ -65,7 +65,8 @@ func (c *Core) addPartitions(e *entry, w *waiter, r AddPartitions) bool {
 	next := e.status
 	if e.state != Ongoing {
 		// The owner of the present epoch has used it, so no other client may claim that it lost the response with it.
-		next.state, next.lastEpoch, next.partitions, next.topicIDs, next.startMs = Ongoing, NoEpoch, nil, nil, int64(c.now)
+		next.state, next.lastEpoch, next.startMs = Ongoing, NoEpoch, int64(c.now)
+		next.clearPartitions()
 	}
 	if slices.ContainsFunc(r.Partitions, next.isOfAnotherTopic) {
 		// The transaction's records in the deleted topic are gone, so it must not commit.
@@ -75,6 +76,9 @@ func (c *Core) addPartitions(e *entry, w *waiter, r AddPartitions) bool {
 	if e.state == Ongoing && !slices.ContainsFunc(r.Partitions, func(p Partition) bool { return !e.has(p) }) {
 		c.answer(w, ErrorResult{})
 		return true
+	}
+	if !c.identifyTopics(e, w, r, &next) {
+		return false
 	}
 	next = next.with(r.Partitions)
 	next.version = r.Version
@@ -102,7 +106,7 @@ func (c *Core) takeSimilar(e *entry, w *waiter, r AddPartitions, next *status) (
 	for _, o := range e.queue[1:] {
 		other, ok := o.request.(AddPartitions)
 		if !ok || other.ProducerID != r.ProducerID || other.Epoch != r.Epoch || other.Version != r.Version ||
-			slices.ContainsFunc(other.Partitions, next.isOfAnotherTopic) || c.mustPause(e, other) {
+			slices.ContainsFunc(other.Partitions, next.isOfAnotherTopic) || c.mustPause(e, other) || len(c.unidentified(next, other)) > 0 {
 			break
 		}
 		*next = next.with(other.Partitions)

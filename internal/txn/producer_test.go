@@ -216,7 +216,7 @@ func (p *producer) add() {
 			p.retries++
 			return // UNKNOWN_TOPIC_OR_PARTITION
 		}
-		r.Partitions = append(r.Partitions, known)
+		r.Partitions = append(r.Partitions, p.w.named(known))
 	}
 	p.ask(func(conn uint64) Request {
 		r.Conn = conn
@@ -225,7 +225,7 @@ func (p *producer) add() {
 		code := v.(ErrorResult).Err
 		switch {
 		case code == cluster.None:
-			p.phase = writes
+			p.phase, p.txn.topicA = writes, p.w.topics.inStore
 		case code == cluster.InvalidProducerIDMapping || code == cluster.UnknownProducerID:
 			p.startOver()
 		case code == cluster.ProducerFenced:
@@ -258,6 +258,7 @@ func (p *producer) write() {
 		case code == cluster.None:
 			p.txn.acknowledged[last.Partition]++
 			p.txn.wroteLate = p.txn.wroteLate || w.isGone(last.Partition)
+			p.txn.beganLate = p.txn.beganLate || p.txn.topicA.hasDeleted(last.Partition)
 			p.sequences[tp]++
 			p.parts = p.parts[1:]
 			p.maybeEnd()

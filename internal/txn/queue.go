@@ -75,9 +75,9 @@ type waiter struct {
 	token    Token
 	deadline Time
 	answered bool
-	// askedStore is set for a commit that has asked for the ids of its topics. storeIDs is the answer; nil before.
+	// askedStore is set for a request that has asked for its topics. inStore is the answer; nil before.
 	askedStore bool
-	storeIDs   map[string]cluster.TopicID
+	inStore    map[string]cluster.TopicCreation
 	// committed is the reply to a commit that waits for its markers, and nil for other requests.
 	committed *ProducerResult
 }

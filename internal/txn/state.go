@@ -56,6 +56,9 @@ type status struct {
 	nextID     int64                      // the producer id for the next transaction if the epochs are used up, or NoProducerID
 	partitions []cluster.TopicPartition   // partitions of the transaction, sorted; never modified in place
 	topicIDs   map[string]cluster.TopicID // ids of its topics, if known; never modified in place
+	// createdBy has the change of the store that created each topic without an id. It is not part of the record, and
+	// never modified in place.
+	createdBy map[string]int64
 	// unmarked has the deleted topics in which a leader may still have an open transaction of this epoch. Such a leader
 	// takes later batches without asking the coordinator. So a new topic of the name needs a new epoch. It is never
 	// modified in place.
@@ -77,6 +80,9 @@ func (s *status) shifted(by int64) *status {
 func newStatus() status {
 	return status{producerID: NoProducerID, epoch: NoEpoch, lastEpoch: NoEpoch, previousID: NoProducerID, nextID: NoProducerID, startMs: -1}
 }
+
+// clearPartitions removes the partitions of the last transaction, and the identities of their topics.
+func (s *status) clearPartitions() { s.partitions, s.topicIDs, s.createdBy = nil, nil, nil }
 
 // isPrepared reports whether the transaction is decided, but not complete.
 func (s *status) isPrepared() bool { return s.state == PrepareCommit || s.state == PrepareAbort }

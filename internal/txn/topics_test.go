@@ -16,6 +16,11 @@ func (s topicState) resolve(tp cluster.TopicPartition) Partition {
 	return Partition{tp, cluster.TopicID{byte(s/2 + 1)}}
 }
 
+// hasDeleted reports whether the topic of a partition existed before this state, and does not exist in it.
+func (s topicState) hasDeleted(p Partition) bool {
+	return p.Topic == "a" && byte(s) > 2*(p.TopicID[0]-1)
+}
+
 // topicViews holds the state of topic a in the coordination store, and the states that brokers received. A
 // controller that crashes, or cannot reach a broker, sends them late.
 type topicViews struct {
@@ -55,20 +60,36 @@ func (w *world) hasReplicas(p Partition) bool {
 	return !p.TopicID.IsZero() && w.topics.atLeaders.resolve(p.TopicPartition) == p
 }
 
+// named returns a partition as the coordinator's metadata names it.
+func (w *world) named(p Partition) Partition {
+	if w.config.NoTopicIDs {
+		p.TopicID = cluster.TopicID{}
+	}
+	return p
+}
+
 // creations reads topics in the store.
 func (w *world) creations(q AskCreations) CreationsAnswer {
 	if w.often(5, "store", "does not answer") {
-		return CreationsAnswer{ID: q.ID, Failed: true}
+		return CreationsAnswer{ID: q.ID, Token: q.Token, Failed: true}
 	}
 	topics := map[string]cluster.TopicCreation{}
 	for _, name := range q.Topics {
-		c := cluster.TopicCreation{ID: w.topics.inStore.resolve(cluster.TopicPartition{Topic: name}).TopicID, AtMs: 1}
-		if name == "a" && w.topics.changed != 0 {
-			c.AtMs = int64(w.topics.changed)
-		}
-		if !c.ID.IsZero() {
+		if c, exists := w.creation(name); exists {
 			topics[name] = c
 		}
 	}
-	return CreationsAnswer{ID: q.ID, Topics: topics}
+	return CreationsAnswer{ID: q.ID, Token: q.Token, Topics: topics}
+}
+
+func (w *world) creation(name string) (c cluster.TopicCreation, exists bool) {
+	stored := w.topics.inStore.resolve(cluster.TopicPartition{Topic: name})
+	if stored.TopicID.IsZero() {
+		return c, false
+	}
+	c = cluster.TopicCreation{ID: w.named(stored).TopicID, AtMs: 1, Change: int64(stored.TopicID[0]) + 1, Partitions: 50}
+	if name == "a" && w.topics.changed != 0 {
+		c.AtMs = int64(w.topics.changed)
+	}
+	return c, true
 }

@@ -30,7 +30,7 @@ func (c *Core) expire(behind Time) {
 // changeVersion adopts the cluster's transaction.version. If that is 0, Kafka's brokers may join, which cannot read
 // flexible records.
 func (c *Core) changeVersion(version int16) {
-	c.version = version
+	c.version, c.versionSince = version, c.now
 	if version > 0 {
 		return
 	}

@@ -52,14 +52,18 @@ type setup struct {
 	name    string
 	config  Config
 	clients int16 // their transaction.version
+	// kafkaLeads is set if leaders verify transactions without naming their topic's id.
+	kafkaLeads bool
 }
 
 var setups = []setup{
-	{"old clients", Config{Version: 2}, 0},
-	{"new clients", Config{Version: 2}, 2},
-	{"beside Kafka", Config{SharedWithKafka: true}, 0},
-	{"records of Kafka", Config{CommitVisible: true}, 0},
-	{"new clients on ZooKeeper", Config{Version: 2, SharedWithKafka: true, CommitVisible: true}, 2},
+	{name: "old clients", config: Config{Version: 2}},
+	{name: "new clients", config: Config{Version: 2}, clients: 2},
+	{name: "beside Kafka", config: Config{SharedWithKafka: true}},
+	{name: "records of Kafka", config: Config{CommitVisible: true}},
+	{name: "new clients on ZooKeeper", config: Config{Version: 2, SharedWithKafka: true, CommitVisible: true}, clients: 2},
+	{name: "leaders of Kafka", config: Config{SharedWithKafka: true}, kafkaLeads: true},
+	{name: "topics without ids", config: Config{SharedWithKafka: true, NoTopicIDs: true}, kafkaLeads: true},
 }
 
 const expirationMs = 300_000
@@ -315,7 +319,11 @@ func (t *term) carryOut(e Effect) {
 	case AskTopic:
 		w.send(false, func() {
 			p := e.Marker.Partition
-			t.step(TopicAnswer{e.Marker, w.isGone(p), w.hasReplicas(p)})
+			a := TopicAnswer{Marker: e.Marker, Gone: w.isGone(p), ReplicasLeft: w.hasReplicas(p)}
+			if w.config.SharedWithKafka {
+				a.Present, _ = w.creation(p.Topic)
+			}
+			t.step(a)
 		})
 	case AskCreations:
 		w.send(false, func() {

@@ -51,6 +51,12 @@ func transactionsBeside(t *testing.T, p peer, coordinator int32) {
 	c.createPlaced("out", nil, []int32{0, 1}, []int32{1, 0}, []int32{0, 1}, []int32{1, 0})
 	c.fill("in", 2, copied)
 	c.step("input written")
+	if coordinator == 1 {
+		c.createAgainInATransaction()
+		if p.protocol >= "2.8" {
+			c.commitWithoutZooKeeper()
+		}
+	}
 
 	var copiers []*serverProcess
 	for partition := range 2 {

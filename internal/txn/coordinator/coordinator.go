@@ -49,8 +49,6 @@ type Options struct {
 	ReplicasLeft func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
 	// Creations returns the ids and creation times of those topics that exist. It may block until ctx ends.
 	Creations func(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error)
-	// TopicIDs returns the ids of the topics that exist in the coordination store.
-	TopicIDs func(ctx context.Context, topics []string) (map[string]cluster.TopicID, error)
 	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
 	// complete. state and epoch identify the coordinator.
 	KeepMarker func(ctx context.Context, topic string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
@@ -75,6 +73,11 @@ type Coordinator struct {
 	markers  *markerSender
 	tasks    tasks
 	counters counters
+
+	polls struct {
+		sync.Mutex
+		next *poll // has not begun yet; or nil
+	}
 
 	version struct { // transaction.version of the cluster
 		sync.Mutex // held during a change

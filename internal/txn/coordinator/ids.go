@@ -31,6 +31,7 @@ func (c *Coordinator) newIDs(s *shard.Shard) *ids {
 	i := &ids{Shard: s, c: c, epoch: s.FirstEpoch(), keeper: c.o.Memory.Keeper(), core: txn.New(txn.Config{
 		MaxTimeoutMs: b.TransactionMaxTimeout.Milliseconds(), ExpirationMs: b.TransactionalIDExpiration.Milliseconds(), Version: c.currentVersion(),
 		SharedWithKafka: c.o.SharedWithKafka, MaxIDs: b.TransactionalIDsMax, CommitVisible: b.TransactionCommitVisible,
+		NoTopicIDs: !b.InterBrokerProtocol.TopicIDs(),
 	})}
 	i.timers = shard.NewTimers(func(t txn.Timer) bool { return i.core.Needs(t) })
 	return i
@@ -143,8 +144,6 @@ func (s *ids) step(ev txn.Event) {
 			s.askTopic(e.Marker, e.Partitions)
 		case txn.AskCreations:
 			s.askCreations(e)
-		case txn.AskTopicIDs:
-			s.askTopicIDs(e)
 		case txn.AskProducer:
 			s.askProducer(e.Marker)
 		case txn.StateChange:
@@ -205,8 +204,18 @@ func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster.TopicPartition) (a txn.TopicAnswer, err error) {
 	topic, id := m.Partition.Topic, m.Partition.TopicID
 	a.Marker = m
-	if a.Gone, err = s.c.o.TopicGone(ctx, topic, id); err != nil || !a.Gone || id.IsZero() {
+	if a.Gone, err = s.c.o.TopicGone(ctx, topic, id); err != nil {
 		return a, err
+	}
+	if id.IsZero() || a.Gone && (s.c.o.SharedWithKafka || !s.c.o.Config.Broker().TransactionPartitionVerification) {
+		present, err := s.c.o.Creations(ctx, []string{topic})
+		if err != nil {
+			return a, err
+		}
+		a.Present = present[topic]
+	}
+	if !a.Gone || id.IsZero() {
+		return a, nil
 	}
 	if a.ReplicasLeft, err = s.c.o.ReplicasLeft(ctx, topic, id); err != nil {
 		return a, err
@@ -219,31 +228,15 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	return a, err
 }
 
-// askCreations asks the coordination store when the topics of a transaction were created.
+// askCreations asks for the present topics with the names of a transaction's topics.
 func (s *ids) askCreations(q txn.AskCreations) {
 	s.c.tasks.start(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-		defer cancel()
-		topics, err := s.c.o.Creations(ctx, q.Topics)
+		topics, err := s.c.presentTopics(ctx, q)
 		if err != nil {
 			s.Log().Warn("cannot check the topics of an open transaction, which waits until the coordination store answers",
 				"transactional_id", q.ID, "err", err)
 		}
-		s.post(txn.CreationsAnswer{ID: q.ID, Topics: topics, Failed: err != nil})
-	})
-}
-
-// askTopicIDs asks the coordination store for the ids of a transaction's topics.
-func (s *ids) askTopicIDs(q txn.AskTopicIDs) {
-	s.c.tasks.start(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-		defer cancel()
-		ids, err := s.c.o.TopicIDs(ctx, q.Topics)
-		if err != nil {
-			s.Log().Warn("cannot check the topics of a transaction, whose commit waits until the coordination store answers",
-				"transactional_id", q.ID, "err", err)
-		}
-		s.post(txn.TopicIDsAnswer{ID: q.ID, Token: q.Token, IDs: ids, Failed: err != nil})
+		s.post(txn.CreationsAnswer{ID: q.ID, Token: q.Token, Topics: topics, Failed: err != nil})
 	})
 }
 
