@@ -168,7 +168,7 @@ func TestOneConversionDecompressesLittle(t *testing.T) {
 // Conversions of many clients run at the same time, and must not hold a large record without memory for it.
 func TestAConsumerGetsEachRecordOfALargeBatch(t *testing.T) {
 	sizes := []int{10, pieceMax, 10, 3 * wholeMax, 2 * wholeMax, 10, pieceMax / 2, pieceMax / 2, pieceMax / 2, wholeMax, 10}
-	for _, c := range []Codec{Gzip, Snappy, LZ4} {
+	for _, c := range testsize.Pick([]Codec{LZ4}, []Codec{Gzip, Snappy, LZ4}) {
 		b := NewBuilder(BuilderOptions{BaseOffset: 100, Compression: Compression{Codec: c}})
 		for i, size := range sizes {
 			b.Append(1000, nil, bytes.Repeat([]byte{byte(i)}, size))

@@ -17,7 +17,7 @@ var completeFlag = flag.Bool("sim.complete", false, "let every scenario meet eve
 var scenarioFlag = flag.String("sim.scenario", "", "play this scenario with -sim.crashes and print its trace")
 var crashesFlag = flag.String("sim.crashes", "", "after:victim:kind,... for -sim.scenario; kinds count from 0")
 var drawFlag = flag.Int("sim.draw", 1, "which part of crashes, pairs of crashes and store faults is drawn")
-var shareFlag = flag.Int("sim.share", testsize.Pick(24, 4), "draw one in this many of the cases that the mutants meet")
+var shareFlag = flag.Int("sim.share", testsize.Pick(48, 4), "draw one in this many of the cases that the mutants meet")
 
 // scenario is a named sequence of acts. The cluster settles before the first act and after every act. Controllers may
 // crash from the first act on, so an act must not assume which controller is active.

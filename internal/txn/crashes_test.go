@@ -122,12 +122,12 @@ func (w *world) disturb(p *producer) {
 
 // Each fault happens at each possible moment, alone and followed by a second one.
 func TestTransactionsSurviveAFaultAtEveryStep(t *testing.T) {
-	for _, s := range setups {
+	for i, s := range setups {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			var pairs [][2]int
-			singles := len(play(t, s))
-			for first := 0; first < singles && !t.Failed(); first++ {
+			singles, stride := len(play(t, s)), testsize.Pick(4, 1)
+			for first := i % stride; first < singles && !t.Failed(); first += stride {
 				for second := len(play(t, s, first)) - 1; second > first; second-- {
 					pairs = append(pairs, [2]int{first, second})
 				}
@@ -140,7 +140,7 @@ func TestTransactionsSurviveAFaultAtEveryStep(t *testing.T) {
 			for _, pair := range pairs {
 				play(t, s, pair[:]...)
 			}
-			t.Logf("%d faults, and %d of %d pairs", singles, len(pairs), all)
+			t.Logf("one in %d of %d faults, and %d of %d pairs", stride, singles, len(pairs), all)
 		})
 	}
 }
