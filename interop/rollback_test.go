@@ -78,9 +78,9 @@ func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
 	c.verifyEach("n", &a)
 }
 
-func TestReplicasWhoseVolumesMayRollBackWaitForAllOthersAfterAKill(t *testing.T) {
+func TestTwoReplicasThatAreRolledBackWaitForTheThird(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, "log.dirs.may.roll.back=true")
+	c := startTrio(t)
 	c.createTopic("n")
 	var a acked
 	c.writeNumbers("n", &a)

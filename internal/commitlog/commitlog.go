@@ -85,6 +85,9 @@ type Options struct {
 	// BootID identifies the machine's present boot. It is empty if the system does not provide one. A crash of the
 	// process loses no written data as long as the machine has not rebooted.
 	BootID string
+	// Shared keeps the ends of the logs, so that a start after a kill notices missing records. If it is nil, the same
+	// boot counts as proof that there are none.
+	Shared vfs.Shared
 	// LogConfig returns the effective configuration of a topic. It is called at the start, when a log is created, and
 	// by UpdateConfig.
 	LogConfig func(topic string) *config.LogConfig

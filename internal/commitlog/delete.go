@@ -128,6 +128,7 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 			return false, &StorageError{Dir: l.dir.path, Err: err}
 		}
 	}
+	l.dropEnd()
 	for _, s := range *l.segments.Load() {
 		s.drop()
 	}

@@ -22,6 +22,7 @@ const replacedPrefix = "replaced:"
 //
 //   - all replicas in a dir whose machine stopped before everything was on disk
 //   - all replicas in a dir that was replaced by an older copy
+//   - after a kill, replicas that end earlier than before; all replicas of the dir if their former ends are unknown
 //   - if a dir is missing, replicas without a trace in any dir; they are marked when the controller names them
 //
 // It returns the names to store outside of the log dirs. They include those of missing dirs until SettledStart, because
@@ -43,6 +44,8 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 			if !d.online() {
 				continue
 			}
+		} else if m.o.Shared != nil {
+			d.startEnds()
 		}
 		gone = slices.DeleteFunc(gone, func(entry string) bool {
 			name, _ := splitWitnessed(entry)
@@ -69,12 +72,14 @@ func (d *logDir) judge(known Witness) error {
 	h, logs := d.history, d.m.logsIn(d)
 	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
 	older := known != nil && !known.confirms(h) && (h.Before != "" || len(logs) > 0)
+	wasKilled := !h.Clean && !h.New && !h.PowerCut && !older
+	unproven := wasKilled && d.m.o.Shared != nil && !d.compareEnds(logs)
 	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register does not list copies
-	if !h.PowerCut && !older {
+	if !h.PowerCut && !older && !unproven {
 		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence
 	}
 	d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
-		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older)
+		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older, "killed_without_proof", unproven)
 	return d.markAllIncomplete(logs)
 }
 

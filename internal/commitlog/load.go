@@ -610,6 +610,7 @@ func (ld *loader) publish(end int64) {
 	l.epochs.truncateFromEnd(end)
 	l.epochs.truncateFromStart(l.start.Load())
 	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
+	l.noteEnd(end) // of a log that is restored while the broker runs
 	l.marks.hw = OffsetMetadata{Offset: min(max(ld.at.highWatermark, l.start.Load()), end), Position: -1}
 	if l.marks.hw.Offset == end {
 		l.marks.hw = l.marks.end

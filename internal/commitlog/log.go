@@ -47,6 +47,7 @@ type Log struct {
 	recovery atomic.Int64 // the recovery point: all records below are durable
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
+	endEntry *endEntry // see noteEnd; guarded by mu
 	// gone is set, while mu is held, when the log is deleted or closed. All later operations return errLogGone.
 	gone atomic.Bool
 	// future is true for the copy of a log that moves to this dir. Only the Move writes and flushes it.
@@ -402,6 +403,7 @@ func (l *Log) ioError(err error) error {
 
 // setEnd sets the log end offset. It also moves the high watermark if that is at or above the new end.
 func (l *Log) setEnd(end OffsetMetadata) {
+	l.noteEnd(end.Offset)
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	l.marks.end = end

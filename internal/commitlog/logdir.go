@@ -27,6 +27,7 @@ type logDir struct {
 	ahead atomic.Pointer[error]
 
 	register register
+	ends     endTable
 	history  DirHistory // written while the dir is opened
 	doubted  bool       // this start has marked all its replicas as incomplete; written before the broker registers
 

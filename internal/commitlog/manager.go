@@ -420,7 +420,11 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	if slices.ContainsFunc(logs, func(l *Log) bool { return l.broken.Load() != nil && (l.brokeInUse.Load() || !d.history.Clean) }) {
 		return nil // a log that has failed, or could not be loaded after a crash, still needs recovery
 	}
-	return d.writeCleanMark()
+	if err := d.writeCleanMark(); err != nil {
+		return err
+	}
+	d.removeEnds()
+	return nil
 }
 
 // flushCompleted makes the logs durable.

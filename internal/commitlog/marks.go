@@ -9,7 +9,8 @@ import (
 
 // A volume can be rolled back to a snapshot of the same start, and older files can be copied over the present ones. The
 // log dir then has the right name and looks like that of a killed process. So a broker counts marks in each dir whose
-// logs grow, and the witness has the count after the dir's name. A dir with fewer marks is an older copy.
+// logs grow, and the witness has the count after the dir's name. A dir with fewer marks is an older copy. Unlike
+// the table in ends.go, the marks also survive a clean shutdown and a reboot.
 
 // markSeparator is between a name and its number of marks in a Witness.
 const markSeparator = "#"

@@ -139,6 +139,7 @@ func (l *Log) restartLocked(offset int64) error {
 	l.marks.hw = l.marks.end
 	l.marks.Unlock()
 	l.epochs.clear()
+	l.noteEnd(offset)
 	l.m.later(l)
 	l.producers.reset(offset)
 	l.producers.snapEnd = 0

@@ -96,7 +96,6 @@ type Broker struct {
 
 	// Logs. The settings that topics can override are in LogDefaults.
 	LogRetentionCheckInterval             time.Duration `key:"log.retention.check.interval.ms" default:"300000" min:"1" is:"long" doc:"How often logs are checked for segments to delete."`
-	LogDirsMayRollBack                    bool          `key:"log.dirs.may.roll.back" default:"false" is:"own" doc:"Whether the volume of a log dir can return to a recent snapshot while the machine runs. The broker then treats every kill like a power failure, so its partitions wait for all replicas if no other is complete."`
 	LogFlushSchedulerInterval             time.Duration `key:"log.flush.scheduler.interval.ms" default:"9223372036854775807" is:"long high" doc:"How often logs are checked for records to flush to disk."`
 	LogFlushOffsetCheckpointInterval      time.Duration `key:"log.flush.offset.checkpoint.interval.ms" default:"60000" min:"0" is:"high" doc:"How often the recovery points of logs are saved to disk."`
 	LogFlushStartOffsetCheckpointInterval time.Duration `key:"log.flush.start.offset.checkpoint.interval.ms" default:"60000" min:"0" is:"high" doc:"How often the start offsets of logs are saved to disk."`

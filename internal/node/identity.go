@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
-	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/vfs"
 )
 
 // openDirs opens the log dirs and checks which broker they belong to, before anything is written or started.
@@ -99,14 +99,22 @@ func (b *broker) checkClusterID(ctx context.Context) error {
 	return b.resolveBrokerID(ctx)
 }
 
-// bootID returns Linux's id of the machine's current boot, or "" on other systems. It also returns "" if the same boot
-// is no proof that the log dirs have all records of a killed process.
-func bootID(c *config.Broker) string {
+// bootID returns Linux's id of the machine's current boot, or "" on other systems.
+func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil || c.LogDirsMayRollBack {
+	if err != nil {
 		return ""
 	}
 	return strings.TrimSpace(string(id))
+}
+
+// sharedMemory returns the place for the ends of the logs. It is nil without a boot id, because every kill then counts
+// as a power cut anyway.
+func sharedMemory() vfs.Shared {
+	if bootID() == "" {
+		return nil
+	}
+	return vfs.SharedDir("/dev/shm")
 }
 
 // refuseEmptyStore returns an error if the log dirs belong to a cluster and the store is empty. It runs before anything

@@ -213,7 +213,7 @@ func (b *broker) openLogs(ctx context.Context) error {
 	}
 	logs, err := commitlog.Open(ctx, commitlog.Options{
 		Deleted: deleted,
-		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: bootID(c), Log: b.log,
+		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: bootID(), Shared: sharedMemory(), Log: b.log,
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
 		LogConfig:    b.dynamic.LogConfig,
@@ -421,7 +421,6 @@ func (b *broker) replicaOptions() replica.Options {
 			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
-			ISRShrunk:         b.evidence.MarkNow,
 		},
 	}
 }

@@ -1,0 +1,145 @@
+package commitlog
+
+import (
+	"testing"
+
+	"klamm/internal/cluster"
+	"klamm/internal/vfs"
+)
+
+// endsBroker is a broker that keeps the ends of its logs. Its partitions 0 to 9 have three records of leader epoch 1.
+type endsBroker struct {
+	*broker
+	t      *testing.T
+	shared *vfs.MemShared
+}
+
+const endsLogs = 10
+
+func newEndsBroker(t *testing.T, dirs ...vfs.FS) endsBroker {
+	w := endsBroker{newBroker(t, dirs...), t, &vfs.MemShared{}}
+	w.opts.BootID, w.opts.Shared, w.opts.Log = "one", w.shared, quiet
+	w.start()
+	for p := range int32(endsLogs) {
+		w.write(p, 1, 3)
+	}
+	return w
+}
+
+func (w endsBroker) check(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w endsBroker) start() {
+	_, err := w.open().JudgeStart(nil)
+	w.check(err)
+}
+
+func (w endsBroker) write(p int32, epoch cluster.LeaderEpoch, records int) {
+	l := w.log("t", p)
+	w.check(w.RecordReplicas([]*Log{l}))
+	for range records {
+		_, err := l.AppendAsLeader(batchOf(1, 10, nowMs), AppendOptions{LeaderEpoch: epoch})
+		w.check(err)
+	}
+}
+
+// snapshot returns a function that kills the broker and rolls its volume back to the present state.
+func (w endsBroker) snapshot() (rollBack func()) {
+	w.check(w.dirs[0].SyncAll())
+	copied := w.dirs[0].(*vfs.Mem).CrashClone(1)
+	return func() {
+		w.kill()
+		w.dirs[0] = copied
+	}
+}
+
+// wantIncomplete starts the broker, and checks which replicas may lack records.
+func (w endsBroker) wantIncomplete(want func(p int32) bool) {
+	w.t.Helper()
+	w.start()
+	for _, l := range w.liveLogs() {
+		if got := !l.Complete(); got != want(l.tp.Partition) {
+			w.t.Errorf("%v counts as incomplete: %v", l.tp, got)
+		}
+	}
+}
+
+func noPartition(int32) bool      { return false }
+func everyPartition(int32) bool   { return true }
+func firstPartition(p int32) bool { return p == 0 }
+
+func TestAKillLeavesChangedLogsComplete(t *testing.T) {
+	w := newEndsBroker(t, vfs.NewMem(), vfs.NewMem())
+	_, err := w.log("t", 0).TruncateTo(1)
+	w.check(err)
+	w.check(w.log("t", 1).TruncateFullyAndStartAt(0))
+	w.check(w.log("t", 2).TruncateFullyAndStartAt(50))
+	w.Delete([]cluster.TopicPartition{tp("t", 3), tp("t", 4)})
+	w.write(4, 0, 1)
+	w.check(w.startMove(w.log("t", 5)).Finish())
+	_, _, err = w.startMove(w.log("t", 6)).Step(1)
+	w.check(err)
+	w.write(7, 2, 1)
+	for range 2 {
+		w.kill()
+		w.wantIncomplete(noPartition)
+	}
+}
+
+func TestARollbackAfterAKillIsNoticed(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(endsBroker)
+		want   func(int32) bool
+	}{
+		"without later records": {func(endsBroker) {}, noPartition},
+		"by one record":         {func(w endsBroker) { w.write(0, 1, 1) }, firstPartition},
+		"to other records at the same offsets": {func(w endsBroker) {
+			_, err := w.log("t", 0).TruncateTo(1)
+			w.check(err)
+			w.write(0, 2, 1)
+		}, firstPartition},
+		"to before a partition existed": {func(w endsBroker) { w.write(endsLogs, 1, 1) }, everyPartition},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newEndsBroker(t)
+			rollBack := w.snapshot()
+			test.change(w)
+			rollBack()
+			w.wantIncomplete(test.want)
+			w.kill()
+			w.wantIncomplete(test.want) // the evidence outlasts the table
+		})
+	}
+}
+
+func TestAKillWithoutTheEndsCountsAsAPowerCut(t *testing.T) {
+	t.Run("the memory is new", func(t *testing.T) {
+		w := newEndsBroker(t)
+		w.kill()
+		w.opts.Shared = &vfs.MemShared{}
+		w.wantIncomplete(everyPartition)
+	})
+	t.Run("the memory was full", func(t *testing.T) {
+		w := newEndsBroker(t)
+		w.shared.Full.Store(true)
+		for p := range int32(endsLogs) {
+			w.write(endsLogs+p, 1, 1)
+		}
+		w.kill()
+		w.wantIncomplete(everyPartition)
+	})
+}
+
+func TestACleanStopNeedsNoEndsAndLeavesNone(t *testing.T) {
+	w := newEndsBroker(t)
+	name := w.Manager.dirs[0].endsName()
+	w.close()
+	if _, err := w.shared.Read(name); err == nil {
+		t.Error("the table is left")
+	}
+	w.wantIncomplete(noPartition)
+}
