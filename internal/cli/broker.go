@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"klamm/internal/ops"
+	"klamm/internal/spelling"
 )
 
 func brokerCommands() []command {
@@ -76,7 +77,7 @@ func logLevel(in *input) (*result, error) {
 	at := slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger })
 	if at < 0 {
 		e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("broker %d has no logger %q", id, logger), Next: fmt.Sprintf("klamm broker log-level %d lists them.", id)}
-		if near := ops.Nearest(logger, names(all)); near != "" {
+		if near := spelling.Nearest(logger, names(all)); near != "" {
 			e.Next = "Did you mean " + near + "?"
 		}
 		return nil, e

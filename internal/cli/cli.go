@@ -22,6 +22,7 @@ import (
 	"golang.org/x/term"
 
 	"klamm/internal/ops"
+	"klamm/internal/spelling"
 )
 
 // Env is the environment of a run. Tests replace it.
@@ -347,7 +348,7 @@ func unknownVerb(name string) func(*cobra.Command, []string) error {
 			verbs = append(verbs, sub.Aliases...)
 		}
 		next := name + " --help lists the commands."
-		if near := ops.Nearest(args[0], verbs); near != "" {
+		if near := spelling.Nearest(args[0], verbs); near != "" {
 			next = fmt.Sprintf("Did you mean %s %s?", name, near)
 		} else if there := elsewhere[args[0]]; there != "" {
 			next = fmt.Sprintf("Did you mean %s?", there)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/ops"
+	"klamm/internal/spelling"
 )
 
 const thingHelp = `THING is topic/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
@@ -61,7 +62,7 @@ func noSetting(key string, all []ops.Setting) error {
 		keys = append(keys, s.Key)
 	}
 	e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no setting %q", key)}
-	if near := ops.Nearest(key, keys); near != "" {
+	if near := spelling.Nearest(key, keys); near != "" {
 		e.Next = "Did you mean " + near + "?"
 	}
 	return e

@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/clientprops"
 	"klamm/internal/ops"
+	"klamm/internal/spelling"
 )
 
 const defaultBroker = "127.0.0.1:9092"
@@ -107,7 +108,7 @@ func (in *input) cluster() (clusterEntry, error) {
 
 func noContext(name string, all contexts) error {
 	next := "klamm context add " + name + " -b HOST:PORT creates it."
-	if near := ops.Nearest(name, slices.Collect(maps.Keys(all.Contexts))); near != "" {
+	if near := spelling.Nearest(name, slices.Collect(maps.Keys(all.Contexts))); near != "" {
 		next = "Did you mean " + near + "?"
 	}
 	return &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no context %q", name), Next: next}

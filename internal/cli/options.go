@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spf13/pflag"
+	"klamm/internal/spelling"
 
-	"klamm/internal/ops"
+	"github.com/spf13/pflag"
 )
 
 // ParseOptions parses the arguments of an External, for example of `klamm doctor`. It returns the arguments that are
@@ -66,7 +66,7 @@ func nearestOption(name string, f *pflag.FlagSet) string {
 			names = append(names, o.Name)
 		}
 	})
-	return ops.Nearest(name, names)
+	return spelling.Nearest(name, names)
 }
 
 // checkValues returns an error for the first given option whose value no command can use.

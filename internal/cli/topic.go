@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/config"
 	"klamm/internal/ops"
+	"klamm/internal/spelling"
 )
 
 func topicCommands() []command {
@@ -265,7 +266,7 @@ func withSettingHint(err error, settings map[string]string) error {
 
 // nearestSetting also finds a key by its first part.
 func nearestSetting(key string, keys []string) string {
-	if near := ops.Nearest(key, keys); near != "" {
+	if near := spelling.Nearest(key, keys); near != "" {
 		return near
 	}
 	for _, k := range keys {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"klamm/internal/lazy"
+	"klamm/internal/spelling"
 )
 
 // Fault is one error in a configuration.
@@ -287,37 +288,12 @@ func (c *checker) warnings(listIdle bool) []Warning {
 
 // hint suggests a known key that differs little from an unknown one.
 func hint(key string) string {
-	best, bestDistance := "", len(key)/3+1
-	for _, d := range brokerDefinitions {
-		if n := distance(strings.ToLower(key), strings.ToLower(d.Name), bestDistance); n < bestDistance {
-			best, bestDistance = d.Name, n
-		}
+	names := make([]string, len(brokerDefinitions))
+	for i, d := range brokerDefinitions {
+		names[i] = d.Name
 	}
-	if best == "" {
-		return ""
+	if near := spelling.Nearest(strings.ToLower(key), names); near != "" {
+		return "; did you mean " + near + "?"
 	}
-	return "; did you mean " + best + "?"
-}
-
-// distance returns the number of single-character edits between a and b, at most limit.
-func distance(a, b string, limit int) int {
-	if d := len(a) - len(b); d >= limit || -d >= limit {
-		return limit
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost = 1 + min(diagonal, row[j], row[j+1])
-			}
-			diagonal, row[j+1] = row[j+1], cost
-		}
-	}
-	return row[len(b)]
+	return ""
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/spelling"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -143,46 +145,8 @@ func missing(noun, name string, existing []string) error {
 	e.Longer = slices.DeleteFunc(slices.Sorted(slices.Values(existing)), func(s string) bool { return !strings.HasPrefix(s, name) })
 	if n := len(e.Longer); n > 0 && n <= someNames {
 		e.Next = fmt.Sprintf("Did you mean %s?", strings.Join(e.Longer, " or "))
-	} else if near := Nearest(name, existing); near != "" {
+	} else if near := spelling.Nearest(name, existing); near != "" {
 		e.Next = fmt.Sprintf("Did you mean %s?", near)
 	}
 	return e
-}
-
-// Nearest returns the candidate with the fewest edits to name, or "" if more than a third of the characters differ.
-func Nearest(name string, candidates []string) string {
-	best, least := "", max(1, len(name)/3)+1
-	for _, c := range slices.Sorted(slices.Values(candidates)) {
-		if d := distance(name, c, least); d < least {
-			best, least = c, d
-		}
-	}
-	return best
-}
-
-// distance returns the number of single-character edits between a and b, transpositions included, or limit if there are
-// at least that many.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			change := 1
-			if a[i-1] == b[j-1] {
-				change = 0
-			}
-			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+change)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-		before, last, row = last, row, before
-	}
-	return min(last[len(b)], limit)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/lazy"
+	"klamm/internal/spelling"
 )
 
 // Setting is a setting of a topic or of a broker, with its value in effect.
@@ -182,7 +183,7 @@ func (c *Client) misspelt(ctx context.Context, keys []string) error {
 	}
 	for _, key := range keys {
 		listed := slices.ContainsFunc(all, func(s Setting) bool { return s.Key == key })
-		if near := Nearest(key, known); !listed && near != "" && distance(key, near, typoEdits+1) <= typoEdits {
+		if near := spelling.Nearest(key, known); !listed && near != "" && spelling.Distance(key, near, typoEdits+1) <= typoEdits {
 			return missing("setting", key, []string{near})
 		}
 	}

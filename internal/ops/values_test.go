@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/spelling"
 )
 
 func TestSettingsAsPeopleWriteThem(t *testing.T) {
@@ -44,7 +46,7 @@ func TestAmounts(t *testing.T) {
 func TestNearestKnowsTypingMistakes(t *testing.T) {
 	names := []string{"orders", "orders-dlq", "payments"}
 	for typed, want := range map[string]string{"ordres": "orders", "paymnts": "payments", "x": "", "clicks": ""} {
-		if got := Nearest(typed, names); got != want {
+		if got := spelling.Nearest(typed, names); got != want {
 			t.Errorf("nearest to %q is %q, want %q", typed, got, want)
 		}
 	}
