@@ -34,7 +34,7 @@ func largeBatch(t testing.TB, c Codec, records, size int) []byte {
 var allCodecs = []Codec{Gzip, Snappy, LZ4, Zstd}
 
 func TestLargeBatchesAreReadAsAStream(t *testing.T) {
-	for _, c := range allCodecs {
+	for _, c := range testsize.Pick([]Codec{Snappy, Zstd}, allCodecs) {
 		for _, size := range []int{100, 70_000, wholeMax + 1000} {
 			records := 3*wholeMax/size + 2
 			raw := largeBatch(t, c, records, size)

@@ -11,7 +11,7 @@ import (
 
 var (
 	seedFlag  = flag.Int64("sim.seed", -1, "run this one seed and print its trace")
-	seedsFlag = flag.Int("sim.seeds", testsize.Pick(40, 150), "how many random schedules to run")
+	seedsFlag = flag.Int("sim.seeds", testsize.Pick(20, 150), "how many random schedules to run")
 	stepsFlag = flag.Int("sim.steps", 400, "steps of a random schedule before everything is repaired")
 )
 

@@ -10,7 +10,7 @@ import (
 	"klamm/internal/testsize"
 )
 
-var recordSeeds = flag.Int("sim.record-seeds", testsize.Pick(30, 200), "how many random courses of losses TestNoAcknowledgedRecordIsLost plays")
+var recordSeeds = flag.Int("sim.record-seeds", testsize.Pick(15, 200), "how many random courses of losses TestNoAcknowledgedRecordIsLost plays")
 var recordSeed = flag.Uint64("sim.record-seed", 0, "play this course of losses alone and print its trace")
 
 // TestNoAcknowledgedRecordIsLost writes records while brokers die, start, stop in order, have power cuts, and lose

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/testsize"
 )
 
 // withRecords returns a settled cluster with two topics that have records, and one without records.
@@ -130,11 +131,11 @@ func TestLargeTopicsAreRestoredAfterAnyStoreFault(t *testing.T) {
 		return w, ids
 	}
 	w, _ := setup(0)
-	total := effectsToEnd(w)
+	total, stride := effectsToEnd(w), testsize.Pick(5, 1)
 	w.Close()
 	for _, f := range []fault{unavailable, lostBefore, lostAfter, lostMiddle} {
-		for _, after := range []string{"nothing", "crash", "broker 2 dies", "deletion", "crash and deletion"} {
-			for k := 1; k <= total; k++ {
+		for i, after := range []string{"nothing", "crash", "broker 2 dies", "deletion", "crash and deletion"} {
+			for k := 1 + i%stride; k <= total; k += stride {
 				w, ids := setup(k)
 				w.faultAt = map[int]fault{w.carried + k: f}
 				runToEffect(w, k)
@@ -167,11 +168,11 @@ func TestDeletedTopicsCanBeRestoredAfterAnyStoreFault(t *testing.T) {
 	t.Parallel()
 	w := withRecords(Options{})
 	deleteAll(w)
-	total := effectsToEnd(w)
+	total, stride := effectsToEnd(w), testsize.Pick(2, 1)
 	w.Close()
 	for _, f := range []fault{unavailable, lostBefore, lostAfter, lostMiddle} {
-		for _, crash := range []bool{false, true} {
-			for k := 1; k <= total; k++ {
+		for i, crash := range []bool{false, true} {
+			for k := 1 + i%stride; k <= total; k += stride {
 				w := withRecords(Options{Seed: uint64(k)})
 				ids := deleteAll(w)
 				w.faultAt = map[int]fault{w.carried + k: f}

@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
+	"klamm/internal/testsize"
 )
 
 func startEmbedded(t *testing.T, dir string) *Engine {
@@ -47,6 +48,7 @@ func TestConformance(t *testing.T) {
 			}
 		})
 		return coordtest.Engine{
+			Small:   !testsize.IsFull(),
 			Connect: func() coord.Store { return e.connect(t) },
 			Expire: func(s coord.Session) {
 				if _, err := e.client.Revoke(context.Background(), s.(*session).id); err != nil {
