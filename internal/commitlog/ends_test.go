@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"syscall"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -87,6 +88,26 @@ func TestAKillLeavesChangedLogsComplete(t *testing.T) {
 	for range 2 {
 		w.kill()
 		w.wantIncomplete(noPartition)
+	}
+}
+
+func TestARestorationThatFailsLeavesNoEnd(t *testing.T) {
+	refuses := false
+	b := holding(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
+		if refuses && op.Kind == vfs.OpRename {
+			return syscall.EEXIST
+		}
+		return nil
+	}))
+	b.o.Shared = &vfs.MemShared{}
+	d := b.Manager.dirs[0]
+	d.startEnds()
+	mustAppend(t, b.log("t", 0), batchOf(3, 10, nowMs))
+	b.deleteTopicOf(tp("t", 0))
+	free := len(d.ends.free)
+	refuses = true
+	if _, err := b.again("t", 0); err == nil || len(d.ends.free) != free {
+		t.Errorf("%d free entries, want %d; %v", len(d.ends.free), free, err)
 	}
 }
 

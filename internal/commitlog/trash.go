@@ -261,6 +261,9 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 		}
 	}
 	if err != nil {
+		l.mu.Lock()
+		l.dropEnd()
+		l.mu.Unlock()
 		l.release()
 	}
 	return err
