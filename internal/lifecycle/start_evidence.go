@@ -20,11 +20,12 @@ type StartEvidence struct {
 	starts commitlog.Witness // the names of this start
 	// namedAt is when a controller was first seen to have named replicas; zero before.
 	namedAt time.Time
+	markNow wait.Signal
 }
 
 // NewStartEvidence returns the StartEvidence of a broker with open logs.
 func NewStartEvidence(b Broker, dirs int) *StartEvidence {
-	return &StartEvidence{b: b, dirs: dirs}
+	return &StartEvidence{b: b, dirs: dirs, markNow: wait.NewSignal()}
 }
 
 // Judge compares the log dirs with the names in the store. Replicas that may lack records do not lead where others
@@ -68,7 +69,10 @@ const markInterval = 10 * time.Second
 // process may have its id otherwise.
 func (e *StartEvidence) Run(ctx context.Context, registered func() bool) error {
 	stored := e.starts
-	for wait.Sleep(ctx, markInterval) {
+	for {
+		if e.markNow.Wait(ctx, markInterval); ctx.Err() != nil {
+			return nil
+		}
 		e.forgetLostDirs()
 		if !registered() {
 			continue
@@ -84,8 +88,11 @@ func (e *StartEvidence) Run(ctx context.Context, registered func() bool) error {
 			e.b.Log.Warn("cannot store the marks of the log dirs, retrying; a rollback of a volume may go unnoticed until then", "err", err)
 		}
 	}
-	return nil
 }
+
+// MarkNow makes Run store the next marks at once. It does not block. A leader calls it when replicas leave an ISR: no
+// controller waits for them any more, but they may have records that an earlier snapshot of this broker's volume lacks.
+func (e *StartEvidence) MarkNow() { e.markNow.Set() }
 
 // forgetLostDirs drops the names of lost log dirs when a controller has had the time to name all replicas.
 func (e *StartEvidence) forgetLostDirs() {

@@ -57,5 +57,9 @@ func TestTheStoreFollowsTheLogDirsWhileTheBrokerIsRegistered(t *testing.T) {
 		must(logs.RecordReplicas([]*commitlog.Log{log})) // a controller names the replicas
 		expectAfter(namedWithin, name+"#1", "replaced:lost")
 		expectAfter(markInterval, name+"#1")
+		must(log.TruncateFullyAndStartAt(6))
+		expectAfter(0, name+"#1")
+		e.MarkNow()
+		expectAfter(0, name+"#2")
 	})
 }

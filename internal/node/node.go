@@ -421,6 +421,7 @@ func (b *broker) replicaOptions() replica.Options {
 			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
+			ISRShrunk:         b.evidence.MarkNow,
 		},
 	}
 }

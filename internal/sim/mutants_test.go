@@ -22,7 +22,7 @@ const (
 
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
-	"cluster": {"txn"}}
+	"cluster": {"txn"}, "replica": {"replica"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
