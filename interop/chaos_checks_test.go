@@ -151,6 +151,8 @@ func (c *trio) startTable() *tableWriter {
 				for key := range tableKeys {
 					rows = append(rows, &kgo.Record{Topic: tableTopic, Partition: p, Key: number(key), Value: number(n)})
 				}
+				// A key that is written only once shows a loss in the middle of the log.
+				rows = append(rows, &kgo.Record{Topic: tableTopic, Partition: p, Key: number(tableKeys + n), Value: number(n)})
 			}
 			switch err := cl.ProduceSync(context.Background(), rows...).FirstErr(); {
 			case errors.Is(err, kgo.ErrClientClosed): // the test ended before finish
@@ -168,15 +170,23 @@ func (c *trio) startTable() *tableWriter {
 	return w
 }
 
-// finish checks that every key has the last acknowledged value.
+// finish checks that every key has the last acknowledged value, and that no key is missing.
 func (w *tableWriter) finish() {
 	w.c.t.Helper()
 	w.stop()
 	w.work.Wait()
 	var got [trioPartitions][tableKeys]int
+	var once [trioPartitions]int
 	records := 0
 	w.c.readAll(tableTopic, func(r *kgo.Record) {
 		n, key := int(binary.BigEndian.Uint64(r.Value)), binary.BigEndian.Uint64(r.Key)
+		if key >= tableKeys {
+			if n != once[r.Partition]+1 {
+				w.c.t.Errorf("table: partition %d offset %d: the key of value %d follows that of %d", r.Partition, r.Offset, n, once[r.Partition])
+			}
+			once[r.Partition] = n
+			return
+		}
 		if n <= got[r.Partition][key] {
 			w.c.t.Errorf("table: partition %d offset %d: key %d has value %d after %d", r.Partition, r.Offset, key, n, got[r.Partition][key])
 		}
@@ -184,6 +194,9 @@ func (w *tableWriter) finish() {
 		records++
 	})
 	for p := range got {
+		if once[p] != w.last {
+			w.c.t.Errorf("table: partition %d has the keys of %d values, want %d", p, once[p], w.last)
+		}
 		for key, n := range got[p] {
 			if n != w.last {
 				w.c.t.Errorf("table: partition %d key %d has value %d, want %d", p, key, n, w.last)

@@ -81,7 +81,8 @@ func (x *chaos) cutToSynced(dir string) (cut int64) {
 		}
 		durable := sizeUpTo(x.t, log, synced[filepath.Base(filepath.Dir(log))])
 		if left := fi.Size() - durable; left > 0 {
-			gone := x.r.Int64N(left + 1)
+			// Half of the files end at a batch. Only the gap before the next segment shows their loss.
+			gone := min(x.r.Int64N(2*left+1), left)
 			if err := os.Truncate(log, fi.Size()-gone); err != nil {
 				x.t.Fatal(err)
 			}

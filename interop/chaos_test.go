@@ -48,6 +48,7 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).keepOneAway,
 	(*chaos).putOldLogDirBack,
 	(*chaos).rollBackVolume,
+	(*chaos).copyOlderFilesOver,
 	(*chaos).removeSegments,
 	(*chaos).restoreOldState,
 	(*chaos).registerWrongAddress,
@@ -296,6 +297,18 @@ func (x *chaos) rollBackVolume() string {
 	<-time.After(between(x.r, 0, 3*x.session)) // sometimes long enough for an election without the third
 	x.start(order[2])
 	return fmt.Sprintf("kill -9 of all brokers, volume of broker %d rolled back, broker %d starts last", order[0]+1, order[2]+1)
+}
+
+// copyOlderFilesOver copies a broker's files of a few seconds ago over its log dir, while all brokers are down.
+func (x *chaos) copyOlderFilesOver() string {
+	v := x.r.IntN(3)
+	putBack := x.brokers[v].snapshotFiles(x.t)
+	x.load.awaitProgress(60 * time.Second)
+	x.pass()
+	what := x.end(0, 1, 2)
+	putBack()
+	x.start(0, 1, 2)
+	return fmt.Sprintf("%s, older files copied over the log dir of broker %d", what, v+1)
 }
 
 func (x *chaos) restoreOldState() string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -13,9 +14,8 @@ import (
 	"time"
 )
 
-// snapshotVolume copies the log dir of a running broker at one instant. The returned function puts the copy back while
-// the broker is down. meta.properties keeps its inode, as it does when a volume is rolled back.
-func (b *broker) snapshotVolume(t *testing.T) (rollBack func()) {
+// copyLogDir copies the log dir of a running broker at one instant, and returns the path of the copy.
+func (b *broker) copyLogDir(t *testing.T) string {
 	t.Helper()
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
 	b.signal(syscall.SIGSTOP)
@@ -27,6 +27,27 @@ func (b *broker) snapshotVolume(t *testing.T) (rollBack func()) {
 		}
 		return err == nil, fmt.Sprint(err)
 	})
+	return snapshot
+}
+
+// snapshotFiles is like snapshotVolume, but the returned function copies the files over the present ones, and removes
+// none.
+func (b *broker) snapshotFiles(t *testing.T) (putBack func()) {
+	t.Helper()
+	snapshot := b.copyLogDir(t)
+	return func() {
+		t.Helper()
+		if out, err := exec.Command("cp", "-R", snapshot+"/.", b.logDir()).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+}
+
+// snapshotVolume copies the log dir of a running broker. The returned function puts the copy back while the broker is
+// down. meta.properties keeps its inode, as it does when a volume is rolled back.
+func (b *broker) snapshotVolume(t *testing.T) (rollBack func()) {
+	t.Helper()
+	snapshot := b.copyLogDir(t)
 	return func() {
 		t.Helper()
 		const meta = "meta.properties"
@@ -74,6 +95,25 @@ func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
 			}
 		}
 	}
+	c.start(1, 2)
+	c.verifyEach("n", &a)
+}
+
+func TestTheLastInSyncReplicaDoesNotLeadWithOlderFiles(t *testing.T) {
+	t.Parallel()
+	c := newTrioOn(t, startZooKeeper(t).addr)
+	c.start(0, 1, 2)
+	c.createTopic("n")
+	var a acked
+	c.writeNumbers("n", &a)
+	putBack := c.brokers[0].snapshotFiles(t)
+	c.writeNumbers("n", &a)
+	for _, i := range []int{1, 2, 0} {
+		c.brokers[i].stop()
+	}
+	putBack()
+	c.start(0)
+	c.wantNoLeaders("n")
 	c.start(1, 2)
 	c.verifyEach("n", &a)
 }

@@ -20,7 +20,6 @@ const (
 	leaderEpochFile    = "leader-epoch-checkpoint" // of a partition's dir
 	cleanShutdownFile  = ".kafka_cleanshutdown"
 	lockFile           = ".lock"
-	cleanShutdownMark  = `{"version":0,"brokerEpoch":-1}`
 	checkpointVersion0 = "0"
 )
 

@@ -137,8 +137,10 @@ func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error 
 	if err != nil {
 		return err
 	}
-	// Write the recovery points first. A recovery point below the rewritten segments would let recovery treat the gaps
-	// in them as losses if the topic is not compacted any more.
+	// Write a recovery point above the rewritten segments first. Otherwise recovery would treat their gaps as losses.
+	if err := l.flushTo(list[len(list)-1].base); err != nil {
+		return err
+	}
 	if err := l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir)); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -18,6 +19,17 @@ import (
 // compactedOnce returns a broker with a log that was compacted, has gaps between and in its segments, and is not
 // compacted any more.
 func compactedOnce(t *testing.T) (*broker, []int64) {
+	t.Helper()
+	b, kept := compactedWithoutFlush(t)
+	l := b.log("t", 0)
+	if err := errors.Join(l.Flush(), b.checkpointRecoveryPoints(l.dir, []*Log{l})); err != nil {
+		t.Fatal(err)
+	}
+	return b, kept
+}
+
+// compactedWithoutFlush is like compactedOnce, but only the compaction makes records durable.
+func compactedWithoutFlush(t *testing.T) (*broker, []int64) {
 	t.Helper()
 	b := newBroker(t)
 	b.opts.Log, b.opts.BootID = quiet, "a"
@@ -38,9 +50,6 @@ func compactedOnce(t *testing.T) (*broker, []int64) {
 		mustAppend(t, l, raw)
 	}
 	if _, err := l.SetHighWatermark(100); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	job, _, err := l.cleanable(b.cfg, nowMs)

@@ -32,6 +32,7 @@ type history struct {
 	known          bool  // the broker has received this partition before
 	gone           bool  // it was deleted
 	deleting       bool  // it is being deleted
+	hasGaps        bool  // it counts as once compacted, so that recovery does not cut it at a gap
 }
 
 // log returns the partition's log. It is new only the first time.
@@ -63,6 +64,11 @@ func (h *history) append(n int) error {
 			return err
 		}
 		h.acked = info.LastOffset + 1
+		if h.hasGaps {
+			if err := l.noteGap(); err != nil {
+				return err
+			}
+		}
 		if _, err := l.SetHighWatermark(h.acked); err != nil {
 			return err
 		}
@@ -206,11 +212,14 @@ func (h *history) check(t *testing.T, when string, end int64, disks ...vfs.FS) {
 	case !ok:
 		return
 	}
-	if l.HasLostSegments() {
+	if l.HasLostSegments() && !h.hasGaps {
 		t.Fatalf("%s: segments %v count as lost", when, l.lostEntries())
 	}
 	if l.LogEndOffset() < end || l.LogStartOffset() < h.start {
 		t.Fatalf("%s: a log from %d to %d, want %d to %d", when, l.LogStartOffset(), l.LogEndOffset(), h.start, end)
+	}
+	if err := l.TruncateAtLostSegment(); err != nil {
+		t.Fatalf("%s: it cannot follow a leader: %v", when, err)
 	}
 	if got, want := readAll(t, l, l.LogStartOffset()), offsets(l.LogStartOffset(), l.LogEndOffset()); !slices.Equal(got, want) {
 		t.Fatalf("%s: records %v, want %v", when, got, want)
@@ -242,7 +251,11 @@ func newHistory(t *testing.T, before func(n uint64, op vfs.Op) error) (h *histor
 	return h, disks
 }
 
-func TestDisasterPowerCutAtEveryFileOperation(t *testing.T) {
+func TestDisasterPowerCutAtEveryFileOperation(t *testing.T) { cutPowerAtEveryOperation(t, false) }
+
+func TestDisasterPowerCutInALogWithGaps(t *testing.T) { cutPowerAtEveryOperation(t, true) }
+
+func cutPowerAtEveryOperation(t *testing.T, hasGaps bool) {
 	t.Parallel()
 	operations := uint64(0)
 	var h *history
@@ -258,6 +271,7 @@ func TestDisasterPowerCutAtEveryFileOperation(t *testing.T) {
 		}
 		return nil
 	})
+	h.hasGaps = hasGaps
 	if err := h.live(); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 // A log dir whose volume was rolled back by a moment looks like that of a killed process. So the end of each log is
 // also kept in shared memory, which survives the process and is not part of the volume. It is stored before a record is
 // acknowledged. The next start compares the logs with it. Without that memory, a kill counts as a power cut.
+// A clean shutdown writes the same table into its mark.
 
 // An entry of a table of ends has these numbers. The first entry of a table names the start instead of a partition.
 const (
@@ -42,11 +43,38 @@ func (d *logDir) endsName() string {
 	return fmt.Sprintf("klamm-%016x", uint64(endKeyOf(d.m.o.ClusterID, d.m.o.BrokerID, d.path)))
 }
 
-// compareEnds marks the replicas that end before their entries in the table of the previous start. It returns false if
-// there is no such table, or if the dir does not know one of its partitions.
-func (d *logDir) compareEnds(logs []*Log) bool {
+// tableOfEnds returns a table with the present ends of logs.
+func (d *logDir) tableOfEnds(logs []*Log) []int64 {
+	table := make([]int64, endWords, endWords*(1+len(logs)))
+	table[endKey] = endKeyOf(d.history.Start)
+	for _, l := range logs {
+		if epoch, end := l.LastRecord(); end > 0 && !l.future.Load() {
+			entry := [endWords]int64{endKey: endKeyOf(l.tp), endOffset: end, endEpoch: int64(epoch)}
+			table = append(table, entry[:]...)
+		}
+	}
+	return table
+}
+
+// checkEnds compares the logs with the table of the previous start, and marks those that lack records. It returns false
+// if any replica of the dir may lack records.
+func (d *logDir) checkEnds(logs []*Log) bool {
+	if d.history.Clean {
+		table := d.endsAtStop
+		d.endsAtStop = nil
+		return table == nil || d.compareEnds(table, logs)
+	}
+	if d.m.o.Shared == nil {
+		return true
+	}
 	table, err := d.m.o.Shared.Read(d.endsName())
-	if err != nil || len(table) < endWords || len(table)%endWords != 0 || table[endKey] != endKeyOf(d.history.Before) {
+	return err == nil && d.compareEnds(table, logs)
+}
+
+// compareEnds marks the replicas that end before their entries in a table. It returns false if the table is not that of
+// the previous start, or if the dir does not know one of its partitions.
+func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
+	if len(table) < endWords || len(table)%endWords != 0 || table[endKey] != endKeyOf(d.history.Before) {
 		return false
 	}
 	entries := map[int64][]int64{}
@@ -55,10 +83,10 @@ func (d *logDir) compareEnds(logs []*Log) bool {
 			entries[entry[endKey]] = entry
 		}
 	}
-	for _, l := range logs {
+	for _, l := range slices.Concat(logs, d.unplaced) {
 		key := endKeyOf(l.tp)
 		if entry := entries[key]; entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
-			d.m.log.Warn("a log lacks records that it had when the broker was killed; it leads again after catching up, or if no other replica has more",
+			d.m.log.Warn("a log lacks records that it had when the broker stopped; it leads again after catching up, or if no other replica has more",
 				"partition", l.tp.String(), "dir", d.path, "offset", l.LogEndOffset(), "before", entry[endOffset])
 			l.incomplete.Store(true)
 		}
@@ -133,7 +161,7 @@ func (d *logDir) giveUpEndsLocked(err error) {
 	}
 }
 
-// removeEnds removes the table after a clean shutdown, which needs no other proof.
+// removeEnds removes the table after a clean shutdown, whose mark has the ends.
 func (d *logDir) removeEnds() {
 	d.ends.mu.Lock()
 	defer d.ends.mu.Unlock()

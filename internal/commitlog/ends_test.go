@@ -1,10 +1,12 @@
 package commitlog
 
 import (
+	"path"
 	"syscall"
 	"testing"
 
 	"klamm/internal/cluster"
+	"klamm/internal/record"
 	"klamm/internal/vfs"
 )
 
@@ -163,4 +165,120 @@ func TestACleanStopNeedsNoEndsAndLeavesNone(t *testing.T) {
 		t.Error("the table is left")
 	}
 	w.wantIncomplete(noPartition)
+}
+
+// copyOver returns a function that copies the present files over the log dir, like "cp -r". It removes no file.
+func (w endsBroker) copyOver() func() {
+	files := map[string][]byte{}
+	var read func(dir string)
+	read = func(dir string) {
+		entries, err := w.dirs[0].ReadDir(dir)
+		w.check(err)
+		for _, e := range entries {
+			if name := path.Join(dir, e.Name()); e.IsDir() {
+				read(name)
+			} else {
+				files[name], err = vfs.ReadFile(w.dirs[0], name)
+				w.check(err)
+			}
+		}
+	}
+	read(".")
+	return func() {
+		for name, data := range files {
+			w.check(vfs.WriteFile(w.dirs[0], name, data))
+		}
+	}
+}
+
+func TestOlderFilesAreNoticedAfterACleanStop(t *testing.T) {
+	for name, change := range map[string]func(endsBroker){
+		"one record is missing": func(w endsBroker) { w.write(0, 1, 1) },
+		"other records are at the same offsets": func(w endsBroker) {
+			_, err := w.log("t", 0).TruncateTo(1)
+			w.check(err)
+			w.write(0, 2, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newEndsBroker(t)
+			w.check(w.checkpointAll(w.Manager.dirs[0], w.knownLogs()))
+			putBack := w.copyOver()
+			change(w)
+			w.close()
+			putBack()
+			w.wantIncomplete(firstPartition)
+			w.close()
+			w.wantIncomplete(firstPartition) // the evidence outlasts the mark
+		})
+	}
+}
+
+func TestAMarkWithoutEndsCountsAsClean(t *testing.T) {
+	for _, mark := range []string{"", `{"version":0,"brokerEpoch":7}`, `{"version":0,"brokerEpoch":-1,"klammEnds":"AA`} {
+		w := newEndsBroker(t)
+		w.close()
+		w.check(vfs.WriteFile(w.dirs[0], cleanShutdownFile, []byte(mark)))
+		w.wantIncomplete(noPartition)
+	}
+}
+
+// Older files shorten a segment and leave the later ones, so that the end of the log is right.
+func TestOlderFilesInsideALogAreNoticed(t *testing.T) {
+	for _, test := range []struct {
+		name                        string
+		flush, gaps, compact, clean bool
+	}{
+		{name: "killed before a flush"},
+		{name: "killed", flush: true},
+		{name: "stopped", clean: true},
+		{name: "with gaps, and killed before a flush", gaps: true},
+		{name: "compacted and killed", flush: true, compact: true},
+		{name: "compacted and stopped", flush: true, compact: true, clean: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newEndsBroker(t)
+			w.cfg.SegmentBytes, w.cfg.Compact = 1000, test.compact
+			l := w.log("t", 0)
+			fill := func(segments int) {
+				for l.Segments() < segments {
+					b := record.NewBuilder(record.BuilderOptions{})
+					b.Append(nowMs, []byte("key"), make([]byte, 60))
+					raw, err := b.Build()
+					w.check(err)
+					_, err = l.AppendAsLeader(raw, AppendOptions{LeaderEpoch: 1})
+					w.check(err)
+				}
+			}
+			if test.gaps {
+				w.check(l.noteGap())
+			}
+			fill(2)
+			w.check(l.Flush())
+			w.check(w.checkpointAll(l.dir, w.knownLogs()))
+			putBack := w.copyOver()
+			fill(5)
+			if test.flush {
+				w.check(l.Flush())
+			}
+			if test.compact {
+				_, err := l.SetHighWatermark(l.LogEndOffset())
+				w.check(err)
+				job, _, err := l.cleanable(w.cfg, nowMs)
+				w.check(err)
+				w.check(l.clean(t.Context(), job, 1<<20))
+			}
+			if test.clean {
+				w.close()
+			} else {
+				w.kill()
+			}
+			putBack()
+			for range 2 {
+				w.wantIncomplete(firstPartition)
+				w.wantMissing(cluster.SegmentsMissing)
+				w.close()
+			}
+		})
+	}
 }

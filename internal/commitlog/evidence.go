@@ -10,8 +10,8 @@ import (
 
 // This file collects the evidence at a start for records that may be missing.
 
-// Witness holds the names of the log dirs' last starts (DirHistory.Start), stored outside of the log dirs. Each can
-// have a number of marks (see Manager.Mark). It is nil at the first start.
+// Witness holds the names of the log dirs' last starts (DirHistory.Start), stored outside of the log dirs. It is nil
+// at the first start.
 type Witness []string
 
 // replacedPrefix marks the names of dirs that were missing while all log dirs were online. If such a dir returns, it is
@@ -22,7 +22,7 @@ const replacedPrefix = "replaced:"
 //
 //   - all replicas in a dir whose machine stopped before everything was on disk
 //   - all replicas in a dir that was replaced by an older copy
-//   - after a kill, replicas that end earlier than before; all replicas of the dir if their former ends are unknown
+//   - replicas that end earlier than at the last stop or kill; all replicas of the dir if their former ends are lost
 //   - if a dir is missing, replicas without a trace in any dir; they are marked when the controller names them
 //
 // It returns the names to store outside of the log dirs. They include those of missing dirs until SettledStart, because
@@ -47,10 +47,7 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 		} else if m.o.Shared != nil {
 			d.startEnds()
 		}
-		gone = slices.DeleteFunc(gone, func(entry string) bool {
-			name, _ := splitWitnessed(entry)
-			return strings.TrimPrefix(name, replacedPrefix) == d.history.Before
-		})
+		gone = slices.DeleteFunc(gone, func(name string) bool { return strings.TrimPrefix(name, replacedPrefix) == d.history.Before })
 		now = append(now, d.history.Start)
 	}
 	for _, start := range gone {
@@ -71,15 +68,14 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 func (d *logDir) judge(known Witness) error {
 	h, logs := d.history, d.m.logsIn(d)
 	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
-	older := known != nil && !known.confirms(h) && (h.Before != "" || len(logs) > 0)
-	wasKilled := !h.Clean && !h.New && !h.PowerCut && !older
-	unproven := wasKilled && d.m.o.Shared != nil && !d.compareEnds(logs)
+	older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
+	unproven := !h.New && !h.PowerCut && !older && !d.checkEnds(logs)
 	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register does not list copies
 	if !h.PowerCut && !older && !unproven {
 		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence
 	}
 	d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
-		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older, "killed_without_proof", unproven)
+		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older, "ends_unknown", unproven)
 	return d.markAllIncomplete(logs)
 }
 

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"slices"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -87,31 +86,6 @@ func TestAStartReportsLogsThatMayLackRecords(t *testing.T) {
 			b.kill()
 		}
 		b.dirs = copied
-		expect(t, missing(t, b.open(), known), cluster.EndMissing)
-	})
-	t.Run("killed after a mark that the witness lacks", func(t *testing.T) {
-		b, known := written(t)
-		known = b.Mark(known)
-		mustAppend(t, b.log("t", 0), batchOf(1, 100, nowMs))
-		b.Mark(known)
-		expect(t, missing(t, b.kill().open(), known), cluster.EndUnproven)
-	})
-	t.Run("rolled back to a snapshot of the same start", func(t *testing.T) {
-		b, known := written(t)
-		known = b.Mark(known)
-		if idle := b.Mark(known); !slices.Equal(idle, known) {
-			t.Errorf("the witness of an idle dir changes from %v to %v", known, idle)
-		}
-		snapshot, err := vfs.ReadFile(b.dirs[0], replicasFile)
-		if err != nil {
-			t.Fatal(err)
-		}
-		mustAppend(t, b.log("t", 0), batchOf(1, 100, nowMs))
-		known = b.Mark(known)
-		b.kill()
-		if err := vfs.WriteFileAtomic(b.dirs[0], replicasFile, snapshot); err != nil {
-			t.Fatal(err)
-		}
 		expect(t, missing(t, b.open(), known), cluster.EndMissing)
 	})
 	t.Run("an older copy of the log dir", func(t *testing.T) {

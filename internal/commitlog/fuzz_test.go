@@ -143,7 +143,7 @@ func FuzzIndexAndSegmentFiles(f *testing.F) {
 			}
 		}
 		if clean {
-			if err := vfs.WriteFile(m, cleanShutdownFile, []byte(cleanShutdownMark)); err != nil {
+			if err := vfs.WriteFile(m, cleanShutdownFile, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -37,6 +37,7 @@ type loader struct {
 	lastEpoch     cluster.LeaderEpoch // of the last batch after a clean shutdown, or NoLeaderEpoch
 	staleIndexes  []*segment          // segments with an unusable index that recovery does not rebuild
 	staleAborted  []*segment          // the same for the transaction index
+	beforeGaps    []*segment          // recovered segments that may have lost their last batches
 }
 
 // load opens the log from its files. After a clean shutdown it only reads the ends of the indexes and of the active
@@ -127,8 +128,11 @@ func (ld *loader) list() error {
 			ld.l.hasGaps = true
 		case keepFile:
 			ld.l.kept.Store(true)
-		case segmentListFile:
-			ld.files[name] = -1
+		}
+		if isSegmentList(name) {
+			if err := ld.foundSegmentList(name); err != nil {
+				return err
+			}
 			continue
 		}
 		if strings.HasSuffix(name, cleanedSuffix) {

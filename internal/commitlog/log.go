@@ -74,7 +74,8 @@ type Log struct {
 		lines  string
 		synced bool
 	}
-	segmentListStale bool // segmentListFile has to be written. Guarded by saving
+	segmentList      string // the last name of the segment list, or "". Guarded by saving
+	segmentListStale bool   // the segment list has to be written. Guarded by saving
 	// lostSegments is nil unless segments were missing when the log was loaded.
 	lostSegments atomic.Pointer[[]segmentEntry]
 

@@ -31,9 +31,8 @@ type logDir struct {
 	history  DirHistory // written while the dir is opened
 	doubted  bool       // this start has marked all its replicas as incomplete; written before the broker registers
 
-	// marked is the number of marks that are on disk, and the sum of the logs' ends at the last one. Only Manager.Mark
-	// uses it.
-	marked struct{ count, ends int64 }
+	// endsAtStop is the table of ends from the mark of a clean shutdown, until the dir is judged. Kafka writes none.
+	endsAtStop []int64
 
 	// unplaced has logs of partitions that are in another dir, too. They keep their entries in the checkpoints, because
 	// a person may remove the other one. It is written while the dir is opened.
@@ -121,23 +120,6 @@ func (d *logDir) prune(name string, offsets map[cluster.TopicPartition]int64, fo
 	defer d.checkpoints.Unlock()
 	d.checkpoints.written[name] = encodeOffsets(offsets)
 	return vfs.WriteFileAtomic(d.fs, name, d.checkpoints.written[name])
-}
-
-// takeCleanMark reports whether the last shutdown was clean. It removes the mark, so that a crash while loading does
-// not count as clean.
-func (d *logDir) takeCleanMark() (bool, error) {
-	err := d.fs.Remove(cleanShutdownFile)
-	if isNotExist(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	return true, d.fs.SyncDir(".")
-}
-
-func (d *logDir) writeCleanMark() error {
-	return errors.Join(vfs.WriteFileSync(d.fs, cleanShutdownFile, []byte(cleanShutdownMark)), d.fs.SyncDir("."))
 }
 
 // closeHandles releases the lock and closes the directory.

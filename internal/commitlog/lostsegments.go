@@ -9,9 +9,10 @@ import (
 	"klamm/internal/vfs"
 )
 
-// A segment is lost if segmentListFile lists it, and its file is missing or shorter at a start. Readers of such a log
-// would skip records that other replicas have. The log stays unchanged until its broker learns its role: a follower
-// calls TruncateAtLostSegment, and a leader calls GiveUpLostSegments.
+// A segment is lost if the segment list has it, and its file is missing or has another size at a start. It is also
+// lost if it was not durable yet, and records may be missing between it and the next one. Readers of such a log would
+// skip records that other replicas have. The log stays unchanged until its broker learns its role: a follower calls
+// TruncateAtLostSegment, and a leader calls GiveUpLostSegments.
 
 // HasLostSegments reports whether the log has lost segments.
 func (l *Log) HasLostSegments() bool { return l.lostSegments.Load() != nil }
@@ -24,30 +25,36 @@ func (l *Log) lostEntries() []segmentEntry {
 	return nil
 }
 
+// foundSegmentList keeps the newest of the directory's segment lists, and removes the other one.
+func (ld *loader) foundSegmentList(name string) error {
+	l := ld.l
+	older := min(l.segmentList, name)
+	if l.segmentList = max(l.segmentList, name); older == "" || older == l.segmentList {
+		return nil
+	}
+	return ld.remove(older)
+}
+
+// readSegmentList returns the entries of the segment list.
+func (l *Log) readSegmentList() ([]segmentEntry, error) {
+	if l.segmentList == "" {
+		return nil, nil
+	}
+	data, err := vfs.ReadFile(l.dir.fs, l.path(l.segmentList))
+	return decodeSegmentList(l.segmentListOwner(), data), removeIfThere(err)
+}
+
 // checkSegments compares the segments of a loaded log with their list.
 func (ld *loader) checkSegments() error {
 	l := ld.l
-	list := *l.segments.Load()
-	var entries, lost []segmentEntry
-	if _, ok := ld.files[segmentListFile]; ok {
-		data, err := vfs.ReadFile(l.dir.fs, l.path(segmentListFile))
-		if err != nil {
-			return err
-		}
-		entries = decodeSegmentList(l.segmentListOwner(), data)
+	entries, err := l.readSegmentList()
+	if err != nil {
+		return err
 	}
-	outdated := false
-	for _, e := range entries {
-		i := floorSegment(list, e.base)
-		switch whole := i >= 0 && list[i].base == e.base && list[i].size.Load() >= e.size; {
-		case whole && i+1 < len(list):
-			list[i].listing = listed
-		case whole: // it is the active segment again, and checkEnd has judged the end of the log
-			outdated = true
-		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
-			outdated = true
-		default:
-			lost = append(lost, e)
+	lost, outdated := ld.matchSegments(entries)
+	for _, s := range ld.beforeGaps {
+		if !slices.ContainsFunc(entries, func(e segmentEntry) bool { return e.base == s.base }) {
+			lost = append(lost, segmentEntry{base: s.base, size: s.size.Load() + 1, lost: true})
 		}
 	}
 	if len(lost) > 0 {
@@ -57,15 +64,44 @@ func (ld *loader) checkSegments() error {
 		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
 			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
 	}
-	if len(entries) < len(list)-1 {
+	if len(entries) < l.Segments()-1 {
 		l.m.later(l)
 	}
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	if outdated {
-		l.saving.Lock()
-		defer l.saving.Unlock()
 		return l.replaceSegmentList()
 	}
-	return nil
+	if len(lost) == 0 {
+		return nil
+	}
+	// If the disk is full, the former list stays.
+	l.segmentListStale = l.writeSegmentList() != nil
+	return l.dir.fs.SyncDir(*l.name.Load())
+}
+
+// matchSegments notes which segments are listed, and returns the entries of lost ones. outdated is set if an entry has
+// to leave the list.
+func (ld *loader) matchSegments(entries []segmentEntry) (lost []segmentEntry, outdated bool) {
+	list := *ld.l.segments.Load()
+	for _, e := range entries {
+		i := floorSegment(list, e.base)
+		var size int64 = -1
+		if i >= 0 && list[i].base == e.base {
+			size = list[i].size.Load()
+		}
+		switch {
+		case i == len(list)-1 && size >= e.size: // it is the active segment again, and checkEnd has judged the log's end
+			outdated = true
+		case size == e.size, size > e.size && e.lost:
+			list[i].listing = listed
+		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
+			outdated = true
+		default:
+			lost = append(lost, segmentEntry{base: e.base, size: max(e.size, size+1), lost: true})
+		}
+	}
+	return lost, outdated
 }
 
 // TruncateAtLostSegment truncates the log at its first lost segment, so that a follower fetches from there. It sets

@@ -143,15 +143,17 @@ func TestASegmentWithDeletedRecordsIsNotLost(t *testing.T) {
 }
 
 func TestTheSegmentListOfAnotherPartitionIsIgnored(t *testing.T) {
-	b, _ := segmented(t)
-	overwrite(t, b, "t-0/"+segmentListFile, func([]byte) []byte { return encodeSegmentList(testID.String()+" 1", []segmentEntry{{7, 100}}) })
+	b, bases := segmented(t)
+	overwrite(t, b, "t-0/"+segmentListName(bases[len(bases)-1]), func([]byte) []byte {
+		return encodeSegmentList(testID.String()+" 1", []segmentEntry{{base: 7, size: 100}})
+	})
 	b.open().wantMissing(cluster.NothingMissing)
 }
 
 func TestRetentionWorksIfTheSegmentListCannotBeWritten(t *testing.T) {
 	b, bases := segmented(t)
 	b.dirs[0] = vfs.NewFault(b.dirs[0], func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, segmentListFile) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, segmentListPrefix) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -162,4 +164,57 @@ func TestRetentionWorksIfTheSegmentListCannotBeWritten(t *testing.T) {
 		t.Fatalf("the log starts at %d, want %d: %v", l.LogStartOffset(), bases[1], err)
 	}
 	b.kill().open().wantMissing(cluster.EndUnproven)
+}
+
+// A power cut can keep a segment and lose the last batches of the one before. In a log that may have gaps, the replica
+// continued from its end and never got these records again.
+func TestAPowerCutLeavesNoUnnoticedGapInACompactedLog(t *testing.T) {
+	gaps := 0
+	for seed := range uint64(40) {
+		b, kept := compactedOnce(t)
+		l := b.log("t", 0)
+		for segments := l.Segments() + 2; l.Segments() < segments; {
+			mustAppend(t, l, batchOf(1, 100, nowMs))
+		}
+		all := append(kept, offsets(100, l.LogEndOffset())...)
+		b.powerCut(seed).opts.BootID = "b"
+		l = b.open().returned("t", 0)
+		got, _ := readRecords(t, l, 0)
+		if slices.Equal(got, all[:len(got)]) && got[len(got)-1] == l.LogEndOffset()-1 {
+			if l.HasLostSegments() {
+				t.Errorf("seed %d: a log without a new gap has lost segments", seed)
+			}
+			continue
+		}
+		gaps++
+		// The evidence outlasts a recovery point above the gap, and another power cut.
+		if err := errors.Join(l.Flush(), b.checkpointRecoveryPoints(l.dir, []*Log{l})); err != nil {
+			t.Fatal(err)
+		}
+		b.powerCut(seed).opts.BootID = "c"
+		l = b.open().returned("t", 0)
+		if l.Missing() != cluster.SegmentsMissing {
+			t.Fatalf("seed %d: the log has %v and counts as %q", seed, got, l.Missing())
+		}
+		if err := l.TruncateAtLostSegment(); err != nil {
+			t.Fatal(err)
+		}
+		if got = readAll(t, l, 0); !slices.Equal(got, all[:len(got)]) {
+			t.Errorf("seed %d: a follower continues after %v", seed, got)
+		}
+	}
+	if gaps == 0 {
+		t.Error("no power cut has left a gap")
+	}
+}
+
+func TestTheGapsOfACompactionAreNoLoss(t *testing.T) {
+	for seed := range uint64(20) {
+		b, kept := compactedWithoutFlush(t)
+		b.powerCut(seed).opts.BootID = "b"
+		l := b.open().returned("t", 0)
+		if got, _ := readRecords(t, l, 0); l.HasLostSegments() || !slices.Equal(got, kept[:len(got)]) {
+			t.Errorf("seed %d: the log has %v and counts as %q", seed, got, l.Missing())
+		}
+	}
 }

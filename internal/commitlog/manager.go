@@ -420,7 +420,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	if slices.ContainsFunc(logs, func(l *Log) bool { return l.broken.Load() != nil && (l.brokeInUse.Load() || !d.history.Clean) }) {
 		return nil // a log that has failed, or could not be loaded after a crash, still needs recovery
 	}
-	if err := d.writeCleanMark(); err != nil {
+	if err := d.writeCleanMark(sound); err != nil {
 		return err
 	}
 	d.removeEnds()

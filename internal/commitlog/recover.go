@@ -35,6 +35,10 @@ func (ld *loader) recover() (int64, error) {
 			break
 		}
 		if i > first {
+			// Compaction only works below the recovery point. So the gap is a loss, or was copied from a leader.
+			if s.base > max(end, ld.at.recoveryPoint, ld.at.start) {
+				ld.beforeGaps = append(ld.beforeGaps, list[i-1])
+			}
 			l.producers.mapEnd = s.base
 			if err := l.takeSnapshot(); err != nil {
 				return 0, err
@@ -69,7 +73,7 @@ func (ld *loader) recover() (int64, error) {
 // hole reports whether records are missing before a segment that recovery has reached. A power cut may keep a segment
 // and lose the end of the previous one. (Kafka accepts such a log.) Compaction leaves gaps, too, also in logs that are
 // not compacted any more. So a gap only counts as a loss above the recovery point, after a possible power cut, and in a
-// log that is not known to have gaps.
+// log that is not known to have gaps. A leader has to confirm other gaps: see checkSegments.
 func (ld *loader) hole(end int64, s *segment) bool {
 	return s.base > max(end, ld.at.recoveryPoint) && ld.at.pointKnown && ld.l.dir.history.PowerCut && !ld.l.hasGaps &&
 		!ld.l.cfg.Load().Compact && !cluster.IsInternalTopic(ld.l.tp.Topic)

@@ -24,7 +24,6 @@ import (
 //
 //	begin 1 <start> <start before> <boot> whole|partial    one line, the first
 //	boot <boot>                                            the machine's start in which the dir is used, from here on
-//	marks <number>                                         the marks of this start, see Manager.Mark
 //	+ <topic id> <partition> <topic>                       the dir holds the replica
 //	? <topic id> <partition> <topic>                       it does, but records may be missing from it
 //	! <topic id> <partition> <topic>                       it does, but its files were lost
@@ -75,7 +74,6 @@ type register struct {
 type registerStart struct {
 	id, before string // random names of this start and the previous one; "" if unknown
 	boot       string // see logDir.boot
-	marks      int64  // see Manager.Mark
 	// whole is set if the register lists every replica of the dir. If it was created next to the data of another
 	// program, it does not do so until the controller has named all replicas of this broker.
 	whole bool
@@ -93,8 +91,6 @@ type DirHistory struct {
 	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown. If a
 	// witness has stored another name than Before for that start, the dir was replaced by an older copy.
 	Start, Before string
-	// Marks is the number of marks that the dir has of its previous start.
-	Marks int64
 }
 
 func registerLine(text string) string {
@@ -149,8 +145,6 @@ func decodeRegister(data []byte) (start registerStart, held map[cluster.TopicPar
 			start, begun = registerStart{id: known(f[2]), before: known(f[3]), boot: known(f[4]), whole: f[5] == "whole"}, true
 		case len(f) == 2 && f[0] == "boot":
 			start.boot = f[1]
-		case len(f) == 2 && f[0] == "marks":
-			start.marks, _ = strconv.ParseInt(f[1], 10, 64) // without a number, the dir counts as an older copy
 		case len(f) == 4:
 			id, err := cluster.ParseTopicID(f[1])
 			p, perr := strconv.ParseInt(f[2], 10, 32)
@@ -195,7 +189,7 @@ func (d *logDir) openRegister(isNew bool) error {
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
 	r.start = registerStart{id: hex.EncodeToString(id[:]), before: last.id, boot: last.boot, whole: last.whole || isNew && len(data) == 0}
-	d.history = DirHistory{New: isNew, Start: r.start.id, Before: last.id, Marks: last.marks, PowerCut: !isNew && (last.boot == "" || last.boot != d.boot())}
+	d.history = DirHistory{New: isNew, Start: r.start.id, Before: last.id, PowerCut: !isNew && (last.boot == "" || last.boot != d.boot())}
 	return r.rewrite(d)
 }
 
@@ -236,9 +230,6 @@ func (r *register) rewrite(d *logDir) error {
 	slices.SortFunc(tps, cluster.TopicPartition.Compare)
 	var b bytes.Buffer
 	b.WriteString(r.start.line())
-	if r.start.marks > 0 {
-		b.WriteString(r.start.marksLine())
-	}
 	for _, tp := range tps {
 		b.WriteString(r.held[tp].line(tp))
 	}

@@ -119,6 +119,9 @@ func TestACloseTouchesNoFileOfALogThatWasSettled(t *testing.T) {
 		for _, files := range []map[string]string{want, got} {
 			delete(files, metaFile)     // contains the time of writing
 			delete(files, replicasFile) // has a random name of the start
+			if _, ok := files[cleanShutdownFile]; ok {
+				files[cleanShutdownFile] = "" // has that name, too
+			}
 		}
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("files (-closed at once +settled before):\n%s", d)

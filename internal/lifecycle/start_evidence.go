@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"klamm/internal/commitlog"
@@ -18,14 +17,11 @@ type StartEvidence struct {
 	b      Broker
 	dirs   int               // configured log dirs
 	starts commitlog.Witness // the names of this start
-	// namedAt is when a controller was first seen to have named replicas; zero before.
-	namedAt time.Time
-	markNow wait.Signal
 }
 
 // NewStartEvidence returns the StartEvidence of a broker with open logs.
 func NewStartEvidence(b Broker, dirs int) *StartEvidence {
-	return &StartEvidence{b: b, dirs: dirs, markNow: wait.NewSignal()}
+	return &StartEvidence{b: b, dirs: dirs}
 }
 
 // Judge compares the log dirs with the names in the store. Replicas that may lack records do not lead where others
@@ -61,50 +57,26 @@ func (e *StartEvidence) Remember(ctx context.Context) error {
 // namedWithin is the time for a controller to send the first requests for all replicas of a broker.
 const namedWithin = 30 * time.Second
 
-// markInterval is the pause between two marks of a log dir whose logs grow.
-const markInterval = 10 * time.Second
-
-// Run keeps the store up to date until ctx ends. It stores the marks of the log dirs, and deletes the names of lost log
-// dirs when all replicas that were there are marked. It only writes while the broker is registered, because another
-// process may have its id otherwise.
-func (e *StartEvidence) Run(ctx context.Context, registered func() bool) error {
-	stored := e.starts
-	for {
-		if e.markNow.Wait(ctx, markInterval); ctx.Err() != nil {
+// ForgetLostDirs deletes the names of lost log dirs from the store when a controller has had the time to name all
+// replicas. It returns when ctx ends. It only writes while the broker is registered, because another process may have
+// its id otherwise.
+func (e *StartEvidence) ForgetLostDirs(ctx context.Context, registered func() bool) error {
+	for len(e.starts) > e.dirs {
+		named := e.b.Logs.SettledStart() != nil
+		if !wait.Sleep(ctx, namedWithin) {
 			return nil
 		}
-		e.forgetLostDirs()
-		if !registered() {
-			continue
-		}
-		now := e.b.Logs.Mark(e.starts)
-		if slices.Equal(now, stored) {
+		settled := e.b.Logs.SettledStart()
+		if !named || settled == nil || !registered() {
 			continue
 		}
 		// One attempt, so that no write follows the end of the registration. The next round repeats it.
-		if err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: now}); err == nil {
-			stored = now
+		if err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: settled}); err == nil {
+			e.starts = settled
 		} else if ctx.Err() == nil {
-			e.b.Log.Warn("cannot store the marks of the log dirs, retrying; a rollback of a volume may go unnoticed until then", "err", err)
+			e.b.Log.Warn("cannot delete the names of lost log dirs from the store, retrying", "err", err)
 		}
 	}
-}
-
-// MarkNow makes Run store the next marks at once. It does not block. A leader calls it when replicas leave an ISR: no
-// controller waits for them any more, but they may have records that an earlier snapshot of this broker's volume lacks.
-func (e *StartEvidence) MarkNow() { e.markNow.Set() }
-
-// forgetLostDirs drops the names of lost log dirs when a controller has had the time to name all replicas.
-func (e *StartEvidence) forgetLostDirs() {
-	if len(e.starts) <= e.dirs {
-		return
-	}
-	switch settled := e.b.Logs.SettledStart(); {
-	case settled == nil:
-		e.namedAt = time.Time{}
-	case e.namedAt.IsZero():
-		e.namedAt = time.Now()
-	case time.Since(e.namedAt) >= namedWithin:
-		e.starts = settled
-	}
+	<-ctx.Done()
+	return nil
 }

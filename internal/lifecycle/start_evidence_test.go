@@ -17,7 +17,7 @@ import (
 	"klamm/internal/vfs"
 )
 
-func TestTheStoreFollowsTheLogDirsWhileTheBrokerIsRegistered(t *testing.T) {
+func TestALostLogDirIsForgottenAfterAControllerHasNamedAllReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := func(err error) {
 			t.Helper()
@@ -37,7 +37,7 @@ func TestTheStoreFollowsTheLogDirsWhileTheBrokerIsRegistered(t *testing.T) {
 		var registered atomic.Bool
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go func() { _ = e.Run(ctx, registered.Load) }()
+		go func() { _ = e.ForgetLostDirs(ctx, registered.Load) }()
 		expectAfter := func(pause time.Duration, want ...string) {
 			t.Helper()
 			time.Sleep(pause) // advances synctest's clock
@@ -50,16 +50,13 @@ func TestTheStoreFollowsTheLogDirsWhileTheBrokerIsRegistered(t *testing.T) {
 		name := logs.Dirs()[0].History.Start
 		log, err := logs.GetOrCreate(cluster.TopicPartition{Topic: "t"}, cluster.TopicID{1}, true)
 		must(err)
-		must(log.TruncateFullyAndStartAt(5))
+		registered.Store(true)
+		expectAfter(time.Minute+time.Second, name, "replaced:lost")
+		must(logs.RecordReplicas([]*commitlog.Log{log})) // a controller names the replicas
+		expectAfter(namedWithin, name, "replaced:lost")
+		registered.Store(false)
 		expectAfter(time.Minute, name, "replaced:lost")
 		registered.Store(true)
-		expectAfter(time.Minute, name+"#1", "replaced:lost")
-		must(logs.RecordReplicas([]*commitlog.Log{log})) // a controller names the replicas
-		expectAfter(namedWithin, name+"#1", "replaced:lost")
-		expectAfter(markInterval, name+"#1")
-		must(log.TruncateFullyAndStartAt(6))
-		expectAfter(0, name+"#1")
-		e.MarkNow()
-		expectAfter(0, name+"#2")
+		expectAfter(namedWithin, name)
 	})
 }

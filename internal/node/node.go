@@ -282,7 +282,7 @@ func (b *broker) register(ctx context.Context) error {
 	if err := b.evidence.Remember(ctx); err != nil {
 		return err
 	}
-	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.Run(ctx, b.registration.Alive) })
+	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.ForgetLostDirs(ctx, b.registration.Alive) })
 	return nil
 }
 
@@ -421,7 +421,6 @@ func (b *broker) replicaOptions() replica.Options {
 			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
-			ISRShrunk:         b.evidence.MarkNow,
 		},
 	}
 }

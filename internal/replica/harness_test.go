@@ -28,7 +28,6 @@ type testBroker struct {
 	cache  *metadata.Cache
 	faults *faultSwitch
 	config atomic.Pointer[config.LogConfig] // of all topics
-	shrunk atomic.Int32                     // calls of Hooks.ISRShrunk
 
 	mu       sync.Mutex
 	elected  []PartitionEpoch
@@ -136,7 +135,6 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 			},
 			PartitionsRemoved: func(c metadata.Changes) { b.removed = append(b.removed, c.Removed...) },
 			LogDirFailed:      func(dir string) { b.dirs = append(b.dirs, dir) },
-			ISRShrunk:         func() { b.shrunk.Add(1) },
 		},
 	})
 	if err != nil {

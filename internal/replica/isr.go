@@ -211,7 +211,6 @@ func (p *Partition) commitISRLocked(change *isrChange, answer cluster.LeaderAndI
 	p.mu.partitionEpoch = answer.PartitionEpoch
 	if change.added == cluster.NoBroker {
 		p.env.counters.isrShrinks.Add(1)
-		p.env.isrShrunk()
 	} else {
 		p.env.counters.isrExpands.Add(1)
 	}
@@ -230,11 +229,5 @@ func (p *Partition) isrRefusedLocked(change *isrChange, code cluster.ErrorCode) 
 		return false
 	default:
 		return true
-	}
-}
-
-func (m *Manager) noteShrunkISR() {
-	if m.hooks.ISRShrunk != nil {
-		m.hooks.ISRShrunk()
 	}
 }

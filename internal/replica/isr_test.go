@@ -99,29 +99,6 @@ func TestAMemberThatFetchesBelowTheHighWatermarkLeavesTheISRAtOnce(t *testing.T)
 	})
 }
 
-func TestALeaderReportsThatReplicasHaveLeftItsISR(t *testing.T) {
-	c := &scriptedController{}
-	c.answers = append(c.answers, answerAll(cluster.None))
-	withBroker(t, brokerOptions{controller: c}, func(t *testing.T, b *testBroker) {
-		want := func(n int32, when string) {
-			t.Helper()
-			if synctest.Wait(); b.shrunk.Load() != n {
-				t.Fatalf("%d reports %s, want %d", b.shrunk.Load(), when, n)
-			}
-		}
-		b.alive(1, 2, 3)
-		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2, 3}, isNew: true})
-		b.produce(1, tpT, "a")
-		b.follow(2, tpT, 1)
-		b.follow(3, tpT, 1)
-		want(0, "with all replicas in sync")
-		b.follow(2, tpT, 0)
-		want(1, "after the leader has removed a replica")
-		b.lead(leadState{topic: "t", leader: 1, le: 1, pe: 2, isr: []int32{1}, replicas: []int32{1, 2, 3}})
-		want(2, "after the controller has removed another")
-	})
-}
-
 func TestISRExpandsAndShrinks(t *testing.T) {
 	c := &scriptedController{}
 	for range 2 {

@@ -134,9 +134,6 @@ func (m *Manager) applyLeaderAndISRLocked(states []transition, codes []cluster.E
 	})
 	m.noteLogs(steps)
 	m.recordReplicas(steps)
-	if slices.ContainsFunc(steps, func(s step) bool { return s.leader == m.cfg.ID && len(s.isr) < len(s.assignment.Replicas) }) {
-		m.noteShrunkISR()
-	}
 	change := m.finishStepsLocked(steps, codes)
 	for _, s := range refresh {
 		m.fetchers.setTopicID(s.tp, s.topicID)

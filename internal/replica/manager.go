@@ -43,9 +43,6 @@ type Hooks struct {
 	LogDirFailed func(dir string)
 	// LogFailed is called by OnLogFailure in the same way.
 	LogFailed func()
-	// ISRShrunk is called when replicas may have left the ISR of a partition that this broker leads. Unlike the other
-	// hooks, it is also called outside of control requests.
-	ISRShrunk func()
 }
 
 // Options configure a Manager. Hooks is optional. Other fields are required unless their comments say otherwise.
@@ -170,7 +167,6 @@ func New(o Options) (*Manager, error) {
 		self: o.Config.ID, lagMax: o.Config.ReplicaLagTimeMax, logs: o.Logs, metadata: o.Metadata, isr: m.isr, counters: &m.counters, throttle: o.LeaderThrottle,
 		rackAware:          o.Config.RackAwareReads(),
 		highWatermarkMoved: m.wakeAll,
-		isrShrunk:          m.noteShrunkISR,
 	}
 	m.fetchers = newFetcherManager(m, o.Dial)
 	m.moves = newLogDirMoves(m, cmp.Or(o.Config.NumReplicaAlterLogDirsThreads, len(o.Logs.Dirs())), o.LogDirMoveRate)

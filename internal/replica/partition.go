@@ -69,8 +69,6 @@ type environment struct {
 	rackAware bool
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append.
 	highWatermarkMoved func(cluster.TopicPartition)
-	// isrShrunk is Hooks.ISRShrunk. It does not block.
-	isrShrunk func()
 }
 
 func newPartition(tp cluster.TopicPartition, env *environment, stats *topicStats) *Partition {
