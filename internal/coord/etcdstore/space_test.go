@@ -1,6 +1,7 @@
 package etcdstore
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -146,10 +147,18 @@ func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
 	watcher := victim.store.NewWatcher()
 	defer watcher.Close()
 	watcher.Add("/a", coord.WatchNode)
+	var refusal error
 	fill := func(e *Engine) *spaceWatch {
 		e.unwatch()
 		e.watch.Wait()
+		for !e.group.aside.returned.Load() { // a member that has just started does not step aside
+			time.Sleep(10 * time.Millisecond) // there is no signal for it
+		}
 		w := newSpaceWatch(e)
+		w.stepAside = func(ctx context.Context) error {
+			refusal = e.stepAside(ctx)
+			return refusal
+		}
 		w.free = func(string) (uint64, error) { return spaceMin - 1, nil }
 		if err := w.look(t.Context()); err != nil {
 			t.Fatal(err)
@@ -157,7 +166,7 @@ func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
 		return w
 	}
 	if w := fill(victim); !w.aside || !victim.SteppedAside() || !w.full.Load() {
-		t.Fatal("the member has not stepped aside")
+		t.Fatalf("the member has not stepped aside: %v", refusal)
 	}
 	for i, s := range []*Store{victim.store, other.store} {
 		if _, err := s.Multi(t.Context(), coord.Create([]string{"/a", "/b"}[i], nil)); err != nil {
