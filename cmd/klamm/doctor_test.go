@@ -31,7 +31,7 @@ func TestToolsExplainUsageErrors(t *testing.T) {
 		"doctor with an option cut short":  {"doctor --zookeeper", exitUsage, "needs a value"},
 		"doctor in another format":         {"doctor --zookeeper a:1 -o xml", exitUsage, "text, json or yaml"},
 		"doctor without a pause":           {"doctor --zookeeper a:1 --pause x", exitUsage, "duration"},
-		"doctor that is to agree":          {"doctor --zookeeper a:1 --yes", exitUsage, "needs repair"},
+		"doctor with --yes alone":          {"doctor --zookeeper a:1 --yes", exitUsage, "needs repair"},
 		"doctor of another word":           {"doctor heal --zookeeper a:1", exitUsage, `"heal"`},
 		"doctor of a file that is missing": {"doctor --config " + filepath.Join(dir, "none"), exitUsage, "none"},
 		"doctor of a chroot that is none":  {"doctor --zookeeper a:1//b", exitUnavailable, "not a path"},

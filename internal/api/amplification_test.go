@@ -245,7 +245,7 @@ func TestTheListOfTokensWaitsForMemory(t *testing.T) {
 		ln, err := b.net.Listen("b0:9094")
 		must(err)
 		login := sasl.NewServer(sasl.Options{Mechanisms: []string{sasl.Plain}, Passwords: map[string]string{"a": "p"}})
-		server, err := wire.NewServer(wire.ServerConfig{Listeners: []wire.Listener{{Name: "SASL", Net: ln, SASL: login}}, API: b.h.d.Table, Handler: b.h, Log: b.h.d.Log, Memory: b.memory})
+		server, err := wire.NewServer(wire.ServerConfig{Listeners: []wire.Listener{{Name: "SASL", Net: ln, SASL: login}}, API: b.h.d.Table, Handler: b.h.Handle, Log: b.h.d.Log, Memory: b.memory})
 		must(err)
 		ctx, stop := context.WithCancel(b.ctx)
 		defer stop()

@@ -77,7 +77,7 @@ func (h *Handlers) audited(key kmsg.Key, handle func(context.Context, *wire.Requ
 		if list := describe(h, r); list != nil {
 			r.OnAnswer = func(answer wire.Response) {
 				for _, item := range list(answer) {
-					h.tellChange(r, item)
+					h.auditChange(r, item)
 				}
 			}
 		}
@@ -85,7 +85,7 @@ func (h *Handlers) audited(key kmsg.Key, handle func(context.Context, *wire.Requ
 	}
 }
 
-func (h *Handlers) tellChange(r *wire.Request, item changeItem) {
+func (h *Handlers) auditChange(r *wire.Request, item changeItem) {
 	c := klammapi.Change{At: r.Received, By: r.Conn.Principal(), From: r.Conn.RemoteHost(), Client: r.ClientID, What: item.what, Topic: item.topic, Undo: item.undo,
 		Shows: item.shows, Group: item.group}
 	switch code := cluster.ErrorCode(item.code); code {
@@ -105,7 +105,7 @@ func (h *Handlers) tellChange(r *wire.Request, item changeItem) {
 	h.d.Audit(c)
 }
 
-func (h *Handlers) tellAutoCreation(client topics.Client, topic string) {
+func (h *Handlers) auditAutoCreation(client topics.Client, topic string) {
 	if h.d.Audit != nil {
 		h.d.Audit(klammapi.Change{At: time.Now(), By: client.Principal, From: client.Remote, Client: client.ID, What: "create topic " + topic + " automatically",
 			Topic: topic, Undo: undoOfCreation(topic)})

@@ -429,7 +429,7 @@ func TestLogLevelsThatCannotBeChanged(t *testing.T) {
 			})
 		})
 	}
-	t.Run("where nothing is to be changed", func(t *testing.T) {
+	t.Run("without a change", func(t *testing.T) {
 		inBubble(t, nil, func(b *testBroker) {
 			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 			req.ValidateOnly = true

@@ -286,7 +286,7 @@ func (b *testBroker) asKlamm(ids ...cluster.BrokerID) {
 }
 
 // A client that knows the controller, its epoch and all leader epochs can write a request that the store confirms.
-func TestNobodyElseActsForAKlammBroker(t *testing.T) {
+func TestNoClientActsForAKlammBroker(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		id := b.lead("t", 1)
 		b.produce(9, "t", 1, batch(t, record.BuilderOptions{}, "v"))

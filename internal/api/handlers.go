@@ -175,7 +175,7 @@ func New(d Deps) *Handlers {
 	}
 	h.deferral = newDeferral(h.adminLanes)
 	h.autoTopics = topics.NewAutoCreation(h.topics)
-	h.autoTopics.OnCreated = h.tellAutoCreation
+	h.autoTopics.OnCreated = h.auditAutoCreation
 	for _, a := range h.apis() {
 		h.serve[a.key.Int16()] = h.handlerOf(a)
 		d.serve(a)
@@ -272,7 +272,7 @@ func (h *Handlers) apis() []servedAPI {
 	}
 }
 
-// Handle implements wire.Handler.
+// Handle is the wire.Handler of a broker.
 func (h *Handlers) Handle(ctx context.Context, r *wire.Request) {
 	serve := h.serve[r.Key]
 	if serve == nil {

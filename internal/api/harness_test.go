@@ -165,7 +165,7 @@ func (b *testBroker) start(ctx context.Context, running *sync.WaitGroup) {
 	}
 	server, err := wire.NewServer(wire.ServerConfig{
 		Listeners: []wire.Listener{{Name: "PLAINTEXT", Net: ln}, {Name: "INTERNAL", Net: inter, InterBroker: true}},
-		API:       b.h.d.Table, Handler: b.h, Log: b.h.d.Log, Quota: b.h.RequestQuota(), Memory: b.memory,
+		API:       b.h.d.Table, Handler: b.h.Handle, Log: b.h.d.Log, Quota: b.h.RequestQuota(), Memory: b.memory,
 		IsProof: func(proof []byte) bool { return b.isProof != nil && b.isProof(proof) },
 	})
 	if err != nil {

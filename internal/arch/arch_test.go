@@ -40,6 +40,7 @@ var allowedImports = map[string][]string{
 	"testsize":            {},
 	"fuzz":                {},
 	"config":              {"cluster", "record", "spelling"},
+	"config/configtest":   {"config"},
 	"metadata":            {"cluster", "wire"},
 	"quota":               {},
 	"loglevel":            {},

@@ -17,7 +17,7 @@ const (
 
 // unclearPhrases made readers stop. What to write instead stands behind each.
 var unclearPhrases = map[string]*regexp.Regexp{
-	"again":                     regexp.MustCompile(`\banew\b`),
+	"again":                     regexp.MustCompile(`(?i)\banew\b`),
 	"reports":                   regexp.MustCompile(`\btells? (of|that)\b`),
 	"learns of":                 regexp.MustCompile(`\bhears? of\b`),
 	"names, or is about":        regexp.MustCompile(`\b(speaks?|spoken) of\b`),

@@ -94,7 +94,7 @@ func New(o Options) *Audit {
 func (a *Audit) Note(c klammapi.Change) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if c.Refused != "" && !a.tellsLocked(&c) {
+	if c.Refused != "" && !a.admitRefusalLocked(&c) {
 		return
 	}
 	c.What, c.Topic, c.Client = loglevel.Clip(c.What, textMax), loglevel.Clip(c.Topic, textMax), loglevel.Clip(c.Client, textMax)
@@ -123,8 +123,8 @@ func appendBounded(list []*klammapi.Change, c *klammapi.Change) []*klammapi.Chan
 	return append(list, c)
 }
 
-// tellsLocked reports whether to record a refusal, and adds the number of earlier ones that were not recorded.
-func (a *Audit) tellsLocked(c *klammapi.Change) bool {
+// admitRefusalLocked reports whether to record a refusal, and adds the number of earlier ones that were not recorded.
+func (a *Audit) admitRefusalLocked(c *klammapi.Change) bool {
 	key := c.By + "\n" + c.From
 	r := a.mu.refusals[key]
 	if r == nil {

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"klamm/internal/spelling"
-
 	"github.com/spf13/pflag"
+
+	"klamm/internal/spelling"
 )
 
 // ParseOptions parses the arguments of an External, for example of `klamm doctor`. It returns the arguments that are

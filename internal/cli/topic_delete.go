@@ -96,7 +96,7 @@ func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) 
 // topicsExamined limits the topics whose use is described before a deletion. The others get a row of a table.
 const topicsExamined = 5
 
-// deletionPreview describes topics, and who uses them.
+// deletionPreview describes topics and their clients.
 func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
 	var others []ops.Topic
 	for i, t := range topics {

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/cluster"
-	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/testsize"
 	"klamm/internal/vfs"
 )
@@ -358,7 +358,7 @@ func TestR04DeletingUnderLoadFailsNoDir(t *testing.T) {
 func TestConfigChangesReachTheLogs(t *testing.T) {
 	b := newBroker(t).open()
 	l := b.log("t", 0)
-	next := *config.DefaultLogConfig()
+	next := *configtest.LogConfig()
 	next.MaxMessageBytes = 100
 	b.cfg = &next
 	b.UpdateConfig("other")

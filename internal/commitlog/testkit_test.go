@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/record"
 	"klamm/internal/vfs"
 
@@ -31,7 +32,7 @@ func newBroker(t testing.TB, dirs ...vfs.FS) *broker {
 	if len(dirs) == 0 {
 		dirs = []vfs.FS{vfs.NewMem()}
 	}
-	return &broker{t: t, dirs: dirs, cfg: config.DefaultLogConfig()}
+	return &broker{t: t, dirs: dirs, cfg: configtest.LogConfig()}
 }
 
 func (b *broker) options() Options {

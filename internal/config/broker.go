@@ -179,7 +179,7 @@ func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
 func topicBase(values map[string]any) map[string]any {
 	m := topicDefaults()
 	for _, d := range topicDefinitions {
-		for _, s := range topicSynonyms[d.Name] {
+		for _, s := range d.Synonyms() {
 			v, set := values[s.Key]
 			if !set {
 				continue
@@ -212,9 +212,9 @@ func init() {
 			hasEffect[f.key] = true
 		}
 	}
-	for _, synonyms := range topicSynonyms {
-		for _, s := range synonyms {
-			hasEffect[s.Key] = true
+	for _, d := range topicDefinitions {
+		for _, key := range d.brokerKeys {
+			hasEffect[key] = true
 		}
 	}
 }

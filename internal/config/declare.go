@@ -21,7 +21,7 @@ import (
 //	oneof    the words that are allowed, separated by commas
 //	check    a validator by its name in checks
 //	true     of a bool field whose setting is a word or a list: the word that makes it true
-//	is       more properties, separated by spaces: the type where the field's type does not tell it (long, password, string, list),
+//	is       more properties, separated by spaces: the type where the field's type does not show it (long, password, string, list),
 //	         the importance (low, high), where it can change while brokers run (per-broker, cluster-wide; running: only there),
 //	         internal (not shown to clients), own (klamm's own, or with another default than Kafka's)
 //	doc      its meaning, in a sentence or two

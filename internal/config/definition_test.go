@@ -57,13 +57,9 @@ func TestEveryDefaultFitsItsKey(t *testing.T) {
 }
 
 func TestEverySynonymIsABrokerKeyOfTheTopicKeysKind(t *testing.T) {
-	for name, list := range topicSynonyms {
-		td, ok := LookupTopic(name)
-		if !ok {
-			t.Errorf("no topic key %s", name)
-			continue
-		}
-		for _, s := range list {
+	for _, td := range TopicKeys() {
+		name := td.Name
+		for _, s := range td.Synonyms() {
 			bd, ok := LookupBroker(s.Key)
 			if !ok {
 				t.Errorf("%s: no broker key %s", name, s.Key)

@@ -65,8 +65,8 @@ func (d *Dynamic) DescribeTopicWith(topic string, overrides map[string]string, k
 		if _, set := overrides[def.Name]; set {
 			e.Synonyms = append(e.Synonyms, Synonym{def.Name, &value, DynamicTopic})
 		}
-		if syn := topicSynonyms[def.Name]; len(syn) > 0 {
-			e.Synonyms = append(e.Synonyms, s.layers(syn[0].Key, false)...)
+		if len(def.brokerKeys) > 0 {
+			e.Synonyms = append(e.Synonyms, s.layers(def.brokerKeys[0], false)...)
 		}
 		if def.Name == DeletionProtectionKey && s.effective.protectsTopic(topic) {
 			e.Synonyms = append(e.Synonyms, s.layers(ProtectedTopicsKey, false)...)

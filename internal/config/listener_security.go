@@ -65,7 +65,7 @@ type OAuth struct {
 	ScopeClaim, SubClaim                   string
 }
 
-// Login is a JAAS entry: who the broker's own user, and for PLAIN the users that may log in.
+// Login is a JAAS entry. It has the broker's own user, and for PLAIN the users that may log in.
 type Login struct {
 	Username, Password string
 	Users              map[string]string // passwords by name, of the options user_NAME

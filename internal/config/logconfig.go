@@ -84,9 +84,6 @@ func (c *LogConfig) RandomSegmentJitter(r uint64) time.Duration {
 	return time.Duration(r % uint64(jitter))
 }
 
-// DefaultLogConfig is the configuration of a topic without settings of its own on a broker without any.
-func DefaultLogConfig() *LogConfig { return buildLogConfig(topicDefaults(), nil) }
-
 func topicDefaults() map[string]any {
 	m := make(map[string]any, len(topicDefinitions))
 	for _, d := range topicDefinitions {

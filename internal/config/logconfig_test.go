@@ -9,7 +9,11 @@ import (
 )
 
 func TestTheDefaultTopicIsKafkas(t *testing.T) {
-	c := DefaultLogConfig()
+	b, _, err := FromProperties(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := b.LogConfig(nil)
 	for _, x := range []struct {
 		name      string
 		got, want any

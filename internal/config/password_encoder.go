@@ -19,7 +19,7 @@ import (
 
 // PasswordEncoder keeps passwords of dynamic configs in the form in which Kafka stores them (Kafka:
 // EncryptingPasswordEncoder): fields name:value joined by commas, with everything that decoding needs but the secret
-// (password.encoder.secret). What is decoded may have been encoded with other parameters. The zero value has no secret
+// (password.encoder.secret). It also decodes values that other parameters have encoded. The zero value has no secret
 // and refuses both.
 type PasswordEncoder struct {
 	Secret     string

@@ -11,29 +11,23 @@ type TopicSynonym struct {
 	Factor int64 // milliseconds per unit of the broker key; 0: the value is taken as it is
 }
 
-// TopicSynonyms lists the broker keys behind a topic key, by precedence. The caller must not change them.
-func TopicSynonyms(topicKey string) []TopicSynonym { return topicSynonyms[topicKey] }
-
-// topicSynonyms lists, per topic key, its broker keys by precedence (Kafka: ServerTopicConfigSynonyms). Topic keys that
-// are not here have no broker-wide value.
-var topicSynonyms = func() map[string][]TopicSynonym {
-	m := map[string][]TopicSynonym{}
-	for _, d := range topicDefinitions {
-		for _, key := range d.brokerKeys {
-			s := TopicSynonym{Key: key}
-			if unit := unitOf(key); unit != unitOf(d.Name) && unit > 0 {
-				s.Factor = unit.Milliseconds()
-			}
-			m[d.Name] = append(m[d.Name], s)
+// Synonyms returns the broker keys behind a topic key, by precedence (Kafka: ServerTopicConfigSynonyms). A topic key
+// without any has no broker-wide value.
+func (d *Definition) Synonyms() (synonyms []TopicSynonym) {
+	for _, key := range d.brokerKeys {
+		s := TopicSynonym{Key: key}
+		if unit := unitOf(key); unit != unitOf(d.Name) && unit > 0 {
+			s.Factor = unit.Milliseconds()
 		}
+		synonyms = append(synonyms, s)
 	}
-	return m
-}()
+	return synonyms
+}
 
 // topicSettings are the settings that the fields of LogConfig declare.
 var topicSettings, topicFields = declared[LogConfig]()
 
-// topicDefinitions are the topic keys, sorted by name. Those that stand here have no field of their own.
+// topicDefinitions are the topic keys, sorted by name. The keys in this list have no field of their own.
 var topicDefinitions = byName(append([]*Definition{
 	onBroker("compression.gzip.level", def("compression.gzip.level", Int, "-1", Medium, gzipLevel, "Level for compression.type=gzip: 1 to 9, -1 is the library's choice.")),
 	onBroker("compression.lz4.level", def("compression.lz4.level", Int, "9", Medium, between(1, "17"), "Level for compression.type=lz4.")),
@@ -46,7 +40,7 @@ var topicDefinitions = byName(append([]*Definition{
 	onBroker("log.local.retention.ms", def("local.retention.ms", Long, "-2", Medium, atLeast(-2), "Local age limit of a topic with remote storage; -2 takes retention.ms.")),
 	onBroker("log.message.format.version", def("message.format.version", String, "3.0-IV1", Medium, protocolVersion, "Ignored since 3.0: batches are always written in the newest format.")),
 	onBroker("log.message.timestamp.difference.max.ms", def("message.timestamp.difference.max.ms", Long, "9223372036854775807", Medium, atLeast(0), "Older setting for message.timestamp.before.max.ms and message.timestamp.after.max.ms, used for each that is not set.")),
-	def("remote.log.copy.disable", Boolean, "false", Medium, nil, "Stops copying to remote storage while keeping what is there."),
+	def("remote.log.copy.disable", Boolean, "false", Medium, nil, "Stops copying to remote storage and keeps the remote data."),
 	def("remote.log.delete.on.disable", Boolean, "false", Medium, nil, "Whether switching remote storage off removes the remote data."),
 	def("remote.storage.enable", Boolean, "false", Medium, nil, "Whether segments move to remote storage; klamm has none."),
 }, topicSettings...))
@@ -79,6 +73,7 @@ func brokerDefaults(declared []*Definition) []*Definition {
 		}
 		d := *topic
 		d.Name, d.Update = topic.brokerKeys[0], ClusterWide
+		d.brokerKeys = nil
 		d.Doc += " For topics without " + topic.Name + " of their own."
 		d.set(topic.brokerIs)
 		out = append(out, &d)

@@ -154,7 +154,7 @@ func New(cfg Config) *Core {
 
 // Step handles one event at the given time and returns the effects, in order.
 func (c *Core) Step(now Time, ev Event) []Effect {
-	c.tell(now)
+	c.setTime(now)
 	if r, ok := ev.(StoreResult); ok {
 		if !c.awaiting || r.Token != c.token {
 			panic(fmt.Sprintf("controller: store result %d, awaiting=%v token=%d", r.Token, c.awaiting, c.token))
@@ -180,8 +180,8 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 	return out
 }
 
-// tell sets the time of an event, corrected for changes of the clock to an earlier time.
-func (c *Core) tell(now Time) {
+// setTime sets the time of an event, corrected for changes of the clock to an earlier time.
+func (c *Core) setTime(now Time) {
 	if now < c.fed {
 		c.putBack += c.fed - now
 	}

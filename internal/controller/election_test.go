@@ -199,7 +199,7 @@ func TestElectionsWriteTheRecoveryState(t *testing.T) {
 type recoveryCase struct {
 	strategy    ElectionStrategy
 	all         []cluster.BrokerID
-	mask, state int // who is in the ISR, and how everybody is
+	mask, state int // the ISR, and the state of each broker
 	before      cluster.LeaderRecoveryState
 	known       bool // the protocol version has recovery states
 	allowed     bool // unclean.leader.election.enable

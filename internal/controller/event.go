@@ -181,7 +181,7 @@ const (
 	Applied Outcome = iota + 1
 	// Fenced: the condition on /controller_epoch failed. Another controller has been elected.
 	Fenced
-	// UnknownOutcome: the answer to the write was lost. All, some or none of it may have been applied.
+	// UnknownOutcome: the answer to the write was lost. Any part of it may have been applied.
 	UnknownOutcome
 	// Unavailable: the engine could not be reached. Nothing was applied.
 	Unavailable

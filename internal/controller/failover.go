@@ -218,7 +218,7 @@ func (c *Core) failover() error {
 		c.readAllLeaderships,  // 5
 		c.startSenders,        // 6: the brokers are known now
 		c.readAllMarkers,      // 7: queued topics must be known before any state machine runs
-		c.tellLiveBrokers,     // 8: a broker follows only leaders that it knows to be alive
+		c.updateLiveBrokers,   // 8: a broker follows only leaders that it knows to be alive
 		c.startReplicas,       // 9: only sets the states
 		c.startPartitions,     // 10: leaderless ones first, then all others
 		c.takeUpReassignments, // 11
@@ -319,7 +319,7 @@ func (c *Core) readAllMarkers() error {
 	return c.tdm().recordQueued()
 }
 
-func (c *Core) tellLiveBrokers() error {
+func (c *Core) updateLiveBrokers() error {
 	c.ctx.inFailover = false
 	c.sendUpdateMetadata(c.ctx.brokerIDs())
 	return nil

@@ -113,7 +113,7 @@ func (c *Core) checkElection(p *partitionContext, kind ElectionType) (cluster.Er
 	case p.queued():
 		return cluster.InvalidTopicException, "The topic is being deleted"
 	case p.leadership == nil:
-		return noLeaderCode(kind), fmt.Sprintf("Partition %s has never had a leader: none of its replicas %v is online.", p, p.assignment.Replicas)
+		return noLeaderCode(kind), fmt.Sprintf("Partition %s has never had a leader: all its replicas %v are offline.", p, p.assignment.Replicas)
 	case kind == PreferredElection && p.preferred() == p.leadership.Leader, kind == UncleanElection && c.ctx.leaderOnline(p):
 		return cluster.ElectionNotNeeded, ""
 	}

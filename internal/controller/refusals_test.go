@@ -192,15 +192,15 @@ func TestABrokerThatDoesNotAnswerIsWaitedForOnce(t *testing.T) {
 		want int // brokers that the deletion waits for
 		of   *topicDeletion
 	}{
-		{"it begins", func() { r.c.tdm().tellToForget([]*topicDeletion{first}) }, 2, first},
+		{"it begins", func() { r.c.tdm().announceDeletions([]*topicDeletion{first}) }, 2, first},
 		{"the time is not over", func() { r.c.now = forgetWaitMs - 1; r.c.tdm().waitNoLonger(first) }, 2, first},
 		{"the time is over", func() { r.c.now = forgetWaitMs; r.c.tdm().waitNoLonger(first) }, 0, first},
-		{"the next deletion begins", func() { r.c.tdm().tellToForget([]*topicDeletion{second}) }, 0, second},
+		{"the next deletion begins", func() { r.c.tdm().announceDeletions([]*topicDeletion{second}) }, 0, second},
 		{"one broker answers again", func() {
 			if err := r.c.handleUpdateMetadataReply(UpdateMetadataReply{Request: SendUpdateMetadata{Target: target, Update: &MetadataUpdate{}}}); err != nil {
 				t.Error(err)
 			}
-			r.c.tdm().tellToForget([]*topicDeletion{second})
+			r.c.tdm().announceDeletions([]*topicDeletion{second})
 		}, 1, second},
 	}
 	for _, s := range steps {

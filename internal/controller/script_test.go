@@ -88,8 +88,8 @@ func (s *script) cluster(d *datadriven.TestData) {
 	s.w.StartAll()
 }
 
-// offlineReplicas reads the arguments offline-replicas=auto|complete|wait, timeout=ms and kafka=id. The default is to
-// wait, as Kafka does.
+// offlineReplicas reads the arguments offline-replicas=auto|complete|wait, timeout=ms and kafka=id. By default the
+// controller must wait, as Kafka does.
 func (s *script) offlineReplicas(d *datadriven.TestData, o *sim.Options) {
 	policy := "wait"
 	if d.HasArg("offline-replicas") {

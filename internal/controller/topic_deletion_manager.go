@@ -284,7 +284,7 @@ func (m topicDeletionManager) resume() error {
 		case d.removing && d.retryAt != 0:
 		case t == nil || m.finished(d):
 			if t != nil && !d.started {
-				m.tellToForget([]*topicDeletion{d})
+				m.announceDeletions([]*topicDeletion{d})
 			}
 			if len(d.toForget) == 0 {
 				complete = append(complete, d)
@@ -350,12 +350,12 @@ func (m topicDeletionManager) start(ds []*topicDeletion) error {
 		// Set it after the transitions: until then the partitions count as offline.
 		d.started = true
 	}
-	m.tellToForget(ds)
+	m.announceDeletions(ds)
 	return m.deletePartitions(ds)
 }
 
-// tellToForget makes all brokers remove topics from their caches.
-func (m topicDeletionManager) tellToForget(ds []*topicDeletion) {
+// announceDeletions makes all brokers remove topics from their caches.
+func (m topicDeletionManager) announceDeletions(ds []*topicDeletion) {
 	var all []*partitionContext
 	for _, d := range ds {
 		all = append(all, d.topic.partitions...)

@@ -8,7 +8,7 @@ import (
 	"klamm/internal/cluster"
 )
 
-// Term is one term of a controller. The controller guards all its writes by EpochVersion, so none of them is applied
+// Term is one term of a controller. The controller guards all its writes by EpochVersion, so no write is applied
 // after the election of another controller.
 type Term struct {
 	Controller   cluster.BrokerID

@@ -61,9 +61,9 @@ func New(cfg Config) *Core {
 		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{}}
 }
 
-// Anew returns a core that replaces one whose load has not ended, and waits for all records again. It keeps the list of
-// partitions that were deleted in the meantime, because that is not part of the records.
-func (c *Core) Anew() *Core {
+// Again returns a core that replaces one whose load has not ended, and waits for all records again. It keeps the list
+// of partitions that were deleted in the meantime, because that is not part of the records.
+func (c *Core) Again() *Core {
 	n := New(c.cfg)
 	n.deleted = c.deleted
 	return n

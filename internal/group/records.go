@@ -11,7 +11,7 @@ import (
 
 // The records of __consumer_offsets equal Kafka's: OffsetCommitKey v1 with OffsetCommitValue v3 (v1 if the client has
 // set a retention), and GroupMetadataKey v2 with GroupMetadataValue v3 (Kafka: GroupMetadataManager,
-// inter.broker.protocol >= 2.3). notes.go describes what klamm adds.
+// inter.broker.protocol >= 2.3). notes.go describes klamm's additions.
 
 func offsetKey(group string, tp cluster.TopicPartition) []byte {
 	k := kmsg.NewOffsetCommitKey()

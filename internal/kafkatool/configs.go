@@ -40,7 +40,7 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "user-defaults", help: "The defaults of all users."},
 }}
 
-// entity is what settings belong to. A nil name stands for the default, or with describe for all.
+// entity is the owner of settings. A nil name stands for the default, or with describe for all.
 type entity struct {
 	kind      string // topics, brokers, ...
 	name      *string

@@ -108,7 +108,7 @@ func nextBatch(r *bufio.Reader) ([]byte, error) {
 	if size < record.HeaderSize || size > 1<<31 {
 		return head, errors.New("no batch")
 	}
-	raw, err := io.ReadAll(io.LimitReader(r, size)) // grows with what is there, not with what the header claims
+	raw, err := io.ReadAll(io.LimitReader(r, size)) // grows with the data, not with the header's length
 	if err == nil && int64(len(raw)) < size {
 		err = io.ErrUnexpectedEOF
 	}
@@ -124,7 +124,7 @@ func printBatch(c *call, h record.BatchHeader, raw []byte, position int64) {
 	if h.TimestampType() != 0 {
 		kind = "LogAppendTime"
 	}
-	const checked = 21 // the checksum covers what follows it
+	const checked = 21 // the checksum covers the bytes after it
 	c.printf("baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %v isControl: %v "+
 		"deleteHorizonMs: %s position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %v\n",
 		h.BaseOffset, h.LastOffset(), h.NumRecords, h.BaseSequence, h.LastSequence(), h.ProducerID, h.ProducerEpoch, h.PartitionLeaderEpoch, h.IsTransactional(), h.IsControl(),

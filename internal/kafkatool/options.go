@@ -9,7 +9,7 @@ import (
 // option is one option of a tool.
 type option struct {
 	name     string
-	arg      string // what its argument is; "" if it takes none
+	arg      string // the name of its argument; "" if it takes none
 	optional bool   // the argument may be missing
 	numeric  bool   // the argument is a number
 	many     bool   // it may be given several times

@@ -217,7 +217,7 @@ func set(key, value string) kadm.AlterConfig {
 	return kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value}
 }
 
-// clearThrottles removes what throttle set, at all brokers.
+// clearThrottles removes the settings of throttle from all brokers.
 func (c *call) clearThrottles(p plan) error {
 	if c.has("preserve-throttles") {
 		return nil

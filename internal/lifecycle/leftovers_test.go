@@ -12,6 +12,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/metadata"
@@ -30,7 +31,7 @@ func (silentController) Request(context.Context, kmsg.Request) (kmsg.Response, e
 func writtenLogs(t *testing.T, ids ...cluster.TopicID) *commitlog.Manager {
 	t.Helper()
 	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}, BrokerID: 1,
-		ClusterID: "test", LogConfig: func(string) *config.LogConfig { return config.DefaultLogConfig() }})
+		ClusterID: "test", LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 	if err != nil {
 		t.Fatal(err)
 	}

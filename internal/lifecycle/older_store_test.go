@@ -7,6 +7,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/record"
@@ -16,7 +17,7 @@ import (
 // A backup of the store was restored, and no election shows it. New producers must not get the ids in the logs.
 func TestProducerIDsInTheLogsAreNotAssignedAgain(t *testing.T) {
 	dirs := []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}
-	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: dirs, BrokerID: 1, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return config.DefaultLogConfig() }})
+	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: dirs, BrokerID: 1, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 	if err != nil {
 		t.Fatal(err)
 	}

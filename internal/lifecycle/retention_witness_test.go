@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/quota"
@@ -37,7 +38,7 @@ func TestTheRetentionBeforeARestorationIsRemembered(t *testing.T) {
 		if err := coord.EnsurePath(t.Context(), store, coord.ConfigEntityPath(coord.TopicConfigs, "t"), coord.EncodeConfig(map[string]string{"retention.ms": retention})); err != nil {
 			t.Fatal(err)
 		}
-		logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: dirs, BrokerID: 1, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return config.DefaultLogConfig() }})
+		logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: dirs, BrokerID: 1, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/vfs"
@@ -28,7 +29,7 @@ func TestALostLogDirIsForgottenAfterAControllerHasNamedAllReplicas(t *testing.T)
 		store := memstore.New().Client()
 		must(coord.WriteKlammBroker(t.Context(), store, 1, coord.KlammBroker{LogDirs: []string{"lost"}}))
 		logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "/disk", FS: vfs.NewMem()}}, BrokerID: 1, ClusterID: "test",
-			LogConfig: func(string) *config.LogConfig { return config.DefaultLogConfig() }})
+			LogConfig: func(string) *config.LogConfig { return configtest.LogConfig() }})
 		must(err)
 		defer func() { _ = logs.Close(t.Context()) }()
 		e := NewStartEvidence(Broker{ID: 1, Store: store, Logs: logs, Log: slog.New(slog.DiscardHandler)}, 1)

@@ -56,7 +56,7 @@ func Missing(source, target Tree) ([]coord.Node, error) {
 }
 
 // turn returns the turn of a node in a copy. The controller compares the creation of a topic, of its deletion marker
-// and of its partition states, to know what a marker is about and whether the deletion has begun. They must be created
+// and of its partition states, to find the topic of a marker and whether its deletion has begun. They must be created
 // in this order. Within a turn, the nodes are sorted by path, so parents come first.
 func turn(path string) int {
 	switch {

@@ -56,7 +56,7 @@ func TestToolsConnectWithTheirClientProperties(t *testing.T) {
 			}
 			answers, err := doctor.Ask(t.Context(), connect, []string{addr})
 			if err != nil || len(answers.Brokers) != 1 || answers.Brokers[0].Err != "" || len(answers.Brokers[0].Topics) != 1 {
-				t.Errorf("the doctor hears %+v, %v", answers, err)
+				t.Errorf("the doctor gets %+v, %v", answers, err)
 			}
 			short := writeProperties(t, with(client, map[string]string{"default.api.timeout.ms": "300", "security.protocol": "PLAINTEXT"}))
 			if exit := kafkatool.Main(context.Background(), "kafka-topics.sh", []string{"--bootstrap-server", addr, "--command-config", short, "--list"}, nil, &stdout, &stderr); exit == 0 {

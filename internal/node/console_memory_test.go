@@ -84,7 +84,7 @@ func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 		}
 		all.Wait()
 	})
-	if peak > 2*memory { // the heap also has what was allocated during a collection
+	if peak > 2*memory { // the heap also has the allocations made during a collection
 		t.Errorf("the pages took %d MiB, and clients may use %d", peak>>20, memory>>20)
 	}
 	for _, body := range bodies {

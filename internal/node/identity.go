@@ -110,8 +110,8 @@ func bootID() string {
 
 // sharedMemory returns the place for the ends of the logs. It is nil without a boot id, because every kill then counts
 // as a power cut anyway.
-func sharedMemory() vfs.Shared {
-	if bootID() == "" {
+func sharedMemory(boot string) vfs.Shared {
+	if boot == "" {
 		return nil
 	}
 	return vfs.SharedDir("/dev/shm")

@@ -115,7 +115,7 @@ func (b *broker) serverConfig() wire.ServerConfig {
 		ls = append(ls, b.access.listeners[l.name].apply(wire.Listener{Name: l.name, Net: l.net, InterBroker: interBroker}))
 	}
 	return wire.ServerConfig{
-		Listeners: ls, API: b.table, Handler: b.handlers, Log: b.log,
+		Listeners: ls, API: b.table, Handler: b.handlers.Handle, Log: b.log,
 		Limits: limits(b.dynamic.Broker()), Features: b.wireFeatures,
 		Quota:          b.handlers.RequestQuota(),
 		Memory:         b.memory,

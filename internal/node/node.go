@@ -173,7 +173,6 @@ func Run(ctx context.Context, o Options) error {
 	}
 	b := &broker{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor()}
 	b.memory, b.access = budget.New(clientMemory(b.cfg)), &access{cfg: b.cfg, log: b.log, users: users.New()}
-	go growFileTable()
 	err := b.start(ctx)
 	if err == nil {
 		b.serving = true
@@ -211,9 +210,10 @@ func (b *broker) openLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	boot := bootID()
 	logs, err := commitlog.Open(ctx, commitlog.Options{
 		Deleted: deleted,
-		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: bootID(), Shared: sharedMemory(), Log: b.log,
+		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: sharedMemory(boot), Log: b.log,
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
 		LogConfig:    b.dynamic.LogConfig,
@@ -286,7 +286,7 @@ func (b *broker) register(ctx context.Context) error {
 	return nil
 }
 
-// buildStorage creates the parts that keep records. None of them serves requests yet.
+// buildStorage creates the parts that keep records. They do not serve requests yet.
 func (b *broker) buildStorage(context.Context) error {
 	c := b.cfg
 	b.dial = b.dialer(c.InterBrokerListener)

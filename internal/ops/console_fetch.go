@@ -101,7 +101,7 @@ func (f *consoleFetch) round(ctx context.Context) error {
 	return nil
 }
 
-// refresh reads the leaders again, and moves offsets into the logs. The next round repeats what fails here.
+// refresh reads the leaders again, and moves offsets into the logs. After an error, the next round retries.
 func (f *consoleFetch) refresh(ctx context.Context) error {
 	switch topic, err := f.c.topicDetail(ctx, f.topic.Topic); {
 	case err == nil:

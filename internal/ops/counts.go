@@ -236,7 +236,7 @@ func (c *Client) addStatus(ctx context.Context, brokers []Broker) {
 	all.Wait()
 }
 
-// WithStatus asks a live broker for its status. What it does not report in time stays unknown.
+// WithStatus asks a live broker for its status. Values that arrive too late stay unknown.
 func (c *Client) WithStatus(ctx context.Context, b Broker) Broker {
 	if !b.Away() {
 		ctx, cancel := c.soon(ctx)

@@ -92,7 +92,7 @@ func (g *greetings) get(broker int32) *recent[*kmsg.ApiVersionsResponse] {
 	return g.of[broker]
 }
 
-// noAnswer returns the error for a request to one broker, which who names.
+// noAnswer returns the error for a request to one broker. who is the name of the broker in the message.
 func (c *Client) noAnswer(who string, err error) error {
 	if timedOut(err) {
 		return &Error{Kind: TimedOut, Text: who + " does not answer", Next: "If it is stuck, other brokers take over its work within seconds.", Cause: err}

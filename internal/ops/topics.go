@@ -421,7 +421,7 @@ func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
 	return b
 }
 
-// partitions returns a topic's partitions with offsets and sizes. What brokers do not report in time is unknown.
+// partitions returns a topic's partitions with offsets and sizes. Values that arrive too late stay unknown.
 func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail, bounds func() topicBounds) ([]Partition, error) {
 	name := detail.Topic
 	var sizes partitionSizes

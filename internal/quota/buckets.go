@@ -13,8 +13,8 @@ type bucketKey Client
 const (
 	// idleMax is how long a measurement without use is kept, for the metrics (Kafka: InactiveSensorExpirationTimeSeconds).
 	idleMax = time.Hour
-	// manyBuckets is from how many measurements on those that no longer count are dropped at once: client ids are the
-	// clients' choice.
+	// manyBuckets is the number of measurements above which expired ones are dropped at once. Clients can use any
+	// number of ids.
 	manyBuckets = 10_000
 	// bucketsMax limits the measurements of a kind. Beyond it, the new client ids of a user share one.
 	bucketsMax = 10 * manyBuckets

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/metadata"
 	"klamm/internal/quota"
 	"klamm/internal/vfs"
@@ -87,7 +88,7 @@ func (c *testCluster) boot(id cluster.BrokerID) {
 	quiet := slog.New(slog.DiscardHandler)
 	b.cache, b.sessions = metadata.New(quiet), NewFetchSessionCache(100, time.Minute)
 	b.epoch++
-	lc := config.DefaultLogConfig()
+	lc := configtest.LogConfig()
 	lc.MinInSyncReplicas = c.minISR
 	lc.RetentionMs = -1 // the records are stamped 1970
 	var err error

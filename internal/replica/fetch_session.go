@@ -53,7 +53,7 @@ const (
 	// sessionPartitionMemory is the approximate memory of a session for each partition.
 	sessionPartitionMemory = 400
 	// fetchedPartitionMemory is the approximate memory for each partition while a request reads it or waits for
-	// records. A request in a session has any number of partitions, but names few or none of them.
+	// records. A request in a session has any number of partitions, but names only the changed ones.
 	fetchedPartitionMemory = 500
 	// fewFetchedPartitions need no memory of their own.
 	fewFetchedPartitions = 16

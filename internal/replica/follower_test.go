@@ -291,7 +291,7 @@ func TestFollowersPauseWhenTheirLeaderAnswersAtOnce(t *testing.T) {
 		if n := c.brokers[1].fetches.Load() - before; n < 10 || n > 100 {
 			t.Errorf("%d fetches in a second", n)
 		}
-		// What is new still comes at once.
+		// New records still arrive at once.
 		a := c.produce(tpT, -1, "b")
 		pass(2 * firstBackoff)
 		if r, done := a.result(); !done || r.Err != cluster.None {

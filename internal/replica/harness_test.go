@@ -14,6 +14,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/metadata"
 	"klamm/internal/record"
 	"klamm/internal/vfs"
@@ -100,7 +101,7 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	if o.disk2 != nil {
 		dirs = append(dirs, commitlog.DirSpec{Path: "/disk2", FS: o.disk2})
 	}
-	lc := config.DefaultLogConfig()
+	lc := configtest.LogConfig()
 	if o.logConfig != nil {
 		o.logConfig(lc)
 	}

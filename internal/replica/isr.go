@@ -188,7 +188,7 @@ func (p *Partition) isrAnswered(change *isrChange, answer cluster.LeaderAndISR, 
 		p.env.counters.failedISRUpdates.Add(1)
 		again = p.isrRefusedLocked(change, code)
 		// The refused follower does not hold back the high watermark any longer, unless it counts as caught up. Advance
-		// the watermark here: if the other followers have fetched everything, none of their fetches would do it. (Kafka
+		// the watermark here: if the other followers have fetched everything, no further fetch would do it. (Kafka
 		// waits for the next append.)
 		hwMoved = p.mu.isr.pending == nil && p.advanceHighWatermarkLocked(time.Now())
 	}

@@ -90,7 +90,7 @@ func (n *Node) handle(req controller.Effect, on connection) controller.Event {
 					tp := cluster.TopicPartition{Topic: t.Name, Partition: p.Partition}
 					answer := controller.PartitionError{TopicPartition: tp, Err: n.leaderAndISR(tp, t.ID, p)}
 					if answer.Err != cluster.InconsistentTopicID {
-						answer.Log = n.tells(tp, p)
+						answer.Log = n.logReport(tp, p)
 					}
 					r.Partitions = append(r.Partitions, answer)
 				}

@@ -278,7 +278,7 @@ func (w *World) WriteISR(tp cluster.TopicPartition, isr ...cluster.BrokerID) boo
 	w.store.fire(controller.Watched{Kind: controller.WatchPartition, Topic: tp.Topic, Partition: tp.Partition})
 	n.untold = append(n.untold, tp)
 	if !n.writesISR || w.rng.IntN(3) > 0 {
-		n.tellISRs()
+		n.reportISRs()
 	}
 	return true
 }
@@ -296,8 +296,8 @@ func (w *World) WriteStateByHand(tp cluster.TopicPartition, isr ...cluster.Broke
 	w.tracef(nil, "the state of %s is written by hand: {%s}", tp, s)
 }
 
-// tellISRs notifies the controller of the ISRs that the broker has written since the last notification.
-func (n *Node) tellISRs() {
+// reportISRs notifies the controller of the ISRs that the broker has written since the last notification.
+func (n *Node) reportISRs() {
 	if len(n.untold) == 0 {
 		return
 	}
@@ -306,11 +306,11 @@ func (n *Node) tellISRs() {
 	n.untold = nil
 }
 
-// tellISRs makes every leader send its pending notification, as brokers do after a while.
-func (w *World) tellISRs() {
+// reportISRs makes every leader send its pending notification, as brokers do after a while.
+func (w *World) reportISRs() {
 	for _, n := range w.sorted {
 		if n.up && !n.frozen {
-			n.tellISRs()
+			n.reportISRs()
 		}
 	}
 }

@@ -133,7 +133,7 @@ func (w *World) CatchUp() {
 	w.SettleFor(settleMs) // followers learn of the new leaders
 	for range 20 {
 		grown := w.Active() != nil && w.growISRs()
-		w.tellISRs()
+		w.reportISRs()
 		if !grown || len(w.failures) > 0 {
 			w.Settle()
 			return

@@ -230,11 +230,11 @@ func readTable(t *testing.T) map[string]string {
 func writeTable(t *testing.T, all []mutant, table map[string]string) {
 	t.Helper()
 	var b strings.Builder
-	b.WriteString(`# Mutants: small faults in the cores, and what finds them
+	b.WriteString(`# Mutants: small faults and the tests that find them
 
-Each is a patch in [internal/sim/mutants](../internal/sim/mutants): one line or two of the controller or of the code for transactions, changed to something wrong. "make mutants"
-builds the core with one at a time, runs its tests and simulator, and writes this table. A mutant that no test finds
-would show what the tests lack. That every patch still applies is checked with all other tests.
+Each mutant is a patch in [internal/sim/mutants](../internal/sim/mutants). It adds a fault to one or two lines of the controller, the logs, the
+replicas or the transactions. "make mutants" applies one at a time, runs the tests and simulators, and writes this table. A mutant that survives
+shows a gap in the tests. The ordinary tests check that every patch still applies.
 
 | mutant | what it breaks | first killed by |
 |---|---|---|

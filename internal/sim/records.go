@@ -159,8 +159,8 @@ func (n *Node) mustRefuse(log diskLog, p controller.LeaderAndISRPartition) bool 
 	return log.missing != cluster.NothingMissing
 }
 
-// tells returns the log report in the broker's answer, for a partition that it does not lead.
-func (n *Node) tells(tp cluster.TopicPartition, p controller.LeaderAndISRPartition) *cluster.ReplicaLog {
+// logReport returns the log report in the broker's answer, for a partition that it does not lead.
+func (n *Node) logReport(tp cluster.TopicPartition, p controller.LeaderAndISRPartition) *cluster.ReplicaLog {
 	log, ok := n.logs[tp]
 	doubtedFollower := slices.Contains(p.State.ISR, n.id) && log.missing != cluster.NothingMissing
 	if !ok || n.isKafka() || n.badDirs[log.dir] || p.State.Leader != cluster.NoBroker && !n.mustRefuse(log, p) && !doubtedFollower {

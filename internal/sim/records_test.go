@@ -40,7 +40,7 @@ func TestNoAcknowledgedRecordIsLostWhileBrokersAreCutOff(t *testing.T) {
 	playAllLosses(t, withMoves|withLag|withCuts)
 }
 
-// lossMode says what happens beside the losses.
+// lossMode selects the faults beside the losses.
 type lossMode uint8
 
 const (

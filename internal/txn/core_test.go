@@ -214,7 +214,7 @@ func TestPartitionsThatAreAddedAtTheSameTimeNeedOneRecord(t *testing.T) {
 	s.want("partitions", len(s.core.describe("x").Partitions), 4)
 }
 
-func TestMarkersThatAreRefusedAreLookedInto(t *testing.T) {
+func TestARefusedMarkerIsHandledByItsError(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		code   cluster.ErrorCode

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/config/configtest"
 	"klamm/internal/record"
 	"klamm/internal/vfs"
 )
@@ -44,7 +45,7 @@ type acknowledgement struct {
 
 func (p *dataPartition) String() string { return fmt.Sprintf("%v#%d", p.TopicPartition, p.TopicID[0]) }
 
-var logConfig = config.DefaultLogConfig()
+var logConfig = configtest.LogConfig()
 
 // newLog returns an empty log in memory.
 func (w *world) newLog(id cluster.TopicID) *commitlog.Log {

@@ -41,7 +41,7 @@ type world struct {
 	stamps     uint64 // of markers
 
 	txns    []*transaction
-	owners  map[string]*producer // who got a producer id and epoch
+	owners  map[string]*producer // the owners of producer ids and epochs
 	epochs  map[int64]int16      // the latest one in the committed log, by producer id
 	trace   []string
 	decided int

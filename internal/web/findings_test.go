@@ -34,7 +34,7 @@ func TestAHeldTopicIsReportedByItsLeaderOrElseByTheController(t *testing.T) {
 	}
 }
 
-func TestABrokerReportsItsTrashGroupsAndHeldTopicsToThoseWhoSeeThem(t *testing.T) {
+func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T) {
 	store, id := memstore.New().Client(), cluster.TopicID{1}
 	deleted := coord.TrashedTopic{Topic: "old", TopicID: id, DeletedMs: 1, UntilMs: 2, Marker: 1,
 		Partitions: map[int32]cluster.DeletedPartition{0: {Replicas: []cluster.BrokerID{2}}}}

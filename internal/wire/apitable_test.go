@@ -31,7 +31,7 @@ func askVersions(t *testing.T, p *peer, frame []byte, version int16) *kmsg.ApiVe
 	if err := DecodeResponseBody(resp, answer[4:]); err != nil {
 		t.Fatal(err)
 	}
-	// What was decoded is all there was.
+	// The decoder has read all bytes.
 	if again := AppendResponseBody(nil, resp); !slices.Equal(again, answer[4:]) {
 		t.Errorf("answer is %x, decoded and encoded again it is %x", answer[4:], again)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // benchServer serves on a real socket and returns a connection to it.
-func benchServer(b *testing.B, handler HandlerFunc) net.Conn {
+func benchServer(b *testing.B, handler Handler) net.Conn {
 	b.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

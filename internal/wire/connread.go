@@ -332,7 +332,7 @@ func (c *Conn) handle(r *Request) {
 		c.mu.inHandler = r
 		c.mu.Unlock()
 	}
-	c.srv.cfg.Handler.Handle(c.ctx, r)
+	c.srv.cfg.Handler(c.ctx, r)
 	if !r.busy.queued {
 		r.Waiting()
 	}

@@ -78,7 +78,7 @@ func FuzzConnection(f *testing.F) {
 			srv, err := NewServer(ServerConfig{
 				Listeners: []Listener{{Name: "PLAINTEXT", Net: l, InterBroker: true}},
 				API:       testTable(),
-				Handler:   HandlerFunc(answerNow),
+				Handler:   answerNow,
 				Log:       slog.New(slog.DiscardHandler),
 			})
 			if err != nil {

@@ -75,7 +75,7 @@ func testTable() *APITable {
 
 // start starts a server on testAddr. change may modify the configuration first. All goroutines have ended when the test
 // ends.
-func start(t *testing.T, handler HandlerFunc, change ...func(*ServerConfig, *wiretest.Net)) *harness {
+func start(t *testing.T, handler Handler, change ...func(*ServerConfig, *wiretest.Net)) *harness {
 	t.Helper()
 	h := &harness{t: t, net: wiretest.NewNet(), log: &logBuffer{}, result: make(chan error, 1)}
 	l, err := h.net.Listen(testAddr)

@@ -20,15 +20,7 @@ import (
 //
 // The server itself responds to ApiVersions and SASL requests. The Handler does not receive them, nor requests that the
 // API table excludes.
-type Handler interface {
-	Handle(ctx context.Context, r *Request)
-}
-
-// HandlerFunc is a function that implements Handler.
-type HandlerFunc func(ctx context.Context, r *Request)
-
-// Handle calls f.
-func (f HandlerFunc) Handle(ctx context.Context, r *Request) { f(ctx, r) }
+type Handler func(ctx context.Context, r *Request)
 
 // Response is a response for Respond: any kmsg.Response, or a *FetchResponse.
 type Response interface {

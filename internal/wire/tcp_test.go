@@ -17,7 +17,7 @@ import (
 )
 
 // serveTCP serves on a real socket until the test ends.
-func serveTCP(t *testing.T, table *APITable, handler HandlerFunc, limits ...Limits) (addr string, log *logBuffer) {
+func serveTCP(t *testing.T, table *APITable, handler Handler, limits ...Limits) (addr string, log *logBuffer) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,6 +18,6 @@
 // # Locks
 //
 // Conn.mu guards a connection's queue of requests, quotas.mu the connection counts, logLimiter.mu the times of the last
-// log lines, and Server.mu the set of connections. None of them is held while another one is taken, nor during IO, a
+// log lines, and Server.mu the set of connections. No lock is held while another one is taken, nor during IO, a
 // channel operation or a callback.
 package wire

@@ -104,7 +104,12 @@ func compareSynonyms(t *testing.T, want [][]string) {
 	t.Helper()
 	for _, w := range want {
 		var got []string
-		for _, s := range config.TopicSynonyms(w[0]) {
+		d, ok := config.LookupTopic(w[0])
+		if !ok {
+			t.Errorf("%s is not a topic key", w[0])
+			continue
+		}
+		for _, s := range d.Synonyms() {
 			got = append(got, s.Key+"*"+strconv.FormatInt(max(s.Factor, 1), 10))
 		}
 		if strings.Join(got, ",") != w[1] {
@@ -113,7 +118,7 @@ func compareSynonyms(t *testing.T, want [][]string) {
 	}
 	for _, d := range config.TopicKeys() {
 		listed := slices.ContainsFunc(want, func(w []string) bool { return w[0] == d.Name })
-		if !listed && !d.Own && len(config.TopicSynonyms(d.Name)) > 0 {
+		if !listed && !d.Own && len(d.Synonyms()) > 0 {
 			t.Errorf("%s has synonyms, in Kafka none", d.Name)
 		}
 	}

@@ -39,7 +39,7 @@ func (d *Driver) carryOut(effects []controller.Effect) *controller.Store {
 			}
 			d.history.drop(e.Topics)
 		case controller.DeletionsRefused:
-			d.refusals.tell(e.Markers)
+			d.refusals.notify(e.Markers)
 		case controller.Note:
 			d.note(e)
 		case controller.Transitions:

@@ -77,7 +77,7 @@ func (b *fakeBroker) start() *fakeBroker {
 	table.Serve(6, 0, 8, wire.InterBrokerOnly)
 	srv, err := wire.NewServer(wire.ServerConfig{
 		Listeners: []wire.Listener{{Name: "PLAINTEXT", Net: l, InterBroker: true}},
-		API:       table, Handler: wire.HandlerFunc(b.handle), Log: quiet(),
+		API:       table, Handler: b.handle, Log: quiet(),
 	})
 	if err != nil {
 		b.t.Fatal(err)

@@ -20,7 +20,7 @@ type refusalListener struct {
 	refused func(topic string, czxid int64)
 }
 
-func (r *refusals) tell(markers []controller.NodeRef) {
+func (r *refusals) notify(markers []controller.NodeRef) {
 	r.mu.Lock()
 	listening := slices.Clone(r.mu.listening)
 	r.mu.Unlock()

@@ -12,7 +12,7 @@
 // If a connection fails, pending reads are sent again on the next one. Pending writes return coord.ErrUnknownOutcome.
 // Requests that were not sent wait, for up to Options.ConnectionTimeout. See link.
 //
-// Locks: Store.mu, then watches.mu, then link.mu. None of them is held while waiting. No other lock is taken while
+// Locks: Store.mu, then watches.mu, then link.mu. No lock is held while waiting. No other lock is taken while
 // call.mu is held.
 package zkstore
 

@@ -13,7 +13,7 @@ import (
 )
 
 // Reset implements shard.Machine. The next attempt finds the markers so far in the log.
-func (s *groups) Reset() { s.core, s.ended = s.core.Anew(), nil }
+func (s *groups) Reset() { s.core, s.ended = s.core.Again(), nil }
 
 // FinishLoad implements shard.Machine. It removes the offsets of topics that were deleted while no broker coordinated
 // these groups.

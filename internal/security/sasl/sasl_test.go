@@ -73,10 +73,10 @@ func TestBrokersLogInWithEveryMechanism(t *testing.T) {
 				return table
 			}(),
 			Log: slog.New(slog.DiscardHandler),
-			Handler: wire.HandlerFunc(func(_ context.Context, r *wire.Request) {
+			Handler: func(_ context.Context, r *wire.Request) {
 				who = append(who, r.Conn.Principal())
 				r.Respond(r.Msg.ResponseKind(), 0)
-			}),
+			},
 		})
 		if err != nil {
 			t.Fatal(err)

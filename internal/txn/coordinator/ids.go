@@ -149,7 +149,7 @@ func (s *ids) step(ev txn.Event) {
 		case txn.StateChange:
 			s.note(e)
 		case txn.Problem:
-			s.tell(e)
+			s.logProblem(e)
 		}
 	}
 	if len(markers) > 0 {
@@ -251,7 +251,7 @@ func (s *ids) note(e txn.StateChange) {
 		"producer_id", e.ProducerID, "producer_epoch", e.Epoch, "reason", e.Reason)
 }
 
-func (s *ids) tell(p txn.Problem) {
+func (s *ids) logProblem(p txn.Problem) {
 	args := []any{"transactional_id", p.ID, "err", p.Err}
 	if p.Partition.Topic != "" {
 		args = append(args, "data_partition", p.Partition.String())

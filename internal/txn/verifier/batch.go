@@ -96,7 +96,7 @@ func (b *batch) request(version int16) *kmsg.AddPartitionsToTxnRequest {
 }
 
 // answer passes the error codes of the response to the questions. If the whole request has failed, it returns an error
-// and answers none of them.
+// and answers no question.
 func (b *batch) answer(r kmsg.Response) error {
 	resp := r.(*kmsg.AddPartitionsToTxnResponse)
 	if code := cluster.ErrorCode(resp.ErrorCode); code != cluster.None {

@@ -50,7 +50,7 @@ func inWorld(t *testing.T, version int16, test func(w *world)) {
 			table := wire.NewAPITable()
 			table.Serve(addPartitionsToTxnKey, 0, version, wire.AllListeners)
 			server, err := wire.NewServer(wire.ServerConfig{Listeners: []wire.Listener{{Name: "INTERNAL", Net: l, InterBroker: true}}, API: table,
-				Log: slog.New(slog.DiscardHandler), Handler: wire.HandlerFunc(func(_ context.Context, r *wire.Request) { w.requests <- r })})
+				Log: slog.New(slog.DiscardHandler), Handler: func(_ context.Context, r *wire.Request) { w.requests <- r }})
 			if err != nil {
 				t.Fatal(err)
 			}

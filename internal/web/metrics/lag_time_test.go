@@ -28,7 +28,7 @@ func TestLagInTimeFollowsFromHowPartitionsGrew(t *testing.T) {
 	if got := h.behind(tp, 0, end, now); got < 45*time.Minute {
 		t.Errorf("a group that began before the first look is %v behind", got)
 	}
-	// Nothing comes for an hour; then a record does. Who has read all but that is not an hour behind.
+	// A record arrives after an hour without any. A group that lacks only this one is not an hour behind.
 	now = now.Add(time.Hour)
 	h.add(tp, end, now)
 	h.add(tp, end+1, now.Add(15*time.Second))
