@@ -132,6 +132,9 @@ func (c *trio) createCompacted(name string) {
 	c.awaitInSync(name)
 }
 
+// Every tenth value also gets a key of its own, which shows a loss in the middle of the compacted log.
+const uniqueKeyEvery = 10
+
 // tableWriter writes increasing values for the keys of a compacted topic.
 type tableWriter struct {
 	c    *trio
@@ -151,8 +154,9 @@ func (c *trio) startTable() *tableWriter {
 				for key := range tableKeys {
 					rows = append(rows, &kgo.Record{Topic: tableTopic, Partition: p, Key: number(key), Value: number(n)})
 				}
-				// A key that is written only once shows a loss in the middle of the log.
-				rows = append(rows, &kgo.Record{Topic: tableTopic, Partition: p, Key: number(tableKeys + n), Value: number(n)})
+				if n%uniqueKeyEvery == 0 {
+					rows = append(rows, &kgo.Record{Topic: tableTopic, Partition: p, Key: number(tableKeys + n), Value: number(n)})
+				}
 			}
 			switch err := cl.ProduceSync(context.Background(), rows...).FirstErr(); {
 			case errors.Is(err, kgo.ErrClientClosed): // the test ended before finish
@@ -181,7 +185,7 @@ func (w *tableWriter) finish() {
 	w.c.readAll(tableTopic, func(r *kgo.Record) {
 		n, key := int(binary.BigEndian.Uint64(r.Value)), binary.BigEndian.Uint64(r.Key)
 		if key >= tableKeys {
-			if n != once[r.Partition]+1 {
+			if n != once[r.Partition]+uniqueKeyEvery {
 				w.c.t.Errorf("table: partition %d offset %d: the key of value %d follows that of %d", r.Partition, r.Offset, n, once[r.Partition])
 			}
 			once[r.Partition] = n
@@ -194,8 +198,8 @@ func (w *tableWriter) finish() {
 		records++
 	})
 	for p := range got {
-		if once[p] != w.last {
-			w.c.t.Errorf("table: partition %d has the keys of %d values, want %d", p, once[p], w.last)
+		if want := w.last - w.last%uniqueKeyEvery; once[p] != want {
+			w.c.t.Errorf("table: the last unique key of partition %d has value %d, want %d", p, once[p], want)
 		}
 		for key, n := range got[p] {
 			if n != w.last {

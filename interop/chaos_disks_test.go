@@ -4,6 +4,7 @@ package interop
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -145,8 +146,9 @@ func (x *chaos) fillDisk() string {
 	command(x.t, "cp", "-a", aside+"/.", dir).ok(x.t)
 	x.start(v)
 	filler := filepath.Join(dir, "filler")
-	if err := os.WriteFile(filler, make([]byte, 8<<20), 0o600); err == nil {
-		x.t.Fatal("the small file system took 8 MiB")
+	// The start may have freed much space, so the file has the size of the whole file system.
+	if err := os.WriteFile(filler, make([]byte, (used+4096)<<10), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		x.t.Fatalf("the small file system is not full: %v", err)
 	}
 	left := "ran on"
 	select {
