@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +34,7 @@ func TestRandomRequestsAreAnsweredOrRefused(t *testing.T) {
 					req := kmsg.RequestForKey(a.key.Int16())
 					fill(rnd, reflect.ValueOf(req).Elem(), id)
 					req.SetVersion(version)
-					b.ask(req)
+					b.ask(req, 100*second)
 				}
 			}
 		}
@@ -41,10 +42,10 @@ func TestRandomRequestsAreAnsweredOrRefused(t *testing.T) {
 }
 
 // ask sends a request on a new connection, and waits for the answer or the end of the connection.
-func (b *testBroker) ask(req kmsg.Request) {
+func (b *testBroker) ask(req kmsg.Request, within time.Duration) {
 	b.t.Helper()
 	c := b.dial("b0:9093", "random")
-	ctx, cancel := context.WithTimeout(b.ctx, 100*second)
+	ctx, cancel := context.WithTimeout(b.ctx, within)
 	defer cancel()
 	_, _ = c.Request(ctx, req)
 	if p, ok := req.(*kmsg.ProduceRequest); ctx.Err() != nil && (!ok || p.Acks != 0) {
@@ -124,7 +125,7 @@ func FuzzHandle(f *testing.F) {
 				return
 			}
 			b.topic("t", []cluster.BrokerID{0})
-			b.ask(req)
+			b.ask(req, timeoutMax+second) // the request may have any timeout
 		})
 	})
 }
