@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -156,8 +155,8 @@ func checked(key any, chain [][]byte) (*tls.Certificate, error) {
 }
 
 func jksKey(data []byte, password, keyPassword string) (*tls.Certificate, error) {
-	store := keystore.New()
-	if err := store.Load(bytes.NewReader(data), []byte(password)); err != nil {
+	store, err := loadJKS(data, password)
+	if err != nil {
 		return nil, err
 	}
 	if keyPassword == "" {
@@ -185,8 +184,8 @@ func jksKey(data []byte, password, keyPassword string) (*tls.Certificate, error)
 }
 
 func jksCertificates(data []byte, password string) ([]*x509.Certificate, error) {
-	store := keystore.New()
-	if err := store.Load(bytes.NewReader(data), []byte(password)); err != nil {
+	store, err := loadJKS(data, password)
+	if err != nil {
 		return nil, err
 	}
 	var out []*x509.Certificate
