@@ -66,7 +66,7 @@ func (m *Manager) takeAway(l *Log, renamed map[*logDir]int, hold bool) error {
 		m.log.Warn("cannot delete a log, leaving it in place", "partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
 		return err
 	}
-	m.forget(l)
+	defer m.forget(l) // last, so that Inventory finds either the log or its held directory
 	if !onDisk {
 		return nil
 	}

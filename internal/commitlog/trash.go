@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -164,18 +165,35 @@ func (m *Manager) FreesSpace(dir string) bool {
 	})
 }
 
-// TopicsHere returns the ids of the topics that have logs here, including logs that cannot be loaded. whole is false if
-// there may be others, because a log dir is offline or a log has no known id.
-func (m *Manager) TopicsHere() (ids map[cluster.TopicID]bool, whole bool) {
-	ids, whole = map[cluster.TopicID]bool{}, !m.HasOfflineDir()
-	for _, l := range m.knownLogs() {
-		if id := l.TopicID(); id.IsZero() {
-			whole = whole && l.broken.Load() == nil
-		} else {
-			ids[id] = true
+// Inventory describes the data in the online log dirs. A log that is being deleted is in Topics, in Held, or in both.
+type Inventory struct {
+	// Topics has the ids of the topics with logs, including logs that cannot be loaded.
+	Topics map[cluster.TopicID]bool
+	Held   []HeldLog
+	// Whole is false if there may be more, because a log dir is offline or a log has no known id.
+	Whole bool
+}
+
+// Inventory returns the topics and the held directories of this broker. It does not wait for deletions. Instead it
+// looks in the order in which the data moves: a deletion queues the directory before it forgets the log, and a log dir
+// that fails takes both away.
+func (m *Manager) Inventory() Inventory {
+	in := Inventory{Topics: map[cluster.TopicID]bool{}, Whole: true}
+	m.mu.RLock()
+	logs := slices.Collect(maps.Values(m.logs))
+	m.mu.RUnlock()
+	for _, l := range logs {
+		switch id := l.TopicID(); {
+		case !l.dir.online():
+		case id.IsZero():
+			in.Whole = in.Whole && l.broken.Load() == nil
+		default:
+			in.Topics[id] = true
 		}
 	}
-	return ids, whole
+	in.Held = m.Held()
+	in.Whole = in.Whole && !m.HasOfflineDir()
+	return in
 }
 
 // LetGo schedules the removal of held directories, like those of other deleted logs. It skips those that were restored

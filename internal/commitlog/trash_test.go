@@ -279,3 +279,35 @@ func TestARestorationClosesIdleFilesIfThereAreTooMany(t *testing.T) {
 		t.Errorf("the restored log ends at %d, want 3", end)
 	}
 }
+
+// A broker that finds neither the log nor its directory reports that it has no records of the topic.
+func TestALogIsInTheInventoryAtEveryStepOfItsDeletion(t *testing.T) {
+	var look func()
+	b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(vfs.Op) error {
+		if look != nil {
+			look()
+		}
+		return nil
+	}))
+	b.opts.HoldDeleted = true
+	b.opts.DeleteDelay = func() time.Duration { // asked just before the directory is queued
+		if look != nil {
+			look()
+		}
+		return time.Hour
+	}
+	b = b.open()
+	mustAppend(t, b.log("t", 0), batchOf(1, 1, nowMs))
+	steps := 0
+	look = func() {
+		if in := b.Inventory(); !in.Topics[testID] && len(in.Held) == 0 {
+			t.Errorf("the log is missing at step %d: %+v", steps, in)
+		}
+		steps++
+	}
+	b.deleteTopicOf(tp("t", 0))
+	look = nil
+	if in := b.Inventory(); steps < 2 || len(in.Topics) > 0 || len(in.Held) != 1 || !in.Whole {
+		t.Errorf("after %d steps: %+v", steps, in)
+	}
+}

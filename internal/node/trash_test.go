@@ -25,7 +25,10 @@ func createWith(t *testing.T, adm *kadm.Client, name string, config map[string]*
 	if err != nil && r.Err == nil {
 		t.Fatal(err)
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("%w (%s)", err, r.ErrMessage)
+	}
+	return nil
 }
 
 func deleteTopicNamed(t *testing.T, adm *kadm.Client, name string) {

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
+	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/metadata"
@@ -23,12 +24,14 @@ type rig struct {
 }
 
 func newRig(t *testing.T, isController bool) rig {
-	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "d", FS: vfs.NewMem()}}, BrokerID: 1, ClusterID: "c"})
+	settings := config.NewDynamic(config.Default())
+	logs, err := commitlog.Open(t.Context(), commitlog.Options{Dirs: []commitlog.DirSpec{{Path: "d", FS: vfs.NewMem()}}, BrokerID: 1, ClusterID: "c",
+		LogConfig: settings.LogConfig, HoldDeleted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	store, log := memstore.New().Client(), slog.New(slog.DiscardHandler)
-	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Topics: metadata.New(log), IsController: func() bool { return isController }, Log: log}), t, store}
+	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Topics: metadata.New(log), Settings: settings, IsController: func() bool { return isController }, Log: log}), t, store}
 	r.write(coord.TrashPath, nil)
 	return r
 }

@@ -167,23 +167,19 @@ func (t *Trash) look(ctx context.Context) error {
 	for _, topic := range topics {
 		recorded[topic.TopicID] = true
 	}
-	var kept, free []commitlog.HeldLog
-	for _, h := range held {
-		if recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID)) {
-			kept = append(kept, h)
-		} else {
-			free = append(free, h)
-		}
+	isRecorded := func(h commitlog.HeldLog) bool {
+		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}
-	t.awaitMarkers(restored, kept)
-	free, err = t.withoutTopic(ctx, free) // nil after an error, which must not stop the rest
+	here := t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
+	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
+	free, err := t.withoutTopic(ctx, slices.DeleteFunc(slices.Clone(held), isRecorded)) // nil after an error, which must not stop the rest
 	t.o.Logs.LetGo(free)
 	for id := range t.reported {
 		if !recorded[id] {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, held),
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, here),
 		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
 }
 
@@ -223,14 +219,13 @@ type reported struct {
 }
 
 // report writes to the store which data this broker has of deleted topics with a replica here. It skips topics whose
-// replicas this broker has not deleted yet.
-func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) error {
+// replicas this broker has not deleted yet. here must be newer than topics.
+func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, here commitlog.Inventory) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	here, whole := t.o.Logs.TopicsHere()
 	of := map[cluster.TopicID][]commitlog.HeldLog{}
-	for _, h := range held {
+	for _, h := range here.Held {
 		of[h.TopicID] = append(of[h.TopicID], h)
 	}
 	var ops []coord.Op
@@ -238,11 +233,11 @@ func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, held []com
 	var about []coord.TrashNode
 	var fresh []reported
 	for _, topic := range topics {
-		now := reported{topic.Marker, whole, len(of[topic.TopicID])}
-		if t.reported[topic.TopicID] == now || topic.RestoredAs != "" || here[topic.TopicID] || !hasReplica(topic.TrashedTopic, t.o.Broker) {
+		now := reported{topic.Marker, here.Whole, len(of[topic.TopicID])}
+		if t.reported[topic.TopicID] == now || topic.RestoredAs != "" || here.Topics[topic.TopicID] || !hasReplica(topic.TrashedTopic, t.o.Broker) {
 			continue
 		}
-		r := coord.TrashReport{Marker: topic.Marker, Whole: whole, Partitions: map[int32]int64{}}
+		r := coord.TrashReport{Marker: topic.Marker, Whole: here.Whole, Partitions: map[int32]int64{}}
 		for _, h := range of[topic.TopicID] {
 			r.Bytes += t.o.Logs.HeldBytes(h)
 			if _, later := r.Partitions[h.Partition]; !later {
@@ -278,9 +273,12 @@ func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, held []com
 // partition would look as if it had always been empty.
 func (t *Trash) reportAgain(ctx context.Context, topic coord.TrashNode, now coord.TrashReport) error {
 	var reads coord.Reads
-	found := reads.TrashReport(topic.TopicID, t.o.Broker)
+	found, record := reads.TrashReport(topic.TopicID, t.o.Broker), reads.TrashedTopic(topic.TopicID)
 	if err := reads.Do(ctx, t.o.Store); err != nil {
 		return err
+	}
+	if record.Err == nil && record.Value.RestoredAs != "" {
+		return nil // the restoration may have taken the directories that seem to be missing
 	}
 	if before := found.Value; found.Err == nil && before.Marker == now.Marker {
 		now.Lost = lostSince(before, now)
