@@ -22,6 +22,10 @@ func TestTheStateChangeLogIsSwitchedOnWhileTheBrokerRuns(t *testing.T) {
 		if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
 			t.Fatal(err)
 		}
+		// The controller answers this when it has finished the step that made the topic known.
+		if _, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(t.Context(), r.client(t)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	alter := func(op kmsg.IncrementalAlterConfigOp, level *string) {
 		t.Helper()

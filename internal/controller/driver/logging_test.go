@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -159,5 +160,23 @@ func TestAFullStateChangeLogCountsTheDroppedRecords(t *testing.T) {
 	}
 	if want := []any{"a", "b", "c", 3.0, "g"}; !slices.Equal(got, want) {
 		t.Errorf("written %v, want %v", got, want)
+	}
+}
+
+func TestTheLevelAtTheTimeOfATransitionDecidesWhetherItIsLogged(t *testing.T) {
+	lines, level := &logLines{}, new(slog.LevelVar)
+	l := newStateChangeLog(slog.New(slog.NewJSONHandler(lines, &slog.HandlerOptions{Level: level})))
+	for _, at := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelError} {
+		level.Set(at)
+		tp := cluster.TopicPartition{Topic: at.String()}
+		l.add(1, []controller.Transition{{TopicPartition: tp}, {TopicPartition: tp, Err: "refused"}})
+	}
+	l.write()
+	var got []string
+	for _, r := range lines.records(t) {
+		got = append(got, fmt.Sprint(r["level"], " at ", r["topic"]))
+	}
+	if want := []string{"DEBUG at DEBUG", "WARN at DEBUG", "WARN at INFO"}; !slices.Equal(got, want) {
+		t.Errorf("logged %q, want %q", got, want)
 	}
 }

@@ -40,12 +40,13 @@ func newStateChangeLog(to *slog.Logger) *stateChangeLog {
 	return &stateChangeLog{to: to, max: stateChangesMax, wake: wait.NewSignal()}
 }
 
-// add queues the records. It does not block.
+// add queues the records that the log's present level lets through. They are written even if the level changes in the
+// meantime. It does not block.
 func (l *stateChangeLog) add(epoch cluster.ControllerEpoch, records []controller.Transition) {
 	if !l.to.Enabled(context.Background(), slog.LevelDebug) {
 		records = failedOnes(records)
 	}
-	if len(records) == 0 {
+	if len(records) == 0 || !l.to.Enabled(context.Background(), slog.LevelWarn) {
 		return
 	}
 	l.mu.Lock()
@@ -103,9 +104,6 @@ func (l *stateChangeLog) writeOne(c *stateChanges, t *controller.Transition) {
 	level := slog.LevelDebug
 	if t.Err != "" {
 		level = slog.LevelWarn
-	}
-	if !l.to.Enabled(context.Background(), level) {
-		return
 	}
 	r := slog.NewRecord(c.at, level, "state change", 0)
 	r.AddAttrs(slog.String("topic", t.Topic), slog.Int("partition", int(t.Partition)))
