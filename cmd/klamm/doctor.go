@@ -33,8 +33,8 @@ Usage: klamm doctor [-b HOST:PORT] [options]
        klamm doctor repair --zookeeper HOST:PORT[,..][/CHROOT] [--yes] [options]
 
 The first form asks the brokers, of klamm or of Apache Kafka, from any machine. It finds
-partitions without a leader, brokers that are down or behind, full disks, and groups
-without members.
+partitions without a leader, brokers that are down or behind, full disks, records that
+were lost or set aside, and groups without members.
 
   -b, --brokers LIST     brokers to ask (default: KLAMM_BROKERS, the current context,
                          or 127.0.0.1:9092)
@@ -125,7 +125,7 @@ func parseDoctor(args []string) (doctorOptions, error) {
 	case len(words) > 0:
 		return o, fmt.Errorf("%q: the only command is repair", words[0])
 	case o.byBrokers() && (o.repair || o.logDirs != ""):
-		return o, errors.New("repair and --log-dirs need ZooKeeper: name it with --zookeeper or --config")
+		return o, errors.New("repair and --log-dirs need ZooKeeper: name it with --zookeeper or --config. Without these options, klamm's brokers report their own log dirs")
 	case !slices.Contains([]string{"text", "json", "yaml", "name"}, o.output):
 		return o, fmt.Errorf("--output %q: want name, text, json or yaml", o.output)
 	case o.watch < 0 || o.timeout <= 0:

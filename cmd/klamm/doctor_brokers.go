@@ -40,7 +40,7 @@ func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) 
 	if err != nil {
 		return doctor.Report{}, err
 	}
-	found := state.Findings()
+	found := state.FindingsWithInfo()
 	if len(found) > 0 {
 		if !wait.Sleep(ctx, o.pause) {
 			return doctor.Report{}, ctx.Err()
@@ -48,7 +48,7 @@ func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) 
 		if state, err = lookAt(ctx, client, o.timeout); err != nil {
 			return doctor.Report{}, err
 		}
-		found = lasting(found, state.Findings())
+		found = lasting(found, state.FindingsWithInfo())
 	}
 	return reportOf(strings.Join(client.Brokers(), ","), state, found), nil
 }
@@ -79,8 +79,11 @@ func reportOf(source string, s ops.State, found []ops.Finding) doctor.Report {
 		}
 	}
 	for _, f := range found {
-		r.Findings = append(r.Findings, doctor.Finding{Code: f.Code, Severity: doctor.Severity(f.Severity), Subject: f.Subject, What: f.What,
-			Why: f.Means + " " + f.Ends, Next: f.Next})
+		one := doctor.Finding{Code: f.Code, Severity: doctor.Severity(f.Severity), Subject: f.Subject, What: f.What, Why: f.Means + " " + f.Ends, Next: f.Next}
+		for _, e := range f.Evidence {
+			one.Evidence = append(one.Evidence, doctor.Evidence(e))
+		}
+		r.Findings = append(r.Findings, one)
 	}
 	return r
 }

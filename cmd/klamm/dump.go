@@ -45,10 +45,10 @@ func dumpMain(args []string, stdout, stderr io.Writer) int {
 	var o dumpOptions
 	paths, help, err := cli.ParseOptions("log dump", o.define, args)
 	if err == nil && !help && len(paths) == 0 {
-		err = errors.New("name a segment file or a directory; see `klamm dump --help`")
+		err = errors.New("name a segment file or a directory; see `klamm log dump --help`")
 	}
 	if err != nil {
-		fmt.Fprintln(stderr, "klamm dump:", err)
+		fmt.Fprintln(stderr, "klamm log dump:", err)
 		return 2
 	}
 	if help {
@@ -58,7 +58,7 @@ func dumpMain(args []string, stdout, stderr io.Writer) int {
 	code := 0
 	for _, p := range paths {
 		if err := dumpPath(stdout, p, o); err != nil {
-			fmt.Fprintln(stderr, "klamm dump:", err)
+			fmt.Fprintln(stderr, "klamm log dump:", err)
 			code = 1
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/cluster"
 	"klamm/internal/record"
 	"klamm/internal/vfs"
 	"klamm/internal/wait"
@@ -20,8 +21,11 @@ import (
 // Recovery keeps the records that it cuts off a log. It creates a directory in the partition's directory, named after
 // asidePrefix and the time. That holds the bytes as segment files, and aboutFile. Kafka ignores such directories. They
 // are deleted with the partition, or earlier when one of the limits below is reached, the oldest first.
+//
+// A leader that gives up lost segments creates such a directory with lostPrefix. It only holds aboutFile.
 const (
 	asidePrefix = "cut-"
+	lostPrefix  = "lost-"
 	aboutFile   = "about.txt"
 
 	// AsideAge is the time for which records that were set aside are kept.
@@ -32,7 +36,7 @@ const (
 	AsideShare = 10
 )
 
-// SetAside is a set of records that recovery cut off a log.
+// SetAside is a set of records that recovery cut off a log, or a note about records that are lost.
 type SetAside struct {
 	log     *Log
 	name    string // in the partition's directory
@@ -44,6 +48,12 @@ type SetAside struct {
 
 // Path returns the directory that holds the records.
 func (s *SetAside) Path() string { return path.Join(s.log.dir.path, s.log.path(s.name)) }
+
+// TopicPartition returns the partition of the records.
+func (s *SetAside) TopicPartition() cluster.TopicPartition { return s.log.tp }
+
+// Lost reports whether the records are lost, so that the directory only describes them.
+func (s *SetAside) Lost() bool { return strings.HasPrefix(s.name, lostPrefix) }
 
 // cutOff is the part of a log that recovery is going to cut off.
 type cutOff struct {
@@ -57,9 +67,8 @@ type cutOff struct {
 
 // setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
 func (l *Log) setAside(c cutOff) error {
-	now := time.Now()
-	a := &SetAside{log: l, name: asidePrefix + now.UTC().Format("20060102T150405.000000000Z"), Since: now, Offset: c.offset}
-	if err := l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm); err != nil {
+	a, err := l.newAside(asidePrefix, c.offset)
+	if err != nil {
 		return err
 	}
 	if c.tail != nil {
@@ -75,16 +84,30 @@ func (l *Log) setAside(c cutOff) error {
 	if a.Bytes == 0 { // empty segments, or the zeros of a preallocated file
 		return errors.Join(removeTree(l.dir, l.path(a.name), &pacer{ctx: context.Background()}), l.dir.fs.SyncDir(*l.name.Load()))
 	}
-	about := fmt.Sprintf("why: %s\noffset: %d\nrecords: %d\nbytes: %d\n", c.why, a.Offset, a.Records, a.Bytes)
-	err := errors.Join(vfs.WriteFileSync(l.dir.fs, l.path(path.Join(a.name, aboutFile)), []byte(about)),
-		l.dir.fs.SyncDir(l.path(a.name)), l.dir.fs.SyncDir(*l.name.Load()))
-	if err != nil {
+	if err := a.finish(fmt.Sprintf("why: %s\noffset: %d\nrecords: %d\nbytes: %d\n", c.why, a.Offset, a.Records, a.Bytes)); err != nil {
 		return err
 	}
-	l.dir.keepAside(a)
 	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(), "reason", c.why, "offset", a.Offset, "records", a.Records,
-		"bytes", a.Bytes, "dir", a.Path(), "until", now.Add(AsideAge).UTC().Format(time.RFC3339), "command", "klamm dump "+a.Path())
+		"bytes", a.Bytes, "dir", a.Path(), "until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339), "command", "klamm log dump "+a.Path())
 	return nil
+}
+
+// newAside creates an empty directory for the records from an offset on.
+func (l *Log) newAside(prefix string, offset int64) (*SetAside, error) {
+	now := time.Now()
+	a := &SetAside{log: l, name: prefix + now.UTC().Format("20060102T150405.000000000Z"), Since: now, Offset: offset}
+	return a, l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm)
+}
+
+// finish writes aboutFile, makes the directory durable, and adds it to the log dir's list.
+func (a *SetAside) finish(about string) error {
+	l := a.log
+	err := errors.Join(vfs.WriteFileSync(l.dir.fs, l.path(path.Join(a.name, aboutFile)), []byte(about)),
+		l.dir.fs.SyncDir(l.path(a.name)), l.dir.fs.SyncDir(*l.name.Load()))
+	if err == nil {
+		l.dir.keepAside(a)
+	}
+	return err
 }
 
 // copyTail copies the end of a segment into a segment file that is named after its first offset.
@@ -164,7 +187,8 @@ func (ld *loader) foundAside(e fs.DirEntry) error {
 		return removeIfThere(err)
 	}
 	a.Since = fi.ModTime()
-	if at, err := time.Parse("20060102T150405.999999999Z", strings.TrimPrefix(a.name, asidePrefix)); err == nil {
+	_, since, _ := strings.Cut(a.name, "-")
+	if at, err := time.Parse("20060102T150405.999999999Z", since); err == nil {
 		a.Since = at
 	}
 	about, err := vfs.ReadFile(ld.l.dir.fs, ld.l.path(path.Join(a.name, aboutFile)))
@@ -192,7 +216,8 @@ func (d *logDir) keepAside(a *SetAside) {
 	d.aside.list = append(d.aside.list, a)
 }
 
-// SetAside lists the records that recovery has set aside and that still exist, the oldest first.
+// SetAside lists the records that recovery has set aside and that still exist, and the notes about lost records. The
+// oldest come first.
 func (m *Manager) SetAside() []*SetAside {
 	var out []*SetAside
 	for _, d := range m.dirs {
@@ -228,11 +253,25 @@ func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
 	for _, a := range excess {
 		if err := removeTree(d, a.log.path(a.name), p); err != nil {
 			m.log.Warn("cannot remove old records that recovery set aside, retrying at the next start", "dir", a.Path(), "errno", errno(err), "err", err)
-			continue
+		} else if !a.Lost() {
+			m.log.Info("removed old records that recovery had set aside", "partition", a.log.tp.String(), "offset", a.Offset, "records", a.Records, "bytes", a.Bytes,
+				"since", a.Since)
 		}
-		m.log.Info("removed old records that recovery had set aside", "partition", a.log.tp.String(), "offset", a.Offset, "records", a.Records, "bytes", a.Bytes,
-			"since", a.Since)
 	}
+}
+
+// forgetRemovedAside drops the directories from the lists that a person has removed.
+func (d *logDir) forgetRemovedAside() {
+	d.aside.Lock()
+	sets, strays := slices.Clone(d.aside.list), slices.Clone(d.aside.strays)
+	d.aside.Unlock()
+	exists := func(name string) bool { _, err := d.fs.Stat(name); return !isNotExist(err) }
+	sets = slices.DeleteFunc(sets, func(a *SetAside) bool { return exists(a.log.path(a.name)) })
+	strays = slices.DeleteFunc(strays, func(k KeptLog) bool { return exists(path.Base(k.Path)) })
+	d.aside.Lock()
+	defer d.aside.Unlock()
+	d.aside.list = slices.DeleteFunc(d.aside.list, func(a *SetAside) bool { return slices.Contains(sets, a) })
+	d.aside.strays = slices.DeleteFunc(d.aside.strays, func(k KeptLog) bool { return slices.Contains(strays, k) })
 }
 
 func (m *Manager) serveAside(ctx context.Context) {
@@ -240,6 +279,7 @@ func (m *Manager) serveAside(ctx context.Context) {
 	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = m.o.RetentionInterval {
 		for _, d := range m.dirs {
 			if d.online() {
+				d.forgetRemovedAside()
 				m.trimAside(d, p, time.UnixMilli(m.age.Millis()))
 			}
 		}

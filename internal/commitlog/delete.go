@@ -73,6 +73,7 @@ func (m *Manager) takeAway(l *Log, renamed map[*logDir]int, hold bool) error {
 	renamed[l.dir]++
 	if l.kept.Load() {
 		m.log.Warn("kept the log of a deleted replica: it may hold records that no other replica has", "partition", l.tp.String(), "dir", l.dir.path, "name", *l.name.Load())
+		l.dir.addStray(*l.name.Load())
 		return nil
 	}
 	m.removeLater(l.dir, *l.name.Load())

@@ -220,7 +220,7 @@ func TestRecordsThatRecoveryCutsAreKept(t *testing.T) {
 		return aside[0]
 	}
 	a := check()
-	if !strings.Contains(text.String(), fmt.Sprintf("offset=%d records=%d", end, 40-end)) || !strings.Contains(text.String(), "klamm dump "+a.Path()) {
+	if !strings.Contains(text.String(), fmt.Sprintf("offset=%d records=%d", end, 40-end)) || !strings.Contains(text.String(), "klamm log dump "+a.Path()) {
 		t.Errorf("log: %s", text.String())
 	}
 	var records int

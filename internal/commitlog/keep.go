@@ -2,7 +2,11 @@ package commitlog
 
 import (
 	"os"
+	"path"
+	"slices"
+	"strings"
 
+	"klamm/internal/cluster"
 	"klamm/internal/vfs"
 )
 
@@ -60,4 +64,37 @@ func (l *Log) markDurably(name string) error {
 		return err
 	}
 	return l.dir.fs.SyncDir(*l.name.Load())
+}
+
+// KeptLog is the directory of a log that is never removed: it is marked by Keep, or its name ends in "-stray".
+type KeptLog struct {
+	cluster.TopicPartition
+	Path string
+}
+
+// Kept lists the kept logs in online dirs, sorted by path.
+func (m *Manager) Kept() []KeptLog {
+	var out []KeptLog
+	for _, l := range m.Logs() {
+		if l.Kept() {
+			out = append(out, KeptLog{l.tp, path.Join(l.dir.path, *l.name.Load())})
+		}
+	}
+	for _, d := range m.dirs {
+		if d.online() {
+			d.aside.Lock()
+			out = append(out, d.aside.strays...)
+			d.aside.Unlock()
+		}
+	}
+	slices.SortFunc(out, func(a, b KeptLog) int { return strings.Compare(a.Path, b.Path) })
+	return out
+}
+
+// addStray notes a directory whose name ends in "-stray".
+func (d *logDir) addStray(name string) {
+	tp, _ := parsePartitionDir(name[:strings.LastIndexByte(name, '.')]) // only for display
+	d.aside.Lock()
+	defer d.aside.Unlock()
+	d.aside.strays = append(d.aside.strays, KeptLog{tp, path.Join(d.path, name)})
 }

@@ -73,3 +73,30 @@ func TestAnEmptyLogIsNotKept(t *testing.T) {
 		t.Errorf("kept %v, %v", l.Kept(), err)
 	}
 }
+
+func TestAKeptLogIsListedUntilAPersonRemovesIt(t *testing.T) {
+	b := newBroker(t).open()
+	want := func(when, suffix string) {
+		t.Helper()
+		b.Manager.dirs[0].forgetRemovedAside()
+		if got := b.Kept(); len(got) != 1 || got[0].TopicPartition != tp("t", 0) || !strings.HasSuffix(got[0].Path, suffix) {
+			t.Fatalf("%s: %+v", when, got)
+		}
+	}
+	l := b.log("t", 0)
+	mustAppend(t, l, batchOf(3, 10, 1))
+	if err := l.Keep(); err != nil {
+		t.Fatal(err)
+	}
+	want("after the mark", "/t-0")
+	b.deleteTopicOf(tp("t", 0))
+	want("after the deletion", strayDirSuffix)
+	b = b.kill().open()
+	want("after a restart", strayDirSuffix)
+	if err := b.dirs[0].RemoveAll(strays(t, b)[0]); err != nil {
+		t.Fatal(err)
+	}
+	if b.Manager.dirs[0].forgetRemovedAside(); len(b.Kept()) > 0 {
+		t.Errorf("after its removal: %+v", b.Kept())
+	}
+}

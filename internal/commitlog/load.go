@@ -114,7 +114,7 @@ func (ld *loader) list() error {
 	for _, e := range entries {
 		name := e.Name()
 		if e.IsDir() {
-			if strings.HasPrefix(name, asidePrefix) {
+			if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, lostPrefix) {
 				if err := ld.foundAside(e); err != nil {
 					return err
 				}

@@ -44,8 +44,9 @@ type logDir struct {
 	probing sync.Mutex // held while probeFile exists
 
 	aside struct {
-		sync.Mutex // guards the field below; a leaf lock
+		sync.Mutex // guards the fields below; a leaf lock
 		list       []*SetAside
+		strays     []KeptLog
 	}
 
 	checkpoints struct {

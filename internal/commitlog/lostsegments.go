@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"klamm/internal/cluster"
@@ -158,8 +159,24 @@ func (l *Log) GiveUpLostSegments() error {
 		}
 		l.m.log.Error("leading a partition without its lost segments: readers skip their records. If you have a backup, stop the broker and put the files back",
 			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+		if err := l.noteLoss(lost); err != nil { // on a full disk, the partition is more important than the note
+			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
+		}
 		return l.noteGap()
 	})
+}
+
+// noteLoss describes lost segments in a directory of the log. Afterwards their gaps look like those of compaction.
+func (l *Log) noteLoss(lost []segmentEntry) error {
+	a, err := l.newAside(lostPrefix, lost[0].base)
+	if err != nil {
+		return err
+	}
+	list, end := *l.segments.Load(), l.LogEndOffset()
+	if next := floorSegment(list, lost[len(lost)-1].base) + 1; next < len(list) {
+		end = list[next].base
+	}
+	return a.finish(fmt.Sprintf("segments: %d\noffset: %d\nnext intact offset: %d\n", len(lost), a.Offset, end))
 }
 
 // dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.

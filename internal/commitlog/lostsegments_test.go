@@ -96,6 +96,43 @@ func TestALeaderServesTheRecordsAroundALostSegment(t *testing.T) {
 	})
 }
 
+func TestANoteAboutLostSegmentsSurvivesARestart(t *testing.T) {
+	withLostSegment(t, func(t *testing.T, b *broker, from, to int64) {
+		if err := b.returned("t", 0).GiveUpLostSegments(); err != nil {
+			t.Fatal(err)
+		}
+		b = b.kill().open()
+		notes := slices.DeleteFunc(b.SetAside(), func(a *SetAside) bool { return !a.Lost() })
+		if len(notes) != 1 || notes[0].Offset != from {
+			t.Fatalf("the notes are %+v, want one about offset %d", notes, from)
+		}
+		about, err := vfs.ReadFile(b.dirs[0], "t-0/"+notes[0].name+"/"+aboutFile)
+		if want := fmt.Sprintf("segments: 1\noffset: %d\nnext intact offset: %d\n", from, to); string(about) != want {
+			t.Errorf("the note is %q (%v), want %q", about, err, want)
+		}
+		if err := b.dirs[0].RemoveAll("t-0/" + notes[0].name); err != nil {
+			t.Fatal(err)
+		}
+		if b.Manager.dirs[0].forgetRemovedAside(); slices.ContainsFunc(b.SetAside(), (*SetAside).Lost) {
+			t.Error("the note is still listed after its removal")
+		}
+	})
+}
+
+func TestALogLeadsWithoutSpaceForTheNoteAboutLostSegments(t *testing.T) {
+	b, bases := segmented(t)
+	removeSegment(t, b, bases[1])
+	b.dirs[0] = vfs.NewFault(b.dirs[0], func(op vfs.Op) error {
+		if op.Kind == vfs.OpMkdir && strings.Contains(op.Name, lostPrefix) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if l := b.open().returned("t", 0); l.GiveUpLostSegments() != nil || l.HasLostSegments() {
+		t.Error("the log cannot lead")
+	}
+}
+
 func TestALogWithALostSegmentIsNeverCompleteAfterAPowerCut(t *testing.T) {
 	t.Parallel()
 	withLostSegment(t, func(t *testing.T, b *broker, _, _ int64) {

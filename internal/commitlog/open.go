@@ -223,7 +223,9 @@ func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartiti
 	if tp, future = parseFutureDir(name); future {
 		return tp, true, true
 	}
-	if !isSpecialDir(name, strayDirSuffix) {
+	if isSpecialDir(name, strayDirSuffix) {
+		d.addStray(name)
+	} else {
 		tp, ok = parsePartitionDir(name)
 	}
 	if !ok {

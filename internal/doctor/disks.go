@@ -34,7 +34,7 @@ func (v *view) disk(d *LogDir) []Finding {
 	if f, foreign := v.foreign(d); foreign {
 		return []Finding{f}
 	}
-	out := cutRecords(d)
+	out := append(lostRecords(d), cutRecords(d)...)
 	if d.Broker == cluster.NoBroker {
 		return append(out, Finding{
 			Code: "log-dir-without-owner", Severity: Info, Subject: d.Path,
@@ -66,14 +66,35 @@ func (v *view) foreign(d *LogDir) (Finding, bool) {
 	}, true
 }
 
-// cutRecords finds records that recovery cut off logs and keeps.
-func cutRecords(d *LogDir) []Finding {
-	var seen []Evidence
+// notes returns one kind of notes about the records in a log dir.
+func notes(d *LogDir, kind func(LogDirEntry) []NotedRecords) (seen []Evidence) {
 	for _, e := range d.Entries {
-		for _, c := range e.Cut {
-			seen = append(seen, Evidence{d.Path + "/" + e.Name + "/" + c.Name, c.About})
+		for _, n := range kind(e) {
+			seen = append(seen, Evidence{d.Path + "/" + e.Name + "/" + n.Name, n.About})
 		}
 	}
+	return seen
+}
+
+// lostRecords finds logs that lead without some of their segments.
+func lostRecords(d *LogDir) []Finding {
+	seen := notes(d, func(e LogDirEntry) []NotedRecords { return e.Lost })
+	if seen == nil {
+		return nil
+	}
+	return []Finding{{
+		Code: "records-lost", Severity: Error, Subject: d.Path,
+		What:     fmt.Sprintf("Records are missing in the middle or at the start of %s in log dir %s.", either(len(seen), "a log", "logs"), d.Path),
+		Evidence: seen,
+		Why:      "Segment files were missing or too short when the broker started, and no complete replica could lead. Readers skip these records.",
+		Next: "Check the disk, and find out whether somebody deleted the files. If you have a backup, stop the broker and put them back. " +
+			"This finding ends after 7 days, or when you remove the directories above.",
+	}}
+}
+
+// cutRecords finds records that recovery cut off logs and keeps.
+func cutRecords(d *LogDir) []Finding {
+	seen := notes(d, func(e LogDirEntry) []NotedRecords { return e.Cut })
 	if seen == nil {
 		return nil
 	}
@@ -83,7 +104,7 @@ func cutRecords(d *LogDir) []Finding {
 		Evidence: seen,
 		Why: "After a crash or damage, a log ends at its first invalid batch. Later records were copied again if another replica had them. With a single replica they are " +
 			"only here, and are removed after 7 days.",
-		Next: "Show the records with klamm dump DIRECTORY. If the topic lacks them, produce them again, or copy the directory to a safe place.",
+		Next: "Show the records with klamm log dump DIRECTORY. If the topic lacks them, produce them again, or copy the directory to a safe place.",
 	}}
 }
 

@@ -31,11 +31,12 @@ type LogDirEntry struct {
 	Changed time.Time           // when it was renamed, or a file in it was created or removed
 	Epoch   cluster.LeaderEpoch // the latest one of the log; NoLeaderEpoch if unknown
 	Kept    bool                // klamm keeps it, because the store did not know it or was older
-	Cut     []CutRecords
+	Cut     []NotedRecords      // cut off the log by klamm's recovery, and kept
+	Lost    []NotedRecords      // in segments that were missing when the replica became the leader
 }
 
-// CutRecords are records that klamm's recovery cut off a log and keeps in the partition's directory.
-type CutRecords struct {
+// NotedRecords are records that klamm describes in a directory inside the partition's directory.
+type NotedRecords struct {
 	Name  string // of their directory
 	About string // the text of about.txt, on one line
 }
@@ -116,12 +117,11 @@ func readEntry(dir string, e fs.DirEntry) (LogDirEntry, error) {
 	}
 	for _, f := range files {
 		out.Kept = out.Kept || f.Name() == "keep"
-		if f.IsDir() && strings.HasPrefix(f.Name(), "cut-") {
-			about, err := os.ReadFile(filepath.Join(path, f.Name(), "about.txt"))
-			if err != nil {
-				about = []byte(err.Error())
-			}
-			out.Cut = append(out.Cut, CutRecords{f.Name(), strings.Join(strings.Split(strings.TrimSpace(string(about)), "\n"), "; ")})
+		switch {
+		case f.IsDir() && strings.HasPrefix(f.Name(), "cut-"):
+			out.Cut = append(out.Cut, readNote(path, f.Name()))
+		case f.IsDir() && strings.HasPrefix(f.Name(), "lost-"):
+			out.Lost = append(out.Lost, readNote(path, f.Name()))
 		}
 		if info, err := f.Info(); err == nil {
 			out.Bytes += info.Size()
@@ -141,6 +141,14 @@ func readEntry(dir string, e fs.DirEntry) (LogDirEntry, error) {
 		out.TopicID, _ = cluster.ParseTopicID(strings.TrimSpace(id)) // a partly written file has no valid id
 	}
 	return out, nil
+}
+
+func readNote(dir, name string) NotedRecords {
+	about, err := os.ReadFile(filepath.Join(dir, name, "about.txt"))
+	if err != nil {
+		about = []byte(err.Error())
+	}
+	return NotedRecords{name, strings.ReplaceAll(strings.TrimSpace(string(about)), "\n", "; ")}
 }
 
 // latestEpoch reads the last entry of a leader-epoch-checkpoint: a version, a count, and lines of an epoch and its

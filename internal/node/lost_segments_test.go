@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"klamm/internal/doctor"
+	"klamm/internal/ops"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -58,5 +62,14 @@ func TestTheOnlyReplicaLeadsWithoutALostSegment(t *testing.T) {
 	s.start()
 	if end := s.end("t"); end != 100 {
 		t.Errorf("the partition ends at %d, want 100", end)
+	}
+	if _, body := (&running{web: s.c.Web}).get(t, "/readyz"); !strings.Contains(body, "segment files were missing, most recently in t-0") {
+		t.Errorf("/readyz does not report the loss:\n%s", body)
+	}
+	s.wantFinding("records-lost", ops.SeverityError, "broker-1/t-0/lost-*")
+	for _, e := range doctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-1")})[0].Entries {
+		if want := e.Name == "t-0"; (len(e.Lost) == 1) != want {
+			t.Errorf("the doctor reads the losses %v in %s", e.Lost, e.Name)
+		}
 	}
 }

@@ -368,7 +368,7 @@ func (b *broker) buildHandlers(context.Context) error {
 		rules: b.access.rules, etcd: c.Etcd, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
-	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics,
+	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Logs: b.logs,
 		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)} }}
 	b.table = wire.NewAPITable()
 	b.handlers = api.New(api.Deps{

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/doctor"
+	"klamm/internal/ops"
 )
 
 // stores is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.
@@ -183,6 +184,7 @@ func TestALogThatWasMovedHereAfterTheBackupOfTheStoreIsKept(t *testing.T) {
 		t.Errorf("the doctor does not see that the log is kept: %+v", dirs[0].Entries)
 	}
 	s.start() // and it stays so when the store has caught up
+	s.wantFinding("kept-logs", ops.SeverityWarning, "broker-2/t-0")
 	s.stop()
 	if got := s.bytes(2, "t-0"); got != want {
 		t.Errorf("after one more start broker 2 has %d bytes of the partition, had %d", got, want)
@@ -215,6 +217,7 @@ func TestTheLogOfATopicThatTheStoreDoesNotKnowYetIsSetAside(t *testing.T) {
 	s.start()
 	s.restore()
 	s.produce("t", 1) // the topic of the backup serves
+	s.wantFinding("kept-logs", ops.SeverityWarning, "broker-1/t-0.*-stray")
 	s.stop()
 	if got := s.bytes(1, "t-0.*-stray"); got != want {
 		t.Errorf("%d bytes are set aside, want %d", got, want)

@@ -53,7 +53,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	switch change := o.resources.Change(r.Path); {
 	case change != nil:
 		return o.change(ctx, r, change)
-	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes", "/etcd-members"}, r.Path):
+	case !r.SeesCluster && slices.Contains([]string{"/status", "/quotas", "/connections", "/rule-uses", "/storage", "/sizes", "/etcd-members", "/noted-logs"}, r.Path):
 		return http.StatusForbidden, []byte(`{"error":"the access rules do not allow you to describe the cluster"}`)
 	case r.Path == "/ages":
 		return klammapi.Answer(o.resources.Ages(o.logs, r.Body, r.Sees))
@@ -88,6 +88,8 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 		return klammapi.Answer(o.quotaUses(), nil)
 	case r.Path == "/held":
 		return klammapi.Answer(o.heldTopics(r.Sees), nil)
+	case r.Path == "/noted-logs":
+		return klammapi.Answer(o.resources.NotedLogs(o.logs, r.Sees), nil)
 	case r.Path == "/identity":
 		return klammapi.Answer(ops.Identity{Principal: r.Principal, Host: r.Client}, nil)
 	case r.Path == "/console":

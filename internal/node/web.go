@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"klamm/internal/commitlog"
 	"klamm/internal/lag"
 	"klamm/internal/lifecycle"
 	"klamm/internal/ops"
@@ -105,6 +107,7 @@ func (b *broker) health() web.Health {
 		text := fmt.Sprintf("%d partitions are offline on this broker because their files failed", len(broken))
 		h.Notes = append(h.Notes, web.Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
 	}
+	h.Notes = append(h.Notes, lossNotes(b.logs.SetAside())...)
 	h.Notes = append(h.Notes, heldNotes(b.settings.Held())...)
 	if aside := b.coordination.SteppedAside; aside != nil && aside() {
 		h.Notes = append(h.Notes, web.Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
@@ -115,6 +118,17 @@ func (b *broker) health() web.Health {
 		h.Notes = append(h.Notes, web.Note{Text: "problem: " + p.String(), WithoutNames: "problem: the controller cannot complete an operation; see its log"})
 	}
 	return h
+}
+
+// lossNotes names the last partition that has led without some of its segments.
+func lossNotes(aside []*commitlog.SetAside) []web.Note {
+	for _, a := range slices.Backward(aside) {
+		if a.Lost() {
+			const text, next = "records are lost because segment files were missing", ": see klamm doctor"
+			return []web.Note{{Text: fmt.Sprintf("%s, most recently in %s%s", text, a.TopicPartition(), next), WithoutNames: text + next}}
+		}
+	}
+	return nil
 }
 
 // heldNotes names the topics that keep all their records because their settings are in doubt, see settings.Held.

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -16,8 +15,9 @@ import (
 type Severity string
 
 // The severities. With an error, some data cannot be read or written, or the cluster does not react. A warning should
-// be examined.
+// be examined. Information needs no action.
 const (
+	SeverityInfo    Severity = "info"
 	SeverityWarning Severity = "warning"
 	SeverityError   Severity = "error"
 )
@@ -31,6 +31,14 @@ type Finding struct {
 	Means    string   `json:"means"` // the effect on users of the cluster
 	Ends     string   `json:"ends"`  // whether and how it ends by itself
 	Next     string   `json:"next"`  // the next step, a command
+	// Evidence names the affected files, if the finding is about some.
+	Evidence []Evidence `json:"evidence,omitempty"`
+}
+
+// Evidence is a place with a description of its content.
+type Evidence struct {
+	Where string `json:"where"`
+	Value string `json:"value"`
 }
 
 // State is the state of a cluster, from which Findings finds problems.
@@ -43,6 +51,7 @@ type State struct {
 	Trash      []DeletedTopic
 	Rules      TrashRules
 	Held       HeldTopics
+	Noted      []NotedLogs
 	// LeftThrottle is the rate in bytes a second to which brokers limit copies although no partition is being moved; 0 for
 	// none.
 	LeftThrottle Bytes
@@ -54,16 +63,20 @@ type HeldTopics struct {
 	Earlier []string `json:"earlier"` // the retention in the coordination store is an earlier one than before
 }
 
-// heldTopics asks the brokers. Those of Apache Kafka do not answer.
-func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
-	var ids []int32
+// answering returns the ids of the brokers that can be asked.
+func answering(of []Broker) (ids []int32) {
 	for _, b := range of {
 		if b.Address != AwayAddress && !b.Silent {
 			ids = append(ids, b.ID)
 		}
 	}
+	return ids
+}
+
+// heldTopics asks the brokers. Those of Apache Kafka do not answer.
+func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 	var mu sync.Mutex
-	c.askEach(ctx, ids, klammapi.Request{Path: "/held"}, func(_ int32, answer func(any) error) {
+	c.askEach(ctx, answering(of), klammapi.Request{Path: "/held"}, func(_ int32, answer func(any) error) {
 		var some HeldTopics
 		if answer(&some) == nil {
 			mu.Lock()
@@ -98,6 +111,7 @@ func (c *Client) Examine(ctx context.Context) (State, error) {
 	s.Trash, _ = c.DeletedTopics(ctx) // Kafka's brokers have no trash
 	s.Rules = c.TrashRules(ctx)
 	s.Held = c.heldTopics(ctx, s.Brokers)
+	s.Noted = c.notedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
 	s.Groups, _ = c.Groups(ctx, "") // users without permission on groups still get the rest
 	return s, nil
@@ -114,6 +128,11 @@ const manyBehind = 10_000
 
 // Findings returns the problems, the worst first. It is pure.
 func (s State) Findings() []Finding {
+	return slices.DeleteFunc(s.FindingsWithInfo(), func(f Finding) bool { return f.Severity == SeverityInfo })
+}
+
+// FindingsWithInfo is like Findings, but also returns those that need no action.
+func (s State) FindingsWithInfo() []Finding {
 	out := slices.Concat(s.controllerFindings(), s.partitionFindings(), s.diskFindings(), s.trashFindings(), s.Held.findings())
 	if s.LeftThrottle > 0 {
 		out = append(out, Finding{Code: "throttle-left", Severity: SeverityWarning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from moves that have ended.", s.LeftThrottle),
@@ -127,7 +146,11 @@ func (s State) Findings() []Finding {
 		}
 	}
 	out = append(out, s.groupFindings()...)
-	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(a.Severity, b.Severity) }) // "error" comes before "warning"
+	for _, n := range s.Noted {
+		out = append(out, n.findings()...)
+	}
+	order := []Severity{SeverityError, SeverityWarning, SeverityInfo}
+	slices.SortStableFunc(out, func(a, b Finding) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
 	return out
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
+	"klamm/internal/commitlog"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/metadata"
@@ -22,6 +23,7 @@ const findingsTimeout = time.Second
 // broker, because a scrape must be cheap and has no login.
 type Examiner struct {
 	Resources  *Resources
+	Logs       *commitlog.Manager
 	Status     func() ops.BrokerStatus // of this broker: its disks and its throttle
 	TrashRules func() ops.TrashRules
 	Groups     func(seesGroup, seesTopic func(string) bool) []ops.Group // that are coordinated here
@@ -33,6 +35,7 @@ type scope struct {
 	whole       bool // also partitions and deletions
 	local       bool // without asking another broker
 	throttle    bool
+	files       bool // also findings with paths of this machine
 	topic, held func(topic string) bool
 	group       func(string) bool
 }
@@ -43,7 +46,7 @@ func (x *Examiner) Findings() []ops.Finding {
 	s, all := x.Resources, func(string) bool { return true }
 	image, controls := s.Topics.Image(), s.Controller.IsActive()
 	held := func(topic string) bool { return reporterOf(image, topic) == s.Broker }
-	return x.examine(context.Background(), scope{whole: controls, local: true, throttle: controls, topic: all, held: held, group: all})
+	return x.examine(context.Background(), scope{whole: controls, local: true, throttle: controls, files: true, topic: all, held: held, group: all})
 }
 
 // reporterOf returns the broker that reports a held topic. Several brokers hold it, but the controller may not be among
@@ -57,8 +60,8 @@ func reporterOf(image *metadata.Image, topic string) cluster.BrokerID {
 
 // findings answers for the partitions and deletions of the whole cluster, and for the rest as far as this broker knows.
 func (s *Server) findings(r *http.Request) (any, error) {
-	topics := s.access.topicsFor(r)
-	found := s.o.Examiner.examine(r.Context(), scope{whole: true, throttle: s.access.mayDescribe(r, acl.Cluster, acl.ClusterName),
+	topics, seesCluster := s.access.topicsFor(r), s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
+	found := s.o.Examiner.examine(r.Context(), scope{whole: true, throttle: seesCluster, files: seesCluster,
 		topic: topics, held: topics, group: func(name string) bool { return s.access.mayDescribe(r, acl.Group, name) }})
 	return append([]ops.Finding{}, found...), nil
 }
@@ -69,6 +72,9 @@ func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
 	own := ops.Broker{ID: int32(s.Broker), Address: "here", Controller: image.Controller() != cluster.NoBroker}
 	own.SetStatus(status)
 	state := ops.State{Brokers: []ops.Broker{own}, Rules: x.TrashRules(), Groups: x.Groups(in.group, in.topic), Held: x.Held(in.held)}
+	if in.files {
+		state.Noted = []ops.NotedLogs{s.NotedLogs(x.Logs, in.topic)}
+	}
 	if in.whole {
 		for _, b := range image.Brokers() {
 			if b.ID != s.Broker {

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"klamm/internal/api"
+	"klamm/internal/ops"
+)
+
+// wantFinding checks that klamm doctor reports one directory of a broker with this code, on etcd and from any machine.
+func (s *stores) wantFinding(code string, severity ops.Severity, pattern string) ops.State {
+	s.t.Helper()
+	client, err := ops.Open(s.t.Context(), s.c.Bootstrap)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer client.Close()
+	state, err := client.Examine(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	dirs, _ := filepath.Glob(filepath.Join(s.dir, pattern))
+	all := state.FindingsWithInfo()
+	if len(dirs) != 1 || !slices.ContainsFunc(all, func(f ops.Finding) bool {
+		return f.Code == code && f.Severity == severity && len(f.Evidence) == 1 && f.Evidence[0].Where == dirs[0]
+	}) {
+		s.t.Errorf("no %s %s names %v: %+v", severity, code, dirs, all)
+	}
+	return state
+}
+
+func TestRecordsThatWereCutOffNeedAnOperatorOnlyWithoutAnotherReplica(t *testing.T) {
+	t.Parallel()
+	for brokers, severity := range map[int]ops.Severity{1: ops.SeverityWarning, 2: ops.SeverityInfo} {
+		s := newSegmented(t, brokers)
+		segments, _ := filepath.Glob(filepath.Join(s.dir, "broker-1", "t-0", "*.log"))
+		last := segments[len(segments)-1]
+		data, err := os.ReadFile(last)
+		if err == nil {
+			err = os.WriteFile(last, append(data, "not a batch"...), 0o600)
+		}
+		if err == nil {
+			err = os.Remove(filepath.Join(s.dir, "broker-1", ".kafka_cleanshutdown"))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.start()
+		state := s.wantFinding("records-set-aside", severity, "broker-1/t-0/cut-*")
+		alerts := slices.ContainsFunc(state.Findings(), func(f ops.Finding) bool { return f.Code == "records-set-aside" })
+		if alerts != (brokers == 1) {
+			t.Errorf("with %d replicas, the console and the metrics have the finding: %v", brokers, alerts)
+		}
+		s.stop()
+	}
+}
+
+func TestNotedLogsNeedTheRightToDescribeTheCluster(t *testing.T) {
+	if status, _ := new(ownRequests).answer(t.Context(), api.OwnRequest{Path: "/noted-logs"}); status != http.StatusForbidden {
+		t.Errorf("status %d", status)
+	}
+}

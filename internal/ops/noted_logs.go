@@ -1,0 +1,79 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"klamm/internal/klammapi"
+)
+
+// NotedLogs are the directories of a broker that hold records outside of a partition, or describe lost ones.
+type NotedLogs struct {
+	Broker int32     `json:"broker"`
+	Lost   NotedDirs `json:"lost"` // notes about segments that a leader has given up
+	Cut    NotedDirs `json:"cut"`  // records that recovery cut off logs
+	Kept   NotedDirs `json:"kept"` // logs that the coordination store did not know
+	// OnlyCopy is set if some of the cut records belong to a partition without another replica.
+	OnlyCopy bool `json:"onlyCopy"`
+}
+
+// NotedDirs are directories of one kind.
+type NotedDirs struct {
+	Count int        `json:"count"`
+	First []Evidence `json:"first"` // at most notedMax
+}
+
+const notedMax = 100
+
+// Add counts a directory.
+func (d *NotedDirs) Add(path, about string) {
+	if d.Count++; len(d.First) < notedMax {
+		d.First = append(d.First, Evidence{Where: path, Value: about})
+	}
+}
+
+// notedLogs asks the brokers. Those of Apache Kafka do not answer, and others refuse a client that may not describe the
+// cluster.
+func (c *Client) notedLogs(ctx context.Context, of []Broker) (out []NotedLogs) {
+	var mu sync.Mutex
+	c.askEach(ctx, answering(of), klammapi.Request{Path: "/noted-logs"}, func(_ int32, answer func(any) error) {
+		var noted NotedLogs
+		if answer(&noted) == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			out = append(out, noted)
+		}
+	})
+	slices.SortFunc(out, func(a, b NotedLogs) int { return cmp.Compare(a.Broker, b.Broker) })
+	return out
+}
+
+func (n NotedLogs) findings() (out []Finding) {
+	subject := fmt.Sprintf("broker %d", n.Broker)
+	if len(n.Lost.First) > 0 {
+		out = append(out, Finding{Code: "records-lost", Severity: SeverityError, Subject: subject, Evidence: n.Lost.First,
+			What:  fmt.Sprintf("Broker %d has lost segment files of %s.", n.Broker, Plural(n.Lost.Count, "log")),
+			Means: "No complete replica could lead, so readers skip their records. Check the disk. If you have a backup of the files, stop the broker and put them back.",
+			Ends:  "It ends after 7 days, or five minutes after you remove the directory of the note.", Next: "cat " + n.Lost.First[0].Where + "/about.txt"})
+	}
+	if len(n.Kept.First) > 0 {
+		out = append(out, Finding{Code: "kept-logs", Severity: SeverityWarning, Subject: subject, Evidence: n.Kept.First,
+			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, Plural(n.Kept.Count, "log")),
+			Means: "The coordination store was older than the disks, or a log was lost during a move. No other replica may have these records.",
+			Ends:  "It ends when you use the logs again as docs/backup.md describes, or stop the broker and remove them.", Next: "klamm log dump " + n.Kept.First[0].Where})
+	}
+	if len(n.Cut.First) > 0 {
+		f := Finding{Code: "records-set-aside", Severity: SeverityInfo, Subject: subject, Evidence: n.Cut.First,
+			What:  fmt.Sprintf("Broker %d keeps %s of records that recovery cut off its logs.", n.Broker, Plural(n.Cut.Count, "set")),
+			Means: "After a crash or damage, a log ends at its first invalid batch. The broker copies later records again if another replica has them.",
+			Ends:  "It ends after 7 days, when the broker removes them.", Next: "klamm log dump " + n.Cut.First[0].Where}
+		if n.OnlyCopy {
+			f.Severity, f.Means = SeverityWarning, "Some of their partitions have no other replica, so readers do not get these records. Produce them again, or copy them to a safe place."
+		}
+		out = append(out, f)
+	}
+	return out
+}
