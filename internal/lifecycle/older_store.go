@@ -39,10 +39,13 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 		return w.skipProducerIDs(ctx, known)
 	}
 	w.isOther = true
+	topic := ""
 	if len(newer) > 0 {
 		first := newer[0]
+		topic = first.log.TopicPartition().Topic
 		reason = fmt.Sprintf("broker %d has a log of %s with leader epoch %d, the store has epoch %d", w.b.ID, first.log.TopicPartition(), first.onDisk, first.inStore)
 	}
+	w.older.Store(&olderStore{noticed: time.Now(), evidence: reason, topic: topic})
 	w.b.Log.Error("the coordination store is older than the logs. Either a backup was restored, or the configuration names a former store. "+
 		"klamm deletes no logs because of it, raises the leader epochs and elects the most complete replicas. If this is the wrong store, stop all brokers and correct their configuration. See "+RestoreHelp,
 		"store", w.name, "partitions", len(newer), "evidence", reason)
@@ -61,6 +64,24 @@ func (w *StoreWitness) Compare(ctx context.Context) error {
 	}
 	w.adopt(now)
 	return nil
+}
+
+// olderStore is the last sign of an older store.
+type olderStore struct {
+	noticed         time.Time
+	evidence, topic string
+}
+
+// olderStoreReported is the time for which WasOlder reports a sign. Nothing else shows it once the epochs are raised.
+const olderStoreReported = 24 * time.Hour
+
+// WasOlder returns the evidence if Compare has recently found the store older than the logs, or "". topic is the one
+// that the evidence names, if any. It is safe for concurrent use.
+func (w *StoreWitness) WasOlder() (evidence, topic string) {
+	if o := w.older.Load(); o != nil && time.Since(o.noticed) < olderStoreReported {
+		return o.evidence, o.topic
+	}
+	return "", ""
 }
 
 // skipProducerIDs handles a store that is older than the logs, although no leader epoch shows it: there was no election

@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/coord"
@@ -29,6 +30,7 @@ type StoreWitness struct {
 
 	// isOther is set if the store is not the one in storeFile, or older than it or the logs.
 	isOther bool
+	older   atomic.Pointer[olderStore] // nil until Compare finds one
 
 	mu   sync.Mutex // held while storeFile is written
 	seen storeMoment

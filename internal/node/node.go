@@ -364,11 +364,12 @@ func (b *broker) buildHandlers(context.Context) error {
 	})
 	b.history = web.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	b.trends = lag.NewHistory(b.lagReader())
-	own := &ownRequests{audit: b.audit, history: b.history, trends: b.trends, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
+	notes := web.LogNotes{Broker: c.ID, Logs: b.logs, Topics: b.cache, Strays: b.replicas.StrayReplicas, OlderStore: b.storeWitness.WasOlder}
+	own := &ownRequests{audit: b.audit, notes: notes, history: b.history, trends: b.trends, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
 		rules: b.access.rules, etcd: c.Etcd, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
-	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Logs: b.logs,
+	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Notes: notes,
 		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)} }}
 	b.table = wire.NewAPITable()
 	b.handlers = api.New(api.Deps{

@@ -33,6 +33,10 @@ func (s *stores) wantFinding(code string, severity ops.Severity, pattern string)
 	return state
 }
 
+func hasFinding(s ops.State, code string) bool {
+	return slices.ContainsFunc(s.Findings(), func(f ops.Finding) bool { return f.Code == code })
+}
+
 func TestRecordsThatWereCutOffNeedAnOperatorOnlyWithoutAnotherReplica(t *testing.T) {
 	t.Parallel()
 	for brokers, severity := range map[int]ops.Severity{1: ops.SeverityWarning, 2: ops.SeverityInfo} {
@@ -51,8 +55,7 @@ func TestRecordsThatWereCutOffNeedAnOperatorOnlyWithoutAnotherReplica(t *testing
 		}
 		s.start()
 		state := s.wantFinding("records-set-aside", severity, "broker-1/t-0/cut-*")
-		alerts := slices.ContainsFunc(state.Findings(), func(f ops.Finding) bool { return f.Code == "records-set-aside" })
-		if alerts != (brokers == 1) {
+		if alerts := hasFinding(state, "records-set-aside"); alerts != (brokers == 1) {
 			t.Errorf("with %d replicas, the console and the metrics have the finding: %v", brokers, alerts)
 		}
 		s.stop()

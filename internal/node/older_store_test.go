@@ -184,7 +184,9 @@ func TestALogThatWasMovedHereAfterTheBackupOfTheStoreIsKept(t *testing.T) {
 		t.Errorf("the doctor does not see that the log is kept: %+v", dirs[0].Entries)
 	}
 	s.start() // and it stays so when the store has caught up
-	s.wantFinding("kept-logs", ops.SeverityWarning, "broker-2/t-0")
+	if state := s.wantFinding("kept-logs", ops.SeverityWarning, "broker-2/t-0"); hasFinding(state, "store-was-older") {
+		t.Errorf("the doctor reports an older store after a restart: %+v", state.Findings())
+	}
 	s.stop()
 	if got := s.bytes(2, "t-0"); got != want {
 		t.Errorf("after one more start broker 2 has %d bytes of the partition, had %d", got, want)
@@ -217,7 +219,9 @@ func TestTheLogOfATopicThatTheStoreDoesNotKnowYetIsSetAside(t *testing.T) {
 	s.start()
 	s.restore()
 	s.produce("t", 1) // the topic of the backup serves
-	s.wantFinding("kept-logs", ops.SeverityWarning, "broker-1/t-0.*-stray")
+	if state := s.wantFinding("kept-logs", ops.SeverityWarning, "broker-1/t-0.*-stray"); !hasFinding(state, "store-was-older") {
+		t.Errorf("the doctor does not report the older store: %+v", state.Findings())
+	}
 	s.stop()
 	if got := s.bytes(1, "t-0.*-stray"); got != want {
 		t.Errorf("%d bytes are set aside, want %d", got, want)

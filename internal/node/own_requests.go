@@ -33,6 +33,7 @@ type ownRequests struct {
 	audit       *audit.Audit
 	history     *web.History
 	trends      *lag.History
+	notes       web.LogNotes
 	logs        *commitlog.Manager
 	trash       *trash.Trash
 	controller  *driver.Driver
@@ -89,7 +90,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/held":
 		return klammapi.Answer(o.heldTopics(r.Sees), nil)
 	case r.Path == "/noted-logs":
-		return klammapi.Answer(o.resources.NotedLogs(o.logs, r.Sees), nil)
+		return klammapi.Answer(o.notes.Report(r.Sees), nil)
 	case r.Path == "/identity":
 		return klammapi.Answer(ops.Identity{Principal: r.Principal, Host: r.Client}, nil)
 	case r.Path == "/console":

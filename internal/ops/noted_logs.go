@@ -10,12 +10,15 @@ import (
 	"klamm/internal/klammapi"
 )
 
-// NotedLogs are the directories of a broker that hold records outside of a partition, or describe lost ones.
+// NotedLogs are the facts about a broker's logs that an operator should know.
 type NotedLogs struct {
 	Broker int32     `json:"broker"`
-	Lost   NotedDirs `json:"lost"` // notes about segments that a leader has given up
-	Cut    NotedDirs `json:"cut"`  // records that recovery cut off logs
-	Kept   NotedDirs `json:"kept"` // logs that the coordination store did not know
+	Lost   NotedDirs `json:"lost"`  // notes about segments that a leader has given up
+	Cut    NotedDirs `json:"cut"`   // records that recovery cut off logs
+	Kept   NotedDirs `json:"kept"`  // logs that the coordination store did not know
+	Stray  NotedDirs `json:"stray"` // other logs without an assignment
+	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
+	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.
 	OnlyCopy bool `json:"onlyCopy"`
 }
@@ -58,6 +61,18 @@ func (n NotedLogs) findings() (out []Finding) {
 			What:  fmt.Sprintf("Broker %d has lost segment files of %s.", n.Broker, Plural(n.Lost.Count, "log")),
 			Means: "No complete replica could lead, so readers skip their records. Check the disk. If you have a backup of the files, stop the broker and put them back.",
 			Ends:  "It ends after 7 days, or five minutes after you remove the directory of the note.", Next: "cat " + n.Lost.First[0].Where + "/about.txt"})
+	}
+	if n.OlderStore != "" {
+		out = append(out, Finding{Code: "store-was-older", Severity: SeverityWarning, Subject: subject,
+			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
+			Means: "A backup was restored, or the configuration names a former store. Later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
+			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/backup.md.", Next: "klamm topic list"})
+	}
+	if len(n.Stray.First) > 0 {
+		out = append(out, Finding{Code: "stray-replicas", Severity: SeverityInfo, Subject: subject, Evidence: n.Stray.First,
+			What:  fmt.Sprintf("Broker %d has %s without an assignment.", n.Broker, Plural(n.Stray.Count, "log")),
+			Means: "They take disk space. A deletion or a move of their partition is running, or has left them.",
+			Ends:  "It ends with the deletion or the move. Otherwise stop the broker and move the directories away.", Next: "klamm deletion list"})
 	}
 	if len(n.Kept.First) > 0 {
 		out = append(out, Finding{Code: "kept-logs", Severity: SeverityWarning, Subject: subject, Evidence: n.Kept.First,

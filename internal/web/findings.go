@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/metadata"
@@ -23,11 +22,11 @@ const findingsTimeout = time.Second
 // broker, because a scrape must be cheap and has no login.
 type Examiner struct {
 	Resources  *Resources
-	Logs       *commitlog.Manager
 	Status     func() ops.BrokerStatus // of this broker: its disks and its throttle
 	TrashRules func() ops.TrashRules
 	Groups     func(seesGroup, seesTopic func(string) bool) []ops.Group // that are coordinated here
 	Held       func(sees func(topic string) bool) ops.HeldTopics
+	Notes      LogNotes
 }
 
 // scope selects the parts of the state that are examined.
@@ -73,7 +72,7 @@ func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
 	own.SetStatus(status)
 	state := ops.State{Brokers: []ops.Broker{own}, Rules: x.TrashRules(), Groups: x.Groups(in.group, in.topic), Held: x.Held(in.held)}
 	if in.files {
-		state.Noted = []ops.NotedLogs{s.NotedLogs(x.Logs, in.topic)}
+		state.Noted = []ops.NotedLogs{x.Notes.Report(in.topic)}
 	}
 	if in.whole {
 		for _, b := range image.Brokers() {

@@ -2,17 +2,32 @@ package web
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
+	"klamm/internal/cluster"
 	"klamm/internal/commitlog"
+	"klamm/internal/metadata"
 	"klamm/internal/ops"
+	"klamm/internal/replica"
 )
 
-// NotedLogs returns this broker's directories that an operator should look at, of the topics that pass sees. Records
-// that were set aside or lost come in the order of their age, the newest first.
-func (s *Resources) NotedLogs(logs *commitlog.Manager, sees func(topic string) bool) ops.NotedLogs {
-	out, image := ops.NotedLogs{Broker: int32(s.Broker)}, s.Topics.Image()
-	for _, a := range slices.Backward(logs.SetAside()) {
+// LogNotes collects the facts about this broker's logs that an operator should know.
+type LogNotes struct {
+	Broker cluster.BrokerID
+	Logs   *commitlog.Manager
+	Topics *metadata.Cache
+	Strays func() []replica.StrayReplica
+	// OlderStore returns the evidence that the coordination store was older than the logs, or "". topic is the one that
+	// the evidence names, if any.
+	OlderStore func() (evidence, topic string)
+}
+
+// Report returns the notes about the topics that pass sees. Records that were set aside or lost come in the order of
+// their age, the newest first.
+func (n LogNotes) Report(sees func(topic string) bool) ops.NotedLogs {
+	out, image := ops.NotedLogs{Broker: int32(n.Broker)}, n.Topics.Image()
+	for _, a := range slices.Backward(n.Logs.SetAside()) {
 		switch tp := a.TopicPartition(); {
 		case !sees(tp.Topic):
 		case a.Lost():
@@ -23,10 +38,20 @@ func (s *Resources) NotedLogs(logs *commitlog.Manager, sees func(topic string) b
 			out.OnlyCopy = out.OnlyCopy || len(p.Replicas) == 1
 		}
 	}
-	for _, k := range logs.Kept() {
-		if sees(k.Topic) {
+	kept := map[string]bool{}
+	for _, k := range n.Logs.Kept() {
+		if kept[k.Path] = true; sees(k.Topic) {
 			out.Kept.Add(k.Path, "a log of "+k.TopicPartition.String())
 		}
+	}
+	for _, s := range n.Strays() {
+		if dir := path.Join(s.Dir, s.TP.String()); sees(s.TP.Topic) && !kept[dir] {
+			out.Stray.Add(dir, s.Reason)
+		}
+	}
+	evidence, topic := n.OlderStore()
+	if out.OlderStore = evidence; topic != "" && !sees(topic) {
+		out.OlderStore = "a log has a later leader epoch than the store had"
 	}
 	return out
 }

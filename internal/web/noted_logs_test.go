@@ -1,6 +1,9 @@
 package web
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,10 +12,11 @@ import (
 	"klamm/internal/config"
 	"klamm/internal/ops"
 	"klamm/internal/record"
+	"klamm/internal/replica"
 	"klamm/internal/vfs"
 )
 
-func TestAFindingNamesAKeptLogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
+func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -31,15 +35,31 @@ func TestAFindingNamesAKeptLogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.
 	_, err = l.AppendAsLeader(batch, commitlog.AppendOptions{})
 	check(err)
 	check(l.Keep())
-	x := &Examiner{Resources: &Resources{Broker: 2, Topics: twoTopics()}, Logs: logs, Status: ops.UnknownStatus,
+	x := &Examiner{Resources: &Resources{Broker: 2, Topics: twoTopics()}, Status: ops.UnknownStatus,
+		Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
+			Strays: func() []replica.StrayReplica {
+				return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
+			}},
 		TrashRules: func() ops.TrashRules { return ops.TrashRules{} },
 		Groups:     func(_, _ func(string) bool) []ops.Group { return nil },
 		Held:       func(func(string) bool) ops.HeldTopics { return ops.HeldTopics{} },
 	}
-	for _, c := range []struct{ topic, cluster bool }{{true, true}, {true, false}, {false, true}} {
+	for _, c := range []struct {
+		topic, cluster bool
+		want           []string
+	}{{true, true, []string{"store-was-older", "kept-logs"}}, {true, false, nil}, {false, true, []string{"store-was-older"}}} {
 		found := x.examine(t.Context(), scope{files: c.cluster, topic: func(string) bool { return c.topic }})
-		if named := len(found) == 1 && found[0].Next == "klamm log dump d/secret-0"; named != (c.topic && c.cluster) || !named && len(found) > 0 {
+		var codes []string
+		for _, f := range found {
+			codes = append(codes, f.Code)
+		}
+		if !slices.Equal(codes, c.want) || strings.Contains(fmt.Sprint(found), "secret") != (c.topic && c.cluster) {
 			t.Errorf("%+v: %+v", c, found)
+		}
+	}
+	for sees, want := range map[bool][]ops.Evidence{true: {{Where: "d/secret-1"}}, false: nil} {
+		if got := x.Notes.Report(func(string) bool { return sees }).Stray.First; !slices.Equal(got, want) {
+			t.Errorf("the strays are %v, want %v: the other log is kept", got, want)
 		}
 	}
 }

@@ -12,7 +12,7 @@ func Replicas(m *replica.Manager) Source {
 		e.replicas(now)
 		e.traffic(now)
 		e.topics(m.TopicMetrics(topicsInMetrics))
-		e.gauge("klamm_log_stray_replicas", "logs whose topic was deleted or whose partition was moved away", float64(len(m.StrayReplicas())))
+		e.gauge("klamm_log_stray_replicas", "logs whose topic was deleted or whose partition was moved away; klamm doctor names them", float64(len(m.StrayReplicas())))
 	}
 }
 
