@@ -39,6 +39,10 @@ fuzz() {
 		return $status
 	fi
 	read -r user system <"$work/time"
+	if ! grep -q 'execs: ' "$work/log"; then
+		echo "the time was too short for the inputs of earlier runs, so it does not count"
+		return
+	fi
 	record "$1" $((user + system)) "$(grep -o 'execs: [0-9]*' "$work/log" | tail -n 1 | cut -d ' ' -f 2)"
 	grep 'execs: ' "$work/log" | tail -n 1
 }
