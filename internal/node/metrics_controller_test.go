@@ -61,7 +61,8 @@ func TestTheControllersMetricsHaveKafkasNamesAndMeanings(t *testing.T) {
 	if _, err := adm.CreateTopic(t.Context(), 3, 1, nil, "measured"); err != nil {
 		t.Fatal(err)
 	}
-	_, body := r.get(t, "/metrics")
+	const sent = `kafka_controller_controllerchannelmanager_queuesize{broker_id="1"} 0`
+	_, body := r.getWith(t, "/metrics", "globaltopiccount 1\n", "globalpartitioncount 3\n", "offlinepartitionscount 0\n", sent)
 	for _, m := range controllerMetrics {
 		if !strings.Contains(body, fmt.Sprintf("# TYPE %s %s\n", m.name, m.kind)) {
 			t.Errorf("%s is no %s", m.name, m.kind)
@@ -85,9 +86,6 @@ func TestTheControllersMetricsHaveKafkasNamesAndMeanings(t *testing.T) {
 		if line := fmt.Sprintf("\nkafka_controller_kafkacontroller_%s %d\n", name, want); !strings.Contains(body, line) {
 			t.Errorf("lacks %q", line)
 		}
-	}
-	if line := `kafka_controller_controllerchannelmanager_queuesize{broker_id="1"} 0`; !strings.Contains(body, line) {
-		t.Errorf("lacks %q", line)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -216,6 +217,21 @@ func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 	}
 }
 
+// getWith repeats a GET until the body has all parts. The controller updates its gauges and events at the end of an
+// event, and a client can have its answer before.
+func (r *running) getWith(t *testing.T, path string, parts ...string) (status int, body string) {
+	t.Helper()
+	var missing []string
+	if !within(10*time.Second, func() bool {
+		status, body = r.get(t, path)
+		missing = slices.DeleteFunc(slices.Clone(parts), func(p string) bool { return strings.Contains(body, p) })
+		return len(missing) == 0
+	}) {
+		t.Errorf("GET %s lacks %q:\n%s", path, missing, body)
+	}
+	return status, body
+}
+
 func TestTheWebAddressShowsTheBrokersActivity(t *testing.T) {
 	r := start(t, configure(t, t.TempDir(), nil))
 	adm := kadm.NewClient(r.client(t))
@@ -244,14 +260,9 @@ func TestTheWebAddressShowsTheBrokersActivity(t *testing.T) {
 		{"/api/v1/topics/shown/deletion", 404, []string{"is not being deleted"}},
 		{"/nowhere", 404, nil},
 	} {
-		status, body := r.get(t, c.path)
+		status, body := r.getWith(t, c.path, c.parts...)
 		if status != c.status {
 			t.Errorf("GET %s: status %d, want %d", c.path, status, c.status)
-		}
-		for _, p := range c.parts {
-			if !strings.Contains(body, p) {
-				t.Errorf("GET %s lacks %q:\n%s", c.path, p, body)
-			}
 		}
 		if strings.HasPrefix(c.path, "/api/v1/") && c.path != "/api/v1/" && !json.Valid([]byte(body)) {
 			t.Errorf("GET %s is not JSON: %s", c.path, body)

@@ -338,3 +338,23 @@ func TestADriverThatNeverGotASessionBackEndsToo(t *testing.T) {
 		}
 	})
 }
+
+// A scrape of the metrics makes such a query.
+func TestTheGaugesAreExactIfAQueryEndsABurstOfEvents(t *testing.T) {
+	bubble(t, func(t *testing.T, c *testCluster) {
+		b := c.start(1)
+		defer b.stop()
+		synctest.Wait()
+		c.createTopic("first", on1)
+		synctest.Wait()
+		release := b.hold()
+		c.createTopic("second", on1)
+		synctest.Wait()
+		b.fake.setHold(true) // so that no response follows the query
+		b.queue.putOwn(&item{query: func() {}})
+		release()
+		if n := b.Metrics().Core.GlobalTopicCount; n != 2 {
+			t.Errorf("%d topics, want 2", n)
+		}
+	})
+}

@@ -125,6 +125,9 @@ func (d *Driver) process(it *item) {
 	defer it.finish()
 	switch {
 	case it.query != nil:
+		if d.status.coreStale && d.own.core != nil { // no further event may follow
+			d.status.setCore(d.own.core, d.queue.size() > 0)
+		}
 		it.query()
 	case d.own.core == nil:
 		// There is no core now. The next one reads all changes when it starts.

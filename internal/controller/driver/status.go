@@ -89,6 +89,7 @@ type status struct {
 	core      atomic.Pointer[controller.Metrics]
 	problems  atomic.Pointer[[]controller.Problem]
 	coreAt    time.Time    // owner only
+	coreStale bool         // the gauges lack an event; owner only
 	began     atomic.Int64 // when the event in progress began, by clock.Nanos; 0 between events
 	queueTime timings
 	storeTime timings
@@ -155,7 +156,7 @@ func (s *status) end(ev controller.Event, began time.Time, operations int, enque
 // updates them only every gaugeAge. If the queue is empty, they are exact.
 func (s *status) setCore(c *controller.Core, busy bool) {
 	now := time.Now()
-	if busy && now.Sub(s.coreAt) < gaugeAge {
+	if s.coreStale = busy && now.Sub(s.coreAt) < gaugeAge; s.coreStale {
 		return
 	}
 	s.coreAt = now
