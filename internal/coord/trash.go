@@ -196,7 +196,7 @@ func ReadTrash(ctx context.Context, s Store) (topics []TrashNode, damaged []stri
 
 // TrashCache reads the trash repeatedly, and only those nodes that may have changed. The zero value is ready for use.
 type TrashCache struct {
-	version int32                // of the node TrashPath; a restoration changes it
+	version int32                // of the node TrashPath; a restoration and the replacement of a record change it
 	topics  map[string]TrashNode // by name of the node
 }
 

@@ -22,7 +22,7 @@ const (
 
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
-	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}}
+	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
@@ -194,7 +194,8 @@ func parseMutant(t *testing.T, name, text string) mutant {
 	for line := range strings.Lines(text) {
 		switch {
 		case strings.HasPrefix(line, "+++ b/internal/"):
-			m.pkg, m.file, _ = strings.Cut(strings.TrimSpace(strings.TrimPrefix(line, "+++ b/internal/")), "/")
+			name := strings.TrimSpace(strings.TrimPrefix(line, "+++ b/internal/"))
+			m.pkg, m.file = filepath.Dir(name), filepath.Base(name)
 		case strings.HasPrefix(line, "@@"):
 			m.hunks = append(m.hunks, hunk{})
 		case len(m.hunks) > 0:

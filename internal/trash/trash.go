@@ -91,7 +91,7 @@ func (t *Trash) Run(ctx context.Context) error {
 	w := t.o.Store.NewWatcher()
 	defer w.Close()
 	w.Add(coord.TrashPath, coord.WatchChildren)
-	w.Add(coord.TrashPath, coord.WatchNode) // a restoration writes to it
+	w.Add(coord.TrashPath, coord.WatchNode) // written when a record changes
 	changed := wait.NewSignal()
 	go func() {
 		for {

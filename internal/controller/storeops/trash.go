@@ -28,6 +28,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 	items := make([]controller.ItemResult, len(topics))
 	var ops []coord.Op
 	var at []int
+	cached := false // brokers may have an earlier record in their coord.TrashCache
 	for i, t := range topics {
 		there := found[i].record
 		record := o.trashedTopic(t)
@@ -39,6 +40,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 		path, data := coord.TrashedTopicPath(t.ID), coord.EncodeTrashedTopic(record)
 		op := coord.Create(path, data)
 		if there.WasRead() {
+			cached = cached || there.Err == nil && there.Value.RestoredAs == ""
 			if there.Err == nil && there.Value.Marker == t.Marker {
 				items[i].Status = controller.ItemOK
 				continue
@@ -47,7 +49,14 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 		}
 		ops, at = append(ops, op), append(at, i)
 	}
-	return writeSome(items, at, func() (controller.StoreValue, error) { return o.batch(ctx, "record deleted topics", ops) })
+	written, err := writeSome(items, at, func() (controller.StoreValue, error) { return o.batch(ctx, "record deleted topics", ops) })
+	if err == nil && cached { // also if the record is up to date, because its writer may have failed before this step
+		_, err = o.batch(ctx, "announce the records of deleted topics", []coord.Op{coord.Set(coord.TrashPath, nil, coord.AnyVersion)})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return written, nil
 }
 
 const topicTrashKey = "trash.retention.ms"
