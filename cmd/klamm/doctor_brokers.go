@@ -33,24 +33,35 @@ func doctorByBrokers(ctx context.Context, o doctorOptions, env cli.Env) (int, er
 	})
 }
 
-// examineByBrokers asks the brokers for problems. It checks twice with a pause between, so that a leader that is just
-// changing is not reported.
+// examineByBrokers asks the brokers for problems.
 func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) (doctor.Report, error) {
-	state, err := lookAt(ctx, client, o.timeout)
+	state, found, err := confirmed(ctx, o.pause, func() (ops.State, error) { return lookAt(ctx, client, o.timeout) })
 	if err != nil {
 		return doctor.Report{}, err
 	}
-	found := state.FindingsWithInfo()
-	if len(found) > 0 {
-		if !wait.Sleep(ctx, o.pause) {
-			return doctor.Report{}, ctx.Err()
-		}
-		if state, err = lookAt(ctx, client, o.timeout); err != nil {
-			return doctor.Report{}, err
-		}
-		found = lasting(found, state.FindingsWithInfo())
-	}
 	return reportOf(strings.Join(client.Brokers(), ","), state, found), nil
+}
+
+// checksMax limits the checks of a cluster that keeps changing.
+const checksMax = 4
+
+// confirmed returns the findings that two checks in a row have, so that a leader that is just changing is not reported.
+// A new finding leads to another check: a fault can change its form, as when a silent broker is removed.
+func confirmed(ctx context.Context, pause time.Duration, check func() (ops.State, error)) (ops.State, []ops.Finding, error) {
+	var before []ops.Finding
+	for n := 1; ; n++ {
+		state, err := check()
+		if err != nil {
+			return state, nil, err
+		}
+		now := state.FindingsWithInfo()
+		if found := lasting(before, slices.Clone(now)); len(found) == len(now) || n == checksMax {
+			return state, found, nil
+		}
+		if before = now; !wait.Sleep(ctx, pause) {
+			return state, nil, ctx.Err()
+		}
+	}
 }
 
 func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (ops.State, error) {

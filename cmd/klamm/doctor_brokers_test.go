@@ -56,3 +56,28 @@ func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDoctorReportsAFaultThatChangesItsForm(t *testing.T) {
+	with := func(b ops.Broker) ops.State { return ops.State{Brokers: []ops.Broker{{ID: 1, Controller: true}, b}} }
+	well, silent, failed := with(ops.Broker{ID: 2}), with(ops.Broker{ID: 2, Silent: true}), with(ops.Broker{ID: 2, Dirs: "/disk"})
+	for name, c := range map[string]struct {
+		checks []ops.State
+		want   string
+	}{
+		"no fault":             {[]ops.State{well}, ""},
+		"it lasts":             {[]ops.State{silent, silent}, "broker-silent"},
+		"it passes":            {[]ops.State{silent, well}, ""},
+		"it changes":           {[]ops.State{silent, failed, failed}, "log-dir-failed"},
+		"it keeps on changing": {[]ops.State{silent, failed, silent, failed}, ""},
+	} {
+		made := 0
+		_, found, err := confirmed(t.Context(), 0, func() (ops.State, error) { made++; return c.checks[min(made, len(c.checks))-1], nil })
+		got := ""
+		for _, f := range found {
+			got += f.Code
+		}
+		if err != nil || got != c.want || made != len(c.checks) {
+			t.Errorf("%s: %q after %d checks (%v), want %q after %d", name, got, made, err, c.want, len(c.checks))
+		}
+	}
+}
