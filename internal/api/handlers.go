@@ -138,6 +138,8 @@ type Handlers struct {
 	writers     writers
 	kept        *budget.Ledger
 	members     *memberStates
+	newMembers  wire.Pace
+	producerIDs wire.Pace
 	control     *controlCheck
 	controlLog  logBudget // of refused requests in the controller's name
 
@@ -156,6 +158,10 @@ func (h *Handlers) FetchSessions() replica.FetchSessionStats { return h.sessions
 // New returns the handlers and enters the served versions in d.Table. It starts no goroutine.
 func New(d Deps) *Handlers {
 	h := &Handlers{
+		// Each new member causes a rebalance and a record. Each thousand ids cause a write to the coordination store.
+		newMembers:  wire.Pace{What: "JoinGroup of new members", Burst: 2000, PerSecond: 1000},
+		producerIDs: wire.Pace{What: "InitProducerId", Burst: 5000, PerSecond: 2500},
+
 		d:           d,
 		serve:       map[int16]func(context.Context, *wire.Request){},
 		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller}),

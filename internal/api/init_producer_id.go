@@ -44,6 +44,7 @@ func (h *Handlers) handleInitProducerID(_ context.Context, r *wire.Request) {
 	case !h.mayProduceIdempotently(r):
 		answer(-1, -1, cluster.ClusterAuthorizationFailed)
 	default:
+		r.Pace(&h.producerIDs)
 		h.d.ProducerIDs.Next(func(id int64, code cluster.ErrorCode) { answer(id, 0, code) })
 	}
 }

@@ -35,6 +35,9 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 		r.Respond(joinAnswer(req, &group.JoinResult{Err: cluster.InconsistentGroupProtocol, Generation: -1, MemberID: req.MemberID}), 0)
 		return
 	}
+	if req.MemberID == "" {
+		r.Pace(&h.newMembers)
+	}
 	instance := text(req.InstanceID)
 	// The metadata aliases the request, so the group keeps all of its bytes, and copies of the names.
 	size := memberStateBytes + r.Size + len(req.Group) + len(req.ProtocolType) + 3*(len(r.ClientID)+len(instance)) // member ids contain them

@@ -366,6 +366,9 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 	if err := c.awaitMemory(account, cost); err != nil {
 		return nil, err
 	}
+	if c.in.streak > streakMax && h.key != keyProduce && h.key != keyFetch && !betweenBrokers {
+		c.pace(&c.srv.series)
+	}
 	expensive := cost >= expensiveMemory && !betweenBrokers
 	if expensive {
 		c.takeTurn()

@@ -92,6 +92,7 @@ type Server struct {
 	logs      *logLimiter
 	turns     *wait.Turns   // see newTurns
 	surveys   *wait.Turns   // see Request.Survey
+	series    Pace          // of requests beyond streakMax
 	longWork  *wait.Places  // see newLongWork
 	draining  chan struct{} // closed when the server stops reading
 	nextID    atomic.Uint64
@@ -121,6 +122,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if s.stats == nil {
 		s.stats = &Stats{}
 	}
+	s.series = Pace{What: "long series of small requests", Burst: 10_000, PerSecond: 10_000}
 	s.created, s.mu.turnover = time.Now(), map[*Listener]*turnover{}
 	for i := range cfg.Listeners {
 		l := cfg.Listeners[i]
