@@ -170,7 +170,10 @@ func (t *Trash) look(ctx context.Context) error {
 	isRecorded := func(h commitlog.HeldLog) bool {
 		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}
-	here := t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
+	var here commitlog.Inventory
+	if len(topics)+len(damaged) > 0 { // it visits every log
+		here = t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
+	}
 	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
 	free, err := t.withoutTopic(ctx, slices.DeleteFunc(slices.Clone(held), isRecorded)) // nil after an error, which must not stop the rest
 	t.o.Logs.LetGo(free)
