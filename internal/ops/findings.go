@@ -63,27 +63,32 @@ type HeldTopics struct {
 	Earlier []string `json:"earlier"` // the retention in the coordination store is an earlier one than before
 }
 
-// answering returns the ids of the brokers that can be asked.
-func answering(of []Broker) (ids []int32) {
+// askAnswering asks the brokers that are neither away nor silent for a resource. It leaves out those that fail, such as
+// those of Apache Kafka.
+func askAnswering[T any](ctx context.Context, c *Client, of []Broker, path string) (answers []T) {
+	var ids []int32
 	for _, b := range of {
 		if b.Address != AwayAddress && !b.Silent {
 			ids = append(ids, b.ID)
 		}
 	}
-	return ids
-}
-
-// heldTopics asks the brokers. Those of Apache Kafka do not answer.
-func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 	var mu sync.Mutex
-	c.askEach(ctx, answering(of), klammapi.Request{Path: "/held"}, func(_ int32, answer func(any) error) {
-		var some HeldTopics
-		if answer(&some) == nil {
+	c.askEach(ctx, ids, klammapi.Request{Path: path}, func(_ int32, answer func(any) error) {
+		var one T
+		if answer(&one) == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			out.Unknown, out.Earlier = append(out.Unknown, some.Unknown...), append(out.Earlier, some.Earlier...)
+			answers = append(answers, one)
 		}
 	})
+	return answers
+}
+
+// heldTopics merges the brokers' answers.
+func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
+	for _, some := range askAnswering[HeldTopics](ctx, c, of, "/held") {
+		out.Unknown, out.Earlier = append(out.Unknown, some.Unknown...), append(out.Earlier, some.Earlier...)
+	}
 	for _, topics := range []*[]string{&out.Unknown, &out.Earlier} {
 		slices.Sort(*topics)
 		*topics = slices.Compact(*topics)

@@ -5,9 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
-
-	"klamm/internal/klammapi"
 )
 
 // NotedLogs are the facts about a broker's logs that an operator should know.
@@ -38,18 +35,9 @@ func (d *NotedDirs) Add(path, about string) {
 	}
 }
 
-// notedLogs asks the brokers. Those of Apache Kafka do not answer, and others refuse a client that may not describe the
-// cluster.
-func (c *Client) notedLogs(ctx context.Context, of []Broker) (out []NotedLogs) {
-	var mu sync.Mutex
-	c.askEach(ctx, answering(of), klammapi.Request{Path: "/noted-logs"}, func(_ int32, answer func(any) error) {
-		var noted NotedLogs
-		if answer(&noted) == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			out = append(out, noted)
-		}
-	})
+// notedLogs returns the brokers' answers by id. Brokers refuse a client that may not describe the cluster.
+func (c *Client) notedLogs(ctx context.Context, of []Broker) []NotedLogs {
+	out := askAnswering[NotedLogs](ctx, c, of, "/noted-logs")
 	slices.SortFunc(out, func(a, b NotedLogs) int { return cmp.Compare(a.Broker, b.Broker) })
 	return out
 }
