@@ -240,7 +240,7 @@ type losing struct {
 
 func (l *losing) lost(ctx context.Context, tries *[]time.Duration) bool {
 	deadline, _ := ctx.Deadline()
-	*tries = append(*tries, time.Until(deadline).Round(sessionTry/2))
+	*tries = append(*tries, time.Until(deadline))
 	return len(*tries) <= l.lose
 }
 
@@ -259,8 +259,6 @@ func (l *losing) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.Lea
 }
 
 func TestALostRequestForASessionIsRetriedSoon(t *testing.T) {
-	t.Parallel()
-	e := startEmbedded(t, t.TempDir())
 	for _, tc := range []struct {
 		name     string
 		retryFor time.Duration
@@ -271,27 +269,27 @@ func TestALostRequestForASessionIsRetriedSoon(t *testing.T) {
 		{name: "a lone member", want: []time.Duration{5 * sessionTry}, err: coord.ErrUnavailable},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			b := &losing{backend: member{e.client, e.server}, lose: 3}
-			s, err := newStore(t.Context(), b, options{tryTimeout: 5 * sessionTry, retryFor: tc.retryFor, log: quiet()})
-			if err != nil {
-				t.Fatal(err)
-			}
-			session, err := s.OpenSession(t.Context(), 10*time.Second)
-			if !errors.Is(err, tc.err) || !slices.Equal(b.grants, tc.want) {
-				t.Errorf("opened after tries of %v: %v", b.grants, err)
-			}
-			if err == nil {
-				if err := session.Close(t.Context()); err != nil || !slices.Equal(b.ended, tc.want) {
-					t.Errorf("ended after tries of %v: %v", b.ended, err)
+			synctest.Test(t, func(t *testing.T) {
+				e := startEmbedded(t, t.TempDir())
+				b := &losing{backend: member{e.client, e.server}, lose: 3}
+				s, err := newStore(t.Context(), b, options{tryTimeout: 5 * sessionTry, retryFor: tc.retryFor, log: quiet()})
+				if err != nil {
+					t.Fatal(err)
 				}
-			}
-			if err := s.Close(); err != nil {
-				t.Error(err)
-			}
+				session, err := s.OpenSession(t.Context(), 10*time.Second)
+				if !errors.Is(err, tc.err) || !slices.Equal(b.grants, tc.want) {
+					t.Errorf("opened after tries of %v: %v", b.grants, err)
+				}
+				if err == nil {
+					if err := session.Close(t.Context()); err != nil || !slices.Equal(b.ended, tc.want) {
+						t.Errorf("ended after tries of %v: %v", b.ended, err)
+					}
+				}
+				if err := errors.Join(s.Close(), e.Close()); err != nil {
+					t.Error(err)
+				}
+			})
 		})
-	}
-	if err := e.Close(); err != nil {
-		t.Error(err)
 	}
 }
 
