@@ -35,6 +35,7 @@ var allowedImports = map[string][]string{
 	"connlimit":           {},
 	"klammapi":            {},
 	"wire":                {"budget", "cluster", "connlimit", "klammapi"},
+	"record/recordtest":   {"record"},
 	"wire/wiretest":       {},
 	"testdisk":            {},
 	"testsize":            {},

@@ -164,7 +164,7 @@ func appendRecompressed(out []byte, b Batch, to Compression) ([]byte, error) {
 	if b.Codec() != None {
 		scratch := scratchPool.Get().(*[]byte)
 		defer releaseScratch(scratch)
-		plain, err := decompress((*scratch)[:0], records, b.Codec(), wholeMax)
+		plain, err := decompress((*scratch)[:0], records, b.Codec(), wholeMax, false)
 		if errors.Is(err, errTooLarge) {
 			largeConversion.Lock()
 			defer largeConversion.Unlock()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/golang/snappy"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy/xerial"
@@ -84,7 +85,7 @@ func Decompress(dst, src []byte, c Codec, maxBytes int) ([]byte, error) {
 	if maxBytes <= 0 {
 		maxBytes = DefaultMaxDecompressed
 	}
-	out, err := decompress(dst, src, c, maxBytes)
+	out, err := decompress(dst, src, c, maxBytes, false)
 	if err != nil {
 		return dst, streamError(err, c)
 	}
@@ -92,8 +93,8 @@ func Decompress(dst, src []byte, c Codec, maxBytes int) ([]byte, error) {
 }
 
 // decompress does the same as Decompress, but returns errTooLarge if the output exceeds maxBytes, and the codec's
-// errors unchanged.
-func decompress(dst, src []byte, c Codec, maxBytes int) ([]byte, error) {
+// errors unchanged. For strict, see Reader.
+func decompress(dst, src []byte, c Codec, maxBytes int, strict bool) ([]byte, error) {
 	limit := len(dst) + maxBytes
 	var out []byte
 	var err error
@@ -107,7 +108,7 @@ func decompress(dst, src []byte, c Codec, maxBytes int) ([]byte, error) {
 	case Gzip:
 		out, err = gunzip(dst, src, limit)
 	case Snappy:
-		out, err = unsnappy(dst, src, limit)
+		out, err = unsnappy(dst, src, limit, strict)
 	case LZ4:
 		out, err = unlz4(dst, src, limit)
 	case Zstd:
@@ -195,16 +196,31 @@ func gunzip(dst, src []byte, limit int) ([]byte, error) {
 type lz4Reader struct {
 	src bytes.Reader
 	z   *lz4.Reader
+	// After dependent blocks, z keeps their output even if it is reset. The next batch could copy from it.
+	isReusable bool
 }
 
 var lz4Readers = sync.Pool{New: func() any { return &lz4Reader{z: lz4.NewReader(nil)} }}
 
-func unlz4(dst, src []byte, limit int) ([]byte, error) {
+// openLZ4 returns a reader of src, which the caller must close.
+func openLZ4(src []byte) *lz4Reader {
 	r := lz4Readers.Get().(*lz4Reader)
-	defer lz4Readers.Put(r)
+	r.isReusable = checkLZ4Frame(src) == nil
 	r.src.Reset(src)
-	defer r.src.Reset(nil)
 	r.z.Reset(&r.src)
+	return r
+}
+
+func (r *lz4Reader) close() {
+	r.src.Reset(nil)
+	if r.isReusable {
+		lz4Readers.Put(r)
+	}
+}
+
+func unlz4(dst, src []byte, limit int) ([]byte, error) {
+	r := openLZ4(src)
+	defer r.close()
 	return readAll(dst, r.z, limit)
 }
 
@@ -214,9 +230,9 @@ const xerialMagic = "\x82SNAPPY\x00"
 
 const xerialHeaderSize = 16
 
-func unsnappy(dst, src []byte, limit int) ([]byte, error) {
+func unsnappy(dst, src []byte, limit int, strict bool) ([]byte, error) {
 	if len(src) < len(xerialMagic) || string(src[:len(xerialMagic)]) != xerialMagic {
-		return snappyBlock(dst, src, limit)
+		return snappyBlock(dst, src, limit, strict)
 	}
 	if len(src) < xerialHeaderSize {
 		return dst, errMalformed
@@ -231,7 +247,7 @@ func unsnappy(dst, src []byte, limit int) ([]byte, error) {
 			return dst, errMalformed
 		}
 		var err error
-		if dst, err = snappyBlock(dst, src[:n], limit); err != nil {
+		if dst, err = snappyBlock(dst, src[:n], limit, strict); err != nil {
 			return dst, err
 		}
 		src = src[n:]
@@ -242,7 +258,7 @@ func unsnappy(dst, src []byte, limit int) ([]byte, error) {
 // snappyMaxRatio is the maximum compression ratio of a snappy block: an element of 3 bytes can produce 64.
 const snappyMaxRatio = 22
 
-func snappyBlock(dst, block []byte, limit int) ([]byte, error) {
+func snappyBlock(dst, block []byte, limit int, strict bool) ([]byte, error) {
 	n, err := s2.DecodedLen(block)
 	if err != nil || n > snappyMaxRatio*len(block) {
 		return dst, errMalformed
@@ -251,10 +267,18 @@ func snappyBlock(dst, block []byte, limit int) ([]byte, error) {
 		return dst, errTooLarge
 	}
 	dst = grow(dst, n)
-	if _, err := s2.Decode(dst[len(dst):len(dst)+n], block); err != nil {
+	if _, err := decodeSnappy(dst[len(dst):len(dst)+n], block, strict); err != nil {
 		return dst, err
 	}
 	return dst[:len(dst)+n], nil
+}
+
+// decodeSnappy decodes a block. Unless strict is set, it also accepts S2, an extension that Kafka's consumers lack.
+func decodeSnappy(dst, block []byte, strict bool) ([]byte, error) {
+	if strict {
+		return snappy.Decode(dst, block)
+	}
+	return s2.Decode(dst, block)
 }
 
 // zstdDecoder is shared, because DecodeAll keeps no state between calls. It never exceeds the capacity of its output

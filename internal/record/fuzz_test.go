@@ -1,17 +1,23 @@
 package record
 
 import (
+	"bytes"
+	"io"
 	"runtime"
+	"slices"
 	"testing"
+	"testing/iotest"
+
+	"github.com/klauspost/compress/zstd"
 
 	"klamm/internal/fuzz"
 )
 
-// FuzzBatches passes arbitrary bytes to all parsers. It also tries them with a correct checksum, because otherwise few
-// inputs would pass the first check.
 // codecAllowance has room for the buffers of a compressor and a decompressor. LZ4 has blocks of up to 4 MiB.
 const codecAllowance = 32 << 20
 
+// FuzzBatches passes arbitrary bytes to all parsers. It also tries them with a correct checksum, because otherwise few
+// inputs would pass the first check.
 func FuzzBatches(f *testing.F) {
 	for _, c := range codecs {
 		f.Add(sample(f, c, 2), true)
@@ -52,7 +58,51 @@ func FuzzBatches(f *testing.F) {
 	})
 }
 
-// FuzzDecompress checks that every codec respects its limit, whatever size the bytes claim.
+// FuzzRecords passes arbitrary records to the three ways of reading them: as a whole, as a stream, and as a stream
+// without keys and values. All must accept the same. Only large batches use streams, so FuzzBatches misses them.
+func FuzzRecords(f *testing.F) {
+	f.Add(sample(f, None, 2)[HeaderSize:], int32(2), byte(0))
+	f.Add([]byte{12, 0, 0, 0, 1, 1, 0}, int32(1), byte(0xff))
+	header := first(f, sample(f, None, 1))
+	f.Fuzz(func(t *testing.T, records []byte, count int32, rules byte) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(records))
+		b := Batch{header.BatchHeader, slices.Concat(header.Raw[:HeaderSize], records)}
+		b.NumRecords, b.LastOffsetDelta = count, count-1
+		putHeader(b.Raw, &b.BatchHeader)
+		read := func(streamed bool, keepMax int) (seen []stamp, ok bool) {
+			r := Reader{strict: true, keepMax: keepMax}
+			defer r.Close()
+			if r.Reset(b, 0) == nil && streamed {
+				r.data, r.scratch = nil, scratchPool.Get().(*[]byte)
+				r.stream = &stream{Reader: iotest.OneByteReader(bytes.NewReader(records)), close: func() {}}
+			}
+			for r.Next() {
+				seen = append(seen, stamp{r.rec.Offset, r.rec.Timestamp, r.rec.Key != nil})
+			}
+			return seen, r.Err() == nil
+		}
+		want, isValid := read(false, 0)
+		for _, keepMax := range []int{0, 1} {
+			if got, ok := read(true, keepMax); ok != isValid || ok && !slices.Equal(got, want) {
+				t.Errorf("as a whole: %v, %v; as a stream that keeps %d bytes: %v, %v", want, isValid, keepMax, got, ok)
+			}
+		}
+		o := options()
+		o.Compacted, o.TimestampType = rules&1 != 0, TimestampType(rules>>1&1)
+		if _, err := ValidateProduce(b.Raw, o); err == nil && !isValid {
+			t.Error("a producer may send records that cannot be read")
+		}
+	})
+}
+
+// stamp is the part of a record that every way of reading returns.
+type stamp struct {
+	offset, timestamp int64
+	hasKey            bool
+}
+
+// FuzzDecompress checks that every codec respects its limit, whatever size the bytes claim. A stream must not decode
+// them differently.
 func FuzzDecompress(f *testing.F) {
 	for _, c := range codecs {
 		packed, err := Compress(nil, []byte("some words, some words, some words"), Compression{Codec: c})
@@ -66,6 +116,21 @@ func FuzzDecompress(f *testing.F) {
 		out, err := Decompress(nil, b, Codec(c), 100_000)
 		if err == nil && len(out) > 100_000 {
 			t.Fatalf("%d bytes over a cap of 100000", len(out))
+		}
+		if err != nil || Codec(c) == None || checkFrames(b, Codec(c)) != nil {
+			return
+		}
+		// A stream may need more memory for its window than the limit above, and it may refuse a large one.
+		if h := new(zstd.Header); Codec(c) == Zstd && (h.Decode(b) != nil || h.Skippable || h.WindowSize > windowMax) {
+			return
+		}
+		s, err := openStream(b, Codec(c), true)
+		if err != nil {
+			return
+		}
+		defer s.close()
+		if streamed, err := io.ReadAll(s); err == nil && !bytes.Equal(streamed, out) {
+			t.Errorf("as a whole: %x; as a stream: %x", out, streamed)
 		}
 	})
 }

@@ -409,5 +409,14 @@ func FuzzMessageSets(f *testing.F) {
 		if batch, _, err := FromMessageSet(set, wholeMax); err == nil {
 			printed(t, batch)
 		}
+		// Kafka's old logs contain message sets, too.
+		batches, _, err := ConvertMessages(set)
+		for err == nil && len(batches) > 0 {
+			batch := first(t, batches)
+			if err := batch.ForEach(0, func(*Record) error { return nil }); err != nil {
+				t.Fatalf("converted and then unreadable: %v", err)
+			}
+			batches = batches[len(batch.Raw):]
+		}
 	})
 }

@@ -64,10 +64,12 @@ type Reader struct {
 	keepMax int     // larger records of a stream are read without key, value and headers; 0 means no limit
 	pace    func()  // called before a stream begins and after every wholeMax bytes; may be nil
 	paced   int     // value of total at the last call
-	h       BatchHeader
-	left    int32
-	rec     Record
-	err     error
+	// strict refuses formats that Kafka's consumers cannot read. It is for new batches: stored ones must stay readable.
+	strict bool
+	h      BatchHeader
+	left   int32
+	rec    Record
+	err    error
 }
 
 // A batch that is larger than usual when decompressed, for its size, waits for its turn. Otherwise many connections
@@ -90,6 +92,11 @@ func (r *Reader) Reset(b Batch, maxBytes int) error {
 	if b.Codec() == None {
 		return nil
 	}
+	if r.strict {
+		if err := checkFrames(r.data, b.Codec()); err != nil {
+			return r.fail(err)
+		}
+	}
 	r.scratch = scratchPool.Get().(*[]byte)
 	whole := wholeMax
 	if maxBytes > 0 {
@@ -99,27 +106,32 @@ func (r *Reader) Reset(b Batch, maxBytes int) error {
 	if r.pace != nil {
 		first = min(whole, max(usualMax, usualRatio*len(r.data)))
 	}
-	out, err := decompress((*r.scratch)[:0], r.data, b.Codec(), first)
+	out, err := decompress((*r.scratch)[:0], r.data, b.Codec(), first, r.strict)
 	if errors.Is(err, errTooLarge) && first < whole {
 		r.paceEmpty()
-		out, err = decompress((*r.scratch)[:0], r.data, b.Codec(), whole)
+		out, err = decompress((*r.scratch)[:0], r.data, b.Codec(), whole, r.strict)
 	}
 	if errors.Is(err, errTooLarge) && whole != maxBytes {
 		r.max, r.total, r.paced = maxBytes, 0, 0
 		if r.pace != nil {
 			r.paceEmpty()
 		}
-		if r.stream, err = openStream(r.data, b.Codec()); err == nil {
+		if r.stream, err = openStream(r.data, b.Codec(), r.strict); err == nil {
 			r.data = nil
 			return nil
 		}
 	}
 	if err != nil {
-		r.err, r.data, r.left = streamError(err, b.Codec()), nil, 0
-		return r.err
+		return r.fail(err)
 	}
 	*r.scratch, r.data = out, out
 	return nil
+}
+
+// fail ends the batch because of an error of its codec.
+func (r *Reader) fail(err error) error {
+	r.err, r.data, r.left = streamError(err, r.h.Codec()), nil, 0
+	return r.err
 }
 
 // paceEmpty calls pace without holding memory for decompression, because any number of batches may wait there.
@@ -154,7 +166,7 @@ func (r *Reader) Next() bool {
 		r.err = errTooFew
 		return false
 	}
-	n, ok := parseRecord(r.data, &r.h, &r.rec)
+	n, ok := parseRecord(r.data, &r.h, &r.rec, r.strict)
 	if !ok {
 		r.err = errRecord
 		return false
@@ -217,7 +229,7 @@ func (b Batch) forEach(maxBytes, keepMax int, pace func(), fn func(*Record) erro
 		r.pace = nil
 		readerPool.Put(r)
 	}()
-	r.keepMax, r.pace = keepMax, pace
+	r.keepMax, r.pace, r.strict = keepMax, pace, false
 	if err := r.Reset(b, maxBytes); err != nil {
 		return err
 	}
@@ -230,8 +242,8 @@ func (b Batch) forEach(maxBytes, keepMax int, pace func(), fn func(*Record) erro
 }
 
 // parseRecord parses the record at the start of b into rec and returns its encoded size.
-func parseRecord(b []byte, h *BatchHeader, rec *Record) (size int, ok bool) {
-	p := parser{b: b}
+func parseRecord(b []byte, h *BatchHeader, rec *Record, strict bool) (size int, ok bool) {
+	p := parser{b: b, strict: strict}
 	length := p.varint()
 	if p.bad || length < 0 || int(length) > len(p.b) {
 		return 0, false
@@ -270,8 +282,9 @@ func (rec *Record) place(h *BatchHeader, timestampDelta int64) {
 
 // parser parses fields at the start of b. After an invalid field, bad is set and all results are zero.
 type parser struct {
-	b   []byte
-	bad bool
+	b      []byte
+	bad    bool
+	strict bool // see Reader
 }
 
 func (p *parser) byte() {
@@ -289,8 +302,9 @@ func (p *parser) varint() int32 {
 		p.b = p.b[1:]
 		return int32(v>>1) ^ -int32(v&1)
 	}
+	before := len(p.b)
 	v := p.uvarint()
-	if v > math.MaxUint32 {
+	if v > math.MaxUint32 || p.strict && before-len(p.b) > binary.MaxVarintLen32 {
 		p.bad = true
 		return 0
 	}

@@ -37,7 +37,7 @@ type stream struct {
 	alone bool // holds largeMemory
 }
 
-func openStream(src []byte, c Codec) (*stream, error) {
+func openStream(src []byte, c Codec, strict bool) (*stream, error) {
 	switch c {
 	case Gzip:
 		r := gzipReaders.Get().(*gzipReader)
@@ -48,13 +48,11 @@ func openStream(src []byte, c Codec) (*stream, error) {
 		}
 		return &stream{Reader: &r.z, close: func() { r.src.Reset(nil); gzipReaders.Put(r) }}, nil
 	case LZ4:
-		r := lz4Readers.Get().(*lz4Reader)
-		r.src.Reset(src)
-		r.z.Reset(&r.src)
-		return &stream{Reader: r.z, close: func() { r.src.Reset(nil); lz4Readers.Put(r) }}, nil
+		r := openLZ4(src)
+		return &stream{Reader: r.z, close: r.close}, nil
 	case Snappy:
 		s := &stream{}
-		r := &snappyReader{src: src, stream: s}
+		r := &snappyReader{src: src, strict: strict, stream: s}
 		s.Reader, s.close = r, r.close
 		return s, nil
 	default:
@@ -87,6 +85,7 @@ func openZstd(src []byte) (*stream, error) {
 // snappyReader reads one block after another. A block can only be decompressed as a whole.
 type snappyReader struct {
 	src    []byte
+	strict bool
 	begun  bool
 	framed bool
 	block  []byte
@@ -141,7 +140,7 @@ func (r *snappyReader) next() error {
 	if n > cap(r.block) {
 		r.block = make([]byte, n)
 	}
-	r.left, err = s2.Decode(r.block[:n], block)
+	r.left, err = decodeSnappy(r.block[:n], block, r.strict)
 	return err
 }
 
@@ -160,7 +159,7 @@ func (r *Reader) fill() (large int, err error) {
 		length, n := binary.Varint(r.data)
 		want := n + int(length)
 		switch {
-		case n < 0, n > 0 && (length < 0 || length > 1<<31-1):
+		case n < 0, r.strict && n > binary.MaxVarintLen32, n > 0 && (length < 0 || length > 1<<31-1):
 			return 0, nil // parseRecord returns the error
 		case n > 0 && want <= len(r.data):
 			return 0, nil
@@ -216,7 +215,7 @@ var kept = []byte{}
 func (r *Reader) skimRecord(length int) error {
 	s := skimmer{r: r, left: length}
 	s.skip(1)
-	timestampDelta := s.varint()
+	timestampDelta := s.varlong()
 	r.rec = Record{offsetDelta: int32(s.varint()), Size: length, isSkimmed: true}
 	r.rec.Key, r.rec.Value = s.field(), s.field()
 	headers := s.varint()
@@ -243,7 +242,17 @@ type skimmer struct {
 	err  error
 }
 
+// varint reads a number of 32 bits.
 func (s *skimmer) varint() int64 {
+	before := s.left
+	v := s.varlong()
+	if s.err == nil && s.r.strict && (before-s.left > binary.MaxVarintLen32 || v != int64(int32(v))) {
+		s.err = errRecord
+	}
+	return v
+}
+
+func (s *skimmer) varlong() int64 {
 	for s.err == nil {
 		v, n := binary.Varint(s.r.data)
 		if n < 0 || n > s.left {

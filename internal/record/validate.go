@@ -168,7 +168,7 @@ func checkRecords(b Batch, o *ProduceOptions) (maxTimestamp int64, deltaOfMax in
 	if most == 0 && o.Compacted {
 		most = DefaultMaxDecompressed // the cleaner holds the whole batch in memory
 	}
-	r.keepMax, r.pace = wholeMax, o.Pace
+	r.keepMax, r.pace, r.strict = wholeMax, o.Pace, true
 	if err := r.Reset(b, most); err != nil {
 		return 0, 0, o.reject(Code(err), "%s in topic partition %s", err, o.TopicPartition)
 	}

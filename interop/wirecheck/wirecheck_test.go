@@ -2,7 +2,7 @@
 
 // Package wirecheck compares klamm's codec with the classes that Kafka generates from its message definitions. klamm
 // encodes random messages of every key and version. Kafka parses and writes them again, and the bytes must be the same,
-// with headers.
+// with headers. Kafka's consumer must also read every record batch that klamm accepts.
 package wirecheck
 
 import (
@@ -123,15 +123,10 @@ func judge(t *testing.T, release string, messages []message, verdicts []verdict)
 		release, len(messages), counts[same], counts[different], counts[unknown])
 }
 
-// askKafka compiles WireCheck with the jars of a release and runs it on the messages.
+// askKafka runs WireCheck on the messages.
 func askKafka(t *testing.T, release string, messages []message) []verdict {
 	t.Helper()
-	classpath := filepath.Join(jvm.Jars(t, release), "*")
-	classes := t.TempDir()
-	if out, err := exec.Command("javac", "-cp", classpath, "-d", classes, "WireCheck.java").CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, out)
-	}
-	var in, out, errs bytes.Buffer
+	var in bytes.Buffer
 	for _, m := range messages {
 		kind := byte(0)
 		if m.response {
@@ -143,13 +138,9 @@ func askKafka(t *testing.T, release string, messages []message) []verdict {
 		in.Write(binary.BigEndian.AppendUint32(nil, uint32(len(m.frame))))
 		in.Write(m.frame)
 	}
-	java := exec.Command("java", "-Xmx512m", "-cp", classes+string(os.PathListSeparator)+classpath, "WireCheck")
-	java.Stdin, java.Stdout, java.Stderr = &in, &out, &errs
-	if err := java.Run(); err != nil {
-		t.Fatalf("java: %v\n%s", err, errs.String())
-	}
+	out := runJava(t, release, "WireCheck", &in)
 	verdicts := make([]verdict, len(messages))
-	r := bufio.NewReader(&out)
+	r := bufio.NewReader(out)
 	for i := range verdicts {
 		var head [5]byte
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -162,4 +153,21 @@ func askKafka(t *testing.T, release string, messages []message) []verdict {
 		verdicts[i] = verdict{head[0], string(text)}
 	}
 	return verdicts
+}
+
+// runJava compiles a class with the jars of a release, runs it and returns its output.
+func runJava(t *testing.T, release, class string, in io.Reader) *bytes.Buffer {
+	t.Helper()
+	classpath := filepath.Join(jvm.Jars(t, release), "*")
+	classes := t.TempDir()
+	if out, err := exec.Command("javac", "-cp", classpath, "-d", classes, class+".java").CombinedOutput(); err != nil {
+		t.Fatalf("javac: %v\n%s", err, out)
+	}
+	var out, errs bytes.Buffer
+	java := exec.Command("java", "-Xmx512m", "-cp", classes+string(os.PathListSeparator)+classpath, class)
+	java.Stdin, java.Stdout, java.Stderr = in, &out, &errs
+	if err := java.Run(); err != nil {
+		t.Fatalf("java: %v\n%s", err, errs.String())
+	}
+	return &out
 }
