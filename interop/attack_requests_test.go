@@ -5,6 +5,7 @@ package interop
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -25,34 +26,44 @@ type hostileRequest struct {
 	field string
 }
 
-// hostileRequests returns a request of about size bytes for each array in a message.
+// entriesMax is slightly below half of the broker's limit for the entries of a request, because each entry may contain
+// another. A request above the limit is refused before it costs anything.
+const entriesMax = 131_000
+
+// hostileRequests returns a request of about size bytes for each array in a message. If that exceeds the limit for
+// entries, it also returns requests that just pass it.
 func hostileRequests(key, version int16, how filling, size int) []hostileRequest {
 	var out []hostileRequest
 	for _, path := range arraysOf(reflect.TypeOf(kmsg.RequestForKey(key)).Elem(), nil) {
-		req := kmsg.RequestForKey(key)
-		req.SetVersion(version)
-		v := reflect.ValueOf(req).Elem()
-		fillOrdinary(v, 0)
-		name := ""
-		for _, i := range path[:len(path)-1] {
-			name += v.Type().Field(i).Name + "."
-			v = firstOf(v.Field(i))
-		}
-		f := v.Field(path[len(path)-1])
-		name += v.Type().Field(path[len(path)-1]).Name
-		bare := len(req.AppendTo(nil))
-		f.Set(reflect.MakeSlice(f.Type(), 1000, 1000))
-		fillArray(f, how)
-		each := (len(req.AppendTo(nil)) - bare) / 1000
-		if each <= 0 && len(req.AppendTo(nil)) == bare {
+		sized := func(n int) int { return len(withArray(key, version, path, how, n).AppendTo(nil)) }
+		each := (sized(1001) - sized(1)) / 1000
+		if each == 0 {
 			continue // this version does not have the field
 		}
-		n := min(size/max(each, 1), 8<<20)
-		f.Set(reflect.MakeSlice(f.Type(), n, n))
-		fillArray(f, how)
-		out = append(out, hostileRequest{req, name})
+		most := size / each
+		for _, n := range slices.Compact([]int{min(most, entriesMax), min(most, 2*entriesMax), most}) {
+			out = append(out, withArray(key, version, path, how, n))
+		}
 	}
 	return out
+}
+
+// withArray returns a request with n elements in the array at a path of field numbers.
+func withArray(key, version int16, path []int, how filling, n int) hostileRequest {
+	req := kmsg.RequestForKey(key)
+	req.SetVersion(version)
+	v := reflect.ValueOf(req).Elem()
+	fillOrdinary(v, 0)
+	name := ""
+	for _, i := range path[:len(path)-1] {
+		name += v.Type().Field(i).Name + "."
+		v = firstOf(v.Field(i))
+	}
+	last := path[len(path)-1]
+	f := v.Field(last)
+	f.Set(reflect.MakeSlice(f.Type(), n, n))
+	fillArray(f, how)
+	return hostileRequest{req, name + v.Type().Field(last).Name}
 }
 
 // arraysOf returns the fields that are arrays, except arrays of bytes, as paths of field numbers.

@@ -355,7 +355,7 @@ func TestNoRequestTakesABrokerDown(t *testing.T) {
 			for _, version := range versions {
 				for _, req := range hostileRequests(key, version, how, size) {
 					frame := encoded(req.Request)
-					name := fmt.Sprintf("%s v%d %s of %s", kmsg.NameForKey(key), version, how, req.field)
+					name := fmt.Sprintf("%s v%d %s of %s, %d KiB", kmsg.NameForKey(key), version, how, req.field, len(frame)>>10)
 					began := time.Now()
 					var answers, bytes int64
 					var closed bool

@@ -207,11 +207,17 @@ func little(most int64) int64 { return min(max(most/littleShare, littleMin), lit
 // context's error if that ends first. It returns ErrTooMuch at once if the account could not have n bytes even while
 // all others are idle.
 func (a *Account) Wait(ctx context.Context, n int64, timeout time.Duration) error {
+	return a.WaitBeside(ctx, n, 0, timeout)
+}
+
+// WaitBeside is like Wait, for a caller that keeps held bytes of the account while it waits. It returns ErrTooMuch at
+// once if the account could never have both.
+func (a *Account) WaitBeside(ctx context.Context, n, held int64, timeout time.Duration) error {
 	if a.take(n) {
 		return nil
 	}
 	a.b.stalls.Add(1)
-	if !a.CanHold(n) {
+	if !a.CanHold(held + n) {
 		return ErrTooMuch
 	}
 	a.b.waiting.Add(1)

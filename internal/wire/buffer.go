@@ -77,13 +77,13 @@ func (b *buffer) release() {
 }
 
 // unboundedBuffer allocates memory whose size no client can influence.
-func unboundedBuffer(n int) (*buffer, error) { return getBuffer(n), nil }
+func unboundedBuffer(n int, _ int64) (*buffer, error) { return getBuffer(n), nil }
 
 // readFrame reads exactly n bytes. It begins with at most trusted bytes of memory and doubles them when they are full.
 // So a false length costs at most twice the memory of the bytes that have arrived. trusted is at least 1. allocate
 // returns the memory.
-func readFrame(r io.Reader, n, trusted int, allocate func(n int) (*buffer, error)) (*buffer, error) {
-	buf, err := allocate(min(n, trusted))
+func readFrame(r io.Reader, n, trusted int, allocate func(n int, held int64) (*buffer, error)) (*buffer, error) {
+	buf, err := allocate(min(n, trusted), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func readFrame(r io.Reader, n, trusted int, allocate func(n int) (*buffer, error
 		if want == n {
 			return buf, nil
 		}
-		grown, err := allocate(min(n, 2*want))
+		grown, err := allocate(min(n, 2*want), buf.counted)
 		if err != nil {
 			buf.release()
 			return nil, err

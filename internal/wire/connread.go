@@ -363,7 +363,7 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 	account := c.memory()
 	// Wait even if the request needs no memory. Its response may be large, and a client must read its responses before it
 	// gets more.
-	if err := c.awaitMemory(account, cost); err != nil {
+	if err := c.awaitMemory(account, cost, frame.counted); err != nil {
 		return nil, err
 	}
 	if c.in.streak > streakMax && h.key != keyProduce && h.key != keyFetch && !betweenBrokers {

@@ -201,7 +201,7 @@ func (w *connWriter) readRecords(cut *recordCut, left int) bool {
 		return true
 	}
 	if w.chunk == nil || cap(w.chunk.b)-len(w.chunk.b) < cut.n {
-		chunk, err := w.c.allocate(max(cut.n, min(left, flushBytes)))
+		chunk, err := w.c.allocate(max(cut.n, min(left, flushBytes)), 0)
 		if err != nil {
 			w.logNoMemory(err)
 			return false

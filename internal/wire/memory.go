@@ -63,13 +63,14 @@ func (c *Conn) joinBudget() {
 	}
 }
 
-// allocate returns a buffer for the bytes of a frame. It waits for memory if necessary.
-func (c *Conn) allocate(n int) (*buffer, error) {
+// allocate returns a buffer for the bytes of a frame. It waits for memory if necessary. For held, see
+// budget.Account.WaitBeside.
+func (c *Conn) allocate(n int, held int64) (*buffer, error) {
 	if n <= ownFrameBytes {
 		return getBuffer(n), nil
 	}
 	account := c.memory()
-	if err := c.awaitMemory(account, n); err != nil {
+	if err := c.awaitMemory(account, n, held); err != nil {
 		return nil, err
 	}
 	buf := getBuffer(n)
@@ -78,8 +79,8 @@ func (c *Conn) allocate(n int) (*buffer, error) {
 }
 
 // awaitMemory reserves memory. If it fails, the connection must be closed.
-func (c *Conn) awaitMemory(account *budget.Account, n int) error {
-	err := account.Wait(c.ctx, int64(n), memoryTimeout)
+func (c *Conn) awaitMemory(account *budget.Account, n int, held int64) error {
+	err := account.WaitBeside(c.ctx, int64(n), held, memoryTimeout)
 	if errors.Is(err, budget.ErrFull) || errors.Is(err, budget.ErrTooMuch) {
 		return &violation{reason: "no memory for a request", err: fmt.Errorf("%d bytes: %w", n, err), key: -1}
 	}
@@ -96,13 +97,21 @@ func (r *Request) Take(n int) bool {
 	return true
 }
 
+// held returns the bytes that are reserved until the request is answered.
+func (r *Request) held() int64 {
+	if r.frame == nil {
+		return r.counted
+	}
+	return r.counted + r.frame.counted
+}
+
 // Borrow reserves n bytes for a part of the handler's work, until it calls giveBack. It returns budget.ErrFull if the
 // client may not use that much now, and budget.ErrTooMuch if it never may.
 func (r *Request) Borrow(n int) (giveBack func(), err error) {
 	switch {
 	case r.account.Take(int64(n)):
 		return func() { r.account.Give(int64(n)) }, nil
-	case r.account.CanHold(int64(n)):
+	case r.account.CanHold(r.held() + int64(n)):
 		return nil, budget.ErrFull
 	}
 	return nil, budget.ErrTooMuch
@@ -113,7 +122,7 @@ func (r *Request) Borrow(n int) (giveBack func(), err error) {
 // closed.
 func (r *Request) AwaitMemory(n int) bool {
 	defer r.Conn.pauseTurn()()
-	if err := r.account.Wait(r.Conn.ctx, int64(n), memoryTimeout); err != nil {
+	if err := r.account.WaitBeside(r.Conn.ctx, int64(n), r.held(), memoryTimeout); err != nil {
 		r.Close("no memory for a response", err)
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -252,5 +253,34 @@ func TestRequestsWeighAsMuchAsTheyCost(t *testing.T) {
 		if cost, err := weighed(c.version, c.req, make([]byte, c.trailing)...); err != nil || cost < c.least || cost > c.most {
 			t.Errorf("%s: the request weighs %d, want %d to %d; %v", c.what, cost, c.least, c.most, err)
 		}
+	}
+}
+
+// A request must not wait for memory that only its own end would free.
+func TestARequestThatCannotFitBesideItsOwnMemoryIsRefusedAtOnce(t *testing.T) {
+	const share = 1 << 20 // of a connection
+	names := kmsg.NewPtrDescribeGroupsRequest()
+	names.Version, names.Groups = 5, slices.Repeat([]string{strings.Repeat("g", 30_000)}, 20)
+	for name, frame := range map[string][]byte{
+		"a frame that grows":       produceFrame(1, 1, make([]byte, share-1000)),
+		"a frame and its entries":  AppendRequest(nil, names, 1, &testClientID),
+		"entries and the response": describeGroupsFrame(1000),
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := start(t, func(_ context.Context, r *Request) {
+					if r.AwaitMemory(share - 1000) {
+						respondEmpty(r)
+					}
+				}, withMemory(3*share))
+				p := h.dial()
+				go func() { _, _ = p.nc.Write(frame) }()
+				synctest.Wait()
+				if log := strings.Join(h.log.lines(), "\n"); h.srv.budget.Waiting() > 0 || !strings.Contains(log, budget.ErrTooMuch.Error()) {
+					t.Errorf("%d connections wait, and the log is %q", h.srv.budget.Waiting(), log)
+				}
+				h.end()
+			})
+		})
 	}
 }
