@@ -128,8 +128,6 @@ func fillOrdinary(v reflect.Value, n int) {
 				v.Field(i).SetInt(1 << 20)
 			case "ResourceType":
 				v.Field(i).SetInt(2)
-			case "ResourceName":
-				setText(v.Field(i), "mallory")
 			case "SessionID", "SessionEpoch":
 				v.Field(i).SetInt(int64(map[string]int{"SessionID": 0, "SessionEpoch": -1}[f.Name]))
 			case "Acks":

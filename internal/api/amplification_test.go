@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"fmt"
+	"path"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/coord/memstore"
 	"klamm/internal/record"
 	"klamm/internal/security/acl"
 	"klamm/internal/security/sasl"
@@ -265,4 +268,45 @@ func TestTheListOfTokensWaitsForMemory(t *testing.T) {
 		other.Give(held)
 		same(t, 30, len((<-answered).(*kmsg.DescribeDelegationTokenResponse).TokenDetails))
 	})
+}
+
+// The nodes of a name take much more memory than a request is charged for it. So they must not all be kept at once.
+func TestNamesThatDoNotExistTakeLittleMemoryInTheStore(t *testing.T) {
+	const names, perName = 10_000, 400 // as much as package wire charges
+	var remove kmsg.DeleteTopicsRequest
+	var grow kmsg.CreatePartitionsRequest
+	var describe kmsg.DescribeConfigsRequest
+	var alter kmsg.IncrementalAlterConfigsRequest
+	var users kmsg.DescribeUserSCRAMCredentialsRequest
+	for i := range names {
+		name := fmt.Sprint("t", i)
+		remove.TopicNames = append(remove.TopicNames, name)
+		grow.Topics = append(grow.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 2})
+		describe.Resources = append(describe.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		alter.Resources = append(alter.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		users.Users = append(users.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
+	}
+	liveHeap := func() int {
+		runtime.GC()
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	for _, req := range []kmsg.Request{&remove, &grow, &describe, &alter, &users} {
+		t.Run(kmsg.NameForKey(req.Key()), func(t *testing.T) {
+			inBubble(t, nil, func(b *testBroker) {
+				before, atLastName := liveHeap(), 0
+				b.store.SetHook(func(c memstore.Call) memstore.Fault {
+					if slices.ContainsFunc(c.Paths, func(p string) bool { return path.Base(p) == fmt.Sprint("t", names-1) }) {
+						atLastName = liveHeap()
+					}
+					return memstore.Fault{}
+				})
+				b.do(0, req)
+				if each := (atLastName - before) / names; atLastName == 0 || each > perName {
+					t.Errorf("each name takes %d bytes while the last one is read", each)
+				}
+			})
+		})
+	}
 }

@@ -25,6 +25,10 @@ type Reads struct {
 	states map[string]cluster.LeaderAndISR
 }
 
+// NamesPerRead is the number of a client's names whose nodes are read together. The nodes take kilobytes for each name
+// while they are read, even if they do not exist.
+const NamesPerRead = 1000
+
 // Found is a node of a known type. Its fields are set by Reads.Do.
 type Found[T any] struct {
 	Node

@@ -3,6 +3,7 @@ package settings
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,8 +76,19 @@ type configNode struct {
 	topic    *coord.Found[coord.Topic]
 }
 
-// readNodes reads the nodes of the items without an error in one call. The result is parallel to items.
-func (m *Manager) readNodes(ctx context.Context, items []*Alteration) ([]*configNode, error) {
+// readNodes reads the nodes of the items without an error. The result is parallel to items.
+func (m *Manager) readNodes(ctx context.Context, items []*Alteration) (out []*configNode, err error) {
+	for some := range slices.Chunk(items, coord.NamesPerRead) {
+		nodes, err := m.readNodesTogether(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, nodes...)
+	}
+	return out, nil
+}
+
+func (m *Manager) readNodesTogether(ctx context.Context, items []*Alteration) ([]*configNode, error) {
 	out := make([]*configNode, len(items))
 	var reads coord.Reads
 	for i, a := range items {
@@ -100,6 +112,9 @@ func (m *Manager) readNodes(ctx context.Context, items []*Alteration) ([]*config
 		if n != nil && n.kafkas != nil {
 			if err := n.settle(); err != nil {
 				return nil, err
+			}
+			if n.noTopic {
+				*n = configNode{Entity: n.Entity, noTopic: true} // frees the nodes
 			}
 		}
 	}

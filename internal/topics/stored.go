@@ -3,6 +3,7 @@ package topics
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
@@ -19,14 +20,27 @@ type Stored struct {
 	own     *coord.Found[coord.TopicSettings] // settings that only klamm knows
 }
 
-// Read reads the node, the deletion marker and both config nodes of each topic in one call. The result has an entry for
-// every legal name. Illegal names are left out, because they must not become paths.
+// absent is the result for all names without any node.
+var absent = &Stored{config: &coord.Found[map[string]string]{Err: coord.ErrNoNode}, own: &coord.Found[coord.TopicSettings]{Err: coord.ErrNoNode}}
+
+// Read reads the node, the deletion marker and both config nodes of each topic. The result has an entry for every legal
+// name, which the caller must not change. Illegal names are left out, because they must not become paths.
 func Read(ctx context.Context, store coord.Store, names []string) (map[string]*Stored, error) {
+	found := map[string]*Stored{}
+	for some := range slices.Chunk(names, coord.NamesPerRead) {
+		if err := readInto(ctx, store, some, found); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// readInto adds the topics that found lacks. It reads them in one call.
+func readInto(ctx context.Context, store coord.Store, names []string, found map[string]*Stored) error {
 	type nodes struct {
 		topic  *coord.Found[coord.Topic]
 		marker *coord.Found[struct{}]
 	}
-	found := map[string]*Stored{}
 	of := map[string]nodes{}
 	var reads coord.Reads
 	for _, name := range names {
@@ -37,17 +51,20 @@ func Read(ctx context.Context, store coord.Store, names []string) (map[string]*S
 		found[name] = &Stored{config: reads.Config(coord.TopicConfigs, name), own: reads.TopicSettings(name)}
 	}
 	if err := reads.Do(ctx, store); err != nil {
-		return nil, err
+		return err
 	}
-	for name, t := range found {
-		topic, marker := of[name].topic, of[name].marker
-		t.Marked, t.marker = marker.Err == nil, marker.Stat.Czxid
-		if topic.Malformed {
-			return nil, topic.Err
+	for name, n := range of {
+		t := found[name]
+		if n.topic.Malformed {
+			return n.topic.Err
 		}
-		t.Exists, t.version, t.Topic = topic.Err == nil, topic.Stat.Version, topic.Value
+		t.Marked, t.marker = n.marker.Err == nil, n.marker.Stat.Czxid
+		t.Exists, t.version, t.Topic = n.topic.Err == nil, n.topic.Stat.Version, n.topic.Value
+		if !n.topic.Exists() && !n.marker.Exists() && !t.config.Exists() && !t.own.Exists() {
+			found[name] = absent
+		}
 	}
-	return found, nil
+	return nil
 }
 
 // Settings returns the topic's own settings.
