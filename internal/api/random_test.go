@@ -12,9 +12,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/record"
-	"klamm/internal/wire"
 
-	"klamm/internal/fuzz"
 	_ "klamm/internal/testsize" // fewer garbage collections
 )
 
@@ -104,28 +102,4 @@ func fill(rnd *rand.Rand, v reflect.Value, id cluster.TopicID) {
 	case reflect.Uint8:
 		v.SetUint(rnd.Uint64() % 256)
 	}
-}
-
-// FuzzHandle passes fuzzed bodies that can be decoded to the handlers, in addition to the random requests.
-func FuzzHandle(f *testing.F) {
-	for key := range int16(kmsg.MaxKey + 1) {
-		if req := kmsg.RequestForKey(key); req != nil {
-			f.Add(key, req.MaxVersion(), wire.AppendRequestBody(nil, req))
-		}
-	}
-	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		fuzz.LimitAllocations(t, fuzz.Small, len(body))
-		req := kmsg.RequestForKey(key)
-		if req == nil {
-			return
-		}
-		req.SetVersion(version)
-		inBubble(t, nil, func(b *testBroker) {
-			if lo, hi, ok := b.h.d.Table.Range(key, true); !ok || version < lo || version > hi || wire.DecodeRequestBody(req, body) != nil {
-				return
-			}
-			b.topic("t", []cluster.BrokerID{0})
-			b.ask(req, timeoutMax+second) // the request may have any timeout
-		})
-	})
 }

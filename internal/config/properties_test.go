@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -34,6 +35,22 @@ func TestAMalformedUnicodeEscapeNamesItsLine(t *testing.T) {
 
 func FuzzProperties(f *testing.F) {
 	f.Add("a=1\\\n b:\\u0041")
+	for _, d := range slices.Concat(BrokerKeys(), TopicKeys()) {
+		f.Add(d.Name + "=" + d.Default)
+	}
+	f.Add(`listeners=SASL_SSL://:1
+		inter.broker.listener.name=SASL_SSL
+		security.protocol=SASL_SSL
+		sasl.mechanism=PLAIN
+		sasl.enabled.mechanisms=PLAIN,OAUTHBEARER,GSSAPI
+		sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password=b user_c="d";
+		listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";`)
+	f.Add("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:a;User:b\nmax.connections.per.ip.overrides=a:1,[::1]:2")
+	f.Add("broker.id=1\netcd.cluster=1@a:1,2@b:2\nleader.replication.throttled.replicas=0:1,2:3")
+	static, _, err := FromProperties(map[string]string{"broker.id": "1"})
+	if err != nil {
+		f.Fatal(err)
+	}
 	f.Fuzz(func(t *testing.T, text string) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(text))
 		props, err := parseProperties(text)
@@ -45,5 +62,18 @@ func FuzzProperties(f *testing.F) {
 			set[p.key] = p.value
 		}
 		_, _, _ = FromProperties(set)
+		_, _ = ParseClient(set)
+		// Clients send such settings in requests.
+		sent := map[string]*string{}
+		for key, value := range set {
+			sent[key] = &value
+		}
+		d := NewDynamic(static)
+		if valid, err := d.ValidateTopic(sent); err == nil {
+			d.ApplyTopic("t", valid)
+		}
+		if valid, err := d.ValidateBroker(sent, true); err == nil {
+			d.ApplyBroker(valid)
+		}
 	})
 }

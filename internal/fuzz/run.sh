@@ -9,6 +9,7 @@
 set -euo pipefail
 duration=${1:?usage: run.sh TIME [PATTERN]} pattern=${2:-.}
 cd "$(dirname "$0")/.."
+export KLAMM_TESTS=full # all seeds
 corpus=$PWD/fuzz/corpus times=$PWD/fuzz/times.txt
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -136,7 +136,7 @@ func awaitStart(t testing.TB, r *running, banner *bannerWaiter, ended chan error
 	return r
 }
 
-func (r *running) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+func (r *running) client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	// By default, the client would use old metadata for 5 seconds.
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr), kgo.MetadataMinAge(20 * time.Millisecond)}, opts...)...)

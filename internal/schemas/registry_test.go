@@ -141,3 +141,28 @@ func FuzzRecordsWithSchemas(f *testing.F) {
 		}
 	})
 }
+
+// FuzzSchemas compiles any text as a schema and decodes a record with it. Clients choose both.
+func FuzzSchemas(f *testing.F) {
+	f.Add(shop[0].Schema, "\x0441", false)
+	f.Add(`{"type":"record","name":"R","fields":[{"name":"a","type":{"type":"map","values":["null","R",{"type":"enum","name":"E","symbols":["x"]}]}},
+		{"name":"b","type":{"type":"fixed","name":"F","size":1,"logicalType":"decimal","precision":2,"scale":1},"default":"a"},
+		{"name":"c","type":{"type":"array","items":{"type":"long","logicalType":"timestamp-millis"}}}]}`, "\x00\x01\x02\x02\x00", false)
+	f.Add(shop[2].Schema, "\x00\x0a\x0241", true)
+	f.Add(`syntax = "proto2"; package p; enum E { A = 0; } message M { map<string, M> m = 1; oneof o { E e = 2; bytes b = 3; }
+		repeated sint64 r = 4 [packed = true]; optional group G = 5 { optional double d = 6 [default = 1]; } }`, "\x00\x10\x00\x22\x01\x01", true)
+	f.Fuzz(func(t *testing.T, text, data string, isProtobuf bool) {
+		fuzz.LimitAllocations(t, maxDecoded, len(text)+len(data))
+		compile := compileAvro
+		if isProtobuf {
+			compile = func(sources []source) (*schema, error) { return compileProtobuf(t.Context(), sources) }
+		}
+		s, err := compile([]source{{"s", text}})
+		if err != nil || len(data)+1 > maxDecoded/s.growth {
+			return
+		}
+		if decoded, _ := s.toJSON([]byte(data)); len(decoded) > s.growth*(len(data)+1) {
+			t.Errorf("%d bytes became %d", len(data), len(decoded))
+		}
+	})
+}

@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -290,4 +291,62 @@ func FuzzExchange(f *testing.F) {
 			}
 		}
 	})
+}
+
+// FuzzEncryptedMessages fuzzes the messages of a client with a valid ticket. Such a client chooses the content of the
+// authenticator and of its last message, which FuzzExchange cannot encrypt or sign.
+func FuzzEncryptedMessages(f *testing.F) {
+	a, c := acceptor(f, `RULE:[1:$1@$0](.*@EXAMPLE.ORG)s/@.*//L`), newClient()
+	c.life = 1000 * time.Hour
+	var req messages.APReq
+	token, errToken := parseToken(c.ticket(f))
+	c.sent.CTime = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	valid, errValid := c.sent.Marshal()
+	if err := errors.Join(errToken, errValid, req.Unmarshal(token)); err != nil {
+		f.Fatal(err)
+	}
+	const layout = "20060102150405Z"
+	login := func(t testing.TB, authenticator, layer []byte, mutual bool) string {
+		authenticator = bytes.Replace(authenticator, []byte(c.sent.CTime.Format(layout)), []byte(time.Now().UTC().Format(layout)), 1)
+		a.seen = replays{}
+		e := a.Begin()
+		if _, _, err := e.Step(c.withAuthenticator(t, req, authenticator, mutual)); err != nil {
+			return ""
+		}
+		if mutual {
+			_, _, _ = e.Step(nil)
+		}
+		if choice, err := gssapi.NewInitiatorWrapToken(layer, e.key); err == nil {
+			layer, _ = choice.Marshal()
+		}
+		_, user, _ := e.Step(layer)
+		return user
+	}
+	if user := login(f, valid, []byte("\x01\x00\x00\x00alice"), true); user != "alice" {
+		f.Fatalf("the valid messages log in as %q", user)
+	}
+	f.Add(valid, []byte("\x01\x00\x00\x00alice"), true)
+	f.Fuzz(func(t *testing.T, authenticator, layer []byte, mutual bool) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(authenticator)+len(layer))
+		if user := login(t, authenticator, layer, mutual); user != "" && user != "alice" {
+			t.Errorf("the ticket of alice logs in as %q", user)
+		}
+	})
+}
+
+// withAuthenticator returns the first message with any bytes as its authenticator.
+func (c *client) withAuthenticator(t testing.TB, req messages.APReq, plain []byte, mutual bool) []byte {
+	t.Helper()
+	req.APOptions = types.NewKrbFlags()
+	if mutual {
+		types.SetFlag(&req.APOptions, flags.APOptionMutualRequired)
+	}
+	var errSeal error
+	req.EncryptedAuthenticator, errSeal = crypto.GetEncryptedData(plain, c.session, keyusage.AP_REQ_AUTHENTICATOR, 1)
+	text, errText := req.Marshal()
+	token, errToken := frame(tokenAPReq, text)
+	if err := errors.Join(errSeal, errText, errToken); err != nil {
+		t.Fatal(err)
+	}
+	return token
 }

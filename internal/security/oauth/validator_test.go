@@ -2,9 +2,12 @@ package oauth
 
 import (
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -183,20 +186,36 @@ func TestKeysComeFromFilesAndNotFromRedirects(t *testing.T) {
 }
 
 func FuzzToken(f *testing.F) {
-	p := &provider{}
-	p.key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	p.id = "first"
+	// Unlike ECDSA, these signatures do not change between runs.
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	keys, errKeys := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "first", Use: "sig"}}})
 	file := filepath.Join(f.TempDir(), "keys.json")
-	if err := os.WriteFile(file, p.keys(), 0o600); err != nil {
+	if err := errors.Join(errKeys, os.WriteFile(file, keys, 0o600)); err != nil {
 		f.Fatal(err)
 	}
 	v := New(options("file://" + file))
-	f.Add("eyJhbGciOiJub25lIn0.e30.")
-	f.Add("eyJhbGciOiJFUzI1NiIsImtpZCI6ImZpcnN0In0.eyJzdWIiOiJhIn0.AAAA")
-	f.Fuzz(func(t *testing.T, text string) {
-		fuzz.LimitAllocations(t, fuzz.Small, len(text))
-		if got, err := v.Validate(t.Context(), text); err == nil {
+	go v.Run(f.Context())
+	encode := base64.RawURLEncoding.EncodeToString
+	sign := func(header, claims string) string {
+		text := encode([]byte(header)) + "." + encode([]byte(claims))
+		return text + "." + encode(ed25519.Sign(key, []byte(text)))
+	}
+	const header = `{"alg":"EdDSA","kid":"first"}`
+	const claims = `{"sub":"alice","iss":"https://issuer","aud":["kafka"],"scope":["read","write"],"iat":1,"nbf":1,"exp":99999999999}`
+	if _, err := v.Validate(f.Context(), sign(header, claims)); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(header, claims)
+	f.Add(`{"alg":"none","crit":["b64"],"b64":false,"x5c":["MAA="],"jwk":{"kty":"OKP","crv":"Ed25519","x":"AA"}}`, `{"scope":"a b"}`)
+	f.Add("eyJhbGciOiJub25lIn0.e30.", "")
+	f.Add("eyJhbGciOiJFUzI1NiIsImtpZCI6ImZpcnN0In0.eyJzdWIiOiJhIn0.AAAA", "")
+	f.Fuzz(func(t *testing.T, header, claims string) {
+		fuzz.LimitAllocations(t, fuzz.Small, len(header)+len(claims))
+		if got, err := v.Validate(t.Context(), header); err == nil {
 			t.Errorf("a token without the provider's signature is valid for %q", got.Subject)
+		}
+		if got, err := v.Validate(t.Context(), sign(header, claims)); err == nil && (got.Subject == "" || got.Expires.Before(time.Now().Add(-time.Minute))) {
+			t.Errorf("the token is valid as %+v", got)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package scram
 import (
 	"encoding/base64"
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -157,15 +158,33 @@ func TestCredentialsAreTextAsKafkaWritesThem(t *testing.T) {
 
 func FuzzServerMessages(f *testing.F) {
 	f.Add("n,,n=user,r=abc", "c=biws,r=abc,p=AAAA")
+	// NONCE stands for the nonce, which no input could guess.
+	f.Add("n,a=user,n=user,r=abc,tokenauth=true", "c=bixhPXVzZXIs,r=NONCE,p="+strings.Repeat("A", 43)+"=")
+	f.Add("r=NONCEx,s=c2FsdA==,i=1", "v=AAAA")
 	credential := SHA256.NewCredential("p", 4096)
+	f.Add("n,,n=nobody,r=abc", credential.String())
 	f.Fuzz(func(t *testing.T, first, final string) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(first)+len(final))
-		s := SHA256.NewServer(func(string, bool) (Credential, bool) { return credential, true }, nil)
+		_, _ = SHA256.ParseCredential(final)
+		// The client's parsers get the same messages. Many iterations would only slow the test down.
+		fast := *SHA256
+		fast.MinIterations = 1
+		if c := fast.NewClient("user", "p"); !manyIterations.MatchString(first) {
+			_, _, _ = c.Step(nil)
+			if _, _, err := c.Step([]byte(strings.Replace(first, "NONCE", c.nonce, 1))); err == nil {
+				if _, _, err := c.Step([]byte(final)); err == nil {
+					t.Fatal("the client believes a server without the password")
+				}
+			}
+		}
+		s := SHA256.NewServer(func(user string, _ bool) (Credential, bool) { return credential, user == "user" }, nil)
 		if _, done, _ := s.Step([]byte(first)); done {
 			t.Fatal("done after one message")
 		}
-		if _, done, _ := s.Step([]byte(final)); done {
+		if _, done, _ := s.Step([]byte(strings.Replace(final, "NONCE", s.nonce, 1))); done {
 			t.Fatal("done without a password")
 		}
 	})
 }
+
+var manyIterations = regexp.MustCompile(`i=\+?\d{3}`)
