@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -24,7 +25,7 @@ import (
 //
 // The controller, its epoch and the set of live brokers are compared when they change. Deletions are compared each
 // time, because they cannot be undone. So are new leaders of partitions that are served here, because records may be
-// truncated to match theirs.
+// truncated to match theirs. For new partitions and topic ids, see control_claims.go.
 //
 // Connections of klamm's brokers begin with a proof. Requests in the name of such a broker are refused on all others,
 // and those with a proof need no comparison except before a deletion. This makes elections faster. Kafka's brokers have
@@ -48,6 +49,9 @@ type controlCheck struct {
 	named map[cluster.BrokerID]namedBroker           // brokers that connections without a proof claimed to be
 	list  []kmsg.UpdateMetadataRequestLiveBroker     // the live brokers of the last request
 	known map[cluster.BrokerID]announcedRegistration // the same brokers in the store
+
+	kraft         bool // the controller of term is a KRaft controller
+	listenerNames bool // a request had a version with names of listeners
 }
 
 // controllerClaim is the controller that a request names as its sender.
@@ -65,6 +69,9 @@ type announcedRegistration struct {
 // confirmTimeout limits the wait for the store. Then the connection is closed, and the controller sends the request
 // again.
 const confirmTimeout = 2 * time.Second
+
+// liveBrokersMax limits the registrations that one request makes this broker read.
+const liveBrokersMax = 10_000
 
 // storeSilent is the reason for closing a connection when the store does not answer.
 const storeSilent = "the coordination store does not answer, so the controller's request cannot be confirmed; the controller sends it again"
@@ -109,7 +116,7 @@ func (c *controlCheck) origin(ctx context.Context, proven bool, claim controller
 	needsProof = sender.Err == nil && sender.Value.Proves()
 	c.mu.Lock()
 	if claim.epoch >= c.term.epoch {
-		c.term, c.proof = claim, needsProof
+		c.term, c.proof, c.kraft = claim, needsProof, elected.Value.KRaftEpoch != coord.NoKRaftEpoch
 	}
 	c.mu.Unlock()
 	if needsProof && !proven {
@@ -147,21 +154,23 @@ func checkClaim(claim controllerClaim, elected *coord.Found[coord.ControllerNode
 // announces the new state next.
 func (c *controlCheck) brokers(ctx context.Context, req *kmsg.UpdateMetadataRequest) (strangers []int32, err error) {
 	c.mu.Lock()
-	list, known := c.list, c.known
+	list, known, hadNames := c.list, c.known, c.listenerNames
+	c.listenerNames = hadNames || req.Version >= 3
 	c.mu.Unlock()
+	if hadNames && req.Version < 3 {
+		return nil, contradicted(cluster.InvalidRequest, "version %d has no names of listeners, unlike the controller's earlier requests", req.Version)
+	}
 	if list != nil && reflect.DeepEqual(list, req.LiveBrokers) {
 		return nil, nil
 	}
 	named := map[cluster.BrokerID]kmsg.UpdateMetadataRequestLiveBroker{}
-	ids := make([]cluster.BrokerID, 0, len(req.LiveBrokers))
 	for _, b := range req.LiveBrokers {
-		ids, named[cluster.BrokerID(b.ID)] = append(ids, cluster.BrokerID(b.ID)), b
+		named[cluster.BrokerID(b.ID)] = b
 	}
-	for id := range known {
-		if _, again := named[id]; !again {
-			ids = append(ids, id)
-		}
+	if len(named) < len(req.LiveBrokers) || len(named) > liveBrokersMax {
+		return nil, contradicted(cluster.InvalidRequest, "it names a broker twice, or more than %d brokers", liveBrokersMax)
 	}
+	ids := once(slices.AppendSeq(slices.Sorted(maps.Keys(named)), maps.Keys(known)))
 	var reads coord.Reads
 	brokers := make([]*coord.Found[coord.BrokerNode], len(ids))
 	for i, id := range ids {
@@ -178,17 +187,18 @@ func (c *controlCheck) brokers(ctx context.Context, req *kmsg.UpdateMetadataRequ
 		before, wasKnown := known[id]
 		registered := brokers[i].WasRead()
 		switch epoch := brokers[i].Stat.Czxid; {
-		case isNamed && brokers[i].Err == nil && hasAddresses(brokers[i].Value, &b):
+		case isNamed && brokers[i].Err == nil && hasAddresses(brokers[i].Value, req.Version, b):
 			now[id] = announcedRegistration{epoch, b}
 		case isNamed && wasKnown && reflect.DeepEqual(before.broker, b):
 			now[id] = before // it has left or registered again since then
-		case isNamed:
-			strangers = append(strangers, b.ID)
-			continue
-		case registered && epoch == before.epoch:
-			now[id] = before
 		default:
-			continue
+			if isNamed {
+				strangers = append(strangers, b.ID)
+			}
+			if !registered || epoch != before.epoch {
+				continue
+			}
+			now[id] = before
 		}
 		live = append(live, now[id].broker)
 	}
@@ -203,20 +213,11 @@ func (c *controlCheck) brokers(ctx context.Context, req *kmsg.UpdateMetadataRequ
 	return strangers, nil
 }
 
-// hasAddresses reports whether a registration has all addresses of an announced broker.
-func hasAddresses(registration coord.BrokerNode, b *kmsg.UpdateMetadataRequestLiveBroker) bool {
-	has := func(host string, port int32) bool {
-		return slices.ContainsFunc(registration.Endpoints, func(e cluster.Endpoint) bool { return e.Host == host && e.Port == port })
-	}
-	if len(b.Endpoints) == 0 { // version 0
-		return has(b.Host, b.Port)
-	}
-	for _, e := range b.Endpoints {
-		if !has(e.Host, e.Port) {
-			return false
-		}
-	}
-	return true
+// hasAddresses reports whether a broker is announced with exactly the listeners of its registration.
+func hasAddresses(registration coord.BrokerNode, version int16, b kmsg.UpdateMetadataRequestLiveBroker) bool {
+	announced := metadata.LiveBroker(version, b).Endpoints
+	isMissing := func(e cluster.Endpoint) bool { return !slices.Contains(announced, e) }
+	return len(announced) == len(registration.Endpoints) && !slices.ContainsFunc(registration.Endpoints, isMissing)
 }
 
 // dropPartitionsLedBy keeps the known leaders of partitions whose announced leader does not exist. A partition that
@@ -226,28 +227,20 @@ func (c *controlCheck) dropPartitionsLedBy(req *kmsg.UpdateMetadataRequest, stra
 		return
 	}
 	im := c.cache.Image()
-	drops := func(topic string, id cluster.TopicID) func(kmsg.UpdateMetadataRequestTopicPartition) bool {
-		return func(p kmsg.UpdateMetadataRequestTopicPartition) bool {
-			known, ok := im.Topic(topic)
-			if !ok || !id.IsZero() && known.ID != id || !slices.Contains(strangers, p.Leader) {
-				return false
-			}
-			_, ok = known.Partition(p.Partition)
-			return ok
-		}
-	}
-	req.PartitionStates = slices.DeleteFunc(req.PartitionStates, func(p kmsg.UpdateMetadataRequestTopicPartition) bool {
-		return drops(p.Topic, cluster.TopicID{})(p)
+	deleteAnnounced(req, func(p partitionClaim) bool {
+		_, known := im.Partition(p.TopicPartition)
+		return known && (p.id.IsZero() || im.TopicID(p.Topic) == p.id) && slices.Contains(strangers, int32(p.leader))
 	})
-	for i := range req.TopicStates {
-		t := &req.TopicStates[i]
-		t.PartitionStates = slices.DeleteFunc(t.PartitionStates, drops(t.Topic, t.TopicID))
-	}
-	req.TopicStates = slices.DeleteFunc(req.TopicStates, func(t kmsg.UpdateMetadataRequestTopicState) bool { return len(t.PartitionStates) == 0 })
 }
 
 // leaders checks the leader epochs of a LeaderAndIsr request for partitions that are served here with an earlier epoch.
 func (c *controlCheck) leaders(ctx context.Context, req *kmsg.LeaderAndISRRequest) error {
+	c.mu.Lock()
+	kraft := c.kraft
+	c.mu.Unlock()
+	if req.IsKRaftController && !kraft { // such a request would apply without a new leader epoch
+		return contradicted(cluster.StaleControllerEpoch, "the controller is not a KRaft controller")
+	}
 	var changed []*kmsg.LeaderAndISRRequestTopicPartition
 	var reads coord.Reads
 	var stored []*coord.Found[cluster.LeaderAndISR]
@@ -348,9 +341,7 @@ func (c *controlCheck) mayGo(t *coord.Topic, r removal, onlyHere bool) bool {
 // the store does not answer, it closes the connection, and the controller sends the request again.
 func (h *Handlers) confirmed(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
 	return func(ctx context.Context, r *wire.Request) {
-		asking, cancel := context.WithTimeout(ctx, confirmTimeout)
-		err := h.confirm(asking, r)
-		cancel()
+		err := h.confirm(ctx, r)
 		var no *contradiction
 		switch {
 		case err == nil:
@@ -366,6 +357,27 @@ func (h *Handlers) confirmed(handle func(ctx context.Context, r *wire.Request)) 
 
 // confirm removes the unconfirmed parts of a request. It returns nil if the rest may be applied.
 func (h *Handlers) confirm(ctx context.Context, r *wire.Request) error {
+	asking, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	err := h.confirmWhole(asking, r)
+	if err != nil || r.Conn.FromBroker() {
+		return err
+	}
+	var found falseClaims
+	switch req := r.Msg.(type) {
+	case *kmsg.LeaderAndISRRequest:
+		found, err = h.control.assignedReplicas(ctx, req)
+	case *kmsg.UpdateMetadataRequest:
+		found, err = h.control.announcedPartitions(ctx, req)
+	}
+	if len(found.all) > 0 {
+		h.refusedControl(r, fmt.Sprintf("ignored %d of its partitions, such as %s", len(found.all), found.reason))
+	}
+	return err
+}
+
+// confirmWhole makes the checks that can refuse a whole request.
+func (h *Handlers) confirmWhole(ctx context.Context, r *wire.Request) error {
 	c := h.control
 	switch req := r.Msg.(type) {
 	case *kmsg.LeaderAndISRRequest:

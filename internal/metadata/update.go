@@ -60,15 +60,15 @@ func (u *update) setBrokers(req *kmsg.UpdateMetadataRequest) {
 	}
 	brokers := make([]cluster.Broker, 0, len(req.LiveBrokers))
 	for _, lb := range req.LiveBrokers {
-		brokers = append(brokers, liveBroker(req.Version, lb))
+		brokers = append(brokers, LiveBroker(req.Version, lb))
 	}
 	slices.SortFunc(brokers, func(a, b cluster.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	u.next.brokers = brokers
 }
 
-// liveBroker decodes a broker. Before version 3, the name of a listener is its protocol. Version 0 has only one
+// LiveBroker decodes a broker. Before version 3, the name of a listener is its protocol. Version 0 has only one
 // address, for PLAINTEXT (Kafka: UpdateMetadataRequest.liveBrokers).
-func liveBroker(version int16, lb kmsg.UpdateMetadataRequestLiveBroker) cluster.Broker {
+func LiveBroker(version int16, lb kmsg.UpdateMetadataRequestLiveBroker) cluster.Broker {
 	b := cluster.Broker{ID: cluster.BrokerID(lb.ID), Epoch: cluster.NoBrokerEpoch}
 	if lb.Rack != nil {
 		b.Rack = *lb.Rack
