@@ -218,7 +218,7 @@ func serverConfig(dir string, zapLog *zapLogger) config.ServerConfig {
 		TickMs: 20, ElectionTicks: 5, InitialElectionTickAdvance: true, PreVote: true,
 		StrictReconfigCheck: true, MaxLearners: d.MaxLearners,
 		// The entries that etcd keeps in memory and replays at its start account for most of its memory and start time.
-		SnapshotCount: 1000, SnapshotCatchUpEntries: 1000, MaxSnapFiles: 2, MaxWALFiles: 2,
+		SnapshotCount: historyEntries, SnapshotCatchUpEntries: historyEntries, MaxSnapFiles: 2, MaxWALFiles: 2,
 		MaxTxnOps: 10240, MaxRequestBytes: 10 << 20, QuotaBackendBytes: databaseQuota, MaxConcurrentStreams: d.MaxConcurrentStreams,
 		// Old revisions are never read. A revision may contain chunkOpsMax writes.
 		AutoCompactionMode: "revision", AutoCompactionRetention: 1000,

@@ -32,14 +32,15 @@ const (
 // would block the changes of the cluster's state, for example new leaders for the partitions of the same broker. If
 // such a member returns without space, it raises its alarm again.
 type upkeep struct {
-	e      *Engine
-	log    *slog.Logger
-	unused int64 // the least space that is worth it; 0: never
-	free   func(dir string) (uint64, error)
-	wanted wait.Signal // the leader has asked this member
-	busy   atomic.Bool
-	done   atomic.Int64           // number of completed defragmentations
-	silent map[types.ID]time.Time // since when the leader has no connection to members with an alarm
+	e       *Engine
+	log     *slog.Logger
+	unused  int64 // the least space that is worth it; 0: never
+	free    func(dir string) (uint64, error)
+	wanted  wait.Signal // the leader has asked this member
+	busy    atomic.Bool
+	history history
+	done    atomic.Int64           // number of completed defragmentations
+	silent  map[types.ID]time.Time // since when the leader has no connection to members with an alarm
 }
 
 // upkeepState is the answer of a member.
@@ -51,7 +52,8 @@ type upkeepState struct {
 }
 
 func newUpkeep(e *Engine, unused int64) *upkeep {
-	return &upkeep{e: e, log: e.log, unused: unused, free: freeBytes, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{}}
+	return &upkeep{e: e, log: e.log, unused: unused, free: freeBytes, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
+		history: history{growthMax: historyBytes}}
 }
 
 func (u *upkeep) run(ctx context.Context) {
@@ -72,6 +74,7 @@ func (u *upkeep) run(ctx context.Context) {
 			u.defragment()
 		case now := <-alarms.C:
 			u.liftAlarms(ctx, now)
+			u.limitHistory(ctx)
 		case <-databases.C:
 			u.conduct(ctx)
 		}

@@ -1,0 +1,69 @@
+package etcdstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"golang.org/x/sync/errgroup"
+)
+
+// etcd limits its history by numbers, not by bytes. Each member keeps the last entries of the raft log in memory, and
+// old revisions in its database for at least five minutes. After a thousand writes of a large node, both take
+// gigabytes. So the leader shortens the history whenever the database has grown much.
+const (
+	historyEntries = 1000
+	// historySlack is the number of entries after which etcd shortens its log (memorySnapshotCount in etcd 3.7).
+	historySlack   = 100
+	historyBytes   = 32 << 20
+	historyTimeout = 10 * time.Second
+	// fillersAtOnce is the number of empty entries in flight. They share their syncs.
+	fillersAtOnce = 64
+)
+
+// history is the state of limitHistory.
+type history struct {
+	growthMax int64
+	smallest  int64 // size of the database since the history was last shortened; 0 before the first call
+	revision  int64 // at the last call
+}
+
+// limitHistory shortens the history if this member is the leader and the database has grown by growthMax. It keeps the
+// revisions since its last call, so that watchers do not miss changes.
+func (u *upkeep) limitHistory(ctx context.Context) {
+	h, server := &u.history, u.e.server
+	size, old := server.Backend().SizeInUse(), h.revision
+	h.revision = server.KV().Rev()
+	if h.smallest == 0 || size < h.smallest {
+		h.smallest = size
+	}
+	if size-h.smallest < h.growthMax || server.Leader() != server.MemberID() {
+		return
+	}
+	h.smallest = size
+	if err := u.shortenHistory(ctx, old); err != nil && ctx.Err() == nil {
+		u.log.Warn("cannot remove old versions of nodes from etcd, retrying when its database has grown again", "err", err)
+	}
+}
+
+// shortenHistory removes the revisions before the given one. etcd has no call that shortens the raft log. But a list of
+// the alarms is an entry that changes nothing, so enough of them replace the large entries on all members.
+func (u *upkeep) shortenHistory(ctx context.Context, revision int64) error {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	if _, err := u.e.server.Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true}); err != nil && !errors.Is(err, mvcc.ErrCompacted) {
+		return fmt.Errorf("compact revision %d: %w", revision, err)
+	}
+	var fillers errgroup.Group
+	fillers.SetLimit(fillersAtOnce)
+	for range historyEntries + 2*historySlack {
+		fillers.Go(func() error {
+			_, err := u.e.server.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+			return err
+		})
+	}
+	return fillers.Wait()
+}
