@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -113,17 +114,19 @@ func refusedBetweenBrokers(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// denialLog logs refusals, at most denialsPerSecond each second, because a client without permission often retries in a
-// loop.
+// denialLog logs refusals at a limited rate, because a client without permission often retries in a loop.
 type denialLog struct {
 	log    *slog.Logger
 	budget logBudget
 }
 
-const denialsPerSecond = 10
+const (
+	denialsPerSecond       = 10
+	deniedClientsPerSecond = 100
+)
 
 func (d *denialLog) note(r *wire.Request, op acl.Operation, t acl.ResourceType, name string) {
-	suppressed, write := d.budget.take(time.Now())
+	suppressed, write := d.budget.take(r.Conn.Client(), time.Now())
 	if !write {
 		return
 	}
@@ -135,28 +138,29 @@ func (d *denialLog) note(r *wire.Request, op acl.Operation, t acl.ResourceType, 
 	d.log.Info("access denied", args...)
 }
 
-// logBudget allows denialsPerSecond log lines each second. It is safe for concurrent use.
+// logBudget allows denialsPerSecond log lines each second, and then one for each further client. So the refusals of
+// one client do not hide those of another. It is safe for concurrent use.
 type logBudget struct {
 	mu struct {
 		sync.Mutex
 		second     int64 // by clock.NanosAt
-		written    int
 		suppressed int
+		clients    []string // of the lines of this second
 	}
 }
 
 // take reports whether a line may be logged now, and how many were suppressed since the last one.
-func (b *logBudget) take(now time.Time) (suppressed int, write bool) {
+func (b *logBudget) take(client string, now time.Time) (suppressed int, write bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if second := clock.NanosAt(now) / int64(time.Second); b.mu.second != second {
-		b.mu.second, b.mu.written = second, 0
+		b.mu.second, b.mu.clients = second, nil
 	}
 	suppressed = b.mu.suppressed
-	if b.mu.written++; b.mu.written > denialsPerSecond {
+	if n := len(b.mu.clients); n >= deniedClientsPerSecond || n >= denialsPerSecond && slices.Contains(b.mu.clients, client) {
 		b.mu.suppressed++
 		return suppressed, false
 	}
-	b.mu.suppressed = 0
+	b.mu.suppressed, b.mu.clients = 0, append(b.mu.clients, client)
 	return suppressed, true
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -493,4 +494,17 @@ func TestRulesAreJudgedOneByOne(t *testing.T) {
 			t.Errorf("left are %+v", left)
 		}
 	})
+}
+
+func TestTheRefusalsOfOneClientDoNotHideThoseOfAnother(t *testing.T) {
+	var b logBudget
+	now, lines := time.Now(), map[string]int{}
+	for _, client := range []string{"mallory", "alice"} {
+		for range 1000 {
+			if _, write := b.take(client, now); write {
+				lines[client]++
+			}
+		}
+	}
+	same(t, map[string]int{"mallory": denialsPerSecond, "alice": 1}, lines)
 }

@@ -491,7 +491,7 @@ func dropStops(req *kmsg.StopReplicaRequest, drop func(topic string, partition i
 
 // refusedControl logs a control request that the store contradicts.
 func (h *Handlers) refusedControl(r *wire.Request, reason string) {
-	suppressed, write := h.controlLog.take(time.Now())
+	suppressed, write := h.controlLog.take(r.Conn.Client(), time.Now())
 	if !write {
 		return
 	}
