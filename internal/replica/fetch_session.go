@@ -36,6 +36,7 @@ type FetchSessionCache struct {
 	mu struct {
 		sync.Mutex
 		sessions   map[int32]*fetchSession
+		shares     map[string]sessionShare // by client
 		partitions int
 		evictions  int64
 	}
@@ -45,7 +46,7 @@ type FetchSessionCache struct {
 // Sessions are not evicted until minEviction after their creation (Kafka: 2 minutes). Zero slots disable sessions.
 func NewFetchSessionCache(slots int, minEviction time.Duration) *FetchSessionCache {
 	c := &FetchSessionCache{slots: slots, eviction: minEviction, maxPartitions: math.MaxInt, memory: budget.New(0).Client("")}
-	c.mu.sessions = map[int32]*fetchSession{}
+	c.mu.sessions, c.mu.shares = map[int32]*fetchSession{}, map[string]sessionShare{}
 	return c
 }
 
@@ -101,8 +102,10 @@ type fetchSession struct {
 	follower  bool
 	byID      bool
 	createdAt time.Time
-	usedAt    time.Time // guarded by the cache's lock, like size
+	usedAt    time.Time // guarded by the cache's lock, like the next three
 	size      int
+	used      bool        // it has had a second request
+	expiry    *time.Timer // nil for followers
 
 	mu    sync.Mutex
 	epoch int32 // of the next request
@@ -518,7 +521,10 @@ func (c *FetchSessionCache) remove(id int32, client string) {
 func (c *FetchSessionCache) removeLocked(s *fetchSession) {
 	if s != nil {
 		delete(c.mu.sessions, s.id)
-		c.resizeLocked(-s.size)
+		c.countLocked(s, -1)
+		if s.expiry != nil {
+			s.expiry.Stop()
+		}
 	}
 }
 
@@ -533,8 +539,11 @@ func (c *FetchSessionCache) touch(s *fetchSession, size int) {
 		c.removeLocked(s)
 		return
 	}
-	c.resizeLocked(size - s.size)
-	s.size, s.usedAt = size, time.Now()
+	if s.usedAt = time.Now(); size != s.size || !s.used {
+		c.countLocked(s, -1)
+		s.size, s.used = size, true
+		c.countLocked(s, 1)
+	}
 }
 
 // create starts a session with the results of the full request. It returns NoFetchSession if there is no room.
@@ -571,7 +580,10 @@ func (c *FetchSessionCache) create(req *FetchSessionRequest, results []FetchResu
 	}
 	s.size = len(s.parts)
 	c.mu.sessions[s.id] = s
-	c.resizeLocked(s.size)
+	c.countLocked(s, 1)
+	if !s.follower {
+		s.expiry = time.AfterFunc(unusedSessionLife, func() { c.expire(s) })
+	}
 	return s.id
 }
 
@@ -593,7 +605,7 @@ func (c *FetchSessionCache) makeRoom(s *fetchSession, size int, now time.Time) b
 // evictLocked removes one session to make room for a new one (Kafka: FetchSessionCacheShard.tryEvict). It chooses the
 // least recently used one if that was idle for the eviction time, otherwise the least valuable one that may be evicted.
 // A follower's session may replace any consumer's session. Others may only replace sessions older than the eviction
-// time.
+// time, or those of a client with a much larger share.
 func (c *FetchSessionCache) evictLocked(s *fetchSession, size int, now time.Time) bool {
 	var idlest, cheapest *fetchSession
 	for _, o := range c.mu.sessions {
@@ -609,6 +621,9 @@ func (c *FetchSessionCache) evictLocked(s *fetchSession, size int, now time.Time
 	if idlest != nil && now.Sub(idlest.usedAt) > c.eviction {
 		victim = idlest
 	} else if cheapest == nil || !cheapest.cheaperThan(s.follower, size) {
+		victim = c.ofGreediestLocked(s.client, size)
+	}
+	if victim == nil {
 		return false
 	}
 	c.removeLocked(victim)

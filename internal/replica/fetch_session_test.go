@@ -189,7 +189,7 @@ func TestFetchSessionEviction(t *testing.T) {
 		name    string
 		old     []session
 		age     time.Duration // of the old ones, when the new one comes
-		used    []int         // old ones that fetch at that age
+		used    []int         // old ones that fetch until that age
 		new     session
 		evicted []int // old ones that go; nil: the new one gets no session
 	}{
@@ -208,9 +208,11 @@ func TestFetchSessionEviction(t *testing.T) {
 				for i, s := range tc.old {
 					ids[i] = full(c, s.follower, s.parts)
 				}
-				<-time.After(tc.age)
-				for _, i := range tc.used {
-					fetchInSession(c, FetchSessionRequest{SessionID: ids[i], Epoch: 1}, read)
+				for epoch := range int32(tc.age / time.Second) {
+					<-time.After(time.Second)
+					for _, i := range tc.used {
+						fetchInSession(c, FetchSessionRequest{SessionID: ids[i], Epoch: epoch + 1}, read)
+					}
 				}
 				got := full(c, tc.new.follower, tc.new.parts)
 				var gone []int
