@@ -117,6 +117,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.serveRemovals(ctx); return nil })
 	g.Go(func() error { m.serveCleaner(ctx); return nil })
 	g.Go(func() error { m.serveAside(ctx); return nil })
+	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
 	periodic := func(interval time.Duration, work func(*Log)) {
 		g.Go(func() error { m.every(ctx, interval, work); return nil })
 	}

@@ -95,6 +95,8 @@ type Options struct {
 	// Deleted reports whether a log belongs to a topic that was deleted while the log dir was offline. If the partition
 	// is found in two dirs, that log is deleted. It is only called at the start, and may be nil.
 	Deleted func(tp cluster.TopicPartition, id cluster.TopicID) bool
+	// MaxSmallSegments is the number of small segments from which rolls are postponed; 0 for no limit.
+	MaxSmallSegments int
 	// HoldDeleted keeps the directories of deleted topics' replicas until Manager.LetGo.
 	HoldDeleted bool
 	// OnDirFailure is called by Run, once per failed dir, after the manager has removed the dir's logs.

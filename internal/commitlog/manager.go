@@ -43,6 +43,7 @@ type Manager struct {
 	queue   workQueue
 	removal removals
 	files   openFiles
+	small   smallSegments
 	// allDirsHere is set if no log dir is missing. A replica without a trace is then one that no controller had named
 	// before. dirsMissing is set otherwise. Neither is set before JudgeStart.
 	allDirsHere, dirsMissing atomic.Bool

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/clock"
 	"klamm/internal/cluster"
 	"klamm/internal/config"
 	"klamm/internal/record"
@@ -28,6 +29,7 @@ type segment struct {
 	// createdMs is the time when the segment was created or loaded by this process. Retention and rolling use it for
 	// segments without timestamps.
 	createdMs int64
+	opened    int64 // the same by clock.Nanos
 	jitterMs  int64
 
 	offsets index
@@ -57,7 +59,7 @@ type segment struct {
 const noFirstTimestamp = math.MinInt64
 
 func newSegment(l *Log, base int64) *segment {
-	s := &segment{log: l, base: base, createdMs: time.Now().UnixMilli(), maxTimestamp: -1, maxTimestampAt: base, firstTimestamp: noFirstTimestamp}
+	s := &segment{log: l, base: base, createdMs: time.Now().UnixMilli(), opened: clock.Nanos(), maxTimestamp: -1, maxTimestampAt: base, firstTimestamp: noFirstTimestamp}
 	s.offsets = index{width: offsetEntryWidth, name: indexSuffix, seg: s}
 	s.times = index{width: timeEntryWidth, name: timeIndexSuffix, seg: s}
 	s.aborted.seg = s
