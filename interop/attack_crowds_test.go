@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/record"
+	"klamm/interop/process"
 )
 
 // crowd is an attack with many connections at the same time.
@@ -51,7 +55,7 @@ func produceFrame(topic string, partition int32, records []byte) []byte {
 	return encoded(req)
 }
 
-func fetchFrame(version int16, topic string, partitions int32) []byte {
+func fetchRequest(version int16, topic string, partitions int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = version, 10, 1, 1<<30
 	rt := kmsg.NewFetchRequestTopic()
@@ -62,7 +66,7 @@ func fetchFrame(version int16, topic string, partitions int32) []byte {
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	req.Topics = append(req.Topics, rt)
-	return encoded(req)
+	return req
 }
 
 func crowds() []*crowd {
@@ -99,7 +103,7 @@ func crowds() []*crowd {
 	return []*crowd{
 		{name: "expensive requests", connections: 24, frames: func(c, n int) [][]byte { return [][]byte{expensive[(c+n)%len(expensive)]} }},
 		{name: "batches that decompress to much", connections: 12, frames: func(c, _ int) [][]byte { return [][]byte{produceFrame("mallory", int32(c), zeros())} }},
-		{name: "an old consumer's fetches of them", connections: 12, frames: func(int, int) [][]byte { return [][]byte{fetchFrame(2, "mallory", 12)} }},
+		{name: "an old consumer's fetches of them", connections: 12, frames: func(int, int) [][]byte { return [][]byte{encoded(fetchRequest(2, "mallory", 12))} }},
 		{name: "small requests", connections: 50, frames: func(int, int) [][]byte { return repeat(small, 50) }},
 		{name: "small requests before the login", connections: 50, anonymous: true, frames: func(int, int) [][]byte { return repeat(versions, 50) }},
 		{name: "invalid requests after the login", connections: 50, frames: func(int, int) [][]byte { return [][]byte{[]byte("GET ")} }},
@@ -120,6 +124,23 @@ func crowds() []*crowd {
 			r.Version = 1
 			return [][]byte{encoded(r)}
 		}},
+	}
+}
+
+// changingCrowds send small requests that change the broker or its store, or only pretend to.
+func changingCrowds() []*crowd {
+	always := func(req kmsg.Request) func(int, int) [][]byte {
+		frames := [][]byte{encoded(req)}
+		return func(int, int) [][]byte { return frames }
+	}
+	session := fetchRequest(12, "mallory", 100)
+	session.SessionEpoch, session.MaxBytes, session.MaxWaitMillis = 0, 0, 0
+	return []*crowd{
+		{name: "new fetch sessions", connections: 20, frames: always(session)},
+		{name: "changes of settings", connections: 10, frames: always(&kmsg.AlterConfigsRequest{
+			Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "mallory"}}})},
+		{name: "validations of large topics", connections: 10, frames: always(&kmsg.CreateTopicsRequest{Version: 5, ValidateOnly: true,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "mallory-large", NumPartitions: 100_000, ReplicationFactor: 1}}})},
 	}
 }
 
@@ -187,12 +208,7 @@ func (a *attacker) awaitAnswers(n int64) bool {
 // and repeats this. It takes as much of the broker and of the machine as busy clients do. So the comparison with it
 // also holds on a machine that is busy with other work.
 func ordinaryCrowd(connections int) *crowd {
-	b := record.NewBuilder(record.BuilderOptions{})
-	b.Append(time.Now().UnixMilli(), nil, []byte("v"))
-	batch, err := b.Build()
-	if err != nil {
-		panic(err)
-	}
+	batch := batchAt(time.Now())
 	return &crowd{name: "ordinary clients", connections: connections, frames: func(c, _ int) [][]byte { return [][]byte{produceFrame("mallory", int32(c%12), batch)} }}
 }
 
@@ -226,11 +242,11 @@ func TestACrowdDoesNotCostTheOthers(t *testing.T) {
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
 	// The short form has too few records for the 99th percentile, and for a factor of 2: some attacks are close to it.
 	rounds, phase, part, factor := 3, 300*time.Millisecond, 0.9, time.Duration(3)
-	if os.Getenv("KLAMM_ATTACK") == "long" {
+	if isLongAttack() {
 		rounds, phase, part, factor = 10, 2*time.Second, 0.99, 2
 	}
 	only := os.Getenv("KLAMM_ATTACK_CROWD")
-	for _, c := range crowds() {
+	for _, c := range append(crowds(), changingCrowds()...) {
 		if !strings.Contains(c.name, only) {
 			continue
 		}
@@ -268,14 +284,16 @@ func TestACrowdDoesNotCostTheOthers(t *testing.T) {
 // On every port, the broker closes connections that send nothing or only a byte now and then. The other client
 // continues.
 func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
-	x := startTarget(t)
+	etcd := process.ReserveAddress(t)
+	x := startTarget(t, securedMember(t, etcd)...)
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
 	web := strings.TrimPrefix(x.web, "http://")
 	const each = 200
 	var open atomic.Int64
 	var all sync.WaitGroup
 	const form = "POST /login HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 9000\r\n\r\n"
-	for port, bytes := range map[string]string{x.addr: "\x00\x00\x10\x00\x00\x12\x00\x03", web: "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"} {
+	const handshake = "\x16\x03\x01\x10\x00" // announces 4 KiB of TLS
+	for port, bytes := range map[string]string{etcd: handshake, x.addr: "\x00\x00\x10\x00\x00\x12\x00\x03", web: "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"} {
 		for n := range each {
 			c, err := net.DialTimeout("tcp", port, 5*time.Second)
 			if err != nil {
@@ -307,4 +325,19 @@ func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
 	all.Wait()
 	x.alive()
 	x.settled(goroutines, files)
+}
+
+// securedMember returns the settings for an etcd member with certificates at an address.
+func securedMember(t *testing.T, addr string) []string {
+	t.Helper()
+	dir, member := t.TempDir(), "etcd.cluster=1@"+addr
+	file := filepath.Join(dir, "server.properties")
+	if err := os.WriteFile(file, []byte("broker.id=1\n"+member), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.Command(klammBinary, "cluster", "certificates", filepath.Join(dir, "certificates"), "--config", file).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return append(regexp.MustCompile(`etcd\.tls\.(ca|cert|key)=\S+`).FindAllString(string(out), 3), member)
 }

@@ -328,7 +328,7 @@ func (x *target) alive() {
 // empty and nested entries. The other client continues.
 func TestNoRequestTakesABrokerDown(t *testing.T) {
 	x := startTarget(t)
-	size, isLong := 60<<10, os.Getenv("KLAMM_ATTACK") == "long"
+	size, isLong := 60<<10, isLongAttack()
 	if isLong {
 		size = 6 << 20
 	}

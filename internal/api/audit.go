@@ -644,6 +644,7 @@ func partitionsMoved(_ *Handlers, r *wire.Request) func(wire.Response) []changeI
 // CreateOwnTopic creates a topic that the brokers themselves write to, if it does not exist. It returns once the topic
 // is in the store.
 func (h *Handlers) CreateOwnTopic(ctx context.Context, topic topics.NewTopic) error {
+	topic.Essential = true
 	item := &topics.Creation{NewTopic: topic}
 	h.topics.Create(ctx, []*topics.Creation{item}, false, nil)
 	if item.Err.Failed() && item.Err.Code != cluster.TopicAlreadyExists {

@@ -82,7 +82,7 @@ type createTopics struct {
 func (h *Handlers) createAndAnswer(ctx context.Context, r *wire.Request, c *createTopics) {
 	if pause := h.topics.TryCreate(ctx, &c.CreateRequest); pause > 0 {
 		retry := func(ctx context.Context, r *wire.Request) { h.createAndAnswer(ctx, r, c) }
-		h.deferral.after(pause, r, bounded(retry, r))
+		h.deferral.after(pause, r, h.bounded(retry, r))
 		return
 	}
 	answer := func() {

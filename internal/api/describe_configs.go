@@ -57,7 +57,7 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 		default:
 			e = cluster.Errorf(cluster.InvalidRequest, "Unsupported resource type: %s", resourceTypeName(res.ResourceType))
 		}
-		if !r.Take(len(entries) * configEntryBytes) {
+		if !r.Take(configsBytes(entries)) {
 			entries, e = nil, cluster.Errorf(cluster.RequestTimedOut, "The broker has no memory for the answer now.")
 		}
 		out.ErrorCode, out.ErrorMessage = int16(e.Code), &e.Message // Kafka: no text is empty here, not null
@@ -72,6 +72,14 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 
 // configEntryBytes is the approximate size of a setting with synonyms and documentation in the answer.
 const configEntryBytes = 1000
+
+// configsBytes returns the approximate size of settings in the answer. A value is repeated as its first synonym.
+func configsBytes(entries []config.Entry) (n int) {
+	for i := range entries {
+		n += configEntryBytes + 2*len(text(entries[i].Value))
+	}
+	return n
+}
 
 // configsDenied returns the refusal of an operation on settings, if the client lacks permission on the topic or
 // cluster.

@@ -67,6 +67,6 @@ const describedReplicaBytes = 100
 func (h *Handlers) admitDescribeLogDirs(_ context.Context, r *wire.Request) {
 	all := r.Msg.(*kmsg.DescribeLogDirsRequest).Topics == nil
 	if !all || r.AwaitMemory(h.d.Cache.Image().PartitionCount()*describedReplicaBytes) {
-		h.onWorker(r, bounded(h.handleDescribeLogDirs, r))
+		h.onWorker(r, h.bounded(h.handleDescribeLogDirs, r))
 	}
 }

@@ -39,6 +39,9 @@ import (
 //	v17  directory ids, v18 the consumer's high watermark: not used
 func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.FetchRequest)
+	if req.Version >= 7 && req.SessionEpoch == replica.InitialFetchEpoch && !r.Conn.FromBroker() && h.sessions.Abandons(r.Conn.Client()) {
+		r.Pace(&h.newSessions)
+	}
 	im := h.d.Cache.Image()
 	nameOf := func(id cluster.TopicID) (string, bool) { return h.d.Replicas.TopicName(im, id) }
 	replicaID, replicaEpoch := cluster.BrokerID(req.ReplicaID), cluster.NoBrokerEpoch

@@ -75,6 +75,8 @@ type Deps struct {
 	LogLevels      *loglevel.Levels  // of this broker
 	// Memory limits the memory of all clients together; nil for no limit.
 	Memory *budget.Budget
+	// Partitions is optional. It limits the partitions that clients create.
+	Partitions topics.PartitionLimit
 	// Authorizer is optional: without one, every client may do everything.
 	Authorizer *authorizer.Authorizer
 	// Tokens is optional: without a secret for tokens it is nil.
@@ -140,6 +142,8 @@ type Handlers struct {
 	members     *memberStates
 	newMembers  wire.Pace
 	producerIDs wire.Pace
+	newSessions wire.Pace
+	changes     *changePaces
 	control     *controlCheck
 	controlLog  logBudget // of refused requests in the controller's name
 
@@ -161,10 +165,12 @@ func New(d Deps) *Handlers {
 		// Each new member causes a rebalance and a record. Each thousand ids cause a write to the coordination store.
 		newMembers:  wire.Pace{What: "JoinGroup of new members", Burst: 2000, PerSecond: 1000},
 		producerIDs: wire.Pace{What: "InitProducerId", Burst: 5000, PerSecond: 2500},
+		newSessions: wire.Pace{What: "Fetch with new sessions that it does not use", Burst: 100, PerSecond: 100},
+		changes:     newChangePaces(),
 
 		d:           d,
 		serve:       map[int16]func(context.Context, *wire.Request){},
-		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller}),
+		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
@@ -312,6 +318,9 @@ func (h *Handlers) EndWaits(ctx context.Context) error { return h.topics.EndWait
 // AutoCreated returns the topics that this broker created for clients, see topics.AutoCreation.Created.
 func (h *Handlers) AutoCreated() []topics.AutoCreated { return h.autoTopics.Created() }
 
+// PartitionUsage returns the state of klamm.partitions.max.
+func (h *Handlers) PartitionUsage() topics.PartitionUsage { return h.topics.PartitionUsage() }
+
 // AutoCreatedTotal returns the number of topics that this broker created for clients since it started.
 func (h *Handlers) AutoCreatedTotal() int64 { return h.autoTopics.Total() }
 
@@ -325,7 +334,10 @@ func (h *Handlers) autoCreate(ctx context.Context, r *wire.Request, names []stri
 // inOrder returns a handler that runs on the workers, for requests that use the store. Its context ends with the broker
 // or after storeTimeout, but not with the connection: a request is completed even if the client has disconnected.
 func (h *Handlers) inOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
-	return func(_ context.Context, r *wire.Request) { h.onWorker(r, bounded(handle, r)) }
+	return func(_ context.Context, r *wire.Request) {
+		r.AwaitPace(h.changePace(r))
+		h.onWorker(r, h.bounded(handle, r))
+	}
 }
 
 // onWorker runs a request on the workers and charges its time there to the client.
@@ -338,9 +350,10 @@ func (h *Handlers) onWorker(r *wire.Request, run func(context.Context)) {
 	})
 }
 
-func bounded(handle func(ctx context.Context, r *wire.Request), r *wire.Request) func(context.Context) {
+// bounded limits the time and the writes of a handler.
+func (h *Handlers) bounded(handle func(ctx context.Context, r *wire.Request), r *wire.Request) func(context.Context) {
 	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		ctx, cancel := context.WithTimeout(h.metered(ctx, r), storeTimeout)
 		defer cancel()
 		handle(ctx, r)
 	}

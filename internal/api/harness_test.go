@@ -130,7 +130,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		Connections: quota.NewConnections(quota.DefaultWindows, time.Now()), Users: b.users})
 	b.h = New(Deps{
 		Log: log, BrokerID: 0, ClusterID: "test-cluster", BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
-		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: b.store,
+		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: coord.Metered{Store: b.store},
 		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Link: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
 		Memory: b.memory, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
 	})

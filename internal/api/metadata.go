@@ -58,7 +58,7 @@ func (h *Handlers) handleMetadata(_ context.Context, r *wire.Request) {
 	}
 	if mayCreate && len(missing) > 0 {
 		h.onWorker(r, func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+			ctx, cancel := context.WithTimeout(h.metered(ctx, r), storeTimeout)
 			defer cancel()
 			h.autoCreate(ctx, r, missing, func(codes map[string]cluster.ErrorCode) {
 				created := metadataAnswer{h: h, r: r, im: h.d.Cache.Image(), listener: m.listener, version: m.version, topics: m.topics}

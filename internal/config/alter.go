@@ -304,15 +304,36 @@ func listValue(set map[string]string, c Change, lookup func(string) (*Definition
 	if !isSet {
 		text = def.Default
 	}
-	list := splitList(text)
-	for _, e := range splitList(*c.Value) {
-		at := slices.Index(list, e)
-		switch {
-		case c.Op == Append && at < 0:
+	if c.Op == Append {
+		return appendMissing(splitList(text), splitList(*c.Value)), nil
+	}
+	return subtract(splitList(text), splitList(*c.Value)), nil
+}
+
+// appendMissing appends the entries that the list lacks. Both may have hundreds of thousands.
+func appendMissing(list, entries []string) []string {
+	has := occurrences(list)
+	for _, e := range entries {
+		if has[e]++; has[e] == 1 {
 			list = append(list, e)
-		case c.Op == Subtract && at >= 0:
-			list = slices.Delete(list, at, at+1)
 		}
 	}
-	return list, nil
+	return list
+}
+
+// subtract removes the first occurrence of each entry.
+func subtract(list, entries []string) []string {
+	left := occurrences(entries)
+	return slices.DeleteFunc(list, func(e string) bool {
+		left[e]--
+		return left[e] >= 0
+	})
+}
+
+func occurrences(list []string) map[string]int {
+	n := map[string]int{}
+	for _, e := range list {
+		n[e]++
+	}
+	return n
 }

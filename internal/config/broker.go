@@ -72,6 +72,8 @@ type Broker struct {
 	SocketConnectionSetupTimeoutMax      time.Duration  `key:"socket.connection.setup.timeout.max.ms" default:"30000" is:"long" doc:"Upper limit of socket.connection.setup.timeout.ms after failed attempts."`
 	ConnectionsMaxIdle                   time.Duration  `key:"connections.max.idle.ms" default:"600000" is:"long" doc:"Idle time after which a connection is closed; negative for no limit."`
 	ClientMemoryMax                      int64          `key:"klamm.client.memory.max" default:"0" min:"0" is:"own" doc:"Bytes of memory for the requests, responses and state of all clients together; 0 for a quarter of the process's memory limit."`
+	PartitionsMax                        int            `key:"klamm.partitions.max" default:"0" min:"0" is:"own cluster-wide" doc:"Number of partitions in the cluster above which this broker refuses new ones; 0 for one for each 32 KiB of the process's memory limit."`
+	SmallSegmentsMax                     int            `key:"klamm.small.segments.max" default:"20000" min:"0" is:"own" doc:"Number of segments below 1 MiB on this broker from which logs start further ones only once an hour; 0 for no limit."`
 	LoginTimeout                         time.Duration  `key:"klamm.login.timeout.ms" default:"30000" min:"1" is:"own" doc:"Timeout of a client's TLS handshake and SASL login together."`
 	MaxConnections                       int            `key:"max.connections" default:"2147483647" min:"0" is:"cluster-wide" doc:"Maximum number of open connections."`
 	MaxConnectionsPerIP                  int            `key:"max.connections.per.ip" default:"2147483647" min:"0" is:"cluster-wide" doc:"Maximum number of open connections from one address."`

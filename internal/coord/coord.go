@@ -205,6 +205,14 @@ type LastChanger interface {
 	LastChange() int64
 }
 
+// LastChangeOf returns the result of LastChange, or 0 if the engine does not number its changes.
+func LastChangeOf(s Store) int64 {
+	if teller, ok := s.(LastChanger); ok {
+		return teller.LastChange()
+	}
+	return 0
+}
+
 // KeyedSession is implemented by sessions that another process can only end with a key.
 type KeyedSession interface {
 	// Key returns a secret. Its owner can end the session and create nodes that belong to it.

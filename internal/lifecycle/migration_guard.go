@@ -32,12 +32,7 @@ func (g *MigrationGuard) Multi(ctx context.Context, ops ...coord.Op) ([]coord.Op
 }
 
 // LastChange implements coord.LastChanger. It returns 0 if the engine does not number its changes.
-func (g *MigrationGuard) LastChange() int64 {
-	if teller, ok := g.Store.(coord.LastChanger); ok {
-		return teller.LastChange()
-	}
-	return 0
-}
+func (g *MigrationGuard) LastChange() int64 { return coord.LastChangeOf(g.Store) }
 
 // Run follows /migration until ctx ends. If it cannot read the node, the last known state remains.
 func (g *MigrationGuard) Run(ctx context.Context) error {

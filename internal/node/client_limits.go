@@ -15,6 +15,7 @@ import (
 	"klamm/internal/budget"
 	"klamm/internal/commitlog"
 	"klamm/internal/config"
+	"klamm/internal/topics"
 	"klamm/internal/wait"
 	"klamm/internal/wire"
 )
@@ -52,6 +53,13 @@ func maxConnections(c *config.Broker) int {
 	}
 	return int(min(max(most, 1), math.MaxInt32))
 }
+
+// partitionMemory is the memory that the process needs for each partition. A partition keeps a fraction of it, but
+// elections need more for a moment, and the garbage collector and clients need room.
+const partitionMemory = 32 << 10
+
+// maxPartitions returns the default of klamm.partitions.max.
+func maxPartitions() int { return int(min(processMemory(os.ReadFile)/partitionMemory, math.MaxInt32)) }
 
 // processMemory returns the memory that this process may use: the smallest of the machine's memory, its cgroup limits
 // and GOMEMLIMIT. If none is known, it returns 4 GiB.
@@ -106,18 +114,22 @@ type clientLimit struct {
 
 // clientLimits watches the limits on clients.
 type clientLimits struct {
-	server *wire.Server
-	memory *budget.Budget
-	logs   *commitlog.Manager
-	log    *slog.Logger
+	server     *wire.Server
+	memory     *budget.Budget
+	logs       *commitlog.Manager
+	partitions func() topics.PartitionUsage
+	log        *slog.Logger
 }
 
 // now returns all limits, and whether each is reached.
 func (c *clientLimits) now() []clientLimit {
 	open, most := c.server.ConnectionsFull()
+	partitions, segments := c.partitions(), c.logs.SmallSegments()
 	return append(fileLimits(c.logs), []clientLimit{
 		{"max.connections", "new connections wait, or replace idle ones", open >= most, int64(open), int64(most)},
 		{"klamm.client.memory.max", "clients wait for memory", c.memory.Waiting() > 0, c.memory.Used(), c.memory.Max()},
+		{"klamm.partitions.max", "new topics and partitions are refused", partitions.Reached, int64(partitions.Used), int64(partitions.Max)},
+		{"klamm.small.segments.max", "logs start new segments later than their settings say", segments.Reached, int64(segments.Count), int64(segments.Max)},
 	}...)
 }
 

@@ -63,7 +63,7 @@ func (b *broker) openCoordination(ctx context.Context) error {
 		return err
 	}
 	b.coordination, b.store = c, c.Store
-	b.clientStore = lifecycle.NewMigrationGuard(c.Store, b.log)
+	b.clientStore = lifecycle.NewMigrationGuard(coord.Metered{Store: c.Store}, b.log)
 	b.parts.start("migration to KRaft", b.clientStore.Run)
 	b.close.add("coordination", c.Close)
 	if c.Stopped != nil {

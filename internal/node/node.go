@@ -221,6 +221,7 @@ func (b *broker) openLogs(ctx context.Context) error {
 		OnLogFailure: func(tp cluster.TopicPartition, err error) { b.replicas.OnLogFailure(tp, err) },
 		DeleteDelay:  func() time.Duration { return b.dynamic.Broker().LogDefaults.FileDeleteDelay },
 
+		MaxSmallSegments:           c.SmallSegmentsMax,
 		RecoveryThreads:            c.NumRecoveryThreadsPerDataDir,
 		InitialTaskDelay:           c.LogInitialTaskDelay,
 		RetentionInterval:          c.LogRetentionCheckInterval,
@@ -376,7 +377,7 @@ func (b *broker) buildHandlers(context.Context) error {
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,
 		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
-		Memory: b.memory, Quotas: b.quotas.clients, Settings: b.settings,
+		Memory: b.memory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: own.answer, Audit: b.audit.Note,
 	})
 	return nil
@@ -463,7 +464,7 @@ func (b *broker) serve(context.Context) error {
 	}
 	b.countProducers()
 	b.parts.start("request server", server.Run)
-	b.limits = &clientLimits{server: server, memory: b.memory, logs: b.logs, log: b.log}
+	b.limits = &clientLimits{server: server, memory: b.memory, logs: b.logs, partitions: b.handlers.PartitionUsage, log: b.log}
 	b.parts.start("limits of clients", b.limits.watch)
 	b.parts.start("transaction coordinator", b.txns.Run)
 	b.parts.start("group coordinator", b.groups.Run)        // ends before the server, so that waiting joins are answered and requests drain

@@ -188,6 +188,7 @@ func (b *broker) metrics() prometheus.Gatherer {
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.FetchSessions(b.handlers.FetchSessions),
 		metrics.Network(b.server, b.memory),
+		metrics.PartitionLimit(func() (int, int) { u := b.handlers.PartitionUsage(); return u.Used, u.Max }),
 		metrics.Software(b.server.ConnectionsBySoftware),
 		metrics.Requests(b.server, b.table),
 		metrics.Quotas(b.quotas.clients, b.quotas.leader, b.quotas.follower),

@@ -150,10 +150,8 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	var err *config.Error
 	isTopic, isOne := a.Kind == coord.TopicConfigs, a.Name != coord.DefaultEntity
 	switch {
-	case isTopic && a.Replace:
-		settings, err = m.Config.ValidateTopic(withOwnSettings(wholeSet(a.Changes), n.settings))
 	case isTopic:
-		settings, err = m.Config.AlterTopic(n.settings, a.Changes)
+		settings, err = m.alteredTopic(a, n)
 	case a.Replace:
 		settings, err = m.Config.ValidateBroker(wholeSet(a.Changes), isOne)
 	default:
@@ -172,6 +170,22 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 	default:
 		return nil, cluster.APIError{Code: err.Code, Message: err.Message}
 	}
+}
+
+// alteredTopic checks the sizes twice: before the values are parsed, and after lists have grown.
+func (m *Manager) alteredTopic(a *Alteration, n *configNode) (map[string]string, *config.Error) {
+	partitions := len(n.topic.Value.Partitions)
+	if err := config.CheckTopicSizes(config.ValuesOf(a.Changes), n.settings, partitions); err != nil {
+		return nil, err
+	}
+	if a.Replace {
+		return m.Config.ValidateTopic(withOwnSettings(wholeSet(a.Changes), n.settings))
+	}
+	settings, err := m.Config.AlterTopic(n.settings, a.Changes)
+	if err != nil {
+		return nil, err
+	}
+	return settings, config.CheckTopicSizes(settings, n.settings, partitions)
 }
 
 // withOwnSettings adds the present settings that only klamm knows, unless the new set has them. A client that replaces

@@ -192,7 +192,7 @@ func (a *AutoCreation) refusalDue(topic string, now time.Time) (silent int, due 
 // own.
 func (a *AutoCreation) newTopic(name string) NewTopic {
 	b := a.topics.Config.Broker()
-	t := NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor}
+	t := NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor, Essential: cluster.IsInternalTopic(name)}
 	set := func(key, value string) { t.Settings = append(t.Settings, Setting{key, &value}) }
 	switch name {
 	case cluster.GroupOffsetsTopic:

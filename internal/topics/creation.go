@@ -21,6 +21,8 @@ type NewTopic struct {
 	// -1.
 	Assignment map[int32][]cluster.BrokerID
 	Settings   []Setting
+	// Essential marks a topic that the brokers need. It is created even above klamm.partitions.max.
+	Essential bool
 }
 
 // Setting is a setting as a client wrote it.
@@ -41,6 +43,7 @@ type Creation struct {
 	Own      map[string]string            // the topic's own settings
 
 	marked  bool // Err reports that the name is marked for deletion
+	charged bool // an earlier attempt has called chargeAssignment
 	decided bool // Err is final, see CreateRequest
 }
 
@@ -70,7 +73,8 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		}
 		return
 	}
-	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly}
+	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx)}
+	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
 	for _, c := range items {
@@ -81,15 +85,16 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		if wanted, ok := c.restores(); ok {
 			ops = m.restore(ctx, &v, c, wanted)
 		} else {
-			c.Err = v.validate(c)
+			c.Err = v.validate(ctx, c)
+		}
+		if !c.Err.Failed() {
+			c.Err = room.admit(len(c.Replicas), c.priority())
+		}
+		if c.Err.Failed() {
+			c.ID, c.Replicas = cluster.TopicID{}, nil
 		}
 		if c.Err.Failed() || validateOnly {
 			continue
-		}
-		if charge != nil {
-			if c.Err = charge(len(c.Replicas)); c.Err.Failed() {
-				continue
-			}
 		}
 		if v.existing != nil {
 			metric := cluster.TopicMetricName(c.Name)
@@ -156,6 +161,7 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 	var unknown []string
 	for i, c := range items {
 		err := groups[i].Err
+		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), err)
 		if err == nil {
 			continue
 		}

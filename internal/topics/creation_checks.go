@@ -1,12 +1,15 @@
 package topics
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"klamm/internal/cluster"
+	"klamm/internal/config"
+	"klamm/internal/coord"
 	"klamm/internal/metadata"
 )
 
@@ -19,13 +22,15 @@ type creationValidator struct {
 	// the request can collide.
 	existing map[string][]string
 	assigned int // partitions of the topics accepted so far
+	// trash returns the deleted topics. It reads them once for all restorations of the request.
+	trash func() ([]coord.TrashNode, error)
 
 	validateOnly bool
 }
 
 // validate runs the checks in Kafka's order and returns the first failure. It fills in the item's replicas and settings
 // (Kafka: ZkAdminManager.createTopics, AdminZkClient.validateTopicCreate).
-func (v *creationValidator) validate(c *Creation) cluster.APIError {
+func (v *creationValidator) validate(ctx context.Context, c *Creation) cluster.APIError {
 	if _, cached := v.image.Topic(c.Name); cached {
 		return topicExists(c.Name)
 	}
@@ -34,6 +39,12 @@ func (v *creationValidator) validate(c *Creation) cluster.APIError {
 	}
 	if (c.Partitions != -1 || c.ReplicationFactor != -1) && len(c.Assignment) > 0 {
 		return cluster.Errorf(cluster.InvalidRequest, "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the same time.")
+	}
+	if !c.charged {
+		c.charged = true
+		if e := chargeAssignment(ctx, int(c.Partitions)); e.Failed() {
+			return e
+		}
 	}
 	if e := v.assign(c); e.Failed() {
 		return e
@@ -76,7 +87,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 		rf = int(defaults.DefaultReplicationFactor)
 	}
 	if v.assigned+partitions > maxPartitionsPerRequest {
-		return cluster.Errorf(cluster.InvalidPartitions, "One request can create at most %d partitions.", maxPartitionsPerRequest)
+		return tooManyInRequest
 	}
 	lists, e := assignReplicas(racksOf(v.image.Brokers()), partitions, rf, randomStart, v.manager.Intn)
 	for p, replicas := range lists {
@@ -147,6 +158,9 @@ func (v *creationValidator) checkAssignment(c *Creation) cluster.APIError {
 }
 
 func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {
+	if e := checkSizes(c.Settings, len(c.Replicas)); e.Failed() {
+		return e
+	}
 	given := make(map[string]*string, len(c.Settings))
 	for _, s := range c.Settings {
 		given[s.Name] = s.Value
@@ -157,6 +171,21 @@ func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {
 	}
 	c.Own = own
 	return cluster.APIError{}
+}
+
+func checkSizes(settings []Setting, partitions int) cluster.APIError {
+	if err := config.CheckTopicSizes(config.ValuesOf(asChanges(settings)), nil, partitions); err != nil {
+		return cluster.APIError{Code: err.Code, Message: err.Message}
+	}
+	return cluster.APIError{}
+}
+
+func asChanges(settings []Setting) []config.Change {
+	changes := make([]config.Change, len(settings))
+	for i, s := range settings {
+		changes[i] = config.Change{Name: s.Name, Op: config.Set, Value: s.Value}
+	}
+	return changes
 }
 
 func formatAssignment(partitions []int32, assignment map[int32][]cluster.BrokerID) string {

@@ -18,13 +18,14 @@ import (
 	"klamm/internal/metadata"
 )
 
-// Options are the parts that a Manager works with. All fields are required.
+// Options are the parts that a Manager works with. All fields but Limit are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
 	Cache      *metadata.Cache
 	Store      coord.Store
-	Controller Controller // of this broker
+	Controller Controller     // of this broker
+	Limit      PartitionLimit // optional
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent
@@ -50,8 +51,9 @@ type Controller interface {
 type Manager struct {
 	Options
 	// Intn returns a random number in [0,n) for the start of replica assignments. If it is nil, math/rand is used.
-	Intn    func(n int) int
-	waiting openWaits
+	Intn     func(n int) int
+	waiting  openWaits
+	reserved reservations
 }
 
 // New returns a Manager. It has no goroutine of its own.
@@ -64,6 +66,20 @@ type Charge func(partitions int) cluster.APIError
 // maxPartitionsPerRequest limits the work of one request. A topic's assignment is one node of the store, which takes
 // about a megabyte in ZooKeeper.
 const maxPartitionsPerRequest = 100_000
+
+var tooManyInRequest = cluster.Errorf(cluster.InvalidPartitions, "One request can create at most %d partitions.", maxPartitionsPerRequest)
+
+// partitionsPerChange is the number of partitions whose assignment costs a client as much as a write.
+const partitionsPerChange = 100
+
+// chargeAssignment charges the client before partitions are assigned, because that takes time even if nothing is
+// written afterwards.
+func chargeAssignment(ctx context.Context, partitions int) cluster.APIError {
+	if !coord.Spend(ctx, min(partitions, maxPartitionsPerRequest)/partitionsPerChange) {
+		return coord.APIError(coord.ErrTooManyWrites)
+	}
+	return cluster.APIError{}
+}
 
 // joinIDs formats broker ids as Kafka's messages do.
 func joinIDs(ids []cluster.BrokerID) string {

@@ -21,6 +21,7 @@ type Addition struct {
 	Err   cluster.APIError
 	id    cluster.TopicID
 	total int
+	added int
 }
 
 // QueuedForDeletion is the error for new partitions of a topic that is being deleted.
@@ -39,6 +40,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 		m.failAdditions(pending, "could not read brokers before adding partitions", err)
 		return
 	}
+	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
 	for try := 0; len(pending) > 0; try++ {
 		left := maxPartitionsPerRequest
 		names := make([]string, 0, len(pending))
@@ -53,27 +55,23 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 		var ops []coord.Op
 		var writing []*Addition
 		for _, p := range pending {
-			if p.Err.Failed() {
+			if p.Err = chargeAssignment(ctx, p.Count); p.Err.Failed() {
 				continue
 			}
 			topic, e := m.extend(p, found[p.Topic], brokers, left)
 			if p.Err = e; e.Failed() {
 				continue
 			}
-			added := p.total - len(found[p.Topic].Topic.Partitions)
-			left -= added
-			if validateOnly {
+			p.added = p.total - len(found[p.Topic].Topic.Partitions)
+			left -= p.added
+			if p.Err = room.admit(p.added, ordinary); p.Err.Failed() || validateOnly {
 				continue
-			}
-			if charge != nil && try == 0 {
-				if p.Err = charge(added); p.Err.Failed() {
-					continue
-				}
 			}
 			ops = append(ops, coord.Set(coord.TopicPath(p.Topic), coord.EncodeTopic(topic), found[p.Topic].version))
 			writing = append(writing, p)
 		}
 		pending = m.writeAdditions(ctx, writing, ops, try)
+		room.charge = nil // the first attempt was charged
 	}
 }
 
@@ -85,10 +83,14 @@ func (m *Manager) writeAdditions(ctx context.Context, items []*Addition, ops []c
 	}
 	results, err := m.Store.Batch(ctx, nil, ops)
 	if err != nil {
+		for _, p := range items {
+			m.releaseAfterWrite(p.Topic, p.added, p.total, err)
+		}
 		m.failAdditions(items, "cannot write new partitions to the coordination store", err)
 		return nil
 	}
 	for i, p := range items {
+		m.releaseAfterWrite(p.Topic, p.added, p.total, results[i].Err)
 		switch err := results[i].Err; {
 		case err == nil:
 		case coord.IsConflict(err) && try < coord.ConflictTriesMax:
@@ -131,7 +133,7 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int)
 	case p.Count == old:
 		return coord.Topic{}, cluster.Errorf(cluster.InvalidPartitions, "Topic already has %d partitions.", old)
 	case p.Count-old > most:
-		return coord.Topic{}, cluster.Errorf(cluster.InvalidPartitions, "One request can create at most %d partitions.", maxPartitionsPerRequest)
+		return coord.Topic{}, tooManyInRequest
 	}
 	first, ok := t.Topic.Partitions[0]
 	if !ok { // Kafka: AdminOperationException

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"klamm/internal/cluster"
@@ -62,7 +63,7 @@ func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
 		return cluster.Errorf(cluster.InvalidRequest, "%s is only for requests that validate. Delete topic '%s', and restore the other one without this setting.", swapKey, c.Name)
 	case c.swaps() && !c.Rights.Delete(c.Name):
 		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To swap topic '%s' with a deleted one, you need the right to delete it.", c.Name)
-	case c.swaps() && v.found[c.Name].Exists:
+	case c.swaps() && v.found[c.Name] != nil && v.found[c.Name].Exists:
 		return cluster.APIError{}
 	case cached:
 		return topicExists(c.Name)
@@ -94,7 +95,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Err.Failed() {
 		return nil
 	}
-	r, e := m.findDeleted(ctx, c.Name, wanted)
+	r, e := v.findDeleted(c.Name, wanted)
 	if c.Err = e; e.Failed() {
 		return nil
 	}
@@ -109,6 +110,9 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	}
 	if r.topic.Topic != c.Name && cluster.IsInternalTopic(c.Name) {
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
+		return nil
+	}
+	if c.Err = v.checkRestoredSize(c, len(r.topic.Partitions)); c.Err.Failed() {
 		return nil
 	}
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
@@ -133,16 +137,22 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	return r.writes(c, v.found[c.Name])
 }
 
+// checkRestoredSize limits the work of a request. Its first topic may have any number of partitions.
+func (v *creationValidator) checkRestoredSize(c *Creation, partitions int) cluster.APIError {
+	if v.assigned > 0 && v.assigned+partitions > maxPartitionsPerRequest {
+		return tooManyInRequest
+	}
+	v.assigned += partitions
+	return checkSizes(c.otherSettings(), partitions)
+}
+
 // restoredSettings returns the settings that a topic had, with the client's changes. They are written with the topic,
 // so no check of the retention sees the old ones.
 func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[string]string, cluster.APIError) {
 	if e := nullSettings(given); e.Failed() || len(given) == 0 {
 		return had, e
 	}
-	changes := make([]config.Change, len(given))
-	for i, s := range given {
-		changes[i] = config.Change{Name: s.Name, Op: config.Set, Value: s.Value}
-	}
+	changes := asChanges(given)
 	settings, err := m.Config.AlterTopic(had, changes)
 	if err != nil {
 		return nil, cluster.APIError{Code: err.Code, Message: err.Message}
@@ -151,22 +161,32 @@ func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[
 	return settings, cluster.APIError{}
 }
 
+// trashOnce returns a function that reads the deleted topics at its first call.
+func (m *Manager) trashOnce(ctx context.Context) func() ([]coord.TrashNode, error) {
+	return sync.OnceValues(func() ([]coord.TrashNode, error) {
+		topics, _, err := coord.ReadTrash(ctx, m.Store)
+		if err != nil {
+			m.Log.Error("cannot read deleted topics in the coordination store", "err", err)
+		}
+		return topics, err
+	})
+}
+
 // findDeleted returns the deleted topic that matches the client's request. By its id, that may be a restored one.
-func (m *Manager) findDeleted(ctx context.Context, name, wanted string) (*restoration, cluster.APIError) {
-	topics, _, err := coord.ReadTrash(ctx, m.Store)
+func (v *creationValidator) findDeleted(name, wanted string) (*restoration, cluster.APIError) {
+	all, err := v.trash()
 	if err != nil {
-		m.Log.Error("cannot read deleted topics in the coordination store", "err", err)
 		return nil, coord.APIError(err)
 	}
-	topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool {
-		if t.Purging {
-			return true
+	id, notAnID := cluster.ParseTopicID(wanted)
+	var topics []coord.TrashNode
+	for i := range all {
+		t := &all[i]
+		byName := wanted == restoreLatest && t.Topic == name && t.RestoredAs == ""
+		if !t.Purging && (byName || notAnID == nil && t.TopicID == id) {
+			topics = append(topics, *t)
 		}
-		if wanted == restoreLatest {
-			return t.Topic != name || t.RestoredAs != ""
-		}
-		return t.TopicID.String() != wanted
-	})
+	}
 	if len(topics) == 0 {
 		what := "topic id " + strconv.Quote(wanted)
 		if wanted == restoreLatest {
@@ -307,7 +327,7 @@ func (c *Creation) restoreFailed(err error) (answer cluster.APIError, failed boo
 	switch {
 	case errors.Is(err, coord.ErrNoNode), errors.Is(err, coord.ErrBadVersion):
 		return cluster.Errorf(cluster.InvalidConfig, "The deleted topic was restored or removed for good in the meantime."), true
-	case errors.Is(err, coord.ErrUnknownOutcome), errors.Is(err, coord.ErrUnavailable), errors.Is(err, coord.ErrNodeExists):
+	case errors.Is(err, coord.ErrUnknownOutcome), errors.Is(err, coord.ErrUnavailable), errors.Is(err, coord.ErrNodeExists), errors.Is(err, coord.ErrTooManyWrites):
 		return cluster.APIError{}, false
 	}
 	return cluster.Errorf(cluster.UnknownServerError, "The coordination store could not write the topic with its %d partitions in one transaction: %v", len(c.Replicas), err), true

@@ -67,6 +67,7 @@ type Trash struct {
 	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
 	crowded  bool            // a log dir is too full, so the next check is soon
 
+	partitions atomic.Int64                         // see Partitions
 	awaiting   atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
 	unwritten  bool                                 // the last check found saved markers of restored topics
 	unreadable map[cluster.TopicID]bool             // restored topics whose markers the last check could not read
@@ -77,6 +78,9 @@ type Trash struct {
 func New(o Options) *Trash {
 	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{}}
 }
+
+// Partitions returns the number of partitions that the deleted topics of the cluster had at the last check.
+func (t *Trash) Partitions() int { return int(t.partitions.Load()) }
 
 // Retention returns log.trash.retention.ms. With log.trash.locked it is never shorter than in the broker's file.
 func Retention(file, now *config.Broker) time.Duration {
@@ -163,10 +167,12 @@ func (t *Trash) look(ctx context.Context) error {
 		t.dropped.keep(dropped...)
 		return err
 	}
-	recorded := map[cluster.TopicID]bool{}
+	recorded, partitions := map[cluster.TopicID]bool{}, 0
 	for _, topic := range topics {
 		recorded[topic.TopicID] = true
+		partitions += len(topic.Partitions)
 	}
+	t.partitions.Store(int64(partitions))
 	isRecorded := func(h commitlog.HeldLog) bool {
 		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}

@@ -28,8 +28,36 @@ const (
 func (p *Pace) delay(client string, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due, known := p.due[client]
-	if !known && len(p.due) >= pacedMax {
+	debt := min(p.debtLocked(client, now)+p.timeFor(1), paceDelayMax)
+	p.setDebtLocked(client, now, debt)
+	return max(debt, 0)
+}
+
+// Charge counts n requests that cannot wait; see AwaitPace. If the client is further ahead of the rate than the longest
+// delay, Charge counts nothing and returns false. So the rate also holds for a client with many connections.
+func (p *Pace) Charge(client string, n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	debt := p.debtLocked(client, now)
+	if debt > paceDelayMax {
+		return false
+	}
+	p.setDebtLocked(client, now, debt+p.timeFor(n))
+	return true
+}
+
+func (p *Pace) timeFor(requests int) time.Duration {
+	return time.Duration(requests) * (time.Second / time.Duration(p.PerSecond))
+}
+
+// debtLocked returns how far a client is ahead of the rate. It is negative while a part of the burst is left.
+func (p *Pace) debtLocked(client string, now time.Time) time.Duration {
+	return max(p.due[client].Sub(now), 0) - p.timeFor(p.Burst)
+}
+
+func (p *Pace) setDebtLocked(client string, now time.Time, debt time.Duration) {
+	if _, known := p.due[client]; !known && len(p.due) >= pacedMax {
 		maps.DeleteFunc(p.due, func(_ string, due time.Time) bool { return !due.After(now) })
 		if len(p.due) >= pacedMax/2 {
 			clear(p.due) // a client that continues is delayed again after one burst
@@ -38,11 +66,17 @@ func (p *Pace) delay(client string, now time.Time) time.Duration {
 	if p.due == nil {
 		p.due = map[string]time.Time{}
 	}
-	each := time.Second / time.Duration(p.PerSecond)
-	free := time.Duration(p.Burst) * each
-	owed := min(max(due.Sub(now), 0)+each, free+paceDelayMax)
-	p.due[client] = now.Add(owed)
-	return max(owed-free, 0)
+	p.due[client] = now.Add(debt + p.timeFor(p.Burst))
+}
+
+// AwaitPace is like Pace, but counts nothing. It is for requests whose cost is known later, and then passed to Charge.
+func (r *Request) AwaitPace(p *Pace) {
+	p.mu.Lock()
+	debt := p.debtLocked(r.Conn.Client(), time.Now())
+	p.mu.Unlock()
+	if r.Conn.delayBy(p, min(debt, paceDelayMax)) {
+		r.Working()
+	}
 }
 
 // Pace waits if the client has exceeded the rate. Only handlers on the connection's reader may call it.
@@ -53,13 +87,14 @@ func (r *Request) Pace(p *Pace) {
 }
 
 // pace waits if the client has exceeded the rate, and reports whether it did.
-func (c *Conn) pace(p *Pace) bool {
-	now := time.Now()
-	d := p.delay(c.Client(), now)
-	if d == 0 {
+func (c *Conn) pace(p *Pace) bool { return c.delayBy(p, p.delay(c.Client(), time.Now())) }
+
+// delayBy logs a delay and waits for it. It reports whether there is one.
+func (c *Conn) delayBy(p *Pace, d time.Duration) bool {
+	if d <= 0 {
 		return false
 	}
-	if suppressed, ok := c.srv.logs.allow(logSubject{c.Client(), c.listener.Name, p.What}, now); ok {
+	if suppressed, ok := c.srv.logs.allow(logSubject{c.Client(), c.listener.Name, p.What}, time.Now()); ok {
 		c.srv.log.Warn("delaying requests of a client, because it sends very many. Check the client for a loop",
 			"requests", p.What, "client", c.Client(), "remote", c.host, "per_second", p.PerSecond, "suppressed", suppressed)
 	}

@@ -27,6 +27,10 @@ const (
 	// lookEvery is the longest time between two passes. If a consumer reads nothing for PurgeAge, it may miss
 	// notifications that other brokers have deleted.
 	lookEvery = PurgeAge / 3
+	// A pass lists all notifications, also the known ones. With more than fewNotifications it waits for further changes
+	// first, so that a long series of changes does not keep a processor of every broker busy.
+	fewNotifications     = 500
+	pausePerNotification = 50 * time.Microsecond
 )
 
 // Consumer handles the notifications below one root, in the order of their numbers, on one goroutine.
@@ -108,17 +112,16 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 			return err
 		}
 		timer.Stop()
+		if n := len(c.purges); n > fewNotifications {
+			wait.Sleep(ctx, min(time.Duration(n)*pausePerNotification, retryPause)) // the next pass notices an ended context
+		}
 	}
 }
 
 // wentBack reports whether the store was restored to an earlier state since the last call.
 func (c *Consumer) wentBack(s coord.Store) bool {
-	teller, ok := s.(coord.LastChanger)
-	if !ok {
-		return false
-	}
 	before := c.change
-	c.change = teller.LastChange()
+	c.change = coord.LastChangeOf(s)
 	return c.change < before
 }
 

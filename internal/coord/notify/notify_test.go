@@ -301,3 +301,22 @@ type numbering struct {
 }
 
 func (n *numbering) LastChange() int64 { return n.change.Load() }
+
+func TestALongSeriesOfChangesIsReadInFewPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.notify(slices.Repeat([]string{"a"}, 2000)...)
+		stop := h.start(&Consumer{})
+		var calls atomic.Int32
+		h.reader.SetHook(func(memstore.Call) memstore.Fault { calls.Add(1); return memstore.Fault{} })
+		for range 100 {
+			h.notify("a")
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		h.want(slices.Repeat([]string{"a"}, 2100)...)
+		if stop(); calls.Load() > 10 {
+			t.Errorf("100 changes took %d store calls", calls.Load())
+		}
+	})
+}

@@ -92,3 +92,12 @@ func (e emitter) conversions(produced, fetched int64) {
 	e.perSec(p+"producemessageconversions", "records converted from the format of an old producer", float64(produced))
 	e.perSec(p+"fetchmessageconversions", "records converted to the format of an old consumer", float64(fetched))
 }
+
+// PartitionLimit covers klamm.partitions.max.
+func PartitionLimit(usage func() (used, most int)) Source {
+	return func(e emitter) {
+		used, most := usage()
+		e.gauge("klamm_partitions_counted", "partitions of the cluster that count against klamm.partitions.max", float64(used))
+		e.gauge("klamm_partitions_max", "klamm.partitions.max", float64(most))
+	}
+}

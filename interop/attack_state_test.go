@@ -1,0 +1,144 @@
+//go:build interop
+
+package interop
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/record"
+)
+
+func isLongAttack() bool { return os.Getenv("KLAMM_ATTACK") == "long" }
+
+// Small requests create state that stays after the attack. The broker limits it and stays within its memory, also after
+// a restart. The long form reaches the default limits, and the short form sets lower ones.
+func TestLastingStateIsLimited(t *testing.T) {
+	limits := []string{"klamm.partitions.max=1000", "klamm.small.segments.max=300"}
+	if isLongAttack() {
+		limits = nil
+	}
+	for name, attack := range map[string]func(*target, *kadm.Client){
+		"large topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/10, false) },
+		"small topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, x.partitionsMax()/10, 1, false) },
+		"deleted topics": func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/4, true) },
+		"settings":       (*target).rewriteLargeSettings,
+		"segments":       (*target).startSegments,
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := startTarget(t, limits...)
+			attack(x, kadm.NewClient(x.client("mallory", "m", kgo.RequestTimeoutOverhead(time.Minute))))
+			x.wantUnharmed("the attack")
+			x.kill()
+			x.start()
+			x.wantUnharmed("the start")
+		})
+	}
+}
+
+func (x *target) wantUnharmed(by string) {
+	x.t.Helper()
+	x.alive()
+	if took := x.tester.latencies(0); took[0] >= stalled {
+		x.t.Errorf("the other client is not served after %s", by)
+	}
+	peak := x.peakMiB()
+	if x.t.Logf("%s took %d MiB", by, peak); peak > attackMemory>>20 {
+		x.t.Errorf("the broker may use %d MiB", attackMemory>>20)
+	}
+}
+
+func (x *target) partitionsMax() int { return int(x.metric("klamm_partitions_max")) }
+
+func (x *target) wantReached(setting string) {
+	x.t.Helper()
+	if _, text := x.get("/readyz"); !strings.Contains(text, setting) {
+		x.t.Errorf("/readyz does not name %s: %s", setting, text)
+	}
+}
+
+// createUntilRefused creates topics with the longest names in rounds.
+func (x *target) createUntilRefused(adm *kadm.Client, topics, partitions int, thenDelete bool) {
+	adm.SetTimeoutMillis(60_000)
+	for round := range 100 {
+		names := make([]string, topics)
+		for i := range names {
+			names[i] = fmt.Sprintf("mallory-%0240d", round*topics+i)
+		}
+		made, err := adm.CreateTopics(x.t.Context(), int32(partitions), 1, nil, names...)
+		if err = errors.Join(err, made.Error()); errors.Is(err, kerr.PolicyViolation) {
+			x.wantReached("klamm.partitions.max")
+			return
+		}
+		if err == nil && thenDelete {
+			_, err = adm.DeleteTopic(x.t.Context(), names[0])
+		}
+		if err != nil {
+			x.t.Fatal(err)
+		}
+	}
+	x.t.Error("no creation was refused")
+}
+
+// rewriteLargeSettings writes a long list until the broker delays the client. In the long form, an administrator
+// continues, whose limit is higher.
+func (x *target) rewriteLargeSettings(adm *kadm.Client) {
+	const partitions = 800
+	if _, err := adm.CreateTopic(x.t.Context(), partitions, 1, nil, "mallory-large"); err != nil {
+		x.t.Fatal(err)
+	}
+	list := "0:" + strings.Repeat("0", 150*partitions)
+	both := []kadm.AlterConfig{{Name: "leader.replication.throttled.replicas", Value: &list}, {Name: "follower.replication.throttled.replicas", Value: &list}}
+	rewrite := func(adm *kadm.Client) {
+		if got, err := adm.AlterTopicConfigs(x.t.Context(), both, "mallory-large"); err != nil || got[0].Err != nil {
+			x.t.Fatal(err, got)
+		}
+	}
+	for n := 0; !x.stderr.contains("delaying requests of a client"); n++ {
+		if rewrite(adm); n == 1000 {
+			x.t.Fatal("the client is not delayed")
+		}
+	}
+	if isLongAttack() {
+		administrator := kadm.NewClient(x.client("alice", "a"))
+		for range 1500 {
+			rewrite(administrator)
+		}
+	}
+}
+
+// startSegments writes records whose timestamps are further apart than segment.ms.
+func (x *target) startSegments(*kadm.Client) {
+	most := int(x.metric("klamm_log_small_segments_max"))
+	frames := make([][]byte, 3*most)
+	for i := range frames {
+		frames[i] = produceFrame("mallory", int32(i%20), batchAt(time.Now().AddDate(0, 0, 8*i)))
+	}
+	if answers, _, _ := x.ask(10*time.Minute, frames...); int(answers) != len(frames) {
+		x.t.Fatalf("%d of %d requests were answered", answers, len(frames))
+	}
+	x.wantReached("klamm.small.segments.max")
+	if segments, err := filepath.Glob(filepath.Join(x.dir, "data", "mallory-*", "*.log")); err != nil || len(segments) > most+100 {
+		x.t.Errorf("the topic has %d segments (%v), and the limit is %d", len(segments), err, most)
+	}
+}
+
+// batchAt returns a batch with one short record.
+func batchAt(timestamp time.Time) []byte {
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(timestamp.UnixMilli(), nil, []byte("v"))
+	batch, err := b.Build()
+	if err != nil {
+		panic(err)
+	}
+	return batch
+}
