@@ -22,7 +22,8 @@ const (
 
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
-	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"}}
+	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"},
+	"api": {"api"}, "topics": {"api"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
@@ -234,7 +235,8 @@ func writeTable(t *testing.T, all []mutant, table map[string]string) {
 	b.WriteString(`# Mutants: small faults and the tests that find them
 
 Each mutant is a patch in [internal/sim/mutants](../internal/sim/mutants). It adds a fault to one or two lines of the controller, the logs, the
-replicas, the trash or the transactions. "make mutants" applies one at a time, runs the tests and simulators, and writes this table. A mutant that survives
+replicas, the trash, the transactions or the checks of requests.
+"make mutants" applies one at a time, runs the tests and simulators, and writes this table. A mutant that survives
 shows a gap in the tests. The ordinary tests check that every patch still applies.
 
 | mutant | what it breaks | first killed by |
