@@ -54,7 +54,7 @@ func (u *upkeep) limitHistory(ctx context.Context) {
 func (u *upkeep) shortenHistory(ctx context.Context, revision int64) error {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	if _, err := u.e.server.Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: true}); err != nil && !errors.Is(err, mvcc.ErrCompacted) {
+	if _, err := u.e.server.Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil && !errors.Is(err, mvcc.ErrCompacted) {
 		return fmt.Errorf("compact revision %d: %w", revision, err)
 	}
 	var fillers errgroup.Group

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"klamm/internal/testsize"
 )
 
 // The test runs alone, because it measures the heap.
@@ -46,5 +48,25 @@ func TestOldVersionsOfALargeNodeLeaveTheMemory(t *testing.T) {
 	}
 	if resp, err := e.client.Get(t.Context(), "big"); err != nil || len(resp.Kvs[0].Value) != size || resp.Header.Revision != last {
 		t.Errorf("the present version has changed: %v", err)
+	}
+}
+
+func TestAMemberThatWasAwayCatchesUpAfterTheHistoryWasShortened(t *testing.T) {
+	testsize.SkipInSample(t, "it starts three members")
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	away := (g.leader() + 1) % 3
+	g.stop(away)
+	leader := g.members[g.leader()]
+	put, err := leader.client.Put(t.Context(), "key", "value")
+	if err == nil {
+		err = leader.upkeep.shortenHistory(t.Context(), put.Header.Revision)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.start(away)
+	if got, err := g.members[away].client.Get(t.Context(), "key"); err != nil || len(got.Kvs) != 1 || got.Kvs[0].ModRevision != put.Header.Revision {
+		t.Errorf("the member has %v, %v", got, err)
 	}
 }
