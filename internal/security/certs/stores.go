@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
@@ -22,7 +23,8 @@ func isPEM(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN ")
 func isJKS(data []byte) bool { return bytes.HasPrefix(data, []byte{0xfe, 0xed, 0xfe, 0xed}) }
 
 // readKey reads the private key with its certificate chain.
-func readKey(cfg *config.TLS) (*tls.Certificate, error) {
+func readKey(cfg *config.TLS) (_ *tls.Certificate, failure error) {
+	defer refuseDamaged(&failure, "key store "+cfg.KeyStore.Location)
 	if cfg.KeyStore.Location == "" {
 		c, err := pemKey([]byte(cfg.Certificates), []byte(cfg.Key), cfg.KeyPassword)
 		if err != nil {
@@ -50,7 +52,8 @@ func readKey(cfg *config.TLS) (*tls.Certificate, error) {
 }
 
 // readTrusted reads the trusted authorities. It returns nil for those of the system.
-func readTrusted(cfg *config.TLS) (*x509.CertPool, error) {
+func readTrusted(cfg *config.TLS) (_ *x509.CertPool, failure error) {
+	defer refuseDamaged(&failure, "trust store "+cfg.TrustStore.Location)
 	var list []*x509.Certificate
 	var err error
 	name := "ssl.truststore.certificates"
@@ -216,4 +219,12 @@ func pkcs12Key(data []byte, password string) (*tls.Certificate, error) {
 		chain = append(chain, c.Raw)
 	}
 	return checked(key, chain)
+}
+
+// refuseDamaged turns a panic into an error. The libraries that decrypt stores panic on some damaged ones, and a
+// running broker reads its stores again when they change.
+func refuseDamaged(err *error, store string) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("the %s is damaged, create it again: %v", strings.TrimSpace(store), p)
+	}
 }
