@@ -238,7 +238,8 @@ func quantile(latencies []time.Duration, part float64) time.Duration {
 // percentile of the latency is at most twice as long as beside the same number of ordinary connections. The broker
 // stays below its memory limit and frees the memory afterwards.
 func TestACrowdDoesNotCostTheOthers(t *testing.T) {
-	x := startTarget(t)
+	// Transactional ids keep their memory until they expire, which takes a week by default.
+	x := startTarget(t, "transactional.id.expiration.ms=10000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
 	// The short form has too few records for the 99th percentile, and for a factor of 2: some attacks are close to it.
 	rounds, phase, part, factor := 3, 300*time.Millisecond, 0.9, time.Duration(3)

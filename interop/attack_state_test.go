@@ -38,8 +38,10 @@ func TestLastingStateIsLimited(t *testing.T) {
 			x := startTarget(t, limits...)
 			attack(x, kadm.NewClient(x.client("mallory", "m", kgo.RequestTimeoutOverhead(time.Minute))))
 			x.wantUnharmed("the attack")
+			x.tester.stop()
 			x.kill()
 			x.start()
+			x.tester = x.startOrdinaryClient()
 			x.wantUnharmed("the start")
 		})
 	}

@@ -93,6 +93,7 @@ func (x *target) client(user, password string, opts ...kgo.Opt) *kgo.Client {
 // scheduler with the attackers.
 type ordinaryClient struct {
 	served atomic.Int64 // records that were written and read
+	stop   func()
 
 	mu    sync.Mutex
 	times []time.Duration // of the records since the last call of latencies
@@ -150,7 +151,8 @@ func (x *target) startOrdinaryClient() *ordinaryClient {
 			}
 		}
 	}()
-	x.t.Cleanup(func() { _ = cmd.Process.Kill(); <-done; _ = cmd.Wait() })
+	o.stop = sync.OnceFunc(func() { _ = cmd.Process.Kill(); <-done; _ = cmd.Wait() })
+	x.t.Cleanup(o.stop)
 	eventually(x.t, 30*time.Second, "the ordinary client is served", func() (bool, string) { return o.served.Load() > 10, "" })
 	return o
 }
