@@ -98,6 +98,8 @@ func (n *network) plug(i int, in bool) {
 func removeNetwork(t *testing.T, name string) {
 	for _, space := range namespaces(t) {
 		if strings.HasPrefix(space, name+"-") {
+			// A namespace and its link stay while closed connections still send, and the next network needs the name.
+			_ = exec.Command("ip", "link", "del", space).Run()
 			_ = exec.Command("ip", "netns", "del", space).Run()
 		}
 	}
