@@ -42,7 +42,7 @@ func TestAClientThatMakesManyChangesWaitsAndIsThenRefused(t *testing.T) {
 		b.grant(acl.Alter, acl.Cluster, acl.ClusterName)
 		same(t, []string{"NONE"}, b.alter(1, all[0]))
 		b.revoke(acl.Alter)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // advances synctest's clock
 		same(t, []string{"NONE"}, b.alter(1, all[0]))
 	})
 }

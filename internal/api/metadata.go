@@ -57,16 +57,15 @@ func (h *Handlers) handleMetadata(_ context.Context, r *wire.Request) {
 		missing = m.refuseCreation(missing)
 	}
 	if mayCreate && len(missing) > 0 {
-		h.onWorker(r, func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(h.metered(ctx, r), storeTimeout)
-			defer cancel()
+		create := func(ctx context.Context, r *wire.Request) {
 			h.autoCreate(ctx, r, missing, func(codes map[string]cluster.ErrorCode) {
 				created := metadataAnswer{h: h, r: r, im: h.d.Cache.Image(), listener: m.listener, version: m.version, topics: m.topics}
 				created.addCreated(missing, codes)
 				resp.Topics = created.topics
 				h.respondMetadata(r, req, resp)
 			})
-		})
+		}
+		h.onWorker(r, h.bounded(create, r))
 		return
 	}
 	for _, name := range missing {

@@ -51,7 +51,7 @@ func TestNoRequestCreatesPartitionsAboveTheLimit(t *testing.T) {
 		}
 		b.config.ApplyClusterDefault(map[string]string{"klamm.partitions.max": "100"})
 		b.wantCreations(createRequest(1000, three[1]), cluster.None)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // advances synctest's clock
 		same(t, topics.PartitionUsage{Used: 62, Max: 100}, b.h.PartitionUsage())
 	})
 }

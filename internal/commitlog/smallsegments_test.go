@@ -46,7 +46,7 @@ func TestAProducerCannotStartASegmentWithEveryBatch(t *testing.T) {
 				write(other, 3)
 				wantSegmentCount(t, other, 3)
 
-				time.Sleep(postponeMax)
+				time.Sleep(postponeMax) // advances synctest's clock
 				write(hostile, 100)
 				wantSegmentCount(t, hostile, 12)
 

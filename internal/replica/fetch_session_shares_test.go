@@ -48,12 +48,12 @@ func TestAbandonedSessionsReturnTheirMemory(t *testing.T) {
 			if code := c.Begin(FetchSessionRequest{Client: "alice", SessionID: id, Epoch: epoch + 1}).Err(); code != cluster.None {
 				t.Fatalf("a session in use has the error %v", code)
 			}
-			time.Sleep(idleSessionLife - time.Second)
+			time.Sleep(idleSessionLife - time.Second) // advances synctest's clock
 			if n := c.Stats().Sessions; n != 1 {
 				t.Errorf("%d sessions, want only the one in use", n)
 			}
 		}
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // advances synctest's clock
 		if c.Stats() != (FetchSessionStats{}) || memory.Used() != 0 || len(c.mu.shares) != 0 {
 			t.Errorf("%+v with %d bytes and the shares %v remain", c.Stats(), memory.Used(), c.mu.shares)
 		}

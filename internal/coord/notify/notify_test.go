@@ -311,9 +311,9 @@ func TestALongSeriesOfChangesIsReadInFewPasses(t *testing.T) {
 		h.reader.SetHook(func(memstore.Call) memstore.Fault { calls.Add(1); return memstore.Fault{} })
 		for range 100 {
 			h.notify("a")
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond) // advances synctest's clock
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // advances synctest's clock
 		h.want(slices.Repeat([]string{"a"}, 2100)...)
 		if stop(); calls.Load() > 10 {
 			t.Errorf("100 changes took %d store calls", calls.Load())
