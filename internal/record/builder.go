@@ -41,10 +41,16 @@ func (b *Builder) Append(timestampMs int64, key, value []byte, headers ...Header
 	b.AppendAt(b.o.BaseOffset+int64(b.lastDelta)+1, timestampMs, key, value, headers...)
 }
 
-// AppendAt adds a record at the given offset. It panics unless that is larger than the previous one.
+// canAppendAt reports whether an offset is larger than the previous one, and near enough to the base offset.
+func (b *Builder) canAppendAt(offset int64) bool {
+	delta := offset - b.o.BaseOffset
+	return delta > int64(b.lastDelta) && delta <= 1<<31-1
+}
+
+// AppendAt adds a record at the given offset. It panics if the offset is out of order, or too large for the batch.
 func (b *Builder) AppendAt(offset, timestampMs int64, key, value []byte, headers ...Header) {
 	delta := offset - b.o.BaseOffset
-	if delta <= int64(b.lastDelta) || delta > 1<<31-1 {
+	if !b.canAppendAt(offset) {
 		panic(fmt.Sprintf("record: offset %d appended after %d", offset, b.o.BaseOffset+int64(b.lastDelta)))
 	}
 	if b.count == 0 {

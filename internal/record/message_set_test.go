@@ -420,3 +420,14 @@ func FuzzMessageSets(f *testing.F) {
 		}
 	})
 }
+
+func TestADamagedOffsetInAnOldLogIsAnError(t *testing.T) {
+	near, far := oldMessage(1, None, 5, nil, []byte("v")), oldMessage(1, None, 5, nil, []byte("v"))
+	binary.BigEndian.PutUint64(far, 1<<40)
+	set := append(near, far...)
+	for name, log := range map[string][]byte{"plain": set, "compressed": packed(t, 1, Snappy, set)} {
+		if _, _, err := ConvertMessages(log); err == nil {
+			t.Errorf("the %s messages were converted", name)
+		}
+	}
+}

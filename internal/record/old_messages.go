@@ -89,7 +89,7 @@ func (c *logConverter) add(raw []byte) error {
 	if c.builder == nil {
 		c.builder = NewBuilder(BuilderOptions{BaseOffset: offset, LeaderEpoch: -1})
 	}
-	if offset < c.builder.o.BaseOffset+int64(c.builder.lastDelta)+1 {
+	if offset < 0 || !c.builder.canAppendAt(offset) { // the checksum does not cover the offset
 		return errMessage
 	}
 	c.builder.AppendAt(offset, m.timestamp, m.key, m.value)
@@ -133,7 +133,7 @@ func (c *logConverter) addSet(last int64, wrapper storedMessage) error {
 	}
 	b := NewBuilder(BuilderOptions{BaseOffset: offsets[0] + shift, LeaderEpoch: -1, Compression: Compression{Codec: wrapper.codec}})
 	for i, m := range messages {
-		if i > 0 && offsets[i] <= offsets[i-1] || m.codec != None {
+		if i > 0 && offsets[i] <= offsets[i-1] || !b.canAppendAt(offsets[i]+shift) || m.codec != None {
 			return errMessage
 		}
 		b.AppendAt(offsets[i]+shift, m.timestamp, m.key, m.value)
