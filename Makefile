@@ -72,7 +72,7 @@ authorization:
 
 # The long form of the attacks of one client on a broker that serves another (docs/limits.md). KLAMM_ATTACK_KEY and KLAMM_ATTACK_CROWD choose one.
 attack:
-	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders|TestLastingStateIsLimited' ./interop
+	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders|TestLastingStateIsLimited|DoNotTakeABrokerDown' ./interop
 
 # klamm's copies of Kafka's tools must print the recorded output of the originals. PEERS has the recordings.
 PEERS ?= ../shared/peers

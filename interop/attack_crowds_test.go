@@ -28,8 +28,12 @@ type crowd struct {
 	name        string
 	connections int
 	anonymous   bool // the connections do not log in
+	// finishes waits for the last answers, so that delayed requests do not run beside the next crowd.
+	finishes bool
 	// frames returns the requests of a connection in its nth round.
 	frames func(connection, round int) [][]byte
+	// act is one round of a crowd without frames.
+	act func(ctx context.Context, connection int)
 
 	sent atomic.Int64 // requests
 }
@@ -127,12 +131,14 @@ func crowds() []*crowd {
 	}
 }
 
+// always returns the frames of a crowd that repeats one request.
+func always(req kmsg.Request) func(int, int) [][]byte {
+	frames := [][]byte{encoded(req)}
+	return func(int, int) [][]byte { return frames }
+}
+
 // changingCrowds send small requests that change the broker or its store, or only pretend to.
 func changingCrowds() []*crowd {
-	always := func(req kmsg.Request) func(int, int) [][]byte {
-		frames := [][]byte{encoded(req)}
-		return func(int, int) [][]byte { return frames }
-	}
 	session := fetchRequest(12, "mallory", 100)
 	session.SessionEpoch, session.MaxBytes, session.MaxWaitMillis = 0, 0, 0
 	return []*crowd{
@@ -151,6 +157,13 @@ func (c *crowd) run(ctx context.Context, x *target) (answers int64) {
 	var all sync.WaitGroup
 	for i := range c.connections {
 		all.Go(func() {
+			for c.act != nil && ctx.Err() == nil {
+				c.sent.Add(1)
+				c.act(ctx, i)
+				mu.Lock()
+				answers++
+				mu.Unlock()
+			}
 			for round := 0; ctx.Err() == nil; {
 				user := "mallory"
 				if c.anonymous {
@@ -165,6 +178,9 @@ func (c *crowd) run(ctx context.Context, x *target) (answers int64) {
 					continue
 				}
 				stop := context.AfterFunc(ctx, func() { _ = a.Close() })
+				if c.finishes {
+					stop()
+				}
 				for sent := int64(0); ctx.Err() == nil; round++ {
 					var err error
 					for _, f := range c.frames(i, round) {
@@ -241,17 +257,23 @@ func TestACrowdDoesNotCostTheOthers(t *testing.T) {
 	// Transactional ids keep their memory until they expire, which takes a week by default.
 	x := startTarget(t, "transactional.id.expiration.ms=10000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
+	x.withstand(append(crowds(), changingCrowds()...))
+	x.settled(goroutines, files)
+}
+
+// withstand compares the latencies of the other client beside each crowd with those beside ordinary clients.
+func (x *target) withstand(crowds []*crowd) {
 	// The short form has too few records for the 99th percentile, and for a factor of 2: some attacks are close to it.
 	rounds, phase, part, factor := 3, 300*time.Millisecond, 0.9, time.Duration(3)
 	if isLongAttack() {
 		rounds, phase, part, factor = 10, 2*time.Second, 0.99, 2
 	}
 	only := os.Getenv("KLAMM_ATTACK_CROWD")
-	for _, c := range append(crowds(), changingCrowds()...) {
+	for _, c := range crowds {
 		if !strings.Contains(c.name, only) {
 			continue
 		}
-		t.Run(c.name, func(t *testing.T) {
+		x.t.Run(c.name, func(t *testing.T) {
 			x.peakMiB()
 			ordinary := ordinaryCrowd(c.connections)
 			var beside, attacked []time.Duration
@@ -279,7 +301,6 @@ func TestACrowdDoesNotCostTheOthers(t *testing.T) {
 			}
 		})
 	}
-	x.settled(goroutines, files)
 }
 
 // On every port, the broker closes connections that send nothing or only a byte now and then. The other client

@@ -122,11 +122,14 @@ func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 func (x *target) startSegments(*kadm.Client) {
 	most := int(x.metric("klamm_log_small_segments_max"))
 	frames := make([][]byte, 3*most)
-	for i := range frames {
-		frames[i] = produceFrame("mallory", int32(i%20), batchAt(time.Now().AddDate(0, 0, 8*i)))
-	}
-	if answers, _, _ := x.ask(10*time.Minute, frames...); int(answers) != len(frames) {
-		x.t.Fatalf("%d of %d requests were answered", answers, len(frames))
+	// New segments also have a rate, so the default limit takes minutes.
+	for sent, began := 0, time.Now(); int(x.metric("klamm_log_small_segments")) < most; sent += len(frames) {
+		for i := range frames {
+			frames[i] = produceFrame("mallory", int32(i%20), batchAt(time.Now().AddDate(0, 0, 8*(sent+i))))
+		}
+		if answers, _, _ := x.ask(10*time.Minute-time.Since(began), frames...); int(answers) != len(frames) {
+			x.t.Fatalf("%d of %d requests were answered", answers, len(frames))
+		}
 	}
 	x.wantReached("klamm.small.segments.max")
 	if segments, err := filepath.Glob(filepath.Join(x.dir, "data", "mallory-*", "*.log")); err != nil || len(segments) > most+100 {

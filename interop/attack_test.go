@@ -201,14 +201,13 @@ type attacker struct {
 	ended   chan struct{}
 }
 
-// attack opens a connection from the attacker's address. It logs in unless user is empty.
-func (x *target) attack(user, password string) (*attacker, error) {
+// logIn opens a connection from the attacker's address. It logs in unless user is empty.
+func (x *target) logIn(user, password string) (net.Conn, error) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(attackerHost)}, Timeout: 5 * time.Second}
 	c, err := d.Dial("tcp", x.addr)
 	if err != nil {
 		return nil, err
 	}
-	a := &attacker{Conn: c, ended: make(chan struct{})}
 	if user != "" {
 		shake, login := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 		shake.Version, shake.Mechanism = 1, "PLAIN"
@@ -222,6 +221,16 @@ func (x *target) attack(user, password string) (*attacker, error) {
 			}
 		}
 	}
+	return c, nil
+}
+
+// attack is like logIn, and counts the answers.
+func (x *target) attack(user, password string) (*attacker, error) {
+	c, err := x.logIn(user, password)
+	if err != nil {
+		return nil, err
+	}
+	a := &attacker{Conn: c, ended: make(chan struct{})}
 	go func() {
 		defer close(a.ended)
 		for {

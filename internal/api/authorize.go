@@ -87,6 +87,7 @@ func (h *Handlers) betweenBrokers(handle func(ctx context.Context, r *wire.Reque
 			handle(ctx, r)
 			return
 		}
+		r.SpendAsClient()
 		r.Respond(refusedBetweenBrokers(r.Msg), 0)
 	}
 }

@@ -2,9 +2,14 @@ package api
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/coord"
 	"klamm/internal/security/acl"
+	"klamm/internal/topics"
 	"klamm/internal/wire"
 )
 
@@ -30,8 +35,33 @@ func (h *Handlers) changePace(r *wire.Request) *wire.Pace {
 	return &h.changes.clients
 }
 
-// metered returns a context whose writes are charged to the client of a request.
+// changeWork is the processor time that a write costs a client that is no administrator.
+const changeWork = 2 * time.Millisecond
+
+// metered returns a context whose reads and writes are charged to the client of a request.
 func (h *Handlers) metered(ctx context.Context, r *wire.Request) context.Context {
 	pace, client := h.changePace(r), r.Conn.Client()
-	return coord.WithMeter(ctx, func(cost int) bool { return pace.Charge(client, cost) })
+	ctx = coord.WithReadMeter(ctx, r.Spend)
+	var charged atomic.Int64
+	return coord.WithMeter(ctx, func(cost int) bool {
+		// The charge for the assignment of a large topic must not be the reason that its write is refused.
+		if !pace.Charge(client, cost, min(int(charged.Load()), topics.AssignmentCostMax)) {
+			return false
+		}
+		charged.Add(int64(cost))
+		if pace == &h.changes.clients {
+			r.Spend(changeWork)
+		}
+		return true
+	})
+}
+
+// mayChange reports whether a request for the workers can write to the store. klamm's own changes are few, so they are
+// only charged.
+func mayChange(r *wire.Request) bool {
+	switch kmsg.Key(r.Key) {
+	case kmsg.DescribeConfigs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.Key(wire.KeyOwn):
+		return false
+	}
+	return true
 }

@@ -47,6 +47,19 @@ func TestAClientThatMakesManyChangesWaitsAndIsThenRefused(t *testing.T) {
 	})
 }
 
+func TestAClientAtItsRateCreatesALargeTopicAndReadsWithoutDelay(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.h.changes.administrators.Burst, b.h.changes.administrators.PerSecond = 0, 1
+		b.do(7, createRequest(0, newTopic("large", 1000, 1)))
+		if _, exists := b.inStore("large"); !exists {
+			t.Error("the topic was not created")
+		}
+		began := time.Now()
+		b.do(4, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "large"}}})
+		same(t, time.Duration(0), time.Since(began))
+	})
+}
+
 func TestSettingsOfATopicHaveALimitedSize(t *testing.T) {
 	const list = "leader.replication.throttled.replicas"
 	replicas := func(from, to int) *string {

@@ -61,7 +61,7 @@ func logDirTopics(replicas []replica.LogDirReplica) []kmsg.DescribeLogDirsRespon
 }
 
 // describedReplicaBytes is the memory for one replica while the answer is built.
-const describedReplicaBytes = 100
+const describedReplicaBytes = 250
 
 // admitDescribeLogDirs waits for the memory of an answer about all replicas, which a worker must not do.
 func (h *Handlers) admitDescribeLogDirs(_ context.Context, r *wire.Request) {

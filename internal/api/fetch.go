@@ -56,13 +56,14 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	if replicaID >= 0 && !isBroker {
 		h.denials.note(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
+	named := fetchPartitions(req, nameOf)
 	session := h.sessions.Begin(replica.FetchSessionRequest{
 		Client:     r.Conn.Client(),
 		Version:    req.Version,
 		SessionID:  req.SessionID,
 		Epoch:      req.SessionEpoch,
 		Follower:   isBroker,
-		Partitions: fetchPartitions(req, nameOf),
+		Partitions: named,
 		Forgotten:  forgottenPartitions(req, nameOf),
 		TopicName:  nameOf,
 		Changes:    changes,
@@ -76,6 +77,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		return
 	}
 	f := &fetchAnswer{h: h, r: r, version: req.Version, session: session, partitions: session.Partitions()}
+	r.AwaitWork((len(f.partitions) - len(named)) * sessionPartitionBytes)
 	f.results = make([]replica.FetchResult, len(f.partitions))
 	ask := replica.FetchRequest{
 		ReplicaID:    replicaID,
@@ -124,6 +126,9 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		f.endWith(ctx, hurry)
 	}
 }
+
+// sessionPartitionBytes is the memory for reading a partition of a session that the request does not name.
+const sessionPartitionBytes = 300
 
 // fetchPartitions returns the request's partitions in order. The topic's name is empty if its id is unknown.
 func fetchPartitions(req *kmsg.FetchRequest, nameOf func(cluster.TopicID) (string, bool)) []replica.FetchPartition {

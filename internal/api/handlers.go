@@ -335,7 +335,9 @@ func (h *Handlers) autoCreate(ctx context.Context, r *wire.Request, names []stri
 // or after storeTimeout, but not with the connection: a request is completed even if the client has disconnected.
 func (h *Handlers) inOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
 	return func(_ context.Context, r *wire.Request) {
-		r.AwaitPace(h.changePace(r))
+		if mayChange(r) {
+			r.AwaitPace(h.changePace(r))
+		}
 		h.onWorker(r, h.bounded(handle, r))
 	}
 }

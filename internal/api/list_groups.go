@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,6 +34,7 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		return
 	}
 	h.d.Groups.List(knownStates(req.StatesFilter), func(res group.ListResult) {
+		r.Spend(time.Duration(len(res.Groups)) * listedWork)
 		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
 		res.Groups = slices.DeleteFunc(res.Groups, func(g group.Overview) bool {
 			return !wanted || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
@@ -54,6 +56,9 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		r.Respond(resp, 0)
 	})
 }
+
+// listedWork is the processor time to collect and sort an entry of a list, even one that the client may not see.
+const listedWork = 600 * time.Nanosecond
 
 // knownStates returns the states that groups can be in. Each coordinator compares them with every group, and a client
 // may name any number. If no state is known, it returns one unknown state, which matches no group.

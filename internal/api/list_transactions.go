@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,6 +43,7 @@ func (h *Handlers) handleListTransactions(_ context.Context, r *wire.Request) {
 	}
 	h.d.TxnCoordinator.List(ask, func(res txn.ListResult) {
 		resp.ErrorCode = int16(res.Err)
+		r.Spend(time.Duration(len(res.Transactions)) * listedWork)
 		size := 0
 		for _, t := range res.Transactions {
 			if !h.allowedQuietly(r, acl.Describe, acl.TransactionalID, t.ID) {

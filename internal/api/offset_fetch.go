@@ -42,6 +42,9 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 	}
 	askGroups(h.d.Groups, r.Conn.Client(), asks, func(results []group.FetchOffsetsResult) {
 		for i, g := range fetches {
+			if isFromTool(r) {
+				dropMetadata(&results[i])
+			}
 			if !r.Take(offsetsBytes(&results[i])) {
 				results[i] = group.FetchOffsetsResult{Err: cluster.CoordinatorLoadInProgress} // clients ask again
 			}
@@ -55,6 +58,14 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 		}
 		r.Respond(resp, 0)
 	})
+}
+
+// dropMetadata removes the texts that clients have committed with their offsets. klamm's command line and console do
+// not use them, and they can make the answer for many groups 200 times as large.
+func dropMetadata(res *group.FetchOffsetsResult) {
+	for i := range res.Offsets {
+		res.Offsets[i].Metadata = ""
+	}
 }
 
 // offsetsBytes returns the approximate size of a group's offsets in the answer.

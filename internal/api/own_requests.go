@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"klamm/internal/klammapi"
 	"klamm/internal/security/acl"
@@ -31,6 +32,8 @@ const (
 	ownBodyMax = 1 << 20
 	// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
 	ownBodyCost = 32
+	// jsonByteWork is the processor time to encode a byte.
+	jsonByteWork = 6 * time.Nanosecond
 )
 
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
@@ -49,6 +52,7 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		Deletes:     func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
 		Alters:      func() bool { return h.allowedOnCluster(r, acl.Alter) },
 	})
+	r.Spend(time.Duration(len(json)) * jsonByteWork)
 	if !r.Take(len(json)) {
 		status, json = 503, []byte(`{"error":"the broker has no memory for the answer now"}`)
 	}

@@ -59,6 +59,10 @@ func (h *Handlers) RequestQuota() *wire.RequestQuota {
 // fromFollower reports whether a broker sent the request for its replicas. Client quotas do not limit these requests.
 // Kafka exempts only their fetches, so a quota for every client id also slows down the connections of replication.
 func (h *Handlers) fromFollower(ctx context.Context, r *wire.Request, replicaID int32) bool {
-	return replicaID >= 0 && r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) &&
+	isFollower := replicaID >= 0 && r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) &&
 		h.isBroker(ctx, r, cluster.BrokerID(replicaID))
+	if isFollower {
+		r.Conn.Replicates()
+	}
+	return isFollower
 }

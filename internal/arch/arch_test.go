@@ -61,7 +61,7 @@ var allowedImports = map[string][]string{
 	"clientprops":         {"config", "security/certs", "security/kerberos"},
 	"ops":                 {"budget", "cluster", "klammapi", "record", "security/acl", "spelling"},
 	"schemas":             {},
-	"console":             {"connlimit", "klammapi", "ops", "schemas"},
+	"console":             {"budget", "connlimit", "klammapi", "ops", "schemas"},
 	"cli":                 {"clientprops", "config", "klammapi", "ops", "schemas", "spelling"},
 	"kafkatool":           {"clientprops", "cluster", "config", "ops", "record"},
 	"doctor":              {"cluster", "coord", "loglevel"},

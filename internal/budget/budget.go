@@ -1,4 +1,4 @@
-// Package budget limits the total memory of a broker's clients.
+// Package budget limits the total memory of a broker's clients. Work limits their processor time.
 //
 // A Budget has one maximum. Each connection has an Account to reserve memory, and the accounts of a client form a
 // group. There are no fixed shares: an account may hold half as much as is free, and a group twice as much as is free.
@@ -55,6 +55,7 @@ type Budget struct {
 	whole   *Budget                // the budget whose state this one counts; nil for that one
 	unowned atomic.Int64           // counted by keepers, and not part of used
 	ledger  Ledger
+	work    Work
 
 	mu struct {
 		sync.Mutex
@@ -152,6 +153,10 @@ func (a *Account) Add(n int64) {
 	a.group.used.Add(n)
 	a.used.Add(n)
 }
+
+// AddEstimate is like Add, for memory whose size is only estimated. The account gets no more than stays free, so that
+// other clients continue.
+func (a *Account) AddEstimate(n int64) { a.Add(min(n, max(a.b.Max()-a.b.Used()-a.Used(), 0)/2)) }
 
 // Give returns n bytes.
 func (a *Account) Give(n int64) {

@@ -129,6 +129,9 @@ func showTopic(in *input) (*result, error) {
 		}
 		add(label, fmt.Sprintf("%s, %s, %s", clean(reader.Group), ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
 	}
+	if t.LacksReaders {
+		add("not known", "some groups cannot be read now, see klamm group list")
+	}
 	for i, key := range slices.Sorted(maps.Keys(t.Settings)) {
 		label := "settings"
 		if i > 0 {

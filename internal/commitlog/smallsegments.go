@@ -22,6 +22,8 @@ const (
 	// Each roll writes a snapshot of all producers. With more than fewProducers, a segment must be larger than that.
 	fewProducers = 1000
 
+	paceWindow   = 20 * time.Second
+	paceMin      = 1000 // rolls in a paceWindow
 	recountEvery = 30 * time.Second
 )
 
@@ -29,6 +31,22 @@ const (
 type smallSegments struct {
 	count     atomic.Int64
 	postponed atomic.Pointer[time.Time] // the last roll that the limit postponed
+	due       atomic.Int64              // by clock.Nanos: when the rolls so far are within the rate
+}
+
+// keepsPace counts a roll, and reports whether it is within the rate. A tenth of the limit may be used at once, and
+// again in each paceWindow. Faster rolls would slow down the writes of others with their files and syncs.
+func (s *smallSegments) keepsPace(limit int64) bool {
+	for {
+		now, due := clock.Nanos(), s.due.Load()
+		next := max(due, now) + int64(paceWindow)/max(limit/10, paceMin)
+		if next-now > int64(paceWindow) {
+			return false
+		}
+		if s.due.CompareAndSwap(due, next) {
+			return true
+		}
+	}
 }
 
 // SmallSegments is the state of the limit for small segments.
@@ -54,10 +72,11 @@ func (l *Log) admitRollLocked(s *segment) bool {
 		if n := int64(len(l.producers.entries)); n > fewProducers && size < n*snapshotEntrySize {
 			return false
 		}
-		if len(*l.segments.Load()) < fewSegments {
+		hasFew := len(*l.segments.Load()) < fewSegments
+		if hasFew {
 			most *= 2
 		}
-		if small.count.Load() >= most {
+		if small.count.Load() >= most || !hasFew && !small.keepsPace(most) {
 			small.postponed.Store(new(time.Now()))
 			return false
 		}

@@ -90,3 +90,23 @@ func TestSmallBatchesDoNotCauseLargeSnapshots(t *testing.T) {
 	}
 	wantSegmentCount(t, l, 2)
 }
+
+func TestSmallSegmentsAreStartedAtALimitedRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.opts.MaxSmallSegments = 10 * paceMin
+		hostile, other := b.open().log("hostile", 0), b.log("other", 0)
+		write := func(l *Log, batches int) {
+			for range batches {
+				mustAppend(t, l, batchOf(1, 1, l.LogEndOffset()*eightDaysMs))
+			}
+		}
+		write(hostile, paceMin+100)
+		wantSegmentCount(t, hostile, fewSegments+paceMin)
+		write(other, fewSegments)
+		wantSegmentCount(t, other, fewSegments)
+		time.Sleep(paceWindow / 100) // advances synctest's clock
+		write(hostile, 100)
+		wantSegmentCount(t, hostile, fewSegments+paceMin+paceMin/100)
+	})
+}

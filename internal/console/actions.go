@@ -69,18 +69,24 @@ func (s *Server) changing(act action) http.Handler {
 			}
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-		if err := r.ParseForm(); err != nil {
-			http.Error(w, "This form cannot be read.", http.StatusBadRequest)
+		defer s.sessions.weigh(se)
+		form := se.client.Meter()
+		defer form.Close()
+		if !readForm(w, r, form) {
 			return
 		}
 		req := &request{Server: s, session: se, url: r.URL, path: r.PathValue, from: hostOf(r)}
 		var said, next string
 		// The audit has the address of this broker for every change. The client id adds that of the browser.
 		err := withNewClient(r.Context(), se.client, "console for "+req.from, func(ctx context.Context, c *ops.Client) (err error) {
+			ctx, lists := c.Hold(ctx)
+			defer lists.Release()
 			req.Context, req.part, req.client = ctx, ctx, c
-			busy := s.pages.run(ctx, visitorOf(se, r), se.client, func() { said, next, err = act(req, r.PostForm) })
-			return cmp.Or(busy, err)
+			busy := s.pages.run(ctx, visitorOf(se, r), func() { said, next, err = act(req, r.PostForm) })
+			if err != nil {
+				return cmp.Or(lists.Seal(), err)
+			}
+			return busy
 		})
 		se.client.Refresh()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
@@ -91,9 +97,34 @@ func (s *Server) changing(act action) http.Handler {
 			http.Redirect(w, r, next, http.StatusSeeOther)
 			return
 		}
-		req.undo.Text = said
-		http.Redirect(w, r, withQuery(next, "said="+se.say(&req.undo)), http.StatusSeeOther)
+		told := req.undo // a pointer into req would keep its client
+		told.Text, told.size = said, formSize(r)
+		http.Redirect(w, r, withQuery(next, "said="+se.say(&told)), http.StatusSeeOther)
 	})
+}
+
+// formCopies is the number of copies of a form while it is read and decoded.
+const formCopies = 4
+
+func formSize(r *http.Request) int {
+	if r.ContentLength < 0 {
+		return maxForm
+	}
+	return int(min(r.ContentLength, maxForm))
+}
+
+// readForm fills r.PostForm, or answers with an error and returns false.
+func readForm(w http.ResponseWriter, r *http.Request, m *ops.Meter) bool {
+	if err := cover(r.Context(), m, formSize(r), formCopies); err != nil {
+		http.Error(w, "Nothing was changed. "+sentence(err), http.StatusServiceUnavailable)
+		return false
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+	if err := r.ParseForm(); err != nil {
+		http.Error(w, "This form cannot be read.", http.StatusBadRequest)
+		return false
+	}
+	return true
 }
 
 // withNewClient calls do with a client that logs in again like the given one, and with the time limit of a page.

@@ -4,7 +4,6 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"embed"
@@ -18,10 +17,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/budget"
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
 	"klamm/internal/schemas"
@@ -45,7 +44,9 @@ type Options struct {
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
 	// Audit records a change that brokers do not record themselves; nil for no audit.
-	Audit   func(klammapi.Change)
+	Audit func(klammapi.Change)
+	// Memory counts sessions, lists, records and pages; nil for no limit.
+	Memory  *budget.Budget
 	Engine  string // the coordination engine, in readable form
 	Version string
 	Log     *slog.Logger
@@ -119,7 +120,6 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Tidy ends sessions that are old or whose login is no longer valid, and restores changed log levels.
 func (s *Server) Tidy(ctx context.Context, now time.Time) {
-	s.pages.freeLists()
 	s.sessions.endOld(now)
 	s.sessions.endRefused(ctx)
 	s.restoreLevels(ctx, now)
@@ -234,6 +234,7 @@ type frame struct {
 	CanChange bool
 	Waiting   int                  // deletions that wait
 	counts    *ops.PartitionCounts // nil if unknown
+	lists     *ops.Hold            // the answers of brokers that Page refers to
 	Now       time.Time
 	Note      *note
 	Stamp     string
@@ -323,12 +324,15 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	asked := request{session: se, visitor: visitorOf(se, r), url: r.URL, path: r.PathValue, stars: starsOf(r), parts: new(parts)}
 	f := s.newFrame(v, asked)
+	defer f.release()
+	out := newPageBuffer(r.Context(), se.client)
+	defer out.close()
 	empty := *f
 	early := func() *frame { return earlyFrame(empty, asked.parts, se.client.Awaited(versionsEvery/2)) }
 	collect := func() { s.fill(ctx, v, asked, f) }
 	if !isNavigation(r) {
 		collect()
-	} else if withPlaceholders(w, v.template, early, collect) {
+	} else if withPlaceholders(w, out, v.template, early, collect) {
 		f.Begun = true
 	}
 	if f.Note = se.takeNote(r.URL.Query().Get("said")); f.Note != nil && f.Note.typed != nil {
@@ -341,31 +345,26 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 			f.Failed.Back = withQuery(backTo(r), r.URL.RawQuery)
 		}
 	}
-	s.send(w, r, v, f)
+	s.send(w, r, out, v, f)
 }
 
-// pageBuffers are shared, because a buffer that grows to the size of a long page costs as much as filling it.
-var pageBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
 // send writes a page, or the rest of it after an early version.
-func (s *Server) send(w http.ResponseWriter, r *http.Request, v view, f *frame) {
-	out := pageBuffers.Get().(*bytes.Buffer)
-	defer pageBuffers.Put(out)
-	out.Reset()
+func (s *Server) send(w http.ResponseWriter, r *http.Request, out *pageBuffer, v view, f *frame) {
 	status := http.StatusOK
-	if err := render(out, v.template, "frame.html", f); err != nil {
+	text, err := out.renderOrRefuse(v.template, "frame.html", f)
+	if err != nil && r.Context().Err() == nil {
 		s.o.Log.Error("cannot render a page of the console", "page", r.URL.Path, "err", err)
-		out.Reset()
-		out.WriteString("<p>This page cannot be shown. The broker's log has the reason.</p>")
-		status = http.StatusInternalServerError
+	}
+	if err != nil {
+		text, status = []byte("<p>This page cannot be shown. The broker's log has the reason.</p>"), http.StatusInternalServerError
 	} else if f.Failed != nil {
 		status = f.Failed.Status
 	}
 	if !f.Begun {
-		w.Header().Set("Content-Length", strconv.Itoa(out.Len())) // chunks would need more writes
+		w.Header().Set("Content-Length", strconv.Itoa(len(text))) // chunks would need more writes
 		w.WriteHeader(status)
 	}
-	_, _ = w.Write(out.Bytes()) // the browser has disconnected
+	_, _ = w.Write(text) // the browser has disconnected
 }
 
 // withQuery puts parameters before those of an address, so that they take precedence.
@@ -381,12 +380,22 @@ func (s *Server) newFrame(v view, asked request) *frame {
 }
 
 // fill collects the data of a page and its frame. asked has the session, the visitor, the address, the stars and empty
-// parts.
+// parts. The caller must release the frame.
 func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
-	if err := s.pages.run(ctx, asked.visitor, asked.session.client, func() { s.fillNow(ctx, v, asked, f) }); err != nil {
-		f.Failed = &failed{Title: "The console is busy", Text: sentence(err), Status: http.StatusServiceUnavailable}
+	defer s.sessions.weigh(asked.session)
+	busy := s.pages.run(ctx, asked.visitor, func() {
+		asked.session.client.AwaitShare(ctx)
+		ctx, f.lists = asked.session.client.Hold(ctx)
+		s.fillNow(ctx, v, asked, f)
+	})
+	if busy != nil {
+		f.Failed = &failed{Title: "The console is busy", Text: sentence(busy), Status: http.StatusServiceUnavailable}
+	} else if err := f.lists.Seal(); err != nil {
+		f.Page, f.Silent, f.Failed = nil, nil, failure(err)
 	}
 }
+
+func (f *frame) release() { f.lists.Release() }
 
 func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 	r := &asked
@@ -417,6 +426,9 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 }
 
 func failure(err error) *failed {
+	if ops.LacksMemory(err) {
+		return &failed{Title: "There is not enough memory for this page", Text: sentence(err), Status: http.StatusServiceUnavailable}
+	}
 	out := &failed{Title: "This did not work", Text: sentence(err), Status: http.StatusBadGateway}
 	var e *ops.Error
 	if errors.As(err, &e) {

@@ -38,7 +38,15 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 			topics = found
 		}
 	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
-	_ = s.pages.run(ctx, visitorOf(se, r), se.client, func() { together(lookups...) }) // pages are found in any case
+	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
+		se.client.AwaitShare(ctx)
+		var lists *ops.Hold
+		ctx, lists = se.client.Hold(ctx)
+		defer lists.Release()
+		together(lookups...)
+		groups = slices.DeleteFunc(groups, func(name string) bool { return !strings.Contains(strings.ToLower(name), asked) })
+		groups = slices.Clone(groups[:min(len(groups), hitsShown)])
+	})
 	if cluster != nil {
 		for _, id := range cluster.Brokers {
 			all = append(all, hit{fmt.Sprint("Broker ", id), "broker", fmt.Sprint("/brokers/", id)})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"klamm/internal/ops"
 )
 
 // refreshEvery is the interval at which an open page is updated. It is longer if rendering the page takes long.
@@ -43,6 +45,8 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	shared := se.live.open(key)
 	defer se.live.close(key)
 	events := newEvents(w, r)
+	kept := se.client.Meter()
+	defer kept.Close()
 	var last []string
 	for pause := refreshEvery; ; {
 		select {
@@ -56,8 +60,11 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		now, err := shared.get(func() ([]byte, error) { return s.mainPart(r.Context(), v, asked) })
+		if err == nil {
+			err = cover(r.Context(), kept, now.size(), liveCopies)
+		}
 		if err != nil {
-			if r.Context().Err() == nil {
+			if r.Context().Err() == nil && !ops.LacksMemory(err) { // the browser connects again
 				s.o.Log.Error("cannot render a page of the console", "page", at.Path, "err", err)
 			}
 			return
@@ -99,13 +106,15 @@ func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, e
 	defer cancel()
 	asked.parts = new(parts)
 	f := s.newFrame(v, asked)
+	defer f.release()
 	s.fill(limited, v, asked, f)
 	if ctx.Err() != nil { // the window was closed, so the data is not complete
 		return nil, ctx.Err()
 	}
-	var main bytes.Buffer
-	err := render(&main, v.template, "main", f)
-	return main.Bytes(), err
+	out := newPageBuffer(ctx, asked.session.client)
+	defer out.close()
+	main, err := out.renderOrRefuse(v.template, "main", f)
+	return bytes.Clone(main), err
 }
 
 // livePages has the open pages of a session by address. Windows with the same page share the work.
@@ -126,6 +135,16 @@ type livePage struct {
 type liveVersion struct {
 	lines []string
 	took  time.Duration // for rendering
+}
+
+// liveCopies is the number of copies of its page that a window needs: two versions, and the event between them.
+const liveCopies = 4
+
+func (v liveVersion) size() (n int) {
+	for _, line := range v.lines {
+		n += len(line)
+	}
+	return n
 }
 
 func (l *livePages) open(path string) *livePage {

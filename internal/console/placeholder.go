@@ -1,7 +1,7 @@
 package console
 
 import (
-	"bytes"
+	"crypto/sha256"
 	"html/template"
 	"net/http"
 	"strings"
@@ -30,11 +30,11 @@ func isNavigation(r *http.Request) bool {
 
 // withPlaceholders calls collect. If that takes long, it sends the early versions of a page, and reports that it did.
 // The status is 200 then.
-func withPlaceholders(w http.ResponseWriter, page string, early func() *frame, collect func()) (sent bool) {
+func withPlaceholders(w http.ResponseWriter, out *pageBuffer, page string, early func() *frame, collect func()) (sent bool) {
 	ended := background(collect)
 	timer := time.NewTimer(placeholderAfter)
 	defer timer.Stop()
-	for last := ""; ; timer.Reset(versionsEvery) {
+	for last := sha256.Sum256(nil); ; timer.Reset(versionsEvery) {
 		select {
 		case fault := <-ended:
 			if fault != nil {
@@ -44,17 +44,18 @@ func withPlaceholders(w http.ResponseWriter, page string, early func() *frame, c
 		case <-timer.C:
 		}
 		f := early()
-		var out bytes.Buffer
-		if render(&out, page, "early", f) != nil || out.String() == last {
+		text, err := out.render(page, "early", f)
+		sum := sha256.Sum256(text)
+		if err != nil || sum == last {
 			continue // the complete page reports errors
 		}
 		// The writes only fail if the browser has disconnected, which also ends collect.
 		if !sent {
 			_ = render(w, page, "early-start", f)
 		}
-		_, _ = w.Write(out.Bytes())
+		_, _ = w.Write(text)
 		_ = http.NewResponseController(w).Flush()
-		last, sent = out.String(), true
+		last, sent = sum, true
 	}
 }
 

@@ -182,7 +182,7 @@ func (d *drafts) add(text string) (key string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key = rand.Text()
-	d.list = append(d.list, draft{key, text})
+	d.list = append(d.list, draft{key, strings.Clone(text)}) // text may be a part of a larger form
 	d.list = slices.Delete(d.list, 0, max(len(d.list)-draftsKept, 0))
 	return key
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"klamm/internal/budget"
 	"klamm/internal/connlimit"
 	"klamm/internal/ops"
 )
@@ -34,6 +35,7 @@ type session struct {
 	records *ops.Timelines
 	pace    movePace
 	drafts  drafts
+	size    int // as counted last; guarded by sessions.mu
 
 	mu struct {
 		sync.Mutex
@@ -50,6 +52,7 @@ type note struct {
 	Preview string // the page that prepares the undo, instead of Undo
 	Failed  bool
 	typed   url.Values // the form of a change that failed
+	size    int        // with the form, which its texts may be parts of
 }
 
 // say stores a note for the next page and returns its key.
@@ -60,6 +63,10 @@ func (se *session) say(n *note) string {
 		se.mu.notes = map[string]*note{}
 	}
 	key := rand.Text()
+	n.size += len(n.Text) + len(n.Undo) + len(n.Preview)
+	for _, value := range n.Fields {
+		n.size += len(value)
+	}
 	se.mu.notes[key] = n
 	return key
 }
@@ -74,9 +81,10 @@ func (se *session) takeNote(key string) *note {
 
 // sessions has all sessions by the value of their cookie.
 type sessions struct {
-	o    Options
-	done chan struct{} // closed when the console ends
-	mu   struct {
+	o      Options
+	done   chan struct{}   // closed when the console ends
+	memory *budget.Account // of all sessions; nil for no limit
+	mu     struct {
 		sync.Mutex
 		byKey  map[string]*session
 		shared *session // of a cluster whose clients need no login
@@ -86,6 +94,9 @@ type sessions struct {
 func (s *sessions) init(o Options) {
 	s.o, s.done = o, make(chan struct{})
 	s.mu.byKey = map[string]*session{}
+	if o.Memory != nil {
+		s.memory = o.Memory.Client("sessions of the console")
+	}
 }
 
 func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
@@ -98,6 +109,7 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 		return nil, err
 	}
 	client.SetBrokerTimeout(partTimeout)
+	client.CountIn(s.o.Memory, clientName(l))
 	client.ForConsole(refreshEvery / 2)
 	se := &session{user: l.User, client: client, records: client.NewTimelines()}
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
@@ -192,6 +204,7 @@ func (s *sessions) end(key string) {
 	s.mu.Lock()
 	se := s.mu.byKey[key]
 	delete(s.mu.byKey, key)
+	s.recountLocked()
 	s.mu.Unlock()
 	if se != nil {
 		se.client.Close()
@@ -252,6 +265,7 @@ func (s *sessions) expired(over func(*session) bool) []*session {
 		out = append(out, s.mu.shared)
 		s.mu.shared = nil
 	}
+	s.recountLocked()
 	return out
 }
 
@@ -317,6 +331,7 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request, se *session) erro
 	if replaced != nil {
 		replaced.client.Close()
 	}
+	s.sessions.weigh(se)
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: key, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil, MaxAge: int(sessionLife / time.Second)})
 	return nil
 }

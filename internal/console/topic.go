@@ -339,7 +339,7 @@ var compressions = map[uint8]string{0: "not compressed", 1: "gzip", 2: "snappy",
 func readBy(readers []ops.Reader, m message) string {
 	var done, open []string
 	for _, r := range readers {
-		if r.Next[m.Partition] > int64(m.Offset) {
+		if r.HasRead(m.Partition, int64(m.Offset)) {
 			done = append(done, r.Group)
 		} else {
 			open = append(open, r.Group)

@@ -6,20 +6,18 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-
-	"klamm/internal/ops"
 )
 
 func TestAVisitorWithManySlowPagesLeavesPlacesToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, client, end := newPageTurns(), new(ops.Client), make(chan struct{})
+		p, end := newPageTurns(), make(chan struct{})
 		var running, refused atomic.Int32
 		open := func(name string, pages int) {
 			for range pages {
 				go func() {
 					ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 					defer cancel()
-					if errors.Is(p.run(ctx, name, client, func() { running.Add(1); <-end }), errBusy) {
+					if errors.Is(p.run(ctx, name, func() { running.Add(1); <-end }), errBusy) {
 						refused.Add(1)
 					}
 				}()

@@ -3,6 +3,7 @@ package coord
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // ErrTooManyWrites reports that the Meter of a context has refused a write. Nothing was applied.
@@ -58,4 +59,20 @@ func mayWrite(ctx context.Context, ops []Op) bool {
 		}
 	}
 	return Spend(ctx, max(notifications, 1)+bytes/writeUnitBytes)
+}
+
+// nodeWork is the approximate processor time to read a node.
+const nodeWork = 10 * time.Microsecond
+
+type readMeterKey struct{}
+
+// WithReadMeter returns a context whose Reads pass their estimated processor time to spend.
+func WithReadMeter(ctx context.Context, spend func(time.Duration)) context.Context {
+	return context.WithValue(ctx, readMeterKey{}, spend)
+}
+
+func meterReads(ctx context.Context, nodes int) {
+	if spend, ok := ctx.Value(readMeterKey{}).(func(time.Duration)); ok {
+		spend(time.Duration(nodes) * nodeWork)
+	}
 }

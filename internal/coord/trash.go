@@ -194,6 +194,48 @@ func ReadTrash(ctx context.Context, s Store) (topics []TrashNode, damaged []stri
 	return new(TrashCache).Read(ctx, s)
 }
 
+// scannedAtOnce is the number of nodes that ScanTrash keeps in memory.
+const scannedAtOnce = 500
+
+// ScanTrash passes the deleted topics to visit, some at a time. It skips damaged nodes. Requests of clients use it
+// instead of ReadTrash, because a client can fill the trash and then send many of them.
+func ScanTrash(ctx context.Context, s Store, visit func([]TrashNode) error) error {
+	names, err := List(ctx, s, TrashPath)
+	if err != nil {
+		return fmt.Errorf("list deleted topics: %w", err)
+	}
+	for some := range slices.Chunk(names, scannedAtOnce) {
+		topics, err := ReadTrashNodes(ctx, s, some...)
+		if err == nil {
+			err = visit(topics)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReadTrashNodes returns the deleted topics with some ids. It skips those that are missing or damaged.
+func ReadTrashNodes(ctx context.Context, s Store, ids ...string) (topics []TrashNode, _ error) {
+	var reads Reads
+	found := map[string]*Found[TrashedTopic]{}
+	for _, text := range ids {
+		if id, err := cluster.ParseTopicID(text); err == nil {
+			found[text] = Read(&reads, TrashedTopicPath(id), DecodeTrashedTopic)
+		}
+	}
+	if err := reads.Do(ctx, s); err != nil {
+		return nil, fmt.Errorf("read deleted topics: %w", err)
+	}
+	for _, id := range ids {
+		if t := found[id]; t != nil && t.Err == nil && t.Value.TopicID.String() == id {
+			topics = append(topics, TrashNode{t.Value, t.Stat.Version})
+		}
+	}
+	return topics, nil
+}
+
 // TrashCache reads the trash repeatedly, and only those nodes that may have changed. The zero value is ready for use.
 type TrashCache struct {
 	version int32                // of the node TrashPath; a restoration and the replacement of a record change it

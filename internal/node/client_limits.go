@@ -6,9 +6,11 @@ import (
 	"math"
 	"os"
 	"path"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,7 +36,14 @@ func clientMemory(c *config.Broker) int64 {
 	if c.ClientMemoryMax > 0 {
 		return c.ClientMemoryMax
 	}
-	return max(processMemory(os.ReadFile)/clientMemoryShare, clientMemoryMin)
+	return max(ownMemory()/clientMemoryShare, clientMemoryMin)
+}
+
+// clientBudget returns the limits for the memory and the processor time of clients.
+func clientBudget(c *config.Broker) *budget.Budget {
+	b := budget.New(clientMemory(c))
+	b.Work().SetShare(float64(runtime.GOMAXPROCS(0)*c.ClientListsCPUPercent) / 100)
+	return b
 }
 
 // connectionMemory is the approximate memory of an idle connection with TLS.
@@ -59,12 +68,27 @@ func maxConnections(c *config.Broker) int {
 const partitionMemory = 32 << 10
 
 // maxPartitions returns the default of klamm.partitions.max.
-func maxPartitions() int { return int(min(processMemory(os.ReadFile)/partitionMemory, math.MaxInt32)) }
+func maxPartitions() int { return int(min(ownMemory()/partitionMemory, math.MaxInt32)) }
+
+// heapPercent is the part of the process's memory for the Go runtime. The rest is for the binary and etcd's database,
+// which are mapped files.
+const heapPercent = 80
+
+// ownMemory returns processMemory as it was before limitHeap.
+var ownMemory = sync.OnceValue(func() int64 { return processMemory(debug.SetMemoryLimit(-1), os.ReadFile) })
+
+// limitHeap makes the collector run more often near the limit of the process. Go does not read the memory limit of a
+// container, and lets the heap grow to twice its live data. Only Linux reports the limit.
+func limitHeap() {
+	if runtime.GOOS == "linux" {
+		debug.SetMemoryLimit(ownMemory() / 100 * heapPercent)
+	}
+}
 
 // processMemory returns the memory that this process may use: the smallest of the machine's memory, its cgroup limits
 // and GOMEMLIMIT. If none is known, it returns 4 GiB.
-func processMemory(read func(string) ([]byte, error)) int64 {
-	least := debug.SetMemoryLimit(-1)
+func processMemory(goLimit int64, read func(string) ([]byte, error)) int64 {
+	least := goLimit
 	consider := func(n int64, err error) {
 		if err == nil && n > 0 {
 			least = min(least, n)
@@ -114,11 +138,12 @@ type clientLimit struct {
 
 // clientLimits watches the limits on clients.
 type clientLimits struct {
-	server     *wire.Server
-	memory     *budget.Budget
-	logs       *commitlog.Manager
-	partitions func() topics.PartitionUsage
-	log        *slog.Logger
+	server       *wire.Server
+	memory       *budget.Budget
+	logs         *commitlog.Manager
+	partitions   func() topics.PartitionUsage
+	listsPercent int64
+	log          *slog.Logger
 }
 
 // now returns all limits, and whether each is reached.
@@ -128,6 +153,7 @@ func (c *clientLimits) now() []clientLimit {
 	return append(fileLimits(c.logs), []clientLimit{
 		{"max.connections", "new connections wait, or replace idle ones", open >= most, int64(open), int64(most)},
 		{"klamm.client.memory.max", "clients wait for memory", c.memory.Waiting() > 0, c.memory.Used(), c.memory.Max()},
+		{"klamm.client.lists.cpu.percent", "large requests of a client wait", c.memory.Work().Ahead() > 0, c.listsPercent, c.listsPercent},
 		{"klamm.partitions.max", "new topics and partitions are refused", partitions.Reached, int64(partitions.Used), int64(partitions.Max)},
 		{"klamm.small.segments.max", "logs start new segments later than their settings say", segments.Reached, int64(segments.Count), int64(segments.Max)},
 	}...)

@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"math"
+	"runtime"
+	"runtime/debug"
 	"syscall"
 	"testing"
 
@@ -24,7 +26,7 @@ func TestTheProcessMayUseTheLeastOfItsLimits(t *testing.T) {
 			"/sys/fs/cgroup/memory/a/memory.limit_in_bytes": "2147483648\n"}, 2 << 30},
 		"nothing known": {nil, 4 << 30},
 	} {
-		got := processMemory(func(name string) ([]byte, error) {
+		got := processMemory(math.MaxInt64, func(name string) ([]byte, error) {
 			if text, ok := c.files[name]; ok {
 				return []byte(text), nil
 			}
@@ -33,6 +35,16 @@ func TestTheProcessMayUseTheLeastOfItsLimits(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestTheCollectorKnowsTheLimitOfTheProcess(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports the limit")
+	}
+	start(t, configure(t, t.TempDir(), nil))
+	if got := debug.SetMemoryLimit(-1); got >= ownMemory() || got < ownMemory()/4*3 {
+		t.Errorf("the collector's limit is %d bytes, and the process may use %d", got, ownMemory())
 	}
 }
 

@@ -32,7 +32,7 @@ func (r *running) signedIn(t *testing.T) *http.Client {
 }
 
 // Each session kept its lists of all partitions until it ended.
-func TestOnlyAFewSessionsKeepTheirLists(t *testing.T) {
+func TestSessionsDoNotKeepTheirLists(t *testing.T) {
 	testsize.SkipInSample(t, "it takes seconds of both processors")
 	const sessions = 60 // an address may have 64 connections
 	r := start(t, configure(t, t.TempDir(), map[string]string{

@@ -172,7 +172,8 @@ func Run(ctx context.Context, o Options) error {
 		o.LogLevels = loglevel.New(o.Log.Handler(), slog.LevelInfo)
 	}
 	b := &broker{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor()}
-	b.memory, b.access = budget.New(clientMemory(b.cfg)), &access{cfg: b.cfg, log: b.log, users: users.New()}
+	limitHeap()
+	b.memory, b.access = clientBudget(b.cfg), &access{cfg: b.cfg, log: b.log, users: users.New()}
 	err := b.start(ctx)
 	if err == nil {
 		b.serving = true
@@ -355,7 +356,7 @@ func (b *broker) buildController(context.Context) error {
 // buildHandlers creates the handlers of requests, and the parts that only they use.
 func (b *broker) buildHandlers(context.Context) error {
 	c := b.cfg
-	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version,
+	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version, Memory: b.memory,
 		Protected: func(topic string, settings map[string]string) bool {
 			return b.dynamic.Broker().Protection(topic, settings, time.Now()) != ""
 		}}
@@ -464,7 +465,7 @@ func (b *broker) serve(context.Context) error {
 	}
 	b.countProducers()
 	b.parts.start("request server", server.Run)
-	b.limits = &clientLimits{server: server, memory: b.memory, logs: b.logs, partitions: b.handlers.PartitionUsage, log: b.log}
+	b.limits = &clientLimits{listsPercent: int64(b.cfg.ClientListsCPUPercent), server: server, memory: b.memory, logs: b.logs, partitions: b.handlers.PartitionUsage, log: b.log}
 	b.parts.start("limits of clients", b.limits.watch)
 	b.parts.start("transaction coordinator", b.txns.Run)
 	b.parts.start("group coordinator", b.groups.Run)        // ends before the server, so that waiting joins are answered and requests drain

@@ -69,7 +69,7 @@ func (b *broker) startWeb() error {
 			ID: b.cfg.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
 			Coordination: b.coordination.Name, Logs: b.logs, APIs: b.table,
 		},
-		Console: b.consoleClient(),
+		Console: b.consoleClient(), Memory: b.memory,
 	}
 	if b.access.rules != nil {
 		o.Allows = b.access.rules.Allows
@@ -212,7 +212,7 @@ func (b *broker) consoleClient() web.Console {
 	}
 	s := b.access.listeners[l.name]
 	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry,
-		Audit: b.audit.Note, Memory: b.memory}
+		Audit: b.audit.Note}
 	if s.login != nil {
 		c.Mechanisms = s.login.Mechanisms
 	}

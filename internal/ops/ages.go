@@ -1,8 +1,10 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,33 +51,37 @@ func nextOf(p kadm.GroupMemberLag) Position {
 	return Position{p.Topic, p.Partition, max(p.Commit.At, 0)}
 }
 
-// oldest returns the age of the oldest unread record in some partitions.
-func (a ages) oldest(partitions map[int32]kadm.GroupMemberLag) (age Age) {
-	for _, p := range partitions {
-		if p.Lag > 0 {
-			age = max(age, a[nextOf(p)])
-		}
+// oldest returns the age of the oldest of some records.
+func (a ages) oldest(positions []Position) (age Age) {
+	for _, p := range positions {
+		age = max(age, a[p])
 	}
 	return age
 }
 
-// unread returns the first unread records of groups. Each group and topic gets its partition with the longest lag in
-// first, because the list is cut at PositionsMax.
-func unread(groups ...kadm.DescribedGroupLag) []Position {
+// unread returns the first unread records of a group, the longest lags first.
+func unread(g kadm.DescribedGroupLag) (all []Position) {
+	lags := slices.DeleteFunc(g.Lag.Sorted(), func(p kadm.GroupMemberLag) bool { return p.Lag <= 0 })
+	slices.SortStableFunc(lags, func(a, b kadm.GroupMemberLag) int { return cmp.Compare(b.Lag, a.Lag) })
+	var rest []Position
+	seen := map[string]bool{} // each topic gets one in first, because the list is cut at PositionsMax
+	for _, p := range lags {
+		if seen[p.Topic] {
+			rest = append(rest, nextOf(p))
+		} else {
+			all, seen[p.Topic] = append(all, nextOf(p)), true
+		}
+	}
+	return append(all, rest...)[:min(len(lags), PositionsMax)]
+}
+
+// unreadOfAll is like unread for a list of groups.
+func unreadOfAll(groups []listedGroup) []Position {
 	var first, rest []Position
 	for _, g := range groups {
-		for _, partitions := range g.Lag {
-			var longest kadm.GroupMemberLag
-			for _, p := range partitions {
-				if p.Lag > longest.Lag {
-					longest, p = p, longest
-				}
-				if p.Lag > 0 && len(rest) < PositionsMax {
-					rest = append(rest, nextOf(p))
-				}
-			}
-			if longest.Lag > 0 {
-				first = append(first, nextOf(longest))
+		for _, r := range g.readings {
+			if len(r.unread) > 0 && len(first) < PositionsMax {
+				first, rest = append(first, r.unread[0]), append(rest, r.unread[1:]...)
 			}
 		}
 	}
@@ -109,7 +115,7 @@ func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
 }
 
 // lagAges returns the ages of the unread records in the answer of allLags.
-func (c *Client) lagAges(ctx context.Context, lags kadm.DescribedGroupLags) ages {
-	out, _ := c.ages.get(c.reuse, func() (ages, error) { return c.agesOf(ctx, unread(lags.Sorted()...)), ctx.Err() })
+func (c *Client) lagAges(ctx context.Context, groups []listedGroup) ages {
+	out, _ := c.ages.get(c.reuse, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
 	return out
 }

@@ -220,12 +220,6 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 	return topics.Names(), err
 }
 
-// GroupNames returns the names of all groups.
-func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
-	groups, err := c.adm.ListGroups(ctx)
-	return groups.Groups(), err
-}
-
 // OffsetsAt returns the offset of the first record at or after a time, for each partition. Without such a record it is
 // the end.
 func (c *Client) OffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {

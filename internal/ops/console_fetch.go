@@ -22,6 +22,8 @@ const (
 	// consoleFetchBytes limits a response, and so does the budget divided by fetchShare.
 	consoleFetchBytes = 4 << 20
 	fetchShare        = 16
+	// fetchPartitionCost is the memory for a partition: its leader, its offsets, and its entries in request and response.
+	fetchPartitionCost = 600
 	// fetchPause is the time between two requests if there are few new records. Requests do not wait in the broker,
 	// because the pages of a session share their connections.
 	fetchPause = 200 * time.Millisecond
@@ -48,6 +50,11 @@ type consoleFetch struct {
 
 // fetch is like read, for the console.
 func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from, until map[int32]int64, yield func(*Record) bool) error {
+	held := fetchPartitionCost * len(topic.Partitions)
+	if err := r.Meter.Reserve(ctx, held); err != nil {
+		return err
+	}
+	defer r.Meter.Release(held)
 	f := &consoleFetch{c: c, meter: r.Meter, topic: topic, from: maps.Clone(from), until: until, yield: yield}
 	if r.Follow && r.Last == 0 {
 		f.until = nil

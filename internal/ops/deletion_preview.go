@@ -87,6 +87,8 @@ func (u *TopicUse) ReadBy() string {
 	switch {
 	case len(u.Readers) == 0 && len(u.Silent) > 0:
 		return "no known group"
+	case len(u.Readers) == 0 && u.LacksReaders:
+		return "not known, because some groups cannot be read"
 	case len(u.Readers) == 0:
 		return "no group"
 	}

@@ -36,26 +36,21 @@ type Group struct {
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
 func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	lags, err := c.allLags(ctx)
-	if err != nil && len(lags) == 0 {
+	if err == nil {
+		err = c.answers.pages.add(ctx, groupCost*len(lags))
+	}
+	if err != nil {
 		return nil, c.failed("list groups", err)
 	}
-	groups, ages := []Group{}, c.lagAges(ctx, lags)
-	for _, l := range lags.Sorted() {
-		if !Matches(cmp.Or(pattern, "*"), l.Group) {
+	groups, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
+	for _, l := range lags {
+		if !Matches(cmp.Or(pattern, "*"), l.name) {
 			continue
 		}
-		g := Group{Name: l.Group, State: strings.ToLower(l.State), Members: len(l.Members), Topics: []string{}, Broker: l.Coordinator.NodeID}
-		for _, t := range l.Lag.TotalByTopic().Sorted() {
-			g.Topics = append(g.Topics, t.Topic)
-			g.Age = max(g.Age, ages.oldest(l.Lag[t.Topic]))
-		}
-		for _, p := range l.Lag.Sorted() {
-			if p.Err == nil && p.Commit.At >= 0 {
-				g.Next, g.End = g.Next+Count(p.Commit.At), g.End+Count(p.End.Offset)
-			}
-		}
-		if g.Behind = totalBehind(l.Lag); l.Error() != nil {
-			g.Behind = -1
+		g := Group{Name: l.name, State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
+		for _, r := range l.readings {
+			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
+			g.Next, g.End = g.Next+Count(r.next), g.End+Count(r.end)
 		}
 		groups = append(groups, g)
 	}
@@ -237,8 +232,8 @@ func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroup
 		return l, refused("look up", "group "+name, l.DescribeErr, "")
 	}
 	if l.DescribeErr != nil || l.State == "Dead" && len(l.Lag) == 0 {
-		all, _ := c.adm.ListGroups(ctx) // only for a suggestion
-		return l, missing("group", name, all.Groups())
+		all, _ := c.GroupNames(ctx) // only for a suggestion
+		return l, missing("group", name, all)
 	}
 	return l, nil
 }

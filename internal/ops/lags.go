@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,49 +13,6 @@ import (
 
 // kadm's Lag waits for a silent broker until its context ends, and then has no time for the others. The functions in
 // this file leave out only the part of that broker.
-
-// askLags returns the lags of all groups whose coordinators answer.
-func (c *Client) askLags(ctx context.Context) (kadm.DescribedGroupLags, error) {
-	names, err := c.listGroups(ctx)
-	if err != nil || len(names) == 0 {
-		return nil, err
-	}
-	return c.lagsOf(ctx, names...)
-}
-
-// listGroups returns the groups of the brokers that answer in time. It fails if none does, or if one refuses.
-func (c *Client) listGroups(ctx context.Context) (names []string, err error) {
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := c.soon(ctx)
-	defer cancel()
-	answers, errs := make([]kmsg.Response, len(cluster.Brokers)), make([]error, len(cluster.Brokers))
-	var all sync.WaitGroup
-	for i, id := range cluster.Brokers {
-		all.Go(func() {
-			answers[i], errs[i] = c.readFrom(ctx, id, kmsg.NewPtrListGroupsRequest())
-		})
-	}
-	all.Wait()
-	if !slices.Contains(errs, nil) {
-		return nil, cmp.Or(errs...)
-	}
-	for i, answer := range answers {
-		if errs[i] != nil {
-			continue
-		}
-		listed := answer.(*kmsg.ListGroupsResponse)
-		if err := kerr.ErrorForCode(listed.ErrorCode); err != nil {
-			return nil, err
-		}
-		for _, g := range listed.Groups {
-			names = append(names, g.Group)
-		}
-	}
-	return names, nil
-}
 
 // lagsOf returns the lags of some groups. Groups whose coordinators do not answer have an error, and so have partitions
 // whose leaders do not answer in time.
@@ -76,11 +32,18 @@ func (c *Client) lagsOf(ctx context.Context, groups ...string) (kadm.DescribedGr
 	if len(described) == 0 {
 		return lags, nil
 	}
+	named := namedByMembers(described)
+	if err := c.answers.pages.add(ctx, partitionLagCost*named); err != nil {
+		return nil, err
+	}
 	fetched := c.adm.FetchManyOffsets(ctx, described.Names()...)
 	read := described.AssignedPartitions()
 	read.MergeTopics(described.JoinTopics())
 	read.Merge(fetched.CommittedPartitions())
 	b, err := c.boundsOfRead(ctx, read)
+	if err == nil {
+		err = c.answers.pages.add(ctx, partitionLagCost*(len(described)*partitionsIn(read, b.ends)-named))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -109,14 +72,69 @@ func undescribed(err error) kadm.DescribedGroupLags {
 	return lags
 }
 
-// boundsOfRead returns the bounds of the partitions that groups read. It only fails for lack of a permission.
-func (c *Client) boundsOfRead(ctx context.Context, read kadm.TopicsSet) (b topicBounds, err error) {
-	if len(read) == 0 {
+// partitionLagCost is the memory for a partition of a group, in kadm and in a report.
+const partitionLagCost = 800
+
+// namedByMembers counts the assigned partitions, and the topics of the largest subscription. They need not exist.
+func namedByMembers(groups kadm.DescribedGroups) int {
+	partitions, topics := 0, 0
+	for _, g := range groups {
+		for _, m := range g.Members {
+			if wanted, ok := m.Join.AsConsumer(); ok {
+				topics = max(topics, len(wanted.Topics))
+			}
+			if assigned, ok := m.Assigned.AsConsumer(); ok {
+				for _, t := range assigned.Topics {
+					partitions += max(len(t.Partitions), 1)
+				}
+			}
+		}
+	}
+	return partitions + topics
+}
+
+// partitionsIn counts the partitions of the topics that groups read.
+func partitionsIn(read kadm.TopicsSet, ends kadm.ListedOffsets) (n int) {
+	for topic, partitions := range read {
+		n += max(len(partitions), len(ends[topic]), 1)
+	}
+	return n
+}
+
+// topicsUnchecked is the number of topics above which the console only asks for those that exist. Members can subscribe
+// to any names, and kgo would keep room for all of them.
+const topicsUnchecked = 1000
+
+// boundsOfTopics returns the bounds of the topics that groups read. It changes the slice, which may repeat names.
+// Leaders that do not answer cause no error.
+func (c *Client) boundsOfTopics(ctx context.Context, topics []string) (b topicBounds, err error) {
+	slices.Sort(topics)
+	if topics = slices.Compact(topics); c.forConsole() && len(topics) > topicsUnchecked {
+		all, err := c.allMetadata(ctx)
+		if err != nil {
+			return b, err
+		}
+		topics = slices.DeleteFunc(topics, func(topic string) bool {
+			_, found := slices.BinarySearchFunc(all.Topics, topic, func(t kmsg.MetadataResponseTopic, name string) int { return cmp.Compare(deref(t.Topic), name) })
+			return !found
+		})
+	}
+	if len(topics) == 0 {
 		return b, nil // an empty list would ask for all topics
 	}
-	b = c.bounds(ctx, read.Topics()...)
+	c.answers.mostTopics.Store(max(c.answers.mostTopics.Load(), int64(len(topics))))
+	b = c.bounds(ctx, topics...)
 	if denied, ok := errors.AsType[*kadm.AuthError](b.err); ok {
 		return b, denied
+	}
+	return b, nil
+}
+
+// boundsOfRead is like boundsOfTopics, but has an error for each partition that is read in a deleted topic.
+func (c *Client) boundsOfRead(ctx context.Context, read kadm.TopicsSet) (topicBounds, error) {
+	b, err := c.boundsOfTopics(ctx, read.Topics())
+	if err != nil {
+		return b, err
 	}
 	for topic, listed := range b.ends {
 		if whole, ok := listed[-1]; ok { // kadm reports a deleted topic as this partition

@@ -7,21 +7,35 @@ import (
 	"time"
 
 	"klamm/internal/budget"
+	"klamm/internal/wait"
 )
 
 // meterTimeout is the longest time that a read waits for memory. It leaves a page the time to report that.
 const meterTimeout = 3 * time.Second
 
-// Meter counts the memory of one read of the console, which runs in a broker's process. All reads together are one
-// client of the broker's budget. Release is safe for concurrent use.
+// Meter counts the memory of one read of the console, which runs in a broker's process. It is like one connection
+// of a client. Release is safe for concurrent use.
 type Meter struct {
 	account *budget.Account
 	max     int64
+	work    *budget.Work
+	name    string
 	err     error
 }
 
-// CountIn makes the reads of a client for the console count in the budget of a broker's clients.
-func (c *Client) CountIn(b *budget.Budget) { c.memory = b }
+// CountIn makes the records and lists of a client for the console count in the budget of a broker's clients, under the
+// given name. It does nothing for a nil budget. Call it once, before the client is used concurrently.
+func (c *Client) CountIn(b *budget.Budget, name string) {
+	if b == nil {
+		return
+	}
+	c.memory, c.countedAs, c.answers.prune = b, name, c.pruneMetadata
+	c.answers.pages.meter.Store(c.Meter())
+	c.answers.groups.meter.Store(c.Meter())
+	for _, list := range c.keptLists() {
+		list.countIn(&c.answers.pages)
+	}
+}
 
 // Meter returns a meter for one read. The caller must close it.
 func (c *Client) Meter() *Meter {
@@ -29,20 +43,57 @@ func (c *Client) Meter() *Meter {
 	if b == nil {
 		b = budget.New(math.MaxInt64 / 4)
 	}
-	return &Meter{account: b.Client("console"), max: b.Max()}
+	return &Meter{account: b.Client(c.countedAs), max: b.Max(), work: b.Work(), name: c.countedAs}
 }
 
-// Reserve reserves n bytes. It waits a few seconds for them.
+var (
+	errRecordsTooLarge = Error{Text: "the records need more memory than klamm.client.memory.max allows one page", Next: "Read them with klamm consume."}
+	errListsTooLarge   = Error{Text: "the lists of the open pages need more memory than klamm.client.memory.max allows one session",
+		Next: "Close other windows, use the command line, or raise the setting."}
+	errPageTooLarge = Error{Text: "this page needs more memory than klamm.client.memory.max allows", Next: "Use the command line, or raise the setting."}
+)
+
+// Reserve reserves n bytes for records. It waits a few seconds for them.
 func (m *Meter) Reserve(ctx context.Context, n int) error {
-	if !m.account.CanHold(m.account.Used() + int64(n)) {
-		return &Error{Text: "the records need more memory than klamm.client.memory.max allows one page", Next: "Read them with klamm consume.", Cause: budget.ErrTooMuch}
-	}
-	err := m.account.Wait(ctx, int64(n), meterTimeout)
-	if err != nil && !errors.Is(err, context.Canceled) {
-		err = &Error{Kind: TimedOut, Text: "other pages and clients use all the memory that klamm.client.memory.max allows", Next: "Try again in a moment.", Cause: err}
+	err := m.reserve(ctx, n, errRecordsTooLarge)
+	if TimedOut.Is(err) {
 		m.err = err
 	}
 	return err
+}
+
+// Cover raises the reservation to n bytes for the text of a page or form. It waits like Reserve.
+func (m *Meter) Cover(ctx context.Context, n int) error {
+	if more := n - int(m.account.Used()); more > 0 {
+		return m.reserve(ctx, more, errPageTooLarge)
+	}
+	return nil
+}
+
+func (m *Meter) reserve(ctx context.Context, n int, tooLarge Error) error {
+	if !m.account.CanHold(m.account.Used() + int64(n)) {
+		tooLarge.Cause = budget.ErrTooMuch
+		return &tooLarge
+	}
+	err := m.account.Wait(ctx, int64(n), meterTimeout)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return &Error{Kind: TimedOut, Text: "other pages and clients use all the memory that klamm.client.memory.max allows", Next: "Try again in a moment.",
+			Cause: errors.Join(budget.ErrFull, err)}
+	}
+	return err
+}
+
+// Spend charges the user for processor time.
+func (m *Meter) Spend(d time.Duration) { m.work.Charge(m.name, d) }
+
+// AwaitShare waits while the user is ahead of their share of the processors.
+func (c *Client) AwaitShare(ctx context.Context) {
+	if c.memory == nil {
+		return
+	}
+	if d := c.memory.Work().Delay(c.countedAs); d > 0 {
+		wait.Sleep(ctx, d)
+	}
 }
 
 // Err returns the error of an earlier Reserve that has waited in vain, or nil.

@@ -31,6 +31,8 @@ type Client struct {
 	// context.
 	brokerTimeout time.Duration
 	memory        *budget.Budget // see CountIn
+	countedAs     string
+	answers       *answerMemory
 	first         *firstAnswer
 	unanswered    *unanswered
 	lastSeed      atomic.Int32 // index of the named broker that answered last
@@ -40,7 +42,7 @@ type Client struct {
 	counts    recent[*PartitionCounts]
 	metadata  recent[*kmsg.MetadataResponse]
 	logDirs   recent[[]brokerDirs]
-	lags      recent[kadm.DescribedGroupLags]
+	lags      recent[[]listedGroup]
 	ages      recent[ages]
 	histories recent[map[int32]BrokerHistory]
 	deletions recent[[]Deletion]
@@ -100,7 +102,8 @@ func retryPause(n int) time.Duration {
 func (c *Client) Again(clientID string) (*Client, error) {
 	other, err := newClient(c.brokers, append(slices.Clone(c.opts), kgo.ClientID(clientID)))
 	if err == nil {
-		other.brokerTimeout, other.memory = c.brokerTimeout, c.memory
+		other.brokerTimeout = c.brokerTimeout
+		other.CountIn(c.memory, c.countedAs)
 	}
 	return other, err
 }
@@ -111,18 +114,22 @@ func newClient(brokers []string, opts []kgo.Opt) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	answers := new(answerMemory)
 	// The dialer of silent includes the client's TLS.
-	conn, err := kgo.NewClient(append(slices.Clone(opts), kgo.WithHooks(first, open, silent), kgo.DialTLSConfig(nil), kgo.Dialer(silent.dial))...)
+	conn, err := kgo.NewClient(append(slices.Clone(opts), kgo.WithHooks(first, open, silent, answers), kgo.DialTLSConfig(nil), kgo.Dialer(silent.dial))...)
 	if err != nil {
 		return nil, err
 	}
 	silent.ctx = conn.Context()
 	first.close.Store(conn.Close)
-	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open}, nil
+	return &Client{brokers: brokers, opts: opts, conn: conn, adm: kadm.NewClient(conn), first: first, unanswered: open, answers: answers}, nil
 }
 
 // Close ends the connections.
-func (c *Client) Close() { c.conn.Close() }
+func (c *Client) Close() {
+	c.conn.Close()
+	c.answers.close()
+}
 
 // Brokers returns the addresses that the client was opened with.
 func (c *Client) Brokers() []string { return c.brokers }

@@ -24,6 +24,9 @@ type recent[T any] struct {
 	at    time.Time
 	value T
 
+	memory *charges // nil for a small answer
+	held   *Hold    // of value
+
 	err      error // of the last request that failed
 	failedAt time.Time
 }
@@ -36,12 +39,13 @@ func (r *recent[T]) get(life time.Duration, ask func() (T, error)) (T, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.at.IsZero() && time.Since(r.at) < life {
+		r.held.share()
 		return r.value, nil
 	}
-	value, err := ask()
+	r.forgetLocked()
+	value, err := r.renewLocked(life, ask)
 	switch {
 	case err == nil:
-		r.value, r.at = value, time.Now()
 	case r.failedAt.After(began):
 		err = r.err // the caller has spent its time waiting for that request, so its own error does not have the reason
 	default:
@@ -56,17 +60,35 @@ func (r *recent[T]) forget() {
 	r.forgetLocked()
 }
 
-// free is like forget, but leaves an answer alone that is being requested.
-func (r *recent[T]) free() {
-	if r.mu.TryLock() {
-		defer r.mu.Unlock()
+func (r *recent[T]) renewLocked(life time.Duration, ask func() (T, error)) (T, error) {
+	_, r.held = r.memory.hold(context.Background())
+	value, err := ask()
+	if err = cmp.Or(r.held.Seal(), err); err != nil {
+		r.forgetLocked()
+		return value, err
+	}
+	r.value, r.at = value, time.Now()
+	if r.memory != nil {
+		time.AfterFunc(life, func() { r.expire(life) })
+	}
+	return value, nil
+}
+
+// expire frees the answer, unless a fresh one has replaced it.
+func (r *recent[T]) expire(life time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.at) >= life {
 		r.forgetLocked()
 	}
 }
 
+func (r *recent[T]) countIn(memory *charges) { r.memory = memory }
+
 func (r *recent[T]) forgetLocked() {
 	var none T
-	r.value, r.at = none, time.Time{}
+	r.held.Release()
+	r.value, r.at, r.held = none, time.Time{}, nil
 }
 
 // ForConsole prepares a client for the console of a klamm broker, which must be the only one that the client was opened
@@ -78,26 +100,18 @@ func (c *Client) forConsole() bool { return c.reuse > 0 }
 // keptAnswer is a recent of any type.
 type keptAnswer interface {
 	forget()
-	free()
+	countIn(*charges)
 }
 
-func (c *Client) keptAnswers() []keptAnswer {
-	return []keptAnswer{&c.cluster, &c.counts, &c.metadata, &c.logDirs, &c.lags, &c.ages, &c.histories, &c.deletions}
+func (c *Client) keptLists() []keptAnswer {
+	return []keptAnswer{&c.metadata, &c.logDirs, &c.lags, &c.ages, &c.histories, &c.deletions}
 }
 
 // Refresh makes the client ask again, because something has changed.
 func (c *Client) Refresh() {
-	for _, a := range c.keptAnswers() {
+	for _, a := range append(c.keptLists(), &c.cluster, &c.counts) {
 		a.forget()
 	}
-}
-
-// FreeAnswers frees the answers that the client could use again. It does not wait for running requests.
-func (c *Client) FreeAnswers() {
-	for _, a := range c.keptAnswers() {
-		a.free()
-	}
-	time.AfterFunc(metadataLife, c.pruneMetadata)
 }
 
 // metadataLife is how long kgo uses metadata again.
@@ -113,15 +127,11 @@ func (c *Client) pruneMetadata() {
 	_, _ = c.conn.Request(ctx, req) // after an error, the next request for metadata does the same
 }
 
-// allLags returns all groups with their offsets. The caller must not change them.
-func (c *Client) allLags(ctx context.Context) (kadm.DescribedGroupLags, error) {
-	return c.lags.get(c.reuse, func() (kadm.DescribedGroupLags, error) {
+// allLags returns all groups with their offsets, by name. The caller must not change them.
+func (c *Client) allLags(ctx context.Context) ([]listedGroup, error) {
+	return c.lags.get(c.reuse, func() ([]listedGroup, error) {
 		defer c.ages.forget() // they belong to the former offsets
-		lags, err := c.askLags(ctx)
-		if len(lags) > 0 { // some coordinators have answered
-			err = nil
-		}
-		return lags, err
+		return c.askLags(ctx)
 	})
 }
 

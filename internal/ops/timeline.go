@@ -47,6 +47,26 @@ func (c *Client) NewTimelines() *Timelines {
 	return &Timelines{client: c, byTopic: map[string]*pastOffsets{}}
 }
 
+// Cached returns the approximate bytes of the remembered offsets.
+func (t *Timelines) Cached() (n int) {
+	const mapCost, offsetCost = 200, 30
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, past := range t.byTopic {
+		for _, offsets := range past.at {
+			n += mapCost + offsetCost*len(offsets)
+		}
+	}
+	return n
+}
+
+// Forget frees the remembered offsets.
+func (t *Timelines) Forget() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.byTopic)
+}
+
 // Count returns the timeline of a topic, or nil if it is empty or has too many partitions.
 func (t *Timelines) Count(ctx context.Context, topic *TopicReport, now time.Time) (*Timeline, error) {
 	if len(topic.Partitions) > timelineParts {

@@ -238,22 +238,18 @@ func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[str
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
 	lags, err := c.allLags(ctx)
-	if err != nil && len(lags) == 0 {
+	if err != nil {
 		return most
 	}
 	ages := c.lagAges(ctx, lags)
-	for _, g := range lags.Sorted() {
-		for topic, partitions := range g.Lag {
-			var records int64
-			for _, p := range partitions {
-				records += max(p.Lag, 0)
-			}
-			age := ages.oldest(partitions)
+	for _, g := range lags {
+		for _, r := range g.readings {
+			age := ages.oldest(r.unread)
 			if age > 0 && int64(age) < least.Milliseconds() {
 				continue
 			}
-			if records > 0 && (most[topic] == nil || Count(records) > most[topic].Records) {
-				most[topic] = &Behind{Group: g.Group, Records: Count(records), Age: age}
+			if r.behind > 0 && (most[r.topic] == nil || Count(r.behind) > most[r.topic].Records) {
+				most[r.topic] = &Behind{Group: g.name, Records: Count(r.behind), Age: age}
 			}
 		}
 	}
@@ -273,6 +269,8 @@ type TopicReport struct {
 	Partitions []Partition       `json:"partitions"`
 	// Writers are the last clients that have written to the topic since the brokers started, the latest first.
 	Writers []klammapi.Writer `json:"writers,omitempty"`
+	// LacksReaders reports that some groups could not be read.
+	LacksReaders bool `json:"lacksReaders,omitempty"`
 
 	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
 	detail  kadm.TopicDetail
@@ -296,8 +294,13 @@ type Reader struct {
 	Members int    `json:"members"`
 	Behind  Count  `json:"behind"`          // records
 	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
-	// Next has the committed offset of each partition with a commit.
-	Next map[int32]int64 `json:"-"`
+	commits []commit
+}
+
+// HasRead reports whether the group has committed an offset behind a record.
+func (r Reader) HasRead(partition int32, offset int64) bool {
+	next, _ := committedIn(r.commits, partition)
+	return next > offset
 }
 
 // Partition is one partition of a topic.
@@ -368,7 +371,7 @@ func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *Top
 	r.Keeps = keeps(settings)
 	var both sync.WaitGroup
 	both.Go(func() { r.Writers = c.Writers(ctx, name, r.Partitions) })
-	r.Readers = c.readers(ctx, name)
+	r.Readers, r.LacksReaders = c.readers(ctx, name)
 	both.Wait()
 	return r, nil
 }
@@ -454,28 +457,23 @@ func outlinePartitions(detail kadm.TopicDetail) []Partition {
 	return parts
 }
 
-func (c *Client) readers(ctx context.Context, topic string) []Reader {
-	readers := []Reader{}
+// readers returns the groups that read a topic, and reports whether some may be missing that the user may see.
+func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, arePartial bool) {
+	isFault := func(err error) bool { return err != nil && deniedKind(err) == "" }
 	lags, err := c.allLags(ctx)
-	if err != nil && len(lags) == 0 {
-		return readers
+	if err != nil {
+		return []Reader{}, isFault(err)
 	}
-	ages := c.lagAges(ctx, lags)
-	for _, g := range lags.Sorted() {
-		if len(g.Lag[topic]) == 0 {
-			continue
+	readers, ages := []Reader{}, c.lagAges(ctx, lags)
+	for _, g := range lags {
+		arePartial = arePartial || isFault(g.err)
+		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
+			r := g.readings[at]
+			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind), Age: ages.oldest(r.unread), commits: r.commits})
 		}
-		r := Reader{Group: g.Group, Members: len(g.Members), Age: ages.oldest(g.Lag[topic]), Next: map[int32]int64{}}
-		for _, p := range g.Lag[topic] {
-			if p.Err == nil && p.Commit.At >= 0 {
-				r.Next[p.Partition] = p.Commit.At
-			}
-			r.Behind += Count(max(p.Lag, 0))
-		}
-		readers = append(readers, r)
 	}
 	slices.SortStableFunc(readers, func(a, b Reader) int { return cmp.Compare(b.Behind, a.Behind) })
-	return readers
+	return readers, arePartial
 }
 
 // NewTopic describes a topic to create. Zero values take the brokers' defaults.

@@ -73,7 +73,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		}
 		return
 	}
-	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx)}
+	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation

@@ -9,7 +9,6 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/config"
-	"klamm/internal/coord"
 	"klamm/internal/metadata"
 )
 
@@ -23,7 +22,7 @@ type creationValidator struct {
 	existing map[string][]string
 	assigned int // partitions of the topics accepted so far
 	// trash returns the deleted topics. It reads them once for all restorations of the request.
-	trash func() ([]coord.TrashNode, error)
+	trash func() (*restorable, error)
 
 	validateOnly bool
 }

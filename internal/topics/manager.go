@@ -72,6 +72,9 @@ var tooManyInRequest = cluster.Errorf(cluster.InvalidPartitions, "One request ca
 // partitionsPerChange is the number of partitions whose assignment costs a client as much as a write.
 const partitionsPerChange = 100
 
+// AssignmentCostMax is the most that the assignments of one request cost a client.
+const AssignmentCostMax = maxPartitionsPerRequest / partitionsPerChange
+
 // chargeAssignment charges the client before partitions are assigned, because that takes time even if nothing is
 // written afterwards.
 func chargeAssignment(ctx context.Context, partitions int) cluster.APIError {

@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -161,14 +160,48 @@ func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[
 	return settings, cluster.APIError{}
 }
 
+// restorable has the deleted topics that a request asks for. The value is nil for one that is not in the trash.
+type restorable struct {
+	latest map[string]*coord.TrashNode // by name
+	byID   map[cluster.TopicID]*coord.TrashNode
+}
+
+func newRestorable(items []*Creation) *restorable {
+	r := &restorable{map[string]*coord.TrashNode{}, map[cluster.TopicID]*coord.TrashNode{}}
+	for _, c := range items {
+		if wanted, _ := c.restores(); wanted == restoreLatest {
+			r.latest[c.Name] = nil
+		} else if id, err := cluster.ParseTopicID(wanted); err == nil {
+			r.byID[id] = nil
+		}
+	}
+	return r
+}
+
+func (r *restorable) add(topics []coord.TrashNode) error {
+	for _, t := range topics {
+		if t.Purging {
+			continue
+		}
+		if _, asked := r.byID[t.TopicID]; asked {
+			r.byID[t.TopicID] = &t
+		}
+		if last, asked := r.latest[t.Topic]; asked && t.RestoredAs == "" && (last == nil || t.DeletedMs > last.DeletedMs) {
+			r.latest[t.Topic] = &t
+		}
+	}
+	return nil
+}
+
 // trashOnce returns a function that reads the deleted topics at its first call.
-func (m *Manager) trashOnce(ctx context.Context) func() ([]coord.TrashNode, error) {
-	return sync.OnceValues(func() ([]coord.TrashNode, error) {
-		topics, _, err := coord.ReadTrash(ctx, m.Store)
+func (m *Manager) trashOnce(ctx context.Context, items []*Creation) func() (*restorable, error) {
+	return sync.OnceValues(func() (*restorable, error) {
+		found := newRestorable(items)
+		err := coord.ScanTrash(ctx, m.Store, found.add)
 		if err != nil {
 			m.Log.Error("cannot read deleted topics in the coordination store", "err", err)
 		}
-		return topics, err
+		return found, err
 	})
 }
 
@@ -178,16 +211,13 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 	if err != nil {
 		return nil, coord.APIError(err)
 	}
-	id, notAnID := cluster.ParseTopicID(wanted)
-	var topics []coord.TrashNode
-	for i := range all {
-		t := &all[i]
-		byName := wanted == restoreLatest && t.Topic == name && t.RestoredAs == ""
-		if !t.Purging && (byName || notAnID == nil && t.TopicID == id) {
-			topics = append(topics, *t)
-		}
+	var t *coord.TrashNode
+	if wanted == restoreLatest {
+		t = all.latest[name]
+	} else if id, err := cluster.ParseTopicID(wanted); err == nil {
+		t = all.byID[id]
 	}
-	if len(topics) == 0 {
+	if t == nil {
 		what := "topic id " + strconv.Quote(wanted)
 		if wanted == restoreLatest {
 			what = "name '" + name + "'"
@@ -195,8 +225,7 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
 			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
-	t := slices.MaxFunc(topics, func(a, b coord.TrashNode) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
-	return &restoration{topic: t}, cluster.APIError{}
+	return &restoration{topic: *t}, cluster.APIError{}
 }
 
 // findReplicas reads the brokers' reports about the replicas that they kept, and decides the first state of each

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"klamm/internal/coord"
@@ -23,15 +22,14 @@ type Purge struct {
 
 // Purge removes a deleted topic. It returns the topic's name if the client may see it, also with an error.
 func (t *Trash) Purge(ctx context.Context, r Purge) (topic string, err error) {
-	topics, _, err := coord.ReadTrash(ctx, t.o.Store)
+	topics, err := coord.ReadTrashNodes(ctx, t.o.Store, r.TopicID)
 	if err != nil {
 		return "", err
 	}
-	at := slices.IndexFunc(topics, func(t coord.TrashNode) bool { return t.TopicID.String() == r.TopicID && r.Sees(t.Topic) })
-	if at < 0 {
+	if len(topics) == 0 || !r.Sees(topics[0].Topic) {
 		return "", &klammapi.Refusal{Status: http.StatusNotFound, Text: "no deleted topic has this id; it may have been removed already"}
 	}
-	return topics[at].Topic, t.purgeTopic(ctx, r, topics[at])
+	return topics[0].Topic, t.purgeTopic(ctx, r, topics[0])
 }
 
 func (t *Trash) purgeTopic(ctx context.Context, r Purge, topic coord.TrashNode) error {

@@ -79,7 +79,8 @@ func New(o Options) *Trash {
 	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{}}
 }
 
-// Partitions returns the number of partitions that the deleted topics of the cluster had at the last check.
+// Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
+// one more for each topic, because its nodes in the store take memory, too.
 func (t *Trash) Partitions() int { return int(t.partitions.Load()) }
 
 // Retention returns log.trash.retention.ms. With log.trash.locked it is never shorter than in the broker's file.
@@ -170,7 +171,7 @@ func (t *Trash) look(ctx context.Context) error {
 	recorded, partitions := map[cluster.TopicID]bool{}, 0
 	for _, topic := range topics {
 		recorded[topic.TopicID] = true
-		partitions += len(topic.Partitions)
+		partitions += 1 + len(topic.Partitions)
 	}
 	t.partitions.Store(int64(partitions))
 	isRecorded := func(h commitlog.HeldLog) bool {

@@ -114,6 +114,7 @@ func (a access) topicsFor(r *http.Request) func(topic string) bool {
 func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := s.o.Metrics.Gather()
+		countBuilt(rw, memoryOf(families))
 		if s.access.allows == nil {
 			return families, err
 		}
@@ -139,5 +140,14 @@ func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
 		}
 		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
 	})
-	promhttp.HandlerFor(gather, promhttp.HandlerOpts{}).ServeHTTP(rw, r)
+	promhttp.HandlerFor(gather, promhttp.HandlerOpts{DisableCompression: true}).ServeHTTP(rw, r)
+}
+
+// memoryOf returns the approximate bytes of gathered metrics.
+func memoryOf(families []*dto.MetricFamily) (n int) {
+	const seriesCost = 600
+	for _, f := range families {
+		n += seriesCost * len(f.Metric)
+	}
+	return n
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"klamm/internal/budget"
 	"klamm/internal/console"
 	"klamm/internal/klammapi"
 	"klamm/internal/ops"
@@ -32,7 +31,6 @@ type Console struct {
 	Masks      []string           // the entries of web.mask
 	Provider   *Provider          // where people can sign in instead; nil for none
 	Audit      func(klammapi.Change)
-	Memory     *budget.Budget // counts the records that pages read; nil for no limit
 }
 
 // newConsole returns nil if people cannot log in although there are access rules. The console would give them the
@@ -47,21 +45,13 @@ func (s *Server) newConsole() (*console.Server, error) {
 		s.o.Log.Warn("everybody who can connect to the web address can change topics and groups, because clients need no login and web.access is full", "web", addr)
 	}
 	return console.New(console.Options{
-		Connect: c.connect, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
+		Connect: c.logIn, Memory: s.o.Memory, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Broker.Coordination, Version: s.o.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }
 
-// connect opens a client of this broker for a user.
-func (c Console) connect(ctx context.Context, l console.Login) (*ops.Client, error) {
-	client, err := c.logIn(ctx, l)
-	if err == nil {
-		client.CountIn(c.Memory)
-	}
-	return client, err
-}
-
-// logIn tries all mechanisms, because a user may have a password for only one of those of SCRAM.
+// logIn opens a client of this broker for a user. It tries all mechanisms, because a user may have a password for only
+// one of those of SCRAM.
 func (c Console) logIn(ctx context.Context, l console.Login) (*ops.Client, error) {
 	base := []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)} // a page does not wait for a broker that is stuck
 	if c.TLS != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
@@ -48,7 +49,7 @@ func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T
 	store.SetHook(func(memstore.Call) memstore.Fault { reads++; return memstore.Fault{} })
 	var free ops.Bytes
 	x := &Examiner{
-		Resources:  &Resources{Broker: 2, Store: store, Topics: twoTopics()},
+		Resources:  &Resources{Broker: 2, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()},
 		Status:     func() ops.BrokerStatus { return ops.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
 		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: 85} },
 		Groups: func(seesGroup, _ func(string) bool) []ops.Group {

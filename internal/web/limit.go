@@ -1,13 +1,9 @@
 package web
 
 import (
-	"context"
 	"mime"
 	"net/http"
 	"time"
-
-	"klamm/internal/connlimit"
-	"klamm/internal/wait"
 )
 
 // The web address has no login, so these limits for clients are low.
@@ -15,8 +11,7 @@ const (
 	connectionsMax = 128
 	// perAddressMax leaves room for browsers, which open six connections, and for a proxy.
 	perAddressMax = 64
-	// busyMax is the number of responses with metrics or lists that are built at the same time. One may contain
-	// thousands of topics.
+	// busyMax is the number of lists that are built at the same time. One may contain thousands of topics.
 	busyMax = 4
 	// busyPerAddressMax leaves places to others, because a client can keep one for answerTime by not reading.
 	busyPerAddressMax = busyMax / 2
@@ -27,29 +22,6 @@ const (
 	// bodyTime is the longest time that a client may take to send a form.
 	bodyTime = 15 * time.Second
 )
-
-// limited limits the number of responses that are built at the same time. A request that waits too long gets status
-// 503.
-func limited() func(http.HandlerFunc) http.HandlerFunc {
-	places, own := make(chan struct{}, busyMax), wait.NewPlaces(busyPerAddressMax)
-	return func(next http.HandlerFunc) http.HandlerFunc {
-		return func(rw http.ResponseWriter, r *http.Request) {
-			ctx, cancel := context.WithTimeout(r.Context(), busyWait)
-			defer cancel()
-			if give := own.Take(ctx, connlimit.Network(hostOf(r.RemoteAddr))); give != nil {
-				defer give()
-				select {
-				case places <- struct{}{}:
-					defer func() { <-places }()
-					next(rw, r)
-					return
-				case <-ctx.Done():
-				}
-			}
-			http.Error(rw, "the web address is busy with other requests: try again", http.StatusServiceUnavailable)
-		}
-	}
-}
 
 // timed closes the connections of clients that do not send their bodies, or do not read their responses.
 func timed(next http.Handler) http.Handler {

@@ -1,11 +1,17 @@
 package web
 
 import (
+	"bytes"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
+
+	"klamm/internal/budget"
+	"klamm/internal/wait"
 )
 
 func askFrom(host string, handle http.HandlerFunc) *httptest.ResponseRecorder {
@@ -15,7 +21,11 @@ func askFrom(host string, handle http.HandlerFunc) *httptest.ResponseRecorder {
 	return rec
 }
 
-// A client that does not read its answers keeps their places for a minute.
+func limited() func(http.HandlerFunc) http.HandlerFunc {
+	a, turns := newAnswers(budget.New(64<<20)), wait.NewTurns(busyMax)
+	return func(build http.HandlerFunc) http.HandlerFunc { return a.limited(turns, build) }
+}
+
 func TestOneAddressLeavesPlacesForTheAnswersToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit, hold := limited(), make(chan struct{})
@@ -46,6 +56,42 @@ func TestExpensiveAnswersOfTheWebAddressAreFew(t *testing.T) {
 		synctest.Wait()
 		if got := ask().Code; got != http.StatusOK {
 			t.Errorf("afterwards the status is %d", got)
+		}
+	})
+}
+
+// slowReader accepts a response when ready is closed.
+type slowReader struct {
+	*httptest.ResponseRecorder
+	ready chan struct{}
+}
+
+func (s slowReader) Write(b []byte) (int, error) {
+	<-s.ready
+	return s.ResponseRecorder.Write(b)
+}
+
+func TestSlowReadersKeepOnlyCountedMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const readers = 2 * busyMax
+		memory, ready, body := budget.New(64<<20), make(chan struct{}), make([]byte, 1<<20)
+		_, _ = rand.Read(body)
+		handle := newAnswers(memory).limited(wait.NewTurns(1), func(rw http.ResponseWriter, _ *http.Request) { _, _ = rw.Write(body) })
+		for i := range readers {
+			go handle(slowReader{httptest.NewRecorder(), ready}, &http.Request{RemoteAddr: fmt.Sprintf("192.0.2.%d:1", i)})
+		}
+		synctest.Wait()
+		if got := askFrom("192.0.2.99", handle); !bytes.Equal(got.Body.Bytes(), body) || memory.Used() < readers<<20 {
+			t.Errorf("another client gets status %d, and %d bytes count", got.Code, memory.Used())
+		}
+		memory.SetMax(0)
+		if got := askFrom("192.0.2.99", handle); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "klamm.client.memory.max") {
+			t.Errorf("without memory, one more client gets status %d", got.Code)
+		}
+		close(ready)
+		synctest.Wait()
+		if got := askFrom("192.0.2.99", handle); got.Code != http.StatusOK || memory.Used() != 0 {
+			t.Errorf("without memory, the only client gets status %d, and %d bytes count afterwards", got.Code, memory.Used())
 		}
 	})
 }

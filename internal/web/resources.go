@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/budget"
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
@@ -17,6 +19,7 @@ import (
 	"klamm/internal/klammapi"
 	"klamm/internal/metadata"
 	"klamm/internal/ops"
+	"klamm/internal/wait"
 )
 
 // Resources answers questions about deleted topics. The web API, the console and klamm's own requests over Kafka's
@@ -26,12 +29,16 @@ type Resources struct {
 	Controller *driver.Driver
 	Store      coord.Store
 	Topics     *metadata.Cache
-	Version    string // of klamm
+	Version    string         // of klamm
+	Memory     *budget.Budget // of all clients
 	// Protected reports whether a topic with these settings cannot be deleted now.
 	Protected func(topic string, settings map[string]string) bool
 	settings  atomic.Pointer[ownSettings]
 	groups    trashedGroups
 	counted   atomic.Pointer[countedImage]
+
+	trashOnce sync.Once
+	trashTurn *wait.Turns
 }
 
 // Answer returns the JSON value at a path of the web API, for klamm's own requests. Only the controller can answer for
@@ -126,29 +133,44 @@ func (s *Resources) Leftovers(ctx context.Context, sees func(topic string) bool)
 	return slices.DeleteFunc(out, func(l ops.Leftover) bool { return !sees(l.Topic) }), nil
 }
 
-// Trash returns the deleted topics that can be restored and pass sees, the latest first.
+// deletedTopicCost is the memory for a topic in the list of the trash, with its JSON.
+const deletedTopicCost = 2 << 10
+
+// Trash returns the deleted topics that can be restored and pass sees, the latest first. One list is made at a time.
 func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]ops.DeletedTopic, error) {
-	topics, _, err := coord.ReadTrash(ctx, s.Store)
-	if err != nil {
-		return nil, err
+	s.trashOnce.Do(func() { s.trashTurn = wait.NewTurns(1) })
+	if !s.trashTurn.Take(ctx, "") {
+		return nil, fmt.Errorf("wait for other lists of deleted topics: %w", ctx.Err())
 	}
-	topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
-	sizes, err := s.trashSizes(ctx, topics)
-	if err != nil {
-		return nil, err
-	}
+	defer s.trashTurn.Give()
+	memory := s.Memory.Client("list of the trash")
+	defer memory.Close()
+	defer func() { memory.Give(memory.Used()) }()
 	out := []ops.DeletedTopic{}
-	for _, t := range topics {
-		one := ops.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy, On: sizes[t.TopicID],
-			DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC()}
-		_, one.NameTaken = s.Topics.Image().Topic(t.Topic)
-		for _, n := range one.On {
-			one.Bytes += n
+	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
+		topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
+		memory.AddEstimate(int64(deletedTopicCost * len(topics)))
+		sizes, err := s.trashSizes(ctx, topics)
+		for _, t := range topics {
+			out = append(out, s.deletedTopic(t, sizes[t.TopicID]))
 		}
-		out = append(out, one)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	slices.SortFunc(out, func(a, b ops.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
 	return out, nil
+}
+
+func (s *Resources) deletedTopic(t coord.TrashNode, sizes map[int32]ops.Bytes) ops.DeletedTopic {
+	out := ops.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy, On: sizes,
+		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC()}
+	_, out.NameTaken = s.Topics.Image().Topic(t.Topic)
+	for _, n := range sizes {
+		out.Bytes += n
+	}
+	return out
 }
 
 // trashSizes returns the size of the data that each broker has of deleted topics.

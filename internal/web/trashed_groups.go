@@ -22,7 +22,15 @@ type trashedGroups struct {
 
 // TrashedGroups returns how many groups get their offsets back with each deleted topic that passes sees, by topic id.
 func (s *Resources) TrashedGroups(ctx context.Context, sees func(topic string) bool) (map[string]int, error) {
-	topics, _, err := coord.ReadTrash(ctx, s.Store)
+	var ids []cluster.TopicID
+	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
+		for _, t := range topics {
+			if sees(t.Topic) {
+				ids = append(ids, t.TopicID)
+			}
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -32,18 +40,15 @@ func (s *Resources) TrashedGroups(ctx context.Context, sees func(topic string) b
 		s.groups.at, s.groups.byTopic = time.Now(), map[cluster.TopicID]int{}
 	}
 	out := map[string]int{}
-	for _, t := range topics {
-		if !sees(t.Topic) {
-			continue
-		}
-		n, known := s.groups.byTopic[t.TopicID]
+	for _, id := range ids {
+		n, known := s.groups.byTopic[id]
 		if !known {
-			if n, err = countTrashedGroups(ctx, s.Store, t.TopicID); err != nil {
+			if n, err = countTrashedGroups(ctx, s.Store, id); err != nil {
 				return nil, err
 			}
-			s.groups.byTopic[t.TopicID] = n
+			s.groups.byTopic[id] = n
 		}
-		out[t.TopicID.String()] = n
+		out[id.String()] = n
 	}
 	return out, nil
 }

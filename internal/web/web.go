@@ -15,12 +15,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"klamm/internal/budget"
 	"klamm/internal/connlimit"
 	"klamm/internal/console"
 	"klamm/internal/klammapi"
 	"klamm/internal/metadata"
 	"klamm/internal/replica"
 	"klamm/internal/security/acl"
+	"klamm/internal/wait"
 )
 
 // Options configures a Server.
@@ -40,6 +42,7 @@ type Options struct {
 	Examiner         *Examiner
 	OpenTransactions func() []replica.OpenTransaction
 	Console          Console
+	Memory           *budget.Budget // of all clients
 }
 
 // Health is the state of a broker for /readyz.
@@ -112,10 +115,11 @@ func (s *Server) Run(ctx context.Context) error {
 
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
-	limited := limited()
+	answers, lists := newAnswers(s.o.Memory), wait.NewTurns(busyMax)
+	limited := func(build http.HandlerFunc) http.HandlerFunc { return answers.limited(lists, build) }
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprintln(rw, "ok") })
 	mux.HandleFunc("GET /readyz", s.serveReady)
-	mux.HandleFunc("GET /metrics", limited(s.serveMetrics))
+	mux.HandleFunc("GET /metrics", answers.limited(wait.NewTurns(1), s.serveMetrics))
 	mux.HandleFunc("GET /api/v1/broker", limited(s.json(s.broker)))
 	mux.HandleFunc("GET /api/v1/controller", limited(s.json(s.controller)))
 	mux.HandleFunc("GET /api/v1/topics", limited(s.json(s.topics)))
@@ -201,15 +205,20 @@ func (s *Server) json(get func(*http.Request) (any, error)) http.HandlerFunc {
 		if err != nil {
 			status, v = errorAnswer(err)
 		}
+		text, err := json.MarshalIndent(v, "", "  ")
+		if err != nil {
+			http.Error(rw, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)
+			return
+		}
+		countBuilt(rw, jsonCopies*len(text))
 		rw.Header().Set("Content-Type", "application/json")
 		rw.WriteHeader(status)
-		enc := json.NewEncoder(rw)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(v); err != nil {
-			s.o.Log.Debug("cannot send the answer to a web request", "path", r.URL.Path, "err", err)
-		}
+		_, _ = rw.Write(append(text, '\n')) // into memory
 	}
 }
+
+// jsonCopies covers a value, its JSON, and the indented JSON.
+const jsonCopies = 3
 
 // errorAnswer returns the status and the JSON value for an error.
 func errorAnswer(err error) (status int, v any) {

@@ -48,6 +48,7 @@ type Conn struct {
 	greeted    atomic.Bool            // the TLS handshake is complete
 	frameDue   atomic.Int64           // deadline of the frame that is being received, by clock.Nanos; 0 if there is none
 	ofProducer atomic.Bool            // a producer has sent a request whose version depends on transaction.version
+	replicates atomic.Bool            // see Replicates
 	ending     atomic.Bool            // no more requests are read
 	violated   atomic.Bool            // closed because of the client's behaviour
 	fromBroker atomic.Bool            // see FromBroker

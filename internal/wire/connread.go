@@ -42,7 +42,8 @@ type connReader struct {
 	sasl    saslState
 	now     immediateWriter // see sendNow
 
-	endLongWork func() // see TakeLongTurn; nil without such work
+	endLongWork func()    // see TakeLongTurn; nil without such work
+	notedActive time.Time // see noteActive
 }
 
 // read handles frames until the connection ends or must end. Requests in flight still get their responses afterwards,
@@ -270,6 +271,7 @@ func (c *Conn) dispatch(frame *buffer) error {
 		frame.release()
 		return v
 	}
+	c.noteActive(received)
 	table := c.srv.cfg.API
 	if h.key == klammapi.Key && table.own {
 		return c.dispatchOwn(h, frame, received)
@@ -360,6 +362,11 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 	if err != nil {
 		return nil, err
 	}
+	expected, work := c.expectedWork(h.key), workOf(cost, 0)
+	if betweenBrokers {
+		work = 0 // see SpendAsClient
+	}
+	isBusy := c.awaitWork(expected + work)
 	account := c.memory()
 	// Wait even if the request needs no memory. Its response may be large, and a client must read its responses before it
 	// gets more.
@@ -370,7 +377,7 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		c.pace(&c.srv.series)
 	}
 	expensive := cost >= expensiveMemory && !betweenBrokers
-	if expensive {
+	if expensive || isBusy {
 		c.takeTurn()
 	} else {
 		c.paceStreak()
@@ -384,6 +391,7 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		r.Working() // do not charge the wait to the client
 	}
 	r.account, r.counted = account, int64(cost)
+	r.work.paidBytes, r.work.expected = int64(cost), expected
 	r.cost = max(cost, r.Size)
 	return r, nil
 }

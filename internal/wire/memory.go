@@ -121,7 +121,11 @@ func (r *Request) Borrow(n int) (giveBack func(), err error) {
 // use the bytes. It returns false if that takes too long or the client has closed the connection. The request is then
 // closed.
 func (r *Request) AwaitMemory(n int) bool {
+	if r.Key != keyFetch { // its handler charges the partitions of a session, without those that the request has paid for
+		r.AwaitWork(n)
+	}
 	defer r.Conn.pauseTurn()()
+	r.work.paidBytes += int64(n)
 	if err := r.account.WaitBeside(r.Conn.ctx, int64(n), r.held(), memoryTimeout); err != nil {
 		r.Close("no memory for a response", err)
 		return false

@@ -35,12 +35,13 @@ func (p *Pace) delay(client string, now time.Time) time.Duration {
 
 // Charge counts n requests that cannot wait; see AwaitPace. If the client is further ahead of the rate than the longest
 // delay, Charge counts nothing and returns false. So the rate also holds for a client with many connections.
-func (p *Pace) Charge(client string, n int) bool {
+// The comparison ignores the given number of earlier requests.
+func (p *Pace) Charge(client string, n, ignored int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	debt := p.debtLocked(client, now)
-	if debt > paceDelayMax {
+	if debt-p.timeFor(ignored) > paceDelayMax {
 		return false
 	}
 	p.setDebtLocked(client, now, debt+p.timeFor(n))

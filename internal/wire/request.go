@@ -51,6 +51,7 @@ type Request struct {
 	counted  int64           // bytes reserved for the decoded request and its response
 	surveys  bool            // see Survey
 	busy     busyTime
+	work     requestWork
 	cost     int     // cost of the request for Limits.InFlightBytes
 	frame    *buffer // nil after its release, or if the message does not alias it
 	answered atomic.Bool
@@ -214,6 +215,7 @@ func (r *Request) finish(a answer) {
 	if a.fetch != nil {
 		a.fetch.head.count(r.account)
 	}
+	r.settleWork()
 	if r.counted > 0 {
 		r.account.Give(r.counted)
 		r.counted = 0

@@ -63,12 +63,16 @@ func (e emitter) describe(name, help string, labels []string) *prometheus.Desc {
 	return d.Desc
 }
 
-// send omits a metric whose labels are not UTF-8, because Prometheus would refuse the whole page. Clients choose some
-// labels. A repaired name could equal another one, and would escape the access rules for its name.
+// labelMax limits the value of a label. The name of a group is repeated for each of its partitions.
+const labelMax = 1024
+
+// send omits a metric whose labels are too long. It also omits one whose labels are not UTF-8, because Prometheus would
+// refuse the whole page. Clients choose some labels. A repaired name could equal another one, and would escape the
+// access rules for its name.
 func (e emitter) send(kind prometheus.ValueType, name, help string, v float64, labels ...string) {
 	names, values := make([]string, 0, 4), make([]string, 0, 4) // constant sizes stay on the stack
 	for i := 0; i+1 < len(labels); i += 2 {
-		if !utf8.ValidString(labels[i+1]) {
+		if len(labels[i+1]) > labelMax || !utf8.ValidString(labels[i+1]) {
 			return
 		}
 		names, values = append(names, labels[i]), append(values, labels[i+1])

@@ -27,6 +27,7 @@ func (e emitter) network(server *wire.Server, memory *budget.Budget) {
 	e.gauge("klamm_client_memory_bytes", "memory for the requests, responses and state of clients, in bytes", float64(memory.Used()))
 	e.gauge("klamm_client_memory_max_bytes", "klamm.client.memory.max", float64(memory.Max()))
 	e.counter("klamm_client_memory_stalls_total", "number of times that a client had to wait for memory, or was refused", float64(memory.Stalls()))
+	e.counter("klamm_client_list_delays_total", "number of requests that waited because of klamm.client.lists.cpu.percent", float64(memory.Work().Delays()))
 	_, most := server.ConnectionsFull()
 	e.gauge("klamm_network_connections_max", "limit on open connections: max.connections, or half of the open files that the system allows", float64(most))
 	e.counter("klamm_network_connections_overdue_total", "connections closed because a login, a request or a response took too long", float64(s.ConnectionsOverdue.Load()))
