@@ -95,6 +95,7 @@ type Hold struct {
 	cancel  context.CancelFunc
 	err     error
 	charges []*charge
+	ofList  bool // it belongs to a kept list, not to a page
 }
 
 // Hold counts the lists that the client gets from now on, until Release. The returned context ends if there is no
@@ -107,10 +108,19 @@ func (c *Client) Cached() int {
 }
 
 func (cs *charges) hold(ctx context.Context) (context.Context, *Hold) {
+	return cs.begin(ctx, &Hold{of: cs})
+}
+
+// holdForList returns the Hold of a list that several pages use.
+func (cs *charges) holdForList() *Hold {
+	_, h := cs.begin(context.Background(), &Hold{of: cs, ofList: true})
+	return h
+}
+
+func (cs *charges) begin(ctx context.Context, h *Hold) (context.Context, *Hold) {
 	if cs == nil || cs.meter.Load() == nil {
 		return ctx, nil
 	}
-	h := &Hold{of: cs}
 	ctx, h.cancel = context.WithCancel(ctx)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -139,7 +149,9 @@ func (cs *charges) add(ctx context.Context, n int) error {
 	c := &charge{bytes: n, holds: 1}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.shareLocked(c)
+	for h := range cs.open {
+		h.keepLocked(c)
+	}
 	cs.dropLocked(c)
 	return nil
 }
@@ -158,9 +170,9 @@ func (cs *charges) addOrCancel(n int) {
 	}
 }
 
-func (cs *charges) shareLocked(c *charge) {
-	for h := range cs.open {
-		h.charges = append(h.charges, c)
+func (h *Hold) keepLocked(charges ...*charge) {
+	h.charges = append(h.charges, charges...)
+	for _, c := range charges {
 		c.holds++
 	}
 }
@@ -171,15 +183,18 @@ func (cs *charges) dropLocked(c *charge) {
 	}
 }
 
-// share lets the open Holds keep the answers of a sealed one, too.
+// share lets the running pages keep the answers of a list, too. It skips other lists, because lists could pass an
+// answer to each other without end.
 func (h *Hold) share() {
 	if h == nil {
 		return
 	}
 	h.of.mu.Lock()
 	defer h.of.mu.Unlock()
-	for _, c := range h.charges {
-		h.of.shareLocked(c)
+	for other := range h.of.open {
+		if !other.ofList {
+			other.keepLocked(h.charges...)
+		}
 	}
 }
 

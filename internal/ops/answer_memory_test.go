@@ -80,3 +80,12 @@ func TestAPageEndsIfItsListsHaveNoMemory(t *testing.T) {
 		})
 	}
 }
+
+func TestAKeptListDoesNotInheritTheAnswersOfAnother(t *testing.T) {
+	c, receive, wantUsed := countedClient(t)
+	dirs := func() { _, _ = c.logDirs.get(time.Hour, func() ([]brokerDirs, error) { receive(1); return nil, nil }) }
+	dirs()
+	_, _ = c.lags.get(time.Hour, func() ([]listedGroup, error) { dirs(); return nil, nil })
+	c.logDirs.forget()
+	wantUsed(0)
+}

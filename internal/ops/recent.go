@@ -61,7 +61,7 @@ func (r *recent[T]) forget() {
 }
 
 func (r *recent[T]) renewLocked(life time.Duration, ask func() (T, error)) (T, error) {
-	_, r.held = r.memory.hold(context.Background())
+	r.held = r.memory.holdForList()
 	value, err := ask()
 	if err = cmp.Or(r.held.Seal(), err); err != nil {
 		r.forgetLocked()
