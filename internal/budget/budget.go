@@ -144,6 +144,12 @@ func (a *Account) Close() {
 	}
 }
 
+// GiveAllAndClose returns all memory of the account and closes it.
+func (a *Account) GiveAllAndClose() {
+	a.Give(a.Used())
+	a.Close()
+}
+
 // Used returns the number of bytes that the account holds.
 func (a *Account) Used() int64 { return a.used.Load() }
 
@@ -154,8 +160,8 @@ func (a *Account) Add(n int64) {
 	a.used.Add(n)
 }
 
-// AddEstimate is like Add, for memory whose size is only estimated. The account gets no more than stays free, so that
-// other clients continue.
+// AddEstimate is like Add, for memory whose size is only estimated. It may reserve less than n: it leaves at least as
+// much memory free as the account holds.
 func (a *Account) AddEstimate(n int64) { a.Add(min(n, max(a.b.Max()-a.b.Used()-a.Used(), 0)/2)) }
 
 // Give returns n bytes.

@@ -190,9 +190,7 @@ func (s *sessions) spareLocked() (key string, ok bool) {
 	}
 	var oldest time.Time
 	for k, se := range s.mu.byKey {
-		se.mu.Lock()
-		used := se.mu.used
-		se.mu.Unlock()
+		used := se.lastUse()
 		if counts[se.user] == most && (key == "" || used.Before(oldest)) {
 			key, oldest = k, used
 		}

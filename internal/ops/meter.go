@@ -119,7 +119,4 @@ func (m *Meter) change(ctx context.Context, from, to int) error {
 func (m *Meter) share(n int, divisor int64) int { return int(min(int64(n), m.max/divisor)) }
 
 // Close returns all bytes.
-func (m *Meter) Close() {
-	m.account.Give(m.account.Used())
-	m.account.Close()
-}
+func (m *Meter) Close() { m.account.GiveAllAndClose() }

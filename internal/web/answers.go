@@ -46,7 +46,7 @@ func (a *answers) limited(turns *wait.Turns, build http.HandlerFunc) http.Handle
 			return
 		}
 		out := &packedAnswer{ResponseWriter: rw, status: http.StatusOK, account: a.memory.Client(client)}
-		defer out.close()
+		defer out.account.GiveAllAndClose()
 		out.spend = func(d time.Duration) { a.memory.Work().Charge(client, d) }
 		func() {
 			defer turns.Give()
@@ -117,11 +117,6 @@ func (p *packedAnswer) WriteHeader(status int) { p.status = status }
 
 // Write implements http.ResponseWriter.
 func (p *packedAnswer) Write(b []byte) (int, error) { return p.packer.Write(b) }
-
-func (p *packedAnswer) close() {
-	p.account.Give(p.account.Used())
-	p.account.Close()
-}
 
 // builtByteWork is the processor time to collect, encode and compress a byte of the data for a response.
 const builtByteWork = 10 * time.Nanosecond

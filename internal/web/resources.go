@@ -144,8 +144,7 @@ func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]
 	}
 	defer s.trashTurn.Give()
 	memory := s.Memory.Client("list of the trash")
-	defer memory.Close()
-	defer func() { memory.Give(memory.Used()) }()
+	defer memory.GiveAllAndClose()
 	out := []ops.DeletedTopic{}
 	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
 		topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
