@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -168,8 +169,32 @@ func (l *traffic) cutBetween(n *network, a, b, way int) {
 	if etcd == other {
 		l.strike(linkFault(name, lose, n.heal), victim)
 	} else {
+		// A controller elects the preferred leaders five seconds after its own election. If no broker has noticed the
+		// cut by then, the lag time starts again (docs/three-brokers.md). The limit of strike is for the cut alone.
+		l.c.electPreferredLeaders(l.topic, probeTopic)
+		l.awaitProgress(20 * time.Second)
 		l.strike(lagFault(name, lose, n.heal), victim)
 	}
+}
+
+// electPreferredLeaders returns when the first replica leads each partition of the topics.
+func (c *trio) electPreferredLeaders(topics ...string) {
+	c.t.Helper()
+	admin := kadm.NewClient(c.client())
+	defer admin.Close()
+	eventually(c.t, 30*time.Second, "the preferred replicas lead", func() (bool, string) {
+		var others kadm.TopicsSet
+		c.metadata(topics...).Topics.EachPartition(func(p kadm.PartitionDetail) {
+			if p.Leader != p.Replicas[0] {
+				others.Add(p.Topic, p.Partition)
+			}
+		})
+		if len(others) == 0 {
+			return true, ""
+		}
+		results, err := admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, others)
+		return false, fmt.Sprint(results, err)
+	})
 }
 
 // lagFault drops packets between two brokers that both keep their sessions.

@@ -25,8 +25,11 @@ type stream struct {
 	sent  atomic.Int64 // given to the client
 	acked atomic.Int64 // all lower numbers are acknowledged
 	read  atomic.Int64 // the consumer has read all lower numbers
-	last  atomic.Int64 // of the last acknowledgement, in nanoseconds since 1970
-	pause atomic.Int64 // longest time between two acknowledgements since resetPauses
+
+	// Without the lock, an acknowledgement could undo resetPauses and carry a pause over to the next measurement.
+	mu    sync.Mutex
+	last  time.Time     // of the last acknowledgement
+	pause time.Duration // longest time between two acknowledgements since resetPauses
 }
 
 // traffic has idempotent producers with acks=all that write to a topic, and a consumer that checks every record.
@@ -126,9 +129,11 @@ func (l *traffic) acknowledged(producer, partition int, n int64, err error) {
 	case s.acked.Load() != n:
 		l.c.t.Errorf("producer %d partition %d: number %d acknowledged after %d", producer, partition, n, s.acked.Load()-1)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.pause, s.last = max(s.pause, now.Sub(s.last)), now
 	s.acked.Store(n + 1)
-	now := time.Now().UnixNano()
-	s.pause.Store(max(s.pause.Load(), now-s.last.Swap(now)))
 }
 
 // consume checks records until its client is closed: each stream must have its numbers from 0 on, without gaps and
@@ -176,16 +181,21 @@ func (l *traffic) awaitProgress(within time.Duration) {
 }
 
 func (l *traffic) resetPauses() {
-	l.each(func(_, _ int, s *stream) { s.pause.Store(0) })
+	l.each(func(_, _ int, s *stream) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.pause = 0
+	})
 }
 
 // paused returns the longest time without an acknowledgement since resetPauses, and its stream.
 func (l *traffic) paused() (longest time.Duration, which string) {
 	l.each(func(producer, p int, s *stream) {
-		last := s.last.Load()
-		if d := time.Duration(max(s.pause.Load(), time.Now().UnixNano()-last)); d > longest {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if d := max(s.pause, time.Since(s.last)); d > longest {
 			longest = d
-			which = fmt.Sprintf("producer %d partition %d until %s", producer, p, time.Unix(0, s.last.Load()).UTC().Format("15:04:05.000"))
+			which = fmt.Sprintf("producer %d partition %d until %s", producer, p, s.last.UTC().Format("15:04:05.000"))
 		}
 	})
 	return longest, which
