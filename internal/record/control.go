@@ -61,6 +61,9 @@ func ControlTypeOf(key []byte) (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
 }
 
+// markerMax limits the decompressed size of a marker. Brokers write 17 bytes, and do not compress them.
+const markerMax = 64 << 10
+
 // ParseEndTxnMarker returns the marker in a control batch. It returns an error for control records of other types. Call
 // ControlTypeOf first if there may be others.
 func ParseEndTxnMarker(b Batch) (EndTxnMarker, error) {
@@ -69,7 +72,7 @@ func ParseEndTxnMarker(b Batch) (EndTxnMarker, error) {
 		return m, invalid("Batch at offset %d is not a control batch", b.BaseOffset)
 	}
 	found := false
-	err := b.ForEach(0, func(r *Record) error {
+	err := b.ForEach(markerMax, func(r *Record) error {
 		t, err := ControlTypeOf(r.Key)
 		if err != nil {
 			return err

@@ -3,8 +3,6 @@ package record
 import (
 	"encoding/binary"
 	"errors"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 // The libraries of the codecs decode more formats than Kafka's consumers do. A batch in such a format would stop the
@@ -38,7 +36,6 @@ const (
 var (
 	errLZ4Format    = errors.New("consumers need a single frame of version 1, without a dictionary or empty blocks")
 	errLZ4Dependent = errors.New("consumers need independent blocks; switch off linked blocks in the producer")
-	errZstdWindow   = errors.New("consumers need a window of at most 128 MiB")
 )
 
 // checkLZ4Frame requires a single frame with independent blocks (Kafka: Lz4BlockInputStream).
@@ -71,48 +68,4 @@ func checkLZ4Frame(src []byte) error {
 		at += size + optional(lz4BlockChecksum, 4)
 	}
 	return errMalformed
-}
-
-// checkZstdFrames requires windows that libzstd accepts by default (ZSTD_WINDOWLOG_LIMIT_DEFAULT).
-func checkZstdFrames(src []byte) error {
-	for len(src) > 0 {
-		var h zstd.Header
-		if err := h.Decode(src); err != nil {
-			return err
-		}
-		if h.WindowSize > largeWindowMax || h.SingleSegment && h.FrameContentSize > largeWindowMax {
-			return errZstdWindow
-		}
-		size := zstdFrameSize(src, &h)
-		if size > int64(len(src)) {
-			return errMalformed
-		}
-		src = src[size:]
-	}
-	return nil
-}
-
-// zstdFrameSize returns the size of the frame at the start of src (RFC 8878, section 3.1). If the frame is incomplete,
-// the size is larger than src.
-func zstdFrameSize(src []byte, h *zstd.Header) int64 {
-	const blockHeaderSize, repeatedByte = 3, 1
-	at := int64(h.HeaderSize)
-	if h.Skippable {
-		return at + int64(h.SkippableSize)
-	}
-	for isLast := false; !isLast; {
-		if at+blockHeaderSize > int64(len(src)) {
-			return at + blockHeaderSize
-		}
-		header := int64(src[at]) | int64(src[at+1])<<8 | int64(src[at+2])<<16
-		size := header >> 3
-		if header>>1&3 == repeatedByte {
-			size = 1
-		}
-		at, isLast = at+blockHeaderSize+size, header&1 != 0
-	}
-	if h.HasCheckSum {
-		at += 4
-	}
-	return at
 }

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/klauspost/compress/zstd"
-
 	"klamm/internal/fuzz"
 )
 
@@ -120,8 +118,8 @@ func FuzzDecompress(f *testing.F) {
 		if err != nil || Codec(c) == None || checkFrames(b, Codec(c)) != nil {
 			return
 		}
-		// A stream may need more memory for its window than the limit above, and it may refuse a large one.
-		if h := new(zstd.Header); Codec(c) == Zstd && (h.Decode(b) != nil || h.Skippable || h.WindowSize > windowMax) {
+		// Hundreds of blocks may need a larger window than the limit above.
+		if _, window, _ := fitZstdWindows(b); Codec(c) == Zstd && window > windowMax {
 			return
 		}
 		s, err := openStream(b, Codec(c), true)

@@ -61,13 +61,9 @@ func openStream(src []byte, c Codec, strict bool) (*stream, error) {
 }
 
 func openZstd(src []byte) (*stream, error) {
-	var h zstd.Header
-	window := uint64(largeWindowMax)
-	if err := h.Decode(src); err == nil && !h.Skippable {
-		window = h.WindowSize
-		if h.SingleSegment {
-			window = h.FrameContentSize
-		}
+	src, window, err := fitZstdWindows(src)
+	if err != nil {
+		return nil, err
 	}
 	unlock, most := func() {}, uint64(windowMax)
 	if window > windowMax {
