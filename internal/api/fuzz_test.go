@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,6 +27,8 @@ func FuzzHandle(f *testing.F) {
 	}
 	properties := maps.Clone(txnProperties)
 	maps.Copy(properties, groupProperties)
+	// A real broker allows a partition for each 32 KiB of its memory. The broker of these tests has no default.
+	properties["klamm.partitions.max"] = strconv.Itoa(handleAllowance / (32 << 10))
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		req := kmsg.RequestForKey(key)
 		if req == nil || version < 0 || version > req.MaxVersion() {

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/fuzz"
 	"klamm/internal/topics"
 )
 
@@ -53,6 +54,16 @@ func TestNoRequestCreatesPartitionsAboveTheLimit(t *testing.T) {
 		b.wantCreations(createRequest(1000, three[1]), cluster.None)
 		time.Sleep(time.Minute) // advances synctest's clock
 		same(t, topics.PartitionUsage{Used: 62, Max: 100}, b.h.PartitionUsage())
+	})
+}
+
+func TestPartitionsFarAboveTheLimitAreNotAssigned(t *testing.T) {
+	inBubble(t, eightPartitions, func(b *testBroker) {
+		b.wantCreations(createRequest(1000, newTopic("a", 1, 1)), cluster.None)
+		fuzz.LimitAllocations(b.t, fuzz.Small, 0)
+		b.wantCreations(createRequest(1000, newTopic("b", 50_000, 1)), cluster.PolicyViolation)
+		added := b.do(3, partitionsRequest(1000, morePartitions("a", 50_000))).(*kmsg.CreatePartitionsResponse)
+		b.wantCode("more partitions", added.Topics[0].ErrorCode, cluster.PolicyViolation)
 	})
 }
 

@@ -73,8 +73,8 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		}
 		return
 	}
-	v := creationValidator{manager: m, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
+	v := creationValidator{manager: m, room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
 	for _, c := range items {

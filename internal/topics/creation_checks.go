@@ -15,6 +15,7 @@ import (
 // creationValidator checks the topics of one request.
 type creationValidator struct {
 	manager *Manager
+	room    *admission
 	image   *metadata.Image
 	found   map[string]*Stored
 	// existing has all topics, and the accepted ones of this request, by their name in metrics. It is nil if no name of
@@ -87,6 +88,9 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	}
 	if v.assigned+partitions > maxPartitionsPerRequest {
 		return tooManyInRequest
+	}
+	if e := v.room.precheck(partitions, c.priority()); e.Failed() {
+		return e
 	}
 	lists, e := assignReplicas(racksOf(v.image.Brokers()), partitions, rf, randomStart, v.manager.Intn)
 	for p, replicas := range lists {

@@ -58,7 +58,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 			if p.Err = chargeAssignment(ctx, p.Count); p.Err.Failed() {
 				continue
 			}
-			topic, e := m.extend(p, found[p.Topic], brokers, left)
+			topic, e := m.extend(p, found[p.Topic], brokers, left, &room)
 			if p.Err = e; e.Failed() {
 				continue
 			}
@@ -114,7 +114,7 @@ func (m *Manager) failAdditions(items []*Addition, message string, err error) {
 
 // extend checks an addition in Kafka's order and returns the topic with the new partitions. most is the highest number
 // of partitions that may be added.
-func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int) (coord.Topic, cluster.APIError) {
+func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int, room *admission) (coord.Topic, cluster.APIError) {
 	switch {
 	case t == nil || !t.Exists || len(t.Topic.Partitions) == 0:
 		return coord.Topic{}, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", p.Topic)
@@ -134,6 +134,9 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int)
 		return coord.Topic{}, cluster.Errorf(cluster.InvalidPartitions, "Topic already has %d partitions.", old)
 	case p.Count-old > most:
 		return coord.Topic{}, tooManyInRequest
+	}
+	if e := room.precheck(p.Count-old, ordinary); e.Failed() {
+		return coord.Topic{}, e
 	}
 	first, ok := t.Topic.Partitions[0]
 	if !ok { // Kafka: AdminOperationException

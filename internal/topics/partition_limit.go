@@ -108,27 +108,45 @@ func (a *admission) admit(partitions int, p priority) cluster.APIError {
 	return e
 }
 
+// precheck refuses more partitions than the whole limit. It saves their assignment, which would take megabytes.
+func (a *admission) precheck(partitions int, p priority) cluster.APIError {
+	r := &a.manager.reserved
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if partitions <= a.manager.usageLocked().Max {
+		return cluster.APIError{}
+	}
+	return a.checkLocked(partitions, p)
+}
+
 func (a *admission) reserve(partitions int, p priority) cluster.APIError {
 	r := &a.manager.reserved
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if e := a.checkLocked(partitions, p); e.Failed() {
+		return e
+	}
+	if a.validateOnly {
+		a.validated += partitions
+	} else {
+		r.partitions += partitions
+	}
+	return cluster.APIError{}
+}
+
+func (a *admission) checkLocked(partitions int, p priority) cluster.APIError {
 	u, trashed := a.manager.usageLocked(), a.manager.trashedShare()
 	room := u.Max - u.Used - a.validated
 	if p == restored {
 		room += u.Max/restorationShare + trashed
 	}
-	switch {
-	case partitions > room && p != essential:
-		if !a.validateOnly {
-			r.refused = time.Now()
-		}
-		return noRoom(partitions, room, u.Max, trashed)
-	case a.validateOnly:
-		a.validated += partitions
-	default:
-		r.partitions += partitions
+	if partitions <= room || p == essential {
+		return cluster.APIError{}
 	}
-	return cluster.APIError{}
+	if !a.validateOnly {
+		a.manager.reserved.refused = time.Now()
+	}
+	return noRoom(partitions, room, u.Max, trashed)
 }
 
 func noRoom(wanted, room, limit, trashed int) cluster.APIError {
