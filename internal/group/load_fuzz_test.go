@@ -1,6 +1,8 @@
 package group
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"testing"
 
 	"klamm/internal/cluster"
@@ -24,11 +26,12 @@ func FuzzLoadRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(key)+len(value))
 		c := New(Config{MaxSize: 10, MaxSessionTimeoutMs: 10_000})
+		unique := fmt.Sprintf("%x", sha256.Sum256(value)) // as Join requires: the record cannot contain its own hash
 		for _, ev := range []Event{
 			LoadRecord{Key: key, Value: value}, LoadRecord{Key: key, Value: value, Txn: &Producer{ID: 1}}, LoadRecord{Key: key},
 			LoadRecord{Key: key, Value: plain.Value, Note: value}, LoadRecord{Key: key, Note: value},
 			LoadRecord{Key: key, Value: value}, TxnEnded{ProducerID: 1, Commit: true}, Loaded{}, ExpireOffsets{}, List{},
-			Join{Group: "g", NewMemberID: "n", SessionTimeoutMs: 10, ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}}},
+			Join{Group: "g", NewMemberID: unique, SessionTimeoutMs: 10, ProtocolType: "consumer", Protocols: []Protocol{{"range", nil}}},
 			PartitionsDeleted{Partitions: []cluster.TopicPartition{tp}}, Unload{},
 		} {
 			c.Step(1, ev)
