@@ -348,6 +348,7 @@ func (h *Handlers) confirmed(handle func(ctx context.Context, r *wire.Request)) 
 			handle(ctx, r)
 		case errors.As(err, &no):
 			h.refusedControl(r, no.reason)
+			r.SpendAsClient()
 			r.Respond(refusedControlRequest(r.Msg, no.code), 0)
 		default:
 			r.Close(storeSilent, err)

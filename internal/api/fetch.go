@@ -90,7 +90,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		Listener:     r.Conn.Listener(),
 		MaxBytes:     min(req.MaxBytes, int32(h.d.Config.Broker().FetchMaxBytes)),
 	}
-	f.client, f.limited = clientOf(r), replicaID < 0
+	f.client, f.limited = clientOf(r), !isBroker
 	if most, ok := h.d.Quotas.WindowMax(quota.Fetch, f.client); ok && f.limited {
 		// More at once would always be throttled, even after a long pause.
 		most = max(1, most-float64(fetchAnswerBytes+fetchPartitionBytes*len(f.partitions)))

@@ -78,6 +78,7 @@ func (h *Handlers) bySender(handle func(ctx context.Context, r *wire.Request)) f
 		}
 		if !h.isBroker(ctx, r, sender) {
 			h.refusedControl(r, fmt.Sprintf("the connection is not from broker %d", sender))
+			r.SpendAsClient()
 			r.Respond(refusedBetweenBrokers(r.Msg), 0)
 			return
 		}

@@ -207,6 +207,24 @@ func TestTheTimeOfAFollowersQuestionsIsNotCharged(t *testing.T) {
 	})
 }
 
+func TestAClientDoesNotEscapeItsQuotaWithTheRequestsOfBrokers(t *testing.T) {
+	fetch := fetchRequest(12, "t", cluster.TopicID{}, 0, 0)
+	fetch.ReplicaID = 1
+	for version, req := range map[int16]kmsg.Request{12: fetch, 1: &kmsg.WriteTxnMarkersRequest{}} {
+		inBubble(t, nil, func(b *testBroker) {
+			b.limit("request_percentage", 1)
+			synctest.Wait()
+			began := time.Now()
+			b.h.d.Quotas.Charge(quota.Request, quota.Client{User: "ANONYMOUS", ID: "tester"}, 1000, began)
+			b.do(version, req)
+			b.do(version, req)
+			if waited := time.Since(began); waited < second {
+				t.Errorf("the second %s was served after %v", kmsg.NameForKey(req.Key()), waited)
+			}
+		})
+	}
+}
+
 func TestRequestTimeIsChargedToItsClientAndThrottledForOneWindowAtMost(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.limit("request_percentage", 1)

@@ -36,6 +36,8 @@ func TestOnlyLongListsOfClientsWaitForTheirShareOfTheProcessors(t *testing.T) {
 		"a follower":                  {12, wide(1, -1), false},
 		"metadata of all topics":      {12, &kmsg.MetadataRequest{}, true},
 		"deletions of unknown topics": {4, unknown, true},
+		"a forged controller": {4, &kmsg.UpdateMetadataRequest{ControllerID: 9, ControllerEpoch: 99,
+			PartitionStates: make([]kmsg.UpdateMetadataRequestTopicPartition, partitions)}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, nil, func(b *testBroker) {

@@ -27,9 +27,9 @@ import (
 //	v2  the transaction.version: from 2 on a marker has a later epoch than its transaction (KIP-1228)
 func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.WriteTxnMarkersRequest)
-	r.Exempt = true // consumers wait for these markers
 	resp, markers := markersOf(req)
 	isCoordinator := h.isFromCoordinator(r)
+	r.Exempt = isCoordinator // consumers wait for its markers
 	if !isCoordinator && !h.allowedOnCluster(r, acl.Alter) {
 		for _, m := range markers {
 			m.setCode(resp, cluster.ClusterAuthorizationFailed)
