@@ -69,8 +69,8 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 				x.wantUnharmed("the request " + path)
 			}
 			for _, page := range pages {
-				if name == "invented assignments" && strings.HasPrefix(page, "/groups") {
-					continue // these lists never fit
+				if name == "invented assignments" && strings.HasPrefix(page, "/groups/mallory-0") {
+					continue // the details of such a group never fit
 				}
 				eventually(t, time.Minute, "another user gets "+page, func() (bool, string) {
 					statuses := x.openMany(page, 1, cookies[2:])

@@ -40,7 +40,9 @@ type answerMemory struct {
 
 	prune   func() // see pruneMetadata
 	pruning atomic.Bool
-	closed  atomic.Bool
+	// emptyMetadata is the size of the answer to prune. With many brokers it is large, and must not cause the next one.
+	emptyMetadata atomic.Int64
+	closed        atomic.Bool
 	// kgo never forgets a coordinator, and its map of topics does not shrink.
 	coordinatorBytes, mostTopics atomic.Int64
 }
@@ -63,7 +65,7 @@ func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _
 	default:
 		m.pages.addOrCancel(size * answerCost)
 	}
-	if kind == kmsg.Metadata && m.pruning.CompareAndSwap(false, true) {
+	if kind == kmsg.Metadata && int64(size) >= m.emptyMetadata.Load()+smallAnswer && m.pruning.CompareAndSwap(false, true) {
 		time.AfterFunc(2*metadataLife, func() {
 			m.pruning.Store(false)
 			time.AfterFunc(2*metadataLife, m.prune) // later answers must be old enough, too

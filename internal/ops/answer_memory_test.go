@@ -2,6 +2,7 @@ package ops
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,20 @@ func TestAKeptListDoesNotInheritTheAnswersOfAnother(t *testing.T) {
 	_, _ = c.lags.get(time.Hour, func() ([]listedGroup, error) { dirs(); return nil, nil })
 	c.logDirs.forget()
 	wantUsed(0)
+}
+
+func TestOnlyMetadataWithTopicsIsPruned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const brokersOnly = 3 * smallAnswer
+		c, _, _ := countedClient(t)
+		receive := func(size int) { c.answers.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Metadata), size, 0, 0, nil) }
+		var pruned atomic.Int64
+		c.answers.prune = func() { pruned.Add(1); receive(brokersOnly) }
+		c.answers.emptyMetadata.Store(brokersOnly)
+		receive(brokersOnly + smallAnswer)
+		time.Sleep(time.Minute) // advances synctest's clock
+		if n := pruned.Load(); n != 1 {
+			t.Errorf("the metadata was pruned %d times", n)
+		}
+	})
 }

@@ -150,7 +150,7 @@ func (l *groupList) add(ctx context.Context, g listedGroup) error {
 	l.seen[g.name] = true
 	g.name = l.c.listedName(g.name)
 	l.groups, l.cost = append(l.groups, g), l.cost+g.cost()
-	if l.c.memory != nil && int64(l.cost) > l.c.memory.Max()/groupListShare {
+	if l.c.memory != nil && !l.fit(int(l.c.memory.Max()/groupListShare)) {
 		return &Error{Text: "the list of groups needs more memory than klamm.client.memory.max allows", Next: "Use klamm group list, or raise the setting.", Cause: budget.ErrTooMuch}
 	}
 	if more := l.cost - l.counted; more >= smallAnswer {
@@ -158,6 +158,34 @@ func (l *groupList) add(ctx context.Context, g listedGroup) error {
 		return l.c.answers.pages.add(ctx, more)
 	}
 	return nil
+}
+
+var errGroupTooLarge = errors.New("the list of groups has no room for the offsets of this group")
+
+// fit reports whether the list is within a limit. If necessary, it drops the readings of the largest groups, so that
+// these do not hide the others.
+func (l *groupList) fit(limit int) bool {
+	if l.cost <= limit {
+		return true
+	}
+	type entry struct {
+		group *listedGroup
+		cost  int
+	}
+	var entries []entry
+	for i := range l.groups {
+		if g := &l.groups[i]; len(g.readings) > 0 {
+			entries = append(entries, entry{g, g.cost()})
+		}
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.cost, a.cost) })
+	for _, e := range entries {
+		e.group.readings, e.group.err = nil, errGroupTooLarge
+		if l.cost -= e.cost - e.group.cost(); l.cost <= limit*7/8 { // not every further group needs a sort
+			return true
+		}
+	}
+	return false
 }
 
 // readFrom adds the groups of one broker. Those without an answer get an error of their own.

@@ -33,6 +33,9 @@ type Group struct {
 	Falling *Falling `json:"falling,omitempty"`
 }
 
+// SomeTopics returns the first topics of the group, and the number of the others.
+func (g Group) SomeTopics() string { return some(g.Topics) }
+
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
 func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	lags, err := c.allLags(ctx)
@@ -211,20 +214,19 @@ func notYet(errs ...error) bool {
 // groupLag returns a group with its offsets. A "dead" group does not exist: Kafka returns this state for any unknown
 // name.
 func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroupLag, error) {
-	lags, err := c.lagsOf(ctx, name)
-	for try := 0; try < coordinatorTries && notYet(err, lags[name].DescribeErr, lags[name].FetchErr); try++ {
+	l, err := c.lagOf(ctx, name)
+	for try := 0; try < coordinatorTries && notYet(err, l.DescribeErr, l.FetchErr); try++ {
 		if !wait.Sleep(ctx, coordinatorPause) {
 			return kadm.DescribedGroupLag{}, c.failed("look up the group", ctx.Err())
 		}
-		lags, err = c.lagsOf(ctx, name)
+		l, err = c.lagOf(ctx, name)
 	}
-	if deniedKind(err) != "" && len(lags) == 0 {
+	if deniedKind(err) != "" {
 		return kadm.DescribedGroupLag{}, refused("look up", "group "+name, err, "")
 	}
-	if err != nil && len(lags) == 0 {
+	if err != nil {
 		return kadm.DescribedGroupLag{}, c.failed("look up the group", err)
 	}
-	l := lags[name]
 	if l.DescribeErr == nil && l.FetchErr != nil { // without its offsets, the group would seem to have none
 		return l, refused("read the offsets of", "group "+name, l.FetchErr, "")
 	}

@@ -14,79 +14,53 @@ import (
 // kadm's Lag waits for a silent broker until its context ends, and then has no time for the others. The functions in
 // this file leave out only the part of that broker.
 
-// lagsOf returns the lags of some groups. Groups whose coordinators do not answer have an error, and so have partitions
-// whose leaders do not answer in time.
-func (c *Client) lagsOf(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
-	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, groups...)
-	if len(described) == 0 {
-		return nil, err
+// lagOf returns the lag of a group. It has an error if the coordinator does not answer, and so have partitions whose
+// leaders do not answer in time.
+func (c *Client) lagOf(ctx context.Context, name string) (l kadm.DescribedGroupLag, _ error) {
+	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, name)
+	g, ok := described[name]
+	if !ok {
+		return l, cmp.Or(err, errGroupLeftOut)
 	}
-	lags := undescribed(err)
-	for name, g := range described {
-		lags[name] = kadm.DescribedGroupLag{Group: name, Coordinator: g.Coordinator, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-			Members: g.Members, DescribeErr: g.Err}
-		if g.Err != nil {
-			delete(described, name)
-		}
+	l = kadm.DescribedGroupLag{Group: name, Coordinator: g.Coordinator, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
+		Members: g.Members, DescribeErr: g.Err}
+	if g.Err != nil {
+		return l, nil
 	}
-	if len(described) == 0 {
-		return lags, nil
-	}
-	named := namedByMembers(described)
+	named := namedByMembers(g)
 	if err := c.answers.pages.add(ctx, partitionLagCost*named); err != nil {
-		return nil, err
+		return l, err
 	}
-	fetched := c.adm.FetchManyOffsets(ctx, described.Names()...)
+	fetched := c.adm.FetchManyOffsets(ctx, name)
 	read := described.AssignedPartitions()
 	read.MergeTopics(described.JoinTopics())
 	read.Merge(fetched.CommittedPartitions())
-	b, err := c.boundsOfRead(ctx, read)
+	b, err := c.boundsOfTopics(ctx, read.Topics())
 	if err == nil {
-		err = c.answers.pages.add(ctx, partitionLagCost*(len(described)*partitionsIn(read, b.ends)-named))
+		err = c.answers.pages.add(ctx, partitionLagCost*(partitionsIn(read, b.ends)-named))
 	}
 	if err != nil {
-		return nil, err
+		return l, err
 	}
-	for name, g := range described {
-		l := lags[name]
-		if l.FetchErr = fetched[name].Err; l.FetchErr == nil {
-			l.Lag = kadm.CalculateGroupLagWithStartOffsets(g, fetched[name].Fetched, b.starts, b.ends)
-		}
-		lags[name] = l
+	if l.FetchErr = fetched[name].Err; l.FetchErr == nil {
+		l.Lag = kadm.CalculateGroupLagWithStartOffsets(g, fetched[name].Fetched, b.starts, b.endsOf(read))
 	}
-	return lags, nil
-}
-
-// undescribed returns the groups that an error of DescribeGroups concerns.
-func undescribed(err error) kadm.DescribedGroupLags {
-	lags := kadm.DescribedGroupLags{}
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		for _, shard := range shards.Errs {
-			if req, ok := shard.Req.(*kmsg.DescribeGroupsRequest); ok {
-				for _, name := range req.Groups {
-					lags[name] = kadm.DescribedGroupLag{Group: name, Coordinator: shard.Broker, DescribeErr: shard.Err}
-				}
-			}
-		}
-	}
-	return lags
+	return l, nil
 }
 
 // partitionLagCost is the memory for a partition of a group, in kadm and in a report.
 const partitionLagCost = 800
 
 // namedByMembers counts the assigned partitions, and the topics of the largest subscription. They need not exist.
-func namedByMembers(groups kadm.DescribedGroups) int {
+func namedByMembers(g kadm.DescribedGroup) int {
 	partitions, topics := 0, 0
-	for _, g := range groups {
-		for _, m := range g.Members {
-			if wanted, ok := m.Join.AsConsumer(); ok {
-				topics = max(topics, len(wanted.Topics))
-			}
-			if assigned, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range assigned.Topics {
-					partitions += max(len(t.Partitions), 1)
-				}
+	for _, m := range g.Members {
+		if wanted, ok := m.Join.AsConsumer(); ok {
+			topics = max(topics, len(wanted.Topics))
+		}
+		if assigned, ok := m.Assigned.AsConsumer(); ok {
+			for _, t := range assigned.Topics {
+				partitions += max(len(t.Partitions), 1)
 			}
 		}
 	}
@@ -105,46 +79,65 @@ func partitionsIn(read kadm.TopicsSet, ends kadm.ListedOffsets) (n int) {
 // to any names, and kgo would keep room for all of them.
 const topicsUnchecked = 1000
 
+// readBounds are the bounds of the topics that groups read.
+type readBounds struct {
+	topicBounds
+	existing *kmsg.MetadataResponse // set if only its topics were asked for
+}
+
+// isDeleted reports whether a topic does not exist.
+func (b readBounds) isDeleted(topic string) bool {
+	if b.existing != nil {
+		byName := func(t kmsg.MetadataResponseTopic, name string) int { return cmp.Compare(deref(t.Topic), name) }
+		if _, found := slices.BinarySearchFunc(b.existing.Topics, topic, byName); !found {
+			return true
+		}
+	}
+	return errors.Is(b.ends[topic][wholeTopic].Err, kerr.UnknownTopicOrPartition)
+}
+
+// wholeTopic is the partition in which kadm reports the error of a topic.
+const wholeTopic = -1
+
 // boundsOfTopics returns the bounds of the topics that groups read. It changes the slice, which may repeat names.
 // Leaders that do not answer cause no error.
-func (c *Client) boundsOfTopics(ctx context.Context, topics []string) (b topicBounds, err error) {
+func (c *Client) boundsOfTopics(ctx context.Context, topics []string) (b readBounds, err error) {
 	slices.Sort(topics)
 	if topics = slices.Compact(topics); c.forConsole() && len(topics) > topicsUnchecked {
-		all, err := c.allMetadata(ctx)
-		if err != nil {
+		if b.existing, err = c.allMetadata(ctx); err != nil {
 			return b, err
 		}
-		topics = slices.DeleteFunc(topics, func(topic string) bool {
-			_, found := slices.BinarySearchFunc(all.Topics, topic, func(t kmsg.MetadataResponseTopic, name string) int { return cmp.Compare(deref(t.Topic), name) })
-			return !found
-		})
+		topics = slices.DeleteFunc(topics, b.isDeleted)
 	}
 	if len(topics) == 0 {
 		return b, nil // an empty list would ask for all topics
 	}
 	c.answers.mostTopics.Store(max(c.answers.mostTopics.Load(), int64(len(topics))))
-	b = c.bounds(ctx, topics...)
+	b.topicBounds = c.bounds(ctx, topics...)
 	if denied, ok := errors.AsType[*kadm.AuthError](b.err); ok {
 		return b, denied
 	}
 	return b, nil
 }
 
-// boundsOfRead is like boundsOfTopics, but has an error for each partition that is read in a deleted topic.
-func (c *Client) boundsOfRead(ctx context.Context, read kadm.TopicsSet) (topicBounds, error) {
-	b, err := c.boundsOfTopics(ctx, read.Topics())
-	if err != nil {
-		return b, err
-	}
-	for topic, listed := range b.ends {
-		if whole, ok := listed[-1]; ok { // kadm reports a deleted topic as this partition
-			delete(listed, -1)
-			for p := range read[topic] {
-				listed[p] = kadm.ListedOffset{Topic: topic, Partition: p, Err: whole.Err}
-			}
+// endsOf returns the ends of the topics that a group reads. The error of a topic becomes that of each read partition.
+func (b readBounds) endsOf(read kadm.TopicsSet) kadm.ListedOffsets {
+	ends := make(kadm.ListedOffsets, len(read))
+	for topic, partitions := range read {
+		err := b.ends[topic][wholeTopic].Err
+		if b.isDeleted(topic) {
+			err = kerr.UnknownTopicOrPartition
+		}
+		if err == nil {
+			ends[topic] = b.ends[topic]
+			continue
+		}
+		ends[topic] = map[int32]kadm.ListedOffset{}
+		for p := range partitions {
+			ends[topic][p] = kadm.ListedOffset{Topic: topic, Partition: p, Err: err}
 		}
 	}
-	return b, nil
+	return ends
 }
 
 // totalBehind returns the records that a group has not read, as far as the leaders have answered. It returns -1

@@ -44,11 +44,10 @@ type extent struct {
 	records      int64
 	filled       []partitionLag // the partitions with records, the longest first
 	isPartial    bool           // a leader has not answered
-	isDeleted    bool
 }
 
 func newExtent(starts, ends map[int32]kadm.ListedOffset) *extent {
-	e := &extent{starts: starts, ends: ends, isDeleted: errors.Is(ends[-1].Err, kerr.UnknownTopicOrPartition)} // as kadm reports it
+	e := &extent{starts: starts, ends: ends}
 	for p, end := range ends {
 		if end.Err != nil {
 			e.isPartial = e.isPartial || !errors.Is(end.Err, kerr.UnknownTopicOrPartition)
@@ -81,7 +80,7 @@ func (r *reading) measure(e *extent, positions int) {
 	for _, c := range r.commits {
 		switch end, ok := e.ends[c.partition]; {
 		case !ok:
-			r.isPartial = r.isPartial || !e.isDeleted
+			r.isPartial = true
 		case end.Err != nil:
 		case c.code != 0:
 			r.behind, r.isPartial = r.behind-e.recordsOf(c.partition), true
@@ -153,11 +152,15 @@ func (c *Client) askLags(ctx context.Context) ([]listedGroup, error) {
 }
 
 // measureAll gives each reading one position, and all of them together PositionsMax more.
-func measureAll(groups []listedGroup, b topicBounds) {
+func measureAll(groups []listedGroup, b readBounds) {
 	extents, more := map[string]*extent{}, PositionsMax
 	for _, g := range groups {
 		for i := range g.readings {
 			r := &g.readings[i]
+			if b.isDeleted(r.topic) {
+				r.commits = nil
+				continue
+			}
 			if extents[r.topic] == nil {
 				extents[r.topic] = newExtent(b.starts[r.topic], b.ends[r.topic])
 			}

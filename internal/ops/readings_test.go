@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // randomReading returns the same commits in both forms. Some leaders do not answer, and some partitions do not exist.
@@ -33,7 +34,7 @@ func TestTheListHasTheSameLagAsTheReportOfAGroup(t *testing.T) {
 	for seed := range uint64(5000) {
 		own, fetched, b := randomReading(rand.New(rand.NewPCG(seed, 0)))
 		g := listedGroup{readings: []reading{own}}
-		measureAll([]listedGroup{g}, b)
+		measureAll([]listedGroup{g}, readBounds{topicBounds: b})
 		want := kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{}, fetched, b.starts, b.ends)
 		for p, lag := range want["t"] {
 			if lag.Err != nil { // kadm also subtracts a start from an end that has an error
@@ -57,7 +58,7 @@ func TestGroupsHaveNoEntriesForPartitionsWithoutACommit(t *testing.T) {
 		b.ends["t"][i] = kadm.ListedOffset{Offset: 2}
 		groups[i].readings = []reading{{topic: "t", commits: []commit{{partition: i, offset: 1}}}}
 	}
-	measureAll(groups, b)
+	measureAll(groups, readBounds{topicBounds: b})
 	positions := 0
 	for _, g := range groups {
 		if positions += len(g.readings[0].unread); g.behind() != 2*n-1 {
@@ -72,5 +73,25 @@ func TestGroupsHaveNoEntriesForPartitionsWithoutACommit(t *testing.T) {
 func TestAPreviewDoesNotDenyReadersThatItCouldNotList(t *testing.T) {
 	if got := (&TopicUse{TopicReport: &TopicReport{LacksReaders: true}}).ReadBy(); got == "no group" {
 		t.Errorf("the topic is read by %s", got)
+	}
+}
+
+func TestAGroupIsNotBehindInADeletedTopic(t *testing.T) {
+	unknown := topicBounds{ends: kadm.ListedOffsets{"t": {wholeTopic: {Err: kerr.UnknownTopicOrPartition}}}}
+	for name, c := range map[string]struct {
+		bounds readBounds
+		want   Count
+	}{
+		"the broker does not know it": {readBounds{topicBounds: unknown}, 0},
+		"the metadata lacks it":       {readBounds{existing: &kmsg.MetadataResponse{}}, 0},
+		"its leader does not answer":  {readBounds{existing: &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{Topic: new("t")}}}}, -1},
+	} {
+		g := listedGroup{readings: []reading{{topic: "t", commits: []commit{{offset: 5}}}}}
+		measureAll([]listedGroup{g}, c.bounds)
+		fetched := kadm.OffsetResponses{"t": {0: {Offset: kadm.Offset{At: 5}}}}
+		report := kadm.CalculateGroupLag(kadm.DescribedGroup{}, fetched, c.bounds.endsOf(kadm.TopicsSet{"t": {0: {}}}))
+		if g.behind() != c.want || totalBehind(report) != c.want {
+			t.Errorf("%s: %d in the list and %d in the report, want %d", name, g.behind(), totalBehind(report), c.want)
+		}
 	}
 }

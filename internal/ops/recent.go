@@ -124,7 +124,9 @@ func (c *Client) pruneMetadata() {
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: [16]byte{0: 0xff}}}
-	_, _ = c.conn.Request(ctx, req) // after an error, the next request for metadata does the same
+	if resp, err := c.conn.Request(ctx, req); err == nil { // after an error, the next request for metadata does the same
+		c.answers.emptyMetadata.Store(int64(len(resp.AppendTo(nil))))
+	}
 }
 
 // allLags returns all groups with their offsets, by name. The caller must not change them.

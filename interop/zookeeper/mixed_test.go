@@ -6,14 +6,18 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	core "klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/ops"
 )
 
 // TestMixedCluster tests two Kafka brokers with one klamm broker, and then one with two, during the usual events of a
@@ -84,7 +88,39 @@ func mix(t *testing.T, p peer) {
 	c.progress(l)
 	c.step("the swapped disk given back to Kafka")
 	c.finish(l)
+	c.listsGroups(l)
 	c.sameReplicas("load")
+}
+
+// listsGroups checks the list of groups of klamm's tools, with groups on all brokers. Before 3.0, Kafka needs a request
+// for each group.
+func (c *cluster) listsGroups(l *load) {
+	c.Helper()
+	const groups = 20
+	want := map[string]ops.Count{}
+	for next := range int64(groups) {
+		name := fmt.Sprint("listed-", next)
+		want[name] = ops.Count(int64(l.next) - next)
+		var offsets kadm.Offsets
+		offsets.AddOffset(l.topic, 0, next, -1)
+		c.eventually(time.Minute, name+" has an offset", func() (bool, string) {
+			err := kadm.NewClient(l.client).CommitAllOffsets(c.Context(), name, offsets)
+			return err == nil, fmt.Sprint(err)
+		})
+	}
+	tools, err := ops.Open(c.Context(), c.seeds())
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer tools.Close()
+	c.eventually(30*time.Second, "the list has the lag of each group", func() (bool, string) {
+		listed, err := tools.Groups(c.Context(), "listed-*")
+		got := map[string]ops.Count{}
+		for _, g := range listed {
+			got[g.Name] = g.Behind
+		}
+		return maps.Equal(got, want), fmt.Sprintf("%v, %v; want %v", got, err, want)
+	})
 }
 
 // liveUnder tests the operations that need a controller with this one. It creates and deletes a topic, and moves

@@ -1,0 +1,41 @@
+package ops
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestLargeGroupsDoNotHideOthersInTheList(t *testing.T) {
+	c, _, _ := countedClient(t)
+	list := groupList{c: c, seen: map[string]bool{}}
+	small, large := make([]reading, 3), make([]reading, 20_000)
+	for i := range 50 {
+		for kind, readings := range map[string][]reading{"small": small, "large": large} {
+			if err := list.add(t.Context(), listedGroup{name: fmt.Sprint(kind, i), readings: readings}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	cost := 0
+	for _, g := range list.groups {
+		if cost += g.cost(); g.readings == nil && (strings.HasPrefix(g.name, "small") || g.behind() != -1) {
+			t.Errorf("%s has no topics, and is %d records behind", g.name, g.behind())
+		}
+	}
+	if len(list.groups) != 100 || cost != list.cost || int64(cost) > c.memory.Max()/groupListShare {
+		t.Errorf("%d groups take %d bytes, of which %d count", len(list.groups), cost, list.cost)
+	}
+}
+
+func TestAListWithTooManyNamesFails(t *testing.T) {
+	c, _, _ := countedClient(t)
+	list := groupList{c: c, seen: map[string]bool{}}
+	var err error
+	for i := 0; err == nil && i < 20_000; i++ {
+		err = list.add(t.Context(), listedGroup{name: fmt.Sprintf("%01000d", i)})
+	}
+	if !LacksMemory(err) {
+		t.Errorf("got %v", err)
+	}
+}
