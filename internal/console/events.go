@@ -18,9 +18,20 @@ type events struct {
 // gzipHeader begins a gzip file without a name and a time (RFC 1952).
 const gzipHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
 
+// AcceptsGzip reports whether the response may be compressed. It ignores a gzip with a weight, which may be zero. Every
+// client accepts an uncompressed response.
+func AcceptsGzip(r *http.Request) bool {
+	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
+		if strings.TrimSpace(coding) == "gzip" {
+			return true
+		}
+	}
+	return false
+}
+
 // newEvents begins the response.
 func newEvents(w http.ResponseWriter, r *http.Request) *events {
-	e := &events{w: w, compact: strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")}
+	e := &events{w: w, compact: AcceptsGzip(r)}
 	w.Header().Set("Content-Type", "text/event-stream")
 	if e.compact {
 		w.Header().Set("Content-Encoding", "gzip")

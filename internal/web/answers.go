@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"klamm/internal/budget"
 	"klamm/internal/connlimit"
+	"klamm/internal/console"
 	"klamm/internal/coord"
 	"klamm/internal/wait"
 )
@@ -66,23 +66,13 @@ func (a *answers) send(out *packedAnswer, r *http.Request) {
 		return
 	}
 	var body io.Reader = &out.packed
-	if acceptsGzip(r) {
+	if console.AcceptsGzip(r) {
 		out.Header().Set("Content-Encoding", "gzip")
 	} else {
 		body, _ = gzip.NewReader(body) // fill has written a valid header
 	}
 	out.ResponseWriter.WriteHeader(out.status)
 	_, _ = io.Copy(out.ResponseWriter, body) // the client has disconnected
-}
-
-// acceptsGzip ignores a gzip with a weight, which may be zero. Every client accepts an uncompressed response.
-func acceptsGzip(r *http.Request) bool {
-	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		if strings.TrimSpace(coding) == "gzip" {
-			return true
-		}
-	}
-	return false
 }
 
 // packers are shared, because each needs about a megabyte.

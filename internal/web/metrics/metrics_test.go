@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -33,6 +34,16 @@ func TestANameThatIsNotUTF8HidesNoOtherSeries(t *testing.T) {
 	})
 	if lags := got["kafka_consumergroup_lag"]; len(lags) != 1 || lags[0] != 7 {
 		t.Errorf("the lags are %v, want only that of group b", lags)
+	}
+}
+
+func TestAVeryLongNameHasNoSeries(t *testing.T) {
+	orders, longest := cluster.TopicPartition{Topic: "orders"}, strings.Repeat("g", labelMax)
+	got := gather(t, func(e emitter) {
+		e.lag([]groupLag{{group: longest, tp: orders, next: 2, end: 9}, {group: longest + "g", tp: orders, next: 1, end: 9}})
+	})
+	if lags := got["kafka_consumergroup_lag"]; len(lags) != 1 || lags[0] != 7 {
+		t.Errorf("the lags are %v, want only that of the shorter name", lags)
 	}
 }
 
