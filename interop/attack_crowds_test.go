@@ -280,7 +280,8 @@ func (x *target) withstand(crowds []*crowd) {
 			var requests, answers int64
 			isSlow := func() bool { return quantile(attacked, part) > factor*quantile(beside, part) }
 			// Measure in turn, so that other work on the machine affects both. A few slow moments need more rounds.
-			for round := 0; round < rounds || round < 10*rounds && isSlow(); round++ {
+			round := 0
+			for ; round < rounds || round < 10*rounds && isSlow(); round++ {
 				l, n := x.during(ordinary, phase)
 				beside, requests = append(beside, l...), requests+n
 				l, n = x.during(c, phase)
@@ -292,6 +293,7 @@ func (x *target) withstand(crowds []*crowd) {
 				t.Logf("%2.0f%% of %d records took at most %v beside ordinary clients (%d requests), %2.0f%% of %d at most %v in the attack (%d requests)",
 					100*q, len(beside), quantile(beside, q), requests, 100*q, len(attacked), quantile(attacked, q), answers)
 			}
+			t.Logf("the ratio is %.2f after %d rounds; %d were planned", float64(quantile(attacked, part))/float64(quantile(beside, part)), round, rounds)
 			if peak > attackMemory>>20 {
 				t.Errorf("the broker took %d MiB", peak)
 			}

@@ -61,8 +61,9 @@ func mayWrite(ctx context.Context, ops []Op) bool {
 	return Spend(ctx, max(notifications, 1)+bytes/writeUnitBytes)
 }
 
-// nodeWork is the approximate processor time to read a node.
-const nodeWork = 10 * time.Microsecond
+// nodeWork is the approximate processor time to read and decode a node. The list of 1,000 deleted topics reads 2,000
+// nodes, and takes about 30 ms.
+const nodeWork = 15 * time.Microsecond
 
 type readMeterKey struct{}
 

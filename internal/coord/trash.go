@@ -188,17 +188,11 @@ type TrashNode struct {
 	Version int32
 }
 
-// ReadTrash returns all topics in the trash, including restored ones. damaged contains the paths of the nodes that
-// cannot be read.
-func ReadTrash(ctx context.Context, s Store) (topics []TrashNode, damaged []string, err error) {
-	return new(TrashCache).Read(ctx, s)
-}
-
 // scannedAtOnce is the number of nodes that ScanTrash keeps in memory.
 const scannedAtOnce = 500
 
 // ScanTrash passes the deleted topics to visit, some at a time. It skips damaged nodes. Requests of clients use it
-// instead of ReadTrash, because a client can fill the trash and then send many of them.
+// instead of TrashCache, because a client can fill the trash and then send many of them.
 func ScanTrash(ctx context.Context, s Store, visit func([]TrashNode) error) error {
 	names, err := List(ctx, s, TrashPath)
 	if err != nil {
@@ -242,7 +236,8 @@ type TrashCache struct {
 	topics  map[string]TrashNode // by name of the node
 }
 
-// Read returns the same as ReadTrash.
+// Read returns all topics in the trash, including restored ones. damaged contains the paths of the nodes that cannot be
+// read.
 func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, damaged []string, err error) {
 	// The version is read before the nodes. A restoration in between is then found by the next call.
 	var reads Reads

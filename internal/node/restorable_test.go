@@ -102,7 +102,7 @@ func TestATopicIsRestoredBesideABrokerOfKafka(t *testing.T) {
 			deleteTopicNamed(t, adm, "orders")
 			r.addKafka(t, s)
 
-			deleted, _, err := coord.ReadTrash(t.Context(), s)
+			deleted, _, err := new(coord.TrashCache).Read(t.Context(), s)
 			check(err)
 			topic := deleted[0].TrashedTopic
 			topic.Partitions = map[int32]cluster.DeletedPartition{0: {Replicas: both, Leader: 2, ISR: both}, 1: {Replicas: c.second, Leader: 2, ISR: c.second}}

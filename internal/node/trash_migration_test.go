@@ -82,7 +82,7 @@ func TestADeletedTopicWithoutItsDataIsNotRestored(t *testing.T) {
 	}
 	deleteTopicNamed(t, adm, "orders")
 	reported := func() bool { // the broker has reported its replicas of the topic
-		topics, _, err := coord.ReadTrash(t.Context(), store)
+		topics, _, err := new(coord.TrashCache).Read(t.Context(), store)
 		if err != nil || len(topics) != 1 {
 			return false
 		}

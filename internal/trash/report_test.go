@@ -78,7 +78,7 @@ func TestAReplicaThatIsDeletedDuringACheckIsReportedWithItsRecords(t *testing.T)
 func TestRecordsThatWereRestoredDuringACheckAreNotReportedAsLost(t *testing.T) {
 	d := newDeletion(t)
 	d.deleteReplica()
-	before, _, err := coord.ReadTrash(t.Context(), d.store)
+	before, _, err := new(coord.TrashCache).Read(t.Context(), d.store)
 	d.check(errors.Join(err, d.report(t.Context(), before, d.o.Logs.Inventory())))
 	d.topic.RestoredAs = "t"
 	d.save()

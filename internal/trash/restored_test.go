@@ -127,7 +127,7 @@ func TestAnInterruptedPurgeIsFinished(t *testing.T) {
 			t.Error("a restoration that began before the purge succeeds, although markers are missing")
 		}
 		r.run()
-		if left, _, err := coord.ReadTrash(t.Context(), r.store); len(left) > 0 || err != nil {
+		if left, _, err := new(coord.TrashCache).Read(t.Context(), r.store); len(left) > 0 || err != nil {
 			t.Errorf("the trash has %v, %v", left, err)
 		}
 	})
@@ -140,7 +140,7 @@ func TestTheRecordOfARestoredTopicStaysWhileTheTopicCannotBeRead(t *testing.T) {
 		r.record(1, "t")
 		r.write(coord.TopicPath("t"), []byte("damaged"))
 		r.run()
-		if left, _, err := coord.ReadTrash(t.Context(), r.store); len(left) != 1 || err != nil {
+		if left, _, err := new(coord.TrashCache).Read(t.Context(), r.store); len(left) != 1 || err != nil {
 			t.Errorf("the trash has %v, %v", left, err)
 		}
 	})

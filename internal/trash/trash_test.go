@@ -89,14 +89,14 @@ func TestOfTopicsWithoutRecordsTheLastStay(t *testing.T) {
 			write(10+n, none, none)
 		}
 		left := func() map[cluster.TopicID]bool {
-			topics, _, err := coord.ReadTrash(t.Context(), store)
+			topics, _, err := new(coord.TrashCache).Read(t.Context(), store)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := tr.purgeEmpty(t.Context(), topics); err != nil {
 				t.Fatal(err)
 			}
-			if topics, _, err = coord.ReadTrash(t.Context(), store); err != nil {
+			if topics, _, err = new(coord.TrashCache).Read(t.Context(), store); err != nil {
 				t.Fatal(err)
 			}
 			ids := map[cluster.TopicID]bool{}
