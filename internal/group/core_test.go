@@ -43,7 +43,7 @@ func newScript(t *testing.T) *script {
 }
 
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := newScript(t)
 		s.step(Loaded{})
 		s.out.Reset()
