@@ -27,6 +27,8 @@ type Move struct {
 	Bytes     Bytes   `json:"-" col:"TO COPY"`
 }
 
+func (m Move) newCopies() int { return len(without(m.Replicas, m.From)) }
+
 // Target is the goal of a plan.
 type Target struct {
 	Topics  []string // none: all
@@ -82,24 +84,35 @@ func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Pla
 	if most > len(p.live) {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d copies need %d brokers, and %d would be left", most, most, len(p.live))}
 	}
-	sizes := c.sizes(ctx, m.Topics.TopicsSet())
 	plan := &Plan{Version: 1, Partitions: []Move{}}
 	for _, topic := range all {
 		for _, part := range topic.Partitions.Sorted() {
 			to := p.place(part.Replicas, cmp.Or(t.Copies, len(part.Replicas)))
-			if slices.Equal(to, part.Replicas) {
-				continue
+			if !slices.Equal(to, part.Replicas) {
+				plan.Partitions = append(plan.Partitions, Move{Topic: topic.Topic, Partition: part.Partition, From: part.Replicas, Replicas: to})
 			}
-			move := Move{Topic: topic.Topic, Partition: part.Partition, From: part.Replicas, Replicas: to}
-			for _, b := range to {
-				if !slices.Contains(part.Replicas, b) {
-					move.Bytes += max(sizes.of(topic.Topic, part.Partition), 0)
-				}
-			}
-			plan.Partitions = append(plan.Partitions, move)
 		}
 	}
+	c.addBytesToCopy(ctx, plan.Partitions)
 	return plan, nil
+}
+
+// addBytesToCopy sets the Bytes of moves. It only asks for the sizes of partitions that get a new copy, because those
+// of all partitions may not fit into the memory of a page.
+func (c *Client) addBytesToCopy(ctx context.Context, moves []Move) {
+	copied := kadm.TopicsSet{}
+	for _, m := range moves {
+		if m.newCopies() > 0 {
+			copied.Add(m.Topic, m.Partition)
+		}
+	}
+	if len(copied) == 0 {
+		return // an empty set would ask for all partitions
+	}
+	sizes := c.sizes(ctx, copied)
+	for i, m := range moves {
+		moves[i].Bytes = Bytes(m.newCopies()) * max(sizes.of(m.Topic, m.Partition), 0)
+	}
 }
 
 // afterMoves returns topics with the replicas that they have after the running moves. During a move, brokers report the
@@ -232,7 +245,6 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
-	sizes := c.sizes(ctx, details.TopicsSet())
 	seen := kadm.TopicsSet{}
 	for i := range plan.Partitions {
 		m := &plan.Partitions[i]
@@ -249,16 +261,13 @@ func (c *Client) CheckPlan(ctx context.Context, plan *Plan) error {
 			if slices.Contains(m.Replicas[:at], id) {
 				return &Error{Kind: Usage, Text: fmt.Sprintf("the plan has broker %d twice for %s", id, name)}
 			}
-			if slices.Contains(m.From, id) {
-				continue
-			}
-			if !slices.Contains(live.Brokers, id) {
+			if !slices.Contains(m.From, id) && !slices.Contains(live.Brokers, id) {
 				return &Error{Kind: Usage, Text: fmt.Sprintf("the plan moves %s to broker %d, which is not running", name, id), Next: "These are: " + live.Brokers.String() + "."}
 			}
-			m.Bytes += max(sizes.of(m.Topic, m.Partition), 0)
 		}
 	}
 	plan.Partitions = slices.DeleteFunc(plan.Partitions, func(m Move) bool { return slices.Equal(m.From, m.Replicas) })
+	c.addBytesToCopy(ctx, plan.Partitions)
 	return nil
 }
 
