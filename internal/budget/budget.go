@@ -50,6 +50,7 @@ type Budget struct {
 	stalls  atomic.Int64
 
 	strangers *group
+	sessions  group
 
 	state   atomic.Pointer[Budget] // used by Lend; nil until then
 	whole   *Budget                // the budget whose state this one counts; nil for that one
@@ -92,6 +93,13 @@ func (b *Budget) SetMax(max int64) {
 // Used returns the number of bytes in use.
 func (b *Budget) Used() int64 { return b.used.Load() + b.unowned.Load() }
 
+// ForRequests returns the bytes that state and sessions leave for requests and pages. Work that must succeed while a
+// client has filled these takes its share of this number instead of Max.
+func (b *Budget) ForRequests() int64 {
+	most := b.Max()
+	return max(most-b.stateBudget().Used()-b.unownedForRequests(most)-b.sessions.used.Load(), little(most))
+}
+
 // Waiting returns the number of accounts that are waiting for memory.
 func (b *Budget) Waiting() int64 {
 	if state := b.state.Load(); state != nil {
@@ -118,6 +126,9 @@ type Account struct {
 
 // Stranger returns an account for a connection whose client has not logged in.
 func (b *Budget) Stranger() *Account { return &Account{b: b, group: b.strangers} }
+
+// Sessions returns an account for sessions, which outlive their requests. The caller limits it, and never closes it.
+func (b *Budget) Sessions() *Account { return &Account{b: b, group: &b.sessions} }
 
 // Client returns an account for a connection of the named client. Close it when the connection is closed.
 func (b *Budget) Client(name string) *Account {

@@ -95,7 +95,7 @@ func (s *sessions) init(o Options) {
 	s.o, s.done = o, make(chan struct{})
 	s.mu.byKey = map[string]*session{}
 	if o.Memory != nil {
-		s.memory = o.Memory.Client("sessions of the console")
+		s.memory = o.Memory.Sessions()
 	}
 }
 

@@ -26,9 +26,9 @@ const (
 	jsonCost   = 3
 	// listByteWork is the processor time for a byte of that memory. A page decodes, copies and sorts its lists.
 	listByteWork = 3 * budget.ByteWork
-	// groupAnswersShare is the divisor of the budget that yields the most that answers about many groups count for.
-	// Larger answers consist of long texts, which cost far less than answerCost.
-	groupAnswersShare = 4
+	// groupsShare is the divisor of the memory for requests that limits the list of groups. Answers about many groups
+	// count for at most as much again. Larger ones consist of long texts, which cost far less than answerCost.
+	groupsShare = 5
 	// cacheEntryCost is the memory of a group or topic in the caches of kgo, without its name.
 	cacheEntryCost = 300
 )
@@ -59,7 +59,8 @@ func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _
 	}
 	switch {
 	case (kind == kmsg.ListGroups || kind == kmsg.DescribeGroups || kind == kmsg.OffsetFetch) && m.groups.isHeld():
-		m.groups.addOrCancel(min(size*answerCost, int(meter.max/groupAnswersShare-meter.account.Used())))
+		used := int(meter.account.Used())
+		m.groups.addOrCancel(meter.share(used+size*answerCost, groupsShare) - used)
 	case key == klammapi.Key:
 		m.pages.addOrCancel(size * jsonCost)
 	default:

@@ -19,7 +19,7 @@ import (
 // page. The console sends Fetch requests on the connections that it has, and decodes one batch at a time.
 
 const (
-	// consoleFetchBytes limits a response, and so does the budget divided by fetchShare.
+	// consoleFetchBytes limits a response, and so does the memory for requests divided by fetchShare.
 	consoleFetchBytes = 4 << 20
 	fetchShare        = 16
 	// fetchPartitionCost is the memory for a partition: its leader, its offsets, and its entries in request and response.

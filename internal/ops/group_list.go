@@ -150,7 +150,7 @@ func (l *groupList) add(ctx context.Context, g listedGroup) error {
 	l.seen[g.name] = true
 	g.name = l.c.listedName(g.name)
 	l.groups, l.cost = append(l.groups, g), l.cost+g.cost()
-	if l.c.memory != nil && !l.fit(int(l.c.memory.Max()/groupListShare)) {
+	if b := l.c.memory; b != nil && !l.fit(int(min(b.Max()/groupListShare, b.ForRequests()/groupsShare))) {
 		return &Error{Text: "the list of groups needs more memory than klamm.client.memory.max allows", Next: "Use klamm group list, or raise the setting.", Cause: budget.ErrTooMuch}
 	}
 	if more := l.cost - l.counted; more >= smallAnswer {

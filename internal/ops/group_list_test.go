@@ -1,9 +1,17 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/budget"
 )
 
 func TestLargeGroupsDoNotHideOthersInTheList(t *testing.T) {
@@ -37,5 +45,42 @@ func TestAListWithTooManyNamesFails(t *testing.T) {
 	}
 	if !LacksMemory(err) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The list and its answers once took their shares of the whole budget, and waited for memory that the groups had.
+func TestTheListOfGroupsFitsBesideStateAndSessions(t *testing.T) {
+	for name, fill := range map[string]func(*testing.T, *budget.Budget){
+		"state of a client": func(t *testing.T, b *budget.Budget) {
+			if err := b.Lend(t.Context(), "mallory", b.Max()/3, time.Hour, nil, 0); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"loaded state and sessions": func(_ *testing.T, b *budget.Budget) {
+			b.Keeper().Count(func(func(budget.Item) bool) {}, int(b.Max()))
+			b.Sessions().Add(b.Max() / 4)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, _, _ := countedClient(t)
+				fill(t, c.memory)
+				listLargeGroups(t, c)
+			})
+		})
+	}
+}
+
+func listLargeGroups(t *testing.T, c *Client) {
+	ctx, page := c.Hold(t.Context())
+	defer page.Release()
+	list := groupList{c: c, seen: map[string]bool{}}
+	for i := range 50 {
+		_, batch := c.answers.groups.hold(ctx)
+		c.answers.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.DescribeGroups), 2e6, 0, 0, nil)
+		if err := cmp.Or(batch.Seal(), list.add(ctx, listedGroup{name: fmt.Sprint(i), readings: make([]reading, 5000)})); err != nil {
+			t.Fatalf("group %d: %v", i, err)
+		}
+		batch.Release()
 	}
 }

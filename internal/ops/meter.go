@@ -17,8 +17,7 @@ const meterTimeout = 3 * time.Second
 // of a client. Release is safe for concurrent use.
 type Meter struct {
 	account *budget.Account
-	max     int64
-	work    *budget.Work
+	budget  *budget.Budget
 	name    string
 	err     error
 }
@@ -43,7 +42,7 @@ func (c *Client) Meter() *Meter {
 	if b == nil {
 		b = budget.New(math.MaxInt64 / 4)
 	}
-	return &Meter{account: b.Client(c.countedAs), max: b.Max(), work: b.Work(), name: c.countedAs}
+	return &Meter{account: b.Client(c.countedAs), budget: b, name: c.countedAs}
 }
 
 var (
@@ -84,7 +83,7 @@ func (m *Meter) reserve(ctx context.Context, n int, tooLarge Error) error {
 }
 
 // Spend charges the user for processor time.
-func (m *Meter) Spend(d time.Duration) { m.work.Charge(m.name, d) }
+func (m *Meter) Spend(d time.Duration) { m.budget.Work().Charge(m.name, d) }
 
 // AwaitShare waits while the user is ahead of their share of the processors.
 func (c *Client) AwaitShare(ctx context.Context) {
@@ -115,8 +114,10 @@ func (m *Meter) change(ctx context.Context, from, to int) error {
 	return err
 }
 
-// share returns n, or a part of the budget if that is less.
-func (m *Meter) share(n int, divisor int64) int { return int(min(int64(n), m.max/divisor)) }
+// share returns n, or a part of the memory for requests if that is less.
+func (m *Meter) share(n int, divisor int64) int {
+	return int(min(int64(n), m.budget.ForRequests()/divisor))
+}
 
 // Close returns all bytes.
 func (m *Meter) Close() { m.account.GiveAllAndClose() }

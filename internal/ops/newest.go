@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// newestShare is the divisor of the budget that yields the limit for the newest records of one read of the console.
+// newestShare is the divisor of the memory for requests that limits the newest records of one read of the console.
 const newestShare = 8
 
 // newest keeps the newest records, within Last and MaxBytes of a read.

@@ -45,7 +45,7 @@ type FetchSessionCache struct {
 // NewFetchSessionCache returns a cache of max.incremental.fetch.session.cache.slots sessions (Kafka's default: 1000).
 // Sessions are not evicted until minEviction after their creation (Kafka: 2 minutes). Zero slots disable sessions.
 func NewFetchSessionCache(slots int, minEviction time.Duration) *FetchSessionCache {
-	c := &FetchSessionCache{slots: slots, eviction: minEviction, maxPartitions: math.MaxInt, memory: budget.New(0).Client("")}
+	c := &FetchSessionCache{slots: slots, eviction: minEviction, maxPartitions: math.MaxInt, memory: budget.New(0).Sessions()}
 	c.mu.sessions, c.mu.shares = map[int32]*fetchSession{}, map[string]sessionShare{}
 	return c
 }
@@ -70,7 +70,7 @@ const (
 // the first request.
 func (c *FetchSessionCache) CountIn(b *budget.Budget) {
 	c.maxPartitions = int(b.Max() / sessionsShare / sessionPartitionMemory)
-	c.memory = b.Client("fetch sessions")
+	c.memory = b.Sessions()
 }
 
 // resizeLocked changes the number of partitions in all sessions.
