@@ -44,6 +44,7 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 		partitions, connections, pages = 10_000, 24, listedPages
 		states["many offsets"] = func(x *target, _ *kadm.Client) { x.commitInGroups(150, 1000, "", "") }
 		states["long names of groups"] = func(x *target, _ *kadm.Client) { x.commitInGroups(500, 1, strings.Repeat(`"<`, 16_000), "") }
+		states["many groups with long names"] = func(x *target, _ *kadm.Client) { x.commitInGroups(13_000, 1, strings.Repeat("n", 980), "") }
 		states["invented assignments"] = func(x *target, _ *kadm.Client) { x.assignInventedTopics(50, 80_000) }
 		states["many topics"] = func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1000, 1, false) }
 		states["many deleted topics"] = func(x *target, _ *kadm.Client) { x.fillTrash(25_000) }
@@ -52,7 +53,9 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// Without delays, more lists are in work at the same time. The web API has no login.
 			x := startTarget(t, "klamm.client.lists.cpu.percent=0", "super.users=User:broker;User:alice;User:ANONYMOUS")
-			create(x, x.createWideTopic(partitions))
+			adm := x.createWideTopic(partitions)
+			x.writeToWideTopic()
+			create(x, adm)
 			x.wantUnharmed("the state")
 			cookies := []*http.Cookie{x.signIn("mallory", "m"), x.signIn("mallory", "m"), x.signIn("alice", "a"), x.signIn("alice", "a")}
 			for _, page := range pages {
@@ -141,6 +144,19 @@ func (x *target) createWideTopic(partitions int) *kadm.Client {
 		x.t.Fatal(err)
 	}
 	return adm
+}
+
+// writeToWideTopic writes enough records that each group without members becomes a finding.
+func (x *target) writeToWideTopic() {
+	records := make([]*kgo.Record, 20_000)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "mallory-wide", Partition: int32(i % 200)}
+	}
+	cl := x.client("mallory", "m", kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer cl.Close()
+	if err := cl.ProduceSync(x.t.Context(), records...).FirstErr(); err != nil {
+		x.t.Fatal(err)
+	}
 }
 
 // commitInGroups commits offsets for the first partitions of the wide topic. All groups but the first have the suffix.

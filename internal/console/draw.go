@@ -27,7 +27,9 @@ var functions = template.FuncMap{
 	"quotaBar": func(part float64) template.HTML { return bar(min(part, 1), 1.0) },
 	"engine":   engine, "seek": klammapi.SeekCommand,
 	"who": who, "actor": actor, "told": told,
-	"writer": ops.WriterName,
+	"writer":      ops.WriterName,
+	"rowsShown":   func(all int) int { return min(all, rowsShown) },
+	"rowsLeftOut": func(all int) int { return max(all-rowsShown, 0) },
 	"release": func(version string) string { // without the commit
 		release, _, _ := strings.Cut(version, " ")
 		return release

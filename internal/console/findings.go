@@ -20,6 +20,20 @@ type Finding struct {
 // Bad reports whether data cannot be read or written. Other findings are less urgent.
 func (f Finding) Bad() bool { return f.Severity == ops.SeverityError }
 
+// findingsOfAKind limits the findings with the same code on the overview. A client can cause one for each of its
+// groups, and these must not hide the others.
+const findingsOfAKind = 10
+
+func firstOfEachKind(all []ops.Finding) (first []ops.Finding) {
+	seen := map[string]int{}
+	for _, f := range all {
+		if seen[f.Code]++; seen[f.Code] <= findingsOfAKind {
+			first = append(first, f)
+		}
+	}
+	return first
+}
+
 // linked adds the links to findings.
 func linked(all []ops.Finding) []Finding {
 	out := make([]Finding, len(all))
@@ -77,7 +91,7 @@ func counted(n int, one, several string) string {
 }
 
 // headline returns the first sentence of the overview.
-func headline(all []Finding) string {
+func headline(all []ops.Finding) string {
 	if len(all) == 0 {
 		return "All is well"
 	}

@@ -12,6 +12,7 @@ import (
 type overviewPage struct {
 	Headline, Lead string
 	Findings       []Finding
+	MoreFindings   int // left out of Findings
 	Traffic        traffic
 	Partitions     *ops.PartitionCounts
 	Brokers        []brokerCard
@@ -72,9 +73,11 @@ func (p overviewPage) BusiestRows() int { return 1 + min(p.Partitions.Topics, bu
 
 // judge adds the findings and the first sentences.
 func (p *overviewPage) judge(r *request, state ops.State) {
-	p.Findings = linked(state.Findings())
+	all := state.Findings()
+	p.Findings = linked(firstOfEachKind(all))
+	p.MoreFindings = len(all) - len(p.Findings)
 	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
-	p.Headline, p.Lead = headline(p.Findings), "Every partition has a leader and all its copies."
+	p.Headline, p.Lead = headline(all), "Every partition has a leader and all its copies."
 	if p.Partitions.All == 0 && r.session.user != "" {
 		p.Lead = "You see no partitions."
 	} else if p.Partitions.All == 0 {

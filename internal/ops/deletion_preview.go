@@ -107,6 +107,8 @@ func (u *TopicUse) Gap() string {
 		return "No answer from " + u.Silent.Named() + ". There may be more records, writers and groups."
 	case !u.counted():
 		return "Some partitions have not reported their records. There may be more records and writers."
+	case u.LacksReaders && len(u.Readers) > 0: // without any, ReadBy reports it
+		return "Some groups cannot be read now. There may be more readers."
 	}
 	return ""
 }

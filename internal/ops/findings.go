@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"klamm/internal/klammapi"
@@ -163,7 +162,7 @@ func (s State) groupFindings() (out []Finding) {
 	for _, g := range s.Groups {
 		if g.Members == 0 && g.Behind > manyBehind {
 			out = append(out, Finding{Code: "group-without-members", Severity: SeverityWarning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s has no members.", g.Name),
-				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, strings.Join(g.Topics, ", ")), Ends: "It ends when the group's consumers run again, or the group is deleted.",
+				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
 				Next: "klamm group show " + g.Name})
 		}
 		if f := g.Falling; f != nil {

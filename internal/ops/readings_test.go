@@ -74,6 +74,9 @@ func TestAPreviewDoesNotDenyReadersThatItCouldNotList(t *testing.T) {
 	if got := (&TopicUse{TopicReport: &TopicReport{LacksReaders: true}}).ReadBy(); got == "no group" {
 		t.Errorf("the topic is read by %s", got)
 	}
+	if (&TopicUse{TopicReport: &TopicReport{LacksReaders: true, Readers: make([]Reader, 1)}}).Gap() == "" {
+		t.Error("a part of the readers counts as all")
+	}
 }
 
 func TestAGroupIsNotBehindInADeletedTopic(t *testing.T) {

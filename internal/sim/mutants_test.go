@@ -23,7 +23,8 @@ const (
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
 	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"},
-	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops"}, "budget": {"budget"}}
+	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops"}, "budget": {"budget", "ops"},
+	"console": {"console"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
