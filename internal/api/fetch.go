@@ -52,8 +52,9 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	if req.MinBytes > 1 {
 		changes = nil // the wait for several partitions needs the sizes of all
 	}
-	isBroker := h.fromFollower(ctx, r, int32(replicaID))
-	if replicaID >= 0 && !isBroker {
+	sender := h.followerOf(ctx, r, int32(replicaID))
+	isBroker := sender == brokerSender
+	if replicaID >= 0 && sender == clientSender {
 		h.denials.note(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
 	named := fetchPartitions(req, nameOf)
@@ -98,7 +99,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	}
 	r.Exempt = !f.limited
 	ask.MinBytes = min(req.MinBytes, ask.MaxBytes)
-	topic, mayRead := "", isBroker
+	topic, mayRead := "", sender != clientSender
 	for i := range f.partitions {
 		p := f.partitions[i]
 		if replicaID < 0 && p.TP.Topic != topic {

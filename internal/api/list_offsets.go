@@ -39,7 +39,7 @@ const (
 // A negative timestamp that the version does not have is UNSUPPORTED_VERSION for that partition.
 func (h *Handlers) handleListOffsets(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListOffsetsRequest)
-	r.Exempt = h.fromFollower(ctx, r, req.ReplicaID)
+	r.Exempt = h.followerOf(ctx, r, req.ReplicaID) == brokerSender
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	var ask []replica.ListOffsetsPartition
 	var where []*kmsg.ListOffsetsResponseTopicPartition

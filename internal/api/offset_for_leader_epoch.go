@@ -22,7 +22,7 @@ func (h *Handlers) handleOffsetForLeaderEpoch(ctx context.Context, r *wire.Reque
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	var queries []replica.EpochQuery
 	isBroker := h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
-	r.Exempt = h.fromFollower(ctx, r, req.ReplicaID)
+	r.Exempt = h.followerOf(ctx, r, req.ReplicaID) == brokerSender
 	may := make([]bool, len(req.Topics))
 	for i, t := range req.Topics {
 		if may[i] = isBroker || h.allowed(r, acl.Describe, acl.Topic, t.Topic); !may[i] {

@@ -56,13 +56,15 @@ func (h *Handlers) RequestQuota() *wire.RequestQuota {
 	}
 }
 
-// fromFollower reports whether a broker sent the request for its replicas. Client quotas do not limit these requests.
-// Kafka exempts only their fetches, so a quota for every client id also slows down the connections of replication.
-func (h *Handlers) fromFollower(ctx context.Context, r *wire.Request, replicaID int32) bool {
-	isFollower := replicaID >= 0 && r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) &&
-		h.isBroker(ctx, r, cluster.BrokerID(replicaID))
-	if isFollower {
+// followerOf checks the sender of a request with a replica id. Client quotas do not limit the requests of a
+// brokerSender. Kafka exempts only its fetches, so a quota for every client id also slows down replication.
+func (h *Handlers) followerOf(ctx context.Context, r *wire.Request, replicaID int32) senderKind {
+	if replicaID < 0 || !r.Conn.InterBroker() || !h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return clientSender
+	}
+	kind := h.senderOf(ctx, r, cluster.BrokerID(replicaID))
+	if kind == brokerSender {
 		r.Conn.Replicates()
 	}
-	return isFollower
+	return kind
 }

@@ -34,6 +34,7 @@ func TestOnlyLongListsOfClientsWaitForTheirShareOfTheProcessors(t *testing.T) {
 		"a fetch without a session":   {12, wide(-1, -1), true},
 		"a fetch with a session":      {12, wide(-1, 0), true},
 		"a follower":                  {12, wide(1, -1), false},
+		"an invented follower":        {12, wide(99, -1), true},
 		"metadata of all topics":      {12, &kmsg.MetadataRequest{}, true},
 		"deletions of unknown topics": {4, unknown, true},
 		"a forged controller": {4, &kmsg.UpdateMetadataRequest{ControllerID: 9, ControllerEpoch: 99,
