@@ -34,8 +34,8 @@ func producerFenced(_ *Handlers, r *wire.Request) func(wire.Response) []changeIt
 	}
 }
 
-// transactionsEnded reports the markers of clients, and not the frequent ones of coordinators. A client with the
-// listener and the permission of a broker is only recognized if it is one of klamm's tools.
+// transactionsEnded reports the markers of clients, and not the frequent ones of coordinators. Beside Kafka's
+// brokers, a client with the rights of a broker is only recognized if it is one of klamm's tools.
 func transactionsEnded(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
 	if !isFromTool(r) && h.isFromCoordinator(r) {
 		return nil

@@ -46,7 +46,6 @@ type controlCheck struct {
 	mu    sync.Mutex
 	term  controllerClaim                            // the last one that the store confirmed
 	proof bool                                       // the connections of this controller have a proof
-	named map[cluster.BrokerID]namedBroker           // brokers that connections without a proof claimed to be
 	list  []kmsg.UpdateMetadataRequestLiveBroker     // the live brokers of the last request
 	known map[cluster.BrokerID]announcedRegistration // the same brokers in the store
 

@@ -281,8 +281,21 @@ func (b *testBroker) asKlamm(ids ...cluster.BrokerID) {
 			b.t.Fatal(err)
 		}
 		broker.Klamm = &coord.KlammRegistration{Version: coord.KlammVersion}
-		b.put(coord.Set(coord.BrokerPath(id), coord.EncodeBroker(broker), coord.AnyVersion))
+		b.put(coord.Delete(coord.BrokerPath(id), coord.AnyVersion))
+		b.put(coord.Create(coord.BrokerPath(id), coord.EncodeBroker(broker)))
 	}
+	synctest.Wait()
+}
+
+// proven returns a connection with the proof of a broker.
+func (b *testBroker) proven() *wire.ClientConn {
+	b.t.Helper()
+	c, err := wire.Dial(b.ctx, "b0:9093", wire.ClientConfig{Dial: b.net.Dial, ClientID: "2", Proof: func() []byte { return []byte(testProof) }})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.closers = append(b.closers, c)
+	return c
 }
 
 // A client that knows the controller, its epoch and all leader epochs can write a request that the store confirms.
@@ -291,8 +304,6 @@ func TestNoClientActsForAKlammBroker(t *testing.T) {
 		id := b.lead("t", 1)
 		b.produce(9, "t", 1, batch(t, record.BuilderOptions{}, "v"))
 		b.asKlamm(0, 1, 2)
-		proof := []byte("proof")
-		b.isProof = func(got []byte) bool { return bytes.Equal(got, proof) }
 		stop := func() *kmsg.StopReplicaRequest {
 			req := stopReplica(4, 0, 1)
 			req.Topics[0].PartitionStates[0] = kmsg.StopReplicaRequestTopicPartitionState{LeaderEpoch: 9}
@@ -313,11 +324,7 @@ func TestNoClientActsForAKlammBroker(t *testing.T) {
 		if n := b.recordsOf(); n != 1 {
 			t.Errorf("the partition ends at %d, want 1", n)
 		}
-		broker, err := wire.Dial(b.ctx, "b0:9093", wire.ClientConfig{Dial: b.net.Dial, ClientID: "2", Proof: func() []byte { return proof }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.closers = append(b.closers, broker)
+		broker := b.proven()
 		b.wantCode("shutdown by the broker", b.doOn(broker, 3, shutdown).(*kmsg.ControlledShutdownResponse).ErrorCode, cluster.None)
 		req := stop()
 		req.ControllerEpoch = 2

@@ -52,7 +52,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	if req.MinBytes > 1 {
 		changes = nil // the wait for several partitions needs the sizes of all
 	}
-	sender := h.followerOf(ctx, r, int32(replicaID))
+	sender := h.followerOf(r, int32(replicaID))
 	isBroker := sender == brokerSender
 	if replicaID >= 0 && sender == clientSender {
 		h.denials.note(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)

@@ -145,6 +145,7 @@ type Handlers struct {
 	newSessions wire.Pace
 	changes     *changePaces
 	control     *controlCheck
+	registered  *registrations
 	controlLog  logBudget // of refused requests in the controller's name
 
 	convertedUp, convertedDown atomic.Int64 // messages
@@ -175,6 +176,7 @@ func New(d Deps) *Handlers {
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer)},
+		registered:  newRegistrations(d.Store, d.Log),
 		kept:        new(budget.Ledger),
 		members:     &memberStates{groups: d.Groups},
 		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
@@ -308,6 +310,7 @@ func (h *Handlers) Run(ctx context.Context) error {
 	all.Go(func() { h.adminLanes.run(ctx, adminWorkers) })
 	all.Go(func() { h.deferral.run(ctx) })
 	all.Go(func() { h.controlLane.run(ctx, controlWorkers) })
+	all.Go(func() { h.registered.run(ctx) })
 	all.Wait()
 	return nil
 }

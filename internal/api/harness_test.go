@@ -60,11 +60,12 @@ type testBroker struct {
 	client       *wire.ClientConn // client id "tester", on listener PLAINTEXT
 	calls        atomic.Int64     // store calls of the handlers
 	memory       *budget.Budget
-	isProof      func([]byte) bool // nil: no connection has a proof
 
 	background []func(context.Context) error // run beside the handlers
 	closers    []*wire.ClientConn            // closed at the end
 }
+
+const testProof = "proof"
 
 // inBubble runs the test with a broker. set changes the parts of the broker.
 func inBubble(t *testing.T, properties map[string]string, test func(b *testBroker)) {
@@ -166,7 +167,7 @@ func (b *testBroker) start(ctx context.Context, running *sync.WaitGroup) {
 	server, err := wire.NewServer(wire.ServerConfig{
 		Listeners: []wire.Listener{{Name: "PLAINTEXT", Net: ln}, {Name: "INTERNAL", Net: inter, InterBroker: true}},
 		API:       b.h.d.Table, Handler: b.h.Handle, Log: b.h.d.Log, Quota: b.h.RequestQuota(), Memory: b.memory,
-		IsProof: func(proof []byte) bool { return b.isProof != nil && b.isProof(proof) },
+		IsProof: func(proof []byte) bool { return string(proof) == testProof },
 	})
 	if err != nil {
 		b.t.Fatal(err)
@@ -218,6 +219,7 @@ func (b *testBroker) brokersUp(ids ...cluster.BrokerID) {
 			b.t.Fatal(err)
 		}
 	}
+	synctest.Wait()
 }
 
 // topic creates a topic in the store and waits until it is announced.

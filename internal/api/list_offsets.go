@@ -37,9 +37,9 @@ const (
 //	v11  -6, the earliest offset not yet uploaded: none, as there is no tiered storage
 //
 // A negative timestamp that the version does not have is UNSUPPORTED_VERSION for that partition.
-func (h *Handlers) handleListOffsets(ctx context.Context, r *wire.Request) {
+func (h *Handlers) handleListOffsets(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListOffsetsRequest)
-	r.Exempt = h.followerOf(ctx, r, req.ReplicaID) == brokerSender
+	r.Exempt = h.followerOf(r, req.ReplicaID) == brokerSender
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	var ask []replica.ListOffsetsPartition
 	var where []*kmsg.ListOffsetsResponseTopicPartition

@@ -1,13 +1,11 @@
 package api
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	"klamm/internal/cluster"
 	"klamm/internal/quota"
-	"klamm/internal/security/acl"
 	"klamm/internal/topics"
 	"klamm/internal/wire"
 )
@@ -54,17 +52,4 @@ func (h *Handlers) RequestQuota() *wire.RequestQuota {
 			return throttle
 		},
 	}
-}
-
-// followerOf checks the sender of a request with a replica id. Client quotas do not limit the requests of a
-// brokerSender. Kafka exempts only its fetches, so a quota for every client id also slows down replication.
-func (h *Handlers) followerOf(ctx context.Context, r *wire.Request, replicaID int32) senderKind {
-	if replicaID < 0 || !r.Conn.InterBroker() || !h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
-		return clientSender
-	}
-	kind := h.senderOf(ctx, r, cluster.BrokerID(replicaID))
-	if kind == brokerSender {
-		r.Conn.Replicates()
-	}
-	return kind
 }

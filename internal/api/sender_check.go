@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
-	"klamm/internal/coord"
+	"klamm/internal/security/acl"
 	"klamm/internal/wire"
 )
 
@@ -31,67 +29,42 @@ const (
 	brokerSender
 )
 
-// namedBroker is the kind of the senders that name a broker without a proof, and the time when the store was read.
-type namedBroker struct {
-	kind senderKind
-	read time.Time
-}
-
-// namedFor is the time for which controlCheck remembers whether a broker sends proofs. It is short, because the broker
-// may be replaced by one that runs Kafka.
-const namedFor = 5 * time.Second
-
-// unprovenSender checks a connection that names a broker and has no proof. isLive reports whether the controller has
-// announced the broker. If the store does not answer, the sender is served, because followers that are refused would
-// leave the ISR.
-func (c *controlCheck) unprovenSender(ctx context.Context, broker cluster.BrokerID, isLive bool) senderKind {
-	c.mu.Lock()
-	known, ok := c.named[broker]
-	c.mu.Unlock()
-	hasReturned := isLive && known.kind == unregisteredSender
-	if ok && time.Since(known.read) < namedFor && !hasReturned {
-		return known.kind
-	}
-	kind, err := c.readSender(ctx, broker)
-	if err != nil && isLive {
-		return brokerSender
-	} else if err != nil {
-		return unregisteredSender
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.named == nil || len(c.named) >= namedMax {
-		c.named = map[cluster.BrokerID]namedBroker{}
-	}
-	c.named[broker] = namedBroker{kind, time.Now()}
-	return kind
-}
-
-func (c *controlCheck) readSender(ctx context.Context, broker cluster.BrokerID) (senderKind, error) {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	var reads coord.Reads
-	node := reads.Broker(broker)
-	switch err := reads.Do(ctx, c.store); {
-	case err != nil:
-		return clientSender, err
-	case errors.Is(node.Err, coord.ErrNoNode):
-		return unregisteredSender, nil
-	case node.Err == nil && node.Value.Proves():
-		return clientSender, nil
-	}
-	return brokerSender, nil
-}
-
-// namedMax limits the number of remembered brokers. A client can claim any id.
-const namedMax = 1000
-
 // senderOf checks a request in the name of a broker.
-func (h *Handlers) senderOf(ctx context.Context, r *wire.Request, id cluster.BrokerID) senderKind {
+func (h *Handlers) senderOf(r *wire.Request, id cluster.BrokerID) senderKind {
 	if r.Conn.FromBroker() {
 		return brokerSender
 	}
-	return h.control.unprovenSender(ctx, id, h.d.Cache.Image().HasBroker(id))
+	if kind, known := h.registered.withoutProof(id); known {
+		return kind
+	}
+	if h.d.Cache.Image().HasBroker(id) {
+		return clientSender // the broker may run klamm, and may join an ISR
+	}
+	return unregisteredSender
+}
+
+// hasBrokerRights reports whether a request has the listener and the permission of a broker.
+func (h *Handlers) hasBrokerRights(r *wire.Request) bool {
+	return r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+// followerOf checks the sender of a request with a replica id. Client quotas do not limit the requests of a
+// brokerSender. Kafka exempts only its fetches, so a quota for every client id also slows down replication.
+func (h *Handlers) followerOf(r *wire.Request, replicaID int32) senderKind {
+	if replicaID < 0 || !h.hasBrokerRights(r) {
+		return clientSender
+	}
+	kind := h.senderOf(r, cluster.BrokerID(replicaID))
+	if kind == brokerSender {
+		r.Conn.Replicates()
+	}
+	return kind
+}
+
+// isFromCoordinator reports whether the sender of transaction markers counts as a broker. The request names no broker,
+// so it only needs a proof if all brokers send one.
+func (h *Handlers) isFromCoordinator(r *wire.Request) bool {
+	return h.hasBrokerRights(r) && (r.Conn.FromBroker() || !h.registered.allProve())
 }
 
 // bySender serves requests of brokers to the controller. It refuses and logs those that are not from the broker that
@@ -107,7 +80,7 @@ func (h *Handlers) bySender(handle func(ctx context.Context, r *wire.Request)) f
 		case *kmsg.ControlledShutdownRequest:
 			sender = cluster.BrokerID(req.BrokerID)
 		}
-		kind := h.senderOf(ctx, r, sender)
+		kind := h.senderOf(r, sender)
 		if kind != brokerSender {
 			r.SpendAsClient()
 		}

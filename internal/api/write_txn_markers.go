@@ -30,7 +30,7 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	resp, markers := markersOf(req)
 	isCoordinator := h.isFromCoordinator(r)
 	r.Exempt = isCoordinator // consumers wait for its markers
-	if !isCoordinator && !h.allowedOnCluster(r, acl.Alter) {
+	if !h.hasBrokerRights(r) && !h.allowedOnCluster(r, acl.Alter) {
 		for _, m := range markers {
 			m.setCode(resp, cluster.ClusterAuthorizationFailed)
 		}
@@ -68,11 +68,6 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 		}
 		one()
 	})
-}
-
-// isFromCoordinator reports whether the sender of markers has the listener and the permission of a broker.
-func (h *Handlers) isFromCoordinator(r *wire.Request) bool {
-	return r.Conn.InterBroker() && h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // marker is a marker for one partition, with its place in the answer.

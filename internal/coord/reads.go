@@ -202,6 +202,24 @@ func BrokerIDs(ctx context.Context, s Store) ([]cluster.BrokerID, error) {
 	return ids, nil
 }
 
+// ReadBrokers returns the registrations of all brokers. One that is malformed or may not be read has an error.
+func ReadBrokers(ctx context.Context, s Store) (map[cluster.BrokerID]*Found[BrokerNode], error) {
+	ids, err := BrokerIDs(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	var reads Reads
+	brokers := make(map[cluster.BrokerID]*Found[BrokerNode], len(ids))
+	for _, id := range ids {
+		brokers[id] = reads.Broker(id)
+	}
+	if err := reads.Do(ctx, s); err != nil {
+		return nil, fmt.Errorf("read the registered brokers: %w", err)
+	}
+	maps.DeleteFunc(brokers, func(_ cluster.BrokerID, b *Found[BrokerNode]) bool { return !b.Exists() })
+	return brokers, nil
+}
+
 // ReadTopic returns a topic, or the zero value if it does not exist. A node that cannot be read is an error.
 func ReadTopic(ctx context.Context, s Store, name string) (Topic, error) {
 	var reads Reads

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"klamm/internal/cluster"
@@ -50,24 +51,17 @@ func olderCandidates(ctx context.Context, s coord.Store, before cluster.BrokerEp
 	if active, err := coord.ActiveController(ctx, s); err != nil || active != cluster.NoBroker {
 		return nil, err
 	}
-	ids, err := coord.BrokerIDs(ctx, s)
+	found, err := coord.ReadBrokers(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	var reads coord.Reads
-	found := make([]*coord.Found[coord.BrokerNode], len(ids))
-	for i, id := range ids {
-		found[i] = reads.Broker(id)
-	}
-	if err := reads.Do(ctx, s); err != nil {
-		return nil, err
-	}
-	for i, f := range found {
+	for id, f := range found {
 		// A node without a session was made by hand, and never ends.
 		if f.Err == nil && f.Stat.EphemeralOwner != 0 && cluster.BrokerEpoch(f.Stat.Czxid) < before {
-			older = append(older, ids[i])
+			older = append(older, id)
 		}
 	}
+	slices.Sort(older)
 	return older, nil
 }
 

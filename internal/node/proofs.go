@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"klamm/internal/coord"
 	"klamm/internal/wait"
 )
@@ -30,23 +32,17 @@ const (
 )
 
 type proofs struct {
-	store coord.Store
+	store   coord.Store
+	reading singleflight.Group
 
-	mu       sync.Mutex // held while the store is read
+	mu       sync.Mutex // not held while the store is read, because brokers must be able to connect without the store
 	accepted [][]byte   // proofs of the last secrets, newest first
-	read     time.Time  // of the last attempt to read the secret
+	read     time.Time  // the end of the last refreshSecret
 }
 
-// loadSecret reads the secret that all brokers share.
+// loadSecret reads the secret that all brokers share. Calls must not overlap.
 func (a *access) loadSecret(ctx context.Context) error {
-	a.proofs.mu.Lock()
-	defer a.proofs.mu.Unlock()
-	return a.loadSecretLocked(ctx)
-}
-
-func (a *access) loadSecretLocked(ctx context.Context) error {
 	p := &a.proofs
-	defer func() { p.read = time.Now() }()
 	var last []byte
 	if known := a.secret.Load(); known != nil {
 		last = *known
@@ -55,6 +51,8 @@ func (a *access) loadSecretLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	a.secret.Store(&secret)
 	if proof := a.proof(); !p.acceptsLocked(proof) {
 		p.accepted = slices.Insert(p.accepted, 0, proof)
@@ -63,12 +61,26 @@ func (a *access) loadSecretLocked(ctx context.Context) error {
 	return nil
 }
 
+// refreshSecret reads the secret again, or waits for a read that is in progress.
+func (a *access) refreshSecret(ctx context.Context) {
+	p := &a.proofs
+	_, _, _ = p.reading.Do("", func() (any, error) {
+		ctx, cancel := context.WithTimeout(ctx, proofReadTimeout)
+		defer cancel()
+		if err := a.loadSecret(ctx); err != nil {
+			a.log.Debug("cannot read the secret that brokers share, using the last one", "err", err)
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.read = time.Now()
+		return nil, nil
+	})
+}
+
 // followSecret reads the secret again from time to time, until ctx ends.
 func (a *access) followSecret(ctx context.Context) error {
 	for wait.Sleep(ctx, secretInterval) {
-		if err := a.loadSecret(ctx); err != nil && ctx.Err() == nil {
-			a.log.Debug("cannot read the secret that brokers share, using the last one", "err", err)
-		}
+		a.refreshSecret(ctx)
 	}
 	return nil
 }
@@ -83,21 +95,19 @@ func (a *access) proof() []byte {
 
 // isProof reports whether a proof is that of a broker of this cluster.
 func (a *access) isProof(proof []byte) bool {
-	p := &a.proofs
+	accepted, age := a.proofs.check(proof)
+	if !accepted && age >= proofReadInterval {
+		a.refreshSecret(context.Background())
+		accepted, _ = a.proofs.check(proof)
+	}
+	return accepted
+}
+
+// check reports whether a proof follows from a known secret, and returns the time since the last refresh.
+func (p *proofs) check(proof []byte) (accepted bool, age time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.acceptsLocked(proof) {
-		return true
-	}
-	if time.Since(p.read) < proofReadInterval {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), proofReadTimeout)
-	defer cancel()
-	if err := a.loadSecretLocked(ctx); err != nil {
-		a.log.Debug("cannot read the secret that brokers share, using the last one", "err", err)
-	}
-	return p.acceptsLocked(proof)
+	return p.acceptsLocked(proof), time.Since(p.read)
 }
 
 func (p *proofs) acceptsLocked(proof []byte) bool {

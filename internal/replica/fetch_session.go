@@ -268,6 +268,10 @@ func (c *FetchSessionCache) Begin(req FetchSessionRequest) *FetchContext {
 		return ctx
 	}
 	s, size := c.find(req.SessionID, req.Client)
+	if s != nil && s.follower != req.Follower { // a Kafka broker has registered again, or has lost its registration
+		c.remove(s.id, s.client)
+		s = nil
+	}
 	if s == nil {
 		ctx.err = cluster.FetchSessionIDNotFound
 		return ctx

@@ -211,7 +211,7 @@ func TestFetchSessionEviction(t *testing.T) {
 				for epoch := range int32(tc.age / time.Second) {
 					<-time.After(time.Second)
 					for _, i := range tc.used {
-						fetchInSession(c, FetchSessionRequest{SessionID: ids[i], Epoch: epoch + 1}, read)
+						fetchInSession(c, FetchSessionRequest{SessionID: ids[i], Epoch: epoch + 1, Follower: tc.old[i].follower}, read)
 					}
 				}
 				got := full(c, tc.new.follower, tc.new.parts)
@@ -402,5 +402,18 @@ func TestThrottledRequestsDoNotLeaveLongNamesInASession(t *testing.T) {
 	ctx.Throttled([]FetchResult{quiet(0), {Err: cluster.UnknownTopicOrPartition}})
 	if got := c.Stats(); got.Partitions != 0 {
 		t.Errorf("the cache has %+v", got)
+	}
+}
+
+// A Kafka follower counts as a client while it is not registered.
+func TestAFetchSessionEndsWhenItsClientBecomesAFollowerOrAConsumer(t *testing.T) {
+	for _, follower := range []bool{false, true} {
+		c := NewFetchSessionCache(10, time.Minute)
+		read := func(FetchPartition) FetchResult { return quiet(5) }
+		_, a := fetchInSession(c, FetchSessionRequest{Follower: follower, Partitions: []FetchPartition{sessionPart(0, 0)}}, read)
+		_, a = fetchInSession(c, FetchSessionRequest{Follower: !follower, SessionID: a.SessionID, Epoch: 1}, read)
+		if a.Err != cluster.FetchSessionIDNotFound || c.Stats().Sessions != 0 {
+			t.Errorf("created as follower %v: %v, with %d sessions", follower, a.Err, c.Stats().Sessions)
+		}
 	}
 }

@@ -203,25 +203,17 @@ func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationF
 
 // readBrokers returns the registered brokers with their racks, sorted by id.
 func readBrokers(ctx context.Context, store coord.Store) ([]brokerRack, error) {
-	ids, err := coord.BrokerIDs(ctx, store)
+	brokers, err := coord.ReadBrokers(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	var reads coord.Reads
-	brokers := make([]*coord.Found[coord.BrokerNode], len(ids))
-	for i, id := range ids {
-		brokers[i] = reads.Broker(id)
-	}
-	if err := reads.Do(ctx, store); err != nil {
-		return nil, err
-	}
-	out := make([]brokerRack, 0, len(ids))
-	for i, b := range brokers {
-		switch {
+	out := make([]brokerRack, 0, len(brokers))
+	for _, id := range slices.Sorted(maps.Keys(brokers)) {
+		switch b := brokers[id]; {
 		case b.Malformed:
 			return nil, b.Err
-		case b.Err == nil: // otherwise it was unregistered between the two reads
-			out = append(out, brokerRack{ids[i], b.Value.Rack})
+		case b.Err == nil:
+			out = append(out, brokerRack{id, b.Value.Rack})
 		}
 	}
 	return out, nil

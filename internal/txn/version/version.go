@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync"
 	"time"
 
@@ -140,28 +141,17 @@ type registrations struct {
 
 func read(ctx context.Context, s coord.Store) (registrations, error) {
 	var out registrations
-	names, err := coord.List(ctx, s, coord.BrokerIDsPath)
+	brokers, err := coord.ReadBrokers(ctx, s)
 	if err != nil {
-		return out, fmt.Errorf("list the registered brokers: %w", err)
+		return out, err
 	}
-	var reads coord.Reads
-	brokers := make([]*coord.Found[coord.BrokerNode], len(names))
-	for i, name := range names {
-		brokers[i] = coord.Read(&reads, coord.BrokerIDsPath+"/"+name, coord.DecodeBroker)
-	}
-	if err := reads.Do(ctx, s); err != nil {
-		return out, fmt.Errorf("read the registered brokers: %w", err)
-	}
-	for i, b := range brokers {
-		if !b.Exists() {
-			continue // removed in the meantime
-		}
+	for id, b := range brokers {
 		if !b.WasRead() {
 			return out, fmt.Errorf("read %s: %w", b.Path, b.Err)
 		}
 		out.newest = max(out.newest, b.Stat.Czxid)
 		if b.Malformed || b.Value.Klamm == nil || b.Value.Klamm.Version < since {
-			out.others = names[i]
+			out.others = strconv.Itoa(int(id))
 		}
 	}
 	return out, nil

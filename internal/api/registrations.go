@@ -1,0 +1,91 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/cluster"
+	"klamm/internal/coord"
+	"klamm/internal/wait"
+)
+
+// registrationsRetry is the pause after a failed read of the registrations.
+const registrationsRetry = 500 * time.Millisecond
+
+// registrations follows the store to learn which brokers send proofs. Requests only read its memory. So followers do
+// not wait for a silent store, and clients cannot cause reads. It is safe for concurrent use.
+//
+// A new Kafka broker can be refused until its registration was read. It repeats its requests.
+type registrations struct {
+	store coord.Store
+	log   *slog.Logger
+	// unproven has each broker that was registered since the start, with the kind of the senders that name it without a
+	// proof. The map is replaced and never changed.
+	unproven atomic.Pointer[map[cluster.BrokerID]senderKind]
+}
+
+func newRegistrations(store coord.Store, log *slog.Logger) *registrations {
+	r := &registrations{store: store, log: log}
+	r.unproven.Store(&map[cluster.BrokerID]senderKind{})
+	return r
+}
+
+// run reads the registrations after each change, until ctx ends or the store is closed.
+func (r *registrations) run(ctx context.Context) {
+	w := r.store.NewWatcher()
+	defer w.Close()
+	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
+	for {
+		for err := r.read(ctx); err != nil; err = r.read(ctx) {
+			if !wait.Sleep(ctx, registrationsRetry) {
+				return
+			}
+			r.log.Debug("cannot read which brokers send proofs, retrying", "err", err)
+		}
+		if _, err := w.Next(ctx); err != nil {
+			return
+		}
+	}
+}
+
+func (r *registrations) read(ctx context.Context) error {
+	registered, err := coord.ReadBrokers(ctx, r.store)
+	if err != nil {
+		return err
+	}
+	// A klamm broker that has left still needs its proof, because it may still be in an ISR.
+	next := map[cluster.BrokerID]senderKind{}
+	for id, kind := range *r.unproven.Load() {
+		if kind == brokerSender {
+			kind = unregisteredSender
+		}
+		next[id] = kind
+	}
+	for id, node := range registered {
+		next[id] = brokerSender
+		if node.Err == nil && node.Value.Proves() {
+			next[id] = clientSender
+		}
+	}
+	r.unproven.Store(&next)
+	return nil
+}
+
+// withoutProof returns the kind of a sender that names a broker and has no proof. It returns false if no registration
+// of the broker was read.
+func (r *registrations) withoutProof(broker cluster.BrokerID) (senderKind, bool) {
+	kind, known := (*r.unproven.Load())[broker]
+	return kind, known
+}
+
+// allProve reports whether all registered brokers send proofs.
+func (r *registrations) allProve() bool {
+	for _, kind := range *r.unproven.Load() {
+		if kind == brokerSender {
+			return false
+		}
+	}
+	return true
+}
