@@ -295,6 +295,9 @@ func TestNamesThatDoNotExistTakeLittleMemoryInTheStore(t *testing.T) {
 	for _, req := range []kmsg.Request{&remove, &grow, &describe, &alter, &users} {
 		t.Run(kmsg.NameForKey(req.Key()), func(t *testing.T) {
 			inBubble(t, nil, func(b *testBroker) {
+				if req == &remove { // it only reads the nodes of topics that exist
+					b.topic(fmt.Sprint("t", names-1), []cluster.BrokerID{0})
+				}
 				before, atLastName := liveHeap(), 0
 				b.store.SetHook(func(c memstore.Call) memstore.Fault {
 					if slices.ContainsFunc(c.Paths, func(p string) bool { return path.Base(p) == fmt.Sprint("t", names-1) }) {

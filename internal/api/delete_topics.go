@@ -64,11 +64,6 @@ func (h *Handlers) handleDeleteTopics(ctx context.Context, r *wire.Request) {
 	if len(items) > 0 {
 		h.followProtection(ctx)
 	}
-	for _, d := range items {
-		if cluster.ValidateTopicName(d.Name) == nil { // the controller remembers the name
-			h.d.Controller.DeletionAskedBy(d.Name, r.Conn.Principal())
-		}
-	}
 	mutations := h.mutationQuota(r, 5)
 	refused := h.topics.ListenForRefusals()
 	h.topics.Delete(ctx, items, charging(mutations))
@@ -162,6 +157,7 @@ func deletionDisabled(version int16) cluster.ErrorCode {
 
 func (h *Handlers) deletionOf(r *wire.Request, t kmsg.DeleteTopicsRequestTopic) *topics.Deletion {
 	d := h.resolveDeletion(t)
+	d.By = r.Conn.Principal()
 	byID := !d.ID.IsZero()
 	switch {
 	case d.Err.Failed():

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -217,5 +219,39 @@ func TestDeleteTopicsWithoutAStoreFails(t *testing.T) {
 		b.topic("t", []cluster.BrokerID{0})
 		b.store.Disconnect()
 		same(t, deleted(6, deleteTopicResult(ptr("t"), [16]byte{}, cluster.UnknownServerError)), b.do(6, deleteByName(6, 1000, "t")))
+	})
+}
+
+// The controller remembers a limited number of deletions. Invented names must not displace the real ones.
+func TestOnlyTheRequestThatMarksATopicCountsAsItsDeleter(t *testing.T) {
+	inBubble(t, map[string]string{"deletion.protection.topics": "vault"}, func(b *testBroker) {
+		for _, name := range []string{"t", "vault", "marked"} {
+			b.topic(name, []cluster.BrokerID{0})
+		}
+		b.ctl.announces.Store(false)
+		b.put(coord.Create(coord.DeleteTopicPath("marked"), nil))
+		b.do(6, deleteByName(6, 0, "t", "vault", "marked", "invented"))
+		same(t, []string{"t by User:ANONYMOUS"}, b.ctl.deleters)
+	})
+}
+
+func TestManyUnknownTopicsAreNotReadOneByOne(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.ctl.announces.Store(false) // only the store decides whether a topic exists
+		b.topic("t", []cluster.BrokerID{0})
+		names := []string{"t"}
+		for i := range 5000 {
+			names = append(names, fmt.Sprint("invented-", i))
+		}
+		var nodes atomic.Int64
+		b.store.SetHook(func(c memstore.Call) memstore.Fault { nodes.Add(int64(len(c.Paths))); return memstore.Fault{} })
+		results := b.do(6, deleteByName(6, 1000, names...)).(*kmsg.DeleteTopicsResponse).Topics
+		b.wantCode("t", results[0].ErrorCode, cluster.None)
+		for _, r := range results[1:] {
+			b.wantCode(*r.Topic, r.ErrorCode, cluster.UnknownTopicOrPartition)
+		}
+		if n := nodes.Load(); n > 20 {
+			t.Errorf("%d nodes were read", n)
+		}
 	})
 }

@@ -97,8 +97,6 @@ type Controller interface {
 	// TopicName resolves an id in the active controller's context.
 	TopicName(id cluster.TopicID) (string, bool)
 	IsTopicQueuedForDeletion(topic string) bool
-	// DeletionAskedBy records the principal that asks for the deletion of a topic, for the record of the deleted topic.
-	DeletionAskedBy(topic, principal string)
 }
 
 // askController sends a request to this broker's controller. It calls done exactly once, on any goroutine, with a reply

@@ -330,6 +330,7 @@ type testController struct {
 	untold    []func()                                // functions that wait for that
 	listening map[int]func(topic string, czxid int64) // for refused deletions
 	listened  int
+	deleters  []string // calls of DeletionAskedBy
 }
 
 func (c *testController) OnDeletionRefused(refused func(topic string, czxid int64)) (stop func()) {
@@ -484,7 +485,11 @@ func (c *testController) IsTopicQueuedForDeletion(topic string) bool {
 
 func (c *testController) DeletionBlocked(context.Context, string) bool { return c.blocked.Load() }
 
-func (c *testController) DeletionAskedBy(string, string) {}
+func (c *testController) DeletionAskedBy(topic, principal string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.deleters = append(c.deleters, topic+" by "+principal)
+}
 
 // Ask replies to each kind of request as set by the test.
 func (c *testController) Ask(r controller.Request, done func(controller.Reply)) {

@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"klamm/internal/cluster"
@@ -16,6 +17,7 @@ type Deletion struct {
 	Name string
 	// ID is set if the client named the topic by its id. Another topic of the same name is then not deleted.
 	ID cluster.TopicID
+	By string // the principal of the client
 
 	Err     cluster.APIError
 	current cluster.TopicID // the id of the topic that is being deleted; zero if it has none
@@ -57,6 +59,7 @@ func (m *Manager) Delete(ctx context.Context, items []*Deletion, charge Charge) 
 					continue
 				}
 			}
+			m.Controller.DeletionAskedBy(d.Name, d.By) // before the write, because the controller may act at once
 			groups = append(groups, &coord.AtomicGroup{Ops: append([]coord.Op{
 				{Kind: coord.OpCreate, Path: coord.DeleteTopicPath(d.Name), Timed: true},
 				coord.Check(coord.TopicPath(d.Name), t.version),
@@ -82,7 +85,7 @@ func (m *Manager) readForDeletion(ctx context.Context, items []*Deletion) (uncha
 		unchanged = []coord.Op{coord.Check(coord.OwnTopicConfigsPath, settings.Stat.Version)}
 	}
 	if err == nil || errors.Is(err, coord.ErrNoNode) {
-		found, err = Read(ctx, m.Store, names)
+		found, err = m.readExisting(ctx, names)
 	}
 	if err != nil {
 		m.Log.Error("cannot delete topics: the coordination store did not return them", "err", err)
@@ -93,6 +96,22 @@ func (m *Manager) readForDeletion(ctx context.Context, items []*Deletion) (uncha
 		}
 	}
 	return unchanged, found, err
+}
+
+// readExisting is like Read, but may leave out topics that do not exist. With more names than topics, one list is
+// cheaper than four nodes for each name.
+func (m *Manager) readExisting(ctx context.Context, names []string) (map[string]*Stored, error) {
+	if len(names) <= max(coord.NamesPerRead, m.Cache.Image().TopicCount()) {
+		return Read(ctx, m.Store, names)
+	}
+	all, err := coord.List(ctx, m.Store, coord.TopicsPath)
+	if err != nil {
+		return nil, err
+	}
+	return Read(ctx, m.Store, slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, exists := slices.BinarySearch(all, name)
+		return !exists
+	}))
 }
 
 // protected returns the refusal for a topic that is protected against deletion.
@@ -113,8 +132,8 @@ func (m *Manager) protected(name string, t *Stored) cluster.APIError {
 // deletable checks that the topic exists and is the one that the client means. A marked topic that has left this
 // broker's metadata does not exist for clients. Kafka answers the same while such a deletion waits for a broker.
 func (m *Manager) deletable(d *Deletion, t *Stored) cluster.APIError {
-	if t == nil { // illegal name
-		return cluster.APIError{Code: cluster.UnknownTopicOrPartition}
+	if t == nil { // an illegal or unknown name
+		t = absent
 	}
 	_, cached := m.Cache.Image().Topic(d.Name)
 	switch {

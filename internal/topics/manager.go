@@ -31,6 +31,8 @@ type Options struct {
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent
 // use.
 type Controller interface {
+	// DeletionAskedBy records the principal that asks for the deletion of a topic, for the record of the deleted topic.
+	DeletionAskedBy(topic, principal string)
 	// DeletionBlocked reports whether a queued deletion waits for an absent broker, or for another event that may never
 	// come. It returns false for a deletion that makes progress or has just ended.
 	DeletionBlocked(ctx context.Context, topic string) bool
