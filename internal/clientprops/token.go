@@ -23,6 +23,7 @@ import (
 const (
 	tokenBytesMax = 32 << 10 // real tokens have a few kilobytes
 	tokenTimeout  = 10 * time.Second
+	renewTimeout  = 2 * time.Second // while the last token is still valid
 )
 
 // LoginError is the reason why a client has no token or ticket, and the next step.
@@ -42,8 +43,9 @@ type tokenSource struct {
 
 	mu struct {
 		sync.Mutex
-		token string
-		until time.Time // when the next token is requested
+		token   string
+		until   time.Time // when the next token is requested
+		expires time.Time
 	}
 }
 
@@ -77,8 +79,8 @@ func (s *tokenSource) authenticate(ctx context.Context) (oauth.Auth, error) {
 	return oauth.Auth{Token: token, Extensions: s.login.Extensions}, err
 }
 
-// token returns a token that is valid now. A token of a provider is used for half its lifetime. A file is read each
-// time, because another program replaces its token.
+// token returns a token that is valid now. A token of a provider is renewed after half its lifetime. A file is read
+// each time, because another program replaces its token.
 func (s *tokenSource) token(ctx context.Context) (string, error) {
 	from, err := url.Parse(s.login.URL)
 	if err != nil {
@@ -89,15 +91,31 @@ func (s *tokenSource) token(ctx context.Context) (string, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Now().Before(s.mu.until) {
-		return s.mu.token, nil
+	if !time.Now().Before(s.mu.until) {
+		if err := s.renewLocked(ctx); err != nil {
+			return "", err
+		}
+	}
+	return s.mu.token, nil
+}
+
+// renewLocked requests a new token. If that fails, it keeps the last token until it expires, so that a short outage of
+// the provider does not stop replication.
+func (s *tokenSource) renewLocked(ctx context.Context) error {
+	if time.Now().Before(s.mu.expires) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, renewTimeout)
+		defer cancel()
 	}
 	token, life, err := s.request(ctx)
-	if err != nil {
-		return "", err
+	now := time.Now()
+	if err == nil {
+		s.mu.token, s.mu.expires = token, now.Add(life)
+	} else if !now.Before(s.mu.expires) {
+		return err
 	}
-	s.mu.token, s.mu.until = token, time.Now().Add(life/2)
-	return token, nil
+	s.mu.until = now.Add(s.mu.expires.Sub(now) / 2)
+	return nil
 }
 
 func readToken(file string) (string, error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"klamm/internal/config"
@@ -67,6 +68,51 @@ func TestTokensOfAProvider(t *testing.T) {
 			t.Errorf("the error has control characters or the secret: %q", err)
 		}
 	}
+}
+
+// fadingProvider returns tokens for an hour, unless it is silent.
+type fadingProvider struct {
+	silent bool
+	issued int
+}
+
+func (p *fadingProvider) RoundTrip(r *http.Request) (*http.Response, error) {
+	if p.silent {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	p.issued++
+	w := httptest.NewRecorder()
+	fmt.Fprintf(w, `{"access_token":"token-%d","expires_in":3600}`, p.issued)
+	return w.Result(), nil
+}
+
+func TestAValidTokenIsUsedWhileTheProviderIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, provider := source(t, config.TokenLogin{URL: "http://provider.test"}), &fadingProvider{}
+		s.client.Transport = provider
+		for i, step := range []struct {
+			after  time.Duration
+			silent bool
+			token  string // "" for an error
+			waits  time.Duration
+		}{
+			{0, false, "token-1", 0},
+			{31 * time.Minute, true, "token-1", 2 * time.Second},
+			{time.Second, true, "token-1", 0},
+			{15 * time.Minute, false, "token-2", 0},
+			{time.Hour - time.Second, true, "", 2 * time.Second},
+			{0, true, "", tokenTimeout},
+		} {
+			time.Sleep(step.after) // of the bubble's clock
+			provider.silent = step.silent
+			began := time.Now()
+			token, err := s.token(t.Context())
+			if waited := time.Since(began); token != step.token || (err != nil) != (token == "") || waited != step.waits {
+				t.Errorf("step %d: %q, %v after %v, want %q after %v", i, token, err, waited, step.token, step.waits)
+			}
+		}
+	})
 }
 
 func TestTokensOfAFile(t *testing.T) {
