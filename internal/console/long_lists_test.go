@@ -35,3 +35,15 @@ func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
 	p.judge(&request{Server: &Server{o: Options{Now: time.Now}}}, state)
 	wantText(t, rendered(t, "overview", p, true), "501 things need you", "Group idle-9 ", "Group billing", "And 490 more like these.")
 }
+
+func TestThePageOfDeletionsShowsAPartOfManyLeftovers(t *testing.T) {
+	var p deletionsPage
+	for i := range rowsShown + 50 {
+		p.Leftovers = append(p.Leftovers, ops.Leftover{Topic: fmt.Sprint("left-", i)})
+	}
+	page := rendered(t, "deletions", p, true)
+	wantText(t, page, "And 50 more.")
+	if n := strings.Count(page, ">left-"); n != rowsShown {
+		t.Errorf("the page has %d leftovers", n)
+	}
+}
