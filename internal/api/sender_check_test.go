@@ -129,3 +129,33 @@ func TestOnlyACoordinatorFencesCoordinators(t *testing.T) {
 		})
 	}
 }
+
+// After a marker with the highest producer epoch, the partition would refuse the producer and its coordinator.
+func TestOnlyACoordinatorFencesProducers(t *testing.T) {
+	for refusal, properties := range map[cluster.ErrorCode]map[string]string{
+		cluster.InvalidProducerEpoch: groupProperties,
+		cluster.NotEnoughReplicas:    besideKafka(),
+	} {
+		inTxnBubbleOf(t, properties, func(b *testBroker, _ *testVerifier) {
+			b.asKlamm(0, 1, 2)
+			abort := func(c *wire.ClientConn, epoch int16, partitions ...int32) (codes []cluster.ErrorCode) {
+				req := &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: testPID, ProducerEpoch: epoch,
+					Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: partitions}}}}}
+				for _, p := range b.doOn(c, 1, req).(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions {
+					codes = append(codes, cluster.ErrorCode(p.ErrorCode))
+				}
+				return codes
+			}
+			same(t, []cluster.ErrorCode{0}, b.produceTxn(9, 0, 0))
+			same(t, []cluster.ErrorCode{refusal, refusal}, abort(b.inner(), 2, 0, 1))
+			same(t, []cluster.ErrorCode{0}, b.produceTxn(9, 1, 0))
+			same(t, int64(0), b.stable(0))
+
+			same(t, []cluster.ErrorCode{refusal, cluster.UnknownTopicOrPartition, 0}, abort(b.inner(), 1, 1, 9, 0))
+			same(t, int64(3), b.stable(0))
+
+			same(t, []cluster.ErrorCode{0}, abort(b.proven(), 2, 0))
+			same(t, []cluster.ErrorCode{cluster.InvalidProducerEpoch}, b.produceTxn(9, 2, 0))
+		})
+	}
+}

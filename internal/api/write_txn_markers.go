@@ -30,20 +30,19 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	resp, markers := markersOf(req)
 	isCoordinator := h.isFromCoordinator(r)
 	r.Exempt = isCoordinator // consumers wait for its markers
-	if !h.hasBrokerRights(r) && !h.allowedOnCluster(r, acl.Alter) {
+	if !isCoordinator && !h.hasBrokerRights(r) && !h.allowedOnCluster(r, acl.Alter) {
 		for _, m := range markers {
 			m.setCode(resp, cluster.ClusterAuthorizationFailed)
 		}
 		r.Respond(resp, 0)
 		return
 	}
+	if !isCoordinator {
+		markers = h.withoutFencing(r, resp, markers)
+	}
 	a := replica.AppendRequest{Acks: -1, Timeout: h.d.Config.Broker().RequestTimeout, Origin: record.Coordinator, InternalTopicsAllowed: true}
 	for i := range markers {
 		m := &markers[i]
-		if !isCoordinator {
-			m.CoordinatorEpoch = min(m.CoordinatorEpoch, h.d.Replicas.CoordinatorEpoch(m.tp, m.ProducerID))
-			m.stamp = cluster.MarkerStamp{} // a high one would keep the coordinator's markers out
-		}
 		a.Partitions = append(a.Partitions, replica.AppendPartition{TP: m.tp, TopicID: m.topicID, Records: m.Batch(), RaisesEpoch: m.raisesEpoch, Stamp: m.stamp})
 	}
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
@@ -68,6 +67,42 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 		}
 		one()
 	})
+}
+
+// withoutFencing returns the markers that an administrator may write, and answers the others. Such a marker ends a
+// transaction, but the partition still accepts the producer and its coordinator afterwards.
+func (h *Handlers) withoutFencing(r *wire.Request, resp *kmsg.WriteTxnMarkersResponse, markers []marker) []marker {
+	kept := markers[:0]
+	for _, m := range markers {
+		last, code := h.d.Replicas.LastEpochs(m.tp, m.ProducerID)
+		if code == cluster.None && m.ProducerEpoch > last.Producer {
+			code = h.refuseRaisedEpoch(r, &m, last.Producer)
+		}
+		if code != cluster.None {
+			m.setCode(resp, h.markerCode(m.tp, &replica.AppendResult{Err: code}))
+			continue
+		}
+		m.CoordinatorEpoch = min(m.CoordinatorEpoch, last.Coordinator)
+		m.stamp = cluster.MarkerStamp{} // a high one would keep the coordinator's markers out
+		kept = append(kept, m)
+	}
+	return kept
+}
+
+// refuseRaisedEpoch logs a marker with a later producer epoch than its partition, and returns its code.
+//
+// On ZooKeeper the sender may be a Kafka broker whose registration was not read yet. It would give up the transaction
+// after INVALID_PRODUCER_EPOCH (Kafka: TransactionMarkerRequestCompletionHandler), so it gets a code that it retries.
+func (h *Handlers) refuseRaisedEpoch(r *wire.Request, m *marker, last int16) cluster.ErrorCode {
+	if suppressed, write := h.controlLog.take(r.Conn.Client(), time.Now()); write {
+		h.d.Log.Warn("refused a transaction marker, because only a coordinator may raise the producer epoch. Use the partition's epoch",
+			"topic", m.tp.Topic, "partition", m.tp.Partition, "producer", m.ProducerID, "epoch", m.ProducerEpoch, "want", last,
+			"remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(), "suppressed", suppressed)
+	}
+	if h.d.Config.Broker().ZooKeeper.Connect != "" && h.hasBrokerRights(r) {
+		return cluster.NotEnoughReplicas
+	}
+	return cluster.InvalidProducerEpoch
 }
 
 // marker is a marker for one partition, with its place in the answer.

@@ -41,15 +41,21 @@ type AppendPartition struct {
 	Stamp       cluster.MarkerStamp
 }
 
-// CoordinatorEpoch returns the coordinator epoch of the producer's last marker in a partition that this broker leads,
-// or 0. Only a transaction coordinator may write a higher one. Otherwise its markers would be refused afterwards.
-func (m *Manager) CoordinatorEpoch(tp cluster.TopicPartition, producerID int64) int32 {
+// MarkerEpochs are the epochs in a transaction marker.
+type MarkerEpochs struct {
+	Producer    int16
+	Coordinator int32
+}
+
+// LastEpochs returns the last epochs of a producer in a partition that this broker leads. Unknown ones are 0. Only a
+// transaction coordinator may choose higher ones for a marker, because the partition refuses lower ones afterwards.
+func (m *Manager) LastEpochs(tp cluster.TopicPartition, producerID int64) (MarkerEpochs, cluster.ErrorCode) {
 	log, _, code := m.LeaderLog(tp)
 	if code != cluster.None {
-		return 0
+		return MarkerEpochs{}, code
 	}
 	p, _ := log.Producer(producerID)
-	return max(p.CoordinatorEpoch, 0)
+	return MarkerEpochs{max(p.ProducerEpoch, 0), max(p.CoordinatorEpoch, 0)}, cluster.None
 }
 
 // GuardTxn returns the guard that a producer needs to begin its transaction in a partition that this broker leads. The

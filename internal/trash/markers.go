@@ -168,7 +168,8 @@ func (t *Trash) writeMarker(ctx context.Context, m savedMarker, partitions []clu
 		if m.Value.Commit {
 			marker.Type = record.Commit
 		}
-		marker.CoordinatorEpoch = t.o.Replicas.CoordinatorEpoch(tp, marker.ProducerID)
+		last, _ := t.o.Replicas.LastEpochs(tp, marker.ProducerID) // the append reports errors
+		marker.CoordinatorEpoch = last.Coordinator
 		req.Partitions = append(req.Partitions, replica.AppendPartition{TP: tp, TopicID: m.topic, Records: marker.Batch()})
 	}
 	written, answered := make([]bool, len(partitions)), make(chan []replica.AppendResult, 1)
