@@ -484,9 +484,6 @@ func quotasAltered(h *Handlers, r *wire.Request) func(wire.Response) []changeIte
 	}
 }
 
-// formerStateTimeout limits the wait for former settings and quotas. Without them, a change has no undo.
-const formerStateTimeout = 2 * time.Second
-
 // quotasBefore reads the quotas that a request changes. It returns nil if they are not known.
 func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequest) map[settings.QuotaOwner]map[string]float64 {
 	if !h.allowedQuietly(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
@@ -498,7 +495,7 @@ func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequ
 			before[owner] = map[string]float64{}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), formerStateTimeout)
+	ctx, cancel := formerStateContext(r)
 	defer cancel()
 	found, e := h.settings.QuotasOf(ctx, slices.Collect(maps.Keys(before)))
 	if e.Failed() {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"maps"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +16,14 @@ import (
 
 // The audit reads the former settings of topics from the store. The broker's cache lacks those that only klamm knows,
 // and may not have the last change yet.
+
+// formerStateTimeout limits the wait for former settings and quotas. Without them, a change has no undo.
+const formerStateTimeout = 2 * time.Second
+
+// formerStateContext returns the context for the audit's reads. The client pays for them as for those of the handler.
+func formerStateContext(r *wire.Request) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(coord.WithReadMeter(context.Background(), r.Spend), formerStateTimeout)
+}
 
 // formerSettings has the settings of topics before a request, by name. Topics with unknown settings are missing.
 type formerSettings map[string]map[string]string
@@ -30,7 +39,7 @@ func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (
 	if len(names) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), formerStateTimeout)
+	ctx, cancel := formerStateContext(r)
 	defer cancel()
 	found, _ := topics.Read(ctx, h.d.Store, names) // the changes are then reported without their undo
 	before := formerSettings{}
@@ -54,7 +63,7 @@ func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluste
 	if len(ids) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), formerStateTimeout)
+	ctx, cancel := formerStateContext(r)
 	defer cancel()
 	if err := reads.Do(ctx, h.d.Store); err != nil {
 		return nil

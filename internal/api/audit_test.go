@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -148,4 +150,27 @@ func TestChangesOfProtectionAndTrashRetentionAreRecorded(t *testing.T) {
 			"delete topic t",
 		}, whats(told))
 	})
+}
+
+// The request is refused before its handler reads anything, so only the audit reads the store.
+func TestReadsForTheAuditAreChargedToTheClient(t *testing.T) {
+	req := &kmsg.IncrementalAlterConfigsRequest{}
+	for i := range 10 {
+		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: fmt.Sprint("unknown-", i/2)})
+	}
+	for _, audits := range []bool{false, true} {
+		inBubble(t, nil, func(b *testBroker) {
+			if audits {
+				audited(b)
+			}
+			b.memory.Work().SetShare(0.002)
+			began := time.Now()
+			for range 200 {
+				b.memory.Work().NoteActive("another client")
+				b.do(1, req)
+			}
+			same(t, audits, time.Since(began) > 0)
+		})
+	}
 }
