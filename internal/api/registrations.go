@@ -8,11 +8,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
-
-// registrationsRetry is the pause after a failed read of the registrations.
-const registrationsRetry = 500 * time.Millisecond
 
 // registrations follows the store to learn which brokers send proofs. Requests only read its memory. So followers do
 // not wait for a silent store, and clients cannot cause reads. It is safe for concurrent use.
@@ -34,27 +30,15 @@ func newRegistrations(store coord.Store, log *slog.Logger) *registrations {
 
 // run reads the registrations after each change, until ctx ends or the store is closed.
 func (r *registrations) run(ctx context.Context) {
-	w := r.store.NewWatcher()
-	defer w.Close()
-	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
-	for {
-		for err := r.read(ctx); err != nil; err = r.read(ctx) {
-			if !wait.Sleep(ctx, registrationsRetry) {
-				return
-			}
-			r.log.Debug("cannot read which brokers send proofs, retrying", "err", err)
-		}
-		if _, err := w.Next(ctx); err != nil {
-			return
-		}
-	}
+	_ = coord.FollowBrokers(ctx, r.store, func(registered coord.Registrations) (time.Duration, error) {
+		r.update(registered)
+		return 0, nil
+	}, func(err error) {
+		r.log.Warn("cannot read the registered brokers, so Kafka brokers that join now are refused. Check the coordination store", "err", err)
+	})
 }
 
-func (r *registrations) read(ctx context.Context) error {
-	registered, err := coord.ReadBrokers(ctx, r.store)
-	if err != nil {
-		return err
-	}
+func (r *registrations) update(registered coord.Registrations) {
 	// A klamm broker that has left still needs its proof, because it may still be in an ISR.
 	next := map[cluster.BrokerID]senderKind{}
 	for id, kind := range *r.unproven.Load() {
@@ -70,7 +54,6 @@ func (r *registrations) read(ctx context.Context) error {
 		}
 	}
 	r.unproven.Store(&next)
-	return nil
 }
 
 // withoutProof returns the kind of a sender that names a broker and has no proof. It returns false if no registration

@@ -203,13 +203,13 @@ func BrokerIDs(ctx context.Context, s Store) ([]cluster.BrokerID, error) {
 }
 
 // ReadBrokers returns the registrations of all brokers. One that is malformed or may not be read has an error.
-func ReadBrokers(ctx context.Context, s Store) (map[cluster.BrokerID]*Found[BrokerNode], error) {
+func ReadBrokers(ctx context.Context, s Store) (Registrations, error) {
 	ids, err := BrokerIDs(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	var reads Reads
-	brokers := make(map[cluster.BrokerID]*Found[BrokerNode], len(ids))
+	brokers := make(Registrations, len(ids))
 	for _, id := range ids {
 		brokers[id] = reads.Broker(id)
 	}

@@ -10,7 +10,6 @@ package version
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -24,8 +23,6 @@ const (
 	// quietTime is the time without any of Kafka's brokers before version 2 is offered. During a broker-by-broker
 	// migration to klamm, they may leave and return.
 	quietTime = time.Minute
-	// retryPause is the time between two attempts to read the registrations.
-	retryPause = time.Second
 	// since is the klamm.version in the registration from which on a broker supports version 2.
 	since = 2
 )
@@ -67,38 +64,21 @@ func (f *Finder) Now() State {
 
 // Run follows the registrations until the context ends. It then returns nil.
 func (f *Finder) Run(ctx context.Context) error {
-	w := f.store.NewWatcher()
-	defer w.Close()
-	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
 	var quietSince time.Time // zero while one of Kafka's brokers is registered
-	for {
-		seen, err := read(ctx, f.store)
-		wait := retryPause
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, coord.ErrClosed):
-			return err
-		case err != nil:
-			f.log.Warn("cannot read which brokers support transaction.version 2, retrying", "err", err)
-		default:
-			if seen.others != "" {
-				quietSince = time.Time{}
-			} else if quietSince.IsZero() {
-				quietSince = time.Now()
-			}
-			wait = f.decide(seen, quietSince)
+	return coord.FollowBrokers(ctx, f.store, func(brokers coord.Registrations) (time.Duration, error) {
+		seen, err := summarise(brokers)
+		if err != nil {
+			return 0, err
 		}
-		next, cancel := ctx, context.CancelFunc(func() {})
-		if wait > 0 {
-			next, cancel = context.WithTimeout(ctx, wait)
+		if seen.others != "" {
+			quietSince = time.Time{}
+		} else if quietSince.IsZero() {
+			quietSince = time.Now()
 		}
-		_, err = w.Next(next)
-		cancel()
-		if err != nil && ctx.Err() == nil && next.Err() == nil {
-			return err
-		}
-	}
+		return f.decide(seen, quietSince), nil
+	}, func(err error) {
+		f.log.Warn("cannot read which brokers support transaction.version 2, retrying", "err", err)
+	})
 }
 
 // decide updates the version from the registrations. It returns the time after which to decide again without a change,
@@ -139,12 +119,8 @@ type registrations struct {
 	others string // name of a broker that does not support version 2, or ""
 }
 
-func read(ctx context.Context, s coord.Store) (registrations, error) {
+func summarise(brokers coord.Registrations) (registrations, error) {
 	var out registrations
-	brokers, err := coord.ReadBrokers(ctx, s)
-	if err != nil {
-		return out, err
-	}
 	for id, b := range brokers {
 		if !b.WasRead() {
 			return out, fmt.Errorf("read %s: %w", b.Path, b.Err)

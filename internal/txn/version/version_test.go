@@ -132,7 +132,7 @@ func TestAStoreThatDoesNotAnswerChangesNothing(t *testing.T) {
 		}
 		b.join(2, nil)
 		client.Reconnect()
-		time.Sleep(2 * retryPause)
+		time.Sleep(2 * time.Second)
 		if s := f.Now(); s.Level != 0 {
 			t.Errorf("after a broker of Kafka came meanwhile: %+v", s)
 		}
