@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -40,6 +41,7 @@ func (e *LoginError) Explain() (text, next string) { return e.Text, e.Next }
 type tokenSource struct {
 	login  *config.TokenLogin
 	client *http.Client
+	log    *slog.Logger
 
 	mu struct {
 		sync.Mutex
@@ -49,12 +51,13 @@ type tokenSource struct {
 	}
 }
 
-// Tokens returns the function that gets a token for each login.
-func Tokens(l *config.TokenLogin) (func(context.Context) (string, error), error) {
+// Tokens returns the function that gets a token for each login. It logs failed renewals that do not fail a login.
+func Tokens(l *config.TokenLogin, log *slog.Logger) (func(context.Context) (string, error), error) {
 	s, err := newTokenSource(l)
 	if err != nil {
 		return nil, err
 	}
+	s.log = log
 	return s.token, nil
 }
 
@@ -66,7 +69,7 @@ func newTokenSource(l *config.TokenLogin) (*tokenSource, error) {
 			return nil, fmt.Errorf("the ssl.* options of sasl.jaas.config: %w", err)
 		}
 	}
-	return &tokenSource{login: l, client: &http.Client{
+	return &tokenSource{login: l, log: slog.New(slog.DiscardHandler), client: &http.Client{
 		Transport: transport, Timeout: tokenTimeout,
 		// A redirect could send the secret to an address that the user did not choose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it redirects to another address") },
@@ -109,9 +112,12 @@ func (s *tokenSource) renewLocked(ctx context.Context) error {
 	}
 	token, life, err := s.request(ctx)
 	now := time.Now()
-	if err == nil {
+	switch {
+	case err == nil:
 		s.mu.token, s.mu.expires = token, now.Add(life)
-	} else if !now.Before(s.mu.expires) {
+	case now.Before(s.mu.expires):
+		s.log.Warn("cannot renew the token. Logins will fail when it has expired", "expires", s.mu.expires, "err", err)
+	default:
 		return err
 	}
 	s.mu.until = now.Add(s.mu.expires.Sub(now) / 2)

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -90,7 +91,8 @@ func (p *fadingProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestAValidTokenIsUsedWhileTheProviderIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, provider := source(t, config.TokenLogin{URL: "http://provider.test"}), &fadingProvider{}
-		s.client.Transport = provider
+		var logged strings.Builder
+		s.client.Transport, s.log = provider, slog.New(slog.NewTextHandler(&logged, nil))
 		for i, step := range []struct {
 			after  time.Duration
 			silent bool
@@ -111,6 +113,9 @@ func TestAValidTokenIsUsedWhileTheProviderIsSilent(t *testing.T) {
 			if waited := time.Since(began); token != step.token || (err != nil) != (token == "") || waited != step.waits {
 				t.Errorf("step %d: %q, %v after %v, want %q after %v", i, token, err, waited, step.token, step.waits)
 			}
+		}
+		if strings.Count(logged.String(), "cannot renew the token") != 1 {
+			t.Errorf("want one warning, for the failure that no login has reported: %s", &logged)
 		}
 	})
 }

@@ -154,7 +154,7 @@ func (a *access) secureListeners(parts *supervisor) error {
 				return fmt.Errorf("listener %s: %w", l.Name, err)
 			}
 			var err error
-			if s.asBroker, err = brokerLogin(c.SASL); err != nil {
+			if s.asBroker, err = brokerLogin(c.SASL, a.log.With("listener", l.Name)); err != nil {
 				return fmt.Errorf("listener %s: %w", l.Name, err)
 			}
 			var tickets *kerberos.Acceptor
@@ -177,10 +177,10 @@ func (a *access) secureListeners(parts *supervisor) error {
 }
 
 // brokerLogin returns the function by which this broker logs in to others.
-func brokerLogin(c *config.SASL) (wire.LoginFunc, error) {
+func brokerLogin(c *config.SASL, log *slog.Logger) (wire.LoginFunc, error) {
 	switch {
 	case c.Token != nil:
-		token, err := clientprops.Tokens(c.Token)
+		token, err := clientprops.Tokens(c.Token, log)
 		return sasl.TokenLogin(token), err
 	case c.Ticket != nil:
 		tickets, err := kerberos.NewInitiator(kerberos.Credentials(*c.Ticket))
