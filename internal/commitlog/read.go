@@ -158,7 +158,7 @@ func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o Re
 		if err := s.acquire(); err != nil {
 			return errStaleSegments
 		}
-		at, found, err := s.find(offset, upTo)
+		at, found, err := s.placeOf(offset, upTo)
 		if err != nil || !found {
 			s.release()
 			if err != nil {
@@ -167,12 +167,11 @@ func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o Re
 			continue
 		}
 		r.Fetch = OffsetMetadata{Offset: offset, SegmentBase: s.base, Position: at.position}
-		size := at.header.Size()
 		want := max(o.MaxBytes, 0)
-		if want < size {
+		if want < at.size {
 			r.FirstEntryIncomplete = !o.MinOneMessage
 			if o.MinOneMessage {
-				want = size
+				want = at.size
 			}
 		}
 		n := int(min(int64(want), upTo-at.position))

@@ -34,6 +34,7 @@ type segment struct {
 
 	offsets index
 	times   index
+	last    lastAppend
 	listing listing // guarded by the log's saving
 
 	// Guarded by the log's mutex.
@@ -242,6 +243,9 @@ func (s *segment) append(b []byte, indexInterval int) error {
 		}
 		if err := s.note(&h, pos, indexInterval); err != nil {
 			return err
+		}
+		if pos == at {
+			s.last.set(h.BaseOffset, batchPlace{pos, h.Size()})
 		}
 		pos += int64(h.Size())
 		b = b[h.Size():]

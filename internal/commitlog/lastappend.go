@@ -1,0 +1,42 @@
+package commitlog
+
+import "sync"
+
+// batchPlace is the position and the size of a batch in its segment.
+type batchPlace struct {
+	position int64
+	size     int
+}
+
+// lastAppend has the first batch of a segment's last append. Followers and consumers that have caught up all ask for
+// it, and so need no search in the file. It is safe for concurrent use.
+type lastAppend struct {
+	mu     sync.Mutex
+	offset int64
+	place  batchPlace // zero if there is none
+}
+
+func (a *lastAppend) set(offset int64, place batchPlace) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.offset, a.place = offset, place
+}
+
+// at returns the batch if it begins with the offset.
+func (a *lastAppend) at(offset int64) (batchPlace, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.place, a.place.size > 0 && a.offset == offset
+}
+
+// placeOf is like find, but does not return the header. If a truncation has removed the last append, that is beyond
+// upTo until the next append replaces it.
+func (s *segment) placeOf(offset, upTo int64) (place batchPlace, found bool, err error) {
+	if place, ok := s.last.at(offset); ok && place.position+int64(place.size) <= upTo {
+		// An error of opening the file must fail this partition now. Later it would close the connection.
+		_, err = s.file(logSuffix, false)
+		return place, err == nil, err
+	}
+	at, found, err := s.find(offset, upTo)
+	return batchPlace{at.position, at.header.Size()}, found, err
+}
