@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -115,7 +116,7 @@ func (w *connWriter) logNoMemory(err error) {
 func (w *connWriter) addFetch(f *fetchFrame) bool {
 	head := f.head.b
 	w.holdHead(f)
-	at, left := 0, f.records
+	at, left := f.sent, f.records
 	for i := range f.cuts {
 		cut := &f.cuts[i]
 		w.gather(head[at:cut.at])
@@ -159,14 +160,10 @@ func (w *connWriter) flushHead(f *fetchFrame) bool {
 // was sent. The caller must then use readRecords, which also reports errors of the file. ok is false if the connection
 // must be closed.
 func (w *connWriter) sendRecords(f *fetchFrame, cut *recordCut) (sent, ok bool) {
-	if cut.n < sendFileBytes || w.socket == nil {
+	if w.socket == nil {
 		return false, true
 	}
-	src, ok := cut.src.(FileSource)
-	if !ok {
-		return false, true
-	}
-	file, position, ok := src.File()
+	file, position, ok := cut.file()
 	if !ok {
 		return false, true
 	}
@@ -174,20 +171,20 @@ func (w *connWriter) sendRecords(f *fetchFrame, cut *recordCut) (sent, ok bool) 
 		return false, false
 	}
 	w.arm(time.Now())
-	n, err := sendFile(w.socket, file, position, cut.n)
+	n, err := sendFile(w.socket, file, position+int64(cut.sent), cut.n-cut.sent, true)
 	if n == 0 {
 		return false, true
 	}
 	w.c.srv.stats.BytesOut.Add(int64(n))
 	w.c.touch(time.Now())
+	cut.src.Release()
 	cut.src = nil
-	src.Release()
-	if n == cut.n {
+	if n += cut.sent; n == cut.n {
 		return true, true
 	}
 	w.noteTimeout(err)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		w.logShort(n, cut.n, err)
+		w.c.logShort(n, cut.n, err)
 	}
 	return true, false
 }
@@ -210,25 +207,30 @@ func (w *connWriter) readRecords(cut *recordCut, left int) bool {
 		w.hold(w.chunk)
 	}
 	start := len(w.chunk.b)
-	dst := w.chunk.b[start : start+cut.n]
-	n, err := src.ReadInto(dst)
-	if n != cut.n {
-		// The head of the response has announced more bytes. So close the connection; the client retries.
-		if err == nil {
-			err = io.ErrUnexpectedEOF
-		}
-		w.logShort(n, cut.n, err)
+	if !w.c.appendRecords(w.chunk, src, cut.n) {
 		return false
 	}
-	w.chunk.b = w.chunk.b[:start+cut.n]
-	w.gather(dst)
+	w.gather(w.chunk.b[start+cut.sent:])
+	return true
+}
+
+// appendRecords reads the records of a source into the free part of buf. It returns false if there are fewer bytes than
+// the head of the response announces. The connection must then be closed, and the client retries.
+func (c *Conn) appendRecords(buf *buffer, src RecordSource, announced int) bool {
+	start := len(buf.b)
+	n, err := src.ReadInto(buf.b[start : start+announced])
+	if n != announced {
+		c.logShort(n, announced, cmp.Or(err, io.ErrUnexpectedEOF))
+		return false
+	}
+	buf.b = buf.b[:start+n]
 	return true
 }
 
 // logShort logs that a connection is closed because a segment has become shorter than announced.
-func (w *connWriter) logShort(n, want int, err error) {
-	w.c.srv.log.Warn("connection closed", "reason", "records could not be read", "remote", w.c.nc.RemoteAddr().String(),
-		"listener", w.c.listener.Name, "bytes", n, "want", want, "err", err)
+func (c *Conn) logShort(n, want int, err error) {
+	c.srv.log.Warn("connection closed", "reason", "records could not be read", "remote", c.nc.RemoteAddr().String(),
+		"listener", c.listener.Name, "bytes", n, "want", want, "err", err)
 }
 
 func (w *connWriter) gather(b []byte) {

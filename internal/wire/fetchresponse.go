@@ -21,7 +21,7 @@ const (
 type RecordSource interface {
 	// Len returns the number of bytes.
 	Len() int
-	// ReadInto fills dst, which has Len bytes. It is called at most once, on the connection's writer goroutine. If it
+	// ReadInto fills dst, which has Len bytes. It is called at most once, on a goroutine of the connection. If it
 	// returns fewer bytes or an error, for instance because the segment was truncated, the connection is closed.
 	ReadInto(dst []byte) (int, error)
 	// Release is called exactly once, after ReadInto or instead of it.
@@ -118,6 +118,17 @@ type recordCut struct {
 	at  int // offset in the encoded bytes
 	n   int // number of record bytes
 	src RecordSource
+
+	sent int // record bytes that the reader has sent
+}
+
+// file returns the place of the records in a file. ok is false if they have to be copied.
+func (c *recordCut) file() (file syscall.Conn, position int64, ok bool) {
+	src, ok := c.src.(FileSource)
+	if !ok || c.n < sendFileBytes {
+		return nil, 0, false
+	}
+	return src.File()
 }
 
 // fetchFrame is an encoded fetch response: all bytes except the records, and the positions of these.
@@ -125,8 +136,12 @@ type fetchFrame struct {
 	head       *buffer
 	cuts       []recordCut
 	records    int  // number of bytes of all cuts
+	sent       int  // bytes of head that the reader has sent
 	isPrepared bool // head counts for the records in memory, too
 }
+
+// size returns the bytes of the frame with its records.
+func (f *fetchFrame) size() int { return len(f.head.b) + f.records }
 
 // release releases the buffer and the remaining sources.
 func (f *fetchFrame) release() {
@@ -150,7 +165,7 @@ func (f *FetchResponse) encode(correlationID int32) (*fetchFrame, error) {
 	e.dst = appendResponseHeader(frame.head.b, correlationID, e.flexible)
 	e.response(f)
 	frame.head.b = e.dst
-	size := len(e.dst) - 4 + frame.records
+	size := frame.size() - 4
 	var err error
 	switch {
 	case f.Version < 0 || f.Version > fetchMaxVersion:

@@ -78,6 +78,20 @@ func (c *Conn) allocate(n int, held int64) (*buffer, error) {
 	return buf, nil
 }
 
+// allocateNow is like allocate, but returns false instead of waiting.
+func (c *Conn) allocateNow(n int) (*buffer, bool) {
+	if n <= ownFrameBytes {
+		return getBuffer(n), true
+	}
+	account := c.memory()
+	if !account.Take(int64(n)) {
+		return nil, false
+	}
+	buf := getBuffer(n)
+	buf.account, buf.counted = account, int64(n)
+	return buf, true
+}
+
 // awaitMemory reserves memory. If it fails, the connection must be closed.
 func (c *Conn) awaitMemory(account *budget.Account, n int, held int64) error {
 	err := account.WaitBeside(c.ctx, int64(n), held, memoryTimeout)

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendFile copies n bytes of a file, from position on, to a socket inside the kernel. Like a write, it waits for the
-// socket. It passes the position to the kernel, so many connections can share one open file. If it sends fewer bytes it
-// returns an error, which is io.ErrUnexpectedEOF at the end of the file.
-func sendFile(socket syscall.RawConn, file syscall.Conn, position int64, n int) (sent int, err error) {
+// sendFile copies n bytes of a file, from position on, to a socket inside the kernel. It passes the position to the
+// kernel, so many connections can share one open file. Without wait it stops when the socket is full. In all other
+// cases with fewer bytes it returns an error, which is io.ErrUnexpectedEOF at the end of the file.
+func sendFile(socket syscall.RawConn, file syscall.Conn, position int64, n int, wait bool) (sent int, err error) {
 	raw, err := file.SyscallConn()
 	if err != nil {
 		return 0, err
@@ -24,7 +24,7 @@ func sendFile(socket syscall.RawConn, file syscall.Conn, position int64, n int) 
 				switch {
 				case err == unix.EINTR:
 				case err == unix.EAGAIN:
-					return false // the poller waits until the socket has room
+					return !wait // after false, the poller waits until the socket has room
 				case err != nil:
 					sendErr = err
 					return true

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -132,6 +133,65 @@ func TestAFileThatEndsEarlyClosesTheConnection(t *testing.T) {
 				t.Errorf("log is %q", lines)
 			}
 			checkReleased(t, []*trackedSource{src.trackedSource, behind})
+		})
+	}
+}
+
+// vanishingSource has a file only for the first call. The rest of its records must then be copied.
+type vanishingSource struct{ segmentSource }
+
+func (s *vanishingSource) File() (syscall.Conn, int64, bool) {
+	defer func() { s.none = true }()
+	return s.segmentSource.File()
+}
+
+// randomFileResponse returns a response with short and long parts of a file, its expected frame, and its sources.
+func randomFileResponse(rng *rand.Rand, id int32, f *os.File, data []byte) (resp *FetchResponse, frame []byte, sources []*trackedSource) {
+	resp = answerWith()
+	plain := &kmsg.FetchResponse{Version: 12, Topics: []kmsg.FetchResponseTopic{{Topic: "t"}}}
+	sizes := []int{0, 100, 20_000, sendFileBytes, sendFileBytes + 1, 190_000, 300_000}
+	for i := range rng.Int32N(4) {
+		from, p := rng.IntN(1000), NewFetchPartition(i)
+		src := segmentSource{&trackedSource{data: data[from : from+sizes[rng.IntN(len(sizes))]]}, f, int64(from), false}
+		p.RecordBatches, p.Records = src.data, src
+		if rng.IntN(3) == 0 {
+			p.Records = &vanishingSource{src}
+		}
+		sources = append(sources, src.trackedSource)
+		resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, p)
+		plain.Topics[0].Partitions = append(plain.Topics[0].Partitions, p.FetchResponseTopicPartition)
+	}
+	return resp, AppendResponse(nil, plain, id), sources
+}
+
+// The client reads nothing until all requests were handled. So the socket gets full at some point of some response,
+// and the writer has to continue where the reader has stopped.
+func TestFetchResponsesStayWholeWhenTheSocketIsFull(t *testing.T) {
+	f, data := segmentFile(t, 1<<20)
+	for seed := range uint64(40) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			var all []*trackedSource
+			t.Cleanup(func() { checkReleased(t, all) }) // after the server has stopped
+			rng, responses := rand.New(rand.NewPCG(seed, 0)), make(chan *FetchResponse)
+			addr, _ := serveTCP(t, fetchTable(), func(_ context.Context, r *Request) { r.Respond(<-responses, 0) }, Limits{SendBufferBytes: 40 << 10})
+			nc, err := net.Dial("tcp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			var want []byte
+			for id := range int32(5) {
+				resp, frame, sources := randomFileResponse(rng, id, f, data)
+				want, all = append(want, frame...), append(all, sources...)
+				if _, err := nc.Write(fetchFrameOf(id)); err != nil {
+					t.Fatal(err)
+				}
+				responses <- resp
+			}
+			got := make([]byte, len(want))
+			if n, err := io.ReadFull(nc, got); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("the responses differ: %d of %d bytes, %v", n, len(want), err)
+			}
 		})
 	}
 }

@@ -10,6 +10,10 @@ import "time"
 // reads the next request.
 const sendNowBytes = 16 << 10
 
+// fetchNowBytes is the same for fetch responses. It is higher, because consumers wait for each response. A socket with
+// the default buffer does not accept more at once, so larger responses need the writer anyway.
+const fetchNowBytes = 256 << 10
+
 // maySendNow reports whether the reader may send the response to the request that it has just read. The writer
 // combines the responses to requests that arrive together.
 func (c *Conn) maySendNow() bool { return c.out.socket != nil && c.in.buf.Buffered() == 0 }
@@ -33,15 +37,11 @@ func (c *Conn) sendNow(r *Request) {
 	c.mu.Unlock()
 
 	taken := time.Now()
-	if a.encoded != nil {
-		a.sent = c.in.now.write(c.out.socket, a.encoded.b)
-		c.srv.stats.BytesOut.Add(int64(a.sent))
-		if a.sent < len(a.encoded.b) {
-			c.leaveToWriter(r, a)
-			return
-		}
-		a.release()
+	if !c.writeAnswerNow(&a) {
+		c.leaveToWriter(r, a)
+		return
 	}
+	a.release()
 	c.mu.Lock()
 	clear(c.mu.queue) // it has only r, because only the reader appends
 	c.mu.queue = c.mu.queue[:0]
@@ -51,9 +51,78 @@ func (c *Conn) sendNow(r *Request) {
 	r.countSent(taken, now)
 }
 
-// isShort reports whether the answer is no response, or a short one that is encoded completely.
+// isShort reports whether the answer is no response, or a short one that needs no preparation.
 func (a *answer) isShort() bool {
-	return a.fetch == nil && a.unprepared == nil && !a.closing && (a.encoded == nil || len(a.encoded.b) <= sendNowBytes)
+	if a.fetch != nil {
+		return a.fetch.size() <= fetchNowBytes
+	}
+	return a.unprepared == nil && !a.closing && (a.encoded == nil || len(a.encoded.b) <= sendNowBytes)
+}
+
+// writeAnswerNow sends an answer or its beginning. It reports whether the answer is complete.
+func (c *Conn) writeAnswerNow(a *answer) bool {
+	if f := a.fetch; f != nil {
+		c.endTurn() // other clients must not wait for the disk
+		if f.size() >= sendFileBytes {
+			return c.sendFilesNow(f)
+		}
+		if *a = c.withRecords(f); a.encoded == nil {
+			return false
+		}
+	}
+	return a.encoded == nil || c.writeNow(a.encoded.b, &a.sent)
+}
+
+// sendFilesNow sends a fetch response until the socket is full, or until records have to be copied. It reports whether
+// the response is complete. Otherwise f describes the rest.
+func (c *Conn) sendFilesNow(f *fetchFrame) bool {
+	for len(f.cuts) > 0 {
+		cut := &f.cuts[0]
+		file, position, ok := cut.file()
+		if !ok || !c.writeNow(f.head.b[:cut.at], &f.sent) {
+			return false
+		}
+		cut.sent, _ = sendFile(c.out.socket, file, position, cut.n, false) // the writer retries and reports errors
+		c.srv.stats.BytesOut.Add(int64(cut.sent))
+		if cut.sent < cut.n {
+			return false
+		}
+		cut.src.Release()
+		f.cuts, f.records = f.cuts[1:], f.records-cut.n
+	}
+	return c.writeNow(f.head.b, &f.sent)
+}
+
+// writeNow writes b from the offset sent on, without a wait, and advances sent. It reports whether b is complete.
+func (c *Conn) writeNow(b []byte, sent *int) bool {
+	if *sent < len(b) {
+		n := c.in.now.write(c.out.socket, b[*sent:])
+		c.srv.stats.BytesOut.Add(int64(n))
+		*sent += n
+	}
+	return *sent == len(b)
+}
+
+// withRecords reads the records of a fetch response, and returns it as an encoded answer. If the client has no memory
+// for that, it returns the response unchanged. If the read fails, it returns an answer that closes the connection.
+func (c *Conn) withRecords(f *fetchFrame) answer {
+	buf, ok := c.allocateNow(f.size())
+	if !ok {
+		return answer{fetch: f}
+	}
+	defer buf.release()
+	defer f.release()
+	at := 0
+	for _, cut := range f.cuts {
+		buf.b = append(buf.b, f.head.b[at:cut.at]...)
+		at = cut.at
+		if cut.n > 0 && !c.appendRecords(buf, cut.src, cut.n) {
+			return answer{closing: true}
+		}
+	}
+	buf.b = append(buf.b, f.head.b[at:]...)
+	buf.retain()
+	return answer{encoded: buf}
 }
 
 // leaveToWriter puts the unsent part of a response back into the queue. The writer waits for the socket, or finds the
