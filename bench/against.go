@@ -10,56 +10,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // The speed of a virtual machine varies by more than the few percent between two versions of klamm. So both run at the
 // same time, and take turns of a few milliseconds.
 const turnsOfAPair = 100
-
-// trial is a request that is repeated in one turn.
-type trial struct {
-	name    string
-	request kmsg.Request
-	times   int
-}
-
-func trials() []trial {
-	produce := func(size int) kmsg.Request {
-		req := kmsg.NewPtrProduceRequest()
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "first", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: recordBatch(make([]byte, size))}}}}
-		return req
-	}
-	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: new("first")}}
-	fetch, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	from.PartitionMaxBytes = 1 << 20
-	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "first", Partitions: []kmsg.FetchRequestTopicPartition{from}}}
-	return []trial{{"produce 64 KiB", produce(64 << 10), 5}, {"fetch 1 MiB", fetch, 2}, {"produce 100 B", produce(100), 10}, {"metadata of a topic", metadata, 10}}
-}
-
-// take returns the time of one request.
-func (t trial) take(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
-	began := time.Now()
-	for range t.times {
-		resp, err := cl.SeedBrokers()[0].Request(ctx, t.request)
-		if err == nil {
-			switch r := resp.(type) {
-			case *kmsg.ProduceResponse:
-				err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
-			case *kmsg.FetchResponse:
-				err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
-			}
-		}
-		if err != nil {
-			return 0, fmt.Errorf("%s: %w", t.name, err)
-		}
-	}
-	return time.Since(began) / time.Duration(t.times), nil
-}
 
 // comparison holds milliseconds by figure: one value for each process of the earlier binary, and of the later one.
 type comparison map[string][2][]float64
@@ -87,7 +44,7 @@ func compare(ctx context.Context, work string, bins [2]string, pairs int) error 
 			}
 			c.add("SIGTERM to exit", side, ms(took))
 		}
-		if err := c.takeTurns(ctx, work, bins, order); err != nil {
+		if err := c.takeTurns(ctx, work, bins, order, startSingle, trials()); err != nil {
 			return err
 		}
 	}
@@ -127,28 +84,39 @@ func startWithRecord(ctx context.Context, work, bin string) (*server, error) {
 	return s, nil
 }
 
-// takeTurns measures all trials with one process of each binary.
-func (c comparison) takeTurns(ctx context.Context, work string, bins [2]string, order []int) (err error) {
+// starter starts brokers of a binary. It returns the address of the leader of the topic "first".
+type starter func(ctx context.Context, work, bin string) (addr string, stop func() error, err error)
+
+func startSingle(ctx context.Context, work, bin string) (string, func() error, error) {
+	s, err := startWithRecord(ctx, work, bin)
+	if err != nil {
+		return "", nil, err
+	}
+	return s.addr, func() error {
+		_, err := s.stop()
+		return errors.Join(err, os.RemoveAll(s.data))
+	}, nil
+}
+
+// takeTurns measures trials with new brokers of each binary.
+func (c comparison) takeTurns(ctx context.Context, work string, bins [2]string, order []int, start starter, trials []trial) (err error) {
 	var clients [2]*kgo.Client
 	for _, side := range order {
-		var s *server
-		if s, err = startWithRecord(ctx, work, bins[side]); err != nil {
-			return err
+		addr, stop, startErr := start(ctx, work, bins[side])
+		if startErr != nil {
+			return startErr
 		}
-		defer func() {
-			_, stopErr := s.stop()
-			err = errors.Join(err, stopErr, os.RemoveAll(s.data))
-		}()
-		if clients[side], err = rawClient(s.addr, kgo.MaxVersions(kversion.V3_0_0())); err != nil { // Fetch has topic names
+		defer func() { err = errors.Join(err, stop()) }()
+		if clients[side], err = rawClient(addr, kgo.MaxVersions(kversion.V3_0_0())); err != nil { // Fetch has topic names
 			return err
 		}
 		defer clients[side].Close()
 	}
-	for _, t := range trials() {
+	for _, t := range trials {
 		var times [2][]float64
 		for turn := range 2 * turnsOfAPair {
 			side := order[turn%2]
-			took, err := t.take(ctx, clients[side])
+			took, err := t.takeTurn(ctx, clients[side])
 			if err != nil {
 				return err
 			}

@@ -49,7 +49,8 @@ func main() {
 	flag.IntVar(&o.records, "records", 500_000, "records of 1 KiB to produce and consume in a round")
 	flag.StringVar(&o.bin, "bin", "", "klamm binary to measure instead of building one")
 	flag.StringVar(&o.against, "against", "", "compare with this earlier binary of klamm instead of Kafka: start, stop and single requests; "+
-		"with -steps moves, or some of moves-controller, moves-kill and moves-shutdown: failovers and controlled shutdowns")
+		"with -steps moves, or some of moves-controller, moves-kill and moves-shutdown: failovers and controlled shutdowns; "+
+		"with -steps replicated: writes to three brokers")
 	flag.IntVar(&o.pairs, "pairs", 40, "with -against, measure each binary this many times")
 	flag.StringVar(&o.args, "args", "", "more arguments for klamm serve, as in -args '--pprof --override web.listen=127.0.0.1:18080'")
 	flag.StringVar(&o.work, "dir", "", "folder for the data (default: a temporary one)")
@@ -81,6 +82,9 @@ func run(ctx context.Context, o options) error {
 		if o.bin, err = buildKlamm(ctx, work); err != nil {
 			return fmt.Errorf("build klamm: %w", err)
 		}
+	}
+	if o.against != "" && o.steps == "replicated" {
+		return compareReplicated(ctx, work, [2]string{o.against, o.bin}, o.pairs)
 	}
 	if o.against != "" && o.steps != "" {
 		return compareMoves(ctx, o, work)
