@@ -191,6 +191,9 @@ func (f *fetcher) round(ctx context.Context) error {
 	}
 	want, pause := f.ready(time.Now())
 	if len(want) == 0 {
+		if c, ok := f.conn.(*wire.ClientConn); ok {
+			c.Idle() // so that connect notices a restart of the leader
+		}
 		f.wake.Wait(ctx, pause)
 		return nil
 	}

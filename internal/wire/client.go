@@ -1,12 +1,9 @@
 package wire
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/cluster"
+	"klamm/internal/wait"
 )
 
 // DialFunc opens a connection to host:port.
@@ -50,6 +48,9 @@ type ClientConn struct {
 	writing chan struct{} // holds a token during a write; the order of the tokens is the order of the requests
 	renew   time.Time     // when to authenticate again; zero means never; owned by the holder of the token
 
+	unread chan *responseReader // holds the reader while no goroutine uses it
+	idle   wait.Signal          // see Idle
+
 	mu struct {
 		sync.Mutex
 		nextID  int32
@@ -63,8 +64,9 @@ type ClientConn struct {
 
 // call is a request that waits for its response.
 type call struct {
-	id    int32
-	reply chan *buffer // capacity 1; the frame without its length
+	id      int32
+	isFetch bool
+	reply   chan *buffer // capacity 1; the frame without its length
 }
 
 // Dial connects to a broker. It does not exchange ApiVersions, so the caller chooses the versions. The ClientConn has a
@@ -83,7 +85,8 @@ func Dial(ctx context.Context, addr string, cfg ClientConfig) (*ClientConn, erro
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	c := &ClientConn{cfg: cfg, nc: nc, addr: addr, writing: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{})}
+	c := &ClientConn{cfg: cfg, nc: nc, addr: addr, writing: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{}),
+		unread: make(chan *responseReader, 1), idle: wait.NewSignal()}
 	go func() {
 		defer close(c.ended)
 		c.read()
@@ -139,7 +142,8 @@ func (c *ClientConn) Close() error {
 	return nil
 }
 
-// Done returns a channel that is closed when the connection has failed or was closed.
+// Done returns a channel that is closed when the connection has failed or was closed. After a fetch, a failure is only
+// noticed during a request, or after Idle.
 func (c *ClientConn) Done() <-chan struct{} { return c.done }
 
 // Err returns the reason why the connection is unusable, or nil.
@@ -285,21 +289,6 @@ func (c *ClientConn) roundTrip(ctx context.Context, req kmsg.Request) (*buffer, 
 	return nil, fmt.Errorf("%s v%d to %s: %w", APIName(req.Key()), req.GetVersion(), c.addr, err)
 }
 
-// await waits for the frame of a response.
-func (c *ClientConn) await(cl *call) (*buffer, error) {
-	select {
-	case frame := <-cl.reply:
-		return frame, nil
-	case <-c.done:
-	}
-	select {
-	case frame := <-cl.reply: // it arrived just before the connection broke
-		return frame, nil
-	default:
-		return nil, c.Err()
-	}
-}
-
 // send waits for its turn, writes req and registers the call for the response. It returns nil if there will be no
 // response.
 func (c *ClientConn) send(ctx context.Context, req kmsg.Request) (*call, error) {
@@ -323,7 +312,7 @@ func (c *ClientConn) write(ctx context.Context, req kmsg.Request) (*call, error)
 	defer out.release()
 	out.b = AppendRequest(out.b, req, 0, &c.cfg.ClientID)
 	p, isProduce := req.(*kmsg.ProduceRequest)
-	cl, err := c.register(!isProduce || p.Acks != 0)
+	cl, err := c.register(req.Key(), !isProduce || p.Acks != 0)
 	if err != nil {
 		return nil, err
 	}
@@ -342,8 +331,8 @@ func (c *ClientConn) write(ctx context.Context, req kmsg.Request) (*call, error)
 }
 
 // register assigns the next correlation id. If there will be a response, it registers the call for it.
-func (c *ClientConn) register(answered bool) (*call, error) {
-	cl := &call{}
+func (c *ClientConn) register(key int16, answered bool) (*call, error) {
+	cl := &call{isFetch: key == keyFetch}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.err != nil {
@@ -356,55 +345,6 @@ func (c *ClientConn) register(answered bool) (*call, error) {
 		c.mu.pending = append(c.mu.pending, cl)
 	}
 	return cl, nil
-}
-
-// take removes and returns the call of the next response.
-func (c *ClientConn) take(id int32) (*call, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.mu.pending) == 0 || c.mu.pending[0].id != id {
-		return nil, fmt.Errorf("%w: unexpected correlation id %d", ErrMalformed, id)
-	}
-	cl := c.mu.pending[0]
-	c.mu.pending = c.mu.pending[1:]
-	return cl, nil
-}
-
-// read delivers responses until the connection fails.
-func (c *ClientConn) read() {
-	in := bufio.NewReader(c.nc)
-	trusted := trustedStart
-	for {
-		frame, err := c.readAnswer(in, trusted)
-		if err != nil {
-			c.fail(err)
-			return
-		}
-		trusted = max(trusted, min(len(frame.b), trustedMax))
-		cl, err := c.take(int32(binary.BigEndian.Uint32(frame.b)))
-		if err != nil {
-			frame.release()
-			c.fail(err)
-			return
-		}
-		cl.reply <- frame
-	}
-}
-
-func (c *ClientConn) readAnswer(in *bufio.Reader, trusted int) (*buffer, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(in, length[:]); err != nil {
-		return nil, err
-	}
-	n := int(int32(binary.BigEndian.Uint32(length[:])))
-	if n < 4 || n > c.cfg.ResponseMaxBytes {
-		return nil, fmt.Errorf("%w: response of %d bytes", ErrMalformed, n)
-	}
-	frame, err := readFrame(in, n, trusted, unboundedBuffer)
-	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
-	}
-	return frame, err
 }
 
 // fail closes the connection. Only the first error is kept.

@@ -21,7 +21,7 @@ const (
 
 // prove sends the proof of this broker. Nobody waits for the response.
 func (c *ClientConn) prove(proof []byte) error {
-	cl, err := c.register(true)
+	cl, err := c.register(keyAPIVersions, true)
 	if err != nil {
 		return err
 	}
