@@ -55,6 +55,7 @@ func (z *zooKeeper) start() {
 			return false, err.Error()
 		}
 		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(2 * time.Second)) // during its start it may leave a connection open for ever
 		_, _ = conn.Write([]byte("srvr"))
 		status, err := io.ReadAll(conn)
 		return strings.Contains(string(status), "Mode: standalone"), fmt.Sprintf("%q, %v", status, err)
