@@ -40,8 +40,8 @@ const describedRuleBytes = 200
 func (h *Handlers) handleDescribeACLs(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeACLsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
-	f := acl.Filter{Type: acl.ResourceType(req.ResourceType), Name: text(req.ResourceName), Kind: acl.PatternType(req.ResourcePatternType),
-		Principal: text(req.Principal), Host: text(req.Host), Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType)}
+	f := acl.Filter{Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Kind: acl.PatternType(req.ResourcePatternType),
+		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType)}
 	if req.Version == 0 {
 		f.Kind = acl.Literal
 	}
@@ -138,8 +138,8 @@ func (h *Handlers) handleDeleteACLs(ctx context.Context, r *wire.Request) {
 	var filters []acl.Filter
 	var of []int
 	for i, x := range req.Filters {
-		f := acl.Filter{Type: acl.ResourceType(x.ResourceType), Name: text(x.ResourceName), Kind: acl.PatternType(x.ResourcePatternType),
-			Principal: text(x.Principal), Host: text(x.Host), Operation: acl.Operation(x.Operation), Permission: acl.Permission(x.PermissionType)}
+		f := acl.Filter{Type: acl.ResourceType(x.ResourceType), Name: x.ResourceName, Kind: acl.PatternType(x.ResourcePatternType),
+			Principal: x.Principal, Host: x.Host, Operation: acl.Operation(x.Operation), Permission: acl.Permission(x.PermissionType)}
 		if req.Version == 0 {
 			f.Kind = acl.Literal
 		}

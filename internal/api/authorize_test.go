@@ -508,3 +508,19 @@ func TestTheRefusalsOfOneClientDoNotHideThoseOfAnother(t *testing.T) {
 	}
 	same(t, map[string]int{"mallory": denialsPerSecond, "alice": 1}, lines)
 }
+
+// A script with an unset variable sends such filters. Kafka 3.9.1 deletes nothing.
+func TestAnEmptyTextInAFilterDeletesNoRules(t *testing.T) {
+	inBubble(t, withAuthorizer, func(b *testBroker) {
+		b.grant(acl.Alter, acl.Cluster, acl.ClusterName)
+		b.grant(acl.Read, acl.Topic, "t")
+		deleted := func(name, principal, host *string) int {
+			req := &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name,
+				ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: principal, Host: host,
+				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}}}
+			return len(b.do(3, req).(*kmsg.DeleteACLsResponse).Results[0].MatchingACLs)
+		}
+		empty := pointer("")
+		same(t, []int{0, 0, 0, 1}, []int{deleted(empty, nil, nil), deleted(nil, empty, nil), deleted(nil, nil, empty), deleted(nil, nil, nil)})
+	})
+}

@@ -50,29 +50,12 @@ func TestBothKindsAuthorizeTheSame(t *testing.T) {
 		seed = s
 	}
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
-	p := &authorizerPair{T: t}
-	for i, k := range []kind{kafka, klamm} {
-		c := newCluster(t, k)
-		p.clients[i] = c.brokers[0].securedListener()
-		c.brokers[0].addProperties(fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
-allow.everyone.if.no.acl.found=%v
-auto.create.topics.enable=false
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-transaction.state.log.num.partitions=1
-`, seed%2 == 0))
-		c.brokers[0].launch()
-		p.clusters[i] = c
-	}
-	for _, c := range p.clusters {
-		c.brokers[0].awaitServing()
-		c.awaitMembers()
-		c.fillForAuthorization()
-	}
+	p := startAuthorizerPair(t, seed%2 == 0)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for sent := 0; sent < total; sent += requestsPerRules {
 		rules := p.changeRules(rng)
 		p.compare(rng, min(requestsPerRules, total-sent), rules)
+		p.compareFilters(rng, rules)
 	}
 	t.Logf("%d requests, %d with a refusal; by key: %v; differences: %v", p.sent.Load(), p.refused.Load(), p.byKey, p.differences)
 	if p.refused.Load() < p.sent.Load()/10 || p.refused.Load() > p.sent.Load()*9/10 {
@@ -91,6 +74,29 @@ type authorizerPair struct {
 	byKey         map[string]int
 	differences   map[string]int            // by key
 	conns         map[string][2]*kgo.Client // by user and release
+}
+
+func startAuthorizerPair(t *testing.T, allowWithoutRules bool) *authorizerPair {
+	p := &authorizerPair{T: t}
+	for i, k := range []kind{kafka, klamm} {
+		c := newCluster(t, k)
+		p.clients[i] = c.brokers[0].securedListener()
+		c.brokers[0].addProperties(fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
+allow.everyone.if.no.acl.found=%v
+auto.create.topics.enable=false
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
+`, allowWithoutRules))
+		c.brokers[0].launch()
+		p.clusters[i] = c
+	}
+	for _, c := range p.clusters {
+		c.brokers[0].awaitServing()
+		c.awaitMembers()
+		c.fillForAuthorization()
+	}
+	return p
 }
 
 // fillForAuthorization creates the users, topics, groups and transactional ids.

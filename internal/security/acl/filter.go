@@ -1,14 +1,18 @@
 package acl
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
-// Filter selects rules. Empty strings stand for anything.
+// Filter selects rules. A nil text stands for anything. An empty text is an ordinary value, as in Kafka, so an unset
+// variable of a script does not select all rules.
 type Filter struct {
 	Type       ResourceType // AnyResource for all
-	Name       string
+	Name       *string
 	Kind       PatternType // AnyPattern for all, Match for the patterns that apply to the resource Name
-	Principal  string
-	Host       string
+	Principal  *string
+	Host       *string
 	Operation  Operation  // AnyOperation for all
 	Permission Permission // AnyPermission for all
 }
@@ -40,17 +44,17 @@ func (f *Filter) matchesPattern(p Pattern) bool {
 		return false
 	case f.Kind != AnyPattern && f.Kind != Match && f.Kind != p.Kind:
 		return false
-	case f.Name == "":
+	case f.Name == nil:
 		return true
 	case f.Kind == AnyPattern || f.Kind == p.Kind:
-		return f.Name == p.Name
+		return *f.Name == p.Name
 	case p.Kind == Literal:
-		return f.Name == p.Name || p.Name == Wildcard
+		return *f.Name == p.Name || p.Name == Wildcard
 	}
-	return len(f.Name) >= len(p.Name) && f.Name[:len(p.Name)] == p.Name
+	return strings.HasPrefix(*f.Name, p.Name)
 }
 
 func (f *Filter) matchesEntry(e Entry) bool {
-	return (f.Principal == "" || f.Principal == e.Principal) && (f.Host == "" || f.Host == e.Host) &&
+	return (f.Principal == nil || *f.Principal == e.Principal) && (f.Host == nil || *f.Host == e.Host) &&
 		(f.Operation == AnyOperation || f.Operation == e.Operation) && (f.Permission == AnyPermission || f.Permission == e.Permission)
 }

@@ -126,26 +126,28 @@ func TestAnOperationOnAnyResourceOfAType(t *testing.T) {
 func TestFiltersSelectPatterns(t *testing.T) {
 	r := rulesOf(on("team", Literal, allow(alice, Read)), on("te", Prefixed, allow(alice, Read)), on("*", Literal, allow(bob, Write)),
 		on("other", Literal, allow(alice, Read)))
-	for _, tt := range []struct {
-		name string
+	for i, tt := range []struct {
+		name *string
 		kind PatternType
 		want string
 	}{
-		{"team", Match, "* team te"},
-		{"team", AnyPattern, "team"},
-		{"team", Literal, "team"},
-		{"te", Prefixed, "te"},
-		{"", Prefixed, "te"},
-		{"", AnyPattern, "* other team te"},
-		{"", Match, "* other team te"},
-		{"absent", Match, "*"},
+		{new("team"), Match, "* team te"},
+		{new("team"), AnyPattern, "team"},
+		{new("team"), Literal, "team"},
+		{new("te"), Prefixed, "te"},
+		{nil, Prefixed, "te"},
+		{nil, AnyPattern, "* other team te"},
+		{nil, Match, "* other team te"},
+		{new("absent"), Match, "*"},
+		{new(""), AnyPattern, ""},
+		{new(""), Match, "*"},
 	} {
 		var names []string
 		for _, b := range r.Find(Filter{Type: Topic, Name: tt.name, Kind: tt.kind, Operation: AnyOperation, Permission: AnyPermission}) {
 			names = append(names, b.Name)
 		}
 		if got := strings.Join(names, " "); got != tt.want {
-			t.Errorf("filter %q %v selects %q, want %q", tt.name, tt.kind, got, tt.want)
+			t.Errorf("filter %d selects %q, want %q", i, got, tt.want)
 		}
 	}
 }
