@@ -32,6 +32,7 @@ import (
 type changeItem struct {
 	what, topic, undo string
 	code              int16
+	refused           string // the reason, if no code stands for it
 	shows             klammapi.Shown
 	group             string // for ShowsOffsets
 }
@@ -87,7 +88,7 @@ func (h *Handlers) audited(key kmsg.Key, handle func(context.Context, *wire.Requ
 
 func (h *Handlers) auditChange(r *wire.Request, item changeItem) {
 	c := klammapi.Change{At: r.Received, By: r.Conn.Principal(), From: r.Conn.RemoteHost(), Client: r.ClientID, What: item.what, Topic: item.topic, Undo: item.undo,
-		Shows: item.shows, Group: item.group}
+		Shows: item.shows, Group: item.group, Refused: item.refused}
 	switch code := cluster.ErrorCode(item.code); code {
 	case cluster.None, cluster.RequestTimedOut: // the change continues after a timeout
 	case cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed,

@@ -147,7 +147,11 @@ func TestOnlyACoordinatorFencesProducers(t *testing.T) {
 				return codes
 			}
 			same(t, []cluster.ErrorCode{0}, b.produceTxn(9, 0, 0))
+			told := audited(b)
 			same(t, []cluster.ErrorCode{refusal, refusal}, abort(b.inner(), 2, 0, 1))
+			if len(*told) != 1 || (*told)[0].Refused == "" || (*told)[0].Topic != "t" {
+				t.Errorf("the audit has %+v, want one refusal for topic t", *told)
+			}
 			same(t, []cluster.ErrorCode{0}, b.produceTxn(9, 1, 0))
 			same(t, int64(0), b.stable(0))
 

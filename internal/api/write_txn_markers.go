@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -72,11 +73,14 @@ func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 // withoutFencing returns the markers that an administrator may write, and answers the others. Such a marker ends a
 // transaction, but the partition still accepts the producer and its coordinator afterwards.
 func (h *Handlers) withoutFencing(r *wire.Request, resp *kmsg.WriteTxnMarkersResponse, markers []marker) []marker {
-	kept := markers[:0]
+	kept, refusal := markers[:0], cluster.None
 	for _, m := range markers {
 		last, code := h.d.Replicas.LastEpochs(m.tp, m.ProducerID)
 		if code == cluster.None && m.ProducerEpoch > last.Producer {
-			code = h.refuseRaisedEpoch(r, &m, last.Producer)
+			if refusal == cluster.None { // one report is enough for a request
+				refusal = h.refuseRaisedEpoch(r, &m, last.Producer)
+			}
+			code = refusal
 		}
 		if code != cluster.None {
 			m.setCode(resp, h.markerCode(m.tp, &replica.AppendResult{Err: code}))
@@ -89,7 +93,7 @@ func (h *Handlers) withoutFencing(r *wire.Request, resp *kmsg.WriteTxnMarkersRes
 	return kept
 }
 
-// refuseRaisedEpoch logs a marker with a later producer epoch than its partition, and returns its code.
+// refuseRaisedEpoch reports a marker with a later producer epoch than its partition, and returns its code.
 //
 // On ZooKeeper the sender may be a Kafka broker whose registration was not read yet. It would give up the transaction
 // after INVALID_PRODUCER_EPOCH (Kafka: TransactionMarkerRequestCompletionHandler), so it gets a code that it retries.
@@ -98,6 +102,10 @@ func (h *Handlers) refuseRaisedEpoch(r *wire.Request, m *marker, last int16) clu
 		h.d.Log.Warn("refused a transaction marker, because only a coordinator may raise the producer epoch. Use the partition's epoch",
 			"topic", m.tp.Topic, "partition", m.tp.Partition, "producer", m.ProducerID, "epoch", m.ProducerEpoch, "want", last,
 			"remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(), "suppressed", suppressed)
+	}
+	if h.d.Audit != nil {
+		h.auditChange(r, changeItem{what: fmt.Sprintf("raise the epoch of producer %d to %d in topic %s", m.ProducerID, m.ProducerEpoch, m.tp.Topic),
+			topic: m.tp.Topic, refused: "only a transaction coordinator may do that"})
 	}
 	if h.d.Config.Broker().ZooKeeper.Connect != "" && h.hasBrokerRights(r) {
 		return cluster.NotEnoughReplicas
