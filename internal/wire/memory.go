@@ -73,9 +73,7 @@ func (c *Conn) allocate(n int, held int64) (*buffer, error) {
 	if err := c.awaitMemory(account, n, held); err != nil {
 		return nil, err
 	}
-	buf := getBuffer(n)
-	buf.account, buf.counted = account, int64(n)
-	return buf, nil
+	return countedBuffer(account, n), nil
 }
 
 // allocateNow is like allocate, but returns false instead of waiting.
@@ -87,9 +85,14 @@ func (c *Conn) allocateNow(n int) (*buffer, bool) {
 	if !account.Take(int64(n)) {
 		return nil, false
 	}
+	return countedBuffer(account, n), true
+}
+
+// countedBuffer returns a buffer whose release gives n reserved bytes back to the account.
+func countedBuffer(account *budget.Account, n int) *buffer {
 	buf := getBuffer(n)
 	buf.account, buf.counted = account, int64(n)
-	return buf, true
+	return buf
 }
 
 // awaitMemory reserves memory. If it fails, the connection must be closed.
