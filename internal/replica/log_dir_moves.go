@@ -18,6 +18,9 @@ import (
 // moveStep is the number of bytes that are copied from one replica before the next one has its turn.
 const moveStep = 1 << 20
 
+// moveRateCheck is the time after which a throttled move notices a higher rate.
+const moveRateCheck = time.Second
+
 // Pauses after a failed step.
 const (
 	moveRetryFirst = time.Second
@@ -35,10 +38,11 @@ type logDirMoves struct {
 
 	mu struct {
 		sync.Mutex
-		byTP  map[cluster.TopicPartition]*logDirMove
-		queue []*logDirMove // in order; does not contain the moves that a worker is processing
-		idle  *sync.Cond    // signals the end of a step
-		paced time.Time     // when the rate allows the next step
+		byTP      map[cluster.TopicPartition]*logDirMove
+		queue     []*logDirMove // in order; does not contain the moves that a worker is processing
+		idle      *sync.Cond    // signals the end of a step
+		paced     time.Time     // when the rate allows the next step
+		pacedRate int64         // the rate from which paced was computed
 	}
 }
 
@@ -87,8 +91,11 @@ func (w *logDirMoves) next(now time.Time) (*logDirMove, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wait := time.Hour
+	if w.mu.paced.After(now) && w.rate() > w.mu.pacedRate { // a pause for a low rate can last for days
+		w.mu.paced = now
+	}
 	if pause := w.mu.paced.Sub(now); pause > 0 && len(w.mu.queue) > 0 {
-		return nil, pause
+		return nil, min(pause, moveRateCheck)
 	}
 	for i, x := range w.mu.queue {
 		if pause := x.due.Sub(now); pause > 0 {
@@ -144,6 +151,7 @@ func (w *logDirMoves) step(x *logDirMove) {
 	w.mu.idle.Broadcast()
 	gone := x.gone
 	if rate := w.rate(); n > 0 && rate < math.MaxInt64 {
+		w.mu.pacedRate = rate
 		w.mu.paced = later(w.mu.paced, time.Now()).Add(time.Duration(float64(n) / float64(max(rate, 1)) * float64(time.Second)))
 	}
 	w.mu.Unlock()

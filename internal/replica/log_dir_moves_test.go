@@ -2,8 +2,10 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +116,28 @@ func TestAMoveBetweenLogDirsKeepsItsRateAndCanBeCancelled(t *testing.T) {
 		b.wantPlaces("/disk1 t-0")
 		b.moveTo("/disk2", moving)
 		<-time.After(20 * time.Second)
+		synctest.Wait()
+		b.wantPlaces("/disk2 t-0")
+	})
+}
+
+func TestAMoveBetweenLogDirsContinuesWhenItsThrottleEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rate atomic.Int64
+		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: rate.Load})
+		defer b.start()()
+		b.alive(1)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
+		for range 5 {
+			b.produce(1, moving, strings.Repeat("x", 600_000))
+		}
+		b.moveTo("/disk2", moving)
+		<-time.After(time.Minute)
+		if b.Metrics().LogDirMoves != 1 {
+			t.Fatal("the move has ignored its throttle")
+		}
+		rate.Store(math.MaxInt64)
+		<-time.After(2 * moveRateCheck)
 		synctest.Wait()
 		b.wantPlaces("/disk2 t-0")
 	})
