@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"path"
 	"runtime"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,9 +15,6 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/record"
 	"klamm/internal/security/acl"
-	"klamm/internal/security/sasl"
-	"klamm/internal/security/token"
-	"klamm/internal/wire"
 )
 
 // An answer with the settings of every new topic is a hundred times as large as the request.
@@ -234,27 +229,12 @@ func TestAListOfLongTransactionalIDsNeedsMemory(t *testing.T) {
 // Every client that has logged in may have megabytes of tokens, and list them with a few bytes.
 func TestTheListOfTokensWaitsForMemory(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
-		b.h.d.Tokens = token.New(token.Options{Log: b.h.d.Log, Secret: "s", MaxLifetime: time.Hour, RenewTime: time.Hour}, b.store)
-		must := func(err error) {
-			if t.Helper(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		must(b.h.d.Tokens.EnsureRoots(b.ctx))
+		b.h.d.Tokens = b.loadTokens()
 		for range 30 {
 			_, err := b.h.d.Tokens.Create(b.ctx, "User:a", "User:a", []string{fmt.Sprintf("User:%09000d", 1)}, 0)
-			must(err)
+			b.must(err)
 		}
-		ln, err := b.net.Listen("b0:9094")
-		must(err)
-		login := sasl.NewServer(sasl.Options{Mechanisms: []string{sasl.Plain}, Passwords: map[string]string{"a": "p"}})
-		server, err := wire.NewServer(wire.ServerConfig{Listeners: []wire.Listener{{Name: "SASL", Net: ln, SASL: login}}, API: b.h.d.Table, Handler: b.h.Handle, Log: b.h.d.Log, Memory: b.memory})
-		must(err)
-		ctx, stop := context.WithCancel(b.ctx)
-		defer stop()
-		go func() { _ = server.Run(ctx) }()
-		client, err := wire.Dial(ctx, "b0:9094", wire.ClientConfig{Dial: b.net.Dial, Login: sasl.Login(sasl.Plain, "a", "p")})
-		must(err)
+		client := b.listenFor("a")()
 		defer client.Close()
 
 		other, held := b.memory.Client("other"), b.memory.Max()-200<<10

@@ -25,30 +25,52 @@ func FuzzHandle(f *testing.F) {
 	for _, req := range fuzzSeeds(f) {
 		f.Add(req.Key(), req.GetVersion(), wire.AppendRequestBody(nil, req))
 	}
-	properties := maps.Clone(txnProperties)
-	maps.Copy(properties, groupProperties)
-	// A real broker allows a partition for each 32 KiB of its memory. The broker of these tests has no default.
-	properties["klamm.partitions.max"] = strconv.Itoa(handleAllowance / (32 << 10))
+	properties := fuzzProperties()
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		req := kmsg.RequestForKey(key)
-		if req == nil || version < 0 || version > req.MaxVersion() {
+		req := fuzzedRequest(key, version, body)
+		if req == nil {
 			return
 		}
-		if req.SetVersion(version); wire.DecodeRequestBody(req, slices.Clone(body)) != nil {
-			return
-		}
-		correctChecksums(req)
 		inBubble(t, properties, func(b *testBroker) {
-			if lo, hi, ok := b.h.d.Table.Range(key, true); !ok || version < lo || version > hi {
+			if !b.serves(req) {
 				return
 			}
 			b.giveState()
 			fuzz.LimitAllocations(b.t, handleAllowance, len(body))
 			for range 2 {
-				b.ask(req, timeoutMax+second) // the request may have any timeout
+				b.ask(req, anyTimeout)
 			}
 		})
 	})
+}
+
+// anyTimeout is longer than the wait of any request.
+const anyTimeout = timeoutMax + second
+
+func fuzzProperties() map[string]string {
+	properties := maps.Clone(txnProperties)
+	maps.Copy(properties, groupProperties)
+	// A real broker allows a partition for each 32 KiB of its memory. The broker of these tests has no default.
+	properties["klamm.partitions.max"] = strconv.Itoa(handleAllowance / (32 << 10))
+	return properties
+}
+
+// fuzzedRequest returns nil if the input is not a request.
+func fuzzedRequest(key, version int16, body []byte) kmsg.Request {
+	req := kmsg.RequestForKey(key)
+	if req == nil || version < 0 || version > req.MaxVersion() {
+		return nil
+	}
+	if req.SetVersion(version); wire.DecodeRequestBody(req, slices.Clone(body)) != nil {
+		return nil
+	}
+	correctChecksums(req)
+	return req
+}
+
+func (b *testBroker) serves(req kmsg.Request) bool {
+	lo, hi, ok := b.h.d.Table.Range(req.Key(), true)
+	return ok && lo <= req.GetVersion() && req.GetVersion() <= hi
 }
 
 // handleAllowance has room for the buffers of the codecs, and for the broker's timers during the longest wait.
@@ -116,10 +138,12 @@ func fillKnown(v reflect.Value, field string) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fillKnown(v.Index(0), field)
 	case reflect.String:
-		known := map[string]string{"TransactionalID": "tx", "TransactionalIDs": "tx", "Name": "retention.ms", "Value": "1", "Key": "producer_byte_rate", "Type": "user"}
+		known := map[string]string{"TransactionalID": "tx", "TransactionalIDs": "tx", "Name": "retention.ms", "Value": "1", "Key": "producer_byte_rate", "Type": "user",
+			"EntityType": "user", "Principal": "User:member", "Host": "10.0.0.0/8", "PrincipalType": "User", "OwnerPrincipalType": "User"}
 		v.SetString(cmp.Or(known[field], "t"))
 	case reflect.Int8, reflect.Int32, reflect.Int64:
-		known := map[string]int64{"ResourceType": 2, "ProducerID": 0, "MaxBytes": 1000, "PartitionMaxBytes": 1000, "SessionTimeoutMillis": 6000, "ControllerEpoch": 1, "BrokerEpoch": 7}
+		known := map[string]int64{"ResourceType": 2, "ProducerID": 0, "MaxBytes": 1000, "PartitionMaxBytes": 1000, "SessionTimeoutMillis": 6000, "ControllerEpoch": 1, "BrokerEpoch": 7,
+			"ResourcePatternType": 3, "Operation": 3, "PermissionType": 3, "Mechanism": 1, "Iterations": 4096}
 		if n, ok := known[field]; ok {
 			v.SetInt(n)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/cluster"
 	"klamm/internal/record"
+	"klamm/internal/wire"
 
 	_ "klamm/internal/testsize" // fewer garbage collections
 )
@@ -42,7 +43,12 @@ func TestRandomRequestsAreAnsweredOrRefused(t *testing.T) {
 // ask sends a request on a new connection, and waits for the answer or the end of the connection.
 func (b *testBroker) ask(req kmsg.Request, within time.Duration) {
 	b.t.Helper()
-	c := b.dial("b0:9093", "random")
+	b.askOn(b.dial("b0:9093", "random"), req, within)
+}
+
+// askOn is like ask. It closes the connection.
+func (b *testBroker) askOn(c *wire.ClientConn, req kmsg.Request, within time.Duration) {
+	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, within)
 	defer cancel()
 	_, _ = c.Request(ctx, req)

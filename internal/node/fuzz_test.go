@@ -40,7 +40,7 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 	} {
 		f.Add(path, body, true)
 	}
-	r := startWithRecords(f)
+	r := startWithRecords(f, map[string]string{"auto.create.topics.enable": "false"})
 	f.Fuzz(func(t *testing.T, path, body string, isOwn bool) {
 		fuzz.LimitAllocations(t, pageAllowance, len(path)+len(body))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -60,8 +60,8 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 const pageAllowance = 32 << 20
 
 // startWithRecords starts a broker with the topic t and offsets of the group g.
-func startWithRecords(t testing.TB) *running {
-	r := start(t, configure(t, t.TempDir(), map[string]string{"auto.create.topics.enable": "false"}))
+func startWithRecords(t testing.TB, properties map[string]string) *running {
+	r := start(t, configure(t, t.TempDir(), properties))
 	cl := r.client(t)
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 1, -1)

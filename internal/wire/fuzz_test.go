@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/cluster"
 	"klamm/internal/fuzz"
 	"klamm/internal/wire/wiretest"
 )
@@ -51,6 +52,9 @@ func FuzzDecodeResponse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(body))
+		// These are the values of klamm's tags in responses.
+		cluster.DecodeReplicaLog(body)
+		cluster.DecodeSilentLeaders(body)
 		resp := kmsg.ResponseForKey(key)
 		if resp == nil || version < 0 || version > resp.MaxVersion() {
 			return
