@@ -92,7 +92,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	if e := v.room.precheck(partitions, c.priority()); e.Failed() {
 		return e
 	}
-	lists, e := assignReplicas(racksOf(v.image.Brokers()), partitions, rf, randomStart, v.manager.Intn)
+	lists, e := cluster.AssignReplicas(racksOf(v.image.Brokers()), partitions, rf, cluster.RandomStart, v.manager.Intn)
 	for p, replicas := range lists {
 		c.Replicas[int32(p)] = replicas
 	}
@@ -199,10 +199,10 @@ func formatAssignment(partitions []int32, assignment map[int32][]cluster.BrokerI
 	return "Map(" + strings.Join(parts, ", ") + ")"
 }
 
-func racksOf(brokers []cluster.Broker) []brokerRack {
-	out := make([]brokerRack, len(brokers))
+func racksOf(brokers []cluster.Broker) []cluster.BrokerRack {
+	out := make([]cluster.BrokerRack, len(brokers))
 	for i, b := range brokers {
-		out[i] = brokerRack{b.ID, b.Rack}
+		out[i] = cluster.BrokerRack{ID: b.ID, Rack: b.Rack}
 	}
 	return out
 }

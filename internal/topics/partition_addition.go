@@ -114,7 +114,7 @@ func (m *Manager) failAdditions(items []*Addition, message string, err error) {
 
 // extend checks an addition in Kafka's order and returns the topic with the new partitions. most is the highest number
 // of partitions that may be added.
-func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int, room *admission) (coord.Topic, cluster.APIError) {
+func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, most int, room *admission) (coord.Topic, cluster.APIError) {
 	switch {
 	case t == nil || !t.Exists || len(t.Topic.Partitions) == 0:
 		return coord.Topic{}, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", p.Topic)
@@ -156,20 +156,20 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []brokerRack, most int,
 
 // newPartitions returns the replicas of the new partitions: the client's choice, or an assignment that continues the
 // pattern of partition 0, whose replicas are first.
-func (m *Manager) newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers []brokerRack) ([][]cluster.BrokerID, cluster.APIError) {
+func (m *Manager) newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers []cluster.BrokerRack) ([][]cluster.BrokerID, cluster.APIError) {
 	increment := p.Count - old
 	if p.Assignment != nil {
 		return p.Assignment, checkNewPartitions(p.Assignment, increment, old, len(first), brokers)
 	}
-	start := max(0, slices.IndexFunc(brokers, func(b brokerRack) bool { return len(first) > 0 && b.ID >= first[0] }))
-	return assignReplicas(brokers, increment, len(first), assignmentStart{Index: start, Partition: old}, m.Intn)
+	start := max(0, slices.IndexFunc(brokers, func(b cluster.BrokerRack) bool { return len(first) > 0 && b.ID >= first[0] }))
+	return cluster.AssignReplicas(brokers, increment, len(first), cluster.AssignmentStart{Index: start, Partition: old}, m.Intn)
 }
 
 // checkNewPartitions validates an assignment that the client chose (Kafka: createPartitions,
 // validateReplicaAssignment). Kafka checks again later that all brokers are available; the first rule here implies it.
-func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationFactor int, brokers []brokerRack) cluster.APIError {
+func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationFactor int, brokers []cluster.BrokerRack) cluster.APIError {
 	isKnown := func(id cluster.BrokerID) bool {
-		return slices.ContainsFunc(brokers, func(b brokerRack) bool { return b.ID == id })
+		return slices.ContainsFunc(brokers, func(b cluster.BrokerRack) bool { return b.ID == id })
 	}
 	if unknown := unknownBrokers(lists, isKnown); len(unknown) > 0 {
 		return cluster.Errorf(cluster.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", joinIDs(unknown))
@@ -202,18 +202,18 @@ func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationF
 }
 
 // readBrokers returns the registered brokers with their racks, sorted by id.
-func readBrokers(ctx context.Context, store coord.Store) ([]brokerRack, error) {
+func readBrokers(ctx context.Context, store coord.Store) ([]cluster.BrokerRack, error) {
 	brokers, err := coord.ReadBrokers(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]brokerRack, 0, len(brokers))
+	out := make([]cluster.BrokerRack, 0, len(brokers))
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		switch b := brokers[id]; {
 		case b.Malformed:
 			return nil, b.Err
 		case b.Err == nil:
-			out = append(out, brokerRack{id, b.Value.Rack})
+			out = append(out, cluster.BrokerRack{ID: id, Rack: b.Value.Rack})
 		}
 	}
 	return out, nil

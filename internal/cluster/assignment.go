@@ -1,11 +1,9 @@
-package topics
+package cluster
 
 import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-
-	"klamm/internal/cluster"
 )
 
 // The functions in this file assign replicas to brokers (Kafka: AdminUtils.assignReplicasToBrokers). Their goals, in
@@ -15,14 +13,14 @@ import (
 //   - For the partitions that one broker leads, spread the other replicas over the other brokers.
 //   - If all brokers have a rack, put the replicas of a partition into different racks as far as possible.
 
-// brokerRack is a broker with its rack. Rack is empty if the broker has none.
-type brokerRack struct {
-	ID   cluster.BrokerID
+// BrokerRack is a broker with its rack. Rack is empty if the broker has none.
+type BrokerRack struct {
+	ID   BrokerID
 	Rack string
 }
 
-// assignmentStart is the start of the round robin. The zero value is the first broker, see randomStart.
-type assignmentStart struct {
+// AssignmentStart is the start of the round robin. The zero value is the first broker, see RandomStart.
+type AssignmentStart struct {
 	// Index is the position in the broker list of the first replica of the first partition; negative means random.
 	Index int
 	// Partition is the number of the first new partition, so that added partitions continue the pattern of the existing
@@ -30,18 +28,19 @@ type assignmentStart struct {
 	Partition int
 }
 
-var randomStart = assignmentStart{Index: -1}
+// RandomStart begins at a random broker.
+var RandomStart = AssignmentStart{Index: -1}
 
-// assignReplicas returns one replica list for each new partition. If no broker has a rack, the result depends on the
+// AssignReplicas returns one replica list for each new partition. If no broker has a rack, the result depends on the
 // order of the brokers. intn returns a random number in [0,n). If it is nil, math/rand is used.
-func assignReplicas(brokers []brokerRack, partitions, replicationFactor int, at assignmentStart, intn func(n int) int) ([][]cluster.BrokerID, cluster.APIError) {
+func AssignReplicas(brokers []BrokerRack, partitions, replicationFactor int, at AssignmentStart, intn func(n int) int) ([][]BrokerID, APIError) {
 	switch {
 	case partitions <= 0:
-		return nil, cluster.Errorf(cluster.InvalidPartitions, "Number of partitions must be larger than 0.")
+		return nil, Errorf(InvalidPartitions, "Number of partitions must be larger than 0.")
 	case replicationFactor <= 0:
-		return nil, cluster.Errorf(cluster.InvalidReplicationFactor, "Replication factor must be larger than 0.")
+		return nil, Errorf(InvalidReplicationFactor, "Replication factor must be larger than 0.")
 	case replicationFactor > len(brokers):
-		return nil, cluster.Errorf(cluster.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.",
+		return nil, Errorf(InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.",
 			replicationFactor, len(brokers))
 	}
 	if intn == nil {
@@ -59,12 +58,12 @@ func assignReplicas(brokers []brokerRack, partitions, replicationFactor int, at 
 	}
 	switch withRack {
 	case 0:
-		return r.assignRackUnaware(brokers), cluster.APIError{}
+		return r.assignRackUnaware(brokers), APIError{}
 	case len(brokers):
-		return r.assignRackAware(brokers), cluster.APIError{}
+		return r.assignRackAware(brokers), APIError{}
 	default:
 		// Kafka: AdminOperationException, which has no error code, so clients do not see its text.
-		return nil, cluster.APIError{Code: cluster.UnknownServerError}
+		return nil, APIError{Code: UnknownServerError}
 	}
 }
 
@@ -93,9 +92,9 @@ func (r *roundRobin) follower(first, shift, j int) int {
 	return (first + 1 + (shift+j)%(r.n-1)) % r.n
 }
 
-func (r *roundRobin) assignRackUnaware(brokers []brokerRack) [][]cluster.BrokerID {
-	out := make([][]cluster.BrokerID, 0, r.partitions)
-	all := make([]cluster.BrokerID, 0, r.partitions*r.rf)
+func (r *roundRobin) assignRackUnaware(brokers []BrokerRack) [][]BrokerID {
+	out := make([][]BrokerID, 0, r.partitions)
+	all := make([]BrokerID, 0, r.partitions*r.rf)
 	for range r.partitions {
 		first := r.next()
 		from := len(all)
@@ -108,16 +107,16 @@ func (r *roundRobin) assignRackUnaware(brokers []brokerRack) [][]cluster.BrokerI
 	return out
 }
 
-func (r *roundRobin) assignRackAware(brokers []brokerRack) [][]cluster.BrokerID {
+func (r *roundRobin) assignRackAware(brokers []BrokerRack) [][]BrokerID {
 	list := alternateRacks(brokers)
 	racks := map[string]bool{}
 	for _, b := range list {
 		racks[b.Rack] = true
 	}
-	out := make([][]cluster.BrokerID, 0, r.partitions)
+	out := make([][]BrokerID, 0, r.partitions)
 	for range r.partitions {
 		first := r.next()
-		replicas := []cluster.BrokerID{list[first].ID}
+		replicas := []BrokerID{list[first].ID}
 		usedRacks := map[string]bool{list[first].Rack: true}
 		for k := 0; len(replicas) < r.rf; k++ {
 			b := list[r.follower(first, r.shift*len(racks), k)]
@@ -136,8 +135,8 @@ func (r *roundRobin) assignRackAware(brokers []brokerRack) [][]cluster.BrokerID 
 
 // alternateRacks orders the brokers so that neighbours are in different racks (Kafka: getRackAlternatedBrokerList). It
 // takes one broker from each rack in turn, with the racks sorted by name and the brokers of a rack by id.
-func alternateRacks(brokers []brokerRack) []brokerRack {
-	byRack := map[string][]brokerRack{}
+func alternateRacks(brokers []BrokerRack) []BrokerRack {
+	byRack := map[string][]BrokerRack{}
 	names := []string{}
 	for _, b := range brokers {
 		if byRack[b.Rack] == nil {
@@ -147,9 +146,9 @@ func alternateRacks(brokers []brokerRack) []brokerRack {
 	}
 	slices.SortFunc(names, strings.Compare)
 	for _, list := range byRack {
-		slices.SortFunc(list, func(a, b brokerRack) int { return int(a.ID) - int(b.ID) })
+		slices.SortFunc(list, func(a, b BrokerRack) int { return int(a.ID) - int(b.ID) })
 	}
-	out := make([]brokerRack, 0, len(brokers))
+	out := make([]BrokerRack, 0, len(brokers))
 	for i := 0; len(out) < len(brokers); i++ {
 		for _, name := range names {
 			if i < len(byRack[name]) {
