@@ -183,6 +183,9 @@ func startReassignment(in *input) (*result, error) {
 	if err := decodeFile(text, &plan); err != nil {
 		return nil, usageNext("klamm reassign plan creates one.", "%s is not a plan: %v", in.args[0], err)
 	}
+	if err := ops.CheckPlanText(text); err != nil {
+		return nil, err
+	}
 	// The whole plan is sent, because an entry with the present copies can replace a running move.
 	effect := ops.Plan{Version: plan.Version, Partitions: slices.Clone(plan.Partitions)}
 	if err := in.client.CheckPlan(in, &effect); err != nil {

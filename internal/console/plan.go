@@ -135,22 +135,11 @@ func written(plan *ops.Plan) string {
 // parsePlan reads a plan in the format of kafka-reassign-partitions.sh.
 func parsePlan(text string) (*ops.Plan, error) {
 	var plan ops.Plan
-	var dirs struct {
-		Partitions []struct {
-			LogDirs []string `json:"log_dirs"`
-		} `json:"partitions"`
-	}
-	err := json.Unmarshal([]byte(text), &plan)
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &dirs)
-	}
-	if err != nil {
+	if err := json.Unmarshal([]byte(text), &plan); err != nil {
 		return nil, &ops.Error{Kind: ops.Usage, Text: "this is not a plan: " + err.Error(), Next: `It looks like {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}.`}
 	}
-	for _, m := range dirs.Partitions {
-		if slices.ContainsFunc(m.LogDirs, func(dir string) bool { return dir != "any" }) {
-			return nil, &ops.Error{Kind: ops.Usage, Text: "the console cannot choose log dirs", Next: "Use kafka-reassign-partitions.sh for this plan, or remove log_dirs."}
-		}
+	if err := ops.CheckPlanText([]byte(text)); err != nil {
+		return nil, err
 	}
 	return &plan, nil
 }

@@ -182,6 +182,9 @@ func (c *Client) ToElect(ctx context.Context, topic string, unclean bool) ([]Par
 
 // Elect asks the controller to elect leaders for partitions, and returns the number of new leaders.
 func (c *Client) Elect(ctx context.Context, parts []PartitionState, unclean bool) (int, error) {
+	if len(parts) == 0 {
+		return 0, nil // kadm takes an empty set for all partitions
+	}
 	how := kadm.ElectPreferredReplica
 	if unclean {
 		how = kadm.ElectLiveReplica

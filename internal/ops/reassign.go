@@ -1,8 +1,10 @@
 package ops
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +18,28 @@ import (
 type Plan struct {
 	Version    int    `json:"version"`
 	Partitions []Move `json:"partitions"`
+}
+
+// CheckPlanText returns an error if the JSON of a plan has a meaning that a Plan would lose.
+func CheckPlanText(text []byte) error {
+	var given struct {
+		Partitions []struct {
+			Partition *int32
+			LogDirs   []string `json:"log_dirs"`
+		}
+	}
+	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &given); err != nil {
+		return &Error{Kind: Usage, Text: "this is not a plan: " + err.Error()}
+	}
+	for i, m := range given.Partitions {
+		if m.Partition == nil {
+			return &Error{Kind: Usage, Text: fmt.Sprintf("entry %d of the plan names no partition", i+1), Next: `Add the field "partition".`}
+		}
+		if slices.ContainsFunc(m.LogDirs, func(dir string) bool { return dir != "any" }) {
+			return &Error{Kind: Usage, Text: "log dirs cannot be chosen here", Next: "Use kafka-reassign-partitions.sh for this plan, or remove log_dirs."}
+		}
+	}
+	return nil
 }
 
 // Move sets the brokers of one partition.

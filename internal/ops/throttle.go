@@ -21,41 +21,59 @@ const (
 	followerReplicasKey = "follower.replication.throttled.replicas"
 )
 
-// throttled has the replicas that copy data for moves, by topic, as Kafka's settings have them.
-type throttled struct {
+// Throttled has the replicas that copy data for moves, by topic, as Kafka's settings have them.
+type Throttled struct {
 	leaders, followers map[string][]string
-	brokers            map[int32]bool
+	Brokers            map[int32]bool
 }
 
-func newThrottled() throttled {
-	return throttled{map[string][]string{}, map[string][]string{}, map[int32]bool{}}
+// ThrottledOf returns the replicas of running moves.
+func ThrottledOf(moving kadm.ListPartitionReassignmentsResponses) Throttled {
+	t := Throttled{map[string][]string{}, map[string][]string{}, map[int32]bool{}}
+	for _, m := range moving.Sorted() {
+		t.Add(m.Topic, m.Partition, without(m.Replicas, m.AddingReplicas), m.Replicas)
+	}
+	return t
 }
 
-// add adds a partition that is copied from some brokers to others.
-func (t throttled) add(topic string, partition int32, from, to []int32) {
-	if len(to) == 0 {
+// Add adds a partition with its replicas before and after a move.
+func (t Throttled) Add(topic string, partition int32, from, to []int32) {
+	if to = without(to, from); len(to) == 0 {
 		return
 	}
 	for _, id := range from {
-		t.brokers[id] = true
+		t.Brokers[id] = true
 		t.leaders[topic] = append(t.leaders[topic], fmt.Sprintf("%d:%d", partition, id))
 	}
 	for _, id := range to {
-		t.brokers[id] = true
+		t.Brokers[id] = true
 		t.followers[topic] = append(t.followers[topic], fmt.Sprintf("%d:%d", partition, id))
 	}
 }
 
-// ThrottlePlan limits the copying of a plan that starts next to a rate in bytes a second, for each broker.
+// Topics returns the topics that are copied, in order.
+func (t Throttled) Topics() []string { return slices.Sorted(maps.Keys(t.leaders)) }
+
+// Settings returns the changes that throttle the replicas of a topic.
+func (t Throttled) Settings(topic string) []kadm.AlterConfig {
+	leaders, followers := strings.Join(t.leaders[topic], ","), strings.Join(t.followers[topic], ",")
+	return []kadm.AlterConfig{{Op: kadm.SetConfig, Name: leaderReplicasKey, Value: &leaders}, {Op: kadm.SetConfig, Name: followerReplicasKey, Value: &followers}}
+}
+
+// ThrottlePlan limits the copying of a plan that starts next to a rate in bytes a second, for each broker. The
+// limit also applies to running moves, because a broker has only one rate and a topic only one list of replicas.
 func (c *Client) ThrottlePlan(ctx context.Context, plan *Plan, rate int64) error {
 	details, err := c.plannedTopics(ctx, plan)
 	if err != nil {
 		return err
 	}
-	t := newThrottled()
+	moving, err := ListMoves(ctx, c.conn)
+	if err != nil {
+		return c.failed("list reassignments", err)
+	}
+	t := ThrottledOf(moving)
 	for _, m := range plan.Partitions {
-		now := details[m.Topic].Partitions[m.Partition].Replicas
-		t.add(m.Topic, m.Partition, now, without(m.Replicas, now))
+		t.Add(m.Topic, m.Partition, details[m.Topic].Partitions[m.Partition].Replicas, m.Replicas)
 	}
 	return c.throttle(ctx, t, rate)
 }
@@ -66,11 +84,8 @@ func (c *Client) ThrottleMoves(ctx context.Context, rate int64) error {
 	if err != nil {
 		return c.failed("list reassignments", err)
 	}
-	t := newThrottled()
-	for _, m := range moving.Sorted() {
-		t.add(m.Topic, m.Partition, without(m.Replicas, m.AddingReplicas), m.AddingReplicas)
-	}
-	if len(t.brokers) == 0 {
+	t := ThrottledOf(moving)
+	if len(t.Brokers) == 0 {
 		return &Error{Kind: NotFound, Text: "no partition is being copied"}
 	}
 	return c.throttle(ctx, t, rate)
@@ -81,7 +96,7 @@ func without(list, gone []int32) []int32 {
 }
 
 // throttle sets the rates first, because a broker without a rate would not limit the replicas.
-func (c *Client) throttle(ctx context.Context, t throttled, rate int64) error {
+func (c *Client) throttle(ctx context.Context, t Throttled, rate int64) error {
 	if rate <= 0 {
 		return &Error{Kind: Usage, Text: "a throttle needs a rate above 0"}
 	}
@@ -89,20 +104,18 @@ func (c *Client) throttle(ctx context.Context, t throttled, rate int64) error {
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(t.brokers, func(id int32, _ bool) bool { return !slices.Contains(live.Brokers, id) }) // it cannot be asked
-	if len(t.brokers) == 0 {                                                                              // the plan copies nothing
+	maps.DeleteFunc(t.Brokers, func(id int32, _ bool) bool { return !slices.Contains(live.Brokers, id) }) // it cannot be asked
+	if len(t.Brokers) == 0 {                                                                              // the plan copies nothing
 		return nil
 	}
 	text := strconv.FormatInt(rate, 10)
 	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: leaderRateKey, Value: &text}, {Op: kadm.SetConfig, Name: followerRateKey, Value: &text}}
-	resp, err := c.adm.AlterBrokerConfigs(ctx, set, slices.Sorted(maps.Keys(t.brokers))...)
+	resp, err := c.adm.AlterBrokerConfigs(ctx, set, slices.Sorted(maps.Keys(t.Brokers))...)
 	if err := c.altered(resp, err, "the brokers"); err != nil {
 		return err
 	}
-	for _, topic := range slices.Sorted(maps.Keys(t.leaders)) {
-		leaders, followers := strings.Join(t.leaders[topic], ","), strings.Join(t.followers[topic], ",")
-		set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: leaderReplicasKey, Value: &leaders}, {Op: kadm.SetConfig, Name: followerReplicasKey, Value: &followers}}
-		resp, err := c.adm.AlterTopicConfigs(ctx, set, topic)
+	for _, topic := range t.Topics() {
+		resp, err := c.adm.AlterTopicConfigs(ctx, t.Settings(topic), topic)
 		if err := c.altered(resp, err, "topic "+topic); err != nil {
 			return err
 		}
