@@ -10,17 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access rules", run: runAcls, options: []option{
-	{name: "add", help: "Add rules."}, {name: "allow-host", arg: "host", help: "Host from which the principals of --allow-principal are allowed."},
-	{name: "allow-principal", arg: "type:name", help: "Principal to allow."}, bootstrapOption, {name: "cluster", help: "Rules on the cluster."}, configOption,
+var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access rules", check: checkAclOptions, run: runAcls, options: []option{
+	{name: "add", help: "Add rules."}, {name: "allow-host", many: true, arg: "host", help: "Host from which the principals of --allow-principal are allowed."},
+	{name: "allow-principal", many: true, arg: "type:name", help: "Principal to allow."}, bootstrapOption, {name: "cluster", help: "Rules on the cluster."}, configOption,
 	{name: "consumer", help: "With --add or --remove: the rules that a consumer needs."},
-	{name: "delegation-token", arg: "id", help: "Rules on a delegation token."}, {name: "deny-host", arg: "host", help: "Host from which the principals of --deny-principal are denied."},
-	{name: "deny-principal", arg: "type:name", help: "Principal to deny."}, {name: "force", help: "Ask nothing."}, {name: "group", arg: "group", help: "Rules on a consumer group."},
+	{name: "delegation-token", many: true, arg: "id", help: "Rules on a delegation token."}, {name: "deny-host", many: true, arg: "host", help: "Host from which the principals of --deny-principal are denied."},
+	{name: "deny-principal", many: true, arg: "type:name", help: "Principal to deny."}, {name: "force", help: "Ask nothing."}, {name: "group", many: true, arg: "group", help: "Rules on a consumer group."},
 	{name: "idempotent", help: "With --producer: also the right to idempotent writes."}, {name: "list", help: "List rules."},
-	{name: "operation", arg: "operation", help: "Operation that is allowed or denied; All by default."}, {name: "principal", arg: "type:name", help: "With --list: only rules of this principal."},
+	{name: "operation", many: true, arg: "operation", help: "Operation that is allowed or denied; All by default."}, {name: "principal", many: true, arg: "type:name", help: "With --list: only rules of this principal."},
 	{name: "producer", help: "With --add or --remove: the rules that a producer needs."}, {name: "remove", help: "Remove rules."},
 	{name: "resource-pattern-type", arg: "type", help: "literal, prefixed; for --list and --remove also any and match."},
-	{name: "topic", arg: "topic", help: "Rules on a topic."}, {name: "transactional-id", arg: "id", help: "Rules on a transactional id."}, {name: "user-principal", arg: "type:name", help: "Rules on a user."},
+	{name: "topic", many: true, arg: "topic", help: "Rules on a topic."}, {name: "transactional-id", many: true, arg: "id", help: "Rules on a transactional id."}, {name: "user-principal", many: true, arg: "type:name", help: "Rules on a user."},
 }}
 
 // aclResource is a resource pattern, or a filter for some.
@@ -43,6 +43,21 @@ type aclRule struct {
 
 func (r aclRule) String() string {
 	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, strings.ToUpper(r.operation.String()), strings.ToUpper(r.permission.String()))
+}
+
+func checkAclOptions(a *arguments) error {
+	err := cmp.Or(
+		a.needs("principal", "list"),
+		a.needs("idempotent", "producer"),
+		a.excludes("producer", "operation", "deny-principal", "deny-host"),
+		a.excludes("consumer", "operation", "deny-principal", "deny-host"),
+		a.needs("producer", "topic"),
+		a.needs("consumer", "topic", "group"),
+	)
+	if err != nil || a.has("producer") {
+		return err
+	}
+	return a.excludes("consumer", "cluster", "transactional-id")
 }
 
 func runAcls(c *call) error {
@@ -72,7 +87,7 @@ func runAcls(c *call) error {
 
 func (c *call) aclResources() ([]aclResource, error) {
 	pattern := kmsg.ACLResourcePatternTypeLiteral
-	if text := c.value("resource-pattern-type"); text != "" {
+	if text := c.value("resource-pattern-type"); c.has("resource-pattern-type") {
 		var err error
 		if pattern, err = kmsg.ParseACLResourcePatternType(text); err != nil {
 			return nil, usage("Cannot parse argument '%s' of option resource-pattern-type", text)
@@ -90,6 +105,10 @@ func (c *call) aclResources() ([]aclResource, error) {
 	}
 	if c.has("cluster") || c.has("idempotent") {
 		out = append(out, aclResource{kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral})
+	}
+	if c.has("producer") || c.has("consumer") {
+		// Without rules for a resource, --remove would remove all that it has.
+		out = slices.DeleteFunc(out, func(r aclResource) bool { return len(c.roleOperations(r.kind)) == 0 })
 	}
 	return out, nil
 }
@@ -117,7 +136,7 @@ func (c *call) aclRules(resources []aclResource) (map[aclResource][]aclRule, err
 				}
 				for _, op := range ops {
 					for _, host := range hosts {
-						out[r] = append(out[r], aclRule{principal, host, op, side.permission})
+						out[r] = append(out[r], aclRule{strings.TrimSpace(principal), strings.TrimSpace(host), op, side.permission})
 					}
 				}
 			}
@@ -130,24 +149,7 @@ func (c *call) aclRules(resources []aclResource) (map[aclResource][]aclRule, err
 // needs.
 func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 	if c.has("producer") || c.has("consumer") {
-		var ops []kmsg.ACLOperation
-		switch r.kind {
-		case kmsg.ACLResourceTypeTopic:
-			if c.has("producer") {
-				ops = append(ops, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate)
-			}
-			if c.has("consumer") {
-				ops = append(ops, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe)
-			}
-		case kmsg.ACLResourceTypeGroup:
-			ops = append(ops, kmsg.ACLOperationRead)
-		case kmsg.ACLResourceTypeTransactionalId:
-			ops = append(ops, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
-		case kmsg.ACLResourceTypeCluster:
-			ops = append(ops, kmsg.ACLOperationIdempotentWrite)
-		}
-		slices.Sort(ops)
-		return slices.Compact(ops), nil
+		return c.roleOperations(r.kind), nil
 	}
 	if !c.has("operation") {
 		return []kmsg.ACLOperation{kmsg.ACLOperationAll}, nil
@@ -155,12 +157,28 @@ func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 	var ops []kmsg.ACLOperation
 	for _, text := range c.all("operation") {
 		op, err := kmsg.ParseACLOperation(text)
-		if err != nil {
+		if err != nil || op == kmsg.ACLOperationAny {
 			return nil, usage("Cannot parse argument '%s' of option operation", text)
 		}
 		ops = append(ops, op)
 	}
 	return ops, nil
+}
+
+// roleOperations returns the operations that --producer and --consumer need on a kind of resource.
+func (c *call) roleOperations(kind kmsg.ACLResourceType) (ops []kmsg.ACLOperation) {
+	add := func(option string, on kmsg.ACLResourceType, needed ...kmsg.ACLOperation) {
+		if c.has(option) && kind == on {
+			ops = append(ops, needed...)
+		}
+	}
+	add("producer", kmsg.ACLResourceTypeTopic, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate)
+	add("producer", kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
+	add("idempotent", kmsg.ACLResourceTypeCluster, kmsg.ACLOperationIdempotentWrite)
+	add("consumer", kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe)
+	add("consumer", kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead)
+	slices.Sort(ops)
+	return slices.Compact(ops)
 }
 
 func (c *call) printAcls(title string, r aclResource, rules []aclRule) {
@@ -252,7 +270,7 @@ func listAcls(c *call, filters []aclResource) error {
 	for _, f := range filters {
 		req := kmsg.NewPtrDescribeACLsRequest()
 		req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = f.kind, f.pattern, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		if f.name != "" {
+		if f.kind != kmsg.ACLResourceTypeAny {
 			req.ResourceName = &f.name
 		}
 		resp, err := req.RequestWith(c, c.client())

@@ -1,6 +1,7 @@
 package kafkatool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-var electionTool = tool{name: "kafka-leader-election.sh", does: "elect leaders of partitions", run: electLeaders, options: []option{
+var electionTool = tool{name: "kafka-leader-election.sh", does: "elect leaders of partitions", check: checkElectionOptions, run: electLeaders, options: []option{
 	{name: "admin.config", arg: "config file", help: "Properties of the client."},
 	{name: "all-topic-partitions", help: "All partitions that are eligible."}, bootstrapOption,
 	{name: "election-type", arg: "PREFERRED|UNCLEAN", help: "REQUIRED: the preferred replica, or one that may lack records."},
@@ -19,10 +20,13 @@ var electionTool = tool{name: "kafka-leader-election.sh", does: "elect leaders o
 	{name: "topic", arg: "name", help: "The topic."},
 }}
 
+func checkElectionOptions(a *arguments) error {
+	_, err := a.exactlyOne("One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file",
+		"topic", "all-topic-partitions", "path-to-json-file")
+	return cmp.Or(a.require("election-type"), err, a.needs("partition", "topic"))
+}
+
 func electLeaders(c *call) error {
-	if err := c.require("election-type"); err != nil {
-		return err
-	}
 	kind := strings.ToUpper(c.value("election-type"))
 	how := kadm.ElectPreferredReplica
 	switch kind {
@@ -35,7 +39,7 @@ func electLeaders(c *call) error {
 	var set kadm.TopicsSet
 	switch {
 	case c.has("topic"):
-		p, err := c.number("partition", -1)
+		p, err := c.numberOfSize("partition", -1, 32)
 		if err != nil || p < 0 {
 			return usage("Missing required option(s): partition")
 		}
@@ -43,15 +47,13 @@ func electLeaders(c *call) error {
 		set.Add(c.value("topic"), int32(p))
 	case c.has("path-to-json-file"):
 		plan, err := readPlan(c.value("path-to-json-file"))
-		if err != nil {
+		if err != nil || len(plan.Partitions) == 0 { // kadm takes an empty set for all partitions
 			return err
 		}
 		set = kadm.TopicsSet{}
 		for _, p := range plan.Partitions {
 			set.Add(p.Topic, p.Partition)
 		}
-	case !c.has("all-topic-partitions"):
-		return usage("One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file")
 	}
 	resp, err := c.adm.ElectLeaders(c, how, set)
 	if err != nil {
@@ -262,7 +264,7 @@ func (c *call) onePartition() (kadm.TopicsSet, string, int32, error) {
 	if err := c.require("topic", "partition"); err != nil {
 		return nil, "", 0, err
 	}
-	p, err := c.number("partition", 0)
+	p, err := c.numberOfSize("partition", 0, 32)
 	set := kadm.TopicsSet{}
 	set.Add(c.value("topic"), int32(p))
 	return set, c.value("topic"), int32(p), err
@@ -361,8 +363,8 @@ func abortTransaction(c *call) error {
 			return err
 		}
 		pid, err1 := c.number("producer-id", 0)
-		epoch, err2 := c.number("producer-epoch", 0)
-		coordinator, err3 := c.number("coordinator-epoch", 0)
+		epoch, err2 := c.numberOfSize("producer-epoch", 0, 16)
+		coordinator, err3 := c.numberOfSize("coordinator-epoch", 0, 32)
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return err
 		}

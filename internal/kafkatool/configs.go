@@ -13,10 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/config"
+	"klamm/internal/lazy"
 )
 
-var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, brokers, users, clients and addresses", run: runConfigs, options: []option{
-	{name: "add-config", arg: "k1=v1,k2=[v1,v2]", help: "Settings to add or change. Square brackets hold values with commas."},
+var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, brokers, users, clients and addresses", check: checkConfigOptions, run: runConfigs, options: []option{
+	{name: "add-config", many: true, arg: "k1=v1,k2=[v1,v2]", help: "Settings to add or change. Square brackets hold values with commas."},
 	{name: "add-config-file", arg: "file", help: "The same from a file of properties."},
 	{name: "all", help: "With --describe: all settings, also defaults."},
 	{name: "alter", help: "Change settings."},
@@ -27,11 +28,11 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "client", arg: "client id", help: "The client id."},
 	{name: "client-defaults", help: "The defaults of all client ids."},
 	configOption,
-	{name: "delete-config", arg: "k1,k2", help: "Settings to remove."},
+	{name: "delete-config", many: true, arg: "k1,k2", help: "Settings to remove."},
 	{name: "describe", help: "List settings."},
 	{name: "entity-default", help: "The defaults of the entity type before it."},
-	{name: "entity-name", arg: "name", help: "Name of the entity type before it."},
-	{name: "entity-type", arg: "type", help: "topics, clients, users, brokers, broker-loggers or ips."},
+	{name: "entity-name", many: true, arg: "name", help: "Name of the entity type before it."},
+	{name: "entity-type", many: true, arg: "type", help: "topics, clients, users, brokers, broker-loggers or ips."},
 	{name: "force", help: "Ask nothing."},
 	{name: "ip", arg: "address", help: "The address."},
 	{name: "ip-defaults", help: "The defaults of all addresses."},
@@ -50,20 +51,12 @@ type entity struct {
 var entityKinds = []string{"topics", "clients", "users", "brokers", "broker-loggers", "ips"}
 
 // entities reads --entity-type with its --entity-name or --entity-default, and the short forms.
-func (c *call) entities() ([]entity, error) {
+func (a *arguments) entities() ([]entity, error) {
 	var out []entity
-	for i := 0; i < len(c.raw); i++ {
-		name, value, inline := strings.Cut(strings.TrimLeft(c.raw[i], "-"), "=")
-		next := func() string {
-			if !inline && i+1 < len(c.raw) {
-				i++
-				return c.raw[i]
-			}
-			return value
-		}
-		switch name {
+	for _, o := range a.order {
+		switch name := o.name; name {
 		case "entity-type":
-			kind := next()
+			kind := o.value
 			if !slices.Contains(entityKinds, kind) {
 				return nil, says("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
 					kind, strings.Join([]string{"topics", "clients", "users", "brokers", "ips", "client-metrics", "broker-loggers"}, ", "))
@@ -77,10 +70,10 @@ func (c *call) entities() ([]entity, error) {
 			if name == "entity-default" {
 				out[at].isDefault = true
 			} else {
-				out[at].name = kmsg.StringPtr(next())
+				out[at].name = kmsg.StringPtr(o.value)
 			}
 		case "topic", "client", "user", "broker", "broker-logger", "ip":
-			out = append(out, entity{kind: name + "s", name: kmsg.StringPtr(next())})
+			out = append(out, entity{kind: name + "s", name: kmsg.StringPtr(o.value)})
 		case "client-defaults", "user-defaults", "broker-defaults", "ip-defaults":
 			out = append(out, entity{kind: strings.TrimSuffix(name, "-defaults") + "s", isDefault: true})
 		}
@@ -89,6 +82,27 @@ func (c *call) entities() ([]entity, error) {
 		return nil, says("At least one entity type must be specified")
 	}
 	return out, nil
+}
+
+func checkConfigOptions(a *arguments) error {
+	if !a.has("alter") {
+		return nil
+	}
+	entities, err := a.entities()
+	if err != nil {
+		return err
+	}
+	var kinds []string
+	for _, e := range entities {
+		if e.name == nil && !e.isDefault { // the request would change the defaults
+			return says("an entity-name or default entity must be specified with --alter of %s", e.kind)
+		}
+		kinds = append(kinds, e.kind)
+	}
+	if slices.Sort(kinds); len(kinds) > 1 && !slices.Equal(kinds, []string{"clients", "users"}) {
+		return says("Only 'users' and 'clients' entity types may be specified together")
+	}
+	return nil
 }
 
 func runConfigs(c *call) error {
@@ -192,7 +206,7 @@ func alterConfigs(c *call, entities []entity) error {
 		return err
 	}
 	kind := strings.TrimSuffix(first.kind, "s")
-	if first.isDefault || first.name == nil {
+	if deref(first.name) == "" {
 		c.printf("Completed updating default config for %s in the cluster.\n", first.kind)
 	} else {
 		c.printf("Completed updating config for %s %s.\n", kind, *first.name)
@@ -267,6 +281,9 @@ func alterClients(c *call, entities []entity, add map[string]string, del []strin
 		keys = append(keys, key)
 	}
 	scram := slices.ContainsFunc(keys, isScram)
+	if scram && slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(quotaKeys, key) }) {
+		return says("Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.")
+	}
 	if unknown := slices.DeleteFunc(keys, func(key string) bool {
 		return slices.Contains(quotaKeys, key) || isScram(key) && entities[0].kind == "users"
 	}); len(unknown) > 0 {
@@ -321,6 +338,9 @@ const (
 	minIterations     = 4096
 )
 
+// scramCredential has the password at its end, because that may contain commas.
+var scramCredential = lazy.Regexp(`^\s*(?:iterations=(\d+),\s*)?password=(.*)$`)
+
 func alterScram(c *call, user string, add map[string]string, del []string) error {
 	mechanisms := map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
 	var deletes []kadm.DeleteSCRAM
@@ -329,20 +349,15 @@ func alterScram(c *call, user string, add map[string]string, del []string) error
 	}
 	var upserts []kadm.UpsertSCRAM
 	for key, text := range add {
-		u := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[key], Iterations: defaultIterations}
-		for _, part := range strings.Split(text, ",") {
-			name, value, _ := strings.Cut(part, "=")
-			switch strings.TrimSpace(name) {
-			case "iterations":
-				n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
-				if err != nil {
-					return err
-				}
-				u.Iterations = int32(n)
-			case "password":
-				u.Password = value
-			}
+		m := scramCredential().FindStringSubmatch(text)
+		if m == nil {
+			return says("Invalid credential property %s. Use [password=...] or [iterations=...,password=...]", key)
 		}
+		iterations, err := strconv.ParseInt(cmp.Or(m[1], strconv.Itoa(defaultIterations)), 10, 32)
+		if err != nil {
+			return err
+		}
+		u := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[key], Iterations: int32(iterations), Password: m[2]}
 		if u.Iterations < minIterations {
 			return says("Iterations %d is less than the minimum %d required for %s", u.Iterations, minIterations, key)
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,7 @@ import (
 	"klamm/internal/lazy"
 )
 
-var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe and delete consumer groups, reset their offsets", run: runGroups, options: []option{
+var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe and delete consumer groups, reset their offsets", check: checkGroupOptions, run: runGroups, options: []option{
 	{name: "all-groups", help: "All groups."},
 	{name: "all-topics", help: "With --reset-offsets: all topics that the group has offsets for."},
 	bootstrapOption,
@@ -30,7 +31,7 @@ var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe an
 	{name: "execute", help: "Execute the reset."},
 	{name: "export", help: "Print the offsets as CSV."},
 	{name: "from-file", arg: "file", help: "Reset offsets to the values of a CSV file."},
-	{name: "group", arg: "group", help: "The group."},
+	{name: "group", many: true, arg: "group", help: "The group."},
 	{name: "list", help: "List all groups."},
 	{name: "members", help: "With --describe: the members."},
 	{name: "offsets", help: "With --describe: the offsets (default)."},
@@ -43,11 +44,24 @@ var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe an
 	{name: "to-earliest", help: "Reset offsets to the earliest."},
 	{name: "to-latest", help: "Reset offsets to the latest."},
 	{name: "to-offset", arg: "offset", help: "Reset offsets to this one."},
-	{name: "topic", arg: "topic[:partitions]", help: "The topic."},
+	{name: "topic", many: true, arg: "topic[:partitions]", help: "The topic."},
 	{name: "type", arg: "types", optional: true, help: "With --list: with types, or only those."},
 	{name: "validate-regex", help: "Accepted."},
 	{name: "verbose", help: "With --describe --members: what each is assigned."},
 }}
+
+func checkGroupOptions(a *arguments) error {
+	err := cmp.Or(
+		a.excludes("group", "all-groups"),
+		a.excludes("delete", "topic"),
+		a.excludes("dry-run", "execute", "delete", "delete-offsets"), // Kafka's tool deletes despite --dry-run
+		a.needs("delete-offsets", "group", "topic"),
+	)
+	if err != nil || !a.has("delete-offsets") {
+		return err
+	}
+	return a.once("group")
+}
 
 func runGroups(c *call) error {
 	action, err := c.exactlyOne("Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets",
@@ -55,7 +69,7 @@ func runGroups(c *call) error {
 	if err != nil {
 		return err
 	}
-	if action != "list" && !c.has("group") && !c.has("all-groups") && !c.has("from-file") {
+	if action != "list" && !c.has("group") && !c.has("all-groups") {
 		return usage("Option [%s] takes one of these options: [group], [all-groups]", action)
 	}
 	return map[string]func(*call) error{"list": listGroups, "describe": describeGroups, "delete": deleteGroups, "reset-offsets": resetOffsets, "delete-offsets": deleteOffsets}[action](c)
@@ -412,37 +426,20 @@ func resetOffsets(c *call) error {
 }
 
 func planReset(c *call, group, scenario string) ([]resetRow, error) {
-	if scenario == "from-file" {
-		return offsetsFromFile(c, group)
-	}
 	committed, err := c.adm.FetchOffsets(c, group)
 	if err != nil {
 		return nil, err
 	}
-	var set kadm.TopicsSet
-	if c.has("all-topics") {
-		set = committed.Offsets().TopicsSet()
-	} else {
-		if !c.has("topic") {
-			return nil, usage("One of the reset scopes should be defined: --all-topics, --topic.")
-		}
-		if set, err = c.topicPartitions(); err != nil {
-			return nil, err
-		}
-	}
+	set, target, err := c.resetScope(group, scenario, committed)
 	topics := set.Topics()
-	if len(topics) == 0 {
-		return nil, nil
+	if err != nil || len(topics) == 0 {
+		return nil, err
 	}
 	starts, err := c.adm.ListStartOffsets(c, topics...)
 	if err != nil {
 		return nil, err
 	}
 	ends, err := c.adm.ListEndOffsets(c, topics...)
-	if err != nil {
-		return nil, err
-	}
-	target, err := c.target(scenario, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -462,6 +459,9 @@ func planReset(c *call, group, scenario string) ([]resetRow, error) {
 			if err := cmp.Or(start.Err, end.Err, o.Err); err != nil { // a commit of -1 would discard the group's offset
 				return nil, says("Error: Executing consumer group command failed due to %s", exception(err, ""))
 			}
+			if scenario == "shift-by" && now < 0 {
+				return nil, usage("Cannot shift offset for partition %s-%d since there is no current committed offset", t.Topic, p)
+			}
 			offset, checked := target(t.Topic, p, start.Offset, end.Offset, now)
 			if checked {
 				switch {
@@ -479,8 +479,30 @@ func planReset(c *call, group, scenario string) ([]resetRow, error) {
 	return rows, nil
 }
 
-// target returns the function that computes a partition's new offset. Checked ones are brought into the log's range.
-func (c *call) target(scenario string, topics []string) (func(topic string, p int32, start, end, now int64) (int64, bool), error) {
+// resetTarget computes the new offset of a partition. A checked offset must be brought into the range of the log.
+type resetTarget func(topic string, p int32, start, end, now int64) (offset int64, checked bool)
+
+// resetScope returns the partitions whose offsets are reset, and their target.
+func (c *call) resetScope(group, scenario string, committed kadm.OffsetResponses) (set kadm.TopicsSet, _ resetTarget, err error) {
+	switch {
+	case scenario == "from-file":
+		offsets, err := offsetsFromFile(c, group)
+		return offsets.TopicsSet(), func(topic string, p int32, _, _, _ int64) (int64, bool) { return offsets[topic][p].At, true }, err
+	case c.has("all-topics"):
+		set = committed.Offsets().TopicsSet()
+	case c.has("topic"):
+		set, err = c.topicPartitions()
+	default:
+		err = usage("One of the reset scopes should be defined: --all-topics, --topic.")
+	}
+	if err != nil || len(set) == 0 {
+		return nil, nil, err
+	}
+	target, err := c.target(scenario, set.Topics())
+	return set, target, err
+}
+
+func (c *call) target(scenario string, topics []string) (resetTarget, error) {
 	switch scenario {
 	case "to-earliest":
 		return func(_ string, _ int32, start, _, _ int64) (int64, bool) { return start, false }, nil
@@ -497,7 +519,7 @@ func (c *call) target(scenario string, topics []string) (func(topic string, p in
 		n, err := c.number(scenario, 0)
 		return func(_ string, _ int32, _, _, now int64) (int64, bool) {
 			if scenario == "shift-by" {
-				return max(now, 0) + n, true
+				return now + min(n, math.MaxInt64-now), true
 			}
 			return n, true
 		}, err
@@ -521,7 +543,7 @@ func (c *call) resetTime(scenario string) (time.Time, error) {
 	text := c.value(scenario)
 	if scenario == "by-duration" {
 		m := isoDuration().FindStringSubmatch(text)
-		if m == nil {
+		if m == nil || strings.Join(m[1:], "") == "" {
 			return time.Time{}, says("Text cannot be parsed to a Duration: %s", text)
 		}
 		var d time.Duration
@@ -540,12 +562,12 @@ func (c *call) resetTime(scenario string) (time.Time, error) {
 }
 
 // offsetsFromFile reads lines of topic,partition,offset, with the group in front if there are several.
-func offsetsFromFile(c *call, group string) ([]resetRow, error) {
+func offsetsFromFile(c *call, group string) (kadm.Offsets, error) {
 	text, err := readFile(c.value("from-file"))
 	if err != nil {
 		return nil, err
 	}
-	var rows []resetRow
+	var offsets kadm.Offsets
 	for in := bufio.NewScanner(bytes.NewReader(text)); in.Scan(); {
 		line := strings.TrimSpace(in.Text())
 		if line == "" {
@@ -564,9 +586,13 @@ func offsetsFromFile(c *call, group string) ([]resetRow, error) {
 		if err := errors.Join(err1, err2); err != nil {
 			return nil, err
 		}
+		if offset < 0 {
+			return nil, usage("Invalid negative offset in line: %s", line)
+		}
 		if of == group {
-			rows = append(rows, resetRow{group, f[0], int32(p), offset})
+			offsets.Delete(f[0], int32(p)) // the last line counts, and AddOffset would keep the highest offset
+			offsets.AddOffset(f[0], int32(p), offset, -1)
 		}
 	}
-	return rows, nil
+	return offsets, nil
 }

@@ -29,6 +29,8 @@ type tool struct {
 	local   bool // needs no cluster
 	waits   bool // tries for a long time to reach a broker, so it reports the first failure
 	run     func(*call) error
+	// check refuses contradicting options. With it, only options with many can be repeated. It may be nil.
+	check func(*arguments) error
 	// main replaces run for a tool that connects by itself.
 	main func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int
 }
@@ -114,6 +116,9 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 	if err == nil && parsed.has("version") {
 		fmt.Fprintln(stdout, byRelease("3.9.1", "4.1.0"))
 		return 0
+	}
+	if err == nil {
+		err = t.checkOptions(parsed)
 	}
 	if err == nil && !t.local {
 		err = c.connect(t.waits)

@@ -154,27 +154,18 @@ func (c *call) partitionFilter() (func(string, int32) bool, error) {
 	}, nil
 }
 
-var deleteRecordsTool = tool{name: "kafka-delete-records.sh", does: "delete records of partitions up to an offset", run: deleteRecords, options: []option{
+var deleteRecordsTool = tool{name: "kafka-delete-records.sh", does: "delete records of partitions up to an offset", check: checkDeleteRecordsOptions, run: deleteRecords, options: []option{
 	bootstrapOption, configOption, {name: "offset-json-file", arg: "file", help: `REQUIRED: {"partitions": [{"topic": "t", "partition": 0, "offset": 7}], "version": 1}`},
 }}
 
+func checkDeleteRecordsOptions(a *arguments) error {
+	return a.require("offset-json-file")
+}
+
 func deleteRecords(c *call) error {
-	if err := c.require("offset-json-file"); err != nil {
-		return err
-	}
-	text, err := readFile(c.value("offset-json-file"))
+	in, err := readPlan(c.value("offset-json-file"), "offset")
 	if err != nil {
 		return err
-	}
-	var in struct {
-		Partitions []struct {
-			Topic     string `json:"topic"`
-			Partition int32  `json:"partition"`
-			Offset    int64  `json:"offset"`
-		} `json:"partitions"`
-	}
-	if err := json.Unmarshal(text, &in); err != nil {
-		return says("The input string is not a valid JSON: %v", err)
 	}
 	var offsets kadm.Offsets
 	for _, p := range in.Partitions {

@@ -29,7 +29,11 @@ type arguments struct {
 	raw    []string
 	values map[string][]string // by option; an option without argument has an empty list
 	words  []string
+	order  []givenOption
 }
+
+// givenOption is one occurrence of an option, with its full name.
+type givenOption struct{ name, value string }
 
 // parse parses options like Kafka's option parser. Names begin with one or two dashes and can be shortened as long as
 // they are unique. The value follows = or is the next word.
@@ -53,6 +57,7 @@ func parse(table []option, args []string) (*arguments, error) {
 		if a.values[o.name] == nil {
 			a.values[o.name] = []string{}
 		}
+		a.order = append(a.order, givenOption{name: o.name})
 		if o.arg == "" {
 			continue
 		}
@@ -67,6 +72,7 @@ func parse(table []option, args []string) (*arguments, error) {
 			value = args[i]
 		}
 		a.values[o.name] = append(a.values[o.name], value)
+		a.order[len(a.order)-1].value = value
 	}
 	return a, nil
 }
@@ -105,13 +111,18 @@ func (a *arguments) value(name string) string {
 
 func (a *arguments) all(name string) []string { return a.values[name] }
 
-// number returns the argument of a numeric option, or def.
+// number returns the argument of a numeric option, or def if the option is not given.
 func (a *arguments) number(name string, def int64) (int64, error) {
-	text := a.value(name)
-	if text == "" {
+	return a.numberOfSize(name, def, 64)
+}
+
+// numberOfSize is like number, for an integer of that many bits.
+func (a *arguments) numberOfSize(name string, def int64, bits int) (int64, error) {
+	if !a.has(name) {
 		return def, nil
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
+	text := a.value(name)
+	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil {
 		return 0, usage("Cannot parse argument '%s' of option %s", text, name)
 	}

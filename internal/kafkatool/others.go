@@ -1,6 +1,7 @@
 package kafkatool
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"strings"
@@ -9,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-var tokensTool = tool{name: "kafka-delegation-tokens.sh", does: "create, renew, expire and describe delegation tokens", run: delegationTokens, options: []option{
+var tokensTool = tool{name: "kafka-delegation-tokens.sh", does: "create, renew, expire and describe delegation tokens", check: checkTokenOptions, run: delegationTokens, options: []option{
 	bootstrapOption, configOption, {name: "create", help: "Create a token."}, {name: "describe", help: "Describe tokens."}, {name: "expire", help: "Expire a token."},
 	{name: "expiry-time-period", arg: "ms", help: "With --expire: until then; -1 at once."}, {name: "hmac", arg: "base64", help: "The token's HMAC."},
-	{name: "max-life-time-period", arg: "ms", help: "With --create: -1 for the brokers' limit."}, {name: "owner-principal", arg: "type:name", help: "The token's owner."},
-	{name: "renew", help: "Renew a token."}, {name: "renew-time-period", arg: "ms", help: "With --renew: -1 for the brokers' default."}, {name: "renewer-principal", arg: "type:name", help: "Who may renew it."},
+	{name: "max-life-time-period", arg: "ms", help: "With --create: -1 for the brokers' limit."}, {name: "owner-principal", many: true, arg: "type:name", help: "The token's owner."},
+	{name: "renew", help: "Renew a token."}, {name: "renew-time-period", arg: "ms", help: "With --renew: -1 for the brokers' default."}, {name: "renewer-principal", many: true, arg: "type:name", help: "Who may renew it."},
 }}
 
 func principals(texts []string) ([]kadm.Principal, error) {
@@ -29,6 +30,15 @@ func principals(texts []string) ([]kadm.Principal, error) {
 }
 
 func principalText(p kadm.Principal) string { return p.Type + ":" + p.Name }
+
+func checkTokenOptions(a *arguments) error {
+	return cmp.Or(
+		a.needs("max-life-time-period", "create"),
+		a.needs("renew-time-period", "renew"),
+		a.needs("expiry-time-period", "expire"),
+		a.needs("expire", "expiry-time-period"),
+	)
+}
 
 func delegationTokens(c *call) error {
 	action, err := c.exactlyOne("Command must include exactly one action: --create, --renew, --expire or --describe", "create", "renew", "expire", "describe")

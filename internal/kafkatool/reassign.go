@@ -1,6 +1,7 @@
 package kafkatool
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,50 +11,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/cluster"
 	"klamm/internal/ops"
 )
 
-var reassignTool = tool{name: "kafka-reassign-partitions.sh", does: "move partitions between brokers", run: reassign, options: []option{
+var reassignTool = tool{name: "kafka-reassign-partitions.sh", does: "move partitions between brokers", check: checkReassignOptions, run: reassign, options: []option{
 	{name: "additional", help: "Add to reassignments that are under way."}, bootstrapOption, {name: "broker-list", arg: "ids", help: "With --generate: brokers to move to."},
 	{name: "cancel", help: "Cancel reassignments."}, configOption, {name: "disable-rack-aware", help: "With --generate: ignore racks."},
 	{name: "execute", help: "Start the reassignment."}, {name: "generate", help: "Propose a reassignment."}, {name: "list", help: "List what moves."},
 	{name: "preserve-throttles", help: "With --verify and --cancel: leave throttles."}, {name: "reassignment-json-file", arg: "file", help: "The plan."},
-	{name: "replica-alter-log-dirs-throttle", arg: "bytes/s", help: "Throttle of moves between log dirs."}, {name: "throttle", arg: "bytes/s", help: "Throttle of moves between brokers."},
-	{name: "timeout", arg: "ms", help: "Accepted."}, {name: "topics-to-move-json-file", arg: "file", help: "With --generate: the topics."}, {name: "verify", help: "Say how far the plan is."},
+	{name: dirThrottleOption, arg: "bytes/s", help: "Throttle of moves between log dirs."}, {name: "throttle", arg: "bytes/s", help: "Throttle of moves between brokers."},
+	{name: "timeout", arg: "ms", help: "How long to wait until moves between log dirs can start (10000)."}, {name: "topics-to-move-json-file", arg: "file", help: "With --generate: the topics."}, {name: "verify", help: "Say how far the plan is."},
 }}
 
-type planPartition struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Replicas  []int32  `json:"replicas"`
-	LogDirs   []string `json:"log_dirs,omitempty"`
-}
-
-type plan struct {
-	Version    int             `json:"version"`
-	Partitions []planPartition `json:"partitions"`
-}
-
-func (p planPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
-
-func readPlan(path string) (plan, error) {
-	text, err := readFile(path)
-	if err != nil {
-		return plan{}, err
-	}
-	var p plan
-	if err := json.Unmarshal(text, &p); err != nil {
-		return p, says("Error: the file %s is not valid JSON: %v", path, err)
-	}
-	return p, nil
-}
-
-func (p plan) String() string {
-	text, err := json.Marshal(p)
-	if err != nil {
-		panic(err) // plain structs
-	}
-	return string(text)
+func checkReassignOptions(a *arguments) error {
+	return cmp.Or(
+		a.needs("broker-list", "generate"),
+		a.needs("topics-to-move-json-file", "generate"),
+		a.needs("throttle", "execute"),
+		a.needs(dirThrottleOption, "execute"),
+	)
 }
 
 func reassign(c *call) error {
@@ -76,9 +53,14 @@ func (c *call) plan() (plan, error) {
 	if err := c.require("reassignment-json-file"); err != nil {
 		return plan{}, err
 	}
-	p, err := readPlan(c.value("reassignment-json-file"))
+	p, err := readPlan(c.value("reassignment-json-file"), "replicas")
 	if err == nil && len(p.Partitions) == 0 {
 		err = says("Partition reassignment list cannot be empty")
+	}
+	for _, x := range p.Partitions {
+		if x.LogDirs != nil && len(x.LogDirs) != len(x.Replicas) {
+			return plan{}, says("Size of replicas list is different from size of log dirs list for partition %s", x)
+		}
 	}
 	slices.SortStableFunc(p.Partitions, func(a, b planPartition) int { return strings.Compare(a.Topic, b.Topic) })
 	return p, err
@@ -100,11 +82,7 @@ func (c *call) present(p plan) (plan, kadm.TopicDetails, error) {
 		if !ok {
 			return plan{}, nil, says("Partition %s-%d does not exist", x.Topic, x.Partition)
 		}
-		any := make([]string, len(d.Replicas))
-		for i := range any {
-			any[i] = "any"
-		}
-		now.Partitions = append(now.Partitions, planPartition{x.Topic, x.Partition, d.Replicas, any})
+		now.add(x.Topic, x.Partition, d.Replicas)
 	}
 	return now, details, nil
 }
@@ -119,6 +97,9 @@ func executePlan(c *call) error {
 		return err
 	}
 	for _, x := range p.Partitions {
+		if len(x.Replicas) == 0 {
+			return says("Partition replica list cannot be empty")
+		}
 		for _, id := range x.Replicas {
 			if !slices.Contains(brokers.NodeIDs(), id) {
 				return says("Unknown broker id %d", id)
@@ -137,7 +118,7 @@ func executePlan(c *call) error {
 		return says("Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new partition assignment in addition to the existing one. The --additional option can also be used to change the throttle by resubmitting the current reassignment.")
 	}
 	c.printf("Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback\n", now)
-	if err := c.throttle(p, now); err != nil {
+	if err := c.throttle(p, now, moving); err != nil {
 		return err
 	}
 	var req kadm.AlterPartitionAssignmentsReq
@@ -156,7 +137,7 @@ func executePlan(c *call) error {
 		names = append(names, fmt.Sprintf("%s-%d", r.Topic, r.Partition))
 	}
 	c.printf("Successfully started partition reassignment%s for %s\n", plural(len(names)), strings.Join(names, ","))
-	return nil
+	return c.startDirMoves(p.dirMoves())
 }
 
 func plural(n int) string {
@@ -173,44 +154,56 @@ const (
 	followerReplicas = "follower.replication.throttled.replicas"
 )
 
-// throttle limits the copying that a plan needs: the rate at each broker, and which copies it holds for.
-func (c *call) throttle(p, now plan) error {
-	rate, err := c.number("throttle", -1)
-	if err != nil || rate < 0 {
+// throttle sets the limits that the options ask for.
+func (c *call) throttle(p, now plan, moving kadm.ListPartitionReassignmentsResponses) error {
+	rate, errRate := c.number("throttle", -1)
+	dirRate, errDirRate := c.number(dirThrottleOption, -1)
+	if err := cmp.Or(errRate, errDirRate); err != nil || max(rate, dirRate) < 0 {
 		return err
 	}
 	c.printf("Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.\n")
-	leaders, followers := map[string][]string{}, map[string][]string{}
-	brokers := map[int32]bool{}
-	for i, x := range p.Partitions {
-		var adding []int32
-		for _, id := range x.Replicas {
-			if !slices.Contains(now.Partitions[i].Replicas, id) {
-				adding = append(adding, id)
-			}
-		}
-		for _, id := range now.Partitions[i].Replicas {
-			brokers[id] = true
-			if len(adding) > 0 {
-				leaders[x.Topic] = append(leaders[x.Topic], fmt.Sprintf("%d:%d", x.Partition, id))
-			}
-		}
-		for _, id := range adding {
-			brokers[id] = true
-			followers[x.Topic] = append(followers[x.Topic], fmt.Sprintf("%d:%d", x.Partition, id))
+	if rate >= 0 {
+		if err := c.throttleBetweenBrokers(p, now, moving, rate); err != nil {
+			return err
 		}
 	}
-	for topic := range leaders {
-		if _, err := c.adm.AlterTopicConfigs(c, []kadm.AlterConfig{set(leaderReplicas, strings.Join(leaders[topic], ",")), set(followerReplicas, strings.Join(followers[topic], ","))}, topic); err != nil {
+	if dirRate >= 0 {
+		return c.throttleDirMoves(p.dirMoves(), dirRate)
+	}
+	return nil
+}
+
+// throttleBetweenBrokers sets the rate at each broker, and the replicas that it applies to. Those include the replicas
+// of running reassignments, because each topic has only one list.
+func (c *call) throttleBetweenBrokers(p, now plan, moving kadm.ListPartitionReassignmentsResponses, rate int64) error {
+	t := ops.ThrottledOf(moving)
+	for i, x := range p.Partitions {
+		t.Add(x.Topic, x.Partition, now.Partitions[i].Replicas, x.Replicas)
+		for _, id := range now.Partitions[i].Replicas {
+			t.Brokers[id] = true
+		}
+	}
+	for _, topic := range t.Topics() {
+		if err := altered(c.adm.AlterTopicConfigs(c, t.Settings(topic), topic)); err != nil {
 			return err
 		}
 	}
 	text := strconv.FormatInt(rate, 10)
-	if _, err := c.adm.AlterBrokerConfigs(c, []kadm.AlterConfig{set(leaderThrottle, text), set(followerThrottle, text)}, slices.Sorted(keys(brokers))...); err != nil {
+	if err := altered(c.adm.AlterBrokerConfigs(c, []kadm.AlterConfig{set(leaderThrottle, text), set(followerThrottle, text)}, slices.Sorted(keys(t.Brokers))...)); err != nil {
 		return err
 	}
 	c.printf("The inter-broker throttle limit was set to %d B/s\n", rate)
 	return nil
+}
+
+// altered returns the error of a change of settings, or else the first refusal in its response.
+func altered(resp kadm.AlterConfigsResponses, err error) error {
+	for _, r := range resp {
+		if err == nil && r.Err != nil {
+			return says("Cannot change the throttle of %s: %s", r.Name, exception(r.Err, r.ErrMessage))
+		}
+	}
+	return err
 }
 
 func set(key, value string) kadm.AlterConfig {
@@ -238,7 +231,7 @@ func (c *call) clearThrottles(p plan) error {
 		}
 		return out
 	}
-	if _, err := c.adm.AlterBrokerConfigs(c, unset(leaderThrottle, followerThrottle, "replica.alter.log.dirs.io.max.bytes.per.second"), ids...); err != nil {
+	if err := altered(c.adm.AlterBrokerConfigs(c, unset(leaderThrottle, followerThrottle, dirThrottle), ids...)); err != nil {
 		return err
 	}
 	var topics []string
@@ -247,8 +240,7 @@ func (c *call) clearThrottles(p plan) error {
 	}
 	topics = slices.Compact(topics)
 	c.printf("Clearing topic-level throttles on topic%s %s\n", plural(len(topics)), strings.Join(topics, ","))
-	_, err = c.adm.AlterTopicConfigs(c, unset(leaderReplicas, followerReplicas), topics...)
-	return err
+	return altered(c.adm.AlterTopicConfigs(c, unset(leaderReplicas, followerReplicas), topics...))
 }
 
 // planUnderWay returns the plan of the call and the reassignments that are running.
@@ -284,10 +276,13 @@ func verifyPlan(c *call) error {
 			c.printf("There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", x, ids(now.Partitions[i].Replicas), ids(x.Replicas))
 		}
 	}
-	if busy || len(moving) > 0 {
-		return nil
+	copying, err := c.verifyDirMoves(p.dirMoves())
+	if err != nil || busy || copying || len(moving) > 0 {
+		return err
 	}
-	c.printf("\n")
+	if len(p.dirMoves()) == 0 {
+		c.printf("\n")
+	}
 	return c.clearThrottles(p)
 }
 
@@ -349,7 +344,9 @@ func cancelPlan(c *call) error {
 		}
 		c.printf("Successfully cancelled partition reassignment%s for: %s\n", plural(len(names)), strings.Join(names, ","))
 	}
-	c.printf("None of the specified partition moves are active.")
+	if err := c.cancelDirMoves(p.dirMoves()); err != nil {
+		return err
+	}
 	return c.clearThrottles(p)
 }
 
@@ -368,18 +365,17 @@ func generatePlan(c *call) error {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
-	var targets []int32
-	for _, s := range strings.Split(c.value("broker-list"), ",") {
-		id, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
-		if err != nil {
-			return err
-		}
-		targets = append(targets, int32(id))
+	targets, err := c.targetBrokers()
+	if err != nil {
+		return err
 	}
 	now, next := plan{Version: 1}, plan{Version: 1}
 	var names []string
 	for _, t := range in.Topics {
 		names = append(names, t.Topic)
+	}
+	if len(names) == 0 { // kadm would list all topics
+		return says("The file %s names no topics", c.value("topics-to-move-json-file"))
 	}
 	details, err := c.adm.ListTopicsWithInternal(c, names...)
 	if err != nil {
@@ -389,24 +385,61 @@ func generatePlan(c *call) error {
 		if d.Err != nil {
 			return says("Topic %s not found.", d.Topic)
 		}
-		for i, p := range d.Partitions.Sorted() {
-			if len(p.Replicas) > len(targets) {
-				return says("Replication factor: %d larger than available brokers: %d.", len(p.Replicas), len(targets))
-			}
-			any := slices.Repeat([]string{"any"}, len(p.Replicas))
-			now.Partitions = append(now.Partitions, planPartition{d.Topic, p.Partition, p.Replicas, any})
-			spread := make([]int32, len(p.Replicas))
-			for j := range spread { // the shift per round keeps pairs of brokers from sharing all partitions
-				spread[j] = targets[(i+j+j*(i/len(targets)))%len(targets)]
-			}
-			if len(slices.Compact(slices.Sorted(slices.Values(spread)))) < len(spread) {
-				for j := range spread {
-					spread[j] = targets[(i+j)%len(targets)]
-				}
-			}
-			next.Partitions = append(next.Partitions, planPartition{d.Topic, p.Partition, spread, any})
+		for _, p := range d.Partitions.Sorted() {
+			now.add(d.Topic, p.Partition, p.Replicas)
+		}
+		if err := next.spread(d, targets); err != nil {
+			return err
 		}
 	}
 	c.printf("Current partition replica assignment\n%s\n\nProposed partition reassignment configuration\n%s\n", now, next)
+	return nil
+}
+
+// targetBrokers returns the brokers of --broker-list. They have their racks unless --disable-rack-aware is set.
+func (c *call) targetBrokers() (targets []cluster.BrokerRack, _ error) {
+	live, err := c.adm.ListBrokers(c)
+	if err != nil {
+		return nil, err
+	}
+	withRack := 0
+	for text := range strings.SplitSeq(c.value("broker-list"), ",") {
+		at := slices.IndexFunc(live, func(b kadm.BrokerDetail) bool { return fmt.Sprint(b.NodeID) == strings.TrimSpace(text) })
+		if at < 0 {
+			return nil, says("Unknown broker id %s", text)
+		}
+		b := cluster.BrokerRack{ID: cluster.BrokerID(live[at].NodeID)}
+		if rack := deref(live[at].Rack); rack != "" && !c.has("disable-rack-aware") {
+			b.Rack = rack
+			withRack++
+		}
+		if slices.Contains(targets, b) {
+			return nil, says("Broker list contains duplicate entries: %d", b.ID)
+		}
+		targets = append(targets, b)
+	}
+	if withRack > 0 && withRack < len(targets) {
+		return nil, says("Only some of the brokers have a rack. Use --disable-rack-aware to ignore racks.")
+	}
+	return targets, nil
+}
+
+// spread adds the partitions of a topic, placed like those of a new topic. Each keeps its number of replicas.
+func (p *plan) spread(topic kadm.TopicDetail, brokers []cluster.BrokerRack) error {
+	most := 0
+	for _, x := range topic.Partitions {
+		most = max(most, len(x.Replicas))
+	}
+	lists, e := cluster.AssignReplicas(brokers, len(topic.Partitions), most, cluster.RandomStart, nil)
+	if e.Failed() {
+		return says("%s", e.Message)
+	}
+	for i, x := range topic.Partitions.Sorted() {
+		replicas := make([]int32, len(x.Replicas))
+		for j := range replicas {
+			replicas[j] = int32(lists[i][j])
+		}
+		p.add(topic.Topic, x.Partition, replicas)
+	}
 	return nil
 }
