@@ -65,6 +65,9 @@ func fuzzedRequest(key, version int16, body []byte) kmsg.Request {
 		return nil
 	}
 	correctChecksums(req)
+	if fetch, ok := req.(*kmsg.FetchRequest); ok { // it may ask to wait for weeks
+		fetch.MaxWaitMillis = min(fetch.MaxWaitMillis, int32(timeoutMax.Milliseconds()))
+	}
 	return req
 }
 

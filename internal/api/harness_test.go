@@ -113,7 +113,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory,
 		TopicsGone: func(context.Context, []string) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
-		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial})
+		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial, Proof: func() []byte { return []byte(testProof) }})
 	}
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
 	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, Memory: b.memory,

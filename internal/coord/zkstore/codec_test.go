@@ -115,6 +115,10 @@ func FuzzDecoding(f *testing.F) {
 		_, _ = parseChallenge(string(b))
 		s := &Store{chroot: "/root"}
 		_ = s.local(string(b))
+		_ = decodeRead(&reply{body: decoder{b: b}}, &coord.ReadResult{})
+		op := coord.Create("/a", nil)
+		_ = s.decodeMulti(&reply{body: decoder{b: b}}, []coord.Op{op}, make([]coord.OpResult, 1))
+		_ = s.decodeSingle(&reply{body: decoder{b: b}}, &coord.Guard{}, op, &coord.OpResult{})
 	})
 }
 
