@@ -396,16 +396,13 @@ func resetOffsets(c *call) error {
 		if err != nil {
 			return err
 		}
-		if c.has("execute") {
-			var offsets kadm.Offsets
-			for _, r := range planned {
-				offsets.AddOffset(r.topic, r.partition, r.offset, -1)
-			}
-			if err := c.adm.CommitAllOffsets(c, group, offsets); err != nil {
-				return err
-			}
-		}
 		rows = append(rows, planned...)
+	}
+	// All groups are planned first. Otherwise a repetition after a refusal would shift the first ones twice.
+	if c.has("execute") {
+		if err := c.commit(rows); err != nil {
+			return err
+		}
 	}
 	if c.has("export") {
 		for _, r := range rows {
@@ -422,6 +419,23 @@ func resetOffsets(c *call) error {
 		c.printf("%s%-30s %-30s %-10d %-15d", c.rowStart(), r.group, r.topic, r.partition, r.offset)
 	}
 	c.printf("\n")
+	return nil
+}
+
+// commit sets the offsets of one group after the other.
+func (c *call) commit(rows []resetRow) error {
+	byGroup := map[string]kadm.Offsets{}
+	for _, r := range rows {
+		offsets := byGroup[r.group]
+		offsets.AddOffset(r.topic, r.partition, r.offset, -1)
+		byGroup[r.group] = offsets
+	}
+	groups := slices.Sorted(keys(byGroup))
+	for i, group := range groups {
+		if err := c.adm.CommitAllOffsets(c, group, byGroup[group]); err != nil {
+			return says("Cannot reset the offsets of group '%s': %v. Groups that were reset before it: %v", group, err, groups[:i])
+		}
+	}
 	return nil
 }
 

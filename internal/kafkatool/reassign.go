@@ -183,14 +183,23 @@ func (c *call) throttleBetweenBrokers(p, now plan, moving kadm.ListPartitionReas
 			t.Brokers[id] = true
 		}
 	}
+	live, err := c.adm.ListBrokers(c)
+	if err != nil {
+		return err
+	}
 	for _, topic := range t.Topics() {
 		if err := altered(c.adm.AlterTopicConfigs(c, t.Settings(topic), topic)); err != nil {
 			return err
 		}
 	}
 	text := strconv.FormatInt(rate, 10)
-	if err := altered(c.adm.AlterBrokerConfigs(c, []kadm.AlterConfig{set(leaderThrottle, text), set(followerThrottle, text)}, slices.Sorted(keys(t.Brokers))...)); err != nil {
-		return err
+	for _, b := range live { // a stopped broker cannot be asked
+		if !t.Brokers[b.NodeID] {
+			continue
+		}
+		if err := altered(c.adm.AlterBrokerConfigs(c, []kadm.AlterConfig{set(leaderThrottle, text), set(followerThrottle, text)}, b.NodeID)); err != nil {
+			return err
+		}
 	}
 	c.printf("The inter-broker throttle limit was set to %d B/s\n", rate)
 	return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/coord/memstore"
@@ -56,7 +57,7 @@ func TestAResetNeverGuessesAnOffset(t *testing.T) {
 	r.toolPrints(t, reset+"g --to-offset EMPTY", "", "Cannot parse argument ''")
 	r.toolPrints(t, reset+"g --by-duration P", "", "cannot be parsed")
 	r.toolPrints(t, reset+"g --from-file FILE", "t,0,-1", "Invalid negative offset")
-	r.toolPrints(t, reset+"new --shift-by 1", "", "no current committed offset")
+	r.toolPrints(t, reset+"g --group new --shift-by -1", "", "no current committed offset")
 	r.toolPrints(t, reset+"g --to-current", "", "t,0,1\n")
 	r.toolPrints(t, reset+"g --shift-by 9223372036854775807", "", "t,0,1\n")
 	r.toolPrints(t, reset+"g --from-file FILE", "t,0,1\nt,0,0", "t,0,0\n")
@@ -103,7 +104,10 @@ func TestAPlanMovesAReplicaToAnotherLogDir(t *testing.T) {
 		}
 	}
 	plan := fmt.Sprintf(`{"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":[%q]}]}`, to)
-	r.toolPrints(t, reassignFile+"--execute --replica-alter-log-dirs-throttle 1000", plan, "moving log directory to "+to)
+	r.toolPrints(t, reassignFile+"--execute --replica-alter-log-dirs-throttle 1000", strings.Replace(plan, to, from, 1), "1000 B/s")
+	// The broker applies a setting after its answer, and could copy so small a log before that.
+	r.awaitTool(t, "configs --describe --broker 1", "", "bytes.per.second=1000")
+	r.toolPrints(t, reassignFile+"--execute", plan, "moving log directory to "+to)
 	if out := r.tool(t, reassignFile+"--verify", plan); !strings.HasSuffix(out, "t-0-1 is still in progress.\n") {
 		t.Errorf("the move must continue with its throttle:\n%s", out)
 	}
@@ -117,8 +121,8 @@ func TestAPlanMovesAReplicaToAnotherLogDir(t *testing.T) {
 	r.toolPrints(t, reassignFile+"--execute", strings.Replace(plan, to, "/nowhere", 1), "LogDirNotFound")
 }
 
-// startInRacks starts a broker in each rack, with ids from 1. It returns the first one.
-func startInRacks(t *testing.T, racks ...string) *running {
+// startInRacks starts a broker in each rack, with ids from 1.
+func startInRacks(t *testing.T, racks ...string) []*running {
 	engine := memstore.New()
 	var all []*running
 	for i, rack := range racks {
@@ -128,12 +132,12 @@ func startInRacks(t *testing.T, racks ...string) *running {
 	for _, r := range all {
 		r.awaitTool(t, "broker-api-versions", "", fmt.Sprintf("(id: %d ", len(racks)))
 	}
-	return all[0]
+	return all
 }
 
 func TestAGeneratedPlanKeepsReplicasInDifferentRacks(t *testing.T) {
 	t.Parallel()
-	r := startInRacks(t, "a", "a", "b")
+	r := startInRacks(t, "a", "a", "b")[0]
 	r.toolPrints(t, "topics --create --topic t --partitions 6 --replication-factor 2", "", "Created")
 	const generate, topics = "reassign-partitions --generate --topics-to-move-json-file FILE --broker-list 1,2,3", `{"topics":[{"topic":"t"}]}`
 	inOneRack := regexp.MustCompile(`(?s)Proposed.*\[(1,2|2,1)]`)
@@ -143,4 +147,25 @@ func TestAGeneratedPlanKeepsReplicasInDifferentRacks(t *testing.T) {
 		}
 	}
 	r.toolPrints(t, generate, `{"topics":[]}`, "names no topics")
+}
+
+func TestAThrottledPlanMovesAReplicaAwayFromAStoppedBroker(t *testing.T) {
+	t.Parallel()
+	all := startInRacks(t, "a", "b", "c")
+	r := all[0]
+	r.toolPrints(t, "topics --create --topic t --replica-assignment 1:3", "", "Created")
+	if err := all[2].stop(); err != nil {
+		t.Fatal(err)
+	}
+	for _, live := range all[:2] {
+		cl := live.client(t)
+		if !within(30*time.Second, func() bool {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0])
+			return err == nil && len(resp.Brokers) == 2
+		}) {
+			t.Fatal("the stopped broker is still listed")
+		}
+	}
+	r.toolPrints(t, reassignFile+"--execute --throttle 5000", `{"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`, "Successfully started")
+	r.awaitTool(t, "configs --describe --broker 2", "", "follower.replication.throttled.rate=5000")
 }
