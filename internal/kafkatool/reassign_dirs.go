@@ -14,7 +14,8 @@ import (
 	"klamm/internal/wait"
 )
 
-// A plan can name a log dir for each replica (KIP-113). The texts were recorded from Kafka 3.9.1.
+// A plan can name a log dir for each replica (KIP-113). The texts are those of Kafka 3.9.1, except for errors and
+// missing replicas.
 
 const (
 	dirThrottleOption = "replica-alter-log-dirs-throttle"

@@ -147,10 +147,8 @@ func (o *topicsOptions) checkExclusive() error {
 		rule{"exclude-internal", allBut("list", "describe")},
 	)
 	for _, r := range rules {
-		for _, other := range r.not {
-			if o.has(r.option) && o.has(other) {
-				return topicsUsage(`Option "[%s]" can't be used with option "[%s]"`, r.option, other)
-			}
+		if err := o.excludes(r.option, r.not...); err != nil {
+			return topicsUsage("%s", err)
 		}
 	}
 	return nil
@@ -159,14 +157,14 @@ func (o *topicsOptions) checkExclusive() error {
 // checkValues checks each argument by itself.
 func (o *topicsOptions) checkValues() error {
 	for _, x := range topicsOptionTable {
-		if len(o.values[x.name]) > 1 && !x.many {
-			return badOption("Found multiple arguments for option %s, but you asked for only one", x.name)
+		if err := o.once(x.name); err != nil && !x.many {
+			return badOption("%s", err)
 		}
-		if !x.numeric || !o.has(x.name) {
+		if !x.numeric {
 			continue
 		}
-		if _, err := strconv.ParseInt(o.value(x.name), 10, 32); err != nil {
-			return badOption("Cannot parse argument '%s' of option %s", o.value(x.name), x.name)
+		if _, err := o.numberOfSize(x.name, 0, 32); err != nil {
+			return badOption("%s", err)
 		}
 	}
 	return nil

@@ -91,15 +91,20 @@ func TestAReplicaMovesToAnotherLogDirWhileItIsWrittenTo(t *testing.T) {
 	}
 }
 
+// leadFilled makes the broker the leader of the partition that moves, and writes records of a size to it.
+func (b *testBroker) leadFilled(records, size int) {
+	b.alive(1)
+	b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
+	for range records {
+		b.produce(1, moving, strings.Repeat("x", size))
+	}
+}
+
 func TestAMoveBetweenLogDirsKeepsItsRateAndCanBeCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: func() int64 { return 1 << 20 }})
 		defer b.start()()
-		b.alive(1)
-		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
-		for range 50 {
-			b.produce(1, moving, strings.Repeat("x", 200_000))
-		}
+		b.leadFilled(50, 200_000)
 		b.moveTo("/disk2", moving)
 		<-time.After(3500 * time.Millisecond)
 		synctest.Wait()
@@ -126,11 +131,7 @@ func TestAMoveBetweenLogDirsContinuesWhenItsThrottleEnds(t *testing.T) {
 		var rate atomic.Int64
 		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: rate.Load})
 		defer b.start()()
-		b.alive(1)
-		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
-		for range 5 {
-			b.produce(1, moving, strings.Repeat("x", 600_000))
-		}
+		b.leadFilled(5, 600_000)
 		b.moveTo("/disk2", moving)
 		<-time.After(time.Minute)
 		if b.Metrics().LogDirMoves != 1 {
@@ -218,11 +219,7 @@ func TestAReplicaThatMovesBetweenLogDirsIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: func() int64 { return 1000 }})
 		defer b.start()()
-		b.alive(1)
-		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1}})
-		for range 5 {
-			b.produce(1, moving, strings.Repeat("x", 600_000))
-		}
+		b.leadFilled(5, 600_000)
 		b.moveTo("/disk2", moving)
 		synctest.Wait()
 		resp := b.HandleStopReplica(stopRequest(4, true, stop{tp: moving, epoch: cluster.LeaderEpochDuringDelete, delete: true}))
