@@ -42,7 +42,7 @@ type logDirMoves struct {
 		queue     []*logDirMove // in order; does not contain the moves that a worker is processing
 		idle      *sync.Cond    // signals the end of a step
 		paced     time.Time     // when the rate allows the next step
-		pacedRate int64         // the rate from which paced was computed
+		pacedRate int64         // the rate that paceLocked saw last
 	}
 }
 
@@ -91,9 +91,7 @@ func (w *logDirMoves) next(now time.Time) (*logDirMove, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wait := time.Hour
-	if w.mu.paced.After(now) && w.rate() > w.mu.pacedRate { // a pause for a low rate can last for days
-		w.mu.paced = now
-	}
+	w.paceLocked(now, 0)
 	if pause := w.mu.paced.Sub(now); pause > 0 && len(w.mu.queue) > 0 {
 		return nil, min(pause, moveRateCheck)
 	}
@@ -107,6 +105,18 @@ func (w *logDirMoves) next(now time.Time) (*logDirMove, time.Duration) {
 		return x, 0
 	}
 	return nil, wait
+}
+
+// paceLocked delays the next step by the time that the rate demands for the copied bytes.
+func (w *logDirMoves) paceLocked(now time.Time, copied int) {
+	rate := w.rate()
+	if rate > w.mu.pacedRate { // a pause for a low rate can last for days
+		w.mu.paced = now
+	}
+	w.mu.pacedRate = rate
+	if copied > 0 && rate < math.MaxInt64 {
+		w.mu.paced = later(w.mu.paced, now).Add(time.Duration(float64(copied) / float64(max(rate, 1)) * float64(time.Second)))
+	}
 }
 
 // add starts to move a partition's log to its future replacement. The caller holds control.
@@ -150,10 +160,7 @@ func (w *logDirMoves) step(x *logDirMove) {
 	x.inStep = false
 	w.mu.idle.Broadcast()
 	gone := x.gone
-	if rate := w.rate(); n > 0 && rate < math.MaxInt64 {
-		w.mu.pacedRate = rate
-		w.mu.paced = later(w.mu.paced, time.Now()).Add(time.Duration(float64(n) / float64(max(rate, 1)) * float64(time.Second)))
-	}
+	w.paceLocked(time.Now(), n)
 	w.mu.Unlock()
 	if err == nil && complete && !gone {
 		err = w.finish(x)

@@ -144,6 +144,25 @@ func TestAMoveBetweenLogDirsContinuesWhenItsThrottleEnds(t *testing.T) {
 	})
 }
 
+func TestAStepAtAHigherRateEndsThePauseOfAnotherWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rate atomic.Int64
+		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: rate.Load})
+		b.leadFilled(5, 600_000)
+		b.moveTo("/disk2", moving)
+		x, _ := b.moves.next(time.Now())
+		b.moves.step(x)
+		rate.Store(moveStep)
+		b.moves.step(x) // like a step that began before the first one ended
+		if next, _ := b.moves.next(time.Now()); next != nil {
+			t.Error("the move ignores the new rate")
+		}
+		if next, _ := b.moves.next(time.Now().Add(2 * time.Second)); next == nil {
+			t.Error("the move still waits for the old rate")
+		}
+	})
+}
+
 func TestAnswersToMovesThatCannotBe(t *testing.T) {
 	b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem()})
 	b.alive(1)
