@@ -2,6 +2,7 @@ package coord
 
 import (
 	"bufio"
+	"bytes"
 	"os"
 	"reflect"
 	"strings"
@@ -263,6 +264,7 @@ func FuzzDecoders(f *testing.F) {
 	for _, data := range otherNodes() {
 		f.Add(data)
 	}
+	f.Add(compress(append(otherNodes()[0], bytes.Repeat([]byte{' '}, compressAbove)...)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(data))
 		if v, err := DecodeTopic(data); err == nil {
