@@ -41,13 +41,9 @@ func (h *Handlers) allowedOnCluster(r *wire.Request, op acl.Operation) bool {
 
 // operationsOn returns a bit for each operation that the resource type has and the client may do.
 func (h *Handlers) operationsOn(r *wire.Request, t acl.ResourceType, name string) int32 {
-	all := supportedOperations[t]
-	if h.d.Authorizer == nil {
-		return all
-	}
 	granted := int32(0)
-	for op := acl.Read; op <= acl.DescribeTokens; op++ {
-		if all&(1<<op) != 0 && h.allowedQuietly(r, op, t, name) {
+	for _, op := range t.Operations() {
+		if h.d.Authorizer == nil || h.allowedQuietly(r, op, t, name) {
 			granted |= 1 << op
 		}
 	}
@@ -60,13 +56,6 @@ func (h *Handlers) clusterOperationsFor(r *wire.Request) int32 {
 		return 0
 	}
 	return h.operationsOn(r, acl.Cluster, acl.ClusterName)
-}
-
-// supportedOperations has a bit for each operation of a resource type (Kafka: AclEntry.supportedOperations).
-var supportedOperations = map[acl.ResourceType]int32{
-	acl.Topic:   1<<acl.Read | 1<<acl.Write | 1<<acl.Create | 1<<acl.Describe | 1<<acl.Delete | 1<<acl.Alter | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs,
-	acl.Group:   1<<acl.Read | 1<<acl.Describe | 1<<acl.Delete,
-	acl.Cluster: 1<<acl.Create | 1<<acl.ClusterAction | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs | 1<<acl.IdempotentWrite | 1<<acl.Alter | 1<<acl.Describe,
 }
 
 // operationsNotAsked is the protocol's default for a field of authorized operations that was not requested.

@@ -281,7 +281,8 @@ func TestGroupsAreListedDescribedAndDeleted(t *testing.T) {
 				ProtocolMetadata: joinRequest("", "", nil).Protocols[0].Metadata, MemberAssignment: []byte("mine")}}
 			nosuch.Group, nosuch.State = "nosuch", "Dead"
 			if v == 4 {
-				busy.AuthorizedOperations, nosuch.AuthorizedOperations = supportedOperations[acl.Group], supportedOperations[acl.Group]
+				const all = 1<<acl.Read | 1<<acl.Describe | 1<<acl.Delete
+				busy.AuthorizedOperations, nosuch.AuthorizedOperations = all, all
 			}
 			want.Groups = []kmsg.DescribeGroupsResponseGroup{busy, nosuch}
 			same(t, &want, b.do(v, req))

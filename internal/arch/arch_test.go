@@ -63,7 +63,7 @@ var allowedImports = map[string][]string{
 	"schemas":             {},
 	"console":             {"budget", "connlimit", "klammapi", "ops", "schemas"},
 	"cli":                 {"clientprops", "config", "klammapi", "ops", "schemas", "spelling"},
-	"kafkatool":           {"clientprops", "cluster", "config", "ops", "record"},
+	"kafkatool":           {"clientprops", "cluster", "config", "ops", "record", "security/acl"},
 	"doctor":              {"cluster", "coord", "loglevel"},
 	"migrate":             {"cluster", "coord"},
 	"replica":             {"budget", "cluster", "record", "wire", "metadata", "commitlog", "config", "quota"},

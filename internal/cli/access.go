@@ -149,7 +149,7 @@ func addRules(in *input, deny bool) (*result, error) {
 func (in *input) addRules(rules []ops.Rule) (*result, error) {
 	r := &result{data: rules, rows: []struct{}{}}
 	for _, rule := range rules {
-		r.head = append(r.head, rule.Sentence()+".")
+		r.head = append(r.head, strings.TrimSpace(rule.Sentence()+". "+ops.RuleWarning(rule)))
 	}
 	if in.dryRun {
 		r.tail = []string{"Nothing has changed."}

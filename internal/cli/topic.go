@@ -348,7 +348,12 @@ func truncateTopic(in *input) (*result, error) {
 	}
 	var records int64
 	for _, p := range t.Partitions {
-		records += max(before[p.Partition]-int64(p.First), 0)
+		at, answered := before[p.Partition]
+		if !answered || at < 0 || p.First < 0 {
+			return nil, &ops.Error{Text: fmt.Sprintf("nothing was deleted, because no leader reports the offsets of partition %d of %s", p.Partition, name),
+				Next: "Try again when it has a leader, or choose the other partitions with klamm kafka-delete-records."}
+		}
+		records += max(at-int64(p.First), 0)
 	}
 	if records == 0 {
 		return said(0, "%s has no such records. Nothing has changed.", name), nil

@@ -257,7 +257,7 @@ func addRule(r *request, form url.Values) (string, string, error) {
 		return "", "", err
 	}
 	r.undo = note{Undo: "/access/rules/remove", Fields: fieldsOf(rule)}
-	return "Added the rule: " + sentenceOf(rule) + ".", "/access", nil
+	return strings.TrimSpace("Added the rule: " + sentenceOf(rule) + ". " + ops.RuleWarning(rule)), "/access", nil
 }
 
 func removeRule(r *request, form url.Values) (string, string, error) {

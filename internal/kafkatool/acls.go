@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/security/acl"
 )
 
 var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access rules", check: checkAclOptions, run: runAcls, options: []option{
@@ -160,9 +162,31 @@ func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 		if err != nil || op == kmsg.ACLOperationAny {
 			return nil, usage("Cannot parse argument '%s' of option operation", text)
 		}
+		if c.has("add") { // brokers accept any rule, so its removal must stay possible
+			if err := checkOperation(r.kind, op); err != nil {
+				return nil, err
+			}
+		}
 		ops = append(ops, op)
 	}
 	return ops, nil
+}
+
+// checkOperation refuses an operation that no request needs on the resource. A rule that denies it protects nothing.
+func checkOperation(kind kmsg.ACLResourceType, op kmsg.ACLOperation) error {
+	supported := append(acl.ResourceType(kind).Operations(), acl.All)
+	if likeKafka4() && kind == kmsg.ACLResourceTypeGroup {
+		supported = append(supported, acl.DescribeConfigs, acl.AlterConfigs)
+	}
+	if slices.Contains(supported, acl.Operation(op)) {
+		return nil
+	}
+	names := make([]string, len(supported))
+	for i, x := range supported {
+		names[i] = byRelease(x.String(), kmsg.ACLOperation(x).String())
+	}
+	list := strings.Join(names, ", ")
+	return usage("ResourceType %s only supports operations %s", kind, byRelease(list, "["+list+"]"))
 }
 
 // roleOperations returns the operations that --producer and --consumer need on a kind of resource.

@@ -124,7 +124,7 @@ func apiVersions(c *call) error {
 		}
 		c.printf("%s:%d (id: %d rack: %s%s) -> ", b.Host, b.Port, b.NodeID, rack, byRelease("", " isFenced: false"))
 		if !ok || v.Err != nil {
-			c.printf("ERROR: %s\n", exception(v.Err, ""))
+			c.printf("ERROR: %s\n", exception(cmp.Or(v.Err, errNoAnswer), ""))
 			continue
 		}
 		var lines []string
@@ -215,7 +215,7 @@ func (c *call) columns(rows [][]string) {
 
 func listTransactions(c *call) error {
 	all, err := c.adm.ListTransactions(c, nil, nil)
-	if err != nil && len(all) == 0 {
+	if err != nil {
 		return err
 	}
 	rows := [][]string{{"TransactionalId", "Coordinator", "ProducerId", "TransactionState"}}
@@ -231,8 +231,8 @@ func describeTransaction(c *call) error {
 		return err
 	}
 	id := c.value("transactional-id")
-	awaitCoordinators(c, c.adm.FindTxnCoordinators, id)
-	all, err := c.adm.DescribeTransactions(c, id)
+	all, err := askCoordinator(c, func() (kadm.DescribedTransactions, error) { return c.adm.DescribeTransactions(c, id) },
+		func(all kadm.DescribedTransactions) error { return all[id].Err })
 	t, ok := all[id]
 	if err != nil && !ok {
 		return err
@@ -311,8 +311,9 @@ func findHanging(c *call) error {
 		}
 	}
 	all, err := c.adm.DescribeProducers(c, set)
-	if err != nil && len(all) == 0 {
-		return err
+	all.EachPartition(func(p kadm.DescribedProducersPartition) { err = cmp.Or(err, p.Err) })
+	if err != nil { // an empty table would mean that no transaction hangs
+		return says("Failed to describe the producers of all partitions: %s", exception(err, ""))
 	}
 	known := map[int64]bool{}
 	txns, err := c.adm.ListTransactions(c, nil, nil)

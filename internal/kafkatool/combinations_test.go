@@ -53,6 +53,8 @@ func TestContradictingOptionsAreRefusedBeforeAnyRequest(t *testing.T) {
 		"consumer-groups --delete --group g --dry-run":                   `with option "[delete]"`,
 		"consumer-groups --delete-offsets --group g --group h --topic t": "multiple arguments for option group",
 		"delegation-tokens --expire --hmac YQ== --renew-time-period 5":   "only available if --renew",
+		"reassign-partitions --execute --timeout 5s":                     "Cannot parse argument '5s'",
+		"acls --add --deny-principal User:a --group g --operation Write": "GROUP only supports operations Read, Delete, Describe, All",
 		"reassign-partitions --verify --throttle 5":                      "only available if --execute",
 	} {
 		if code, out := runOffline(t, command, ""); code != 1 || !strings.Contains(out, want) {

@@ -1,7 +1,6 @@
 package kafkatool
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,12 +20,12 @@ func TestToolsWaitForACoordinatorUntilTheirTimeout(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			awaitCoordinators(t.Context(), func(context.Context, ...string) kadm.FindCoordinatorResponses {
+			_, _ = askCoordinator(t.Context(), func() (kadm.DescribedGroups, error) {
 				if time.Since(began) < c.lasts {
-					return kadm.FindCoordinatorResponses{"g": {Err: c.err}}
+					return kadm.DescribedGroups{"g": {Err: c.err}}, nil
 				}
-				return kadm.FindCoordinatorResponses{"g": {}}
-			}, "g")
+				return kadm.DescribedGroups{"g": {}}, nil
+			}, kadm.DescribedGroups.Error)
 			if got := time.Since(began); got != c.want {
 				t.Errorf("%v for %v: waited %v, want %v", c.err, c.lasts, got, c.want)
 			}

@@ -139,15 +139,14 @@ func describeGroups(c *call) error {
 	if len(names) == 0 {
 		return nil
 	}
-	awaitCoordinators(c, c.adm.FindGroupCoordinators, names...)
-	lags, err := c.adm.Lag(c, names...)
+	lags, err := askCoordinator(c, func() (kadm.DescribedGroupLags, error) { return c.adm.Lag(c, names...) }, errorsOfLags)
 	if err != nil && len(lags) == 0 {
 		return err
 	}
 	for _, name := range names {
 		g := lags[name]
-		if g.DescribeErr != nil && !errors.Is(g.DescribeErr, kerr.GroupIDNotFound) {
-			c.printf("\nError: Executing consumer group command failed due to %s\n", exception(g.DescribeErr, ""))
+		if err := g.Error(); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			c.printf("\nError: Executing consumer group command failed due to %s\n", exception(err, ""))
 			continue
 		}
 		switch {
@@ -169,6 +168,14 @@ func describeGroups(c *call) error {
 		}
 	}
 	return nil
+}
+
+func errorsOfLags(lags kadm.DescribedGroupLags) error {
+	var all []error
+	for _, l := range lags {
+		all = append(all, l.Error())
+	}
+	return errors.Join(all...)
 }
 
 // Kafka pads groups to 15 letters beside offsets and members, to 25 beside states.
@@ -269,8 +276,8 @@ func deleteGroups(c *call) error {
 	}
 	var gone, failed []string
 	for _, name := range names {
-		awaitCoordinators(c, c.adm.FindGroupCoordinators, name)
-		resp, err := c.adm.DeleteGroup(c, name)
+		resp, err := askCoordinator(c, func() (kadm.DeleteGroupResponse, error) { return c.adm.DeleteGroup(c, name) },
+			func(r kadm.DeleteGroupResponse) error { return r.Err })
 		if err != nil && resp.Err == nil {
 			resp.Err = err
 		}
@@ -383,8 +390,7 @@ func resetOffsets(c *call) error {
 	}
 	var rows []resetRow
 	for _, group := range groups {
-		awaitCoordinators(c, c.adm.FindGroupCoordinators, group)
-		described, err := c.adm.DescribeGroups(c, group)
+		described, err := askCoordinator(c, func() (kadm.DescribedGroups, error) { return c.adm.DescribeGroups(c, group) }, kadm.DescribedGroups.Error)
 		if err != nil && len(described) == 0 {
 			return err
 		}

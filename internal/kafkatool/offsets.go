@@ -1,6 +1,7 @@
 package kafkatool
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func getOffsets(c *call) error {
 			o, ok := offsets.Lookup(d.Topic, p.Partition)
 			switch {
 			case !ok || o.Err != nil:
-				c.errorf("Skip getting offsets for topic-partition %s-%d due to error: %s\n", d.Topic, p.Partition, exception(o.Err, ""))
+				c.errorf("Skip getting offsets for topic-partition %s-%d due to error: %s\n", d.Topic, p.Partition, exception(cmp.Or(o.Err, err, errNoAnswer), ""))
 			case o.Offset < 0:
 				c.printf("%s:%d:\n", d.Topic, p.Partition)
 			default:
@@ -173,7 +174,7 @@ func deleteRecords(c *call) error {
 	}
 	c.printf("Executing records delete operation\n")
 	resp, err := c.adm.DeleteRecords(c, offsets)
-	if err != nil {
+	if err != nil && len(resp) == 0 {
 		return err
 	}
 	for _, r := range resp.Sorted() {
@@ -184,12 +185,15 @@ func deleteRecords(c *call) error {
 		}
 	}
 	c.printf("Records delete operation completed:\n")
-	for _, r := range resp.Sorted() {
-		if r.Err != nil {
-			c.printf("partition: %s-%d\terror: %s\n", r.Topic, r.Partition, exception(r.Err, ""))
+	for _, p := range offsets.Sorted() {
+		if r, answered := resp.Lookup(p.Topic, p.Partition); !answered || r.Err != nil {
+			c.printf("partition: %s-%d\terror: %s\n", p.Topic, p.Partition, exception(cmp.Or(r.Err, err, errNoAnswer), ""))
 		} else {
 			c.printf("partition: %s-%d\tlow_watermark: %d\n", r.Topic, r.Partition, r.LowWatermark)
 		}
+	}
+	if err != nil {
+		return exit(1)
 	}
 	return nil
 }
@@ -230,7 +234,7 @@ func describeLogDirs(c *call) error {
 	}
 	c.printf("Querying brokers for log directories information\n")
 	all, err := c.adm.DescribeAllLogDirs(c, nil)
-	if err != nil && len(all) == 0 {
+	if err != nil && (len(all) == 0 || len(brokers) == 0) {
 		return err
 	}
 	out := struct {
@@ -238,13 +242,7 @@ func describeLogDirs(c *call) error {
 		Version int          `json:"version"`
 	}{Brokers: []brokerDirs{}, Version: 1}
 	var ids []string
-	for _, id := range slices.Sorted(func(yield func(int32) bool) {
-		for id := range all {
-			if !yield(id) {
-				return
-			}
-		}
-	}) {
+	for _, id := range slices.Sorted(keys(all)) {
 		if len(brokers) > 0 && !slices.Contains(brokers, strconv.Itoa(int(id))) {
 			continue
 		}
@@ -263,6 +261,9 @@ func describeLogDirs(c *call) error {
 			b.LogDirs = append(b.LogDirs, dir)
 		}
 		out.Brokers = append(out.Brokers, b)
+	}
+	if missing := slices.DeleteFunc(brokers, func(id string) bool { return slices.Contains(ids, id) }); len(missing) > 0 {
+		return says("ERROR: These brokers of --broker-list do not exist or do not answer: %s", strings.Join(missing, ","))
 	}
 	c.printf("Received log directory information from brokers %s\n", strings.Join(ids, ","))
 	return json.NewEncoder(c.stdout).Encode(out)

@@ -167,7 +167,10 @@ func describeFeatures(c *call) error {
 	if err != nil && len(versions) == 0 {
 		return err
 	}
-	for _, v := range versions {
+	for _, v := range versions.Sorted() {
+		if err = v.Err; err != nil {
+			continue
+		}
 		raw := v.Raw()
 		for _, f := range raw.SupportedFeatures {
 			level := int16(0)
@@ -180,7 +183,7 @@ func describeFeatures(c *call) error {
 		}
 		break // all brokers of a cluster say the same
 	}
-	return nil
+	return err
 }
 
 // Requests that only KRaft clusters answer. The tools say so as Kafka's do against ZooKeeper mode.

@@ -25,7 +25,9 @@ var reassignTool = tool{name: "kafka-reassign-partitions.sh", does: "move partit
 }}
 
 func checkReassignOptions(a *arguments) error {
+	_, errTimeout := a.dirMoveTimeout()
 	return cmp.Or(
+		errTimeout,
 		a.needs("broker-list", "generate"),
 		a.needs("topics-to-move-json-file", "generate"),
 		a.needs("throttle", "execute"),
@@ -405,7 +407,7 @@ func generatePlan(c *call) error {
 	return nil
 }
 
-// targetBrokers returns the brokers of --broker-list. They have their racks unless --disable-rack-aware is set.
+// targetBrokers returns the live brokers of --broker-list. They have their racks unless --disable-rack-aware is set.
 func (c *call) targetBrokers() (targets []cluster.BrokerRack, _ error) {
 	live, err := c.adm.ListBrokers(c)
 	if err != nil {
@@ -415,7 +417,11 @@ func (c *call) targetBrokers() (targets []cluster.BrokerRack, _ error) {
 	for text := range strings.SplitSeq(c.value("broker-list"), ",") {
 		at := slices.IndexFunc(live, func(b kadm.BrokerDetail) bool { return fmt.Sprint(b.NodeID) == strings.TrimSpace(text) })
 		if at < 0 {
-			return nil, says("Unknown broker id %s", text)
+			if _, err := strconv.Atoi(strings.TrimSpace(text)); err != nil {
+				return nil, usage("Cannot parse argument '%s' of option broker-list", text)
+			}
+			c.errorf("Warning: broker %s is not running, so the plan gives it no replicas.\n", text) // Kafka 3.9.1 skips it silently
+			continue
 		}
 		b := cluster.BrokerRack{ID: cluster.BrokerID(live[at].NodeID)}
 		if rack := deref(live[at].Rack); rack != "" && !c.has("disable-rack-aware") {

@@ -58,13 +58,18 @@ func (c *call) throttleDirMoves(moves []dirMove, rate int64) error {
 	return nil
 }
 
+func (a *arguments) dirMoveTimeout() (time.Duration, error) {
+	ms, err := a.numberOfSize("timeout", 10_000, 32)
+	return time.Duration(ms) * time.Millisecond, err
+}
+
 // startDirMoves starts the moves. It retries until --timeout if a broker does not have its replica yet.
 func (c *call) startDirMoves(moves []dirMove) error {
-	timeout, err := c.numberOfSize("timeout", 10_000, 32)
+	timeout, err := c.dirMoveTimeout()
 	if err != nil {
 		return err
 	}
-	retrying, cancel := context.WithTimeout(c, time.Duration(timeout)*time.Millisecond)
+	retrying, cancel := context.WithTimeout(c, timeout)
 	defer cancel()
 	for attempt := 0; len(moves) > 0; attempt++ {
 		var waiting []dirMove

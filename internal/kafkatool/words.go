@@ -44,3 +44,6 @@ func exception(err error, message string) string {
 	}
 	return kafkaErrors + class + ": " + message
 }
+
+// errNoAnswer is the error of a broker or partition that is missing in a response.
+var errNoAnswer = errors.New("no broker has answered")

@@ -169,3 +169,14 @@ func TestAThrottledPlanMovesAReplicaAwayFromAStoppedBroker(t *testing.T) {
 	r.toolPrints(t, reassignFile+"--execute --throttle 5000", `{"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`, "Successfully started")
 	r.awaitTool(t, "configs --describe --broker 2", "", "follower.replication.throttled.rate=5000")
 }
+
+func TestAPlanDoesNotStartWithoutItsThrottle(t *testing.T) {
+	t.Parallel()
+	r := startWithRecords(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"})
+	r.toolPrints(t, "acls --add --allow-principal User:* --cluster --operation Alter --operation ClusterAction", "", "Adding")
+	r.awaitTool(t, "acls --list", "", "ALTER")
+	out := r.tool(t, reassignFile+"--execute --throttle 5000", `{"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`)
+	if !strings.Contains(out, "ClusterAuthorization") || strings.Contains(out, "Successfully") {
+		t.Error(out)
+	}
+}

@@ -78,6 +78,21 @@ func ValidateRules(rules []Rule) error {
 	return nil
 }
 
+// RuleWarning returns a warning if no request needs the operation of a rule on its kind of resource, or else "".
+// Brokers accept such a rule.
+func RuleWarning(r Rule) string {
+	op, kind, _, _, err := ruleOnWire(r)
+	needed := acl.ResourceType(kind).Operations()
+	if err != nil || op == kmsg.ACLOperationAll || slices.Contains(needed, acl.Operation(op)) {
+		return ""
+	}
+	names := make([]string, len(needed))
+	for i, x := range needed {
+		names[i] = strings.ToLower(strings.ReplaceAll(kmsg.ACLOperation(x).String(), "_", "-"))
+	}
+	return fmt.Sprintf("No request to klamm needs %s on a %s. Use one of these operations: %s.", r.Operation, r.Kind, strings.Join(names, ", "))
+}
+
 // CountRules returns how many of the rules exist.
 func (c *Client) CountRules(ctx context.Context, rules []Rule) (n int, err error) {
 	wanted := map[acl.Binding]bool{}

@@ -59,3 +59,12 @@ func isUsage(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Kind == Usage && e.Next != ""
 }
+
+func TestARuleForAnOperationThatNoRequestNeedsHasAWarning(t *testing.T) {
+	for op, want := range map[string]string{"read": "", "all": "",
+		"write": "No request to klamm needs write on a group. Use one of these operations: read, delete, describe."} {
+		if got := RuleWarning(Rule{Deny: true, Operation: op, Kind: "group", Name: "g"}); got != want {
+			t.Errorf("%s: %q, want %q", op, got, want)
+		}
+	}
+}

@@ -224,7 +224,7 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 }
 
 // OffsetsAt returns the offset of the first record at or after a time, for each partition. Without such a record it is
-// the end.
+// the end. Partitions whose leaders do not answer are missing.
 func (c *Client) OffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
 	after, err := c.adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), topic)
 	if err != nil && len(after) == 0 {

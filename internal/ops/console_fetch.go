@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -39,6 +40,7 @@ type consoleFetch struct {
 	topic kadm.TopicDetail
 	from  map[int32]int64 // the next offsets of the partitions that have not reached their end
 	until map[int32]int64 // nil if the read does not end
+	since time.Time       // for startByTime
 	yield func(*Record) bool
 
 	// The outcome of the present round of requests.
@@ -55,7 +57,7 @@ func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from
 		return err
 	}
 	defer r.Meter.Release(held)
-	f := &consoleFetch{c: c, meter: r.Meter, topic: topic, from: maps.Clone(from), until: until, yield: yield}
+	f := &consoleFetch{c: c, meter: r.Meter, topic: topic, from: maps.Clone(from), until: until, since: r.Since, yield: yield}
 	if r.Follow && r.Last == 0 {
 		f.until = nil
 	}
@@ -121,7 +123,17 @@ func (f *consoleFetch) refresh(ctx context.Context) error {
 	}
 	starts, _ := f.c.adm.ListStartOffsets(ctx, f.topic.Topic)
 	ends, _ := f.c.adm.ListEndOffsets(ctx, f.topic.Topic)
+	var byTime map[int32]int64
+	if slices.Contains(slices.Collect(maps.Values(f.from)), startByTime) {
+		byTime, _ = f.c.OffsetsAt(ctx, f.topic.Topic, f.since)
+	}
 	for p, at := range f.from {
+		if at == startByTime {
+			if first, found := byTime[p]; found {
+				f.advance(p, first)
+			}
+			continue
+		}
 		start, hasStart := starts.Lookup(f.topic.Topic, p)
 		if end, hasEnd := ends.Lookup(f.topic.Topic, p); hasStart && hasEnd && start.Err == nil && end.Err == nil {
 			f.advance(p, max(min(at, end.Offset), start.Offset))

@@ -108,6 +108,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	from, until, err := c.span(ctx, r, detail)
 	if err != nil {
 		return err
@@ -115,6 +116,7 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 	if len(from) == 0 {
 		return nil
 	}
+	r.Since = cmp.Or(r.Since, began) // for startByTime
 	read := c.read
 	if c.forConsole() && !r.Committed { // batches of aborted transactions can only be recognized in a whole response
 		if r.Meter == nil {
@@ -155,6 +157,9 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 	at := map[int32]kgo.Offset{}
 	for p, o := range from {
 		at[p] = kgo.NewOffset().At(o)
+		if o == startByTime {
+			at[p] = kgo.NewOffset().AfterMilli(r.Since.UnixMilli())
+		}
 	}
 	opts := append(slices.Clone(c.opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepControlRecords())
@@ -195,6 +200,18 @@ func (c *Client) boundsFor(ctx context.Context, r Read) (starts, ends kadm.Liste
 	return starts, ends, nil
 }
 
+// startByTime stands for the offset of the first record at or after Read.Since. It is looked up when the partition has
+// a leader. It is beyond the end of every log, so a fetch from there returns no records.
+const startByTime = math.MaxInt64
+
+// startWithoutLeader returns the first offset to follow in a partition whose offsets are not known.
+func (r Read) startWithoutLeader() int64 {
+	if r.New || r.Last > 0 || !r.Since.IsZero() {
+		return startByTime
+	}
+	return max(r.Offset, 0)
+}
+
 // span returns the first offset to read for each partition with records to read, and the present end offsets.
 func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (from, until map[int32]int64, err error) {
 	if _, ok := detail.Partitions[r.Partition]; r.Partition >= 0 && !ok {
@@ -218,8 +235,10 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 		start, hasStart := starts.Lookup(r.Topic, p)
 		end, hasEnd := ends.Lookup(r.Topic, p)
 		then, hasThen := after.Lookup(r.Topic, p)
-		if known := hasStart && hasEnd && (hasThen || r.Since.IsZero()); !known && !r.Follow {
-			if r.Skipped != nil {
+		if known := hasStart && hasEnd && (hasThen || r.Since.IsZero()); !known {
+			if r.Follow {
+				from[p], until[p] = r.startWithoutLeader(), startByTime
+			} else if r.Skipped != nil {
 				r.Skipped(p)
 			}
 			continue

@@ -96,7 +96,7 @@ func (t *Timelines) Count(ctx context.Context, topic *TopicReport, now time.Time
 		return nil, nil
 	}
 	out := emptyTimeline(oldest, now)
-	offsets, err := t.offsetsAt(ctx, topic.Name, past, out.starts())
+	offsets, err := t.offsetsAt(ctx, topic, past, out.starts())
 	if err != nil {
 		return nil, err
 	}
@@ -142,13 +142,22 @@ func (t *Timeline) fill(parts []Partition, offsets []map[int32]int64) {
 	}
 }
 
+// hasAll reports whether there is an offset for each partition with records. A partition may have been added after the
+// lookup, or have had no leader then.
+func hasAll(offsets map[int32]int64, partitions []Partition) bool {
+	return !slices.ContainsFunc(partitions, func(p Partition) bool {
+		_, known := offsets[p.Partition]
+		return p.Next > 0 && !known
+	})
+}
+
 // offsetsAt returns the offset of each partition at some times.
-func (t *Timelines) offsetsAt(ctx context.Context, topic string, past *pastOffsets, times []time.Time) ([]map[int32]int64, error) {
+func (t *Timelines) offsetsAt(ctx context.Context, topic *TopicReport, past *pastOffsets, times []time.Time) ([]map[int32]int64, error) {
 	out := make([]map[int32]int64, len(times))
 	var missing []int
 	t.mu.Lock()
 	for i, at := range times {
-		if out[i] = past.at[at.Unix()]; out[i] == nil {
+		if out[i] = past.at[at.Unix()]; !hasAll(out[i], topic.Partitions) {
 			missing = append(missing, i)
 		}
 	}
@@ -157,7 +166,7 @@ func (t *Timelines) offsetsAt(ctx context.Context, topic string, past *pastOffse
 	for some := range slices.Chunk(missing, lookupsAtOnce) {
 		var asked sync.WaitGroup
 		for _, i := range some {
-			asked.Go(func() { out[i], errs[i] = t.client.OffsetsAt(ctx, topic, times[i]) })
+			asked.Go(func() { out[i], errs[i] = t.client.OffsetsAt(ctx, topic.Name, times[i]) })
 		}
 		asked.Wait()
 		for _, i := range some {

@@ -560,6 +560,10 @@ func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int3
 		offsets.AddOffset(name, p, at, -1)
 	}
 	resp, err := c.adm.DeleteRecords(ctx, offsets)
+	if failure := cmp.Or(err, resp.Error()); failure != nil && slices.ContainsFunc(resp.Sorted(), func(r kadm.DeleteRecordsResponse) bool { return r.Err == nil }) {
+		return nil, &Error{Kind: Partial, Text: "only some partitions of " + name + " have confirmed the deletion",
+			Next: "See their leaders and first offsets: klamm topic show " + name, Cause: failure}
+	}
 	if err != nil {
 		return nil, c.failed("delete records", err)
 	}

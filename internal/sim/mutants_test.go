@@ -23,7 +23,7 @@ const (
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
 	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"},
-	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops"}, "budget": {"budget", "ops"},
+	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops", "node"}, "budget": {"budget", "ops"},
 	"console": {"console"}, "node": {"node"}, "clientprops": {"clientprops"}, "wire": {"wire"}, "kafkatool": {"kafkatool"}, "security/acl": {"api"}}
 
 // longForms are the flags with which the tests try more than by default.
