@@ -9,11 +9,19 @@ mkdir "$dir/bin"
 printf '#!/bin/bash\nexec bash %q "$@"\n' "$peers/tools/kafka-bin/bin/zookeeper-shell.sh" >"$dir/bin/zookeeper-shell.sh"
 chmod +x "$dir/bin/zookeeper-shell.sh"
 
+# Against Kafka, each tool starts when all brokers know the last change.
+mkdir "$dir/Kafka" && ln -s bin "$dir/klamm"
+for tool in "$dir"/bin/*; do
+	printf '#!/bin/bash\npython3 %q %d %d %d >>%q && exec %q "$@"\n' "$(realpath "$(dirname "$0")")/await_agreement.py" \
+		$((port + 10)) $((port + 20)) $((port + 30)) "$dir/waits" "$tool" >"$dir/Kafka/${tool##*/}"
+done
+chmod +x "$dir"/Kafka/*
+
 # compare BROKERS RELEASE RECORDING ZOOKEEPER DIFFERENT runs the steps. Exactly the steps in DIFFERENT must differ.
 compare() {
 	local recording=$peers/baseline/GOLDEN.$3.txt different
 	: >"$dir/rows"
-	KLAMM_KAFKA_TOOLS=$2 KV=$3 ZK=$4 K=$dir/bin OUT=$dir/out EXPECT=$recording TSV=$dir/rows LOG=$dir/log \
+	KLAMM_KAFKA_TOOLS=$2 KV=$3 ZK=$4 K=$dir/$1 OUT=$dir/out EXPECT=$recording TSV=$dir/rows LOG=$dir/log \
 		BOOT=127.0.0.1:$((port + 10)),127.0.0.1:$((port + 20)),127.0.0.1:$((port + 30)) python3 "$peers/run/cli_golden.py"
 	different=$(awk -F '\t' '$1 != "PASS" { print $2 }' "$dir/rows" | paste -sd ,)
 	echo "texts of $2 against $1: $(grep -c ^PASS "$dir/rows") of $(wc -l <"$dir/rows") steps are equal. Different: ${different:-none}"
@@ -26,6 +34,7 @@ compare() {
 KLAMM= bash "$peers/cluster.sh" start cli-golden "$dir/cluster" "$port" >/dev/null
 compare Kafka 3.9 39 "127.0.0.1:$port" ""
 compare Kafka 4.1 43 "" ""
+sort "$dir/waits" | uniq -c
 bash "$peers/cluster.sh" stop "$dir/cluster" wipe >/dev/null
 
 # describe BIN RELEASE RECORDING prints the requests and the features of klamm's brokers.
