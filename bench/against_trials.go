@@ -30,6 +30,7 @@ func trials() []trial {
 		{"fetch 1 KiB", roundTripOf(trialFetch(0, 1<<10)), 10},
 		{"produce 100 B", roundTripOf(trialProduce(100)), 10},
 		{"produce 100 B to a waiting fetch", timeToWaitingFetch, 2},
+		{"produce 100 B beside a waiting fetch", timeBesideWaitingFetch, 2},
 		{"metadata of a topic", roundTripOf(metadata), 10},
 	}
 }
@@ -85,10 +86,22 @@ func roundTripOf(req kmsg.Request) func(context.Context, *kgo.Client) (time.Dura
 
 // timeToWaitingFetch returns the time from sending a record until a consumer at the end of the log has it.
 func timeToWaitingFetch(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
+	delivered, _, err := produceToWaitingFetch(ctx, cl)
+	return delivered, err
+}
+
+// timeBesideWaitingFetch returns the time until the producer of that record has its response. A broker can shorten one
+// of the two times at the cost of the other.
+func timeBesideWaitingFetch(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
+	_, acknowledged, err := produceToWaitingFetch(ctx, cl)
+	return acknowledged, err
+}
+
+func produceToWaitingFetch(ctx context.Context, cl *kgo.Client) (delivered, acknowledged time.Duration, _ error) {
 	produce := trialProduce(100)
 	last, err := sendTrial(ctx, cl, produce)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	fetch := trialFetch(last.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset+1, 1<<20)
 	fetch.MinBytes, fetch.MaxWaitMillis = 1, 5000
@@ -102,6 +115,7 @@ func timeToWaitingFetch(ctx context.Context, cl *kgo.Client) (time.Duration, err
 	time.Sleep(time.Millisecond) // a broker does not report that a fetch waits
 	began := time.Now()
 	_, err = sendTrial(ctx, cl, produce)
+	acknowledged = time.Since(began)
 	err = errors.Join(err, <-fetched)
-	return arrived.Sub(began), err
+	return arrived.Sub(began), acknowledged, err
 }
