@@ -209,7 +209,7 @@ func (f *fetchAnswer) endWith(ctx context.Context, hurry func()) {
 	}
 }
 
-// finished records that the answer is being built.
+// finished records that the fetch is answered, and stops watching the connection.
 func (f *fetchAnswer) finished() {
 	f.mu.Lock()
 	f.answered = true
@@ -222,7 +222,7 @@ func (f *fetchAnswer) finished() {
 
 // answer is called by replica when the fetch is satisfied or its time is over.
 func (f *fetchAnswer) answer(results []replica.FetchResult) {
-	f.finished()
+	defer f.finished() // the client need not wait for this
 	if f.skips {
 		f.partitions, f.results = f.session.Partitions(), results
 	} else {

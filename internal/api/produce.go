@@ -117,15 +117,16 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			a.Partitions, where = a.Partitions[:confirmed], where[:confirmed]
 		}
 	}
+	parts := a.Partitions
 	h.d.Replicas.Append(a, func(results []replica.AppendResult) {
-		for i, res := range results {
-			p := &resp.Topics[where[i].topic].Partitions[where[i].partition]
-			if a.Partitions[i].Guard != (commitlog.TxnGuard{}) { // the transaction ended while its coordinator was asked
+		for i := range results {
+			res, p := &results[i], &resp.Topics[where[i].topic].Partitions[where[i].partition]
+			if parts[i].Guard != (commitlog.TxnGuard{}) { // the transaction ended while its coordinator was asked
 				res.Err = produceCodes.unverified(res.Err, req.Version)
 			}
-			fillProduced(p, &res)
+			fillProduced(p, res)
 			if res.Err == cluster.NotLeaderOrFollower && req.Version >= 10 {
-				l := h.currentLeader(a.Partitions[i].TP, r.Conn.Listener())
+				l := h.currentLeader(parts[i].TP, r.Conn.Listener())
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = int32(l.id), int32(l.epoch)
 				resp.Brokers = addLeader(resp.Brokers, l)
 			}

@@ -225,6 +225,7 @@ type timerQueue struct {
 		sync.Mutex
 		queue  wait.Queue[*waiter]
 		closed bool
+		wakeAt int64 // run checks the queue by this time; 0 if it has no deadline
 	}
 	earlier wait.Signal // signals that the next deadline has become earlier
 }
@@ -244,10 +245,11 @@ func (q *timerQueue) add(w *waiter) bool {
 		q.mu.Unlock()
 		return true
 	}
-	next, some := q.mu.queue.Next()
 	q.mu.queue.Add(w, w.deadline)
+	// Most requests complete early, and run keeps sleeping until their deadline. The next ones need not wake it.
+	isEarlier := q.mu.wakeAt == 0 || w.deadline < q.mu.wakeAt
 	q.mu.Unlock()
-	if !some || w.deadline < next {
+	if isEarlier {
 		q.earlier.Set()
 	}
 	return true
@@ -287,7 +289,9 @@ func (q *timerQueue) takeDue(now int64, end bool) (due []*waiter, next time.Dura
 		due = append(due, w)
 	}
 	if at, some := q.mu.queue.Next(); some {
+		q.mu.wakeAt = at
 		return due, time.Duration(at - now)
 	}
+	q.mu.wakeAt = 0
 	return due, wait.Idle
 }

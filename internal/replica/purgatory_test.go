@@ -253,3 +253,34 @@ func (q *timerQueue) len() int {
 	defer q.mu.Unlock()
 	return q.mu.queue.Len()
 }
+
+func TestARequestExpiresInTimeAfterAnotherHasCompletedEarly(t *testing.T) {
+	for _, timeout := range []time.Duration{time.Second, time.Minute, 2 * time.Minute} {
+		withTimers(t, func(p *purgatory) {
+			first := p.add(newTestOp(1), 1, testTP, time.Now().Add(time.Minute))
+			synctest.Wait()
+			first.finish()
+			for range 2 { // the second request finds the queue idle
+				op, deadline := newTestOp(1), time.Now().Add(timeout)
+				p.add(op, 1, testTP, deadline)
+				<-time.After(3 * time.Minute)
+				synctest.Wait()
+				if !op.at.Equal(deadline) {
+					t.Errorf("with a timeout of %v the request ended at %v, want %v", timeout, op.at, deadline)
+				}
+			}
+		})
+	}
+}
+
+func TestALaterDeadlineDoesNotWakeTheTimerQueue(t *testing.T) {
+	q := newTimerQueue()
+	first := &waiter{deadline: 10}
+	q.add(first)
+	<-q.earlier
+	q.takeDue(1, false)
+	q.remove(first)
+	if q.add(&waiter{deadline: 11}); len(q.earlier) > 0 {
+		t.Error("the queue was woken")
+	}
+}

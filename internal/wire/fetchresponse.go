@@ -124,11 +124,12 @@ type recordCut struct {
 
 // file returns the place of the records in a file. ok is false if they have to be copied.
 func (c *recordCut) file() (file syscall.Conn, position int64, ok bool) {
-	src, ok := c.src.(FileSource)
-	if !ok || c.n < sendFileBytes {
-		return nil, 0, false
+	if c.n >= sendFileBytes {
+		if src, ok := c.src.(FileSource); ok {
+			return src.File()
+		}
 	}
-	return src.File()
+	return nil, 0, false
 }
 
 // fetchFrame is an encoded fetch response: all bytes except the records, and the positions of these.

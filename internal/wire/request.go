@@ -58,8 +58,9 @@ type Request struct {
 	answer   answer // owned by the goroutine that responds, then guarded by Conn.mu, then owned by the writer
 	ready    bool   // answer is set; guarded by Conn.mu
 
-	answeredAt time.Time // when answer was set; with the same owner
-	ofFollower bool      // see isFollowerFetch
+	answeredAt           time.Time     // when answer was set; with the same owner
+	queueTime, localTime time.Duration // set together with answeredAt
+	ofFollower           bool          // see isFollowerFetch
 }
 
 // answer is the writer's output for a request. At most one of the fields is set. None is set if there is no response.
@@ -228,7 +229,7 @@ func (r *Request) finish(a answer) {
 	k.Answers.Add(1)
 	now := time.Now()
 	k.TimeNanos.Add(int64(now.Sub(r.Received)))
-	r.countAnswer(k, now)
+	r.noteAnswer(now)
 	r.Conn.answered(r, a)
 }
 

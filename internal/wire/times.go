@@ -141,9 +141,10 @@ var epoch = time.Now()
 // Times returns the durations of the key's requests, or nil if there was no request.
 func (k *KeyStats) Times() *RequestTimes { return k.byPhase.Load() }
 
-// countAnswer records the durations of a request up to its response.
-func (r *Request) countAnswer(k *KeyStats, now time.Time) {
-	total, at := now.Sub(r.Received), int64(now.Sub(epoch))
+// noteAnswer stores the durations of a request up to its response. countSent adds them to the histograms, so that the
+// client does not wait for that.
+func (r *Request) noteAnswer(now time.Time) {
+	total := now.Sub(r.Received)
 	queued := time.Duration(0)
 	if !r.busy.from.IsZero() {
 		queued = r.busy.from.Sub(r.Received)
@@ -152,20 +153,19 @@ func (r *Request) countAnswer(k *KeyStats, now time.Time) {
 	if local == 0 || local > total-queued { // the handler responded before it returned
 		local = total - queued
 	}
-	t := orNew(&k.byPhase)
-	t.Queue.add(queued, at)
-	t.Local.add(local, at)
-	t.Remote.add(total-queued-local, at)
-	r.answeredAt = now
+	r.answeredAt, r.queueTime, r.localTime = now, queued, local
 }
 
-// countSent records the times of a response that the writer has taken and now sent, and the total time of the request.
+// countSent records the times of a request whose response the writer has taken and now sent.
 func (r *Request) countSent(taken, now time.Time) {
 	if r.answeredAt.IsZero() {
 		return // the connection is being closed instead
 	}
 	at := int64(now.Sub(epoch))
 	t := orNew(&r.stats().byPhase)
+	t.Queue.add(r.queueTime, at)
+	t.Local.add(r.localTime, at)
+	t.Remote.add(r.answeredAt.Sub(r.Received)-r.queueTime-r.localTime, at)
 	t.Ready.add(taken.Sub(r.answeredAt), at)
 	t.Response.add(now.Sub(taken), at)
 	t.Total.add(now.Sub(r.Received), at)
