@@ -3,6 +3,7 @@ package kafkatool
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -324,7 +325,7 @@ func listAcls(c *call, filters []aclResource) error {
 }
 
 func (c *call) printRules(found map[aclResource][]aclRule, keep func(aclRule) bool) {
-	resources := slices.SortedFunc(keys(found), func(a, b aclResource) int {
+	resources := slices.SortedFunc(maps.Keys(found), func(a, b aclResource) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.name, b.name), cmp.Compare(a.pattern, b.pattern))
 	})
 	for _, r := range resources {

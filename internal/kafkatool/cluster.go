@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,8 +63,8 @@ func electLeaders(c *call) error {
 	var done, unneeded []string
 	type failure struct{ partition, text string }
 	var failed []failure
-	for _, topic := range slices.Sorted(keys(resp)) {
-		for _, p := range slices.Sorted(keys(resp[topic])) {
+	for _, topic := range slices.Sorted(maps.Keys(resp)) {
+		for _, p := range slices.Sorted(maps.Keys(resp[topic])) {
 			name := fmt.Sprintf("%s-%d", topic, p)
 			switch r := resp[topic][p]; {
 			case r.Err == nil:
@@ -93,16 +94,6 @@ func electLeaders(c *call) error {
 		c.errorf("\tSuppressed: %s\n", f.text)
 	}
 	return exit(1)
-}
-
-func keys[K comparable, V any](m map[K]V) func(func(K) bool) {
-	return func(yield func(K) bool) {
-		for k := range m {
-			if !yield(k) {
-				return
-			}
-		}
-	}
 }
 
 var apiVersionsTool = tool{name: "kafka-broker-api-versions.sh", does: "print the requests that brokers understand", run: apiVersions, options: []option{bootstrapOption, configOption}}

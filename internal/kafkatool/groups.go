@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -436,7 +437,7 @@ func (c *call) commit(rows []resetRow) error {
 		offsets.AddOffset(r.topic, r.partition, r.offset, -1)
 		byGroup[r.group] = offsets
 	}
-	groups := slices.Sorted(keys(byGroup))
+	groups := slices.Sorted(maps.Keys(byGroup))
 	for i, group := range groups {
 		if err := c.adm.CommitAllOffsets(c, group, byGroup[group]); err != nil {
 			return says("Cannot reset the offsets of group '%s': %v. Groups that were reset before it: %v", group, err, groups[:i])

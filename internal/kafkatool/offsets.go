@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -242,7 +243,7 @@ func describeLogDirs(c *call) error {
 		Version int          `json:"version"`
 	}{Brokers: []brokerDirs{}, Version: 1}
 	var ids []string
-	for _, id := range slices.Sorted(keys(all)) {
+	for _, id := range slices.Sorted(maps.Keys(all)) {
 		if len(brokers) > 0 && !slices.Contains(brokers, strconv.Itoa(int(id))) {
 			continue
 		}

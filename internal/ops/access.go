@@ -88,7 +88,7 @@ func RuleWarning(r Rule) string {
 	}
 	names := make([]string, len(needed))
 	for i, x := range needed {
-		names[i] = strings.ToLower(strings.ReplaceAll(kmsg.ACLOperation(x).String(), "_", "-"))
+		names[i] = klammapi.OperationName(kmsg.ACLOperation(x))
 	}
 	return fmt.Sprintf("No request to klamm needs %s on a %s. Use one of these operations: %s.", r.Operation, r.Kind, strings.Join(names, ", "))
 }
