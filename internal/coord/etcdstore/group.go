@@ -390,10 +390,21 @@ func (b groupBackend) subscribe(ctx context.Context) (feed, error) {
 	return subscribeMember(ctx, b.server.Watchable(), b.aside.gone)
 }
 
+// KeepAliveOnce fails as soon as a new leader is known. It needs no grace, because a renewal can safely be repeated.
 func (b groupBackend) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
 	if r := b.aside.others.Load(); r != nil {
 		return r.KeepAliveOnce(ctx, id)
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changed := b.server.LeaderChangedNotify()
+	go func() { // until this method returns
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	return b.member.KeepAliveOnce(ctx, id)
 }
 

@@ -112,14 +112,24 @@ func (s *Store) EndSession(ctx context.Context, id int64, _ []byte) error {
 	})
 }
 
-// keepAlive renews the lease every fifth of its ttl. The last contact is the time before the request was sent, and the
-// engine counts from a later time. A session that cannot be renewed ends a twentieth of the ttl early, so that a broker
-// has time to notice it.
+// renewalInterval returns the time between renewals. This much of a lease may have passed when the etcd leader fails.
+// The rest should cover two rounds of an election, because the first can end in a split vote.
+func renewalInterval(ttl time.Duration) time.Duration {
+	const longestRound = 2 * groupElection
+	if ttl <= 2*longestRound {
+		return ttl / 10
+	}
+	return ttl / 5
+}
+
+// keepAlive renews the lease. It repeats a failed renewal soon, because an election may end just before the session.
+// The last contact is the time before the request was sent, and the engine counts from a later time. A session that
+// cannot be renewed ends a twentieth of the ttl early, so that a broker has time to notice it.
 func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 	defer s.end()
 	defer s.quit()
-	interval := s.ttl / 5
-	heartbeat := time.NewTicker(interval)
+	interval, retryInterval, timeout := renewalInterval(s.ttl), s.ttl/50, s.ttl/5
+	heartbeat := time.NewTimer(interval)
 	defer heartbeat.Stop()
 	for {
 		fence := lastContact.Add(s.ttl - s.ttl/20)
@@ -139,7 +149,7 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 			s.store.options.log.Warn("session ended: the coordination store did not answer in time", "session", s.ID())
 			return
 		}
-		try, cancel := context.WithTimeout(ctx, min(interval, left))
+		try, cancel := context.WithTimeout(ctx, min(timeout, left))
 		answer, err := s.store.backend.KeepAliveOnce(try, s.id)
 		cancel()
 		switch {
@@ -148,9 +158,12 @@ func (s *session) keepAlive(ctx context.Context, lastContact time.Time) {
 				s.store.options.log.Warn("session renewed late, because this process or the coordination store was paused or overloaded", "session", s.ID(), "duration", silent)
 			}
 			lastContact = sent
+			heartbeat.Reset(interval - time.Since(sent))
 		case err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound):
 			s.store.options.log.Warn("session expired", "session", s.ID())
 			return
+		default:
+			heartbeat.Reset(retryInterval - time.Since(sent))
 		}
 	}
 }
