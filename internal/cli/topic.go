@@ -51,6 +51,7 @@ func topicCommands() []command {
 			long:    "The key of a record decides its partition. With more partitions, new records of many keys go to other partitions than before.",
 			example: "klamm topic grow orders 24", changes: true, complete: topicNames, run: growTopic},
 		{path: "topic truncate", args: "TOPIC", min: 1, max: 1, short: "Delete the oldest records of a topic, or all of them",
+			long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
 			example: "klamm topic truncate orders --before 7d", changes: true, complete: topicNames, run: truncateTopic,
 			flags: func(f *pflag.FlagSet) {
 				f.String("before", "", "delete records older than this time or age (default: all records)")
