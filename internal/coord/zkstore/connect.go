@@ -24,6 +24,10 @@ func (l *link) connect(addr string) (*conn, error) {
 		s = nil
 	}
 	l.mu.Unlock()
+	if s != nil {
+		// The fence must see the new contact first. With the old one, a shorter timeout could end the session at once.
+		defer s.resumed.Set()
+	}
 	// Each server gets an equal share of the session's timeout (ZooKeeper: ClientCnxn's connectTimeout). handshakeMax
 	// limits it, so that a server that accepts the connection but does not answer does not cost the session.
 	within := max(min(l.o.SessionTimeout/time.Duration(len(l.hosts)), handshakeMax), time.Second)
@@ -115,9 +119,12 @@ func (l *link) shakeHands(c *conn, s *zkSession, zxid int64) error {
 		return errors.New("the server refuses to open a session")
 	}
 	if s == nil {
-		s = &zkSession{id: answer.session, password: answer.password, done: make(chan struct{})}
+		s = newZKSession(answer.session, answer.password, answer.timeout)
 	}
+	// A server applies its own limits to a resumed session too (ZooKeeperServer.processConnectRequest).
+	l.mu.Lock()
 	s.timeout = answer.timeout
+	l.mu.Unlock()
 	c.session = s
 	return l.logIn(c)
 }

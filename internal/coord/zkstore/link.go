@@ -64,12 +64,26 @@ type link struct {
 type zkSession struct {
 	id       int64
 	password []byte
-	timeout  time.Duration // negotiated
 	done     chan struct{} // closed when the session has ended; the local clock may end it earlier than the server
+	resumed  wait.Signal   // set after each attempt to resume the session, which may have changed its timeout
+
+	// timeout is negotiated for each connection. runLoop writes it with link.mu, and only between connections.
+	timeout time.Duration
 
 	// Guarded by link.mu.
 	lastContact time.Time // when the newest answered request was sent
 	over        bool
+}
+
+func newZKSession(id int64, password []byte, timeout time.Duration) *zkSession {
+	return &zkSession{id: id, password: password, timeout: timeout, done: make(chan struct{}), resumed: wait.NewSignal()}
+}
+
+// leftLocked returns the time until the local clock ends the session. The server counts from the time at which it
+// received a request, which is later than the time of sending. A twentieth of the timeout remains for a stopped process
+// to notice the end.
+func (s *zkSession) leftLocked() time.Duration {
+	return time.Until(s.lastContact.Add(s.timeout - s.timeout/20))
 }
 
 // conn is a connection. It always belongs to the same session.
@@ -206,9 +220,21 @@ func (l *link) runLoop() {
 		if (attempt+1)%len(l.hosts) != 0 {
 			continue
 		}
-		wait.Sleep(l.ctx, pause)
+		wait.Sleep(l.ctx, min(pause, l.pauseLimit()))
 		pause = min(2*pause, reconnectPauseMax)
 	}
+}
+
+// pauseLimit returns the longest pause before the next attempt to connect. It shrinks towards the end of the session,
+// so that the session does not end during a pause while a server is available again.
+func (l *link) pauseLimit() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.mu.session
+	if s == nil || s.leftLocked() <= 0 {
+		return reconnectPauseMax
+	}
+	return max(s.leftLocked()/2, reconnectPause)
 }
 
 // isOver reports whether the link has lost its session and does not renew it.
@@ -483,13 +509,11 @@ func (l *link) lost(c *conn, cause error) {
 	l.finishAll(dropped, fmt.Errorf("%w: %w", coord.ErrUnavailable, cause))
 }
 
-// fence ends a session if its timeout has passed without contact. The server counts from the time at which it received
-// a request, which is later than the time of sending. A twentieth of the timeout remains for a stopped process to
-// notice it.
+// fence ends a session if its timeout has passed without contact.
 func (l *link) fence(s *zkSession) {
 	for {
 		l.mu.Lock()
-		left := time.Until(s.lastContact.Add(s.timeout - s.timeout/20))
+		left := s.leftLocked()
 		l.mu.Unlock()
 		if left <= 0 {
 			l.o.Stats.Expires.Add(1)
@@ -497,7 +521,12 @@ func (l *link) fence(s *zkSession) {
 			l.endSession(s)
 			return
 		}
-		if !wait.SleepUnless(l.ctx, left, s.done) {
+		select {
+		case <-time.After(left):
+		case <-s.resumed:
+		case <-s.done:
+			return
+		case <-l.ctx.Done():
 			return
 		}
 	}

@@ -172,7 +172,7 @@ func (s *Store) EndSession(ctx context.Context, id int64, key []byte) error {
 
 func (s *Store) takeOverAndEnd(ctx context.Context, id int64, key []byte) error {
 	l := newLink(ctx, s.o, s.hosts, false)
-	z := &zkSession{id: id, password: key, timeout: s.o.SessionTimeout, done: make(chan struct{})}
+	z := newZKSession(id, key, s.o.SessionTimeout)
 	l.mu.session = z
 	l.start()
 	defer l.close()
