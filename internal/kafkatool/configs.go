@@ -119,6 +119,9 @@ func runConfigs(c *call) error {
 	} else {
 		err = describeConfigs(c, entities)
 	}
+	if id := deref(entities[0].name); id != "" && strings.HasPrefix(entities[0].kind, "broker") && unknownBroker(err) {
+		return says("Broker %s is not running. kafka-broker-api-versions.sh lists the running brokers.", id)
+	}
 	var refusal *refusal
 	if errors.As(err, &refusal) {
 		c.errorf("Error while executing config command with args '%s'\njava.util.concurrent.ExecutionException: %s\n", strings.Join(c.raw, " "), refusal.text)

@@ -440,7 +440,7 @@ func (c *call) commit(rows []resetRow) error {
 	groups := slices.Sorted(maps.Keys(byGroup))
 	for i, group := range groups {
 		if err := c.adm.CommitAllOffsets(c, group, byGroup[group]); err != nil {
-			return says("Cannot reset the offsets of group '%s': %v. Groups that were reset before it: %v", group, err, groups[:i])
+			return says("Cannot reset the offsets of group '%s': %s. Groups that were reset before it: %v", group, strings.TrimSuffix(errorText(err), "."), groups[:i])
 		}
 	}
 	return nil

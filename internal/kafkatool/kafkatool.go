@@ -139,7 +139,7 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 	case errors.As(err, &wrong):
 		fmt.Fprintf(stderr, "%s\n%s\n", t.help(), wrong)
 	default:
-		fmt.Fprintln(stderr, err)
+		fmt.Fprintln(stderr, errorText(err))
 	}
 	return 1
 }

@@ -47,7 +47,7 @@ func reassign(c *call) error {
 	if err == nil || errors.As(err, &code) || errors.As(err, &wrong) {
 		return err
 	}
-	c.printf("Error: %v\n%s: %v\n", err, serverError("AdminCommandFailedException"), err)
+	c.printf("Error: %[1]s\n%[2]s: %[1]s\n", errorText(err), serverError("AdminCommandFailedException"))
 	return exit(1)
 }
 

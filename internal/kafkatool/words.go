@@ -3,8 +3,11 @@ package kafkatool
 import (
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -15,35 +18,37 @@ type toolError string
 
 func (e toolError) Error() string { return string(e) }
 
-const kafkaErrors = "org.apache.kafka.common.errors."
-
-// exceptions are the Java classes whose names do not follow from the error code's.
-var exceptions = map[string]string{
-	"INVALID_CONFIG": "InvalidConfigurationException", "TOPIC_ALREADY_EXISTS": "TopicExistsException", "NON_EMPTY_GROUP": "GroupNotEmptyException",
-	"REQUEST_TIMED_OUT": "TimeoutException", "UNKNOWN_SERVER_ERROR": "UnknownServerException", "INVALID_TOPIC_EXCEPTION": "InvalidTopicException",
-	"REASSIGNMENT_IN_PROGRESS": "ReassignmentInProgressException", "RESOURCE_NOT_FOUND": "ResourceNotFoundException",
-	"DELEGATION_TOKEN_REQUEST_NOT_ALLOWED": "UnsupportedByAuthenticationException",
-}
-
-// exception returns "org.apache.kafka.common.errors.XException: message" for a broker's answer, as Java prints it.
-func exception(err error, message string) string {
-	var ke *kerr.Error
-	if !errors.As(err, &ke) {
-		return kafkaErrors + "TimeoutException: " + err.Error()
-	}
-	class, ok := exceptions[ke.Message]
-	if !ok {
-		var b strings.Builder
-		for _, part := range strings.Split(strings.Replace(ke.Message, "_AUTHORIZATION_FAILED", "_AUTHORIZATION", 1), "_") {
-			b.WriteString(part[:1] + strings.ToLower(part[1:]))
-		}
-		class = b.String() + "Exception"
-	}
-	if message == "" {
-		message = ke.Description
-	}
-	return kafkaErrors + class + ": " + message
-}
-
 // errNoAnswer is the error of a broker or partition that is missing in a response.
 var errNoAnswer = errors.New("no broker has answered")
+
+// errorText returns the text of an error that ends a tool. Error codes appear as Kafka's exceptions, because
+// scripts look for those.
+func errorText(err error) string {
+	if shards, ok := err.(*kadm.ShardErrors); ok {
+		return brokerErrorsText(shards)
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		if prefix, _, found := strings.Cut(err.Error(), code.Error()); found {
+			return prefix + exception(err, "")
+		}
+	}
+	// The client wraps its own dial errors once. Deeper ones can be about another server, such as an identity provider.
+	if dial, ok := errors.Unwrap(err).(*net.OpError); ok && dial.Op == "dial" {
+		return fmt.Sprintf("Cannot reach a broker (%v). Check the address, and that the broker runs.", dial)
+	}
+	return err.Error()
+}
+
+// brokerErrorsText returns the distinct errors of a request to several brokers, each with its broker if that is known.
+func brokerErrorsText(shards *kadm.ShardErrors) string {
+	var lines []string
+	for _, e := range shards.Errs {
+		line := errorText(e.Err)
+		if e.Broker.NodeID >= 0 {
+			line = fmt.Sprintf("%s failed at broker %d: %s", shards.Name, e.Broker.NodeID, line)
+		}
+		lines = append(lines, line)
+	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "\n")
+}

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"testing"
+
+	"klamm/internal/coord/memstore"
+)
+
+// Kafka 3.9.1's tools print the same exceptions.
+func TestToolsNameKafkasExceptionForARefusal(t *testing.T) {
+	t.Parallel()
+	r := startOn(t, configure(t, t.TempDir(), map[string]string{
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol": "SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": plainUsers,
+		"authorizer.class.name":                               "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker",
+	}), memstore.New().Client())
+	const wrongPassword = "SaslAuthenticationException: Authentication failed: Invalid username or password"
+	for _, c := range []struct{ command, password, want string }{
+		{"acls --list", "wrong", wrongPassword},
+		{"log-dirs --describe", "wrong", wrongPassword},
+		{"log-dirs --describe", "secret", "ClusterAuthorizationException: Cluster authorization failed."},
+		{"consumer-groups --describe --group g", "secret", "GroupAuthorizationException: "},
+	} {
+		login := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+			`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="` + c.password + `";`
+		r.toolPrints(t, c.command+" --command-config FILE", login, "org.apache.kafka.common.errors."+c.want)
+	}
+}
+
+func TestToolsNameABrokerThatIsMissing(t *testing.T) {
+	t.Parallel()
+	r := startOn(t, configure(t, t.TempDir(), nil), memstore.New().Client())
+	r.toolPrints(t, "configs --describe --broker 7", "", "Broker 7 is not running")
+	r.toolPrints(t, "configs --alter --add-config log.retention.ms=1 --broker 7", "", "Broker 7 is not running")
+	down := &running{addr: "127.0.0.1:1"}
+	down.toolPrints(t, "consumer-groups --list", "", "Cannot reach a broker (dial tcp 127.0.0.1:1")
+	down.toolPrints(t, "reassign-partitions --list", "", "Cannot reach a broker (dial tcp 127.0.0.1:1")
+}
