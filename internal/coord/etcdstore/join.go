@@ -27,11 +27,12 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 	}
 	others := c.others()
 	for waited := time.Duration(0); ; waited += promoteEvery {
-		answers, _ := e.group.links.ask(ctx, others)
-		for _, members := range answers {
-			if len(members) > 0 {
-				return c.joinOf(members)
-			}
+		members, err := e.agreedMembers(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		if len(members) > 0 {
+			return c.joinOf(members)
 		}
 		if !c.Former {
 			initial, err = urlsMap(c, c.Peers)
@@ -50,6 +51,42 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 	}
 }
 
+// agreedMembers returns the list of members of a running peer, or nil if none answers. Each peer answers from its own
+// copy, which can be behind. So agreedMembers waits until all answers have the same entry for this member.
+//
+// A read through the leader is not enough. There is no leader while a cluster is being created. And etcd itself
+// takes this member's id from the first peer that answers (etcdserver.GetClusterFromRemotePeers).
+func (e *Engine) agreedMembers(ctx context.Context) ([]*membership.Member, error) {
+	c := e.group.config
+	others := c.others()
+	for waited := time.Duration(0); ; waited += promoteEvery {
+		answers, _ := e.group.links.ask(ctx, others)
+		var members []*membership.Member
+		var report []string
+		entries := map[string]bool{}
+		for i, answer := range answers {
+			if len(answer) > 0 {
+				entry := describeEntry(c.entryIn(answer))
+				entries[entry] = true
+				if members == nil {
+					members = answer
+				}
+				report = append(report, fmt.Sprintf("%s (%s)", others[i], entry))
+			}
+		}
+		if len(entries) <= 1 {
+			return members, nil
+		}
+		if waited%quorumNoticeEvery == quorumNoticeAfter {
+			e.log.Warn("waiting until the other etcd members agree about this one; if this lasts, reconnect or stop the member that is behind",
+				"answers", strings.Join(report, "; "))
+		}
+		if !wait.Sleep(ctx, promoteEvery) {
+			return nil, fmt.Errorf("wait until the other etcd members agree about this one: %w", ctx.Err())
+		}
+	}
+}
+
 func (c MemberConfig) others() []Peer {
 	var out []Peer
 	for _, p := range c.Peers {
@@ -62,13 +99,7 @@ func (c MemberConfig) others() []Peer {
 
 // joinOf decides by the members in a running cluster how this member joins it.
 func (c MemberConfig) joinOf(members []*membership.Member) (initial types.URLsMap, fresh bool, err error) {
-	self := c.TLS.URL(c.Self.Addr)
-	var me *membership.Member
-	for _, m := range members {
-		if len(m.PeerURLs) > 0 && m.PeerURLs[0] == self {
-			me = m
-		}
-	}
+	me := c.entryIn(members)
 	switch {
 	case me == nil:
 		return nil, false, fmt.Errorf("the etcd cluster has no member at %s, it has %s. Add it first: klamm cluster members add %s",
@@ -96,6 +127,27 @@ func (c MemberConfig) joinOf(members []*membership.Member) (initial types.URLsMa
 		initial[name] = urls
 	}
 	return initial, false, nil
+}
+
+// entryIn returns the entry with this member's address, or nil.
+func (c MemberConfig) entryIn(members []*membership.Member) *membership.Member {
+	for _, m := range members {
+		if len(m.PeerURLs) > 0 && m.PeerURLs[0] == c.TLS.URL(c.Self.Addr) {
+			return m
+		}
+	}
+	return nil
+}
+
+// describeEntry returns all facts of an entry that joinOf decides by.
+func describeEntry(m *membership.Member) string {
+	switch {
+	case m == nil:
+		return "not a member"
+	case len(m.ClientURLs) > 0:
+		return "member " + m.ID.String() + ", has run before"
+	}
+	return "member " + m.ID.String() + ", has never run"
 }
 
 // foundingID returns the id that this member has if it was a founder of the cluster.
