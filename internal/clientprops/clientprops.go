@@ -31,17 +31,7 @@ const dialTimeout = 10 * time.Second
 type Dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // Options returns the client options for a file of properties. The path "" stands for no properties.
-func Options(path string) ([]kgo.Opt, error) { return ReportingOptions(path, func(string, error) {}) }
-
-// ReportingOptions is Options for a client that calls unreachable once, when its first attempt to connect fails.
-func ReportingOptions(path string, unreachable func(addr string, err error)) ([]kgo.Opt, error) {
-	return options(path, "", unreachable)
-}
-
-// OptionsWithPassword is Options with a password for PLAIN and SCRAM that replaces the file's, unless it is "".
-func OptionsWithPassword(path, password string) ([]kgo.Opt, error) {
-	return options(path, password, func(string, error) {})
-}
+func Options(path string) ([]kgo.Opt, error) { return OptionsWithPassword(path, "") }
 
 // UserWithoutPassword returns the user of a login with PLAIN or SCRAM if the file has no password, and otherwise "".
 // Options reports the faults of the file.
@@ -56,12 +46,13 @@ func UserWithoutPassword(path string) string {
 	return ""
 }
 
-func options(path, password string, unreachable func(addr string, err error)) ([]kgo.Opt, error) {
+// OptionsWithPassword is Options with a password for PLAIN and SCRAM that replaces the file's, unless it is "".
+func OptionsWithPassword(path, password string) ([]kgo.Opt, error) {
 	props, err := Read(path)
 	if err != nil {
 		return nil, err
 	}
-	opts, dial, err := connection(props, password, unreachable)
+	opts, dial, err := connection(props, password, func(string, error) {})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

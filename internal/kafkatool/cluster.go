@@ -96,7 +96,7 @@ func electLeaders(c *call) error {
 	return exit(1)
 }
 
-var apiVersionsTool = tool{name: "kafka-broker-api-versions.sh", does: "print the requests that brokers understand", run: apiVersions, options: []option{bootstrapOption, configOption}}
+var apiVersionsTool = tool{name: "kafka-broker-api-versions.sh", does: "print the requests that brokers understand", probes: true, run: apiVersions, options: []option{bootstrapOption, configOption}}
 
 func apiVersions(c *call) error {
 	brokers, err := c.adm.ListBrokers(c)

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // firstLine ends a context with the first text that is written as its cause.
@@ -26,5 +29,26 @@ func TestConsoleToolsSayWhyTheyWait(t *testing.T) {
 			t.Errorf("%s: %v", name, text)
 		}
 		stop()
+	}
+}
+
+func TestConsumersEndOnlyForErrorsThatStay(t *testing.T) {
+	c := &call{stderr: io.Discard, now: time.Now}
+	for err, ends := range map[error]bool{
+		&kgo.ErrGroupSession{Err: io.EOF}:                        false,
+		&kgo.ErrGroupSession{Err: kerr.UnknownMemberID}:          false,
+		&kgo.ErrDataLoss{}:                                       false,
+		&kgo.ErrGroupSession{Err: kerr.GroupAuthorizationFailed}: true,
+		kerr.TopicAuthorizationFailed:                            true,
+	} {
+		if got := c.fetchError(kgo.NewErrFetch(err)); (got != nil) != ends {
+			t.Errorf("%v: got %v", err, got)
+		}
+	}
+}
+
+func TestTimesOfThePerformanceTestHaveMilliseconds(t *testing.T) {
+	if got := perfTime(time.UnixMilli(1042).UTC()); got != "1970-01-01 00:00:01:042" {
+		t.Error(got)
 	}
 }

@@ -18,7 +18,7 @@ import (
 var dumpLogTool = tool{name: "kafka-dump-log.sh", does: "print what the files of a log hold; needs no cluster", local: true, run: dumpLog, options: []option{
 	{name: "deep-iteration", help: "Print each record, not only batches. Implied by --print-data-log."},
 	{name: "files", arg: "file1,file2", help: "REQUIRED: log segments, indexes and time indexes."},
-	{name: "max-bytes", arg: "bytes", help: "Stop after this much of each segment."}, {name: "max-message-size", arg: "bytes", help: "Accepted."},
+	{name: "max-bytes", arg: "bytes", help: "Stop after this much of each segment."}, {name: "max-message-size", arg: "bytes", help: noEffect},
 	{name: "index-sanity-check", help: "Check indexes without printing them."}, {name: "verify-index-only", help: "Check that indexes lead to batches, without printing them."},
 	{name: "print-data-log", help: "Print keys and values."}, {name: "skip-record-metadata", help: "With --print-data-log: only keys and values."},
 }}

@@ -39,7 +39,7 @@ var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe an
 	{name: "reset-offsets", help: "Reset offsets of a group without members."},
 	{name: "shift-by", arg: "n", help: "Reset offsets by n, which may be negative."},
 	{name: "state", arg: "state", optional: true, help: "With --describe: the state. With --list: with states, or only those."},
-	{name: "timeout", arg: "ms", help: "Accepted."},
+	{name: "timeout", arg: "ms", help: noEffect},
 	{name: "to-current", help: "Reset offsets to the present ones."},
 	{name: "to-datetime", arg: "YYYY-MM-DDTHH:mm:SS.sss", help: "Reset offsets to that time."},
 	{name: "to-earliest", help: "Reset offsets to the earliest."},
@@ -47,7 +47,7 @@ var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe an
 	{name: "to-offset", arg: "offset", help: "Reset offsets to this one."},
 	{name: "topic", many: true, arg: "topic[:partitions]", help: "The topic."},
 	{name: "type", arg: "types", optional: true, help: "With --list: with types, or only those."},
-	{name: "validate-regex", help: "Accepted."},
+	{name: "validate-regex", help: noEffect},
 	{name: "verbose", help: "With --describe --members: what each is assigned."},
 }}
 

@@ -9,26 +9,26 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/internal/clientprops"
 )
 
 // tool is one of Kafka's tools.
 type tool struct {
-	name    string // as its script is called
-	does    string // one line for the help
-	options []option
-	local   bool // needs no cluster
-	waits   bool // tries for a long time to reach a broker, so it reports the first failure
-	run     func(*call) error
+	name     string // as its script is called
+	does     string // one line for the help
+	options  []option
+	local    bool   // needs no cluster
+	waits    bool   // tries for a long time to reach a broker, so it reports the first failure
+	probes   bool   // does not wait for a broker to start, because health checks use it
+	clientID string // the default of client.id, unless the tool is an admin client
+	run      func(*call) error
 	// check refuses contradicting options. With it, only options with many can be repeated. It may be nil.
 	check func(*arguments) error
 	// main replaces run for a tool that connects by itself.
@@ -69,18 +69,26 @@ type call struct {
 	*arguments
 	stdin          *bufio.Reader
 	stdout, stderr io.Writer
+	stderrMu       sync.Mutex // clients report errors from their own goroutines
 	now            func() time.Time
+	props          properties // of the client, from all sources
+	fileProps      properties // of the client, from its file
 	clientOpts     []kgo.Opt
 	conn           *kgo.Client
 	adm            *kadm.Client
 }
 
 func (c *call) printf(format string, args ...any) { fmt.Fprintf(c.stdout, format, args...) }
-func (c *call) errorf(format string, args ...any) { fmt.Fprintf(c.stderr, format, args...) }
+
+func (c *call) errorf(format string, args ...any) {
+	c.stderrMu.Lock()
+	defer c.stderrMu.Unlock()
+	fmt.Fprintf(c.stderr, format, args...)
+}
 
 // logged prints a line as the log4j binding of Kafka's tools does.
 func (c *call) logged(level, class, format string, args ...any) {
-	fmt.Fprintf(c.stderr, "[%s] %s %s (%s)\n", c.now().Format("2006-01-02 15:04:05,000"), level, fmt.Sprintf(format, args...), class)
+	c.errorf("[%s] %s %s (%s)\n", c.now().Format("2006-01-02 15:04:05,000"), level, fmt.Sprintf(format, args...), class)
 }
 
 // exit is an error that only sets the exit code. The tool has already printed its text.
@@ -121,7 +129,7 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 		err = t.checkOptions(parsed)
 	}
 	if err == nil && !t.local {
-		err = c.connect(t.waits)
+		err = c.connect(t)
 	}
 	if err == nil {
 		err = t.run(c)
@@ -139,48 +147,9 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 	case errors.As(err, &wrong):
 		fmt.Fprintf(stderr, "%s\n%s\n", t.help(), wrong)
 	default:
-		fmt.Fprintln(stderr, errorText(err))
+		c.errorf("%s\n", errorText(err))
 	}
 	return 1
-}
-
-// connect opens the client that --bootstrap-server and --command-config describe.
-func (c *call) connect(report bool) error {
-	servers := c.value("bootstrap-server")
-	if servers == "" {
-		servers = c.value("broker-list")
-	}
-	if servers == "" {
-		return usage("Missing required argument \"[bootstrap-server]\"")
-	}
-	var seeds []string
-	for _, s := range strings.Split(servers, ",") {
-		if _, _, err := net.SplitHostPort(strings.TrimSpace(s)); err != nil {
-			return says("Invalid url in bootstrap.servers: %s", s)
-		}
-		seeds = append(seeds, strings.TrimSpace(s))
-	}
-	config := c.value("command-config")
-	for _, alias := range []string{"admin.config", "consumer.config", "producer.config", "config"} {
-		if config == "" {
-			config = c.value(alias)
-		}
-	}
-	security, err := clientprops.ReportingOptions(config, func(addr string, err error) {
-		if report {
-			c.errorf("%s cannot be reached yet (%v); retrying\n", addr, err)
-		}
-	})
-	if err != nil {
-		return err
-	}
-	c.clientOpts = append([]kgo.Opt{kgo.ClientID("adminclient-1"), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(), kgo.RetryTimeout(defaultTimeout)}, security...)
-	client, err := kgo.NewClient(c.clientOpts...)
-	if err != nil {
-		return err
-	}
-	c.conn, c.adm = client, kadm.NewClient(client)
-	return nil
 }
 
 // help lists the options.

@@ -13,8 +13,12 @@ type option struct {
 	optional bool   // the argument may be missing
 	numeric  bool   // the argument is a number
 	many     bool   // it may be given several times
+	property string // the property of the client that it sets, or ""
 	help     string
 }
+
+// noEffect is the help of an option that is only accepted so that scripts need no change.
+const noEffect = "Has no effect."
 
 // common are the options that all tools have.
 var common = []option{{name: "help", help: "Print usage information."}, {name: "version", help: "Display Kafka version."}}

@@ -192,11 +192,11 @@ var (
 		text := kafkaErrors + "UnsupportedVersionException: The node does not support DESCRIBE_QUORUM"
 		c.errorf("%s\njava.util.concurrent.ExecutionException: %s\n", text, text)
 		return exit(1)
-	}, options: []option{bootstrapOption, configOption, {name: "status", help: "Accepted."}, {name: "replication", help: "Accepted."}}}
+	}, options: []option{bootstrapOption, configOption, {name: "status", help: noEffect}, {name: "replication", help: noEffect}}}
 	clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
 		text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
 		c.printf("Error while executing client metrics command : %s\n", text)
 		c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
 		return exit(1)
-	}, options: []option{bootstrapOption, configOption, {name: "list", help: "Accepted."}, {name: "describe", help: "Accepted."}}}
+	}, options: []option{bootstrapOption, configOption, {name: "list", help: noEffect}, {name: "describe", help: noEffect}}}
 )

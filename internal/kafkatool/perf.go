@@ -2,25 +2,25 @@ package kafkatool
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/clientprops"
+	"klamm/internal/producer"
 )
 
-var producerPerfTool = tool{name: "kafka-producer-perf-test.sh", does: "measure how fast records are written", local: true, waits: true, run: producerPerf, options: []option{
-	{name: "num-records", arg: "n", help: "REQUIRED: how many records."}, {name: "payload-delimiter", arg: "text", help: `With --payload-file: what parts records (\n).`},
-	{name: "payload-file", arg: "file", help: "Values to choose from."}, {name: "print-metrics", help: "Accepted."},
-	{name: "producer-props", arg: "name=value ...", help: "bootstrap.servers, acks, compression.type, linger.ms, batch.size."}, {name: "producer.config", arg: "file", help: "Properties of the client."},
+var producerPerfTool = tool{name: "kafka-producer-perf-test.sh", does: "measure how fast records are written", clientID: "perf-producer-client", waits: true, run: producerPerf, options: []option{
+	{name: "num-records", arg: "n", help: "REQUIRED: how many records."}, {name: "payload-delimiter", arg: "text", help: `With --payload-file: the text between records (\n).`},
+	{name: "payload-file", arg: "file", help: "Values to choose from."}, {name: "print-metrics", help: noEffect},
+	{name: "producer-props", arg: "name=value ...", help: "Properties of the client, such as bootstrap.servers. They override the file."}, {name: "producer.config", arg: "file", help: "Properties of the client."},
 	{name: "record-size", arg: "bytes", help: "Size of each value."}, {name: "throughput", arg: "records/s", help: "REQUIRED: limit; -1 for none."}, {name: "topic", arg: "topic", help: "REQUIRED: the topic."},
 }}
 
@@ -55,32 +55,24 @@ func sumMax(ms []int) (sum, top int) {
 
 const mebibyte = 1 << 20
 
-// producerProps are the NAME=VALUE words behind --producer-props, which takes many.
-func (c *call) producerProps() map[string]string {
-	props := map[string]string{}
-	for _, text := range slices.Concat(c.all("producer-props"), c.words) {
-		if key, value, ok := strings.Cut(text, "="); ok {
-			props[key] = value
-		}
-	}
-	return props
-}
-
 func producerPerf(c *call) error {
 	if err := c.require("topic", "num-records", "throughput"); err != nil {
 		return err
 	}
 	count, err1 := c.number("num-records", 0)
 	rate, err2 := c.number("throughput", -1)
-	length, err3 := c.number("record-size", 100)
+	length, err3 := c.numberOfSize("record-size", 100, 32)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	values, err := c.payloads(int(length))
+	if count <= 0 {
+		return usage("--num-records should be greater than zero")
+	}
+	nextValue, longest, err := c.payloads(int(length))
 	if err != nil {
 		return err
 	}
-	client, err := c.perfClient(c.producerProps())
+	client, err := c.perfClient(longest)
 	if err != nil {
 		return err
 	}
@@ -89,7 +81,7 @@ func producerPerf(c *call) error {
 	begin := c.now()
 	windowBegin, written := begin, int64(0)
 	for i := range count {
-		value := values[rand.IntN(len(values))]
+		value := nextValue()
 		sent := c.now()
 		client.Produce(c, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) { times.add(int(c.now().Sub(sent).Milliseconds()), err) })
 		written += int64(len(value))
@@ -126,57 +118,56 @@ func producerPerf(c *call) error {
 	return nil
 }
 
-// payloads returns the values to write: random letters, or the records of a file.
-func (c *call) payloads(length int) ([][]byte, error) {
+// payloads returns the source of the values to write, and the length of the longest. The values are the records of a
+// file, or random letters.
+func (c *call) payloads(length int) (next func() []byte, longest int, _ error) {
 	if file := c.value("payload-file"); file != "" {
 		text, err := readFile(file)
-		if err != nil {
-			return nil, err
+		delimiter := strings.NewReplacer(`\t`, "\t", `\n`, "\n", `\\`, `\`).Replace(cmp.Or(c.value("payload-delimiter"), `\n`))
+		values := bytes.Split(bytes.TrimSuffix(text, []byte("\n")), []byte(delimiter))
+		for _, value := range values {
+			longest = max(longest, len(value))
 		}
-		parts := bytes.Split(bytes.TrimSuffix(text, []byte("\n")), []byte(unescape(or(c.value("payload-delimiter"), `\n`))))
-		return parts, nil
+		return func() []byte { return values[rand.IntN(len(values))] }, longest, err
 	}
 	if length < 0 {
-		return nil, usage("--record-size should be greater than or equal to 0")
+		return nil, 0, usage("--record-size should be greater than or equal to 0")
 	}
-	value := make([]byte, length)
-	for i := range value {
-		value[i] = byte('A' + rand.IntN(26))
+	// Values must not repeat within a batch, or a test with compression would measure too high a rate.
+	const period = 4 * mebibyte
+	letters, at := make([]byte, period+length), 0
+	for i := range letters {
+		letters[i] = byte('A' + rand.IntN(26))
 	}
-	return [][]byte{value}, nil
+	return func() []byte {
+		at = (at + length) % period
+		return letters[at : at+length]
+	}, length, nil
 }
 
-func (c *call) perfClient(props map[string]string) (*kgo.Client, error) {
-	if props["bootstrap.servers"] == "" {
-		return nil, says("No bootstrap.servers in --producer-props")
-	}
-	security, err := clientprops.Options(c.value("producer.config"))
+// perfClient returns a connected producer for values up to a length.
+func (c *call) perfClient(longest int) (*producer.Producer, error) {
+	config, err := c.producerConfig()
 	if err != nil {
 		return nil, err
 	}
-	c.clientOpts = append(security, kgo.SeedBrokers(strings.Split(props["bootstrap.servers"], ",")...), kgo.DisableClientMetrics())
-	opts, err := producerOptions(c, props)
+	// Every record fits a batch, so that the test does not wait for single records.
+	client, err := producer.New(max(config.batchSize, producer.BatchBytes(&kgo.Record{})+longest), config.maxRequest, config.opts...)
 	if err != nil {
 		return nil, err
 	}
-	codecs := map[string]kgo.CompressionCodec{"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
-	if codec, ok := codecs[props["compression.type"]]; ok {
-		opts = append(opts, kgo.ProducerBatchCompression(codec))
+	if err := config.awaitBroker(c, client); err != nil {
+		client.Close()
+		return nil, err
 	}
-	if ms, err := strconv.Atoi(props["linger.ms"]); err == nil {
-		opts = append(opts, kgo.ProducerLinger(time.Duration(ms)*time.Millisecond))
-	}
-	if n, err := strconv.ParseInt(props["batch.size"], 10, 32); err == nil && n >= 1024 {
-		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(n)))
-	}
-	return kgo.NewClient(opts...)
+	return client, nil
 }
 
-var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure how fast records are read", waits: true, run: consumerPerf, options: []option{
-	bootstrapOption, {name: "consumer.config", arg: "file", help: "Properties of the client."}, {name: "date-format", arg: "format", help: "Accepted."}, {name: "fetch-size", arg: "bytes", help: "Accepted."},
+var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure how fast records are read", clientID: "perf-consumer-client", waits: true, run: consumerPerf, options: []option{
+	bootstrapOption, {name: "consumer.config", arg: "file", help: "Properties of the client."}, {name: "date-format", arg: "format", help: noEffect}, {name: "fetch-size", arg: "bytes", property: "max.partition.fetch.bytes", help: "The most bytes per partition and request."},
 	{name: "from-latest", help: "Begin with the newest record if the group has no offsets."}, {name: "group", arg: "group", help: "The consumer group."}, {name: "hide-header", help: "Leave the first line out."},
-	{name: "messages", arg: "n", help: "REQUIRED: how many records."}, {name: "print-metrics", help: "Accepted."}, {name: "reporting-interval", arg: "ms", help: "Accepted."}, {name: "show-detailed-stats", help: "Accepted."},
-	{name: "socket-buffer-size", arg: "bytes", help: "Accepted."}, {name: "timeout", arg: "ms", help: "Stop when no record comes for this long (10000)."}, {name: "topic", arg: "topic", help: "REQUIRED: the topic."},
+	{name: "messages", arg: "n", help: "REQUIRED: how many records."}, {name: "print-metrics", help: noEffect}, {name: "reporting-interval", arg: "ms", help: noEffect}, {name: "show-detailed-stats", help: noEffect},
+	{name: "socket-buffer-size", arg: "bytes", help: noEffect}, {name: "timeout", arg: "ms", help: "Stop when no record comes for this long (10000)."}, {name: "topic", arg: "topic", help: "REQUIRED: the topic."},
 }}
 
 func consumerPerf(c *call) error {
@@ -188,17 +179,15 @@ func consumerPerf(c *call) error {
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	start := kgo.NewOffset().AtStart()
-	if c.has("from-latest") {
-		start = kgo.NewOffset().AtEnd()
-	}
 	began := c.now()
-	client, err := kgo.NewClient(append(slices.Clone(c.clientOpts), kgo.ConsumeTopics(c.value("topic")), kgo.ConsumeResetOffset(start),
-		kgo.ConsumerGroup(or(c.value("group"), fmt.Sprintf("perf-consumer-%d", rand.IntN(100_000)))))...)
+	client, err := c.perfConsumer()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	if err := awaitAnswer(c, client.Ping, time.Duration(silence)*time.Millisecond); permanent(err) {
+		return err
+	}
 	if !c.has("hide-header") {
 		c.printf("start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec\n")
 	}
@@ -207,8 +196,12 @@ func consumerPerf(c *call) error {
 	for records < count {
 		ctx, cancel := context.WithTimeout(c, time.Duration(silence)*time.Millisecond)
 		fetches := client.PollFetches(ctx)
+		expired := ctx.Err() != nil
 		cancel()
-		if fetches.NumRecords() == 0 && ctx.Err() != nil {
+		if err := c.fetchError(fetches); err != nil {
+			return err
+		}
+		if fetches.NumRecords() == 0 && expired {
 			c.printf("WARNING: Exiting before consuming the expected number of messages: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n", silence)
 			break
 		}
@@ -219,15 +212,35 @@ func consumerPerf(c *call) error {
 			records++
 			bytes += int64(len(r.Key) + len(r.Value))
 		})
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) { client.MarkCommitRecords(p.Records[max(len(p.Records)-1, 0):]...) })
 	}
 	ended := c.now()
 	if first.IsZero() {
 		first = ended
 	}
-	const layout = "2006-01-02 15:04:05:000"
 	mb, total, joining := float64(bytes)/mebibyte, ended.Sub(began), first.Sub(began)
 	fetching := max(total-joining, time.Millisecond)
-	c.printf("%s, %s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", began.Format(layout), ended.Format(layout), mb, mb/total.Seconds(), records, float64(records)/total.Seconds(),
+	c.printf("%s, %s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", perfTime(began), perfTime(ended), mb, mb/total.Seconds(), records, float64(records)/total.Seconds(),
 		joining.Milliseconds(), fetching.Milliseconds(), mb/fetching.Seconds(), float64(records)/fetching.Seconds())
 	return nil
+}
+
+// perfConsumer returns the client of the consumer's test. It never joins the group of the properties file, which may
+// belong to an application.
+func (c *call) perfConsumer() (*kgo.Client, error) {
+	c.props["group.id"] = cmp.Or(c.value("group"), fmt.Sprint("perf-consumer-", rand.IntN(100_000)))
+	c.props["auto.offset.reset"] = "earliest"
+	if c.has("from-latest") {
+		c.props["auto.offset.reset"] = "latest"
+	}
+	config, err := c.props.consumerConfig()
+	if err != nil {
+		return nil, err
+	}
+	return c.newClient(append(config.options(), kgo.ConsumeTopics(c.value("topic")))...)
+}
+
+// perfTime formats a time with a colon before the milliseconds. Go has no layout for that.
+func perfTime(t time.Time) string {
+	return strings.Replace(t.Format("2006-01-02 15:04:05.000"), ".", ":", 1)
 }

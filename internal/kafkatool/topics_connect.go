@@ -29,8 +29,8 @@ func connect(o *topicsOptions, unreachable func(addr string, err error)) (*kgo.C
 	if err != nil {
 		return nil, 0, err
 	}
-	requestMs, err1 := millis(props, "request.timeout.ms", defaultRequestTimeoutMs)
-	apiMs, err2 := millis(props, "default.api.timeout.ms", defaultAPITimeoutMs)
+	requestMs, err1 := properties(props).number("request.timeout.ms", defaultRequestTimeoutMs)
+	apiMs, err2 := properties(props).number("default.api.timeout.ms", defaultAPITimeoutMs)
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, 0, err
 	}
@@ -45,7 +45,7 @@ func connect(o *topicsOptions, unreachable func(addr string, err error)) (*kgo.C
 		clientID = "klamm-topics"
 	}
 	client, err := kgo.NewClient(append(security,
-		kgo.SeedBrokers(seeds...), kgo.ClientID(clientID), kgo.Dialer(dial),
+		kgo.SeedBrokers(seeds...), kgo.ClientID(clientID), kgo.Dialer(awaitingStart(dial, seeds, timeout, func(string, error) {})),
 		kgo.RetryTimeout(timeout), kgo.RequestRetries(1<<20), kgo.RetryBackoffFn(backoff), kgo.DisableClientMetrics(),
 	)...)
 	return client, timeout, err
@@ -63,8 +63,11 @@ func seedBrokers(text string) ([]string, error) {
 		if part == "" {
 			continue
 		}
-		host, port, err := net.SplitHostPort(part)
-		if _, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil || host == "" {
+		if _, addr, found := strings.Cut(part, "://"); found { // Kafka's clients ignore the name of a listener
+			part = addr
+		}
+		_, port, err := net.SplitHostPort(part)
+		if _, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil {
 			return nil, badOption("Invalid url in bootstrap.servers: %s", part)
 		}
 		seeds = append(seeds, part)
@@ -73,19 +76,4 @@ func seedBrokers(text string) ([]string, error) {
 		return nil, badOption("No resolvable bootstrap urls given in bootstrap.servers")
 	}
 	return seeds, nil
-}
-
-func millis(props map[string]string, key string, def int) (int, error) {
-	text, set := props[key]
-	if !set {
-		return def, nil
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
-	if err != nil {
-		return 0, badOption("Invalid value %s for configuration %s: Not a number of type INT", text, key)
-	}
-	if n < 0 {
-		return 0, badOption("Invalid value %d for configuration %s: Value must be at least 0", n, key)
-	}
-	return int(n), nil
 }

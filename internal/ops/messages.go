@@ -9,22 +9,26 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/producer"
 )
 
 // Producer writes records to one topic.
 type Producer struct {
-	client *kgo.Client
+	client *producer.Producer
 	topic  string
 }
 
 // Producer returns a producer for an existing topic. With partition -1, the key chooses the partition.
 func (c *Client) Producer(ctx context.Context, topic string, partition int32, opts ...kgo.Opt) (*Producer, error) {
-	if _, err := c.topicDetail(ctx, topic); err != nil {
+	detail, err := c.topicDetail(ctx, topic)
+	if err != nil {
 		return nil, err
 	}
 	opts = append(slices.Clone(c.opts), opts...)
@@ -32,11 +36,35 @@ func (c *Client) Producer(ctx context.Context, topic string, partition int32, op
 	if partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	client, err := kgo.NewClient(opts...)
+	client, err := producer.New(c.batchBytes(ctx, detail), largestRecord, opts...)
 	if err != nil {
 		return nil, err
 	}
 	return &Producer{client, topic}, nil
+}
+
+const (
+	largestBatch = 1_000_000
+	// largestRecord is below the default of socket.request.max.bytes. Above that, a broker disconnects without a reason.
+	largestRecord = 99 << 20
+)
+
+// batchBytes returns a size of batches that the topic accepts. If its limit is unknown, it returns Java's default.
+func (c *Client) batchBytes(ctx context.Context, topic kadm.TopicDetail) int {
+	if !slices.Contains(topic.AuthorizedOperations, kadm.OpDescribeConfigs) { // the broker would log a denial
+		return producer.DefaultBatchBytes
+	}
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	described, _ := c.adm.DescribeTopicConfigs(ctx, topic.Topic)
+	for _, resource := range described {
+		for _, setting := range resource.Configs {
+			if limit, err := strconv.Atoi(setting.MaybeValue()); err == nil && setting.Key == "max.message.bytes" {
+				return min(limit, largestBatch)
+			}
+		}
+	}
+	return producer.DefaultBatchBytes
 }
 
 // CheckWrite returns an error if the topic or the partition does not exist, or if the user may not write to the topic.

@@ -24,8 +24,8 @@ const (
 var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": {"txn"}, "group": {"txn"}, "commitlog": {"commitlog", "txn"},
 	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"},
 	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops", "node"}, "budget": {"budget", "ops"},
-	"console": {"console"}, "node": {"node"}, "clientprops": {"clientprops"}, "wire": {"wire"}, "kafkatool": {"kafkatool"}, "security/acl": {"api"},
-	"coord/etcdstore": {"coord/etcdstore"}, "coord/zkstore": {"coord/zkstore"}}
+	"console": {"console"}, "node": {"node"}, "clientprops": {"clientprops"}, "wire": {"wire"}, "kafkatool": {"kafkatool", "node"}, "security/acl": {"api"},
+	"coord/etcdstore": {"coord/etcdstore"}, "coord/zkstore": {"coord/zkstore"}, "producer": {"node"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
