@@ -3,6 +3,8 @@ package console
 import (
 	"bytes"
 	"compress/flate"
+	"encoding/binary"
+	"hash/crc32"
 	"net/http"
 	"strings"
 	"sync"
@@ -11,8 +13,9 @@ import (
 
 // events sends server-sent events to a browser, compressed if the browser accepts that.
 type events struct {
-	w       http.ResponseWriter
-	compact bool
+	w              http.ResponseWriter
+	compact        bool
+	checksum, size uint32 // of the uncompressed text, for the end of the gzip file
 }
 
 // gzipHeader begins a gzip file without a name and a time (RFC 1952).
@@ -29,7 +32,7 @@ func AcceptsGzip(r *http.Request) bool {
 	return false
 }
 
-// newEvents begins the response.
+// newEvents begins the response. The caller must close it.
 func newEvents(w http.ResponseWriter, r *http.Request) *events {
 	e := &events{w: w, compact: AcceptsGzip(r)}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -70,13 +73,30 @@ func eventOf(name, text string) string {
 func (e *events) send(name, text string) error {
 	event := []byte(eventOf(name, text))
 	if e.compact {
+		e.checksum = crc32.Update(e.checksum, crc32.IEEETable, event)
+		e.size += uint32(len(event))
 		event = compressed(string(event))
 	}
+	return e.write(event)
+}
+
+// lastBlock is an empty block that ends a deflate stream (RFC 1951).
+const lastBlock = "\x01\x00\x00\xff\xff"
+
+// close ends the gzip file. Without its end, a client reports a truncated response.
+func (e *events) close() {
+	if e.compact {
+		end := binary.LittleEndian.AppendUint32([]byte(lastBlock), e.checksum)
+		_ = e.write(binary.LittleEndian.AppendUint32(end, e.size)) // usually the browser has left
+	}
+}
+
+func (e *events) write(b []byte) error {
 	out := http.NewResponseController(e.w)
 	if err := out.SetWriteDeadline(time.Now().Add(pageTimeout)); err != nil {
 		return err
 	}
-	if _, err := e.w.Write(event); err != nil {
+	if _, err := e.w.Write(b); err != nil {
 		return err
 	}
 	return out.Flush()

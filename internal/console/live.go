@@ -45,6 +45,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	shared := se.live.open(key)
 	defer se.live.close(key)
 	events := newEvents(w, r)
+	defer events.close()
 	kept := se.client.Meter()
 	defer kept.Close()
 	var last []string

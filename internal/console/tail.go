@@ -95,6 +95,7 @@ func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
 		}
 	}()
 	events := newEvents(w, r)
+	defer events.close()
 	tick := time.NewTicker(tailEvery)
 	defer tick.Stop()
 	for {

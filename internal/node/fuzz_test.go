@@ -29,7 +29,7 @@ func FuzzWebAndOwnRequests(f *testing.F) {
 		"/topics/t?tab=settings", "/topics/t/tail?from=0", "/topics/t/delete", "/topics/new/preview?name=a&n=3&copies=1&keep=7d", "/brokers/1?tab=logs&q=a",
 		"/groups?state=empty", "/groups/g", "/groups/g/seek?to=earliest&topic=t", "/moves/plan?only=t&without=1&rate=10MB", "/trash/x", "/selected/delete?t=t",
 		"/access/rules?who=User:a&may=read&topic=t*&host=10.0.0.0/8", "/access/quotas?user=a&rate=1MB", "/audit?who=a&last=3", "/settings?key=a",
-		"/find?q=t", "/live?page=/topics", "/login?to=/", "/metrics", "/api/v1/topics/t",
+		"/topics/q/tail", "/find?q=t", "/live?page=/topics", "/login?to=/", "/metrics", "/api/v1/topics/t",
 	} {
 		f.Add(address, "", false)
 	}
@@ -93,6 +93,19 @@ func askOwn(ctx context.Context, t *testing.T, r *running, req *klammapi.Request
 	resp, err := conn.Request(ctx, req)
 	if err != nil || !json.Valid(resp.(*klammapi.Response).Body) {
 		t.Errorf("the answer is %+v, %v", resp, err)
+	}
+}
+
+// The fuzz test waits only briefly for streams, so it rarely sees their end.
+func TestTheTailOfAnUnknownTopicEndsWithItsReason(t *testing.T) {
+	t.Parallel()
+	resp, err := http.Get(startWithRecords(t, nil).web + "/topics/unknown/tail")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "unknown") {
+		t.Errorf("%q, %v", text, err)
 	}
 }
 
