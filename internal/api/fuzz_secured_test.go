@@ -1,10 +1,12 @@
 package api
 
 import (
+	"bytes"
 	"maps"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,7 +55,7 @@ func FuzzHandleSecured(f *testing.F) {
 			restarted := newTestAuthorizer(b.t, b.ctx, b, b.h.d.Log)
 			same(b.t, b.h.d.Authorizer.Find(allRules), running.Find(allRules))
 			same(b.t, b.h.d.Authorizer.Find(allRules), restarted.Find(allRules))
-			b.checkStoredTokens()
+			b.checkStoredNodes()
 		})
 	})
 }
@@ -97,9 +99,13 @@ func (b *testBroker) stateOfOthers(user string) map[string]string {
 	return state
 }
 
-// checkStoredTokens fails the test if a token in the store cannot be decoded. No broker would ever remove it.
-func (b *testBroker) checkStoredTokens() {
+// checkStoredNodes fails the test if a path or a JSON node is not UTF-8, or if a token cannot be decoded. All brokers
+// would fail to read such a node, so a comparison of their states does not show it.
+func (b *testBroker) checkStoredNodes() {
 	for _, n := range b.engine.Dump() {
+		if !utf8.ValidString(n.Path) || bytes.HasPrefix(n.Data, []byte("{")) && !utf8.Valid(n.Data) {
+			b.t.Errorf("%q with the data %q is not UTF-8", n.Path, n.Data)
+		}
 		if strings.HasPrefix(n.Path, coord.DelegationTokensPath+"/") {
 			_, err := coord.DecodeDelegationToken(n.Data)
 			b.must(err)

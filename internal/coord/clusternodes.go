@@ -211,7 +211,7 @@ func DecodeConfig(data []byte) (map[string]string, error) {
 	j := struct {
 		Config map[string]string `json:"config"`
 	}{map[string]string{}}
-	if err := decodeJSON("config", data, &j); err != nil {
+	if err := decodeJSON("config", withValidText(data), &j); err != nil {
 		return nil, err
 	}
 	if j.Config == nil {

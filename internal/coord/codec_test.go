@@ -315,3 +315,15 @@ func otherNodes() [][]byte {
 		EncodeLeftover(Leftover{Topic: "t", TopicID: id, Partitions: []int32{0}}),
 	}
 }
+
+// One such byte from a client made all settings or rules in its node unreadable, also for Kafka's brokers.
+func TestBytesThatAreNotUTF8DoNotMakeANodeUnreadable(t *testing.T) {
+	written := EncodeConfig(map[string]string{"k\xfc": "ü\xfc"})
+	check(t, "written", string(written), "{\"version\":1,\"config\":{\"k\ufffd\":\"ü\ufffd\"}}", nil)
+
+	// Earlier versions have stored such nodes.
+	settings, err := DecodeConfig([]byte("{\"config\":{\"log.retention.ms\":\"-1\",\"k\":\"\xfc\"}}"))
+	check(t, "settings", settings, map[string]string{"log.retention.ms": "-1", "k": "\ufffd"}, err)
+	rules, err := DecodeACLs([]byte("{\"version\":1,\"acls\":[{\"principal\":\"User:a\"},{\"principal\":\"User:\xfc\"}]}"))
+	check(t, "rules", rules, []ACLEntry{{Principal: "User:a"}, {Principal: "User:\ufffd"}}, err)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -14,8 +15,10 @@ import (
 // scalaMapOrder, scalaTrieOrder and propertiesOrder reproduce it.
 
 // appendString appends a JSON string as Jackson does: it only escapes quotes, backslashes and control characters.
+// It replaces bytes that are not UTF-8, because they would make the whole node invalid.
 func appendString(b []byte, s string) []byte {
 	const hex = "0123456789ABCDEF"
+	s = strings.ToValidUTF8(s, string(utf8.RuneError))
 	b = append(b, '"')
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {
@@ -181,6 +184,12 @@ func decodeJSON(what string, data []byte, v any) error {
 		return fmt.Errorf("decode %s: %w", what, err)
 	}
 	return nil
+}
+
+// withValidText replaces bytes that are not UTF-8. Earlier versions stored them as clients had sent them, beside
+// settings and rules that must stay in force.
+func withValidText(data []byte) []byte {
+	return bytes.ToValidUTF8(data, []byte(string(utf8.RuneError)))
 }
 
 // looseInt is a number that older versions write in quotes.

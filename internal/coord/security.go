@@ -39,7 +39,7 @@ func DecodeACLs(data []byte) ([]ACLEntry, error) {
 		Version int32      `json:"version"`
 		ACLs    []ACLEntry `json:"acls"`
 	}
-	if err := decodeJSON("acls", data, &j); err != nil {
+	if err := decodeJSON("acls", withValidText(data), &j); err != nil {
 		return nil, err
 	}
 	if j.Version != 1 {

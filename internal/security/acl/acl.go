@@ -8,6 +8,7 @@ package acl
 import (
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // ResourceType is the kind of a resource, by its number in the protocol.
@@ -197,6 +198,12 @@ func (b *Binding) Fault() string {
 		return fmt.Sprintf("resource name %q must not have a slash: its rules would be kept at a path of that name, and Kafka in ZooKeeper mode refuses it too. Use a prefixed rule for the part before the slash", b.Name)
 	case b.Host == "":
 		return "host must be an address, a range of addresses such as 10.0.0.0/8, or *"
+	}
+	// Kafka replaces such bytes. A rule that denies would then apply to another name than intended.
+	for _, text := range []string{b.Name, b.Principal, b.Host} {
+		if !utf8.ValidString(text) {
+			return fmt.Sprintf("%.100q is not valid UTF-8. Check the encoding of the terminal or file", text)
+		}
 	}
 	if _, ok := parseRange(b.Host); IsRange(b.Host) && !ok {
 		return fmt.Sprintf("host %q is not a range of addresses: 10.0.0.0/8 and 2001:db8::/32 are", b.Host)
