@@ -151,9 +151,10 @@ type Broker struct {
 	FollowerReplicationThrottledRate       int64         `key:"follower.replication.throttled.rate" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that this broker fetches as a follower, for throttled replicas."`
 	ReplicaAlterLogDirsIOMaxBytesPerSecond int64         `key:"replica.alter.log.dirs.io.max.bytes.per.second" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that move between log dirs."`
 
-	explicit map[string]string // the settings that are not defaults, as text
-	values   map[string]any    // parsed value of every key that is not null
-	topic    map[string]any    // parsed broker-wide value of every topic key
+	explicit     map[string]string // the settings that are not defaults, as text
+	defaultsHeld bool              // see Dynamic.HoldDefaults
+	values       map[string]any    // parsed value of every key that is not null
+	topic        map[string]any    // parsed broker-wide value of every topic key
 }
 
 // ControllerListener returns the listener for the controller's requests to brokers.
@@ -175,7 +176,11 @@ func (b *Broker) Explicit() map[string]string { return maps.Clone(b.explicit) }
 
 // LogConfig returns the configuration of a topic with the given settings on this broker.
 func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
-	return buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	if b.defaultsHeld {
+		c.Delete, c.Compact = false, false
+	}
+	return c
 }
 
 // topicBase computes the broker-wide value of every topic key.

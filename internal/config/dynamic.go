@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -33,6 +34,7 @@ type brokerState struct {
 	static    *Broker
 	all       map[string]string // cluster-wide
 	mine      map[string]string // of this broker
+	held      bool              // see HoldDefaults
 	effective *Broker
 }
 
@@ -166,6 +168,23 @@ func (d *Dynamic) ApplyClusterDefault(overrides map[string]string) []Warning {
 	return d.applyBroker(func(s *brokerState) { s.all = overrides })
 }
 
+// HoldDefaults sets whether stored settings of brokers are unknown. They may keep records longer than the file does.
+// So while they are unknown, no record is deleted or compacted.
+func (d *Dynamic) HoldDefaults(hold bool) {
+	d.applyBroker(func(s *brokerState) { s.held = hold })
+}
+
+// DefaultsHeld returns the last value of HoldDefaults.
+func (d *Dynamic) DefaultsHeld() bool { return d.current.Load().held }
+
+// WasApplied reports whether ApplyBroker or ApplyClusterDefault has applied the valid settings, given its warnings. It
+// applies none if they contradict each other or the file.
+func WasApplied(warnings []Warning) bool {
+	return !slices.ContainsFunc(warnings, func(w Warning) bool { return strings.HasPrefix(w.Message, notApplied) })
+}
+
+const notApplied = "dynamic broker settings are not applied: "
+
 func (d *Dynamic) applyBroker(set func(*brokerState)) []Warning {
 	d.mu.Lock()
 	next := *d.current.Load()
@@ -177,7 +196,7 @@ func (d *Dynamic) applyBroker(set func(*brokerState)) []Warning {
 	effective, faults := next.overlay()
 	if faults != nil {
 		d.mu.Unlock()
-		return append(warnings, append(more, Warning{"", "dynamic broker settings are not applied: " + faults.Error()})...)
+		return append(warnings, append(more, Warning{"", notApplied + faults.Error()})...)
 	}
 	next.effective = effective
 	d.current.Store(&next)
@@ -231,6 +250,10 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	b.ClusterID, b.ID = s.static.ClusterID, s.static.ID
 	b.AdvertisedListeners = s.static.AdvertisedListeners
 	b.explicit = set
+	if s.held {
+		b.defaultsHeld = true
+		b.LogDefaults = b.LogConfig(nil)
+	}
 	return b, nil
 }
 
@@ -245,6 +268,9 @@ func differences(a, b *Broker) []string {
 				out = append(out, d.Name)
 			}
 		}
+	}
+	if a.defaultsHeld != b.defaultsHeld {
+		out = append(out, "log.cleanup.policy")
 	}
 	for k := range a.explicit {
 		if listenerKey().MatchString(k) && a.explicit[k] != b.explicit[k] {

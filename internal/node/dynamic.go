@@ -29,6 +29,18 @@ func (b *broker) loadConfigs(ctx context.Context) error {
 	return nil
 }
 
+// heldTopics is like Follower.Held. If the defaults are unknown, so are the settings of all topics on this broker.
+func (b *broker) heldTopics() (unknown, earlier []string) {
+	unknown, earlier = b.settings.Held()
+	if b.dynamic.DefaultsHeld() {
+		for _, log := range b.logs.Logs() {
+			unknown = append(unknown, log.TopicPartition().Topic)
+		}
+		slices.Sort(unknown)
+	}
+	return slices.Compact(unknown), earlier
+}
+
 // followConfigs passes changes of dynamic configs to the parts that keep a copy of a value. The other parts read
 // config.Dynamic each time. Logs follow changes from the moment they are open; see openLogs.
 func (b *broker) followConfigs() {

@@ -370,7 +370,7 @@ func (b *broker) buildHandlers(context.Context) error {
 	own := &ownRequests{audit: b.audit, notes: notes, history: b.history, trends: b.trends, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
 		rules: b.access.rules, etcd: c.Etcd, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
-		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.settings.Held}
+		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.heldTopics}
 	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Notes: notes,
 		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)} }}
 	b.table = wire.NewAPITable()

@@ -108,7 +108,10 @@ func (b *broker) health() web.Health {
 		h.Notes = append(h.Notes, web.Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
 	}
 	h.Notes = append(h.Notes, lossNotes(b.logs.SetAside())...)
-	h.Notes = append(h.Notes, heldNotes(b.settings.Held())...)
+	h.Notes = append(h.Notes, heldNotes(b.heldTopics())...)
+	if rules := b.access.rules; rules != nil && rules.UnknownPatterns() > 0 {
+		h.Notes = append(h.Notes, web.Note{Text: "some access rules cannot be read, so only super users may use their resources: see the broker's log"})
+	}
 	if aside := b.coordination.SteppedAside; aside != nil && aside() {
 		h.Notes = append(h.Notes, web.Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
 	} else if b.stateIsFull() {

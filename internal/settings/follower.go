@@ -48,6 +48,7 @@ type Follower struct {
 	absent  []string               // paths in applied that may have no node
 	refused map[Entity]bool        // entities that the store refused to return at the last read
 	doubted Retentions             // see Doubt
+	brokers map[Entity]bool        // whether the settings of this broker, and of all brokers, were ever applied
 }
 
 // appliedNode is the last applied state of a node.
@@ -65,15 +66,15 @@ const refusedPause = 30 * time.Second
 
 // NewFollower returns a Follower. It has no goroutine of its own.
 func NewFollower(o FollowerOptions) *Follower {
-	return &Follower{o: o, applied: map[string]appliedNode{}, refused: map[Entity]bool{}, doubted: Retentions{}}
+	return &Follower{o: o, applied: map[string]appliedNode{}, refused: map[Entity]bool{}, doubted: Retentions{}, brokers: map[Entity]bool{}}
 }
 
-// Run reads the settings again that the store refused to return, until ctx ends. No notification may follow when it
-// returns them.
+// Run reads the settings again that the store refused to return, and those of brokers that were never applied, until
+// ctx ends. No notification may follow their repair.
 func (f *Follower) Run(ctx context.Context) error {
 	for wait.Sleep(ctx, refusedPause) {
 		f.applyMu.Lock()
-		again := slices.Collect(maps.Keys(f.refused))
+		again := slices.AppendSeq(f.unknownBrokersLocked(), maps.Keys(f.refused))
 		f.applyMu.Unlock()
 		if len(again) == 0 {
 			continue
@@ -311,19 +312,48 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 			warnings = append(warnings, config.Warning{Message: err.Error()})
 		}
 	}
+	if e.Kind == coord.BrokerConfigs {
+		f.noteBrokerLocked(e, config.WasApplied(warnings))
+	}
 	for _, w := range warnings {
 		f.o.Log.Warn("ignoring an invalid setting in the coordination store", "entity", e.String(), "key", w.Key, "err", w.Message)
 	}
 }
 
-// holdLocked keeps the records of a topic whose settings cannot be read and were not read before.
+// holdLocked keeps the records that depend on settings which cannot be read and were not read before.
 func (f *Follower) holdLocked(e Entity) {
+	if e.Kind == coord.BrokerConfigs {
+		f.noteBrokerLocked(e, false)
+	}
 	if e.Kind != coord.TopicConfigs || f.applied[e.path()].mzxid != 0 {
 		return
 	}
 	if f.o.Config.HoldTopic(e.Name, nil) {
 		f.o.Log.Warn("cannot read the settings of a topic, keeping all its records until they can be read", "topic", e.Name)
 	}
+}
+
+// noteBrokerLocked notes an attempt to apply settings of brokers. It keeps all records while some were never applied.
+func (f *Follower) noteBrokerLocked(e Entity, applied bool) {
+	if f.brokers[e] = f.brokers[e] || applied; !f.brokers[e] {
+		delete(f.applied, e.path()) // the same settings may be valid after the other node was applied
+	}
+	hold := len(f.unknownBrokersLocked()) > 0
+	if hold == f.o.Config.DefaultsHeld() {
+		return
+	}
+	if f.o.Config.HoldDefaults(hold); hold {
+		f.o.Log.Warn("cannot use the stored settings of brokers, keeping all records and topics until the settings are repaired", "path", e.path())
+	}
+}
+
+func (f *Follower) unknownBrokersLocked() (out []Entity) {
+	for e, applied := range f.brokers {
+		if !applied {
+			out = append(out, e)
+		}
+	}
+	return out
 }
 
 // applyCredentials applies the SCRAM credentials of a user.

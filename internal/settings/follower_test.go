@@ -168,3 +168,45 @@ func TestRecordsStayWhileTheSettingsOfTheirTopicAreUnknown(t *testing.T) {
 		cancel()
 	})
 }
+
+// A broker that started without the stored defaults deleted records by the retention in its file.
+func TestRecordsStayWhileTheSettingsOfBrokersAreUnknown(t *testing.T) {
+	intact := coord.EncodeConfig(map[string]string{"log.retention.ms": "-1"})
+	for fault, data := range map[string][]byte{"forbidden": intact, "damaged": []byte("{"),
+		"contradictory": coord.EncodeConfig(map[string]string{"log.retention.ms": "-1", "log.cleaner.min.compaction.lag.ms": "2", "log.cleaner.max.compaction.lag.ms": "1"})} {
+		for i, scope := range []string{"all brokers", "this broker"} {
+			t.Run(fault+" for "+scope, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var client *memstore.Client
+					f, store := newTestFollower(t, func(s coord.Store) coord.Store { client = s.(*memstore.Client); return s })
+					node := []Entity{Broker(""), f.thisBroker()}[i].path()
+					put(t, store, coord.Create(node, data), coord.Create(Topic("t").path(), coord.EncodeConfig(map[string]string{"cleanup.policy": "compact"})))
+					if fault == "forbidden" {
+						client.Deny(node)
+					}
+					expect := func(when string, keeps bool) {
+						d := f.o.Config
+						if d.LogConfig("t").Compact == keeps || d.LogConfig("other").Delete == keeps {
+							t.Errorf("%s: compacts %v, deletes %v", when, d.LogConfig("t").Compact, d.LogConfig("other").Delete)
+						}
+					}
+					if err := f.LoadAll(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					go func() { _ = f.Run(t.Context()) }()
+					<-time.After(time.Hour)
+					expect("after the start", true)
+					client.Deny()
+					put(t, store, coord.Set(node, intact, coord.AnyVersion)) // without a notification
+					<-time.After(time.Minute)
+					expect("after the repair", false)
+					put(t, store, coord.Set(node, data, coord.AnyVersion))
+					if err := f.ReadBroker(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					expect("with the last known settings", false)
+				})
+			})
+		}
+	}
+}

@@ -85,7 +85,8 @@ func (f *Follower) DoubtDefaults(before map[string]string, topics []string) {
 			_, own := c.Overrides[key]
 			return !own && before[key] != now[key]
 		}
-		if !c.Held() && (differs("cleanup.policy") || c.Delete && (differs("retention.ms") || differs("retention.bytes"))) {
+		deletes := c.Delete || f.o.Config.DefaultsHeld()
+		if !c.Held() && (differs("cleanup.policy") || deletes && (differs("retention.ms") || differs("retention.bytes"))) {
 			f.doubtLocked(topic, c.Overrides)
 		}
 	}

@@ -121,6 +121,10 @@ func (m *Manager) protected(name string, t *Stored) cluster.APIError {
 			"path", t.own.Path, "err", t.own.Err)
 		return cluster.APIError{Code: cluster.UnknownServerError}
 	}
+	if m.Config.DefaultsHeld() {
+		return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' may be protected against deletion by stored settings of brokers that the controller cannot use. "+
+			"Repair them first. The controller's log has the reason.", name)
+	}
 	key := m.Config.Broker().Protection(name, t.own.Value.For(t.Topic.ID), time.Now())
 	if key == "" {
 		return cluster.APIError{}

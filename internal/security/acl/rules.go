@@ -11,7 +11,7 @@ type Rules struct {
 	// NewObserver returns the observer of a new rule. It may be nil.
 	NewObserver func() Observer
 
-	entries map[Pattern][]Entry
+	entries map[Pattern][]Entry // nil for a pattern whose rules are unknown
 	index   map[ruleKey][]rule
 	// lengths are the distinct lengths, in bytes, of the prefixed patterns' names of each type, ascending.
 	lengths [resourceTypesEnd][]int
@@ -50,6 +50,7 @@ func (r *Rules) With(changed map[Pattern][]Entry) *Rules {
 			}
 			delete(next.index, ruleKey{p, e.Principal})
 		}
+		delete(next.index, ruleKey{p, EveryUser}) // the denial of WithUnknown has no entry
 		prefixesChanged = prefixesChanged || p.Kind == Prefixed
 		if len(entries) == 0 {
 			delete(next.entries, p)
@@ -70,6 +71,33 @@ func (r *Rules) With(changed map[Pattern][]Entry) *Rules {
 		next.indexPrefixes()
 	}
 	return next
+}
+
+// WithUnknown returns rules that deny everything on the resources of the patterns, until With sets their entries. The
+// denials are not listed, because they are not stored.
+func (r *Rules) WithUnknown(patterns []Pattern) *Rules {
+	if len(patterns) == 0 {
+		return r
+	}
+	denials := map[Pattern][]Entry{}
+	for _, p := range patterns {
+		denials[p] = []Entry{{Principal: EveryUser, Host: Wildcard, Operation: All, Permission: Deny}}
+	}
+	next := r.With(denials)
+	for _, p := range patterns {
+		next.entries[p] = nil
+	}
+	return next
+}
+
+// Unknown returns the patterns of WithUnknown whose entries were not set since, in no particular order.
+func (r *Rules) Unknown() (patterns []Pattern) {
+	for p, entries := range r.entries {
+		if entries == nil {
+			patterns = append(patterns, p)
+		}
+	}
+	return patterns
 }
 
 func (r *Rules) indexPrefixes() {

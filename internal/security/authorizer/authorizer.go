@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"klamm/internal/coord"
@@ -80,6 +81,9 @@ func (a *Authorizer) PatternsNaming(t acl.ResourceType, name string) int {
 // closed.
 func (a *Authorizer) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
+	var retrying sync.WaitGroup
+	retrying.Go(func() { a.retryUnknown(ctx) })
+	defer retrying.Wait()
 	defer cancel()
 	roots := map[string]func([]byte) (coord.ACLChange, error){
 		coord.ACLChangesPath: coord.DecodeACLChange, coord.ACLExtendedChangesPath: coord.DecodeExtendedACLChange,

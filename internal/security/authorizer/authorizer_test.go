@@ -221,3 +221,55 @@ func TestADecisionAllocatesNothing(t *testing.T) {
 		t.Errorf("a decision allocates %v times", n)
 	}
 }
+
+// A broker that started while a node could not be read took it for one without rules, and so ignored its denials.
+func TestRulesThatWereNeverReadDenyTheirResources(t *testing.T) {
+	for _, p := range []acl.Pattern{{Type: acl.Topic, Name: "secret", Kind: acl.Literal}, {Type: acl.Topic, Name: "sec", Kind: acl.Prefixed}} {
+		for _, fault := range []string{"damaged", "forbidden"} {
+			t.Run(p.Name+" is "+fault, func(t *testing.T) {
+				inBubble(t, func(ctx context.Context, s coord.Store, one, _ *Authorizer) {
+					own := rule(p.Type, p.Name, p.Kind, alice, acl.Read)
+					created(t, one.Create(ctx, []acl.Binding{own, rule(acl.Topic, "s", acl.Prefixed, alice, acl.Read)}))
+					store := func(data []byte) {
+						_, err := s.Multi(ctx, coord.Set(path(p), data, coord.AnyVersion))
+						created(t, []error{err})
+					}
+					if fault == "damaged" {
+						store([]byte("{"))
+					} else {
+						s.(*memstore.Client).Deny(path(p))
+					}
+					a := New(Options{Store: s, Log: one.log, SuperUsers: []string{"User:root"}, AllowEveryoneIfNoACL: true})
+					created(t, []error{a.Load(ctx)})
+					go func() { _ = a.Run(ctx) }()
+					reads := func(user, topic string) bool { return a.Allows(user, home, acl.Read, acl.Topic, topic) }
+					if reads(alice, "secret") {
+						t.Error("a user may read the topic")
+					}
+					if !reads("User:root", "secret") || !reads(alice, "sales") || !reads(alice, "open") || len(a.Find(everything(acl.Topic))) != 1 {
+						t.Error("the fault affects super users, other topics or the list of rules")
+					}
+					<-time.After(time.Hour)
+					s.(*memstore.Client).Deny()
+					store(encode([]acl.Entry{own.Entry})) // without a notification
+					if <-time.After(time.Minute); !reads(alice, "secret") || reads("User:bob", "secret") {
+						t.Error("the rules do not apply a minute after the repair")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestRulesMustBeUTF8(t *testing.T) {
+	host := rule(acl.Group, "g", acl.Literal, alice, acl.Read)
+	host.Host = "\xfc"
+	for _, b := range []acl.Binding{host, rule(acl.Group, "gr\xfcn", acl.Literal, alice, acl.Read), rule(acl.Group, "g", acl.Literal, "User:m\xfcller", acl.Read)} {
+		if !strings.Contains(b.Fault(), "UTF-8") {
+			t.Errorf("%+v has the fault %q", b, b.Fault())
+		}
+	}
+	if b := rule(acl.Group, "grün", acl.Literal, "User:müller", acl.Read); b.Fault() != "" {
+		t.Error(b.Fault())
+	}
+}

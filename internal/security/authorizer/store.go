@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/security/acl"
+	"klamm/internal/wait"
 )
 
 func path(p acl.Pattern) string {
@@ -106,7 +108,8 @@ func (a *Authorizer) children(ctx context.Context, path string) ([]string, error
 }
 
 // refresh reads the nodes of patterns and applies them. If a node cannot be read, the rules of its pattern stay as they
-// were. refused lists the nodes that the store refuses to return.
+// were. If it had none, its resources are denied, because the node may restrict them. refused lists the nodes that the
+// store refuses to return.
 func (a *Authorizer) refresh(ctx context.Context, patterns []acl.Pattern) (refused, err error) {
 	if len(patterns) == 0 {
 		return nil, nil
@@ -125,20 +128,44 @@ func (a *Authorizer) refresh(ctx context.Context, patterns []acl.Pattern) (refus
 	if err := reads.Do(ctx, a.store); err != nil {
 		return nil, fmt.Errorf("read access rules: %w", err)
 	}
-	changed := make(map[acl.Pattern][]acl.Entry, len(patterns))
+	rules, changed := a.rules.Load(), make(map[acl.Pattern][]acl.Entry, len(patterns))
+	var unknown []acl.Pattern
 	for i, n := range nodes {
-		switch {
-		case n.Malformed:
-			a.log.Error("cannot decode access rules in the coordination store, using the last known ones. Repair the node", "path", n.Path, "err", n.Err)
-		case n.Exists() && n.Err != nil:
-			refused = errors.Join(refused, fmt.Errorf("read %s: %w", n.Path, n.Err))
-		default:
+		if !n.Exists() || n.Err == nil {
 			changed[patterns[i]] = n.Value // nil for a node that does not exist
+			continue
+		}
+		if len(rules.Entries(patterns[i])) == 0 {
+			unknown = append(unknown, patterns[i])
+		}
+		if n.Malformed {
+			a.log.Error("cannot decode access rules in the coordination store, using the last known ones. Repair the node", "path", n.Path, "err", n.Err)
+		} else {
+			refused = errors.Join(refused, fmt.Errorf("read %s: %w", n.Path, n.Err))
 		}
 	}
-	a.rules.Store(a.rules.Load().With(changed))
+	if len(unknown) > 0 {
+		a.log.Error("some access rules were never read, so only super users may use their resources. Repair the nodes or their permissions",
+			"nodes", len(unknown), "example", path(unknown[0]))
+	}
+	a.rules.Store(rules.With(changed).WithUnknown(unknown))
 	return refused, nil
 }
+
+// unknownPause is the pause between two attempts to read rules that are unknown.
+const unknownPause = 30 * time.Second
+
+// retryUnknown reads unknown rules again until ctx ends. No notification follows when a person repairs a node.
+func (a *Authorizer) retryUnknown(ctx context.Context) {
+	for wait.Sleep(ctx, unknownPause) {
+		if err := errors.Join(a.refresh(ctx, a.rules.Load().Unknown())); err != nil {
+			a.log.Debug("cannot read access rules in the coordination store, retrying", "err", err)
+		}
+	}
+}
+
+// UnknownPatterns returns the number of patterns whose resources are denied because their rules cannot be read.
+func (a *Authorizer) UnknownPatterns() int { return len(a.rules.Load().Unknown()) }
 
 func decode(data []byte) ([]acl.Entry, error) {
 	stored, err := coord.DecodeACLs(data)
