@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
@@ -40,6 +42,7 @@ type backupHeader struct {
 // backupLine is a node, or the last line if Nodes is set.
 type backupLine struct {
 	Path        string `json:"path,omitempty"`
+	RawPath     []byte `json:"raw_path,omitempty"` // instead of a Path that is not UTF-8, which JSON would change
 	Data        []byte `json:"data,omitempty"`
 	DataVersion int32  `json:"data_version,omitempty"`
 	Nodes       *int   `json:"nodes,omitempty"`
@@ -94,7 +97,11 @@ func (b Backup) Write(w io.Writer) error {
 		return err
 	}
 	for _, n := range b.Tree.Nodes {
-		if err := enc.Encode(backupLine{Path: n.Path, Data: n.Data, DataVersion: n.Stat.Version}); err != nil {
+		line := backupLine{Path: n.Path, Data: n.Data, DataVersion: n.Stat.Version}
+		if !utf8.ValidString(n.Path) {
+			line.Path, line.RawPath = "", []byte(n.Path)
+		}
+		if err := enc.Encode(line); err != nil {
 			return err
 		}
 	}
@@ -122,7 +129,7 @@ func ReadBackup(r io.Reader) (Backup, error) {
 			return Backup{}, fmt.Errorf("it ends after %d nodes: %w", len(b.Tree.Nodes), err)
 		}
 		if l.Nodes == nil {
-			b.Tree.Nodes = append(b.Tree.Nodes, coord.Node{Path: l.Path, Data: l.Data, Stat: coord.Stat{Version: l.DataVersion}})
+			b.Tree.Nodes = append(b.Tree.Nodes, coord.Node{Path: cmp.Or(l.Path, string(l.RawPath)), Data: l.Data, Stat: coord.Stat{Version: l.DataVersion}})
 			b.Tree.Bytes += int64(len(l.Data))
 			continue
 		}
