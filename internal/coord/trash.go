@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"klamm/internal/cluster"
 )
@@ -157,21 +159,51 @@ type TrashedOffset struct {
 	ExpiresMs   int64  `json:"expires"`
 }
 
+// MaxBytes returns an upper bound of the offset's size in a node.
+func (o TrashedOffset) MaxBytes() int {
+	const keysAndNumbers, perByte = 220, 8 // a byte can become an escape of six, and be repeated in base64
+	return keysAndNumbers + perByte*(len(o.Group)+len(o.Metadata))
+}
+
+// trashedOffsetJSON repeats the texts that are not UTF-8, because JSON changes them.
+type trashedOffsetJSON struct {
+	TrashedOffset
+	RawGroup    []byte `json:"raw_group,omitempty"`
+	RawMetadata []byte `json:"raw_metadata,omitempty"`
+}
+
 type trashedOffsetsJSON struct {
-	Version int32           `json:"version"`
-	Offsets []TrashedOffset `json:"offsets"`
+	Version int32               `json:"version"`
+	Offsets []trashedOffsetJSON `json:"offsets"`
 }
 
 // EncodeTrashedOffsets returns the data of a node with offsets.
 func EncodeTrashedOffsets(offsets []TrashedOffset) []byte {
-	return mustJSON(trashedOffsetsJSON{1, offsets})
+	raw := func(text string) []byte {
+		if utf8.ValidString(text) {
+			return nil
+		}
+		return []byte(text)
+	}
+	j := trashedOffsetsJSON{Version: 1}
+	for _, o := range offsets {
+		j.Offsets = append(j.Offsets, trashedOffsetJSON{o, raw(o.Group), raw(o.Metadata)})
+	}
+	return mustJSON(j)
 }
 
 // DecodeTrashedOffsets decodes a node with offsets.
-func DecodeTrashedOffsets(data []byte) ([]TrashedOffset, error) {
+func DecodeTrashedOffsets(data []byte) (offsets []TrashedOffset, err error) {
 	var j trashedOffsetsJSON
-	err := decodeJSON("offsets of a deleted topic", data, &j)
-	return j.Offsets, err
+	if err := decodeJSON("offsets of a deleted topic", data, &j); err != nil {
+		return nil, err
+	}
+	offsets = slices.Grow(offsets, len(j.Offsets))
+	for _, o := range j.Offsets {
+		o.Group, o.Metadata = cmp.Or(string(o.RawGroup), o.Group), cmp.Or(string(o.RawMetadata), o.Metadata)
+		offsets = append(offsets, o.TrashedOffset)
+	}
+	return offsets, nil
 }
 
 func mustJSON(v any) []byte {

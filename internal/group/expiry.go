@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/chunk"
 	"klamm/internal/cluster"
 )
 
@@ -80,16 +81,7 @@ const tombstoneBatchBytes = 64 << 10
 // appendTombstones writes tombstones in batches of limited size. It calls then when all appends have a result, with the
 // first error. It does not call then if there are no records. The next round of expiry repeats tombstones that failed.
 func (c *Core) appendTombstones(records []Record, then func(cluster.ErrorCode)) {
-	var batches [][]Record
-	for len(records) > 0 {
-		n := 1
-		for bytes := len(records[0].Key) + len(records[0].Note); n < len(records); n++ {
-			if bytes += len(records[n].Key) + len(records[n].Note); bytes > tombstoneBatchBytes {
-				break
-			}
-		}
-		batches, records = append(batches, records[:n]), records[n:]
-	}
+	batches := chunk.BySize(records, tombstoneBatchBytes, func(r Record) int { return len(r.Key) + len(r.Note) })
 	left, failure := len(batches), cluster.None
 	for _, batch := range batches {
 		c.append(batch, func(code cluster.ErrorCode) {

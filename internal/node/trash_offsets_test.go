@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,5 +105,39 @@ func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 	records := client.PollFetches(t.Context()).Records()
 	if len(records) != 1 || len(records[0].Headers) != 1 || !bytes.Equal(records[0].Headers[0].Value, made.ID[:]) {
 		t.Errorf("the log has %+v", records)
+	}
+}
+
+// Offsets with long metadata did not fit into a node of the store, and the attempts to save them blocked those of all
+// later deletions. Names and metadata that are not UTF-8 were changed.
+func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
+	t.Parallel()
+	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	adm := kadm.NewClient(r.client(t))
+	for _, c := range []struct {
+		topic, group, metadata string
+		partitions             int32
+	}{{"binary", "gr\xfcn", "\xff", 1}, {"long", "wide", strings.Repeat("\x01", 4000), 500}, {"later", "billing", "m", 1}} {
+		made, err := adm.CreateTopic(t.Context(), c.partitions, 1, nil, c.topic)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p := range c.partitions {
+			offset := kadm.Offset{Topic: c.topic, Partition: p, At: 7, LeaderEpoch: -1, Metadata: c.metadata}
+			if err := adm.CommitAllOffsets(t.Context(), c.group, kadm.Offsets{c.topic: {p: offset}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		deleteTopicNamed(t, adm, c.topic)
+		if err := createWith(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
+			t.Fatal(err)
+		}
+		if !within(30*time.Second, func() bool {
+			offsets, _ := adm.FetchOffsets(t.Context(), c.group)
+			offsets.KeepFunc(func(o kadm.OffsetResponse) bool { return o.At == 7 && o.Metadata == c.metadata })
+			return len(offsets["old-"+c.topic]) == int(c.partitions)
+		}) {
+			t.Errorf("the offsets of topic %s do not return", c.topic)
+		}
 	}
 }

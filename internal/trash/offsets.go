@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/chunk"
 	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/group"
@@ -15,9 +16,9 @@ import (
 )
 
 const (
-	// offsetsPerNode limits the offsets in one node. An offset takes about 150 bytes, and a node of the store must stay
-	// below one megabyte.
-	offsetsPerNode = 1000
+	// offsetsNodeBytes limits a node with offsets. The node must stay below one megabyte, and so must the batch that
+	// restores its offsets.
+	offsetsNodeBytes = 256 << 10
 	// twinDeletions is the minimum time between two deletions of the same topic name. With less, offsets without a
 	// topic id cannot be matched to one of the two topics.
 	twinDeletions = time.Minute
@@ -88,7 +89,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 		}
 		unrecorded = append(unrecorded, droppedList{list.partition, others, list.saved})
 		for id, offsets := range byTopic {
-			for part := range slices.Chunk(offsets, offsetsPerNode) {
+			for _, part := range chunk.BySize(offsets, offsetsNodeBytes, coord.TrashedOffset.MaxBytes) {
 				ops = append(ops, coord.CreateSequential(coord.TrashOffsetsPrefix(id, list.partition), coord.EncodeTrashedOffsets(part)))
 			}
 		}

@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -327,6 +328,26 @@ func TestAProducerThatComesWhileItsIDExpiresGetsAFreshOne(t *testing.T) {
 	s.want("while the tombstone is written", s.init(-1, -1), nil)
 	s.release()
 	s.want("afterwards", s.answers[s.tokens], asProducer(2, 0))
+}
+
+// The log refused the batch with the tombstones of long ids in every round, so none of its ids expired.
+func TestTombstonesOfLongIDsFitIntoBatches(t *testing.T) {
+	const ids, maxMessageBytes = 40, 1 << 20
+	s := newScript(t)
+	for i := range ids {
+		s.ask(InitProducer{ID: fmt.Sprint(i, strings.Repeat("x", 32_000)), TimeoutMs: 60_000, ProducerID: -1, Epoch: -1})
+	}
+	s.now, s.appends = s.now+500_000, nil
+	s.step(Expire{})
+	accepted := 0
+	for _, batch := range s.appends {
+		if len(batch.Records)*len(batch.Records[0].Key) < maxMessageBytes {
+			accepted += len(batch.Records)
+		}
+	}
+	if accepted != ids {
+		t.Errorf("a log accepts %d of %d tombstones", accepted, ids)
+	}
 }
 
 func TestEndsAreAnsweredByTheirState(t *testing.T) {

@@ -5,12 +5,16 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/chunk"
 	"klamm/internal/cluster"
 )
 
-// bulkRecords limits the number of records in one batch, because a log refuses a batch above max.message.bytes as a
-// whole.
-const bulkRecords = 500
+const (
+	// bulkBytes limits the size of one batch, because a log refuses a batch above max.message.bytes as a whole.
+	bulkBytes = 64 << 10
+	// recordOverhead is the approximate size of a record without its key and value.
+	recordOverhead = 20
+)
 
 // expire removes the transactional ids that were not used for the expiration time.
 func (c *Core) expire(behind Time) {
@@ -48,7 +52,11 @@ func (c *Core) writeInBulk(selects func(*entry) bool, record func(*entry) Record
 			chosen = append(chosen, e)
 		}
 	}
-	for batch := range slices.Chunk(chosen, bulkRecords) {
+	size := func(e *entry) int {
+		r := record(e)
+		return recordOverhead + len(r.Key) + len(r.Value)
+	}
+	for _, batch := range chunk.BySize(chosen, bulkBytes, size) {
 		records := make([]Record, len(batch))
 		for i, e := range batch {
 			records[i], e.writing = record(e), true
