@@ -10,7 +10,6 @@ import (
 
 	kdc "github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/config"
-	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/iana/nametype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
@@ -61,17 +60,18 @@ func (c Credentials) open() (*kdc.Client, ticket, error) {
 // readCache returns the ticket-granting ticket of kinit.
 func (c Credentials) readCache() (ticket, error) {
 	file := strings.TrimPrefix(cmp.Or(c.Cache, os.Getenv("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid())), "FILE:")
-	var cache *credentials.CCache
-	if err := guard(func() (err error) { cache, err = credentials.LoadCCache(file); return err }); err != nil {
+	data, err := os.ReadFile(file)
+	if err != nil {
 		return ticket{}, fmt.Errorf("cannot read Kerberos tickets: %w. Set KRB5CCNAME to a file and run kinit", err)
 	}
-	found, ok := cache.GetEntry(types.NewPrincipalName(nametype.KRB_NT_SRV_INST, "krbtgt/"+cache.GetClientRealm()))
-	if !ok || time.Now().After(found.EndTime) {
+	t, err := grantingTicket(data)
+	if err != nil {
+		return ticket{}, fmt.Errorf("cannot read Kerberos tickets from %s: %w. Run kinit", file, err)
+	}
+	if time.Now().After(t.ends) {
 		return ticket{}, fmt.Errorf("%s has no valid Kerberos ticket: run kinit", file)
 	}
-	t := ticket{key: found.Key, client: cache.GetClientPrincipalName(), clientRealm: cache.GetClientRealm(), ends: found.EndTime}
-	err := t.Unmarshal(found.Ticket)
-	return t, err
+	return t, nil
 }
 
 // requestTicket gets a ticket for a broker from the KDC. It does not use gokrb5's cache of tickets, which hides their

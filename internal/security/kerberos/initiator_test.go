@@ -12,7 +12,7 @@ import (
 )
 
 // issue returns alice's ticket for the broker. It is valid for an hour.
-func issue(t *testing.T) (ticket, error) {
+func issue(t testing.TB) (ticket, error) {
 	name, _ := types.ParseSPNString("alice")
 	to, _ := types.ParseSPNString(service)
 	now := time.Now().UTC().Truncate(time.Second)
