@@ -1,14 +1,12 @@
 package kafkatool
 
 import (
-	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"os"
+	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,14 +17,9 @@ var dumpLogTool = tool{name: "kafka-dump-log.sh", does: "print what the files of
 	{name: "deep-iteration", help: "Print each record, not only batches. Implied by --print-data-log."},
 	{name: "files", arg: "file1,file2", help: "REQUIRED: log segments, indexes and time indexes."},
 	{name: "max-bytes", arg: "bytes", help: "Stop after this much of each segment."}, {name: "max-message-size", arg: "bytes", help: noEffect},
-	{name: "index-sanity-check", help: "Check indexes without printing them."}, {name: "verify-index-only", help: "Check that indexes lead to batches, without printing them."},
+	{name: "index-sanity-check", help: "Check only the size and the last entry of indexes."}, {name: "verify-index-only", help: "Check that indexes lead to batches, without printing them."},
 	{name: "print-data-log", help: "Print keys and values."}, {name: "skip-record-metadata", help: "With --print-data-log: only keys and values."},
 }}
-
-const (
-	indexEntry     = 8
-	timeIndexEntry = 12
-)
 
 func dumpLog(c *call) error {
 	if err := c.require("files"); err != nil {
@@ -40,9 +33,9 @@ func dumpLog(c *call) error {
 		}
 		switch filepath.Ext(path) {
 		case ".index":
-			err = dumpIndex(c, path, base)
+			err = dumpIndex(c, path, base, offsetEntrySize)
 		case ".timeindex":
-			err = dumpTimeIndex(c, path, base)
+			err = dumpIndex(c, path, base, timeEntrySize)
 		case ".log":
 			err = dumpSegment(c, path, base)
 		default:
@@ -57,62 +50,61 @@ func dumpLog(c *call) error {
 }
 
 func dumpSegment(c *call, path string, base int64) error {
-	f, err := os.Open(path)
+	limit, err := c.number("max-bytes", math.MaxInt64)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
-	limit, err := c.number("max-bytes", 1<<62)
+	segment, err := openSegment(path)
 	if err != nil {
 		return err
 	}
+	defer segment.close()
 	c.printf("Log starting offset: %d\n", base)
-	r := bufio.NewReaderSize(f, 1<<20)
-	for position := int64(0); position < limit; {
-		raw, err := nextBatch(r)
-		if err == io.EOF || err == io.ErrUnexpectedEOF && len(raw) == 0 {
-			return nil
+	segment.size = min(segment.size, limit)
+	records := recordPrinter{call: c, last: -1}
+	for position := int64(0); position < segment.size; {
+		batch, err := segment.read(position)
+		if errors.Is(err, errSegmentEnds) {
+			if segment.size < limit {
+				c.printf("Found %d invalid bytes at the end of %s\n", segment.size-position, filepath.Base(path))
+			}
+			break
 		}
 		if err != nil {
-			c.printf("Found %d invalid bytes at the end of %s\n", len(raw), filepath.Base(path))
-			return nil
+			return err
 		}
-		h, err := record.ParseHeader(raw)
-		if err != nil {
-			return fmt.Errorf("position %d: %w", position, err)
-		}
-		printBatch(c, h, raw, position)
+		printBatch(c, batch.BatchHeader, batch.Raw, position)
 		if c.has("print-data-log") || c.has("deep-iteration") {
-			if err := printRecords(c, record.Batch{BatchHeader: h, Raw: raw}); err != nil {
-				return fmt.Errorf("offset %d: %w", h.BaseOffset, err)
+			if err := batch.ForEach(maxRecords, func(r *record.Record) error { return records.print(batch, r) }); err != nil {
+				return fmt.Errorf("offset %d: %w", batch.BaseOffset, err)
 			}
 		}
-		position += int64(len(raw))
+		position += int64(len(batch.Raw))
 	}
+	slices.Reverse(records.gaps) // Kafka's order
+	c.printFindings("Non-consecutive offsets in "+absolute(path), records.gaps)
 	return nil
 }
 
-// nextBatch returns the bytes of the next batch. An error other than io.EOF comes with the bytes that are there.
-func nextBatch(r *bufio.Reader) ([]byte, error) {
-	head, err := r.Peek(record.LogOverhead)
-	if len(head) < record.LogOverhead {
-		if len(head) == 0 {
-			return nil, io.EOF
-		}
-		return head, io.ErrUnexpectedEOF
+// printFindings prints lines below a title, if there are any. As in Kafka, they do not change the exit code.
+func (c *call) printFindings(title string, lines []string) {
+	if len(lines) > 0 {
+		c.errorf("%s\n%s\n", title, strings.Join(lines, "\n"))
 	}
-	if err != nil {
-		return nil, err
+}
+
+func absolute(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		return whole
 	}
-	size := int64(binary.BigEndian.Uint32(head[8:])) + record.LogOverhead
-	if size < record.HeaderSize || size > 1<<31 {
-		return head, errors.New("no batch")
+	return path
+}
+
+func timestampKind(h record.BatchHeader) string {
+	if h.TimestampType() != 0 {
+		return "LogAppendTime"
 	}
-	raw, err := io.ReadAll(io.LimitReader(r, size)) // grows with the data, not with the header's length
-	if err == nil && int64(len(raw)) < size {
-		err = io.ErrUnexpectedEOF
-	}
-	return raw, err
+	return "CreateTime"
 }
 
 func printBatch(c *call, h record.BatchHeader, raw []byte, position int64) {
@@ -120,61 +112,69 @@ func printBatch(c *call, h record.BatchHeader, raw []byte, position int64) {
 	if h.Attributes.HasDeleteHorizon() {
 		horizon = fmt.Sprintf("OptionalLong[%d]", h.BaseTimestamp)
 	}
-	kind := "CreateTime"
-	if h.TimestampType() != 0 {
-		kind = "LogAppendTime"
-	}
 	const checked = 21 // the checksum covers the bytes after it
 	c.printf("baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %v isControl: %v "+
 		"deleteHorizonMs: %s position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %v\n",
 		h.BaseOffset, h.LastOffset(), h.NumRecords, h.BaseSequence, h.LastSequence(), h.ProducerID, h.ProducerEpoch, h.PartitionLeaderEpoch, h.IsTransactional(), h.IsControl(),
-		horizon, position, kind, h.MaxTimestamp, h.Size(), h.Magic, h.Codec(), h.CRC, crc32.Checksum(raw[checked:], crc32.MakeTable(crc32.Castagnoli)) == h.CRC)
+		horizon, position, timestampKind(h), h.MaxTimestamp, h.Size(), h.Magic, h.Codec(), h.CRC, crc32.Checksum(raw[checked:], crc32.MakeTable(crc32.Castagnoli)) == h.CRC)
 }
 
 // maxRecords bounds the memory that one damaged or hostile batch takes.
 const maxRecords = 1 << 30
 
-func printRecords(c *call, b record.Batch) error {
-	kind := "CreateTime"
-	if b.TimestampType() != 0 {
-		kind = "LogAppendTime"
+// recordPrinter prints the records of one segment, and collects the gaps between their offsets.
+type recordPrinter struct {
+	*call
+	last int64 // -1 before the first record
+	gaps []string
+}
+
+func (p *recordPrinter) print(b record.Batch, r *record.Record) (err error) {
+	if p.last >= 0 && r.Offset != p.last+1 {
+		p.gaps = append(p.gaps, fmt.Sprintf("  %d is followed by %d", p.last, r.Offset))
 	}
-	n := int32(-1)
-	return b.ForEach(maxRecords, func(r *record.Record) error {
-		n++
-		c.printf("|")
-		if !c.has("skip-record-metadata") {
-			var headers []string
-			decoded, err := r.Headers()
-			if err != nil {
-				return err
-			}
-			for _, h := range decoded {
-				headers = append(headers, h.Key)
-			}
-			sequence := int32(-1)
-			if b.BaseSequence >= 0 {
-				sequence = b.BaseSequence + n
-			}
-			c.printf(" offset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]", r.Offset, kind, r.Timestamp, size(r.Key), size(r.Value), sequence, strings.Join(headers, ","))
-			if b.IsControl() {
-				if t, err := record.ControlTypeOf(r.Key); err == nil {
-					m, _ := record.ParseEndTxnMarker(b) // the type is known, so it can be read
-					c.printf(" endTxnMarker: %s coordinatorEpoch: %d", strings.ToUpper(t.String()), m.CoordinatorEpoch)
-				}
-			}
+	p.last = r.Offset
+	line := ""
+	if !p.has("skip-record-metadata") {
+		if line, err = recordMetadata(b, r); err != nil {
+			return err
 		}
-		if c.has("print-data-log") && !b.IsControl() {
-			if r.Key != nil {
-				c.printf(" key: %s", r.Key)
-			}
-			if r.Value != nil {
-				c.printf(" payload: %s", r.Value)
-			}
+	}
+	if p.has("print-data-log") && !b.IsControl() {
+		if r.Key != nil {
+			line += " key: " + string(r.Key)
 		}
-		c.printf("\n")
-		return nil
-	})
+		if r.Value != nil {
+			line += " payload: " + string(r.Value)
+		}
+	}
+	if line != "" {
+		line = "|" + line
+	}
+	p.printf("%s\n", line)
+	return nil
+}
+
+func recordMetadata(b record.Batch, r *record.Record) (string, error) {
+	headers, err := r.Headers()
+	if err != nil {
+		return "", err
+	}
+	var keys []string
+	for _, h := range headers {
+		keys = append(keys, h.Key)
+	}
+	sequence := int64(record.NoSequence)
+	if b.BaseSequence >= 0 {
+		sequence = (int64(b.BaseSequence) + r.Offset - b.BaseOffset) & math.MaxInt32
+	}
+	text := fmt.Sprintf(" offset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]",
+		r.Offset, timestampKind(b.BatchHeader), r.Timestamp, size(r.Key), size(r.Value), sequence, strings.Join(keys, ","))
+	if t, err := record.ControlTypeOf(r.Key); b.IsControl() && err == nil {
+		m, _ := record.ParseEndTxnMarker(b) // the type is known, so it can be read
+		text += fmt.Sprintf(" endTxnMarker: %s coordinatorEpoch: %d", strings.ToUpper(t.String()), m.CoordinatorEpoch)
+	}
+	return text, nil
 }
 
 func size(b []byte) int {
@@ -182,46 +182,4 @@ func size(b []byte) int {
 		return -1
 	}
 	return len(b)
-}
-
-func dumpIndex(c *call, path string, base int64) error {
-	text, err := readFile(path)
-	if err != nil {
-		return err
-	}
-	last := int64(-1)
-	for i := 0; i+indexEntry <= len(text); i += indexEntry {
-		offset, position := base+int64(binary.BigEndian.Uint32(text[i:])), binary.BigEndian.Uint32(text[i+4:])
-		if offset <= last || offset == base && i > 0 { // the rest is room for later entries
-			break
-		}
-		last = offset
-		if !c.has("index-sanity-check") && !c.has("verify-index-only") {
-			c.printf("offset: %d position: %d\n", offset, position)
-		}
-	}
-	if c.has("index-sanity-check") {
-		c.printf("%s passed sanity check.\n", path)
-	}
-	return nil
-}
-
-func dumpTimeIndex(c *call, path string, base int64) error {
-	text, err := readFile(path)
-	if err != nil {
-		return err
-	}
-	for i := 0; i+timeIndexEntry <= len(text); i += timeIndexEntry {
-		when, offset := int64(binary.BigEndian.Uint64(text[i:])), base+int64(binary.BigEndian.Uint32(text[i+8:]))
-		if when == 0 && offset == base && i > 0 {
-			break
-		}
-		if !c.has("index-sanity-check") && !c.has("verify-index-only") {
-			c.printf("timestamp: %d offset: %d\n", when, offset)
-		}
-	}
-	if c.has("index-sanity-check") {
-		c.printf("%s passed sanity check.\n", path)
-	}
-	return nil
 }
