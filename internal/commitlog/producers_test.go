@@ -98,7 +98,7 @@ func TestProducerStateSurvivesRestarts(t *testing.T) {
 	}
 }
 
-func marker(t *testing.T, l *Log, pid int64, kind record.ControlType) {
+func marker(t testing.TB, l *Log, pid int64, kind record.ControlType) {
 	t.Helper()
 	m := record.EndTxnMarker{ProducerID: pid, Type: kind, TimestampMs: nowMs}
 	if _, err := l.AppendAsLeader(m.Batch(), AppendOptions{Origin: Coordinator}); err != nil {

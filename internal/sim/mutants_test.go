@@ -25,7 +25,9 @@ var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": 
 	"cluster": {"txn"}, "replica": {"replica"}, "trash": {"trash"}, "controller/storeops": {"controller/storeops"},
 	"api": {"api"}, "topics": {"api"}, "record": {"record"}, "ops": {"ops", "node"}, "budget": {"budget", "ops"},
 	"console": {"console"}, "node": {"node"}, "clientprops": {"clientprops"}, "wire": {"wire"}, "kafkatool": {"kafkatool", "node"}, "security/acl": {"api"},
-	"coord/etcdstore": {"coord/etcdstore"}, "coord/zkstore": {"coord/zkstore"}, "producer": {"node"}}
+	"coord/etcdstore": {"coord/etcdstore"}, "coord/zkstore": {"coord/zkstore"}, "producer": {"node"}, "coord": {"coord", "node"},
+	"security/authorizer": {"security/authorizer"}, "security/kerberos": {"security/kerberos"}, "settings": {"settings"}, "config": {"settings", "node"},
+	"migrate": {"migrate"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{
