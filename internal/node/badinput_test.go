@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/config"
@@ -103,9 +104,24 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	if err := works("better", kgo.DisableIdempotentWrite()); err != nil {
 		t.Fatalf("a new topic: %v\n%s", err, r.log)
 	}
-	deleted, err := kadm.NewClient(r.client(t)).DeleteTopic(t.Context(), "good")
-	if err != nil || deleted.Err != nil {
-		t.Errorf("delete: %v, %v", err, deleted.Err)
+
+	// The broker's own settings can protect topics, so deletions need that node. They need none of the others.
+	adm := kadm.NewClient(r.client(t))
+	if _, err := adm.DeleteTopic(t.Context(), "better"); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("delete while the broker's settings are unknown: %v", err)
+	}
+	put(t, client, "/config/brokers/1", `{"version":1,"config":{"deletion.protection.topics":"better"}}`)
+	put(t, client, "/config/changes/config_change_0000001000", string(coord.EncodeConfigChange("brokers/1")))
+	var err error
+	within(20*time.Second, func() bool {
+		_, err = adm.DeleteTopic(t.Context(), "good")
+		return !errors.Is(err, kerr.PolicyViolation)
+	})
+	if err != nil {
+		t.Errorf("delete: %v", err)
+	}
+	if _, err := adm.DeleteTopic(t.Context(), "better"); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("delete a topic that the broker's settings protect: %v", err)
 	}
 
 	// Producer ids must not be allocated twice, so there are none until the last block can be read.
