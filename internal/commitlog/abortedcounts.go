@@ -1,27 +1,28 @@
 package commitlog
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 
 	"klamm/internal/vfs"
 )
 
-// abortedCountsFile stores the number of aborted transactions in the transaction index of each segment. It has the
-// format of a checkpoint, with a line "base count" for each index. A segment without aborted transactions has no index.
-// So without this file a lost index would look like one that was never needed, and readers of committed records would
-// get aborted ones. Kafka ignores the file. If it disagrees with the indexes, they are rebuilt from the segments.
+// abortedCountsFile stores a summary of the transaction index of each segment. It has the format of a checkpoint, with
+// a line "base count:checksum" for each index. Earlier versions wrote no checksum.
+//
+// An index has no checksum itself, and a segment without aborted transactions has no index. So without this file a
+// damaged or lost index would not be noticed, and readers of committed records would get aborted ones. Kafka ignores
+// the file. If it disagrees with the indexes, they are rebuilt from the segments.
 const abortedCountsFile = "txnindex-checkpoint"
 
 // saveAbortedCounts writes the file if it is outdated. The caller holds saving.
 func (l *Log) saveAbortedCounts(durably bool) error {
 	n, lines := 0, []byte(nil)
 	for _, s := range *l.segments.Load() {
-		if count := s.aborted.count.Load(); count > 0 {
+		if summary := s.aborted.summary(); summary.count > 0 {
 			n++
-			lines = strconv.AppendInt(lines, s.base, 10)
-			lines = append(lines, ' ')
-			lines = strconv.AppendInt(lines, count, 10)
-			lines = append(lines, '\n')
+			lines = fmt.Appendf(lines, "%d %d:%08x\n", s.base, summary.count, summary.checksum)
 		}
 	}
 	saved := &l.abortedCounts
@@ -44,9 +45,8 @@ func (l *Log) saveAbortedCounts(durably bool) error {
 	return nil
 }
 
-// readAbortedCounts returns the stored number of aborted transactions in the index of each segment. It returns none if
-// the file does not exist.
-func (ld *loader) readAbortedCounts() (map[int64]int64, error) {
+// readAbortedCounts returns the stored summary of each segment's index. It returns none if the file does not exist.
+func (ld *loader) readAbortedCounts() (map[int64]txnSummary, error) {
 	l := ld.l
 	if _, ok := ld.files[abortedCountsFile]; !ok {
 		return nil, nil
@@ -55,13 +55,13 @@ func (ld *loader) readAbortedCounts() (map[int64]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts := map[int64]int64{}
+	counts := map[int64]txnSummary{}
 	err = decodeFrame(data, 2, func(f []string) error {
 		base, err := strconv.ParseInt(f[0], 10, 64)
 		if err != nil {
 			return err
 		}
-		counts[base], err = strconv.ParseInt(f[1], 10, 64)
+		counts[base], err = parseTxnSummary(f[1])
 		return err
 	})
 	if err != nil {
@@ -74,6 +74,16 @@ func (ld *loader) readAbortedCounts() (map[int64]int64, error) {
 	}
 	l.abortedCounts.synced = ld.at.clean
 	return counts, nil
+}
+
+func parseTxnSummary(text string) (txnSummary, error) {
+	number, hex, hasChecksum := strings.Cut(text, ":")
+	count, err := strconv.ParseUint(number, 10, 63)
+	var checksum uint64
+	if err == nil && hasChecksum {
+		checksum, err = strconv.ParseUint(hex, 16, 32)
+	}
+	return txnSummary{int64(count), uint32(checksum)}, err
 }
 
 // cutLines splits text after its first n lines. ok is false if it has fewer.

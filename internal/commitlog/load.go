@@ -322,9 +322,9 @@ func (ld *loader) openSegments() error {
 	return nil
 }
 
-// openIndexesOf opens the indexes of a segment, or notes that they have to be rebuilt. aborted is the stored number of
-// its aborted transactions.
-func (ld *loader) openIndexesOf(s *segment, aborted int64) {
+// openIndexesOf opens the indexes of a segment, or notes that they have to be rebuilt. aborted is the stored summary
+// of its transaction index.
+func (ld *loader) openIndexesOf(s *segment, aborted txnSummary) {
 	l := ld.l
 	if err := ld.openIndexes(s); err != nil {
 		if crashed := !ld.at.clean && errors.Is(err, errIndexMissing); !crashed {
@@ -368,17 +368,14 @@ func (ld *loader) openIndexes(s *segment) error {
 	return nil
 }
 
-// openAborted reads a segment's transaction index. listed is the stored number of its entries.
-func (ld *loader) openAborted(s *segment, listed int64) error {
+// openAborted reads a segment's transaction index and compares it with its stored summary.
+func (ld *loader) openAborted(s *segment, saved txnSummary) error {
 	if _, ok := ld.files[fileName(s.base, txnIndexSuffix)]; ok {
 		if err := s.aborted.load(); err != nil {
 			return err
 		}
 	}
-	if found := s.aborted.count.Load(); found < listed {
-		return fmt.Errorf("it lists %d aborted transactions instead of %d", found, listed)
-	}
-	return nil
+	return s.aborted.check(saved)
 }
 
 // recoverFrom returns the index of the first segment that recovery reads, or the number of segments if it reads none.
@@ -430,7 +427,7 @@ func (ld *loader) reindex(s *segment) error {
 		ld.l.m.log.Error("a segment is damaged: its records from this offset on cannot be read. Check the disk", "partition", ld.l.tp.String(), "dir", ld.l.dir.path,
 			"offset", next, "err", err)
 	}
-	if markers && s.aborted.count.Load() == 0 && !slices.Contains(ld.staleAborted, s) {
+	if markers && s.aborted.summary().count == 0 && !slices.Contains(ld.staleAborted, s) {
 		ld.staleAborted = append(ld.staleAborted, s) // the cause of the missing indexes may have removed this one, too
 	}
 	if err := ld.finishIndexes(s); err != nil {
@@ -615,14 +612,11 @@ func (ld *loader) publish(end int64) {
 	l.epochs.truncateFromStart(l.start.Load())
 	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
 	l.noteEnd(end) // of a log that is restored while the broker runs
-	l.marks.hw = OffsetMetadata{Offset: min(max(ld.at.highWatermark, l.start.Load()), end), Position: -1}
-	if l.marks.hw.Offset == end {
-		l.marks.hw = l.marks.end
-	}
+	l.marks.hw = OffsetMetadata{Position: -1}
+	l.setHighWatermarkLocked(ld.at.highWatermark) // also makes the recovered transactions below it stable
 	for _, s := range (*l.segments.Load())[:l.Segments()-1] {
 		s.synced.Store(ld.at.clean || s.base < ld.recoveredFrom)
 	}
 	l.flushedMs.Store(clock.Millis())
 	l.cleaned.Store(min(ld.at.cleaned, end))
-	l.updateUnstable()
 }

@@ -105,20 +105,29 @@ func (t segmentTimes) search(ts, start int64, pace func()) (found TimestampOffse
 		return found, false, err
 	}
 	defer s.release()
-	at := start
-	if e, ok, err := s.times.floor(ts); err != nil {
+	from, err := t.searchStart(ts, start)
+	if err != nil {
 		return found, false, err
-	} else if ok {
-		at = max(at, s.base+int64(e.val))
-	}
-	var from int64
-	if e, ok, err := s.offsets.floor(at - s.base); err != nil {
-		return found, false, err
-	} else if ok {
-		from = int64(e.val)
 	}
 	return s.firstRecord(from, t.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
 		func(r *record.Record) bool { return r.Timestamp >= ts && r.Offset >= start })
+}
+
+// searchStart returns a position before which all records are older than ts or below the log's start.
+func (t segmentTimes) searchStart(ts, start int64) (from int64, err error) {
+	s := t.seg
+	e, ok, err := s.times.floor(ts)
+	if ok {
+		from, err = s.positionOfTime(e.key, s.base+int64(e.val))
+	}
+	if err != nil || start <= s.base {
+		return from, err
+	}
+	first, found, err := s.find(start, s.size.Load())
+	if !found {
+		return t.size, err
+	}
+	return max(from, first.position), err
 }
 
 func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
@@ -136,12 +145,9 @@ func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found Timest
 		return found, false, err
 	}
 	defer s.release()
-	var from int64
-	// maxAt is the last offset of the batch, so the index entry at or before it is not after the start of that batch.
-	if e, ok, err := s.offsets.floor(best.maxAt - s.base); err != nil {
+	from, err := s.positionOfTime(best.max, best.maxAt)
+	if err != nil {
 		return found, false, err
-	} else if ok {
-		from = int64(e.val)
 	}
 	return s.firstRecord(from, best.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
 		func(r *record.Record) bool { return r.Timestamp == best.max })

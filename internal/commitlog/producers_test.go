@@ -245,3 +245,24 @@ func TestProducersOfFutureRecordsExpire(t *testing.T) {
 		}
 	}
 }
+
+// The high watermark of an idle partition does not move after a start. Its transactions stayed hidden from readers of
+// committed records until the next write.
+func TestCommittedTransactionsAreStableAfterACrash(t *testing.T) {
+	b := newBroker(t)
+	b.open()
+	l := b.log("t", 0)
+	for i := range int32(2) {
+		mustAppend(t, l, batchOf(2, 10, nowMs, transactional(1, 0, 2*i)))
+		marker(t, l, 1, record.Commit)
+	}
+	l.MaybeIncrementHighWatermark(5) // the second marker is not replicated
+	if err := b.CheckpointHighWatermarks(); err != nil {
+		t.Fatal(err)
+	}
+	b.kill()
+	b.open()
+	if got := b.log("t", 0).LastStableOffset(); got != 3 {
+		t.Errorf("last stable offset %d, want 3", got)
+	}
+}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"slices"
 
 	"klamm/internal/cluster"
 )
@@ -194,8 +195,14 @@ func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o Re
 // collectAborted lists the aborted transactions with records between an offset and a position in the first segment of
 // list (Kafka: LocalLog.addAbortedTransactions).
 func (l *Log) collectAborted(list []*segment, offset, endPosition int64, r *ReadResult) error {
+	if !slices.ContainsFunc(list, func(s *segment) bool { return s.aborted.summary().count > 0 }) {
+		return nil
+	}
 	upper := r.MaxOffset
 	e, ok, err := list[0].offsets.ceilVal(int32(min(endPosition, 1<<31-1)))
+	if ok {
+		ok, err = list[0].confirms(e)
+	}
 	if err != nil {
 		return err
 	}

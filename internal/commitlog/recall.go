@@ -87,6 +87,11 @@ func (r *recall) readBack(s *segment, before int64) error {
 			if err != nil {
 				return err
 			}
+			if right, err := s.confirms(e); err != nil {
+				return err
+			} else if !right {
+				continue // the next step includes these batches
+			}
 			from = int64(e.val)
 		}
 		var part []record.BatchHeader

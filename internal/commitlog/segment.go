@@ -372,7 +372,7 @@ func (s *segment) find(offset, upTo int64) (p batchAt, found bool, err error) {
 	if err != nil {
 		return p, false, err
 	}
-	if from := int64(e.val); ok && from > 0 {
+	if from := int64(e.val); ok && from != 0 {
 		p, found, right, err := s.findFrom(from, s.base+e.key, offset, upTo)
 		if right {
 			return p, found, err
@@ -388,7 +388,7 @@ func (s *segment) find(offset, upTo int64) (p batchAt, found bool, err error) {
 // record, or in Kafka's indexes that of a later batch from the same append.)
 func (s *segment) findFrom(from, entry, offset, upTo int64) (p batchAt, found, right bool, err error) {
 	right = from == 0
-	if from > upTo {
+	if from < 0 || from > upTo {
 		return p, false, false, nil
 	}
 	err = s.headers(from, upTo, func(at batchAt) bool {
@@ -447,16 +447,19 @@ func (s *segment) truncateFile(size int64) error {
 	return f.Sync()
 }
 
-// reloadMaxTimestamp reads the largest timestamp from the time index and the batches after its last entry.
+// reloadMaxTimestamp determines the largest timestamp after a truncation. If its batch was removed, it reads the
+// batches from the last entry of the time index on.
 func (s *segment) reloadMaxTimestamp() error {
-	s.maxTimestamp, s.maxTimestampAt = -1, s.base
+	from, kept, err := s.findWithTimestamp(s.maxTimestamp, s.maxTimestampAt)
+	if kept || err != nil {
+		return err
+	}
 	if last, ok := s.times.last(); ok {
-		s.maxTimestamp, s.maxTimestampAt = last.key, s.base+int64(last.val)
+		if from, err = s.positionOfTime(last.key, s.base+int64(last.val)); err != nil {
+			return err
+		}
 	}
-	var from int64
-	if e, ok := s.offsets.last(); ok {
-		from = int64(e.val)
-	}
+	s.maxTimestamp, s.maxTimestampAt = -1, s.base
 	return s.headers(from, s.size.Load(), func(at batchAt) bool {
 		if at.header.MaxTimestamp > s.maxTimestamp {
 			s.maxTimestamp, s.maxTimestampAt = at.header.MaxTimestamp, at.header.LastOffset()

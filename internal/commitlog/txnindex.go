@@ -3,6 +3,7 @@ package commitlog
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"sync/atomic"
 
 	"klamm/internal/vfs"
@@ -27,13 +28,47 @@ const abortedEntrySize = 34
 type txnIndex struct {
 	seg     *segment
 	entries []abortedEntry
-	count   atomic.Int64 // number of entries, for saveAbortedCounts
+	current atomic.Pointer[txnSummary] // of entries, or nil; readable without the mutex
+}
+
+// txnSummary identifies the content of a transaction index.
+type txnSummary struct {
+	count    int64
+	checksum uint32 // CRC-32C of the entries, or 0 if it is unknown
+}
+
+// with returns the summary after further entries.
+func (s txnSummary) with(entries ...abortedEntry) txnSummary {
+	for _, e := range entries {
+		s = txnSummary{s.count + 1, crc32.Update(s.checksum, castagnoli, e.encode())}
+	}
+	return s
+}
+
+func (t *txnIndex) summary() txnSummary {
+	if s := t.current.Load(); s != nil {
+		return *s
+	}
+	return txnSummary{}
 }
 
 // set replaces the entries in memory.
 func (t *txnIndex) set(entries []abortedEntry) {
+	summary := txnSummary{}.with(entries...)
 	t.entries = entries
-	t.count.Store(int64(len(entries)))
+	t.current.Store(&summary)
+}
+
+// check returns an error unless the index begins with the entries of an earlier summary.
+func (t *txnIndex) check(saved txnSummary) error {
+	found := t.summary()
+	if found.count < saved.count {
+		return fmt.Errorf("it lists %d aborted transactions instead of %d", found.count, saved.count)
+	}
+	if saved.checksum != 0 && found != saved && (txnSummary{}).with(t.entries[:saved.count]...) != saved {
+		return fmt.Errorf("its checksum is not the one in %s", abortedCountsFile)
+	}
+	return nil
 }
 
 func (e abortedEntry) encode() []byte {
@@ -72,7 +107,9 @@ func (t *txnIndex) append(e abortedEntry) error {
 	if _, err := f.WriteAt(e.encode(), int64(len(t.entries))*abortedEntrySize); err != nil {
 		return err
 	}
-	t.set(append(t.entries, e))
+	summary := t.summary().with(e)
+	t.entries = append(t.entries, e)
+	t.current.Store(&summary)
 	return nil
 }
 

@@ -38,7 +38,7 @@ func TestALostTransactionIndexIsBuiltAgain(t *testing.T) {
 	}
 	indexes := func(b *broker) (out []string) {
 		for _, s := range *b.log("t", 0).segments.Load() {
-			if s.aborted.count.Load() > 0 {
+			if s.aborted.summary().count > 0 {
 				out = append(out, "t-0/"+fileName(s.base, txnIndexSuffix))
 			}
 		}

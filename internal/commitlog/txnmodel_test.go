@@ -183,7 +183,9 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 			b.open()
 			l = b.log("t", 0)
 			m.loaded = m.end
-			if _, err := l.SetHighWatermark(m.hw); err != nil {
+			if rapid.Bool().Draw(rt, "as the leader") {
+				l.MaybeIncrementHighWatermark(m.hw)
+			} else if _, err := l.SetHighWatermark(m.hw); err != nil {
 				rt.Fatal(err)
 			}
 		}
@@ -236,6 +238,11 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 					if err := dirty.clean(context.Background(), job, 1<<20); err != nil {
 						rt.Fatal(err)
 					}
+				}
+			},
+			"checkpoint": func(rt *rapid.T) {
+				if err := b.CheckpointHighWatermarks(); err != nil {
+					rt.Fatal(err)
 				}
 			},
 			"restart": func(*rapid.T) { b.close(); reopen() },

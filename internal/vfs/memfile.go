@@ -35,6 +35,9 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 	if err := f.check("read"); err != nil {
 		return 0, err
 	}
+	if off < 0 {
+		return 0, f.fs.fail("read", f.name, fs.ErrInvalid)
+	}
 	if off >= int64(len(f.node.data)) {
 		return 0, io.EOF
 	}
