@@ -265,6 +265,8 @@ func FuzzDecoders(f *testing.F) {
 		f.Add(data)
 	}
 	f.Add(compress(append(otherNodes()[0], bytes.Repeat([]byte{' '}, compressAbove)...)))
+	large := compress(make([]byte, 2<<20))
+	f.Add(large[:len(large)-8]) // without its checksum
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(data))
 		if v, err := DecodeTopic(data); err == nil {

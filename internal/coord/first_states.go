@@ -60,7 +60,7 @@ const (
 	// compressAbove is the size from which on nodes are compressed. ZooKeeper refuses nodes above one megabyte, which
 	// the states of 13,000 partitions exceed.
 	compressAbove = 100_000
-	// expandedMax limits the memory for a damaged node.
+	// expandedMax limits the memory for one node.
 	expandedMax = 256 << 20
 )
 
@@ -77,14 +77,33 @@ func compress(data []byte) []byte {
 	return b.Bytes()
 }
 
+// expand decompresses data. It verifies the checksum before it allocates, because damaged data can expand a thousand
+// times.
+func expand(data []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	size, err := io.Copy(io.Discard, io.LimitReader(r, expandedMax+1))
+	if err != nil {
+		return nil, err
+	}
+	if size > expandedMax {
+		return nil, fmt.Errorf("it expands to more than %d bytes", expandedMax)
+	}
+	if err := r.Reset(bytes.NewReader(data)); err != nil {
+		return nil, err
+	}
+	out := make([]byte, size)
+	_, err = io.ReadFull(r, out)
+	return out, err
+}
+
 // decodeCompressed decodes JSON that may be compressed.
 func decodeCompressed(what string, data []byte, v any) error {
 	if bytes.HasPrefix(data, gzipMagic) {
-		r, err := gzip.NewReader(bytes.NewReader(data))
-		if err == nil {
-			data, err = io.ReadAll(io.LimitReader(r, expandedMax))
-		}
-		if err != nil {
+		var err error
+		if data, err = expand(data); err != nil {
 			return fmt.Errorf("decode %s: %w", what, err)
 		}
 	}
