@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,8 @@ func withTransactions(t *testing.T) *broker {
 	b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes = 1600, 1
 	b.open()
 	l := b.log("t", 0)
-	const later = 24 * 3600 * 1000 // than the markers, so that each batch has an entry in the time index
+	// The records are newer than the markers, so each batch of records gets an entry in the time index.
+	const later = 24 * 3600 * 1000
 	for i := range int32(13) {
 		mustAppend(t, l, batchOf(2, 10, nowMs+later+10*int64(i), transactional(1, 0, 2*i)))
 		marker(t, l, 1, record.Abort)
@@ -79,7 +81,9 @@ func TestAFlippedBitInAnIndexChangesNoAnswer(t *testing.T) {
 		return b
 	}
 	want := answersOf(clone(t))
-	for name, content := range contentsBelow(t, used.dirs[0], "t-0") {
+	files := contentsBelow(t, used.dirs[0], "t-0")
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		content := files[name]
 		if !strings.Contains(name, "index") {
 			continue
 		}
@@ -87,7 +91,7 @@ func TestAFlippedBitInAnIndexChangesNoAnswer(t *testing.T) {
 			reported := map[string]bool{}
 			for bit := 0; bit < 8*len(content); bit += testsize.Pick(5, 1) {
 				if at := bit/8 - (len(content) - timeEntryWidth); strings.HasSuffix(name, timeIndexSuffix) && at >= 0 && at < 8 {
-					continue // the segment's largest timestamp: see TestAWrongTimeIndexCostsNoRecord
+					continue // a search by time trusts the last timestamp of a time index
 				}
 				b := clone(t)
 				overwrite(t, b, name, func(data []byte) []byte {

@@ -28,7 +28,7 @@ const abortedEntrySize = 34
 type txnIndex struct {
 	seg     *segment
 	entries []abortedEntry
-	current atomic.Pointer[txnSummary] // of entries, or nil; readable without the mutex
+	current atomic.Pointer[txnSummary] // summarizes entries for readers that do not hold the mutex
 }
 
 // txnSummary identifies the content of a transaction index.

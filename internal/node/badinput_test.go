@@ -105,7 +105,8 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 		t.Fatalf("a new topic: %v\n%s", err, r.log)
 	}
 
-	// The broker's own settings can protect topics, so deletions need that node. They need none of the others.
+	// The controller refuses to delete topics while /config/brokers/1 is damaged, because that node can protect them.
+	// The other damaged nodes do not prevent the deletion.
 	adm := kadm.NewClient(r.client(t))
 	if _, err := adm.DeleteTopic(t.Context(), "better"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("delete while the broker's settings are unknown: %v", err)
