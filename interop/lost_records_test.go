@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -156,4 +157,37 @@ func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
 		c.start(absent)
 		c.verifyEach("n", &a)
 	}
+}
+
+// The controller concluded from its own min.insync.replicas that the two other replicas had all records.
+func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
+	t.Parallel()
+	c := newTrioOn(t, startZooKeeper(t).addr)
+	c.start(0, 1, 2)
+	c.createTopic("n")
+	var a acked
+	c.writeNumbers("n", &a)
+	got, err := kadm.NewClient(client(t, c.brokers[0])).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}, 1)
+	if err != nil || got[0].Err != nil {
+		t.Fatal(got, err)
+	}
+	c.brokers[1].stop()
+	c.brokers[2].stop()
+	c.writeNumbers("n", &a)
+	last, volume := c.brokers[0], filepath.Join(t.TempDir(), "unmounted")
+	last.stop()
+	if err := os.Rename(last.logDir(), volume); err != nil {
+		t.Fatal(err)
+	}
+	c.start(1, 2)
+	c.start(0)
+	c.wantNoLeaders("n")
+
+	last.stop()
+	emptyLogDir(t, last)
+	if err := os.Rename(volume, last.logDir()); err != nil {
+		t.Fatal(err)
+	}
+	c.start(0)
+	c.verifyEach("n", &a)
 }

@@ -67,7 +67,7 @@ type Config struct {
 	LeaderImbalanceCheckMs    int64
 	LeaderImbalancePercentage int
 
-	// MinInSyncReplicas is the broker default of min.insync.replicas. Default 1.
+	// MinInSyncReplicas is min.insync.replicas in the broker's file. Stored settings take precedence. Default 1.
 	MinInSyncReplicas int
 	// ReplicaWaitMs is how long a partition waits for absent replicas if its in-sync replicas may lack records. Default
 	// 5000.

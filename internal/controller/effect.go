@@ -282,6 +282,9 @@ type (
 	ReadDeletionMarkers struct{}
 	// ReadTopicConfigs reads topic configurations. Result: TopicConfigsRead.
 	ReadTopicConfigs struct{ Topics []string }
+
+	// ReadBrokerMinISR reads min.insync.replicas from the stored settings of brokers. Result: BrokerMinISRRead.
+	ReadBrokerMinISR struct{ Brokers []cluster.BrokerID }
 	// ReadLogDirEvents reads log dir notifications. Result: LogDirEventsRead.
 	ReadLogDirEvents struct{}
 	// ReadISRChanges reads ISR change notifications. Result: ISRChangesRead.
@@ -446,6 +449,7 @@ func (ReadTopicNames) storeOp()          {}
 func (ReadTopics) storeOp()              {}
 func (ReadPartitionStates) storeOp()     {}
 func (ReadDeletionMarkers) storeOp()     {}
+func (ReadBrokerMinISR) storeOp()        {}
 func (ReadTopicConfigs) storeOp()        {}
 func (ReadLogDirEvents) storeOp()        {}
 func (ReadISRChanges) storeOp()          {}

@@ -238,6 +238,10 @@ type (
 	// TopicConfigsRead is the result of ReadTopicConfigs: one entry per topic asked for, in order.
 	TopicConfigsRead struct{ Topics []TopicConfigRead }
 
+	// BrokerMinISRRead is the result of ReadBrokerMinISR. A broker has no entry if no value is stored for it or for all
+	// brokers. Its entry is 0 if the value cannot be read.
+	BrokerMinISRRead struct{ Brokers map[cluster.BrokerID]int }
+
 	// LogDirEventsRead is the result of ReadLogDirEvents.
 	LogDirEventsRead struct{ Events []LogDirEvent }
 
@@ -412,6 +416,7 @@ func (TopicsRead) storeValue()            {}
 func (StatesRead) storeValue()            {}
 func (MarkersRead) storeValue()           {}
 func (TopicConfigsRead) storeValue()      {}
+func (BrokerMinISRRead) storeValue()      {}
 func (LogDirEventsRead) storeValue()      {}
 func (ISRChangesRead) storeValue()        {}
 func (FeaturesRead) storeValue()          {}

@@ -328,8 +328,9 @@ func (c *Core) recoverLate() error {
 
 // recoveryRules are the settings of a topic that matter for a recovery.
 type recoveryRules struct {
-	unclean bool
-	minISR  int
+	unclean  bool
+	minISR   int
+	inherits bool // the topic has no min.insync.replicas of its own
 }
 
 func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, error) {
@@ -343,12 +344,9 @@ func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, 
 	err := chunks(c, topics, func(topics []string) error {
 		r, err := query[TopicConfigsRead](c, ReadTopicConfigs{topics})
 		for _, t := range r.Topics {
-			rules := recoveryRules{unclean: c.cfg.UncleanLeaderElectionEnable, minISR: c.cfg.MinInSyncReplicas}
+			rules := recoveryRules{unclean: c.cfg.UncleanLeaderElectionEnable, minISR: t.MinInSyncReplicas, inherits: t.MinInSyncReplicas <= 0}
 			if t.Unclean != nil {
 				rules.unclean = *t.Unclean
-			}
-			if t.MinInSyncReplicas > 0 {
-				rules.minISR = t.MinInSyncReplicas
 			}
 			if t.Err != "" {
 				rules = recoveryRules{}
@@ -360,6 +358,35 @@ func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, 
 	return out, err
 }
 
+// readBrokerMinISR returns the stored min.insync.replicas of the brokers that have replicas of the partitions.
+// Operators lower it during an outage, sometimes for one broker, so the controller's own value proves nothing.
+func (c *Core) readBrokerMinISR(ps []*partitionContext) (map[cluster.BrokerID]int, error) {
+	var ids []cluster.BrokerID
+	for _, p := range ps {
+		ids = append(ids, p.assignment.Replicas...)
+	}
+	slices.Sort(ids)
+	r, err := query[BrokerMinISRRead](c, ReadBrokerMinISR{slices.Compact(ids)})
+	return r.Brokers, err
+}
+
+// leastMinISR returns the least min.insync.replicas that a leader of the partition applies, or 0 if it is unknown. The
+// files of other brokers are assumed to have the same value as the controller's.
+func (c *Core) leastMinISR(p *partitionContext, topic recoveryRules, stored map[cluster.BrokerID]int) int {
+	if !topic.inherits {
+		return topic.minISR
+	}
+	least := len(p.assignment.Replicas)
+	for _, id := range p.assignment.Replicas {
+		n, ok := stored[id]
+		if !ok {
+			n = c.cfg.MinInSyncReplicas
+		}
+		least = min(least, n)
+	}
+	return least
+}
+
 // decideByLogs is decide for partitions in recovery.
 func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []*partitionContext, decided []elected, err error) {
 	if len(ps) == 0 {
@@ -369,12 +396,16 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 	if err != nil {
 		return nil, nil, err
 	}
+	stored, err := c.readBrokerMinISR(ps)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, p := range ps {
 		view := c.logView(p)
 		view.Unclean = rules[p.Topic].unclean || s == UncleanStrategy
 		view.Late = view.Late || s == UncleanStrategy
 		if !p.assignment.BeingReassigned() {
-			view.MinISR = p.recovery.provenBy(rules[p.Topic].minISR)
+			view.MinISR = p.recovery.provenBy(c.leastMinISR(p, rules[p.Topic], stored))
 		}
 		choice := chooseByLogs(view)
 		p.recovery.outcome = choice

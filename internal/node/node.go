@@ -444,7 +444,7 @@ func (b *broker) dialBroker(ctx context.Context, id cluster.BrokerID) (*wire.Cli
 func (b *broker) driverOptions() driver.Options {
 	dial := b.dialer(b.cfg.ControllerListener())
 	return driver.Options{
-		Config: b.dynamic.Broker(), TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
+		Config: b.dynamic.Broker(), FileMinISR: b.cfg.MinInSyncReplicas, TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
 		Store: b.store, Session: b.registration.Session(), Reregister: b.registration.Renew,
 		BeforeElection: func(ctx context.Context) { b.presence.AwaitOlderBrokers(ctx) },
 		Log:            b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),

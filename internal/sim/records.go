@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 
 	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 )
 
 // A log is a list of leader epochs, one for each record. The epoch and the offset identify a record, because an epoch
@@ -25,7 +28,7 @@ func (w *World) Produce(tp cluster.TopicPartition) bool {
 	if h.proposed != nil {
 		isr = append(isr, h.proposed.req.ISR...)
 	}
-	if len(h.state.ISR) < max(w.opts.MinISR, 1) {
+	if len(h.state.ISR) < w.minISR(leader.id) {
 		return false
 	}
 	for _, id := range isr {
@@ -35,6 +38,20 @@ func (w *World) Produce(tp cluster.TopicPartition) bool {
 	}
 	w.checks.acked[stray{tp: tp, id: h.id}] = log.records
 	return true
+}
+
+// SetMinISR stores min.insync.replicas for a broker, or for all brokers if the entity is coord.DefaultEntity.
+func (w *World) SetMinISR(entity string, n int) {
+	if w.storedMinISR == nil {
+		w.storedMinISR = map[string]int{}
+	}
+	w.storedMinISR[entity] = n
+	w.store.put(coord.ConfigEntityPath(coord.BrokerConfigs, entity), coord.EncodeConfig(map[string]string{"min.insync.replicas": strconv.Itoa(n)}))
+}
+
+// minISR returns the min.insync.replicas that a broker applies.
+func (w *World) minISR(id cluster.BrokerID) int {
+	return cmp.Or(w.storedMinISR[strconv.Itoa(int(id))], w.storedMinISR[coord.DefaultEntity], w.opts.MinISR, 1)
 }
 
 // servingLeader returns the broker that considers itself the partition's leader in the latest epoch, or nil if there is

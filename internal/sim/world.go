@@ -92,6 +92,8 @@ type World struct {
 	uncleanAsked bool
 	// deletionsFailed is set if a broker has refused the deletion of a replica.
 	deletionsFailed bool
+
+	storedMinISR map[string]int // see SetMinISR
 }
 
 // faults are probabilities in per cent.

@@ -55,10 +55,13 @@ type Limits struct {
 	BrokerQueueEntries int // partitions in these requests, 4,194,304
 }
 
-// Options are the parts that a Driver works with. All fields but Limits, TrashRetention and StateChange are required.
+// Options are the parts that a Driver works with. All fields but Limits, FileMinISR, TrashRetention and StateChange are
+// required.
 type Options struct {
 	Config *config.Broker // as it is when the driver starts
 	Limits Limits
+	// FileMinISR is min.insync.replicas in the broker's file. Config may have a stored value that is removed later.
+	FileMinISR int
 	// TrashRetention is how long a deleted topic can be restored, see SetTrashRetention.
 	TrashRetention time.Duration
 	Store          coord.Store
@@ -98,6 +101,7 @@ func (o *Options) validate() error {
 type Driver struct {
 	cfg            *config.Broker
 	limits         Limits
+	fileMinISR     int
 	versions       Versions
 	store          coord.Store
 	reregister     func(ctx context.Context, previousSession int64) (coord.Session, error)
@@ -140,8 +144,8 @@ func New(o Options) (*Driver, error) {
 	}
 	d := &Driver{
 		cfg: cfg, limits: limits, versions: VersionsFor(cfg.InterBrokerProtocol), store: o.Store, reregister: o.Reregister, dial: o.Dial,
-		beforeElection: o.BeforeElection,
-		log:            o.Log, stateChange: newStateChangeLog(o.StateChange),
+		beforeElection: o.BeforeElection, fileMinISR: o.FileMinISR,
+		log: o.Log, stateChange: newStateChangeLog(o.StateChange),
 		clock: clock.NewSteady(), queue: newEventQueue(limits.EventQueue), replies: newReplies(), status: newStatus(),
 	}
 	d.watches = newWatches(o.Store)
@@ -167,7 +171,7 @@ func (d *Driver) newCore() *controller.Core {
 		UseLeaderRecoveryState:      d.versions.LeaderRecoveryState,
 		LeadersWriteISR:             d.versions.LeadersWriteISR,
 		NewTopicID:                  cluster.NewTopicID,
-		MinInSyncReplicas:           d.cfg.MinInSyncReplicas,
+		MinInSyncReplicas:           d.fileMinISR,
 		AutoLeaderRebalance:         d.cfg.AutoLeaderRebalanceEnable,
 		LeaderImbalanceCheckMs:      d.cfg.LeaderImbalanceCheckInterval.Milliseconds(),
 		LeaderImbalancePercentage:   d.cfg.LeaderImbalancePerBrokerPercentage,

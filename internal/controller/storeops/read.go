@@ -16,7 +16,7 @@ import (
 // uncleanElectionKey is the topic setting for unclean elections.
 const uncleanElectionKey = "unclean.leader.election.enable"
 
-// minISRKey is the topic setting for the number of replicas that have each acknowledged record.
+// minISRKey is the setting for the number of replicas that have each acknowledged record.
 const minISRKey = "min.insync.replicas"
 
 func (o *storeOp) readTopics(ctx context.Context, names []string) (controller.StoreValue, error) {
@@ -153,6 +153,43 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 		}
 	}
 	return out, nil
+}
+
+func (o *storeOp) readBrokerMinISR(ctx context.Context, brokers []cluster.BrokerID) (controller.StoreValue, error) {
+	var reads coord.Reads
+	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
+	own := make([]*coord.Found[map[string]string], len(brokers))
+	for i, id := range brokers {
+		own[i] = reads.Config(coord.BrokerConfigs, strconv.Itoa(int(id)))
+	}
+	if err := reads.Do(ctx, o.Store); err != nil {
+		return nil, fmt.Errorf("read broker configs: %w", err)
+	}
+	out := controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{}}
+	for i, id := range brokers {
+		if n, stored := storedMinISR(own[i], all); stored {
+			out.Brokers[id] = n
+		}
+	}
+	return out, nil
+}
+
+// storedMinISR returns min.insync.replicas of the first node that may set it. It is 0 if that node or its value cannot
+// be read.
+func storedMinISR(nodes ...*coord.Found[map[string]string]) (n int, stored bool) {
+	for _, node := range nodes {
+		if node.Exists() && node.Err != nil {
+			return 0, true
+		}
+		if text, set := node.Value[minISRKey]; set {
+			n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
+			if err != nil {
+				return 0, true
+			}
+			return max(int(n), 0), true
+		}
+	}
+	return 0, false
 }
 
 func (o *storeOp) readTopicConfigs(ctx context.Context, topics []string) (controller.StoreValue, error) {

@@ -121,6 +121,8 @@ func (o *storeOp) run(ctx context.Context, op controller.StoreOp) (controller.St
 		return o.readMarkers(ctx)
 	case controller.ReadTopicConfigs:
 		return o.readTopicConfigs(ctx, op.Topics)
+	case controller.ReadBrokerMinISR:
+		return o.readBrokerMinISR(ctx, op.Brokers)
 	case controller.ReadLogDirEvents:
 		return o.readLogDirEvents(ctx)
 	case controller.ReadISRChanges:

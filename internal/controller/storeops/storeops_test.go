@@ -398,3 +398,15 @@ func TestBrokersThatCannotBeReadAreLeftOut(t *testing.T) {
 	want := cluster.Broker{ID: 3, Epoch: cluster.BrokerEpoch(s.Czxid), Endpoints: endpoints, Rack: "r"}
 	h.want("brokers", controller.BrokersRead{Brokers: []cluster.Broker{want}}, h.run(controller.ReadBrokers{}))
 }
+
+func TestTheMinISROfABrokerIsItsOwnOrThatOfAll(t *testing.T) {
+	h := newStoreHarness(t, "3.9")
+	for entity, value := range map[string]string{"1": `{"config":{"min.insync.replicas":" 1 "}}`, "2": `{"config":{"log.retention.ms":"1"}}`,
+		"3": `{"config":{"min.insync.replicas":"9999999999"}}`, "4": `{`} {
+		h.create(coord.ConfigEntityPath(coord.BrokerConfigs, entity), value)
+	}
+	read := controller.ReadBrokerMinISR{Brokers: []cluster.BrokerID{1, 2, 3, 4, 5}}
+	h.want("without a default", controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{1: 1, 3: 0, 4: 0}}, h.run(read))
+	h.create(coord.ConfigEntityPath(coord.BrokerConfigs, coord.DefaultEntity), `{"config":{"min.insync.replicas":"2"}}`)
+	h.want("with a default", controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{1: 1, 2: 2, 3: 0, 4: 0, 5: 2}}, h.run(read))
+}
