@@ -169,7 +169,7 @@ func (d *Dynamic) ApplyClusterDefault(overrides map[string]string) []Warning {
 }
 
 // HoldDefaults sets whether stored settings of brokers are unknown. They may keep records longer than the file does.
-// So while they are unknown, no record is deleted or compacted.
+// So while they are unknown, no record is deleted or compacted, and the file cannot allow unclean elections.
 func (d *Dynamic) HoldDefaults(hold bool) {
 	d.applyBroker(func(s *brokerState) { s.held = hold })
 }
@@ -251,7 +251,7 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	b.AdvertisedListeners = s.static.AdvertisedListeners
 	b.explicit = set
 	if s.held {
-		b.defaultsHeld = true
+		b.defaultsHeld, b.UncleanLeaderElectionEnable = true, false
 		b.LogDefaults = b.LogConfig(nil)
 	}
 	return b, nil
@@ -270,7 +270,7 @@ func differences(a, b *Broker) []string {
 		}
 	}
 	if a.defaultsHeld != b.defaultsHeld {
-		out = append(out, "log.cleanup.policy")
+		out = append(out, "log.cleanup.policy", "unclean.leader.election.enable")
 	}
 	for k := range a.explicit {
 		if listenerKey().MatchString(k) && a.explicit[k] != b.explicit[k] {

@@ -350,3 +350,19 @@ func TestChangesThatACheckRefusesAreNotStored(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// The stored settings may forbid the unclean elections that the file allows.
+func TestUnknownDefaultsAllowNoUncleanElection(t *testing.T) {
+	const key = "unclean.leader.election.enable"
+	d, announced := dynamic(t, map[string]string{key: "true"}), true
+	d.OnBroker(func(changed []string, now *Broker) {
+		if slices.Contains(changed, key) {
+			announced = now.UncleanLeaderElectionEnable
+		}
+	})
+	for _, hold := range []bool{true, false} {
+		if d.HoldDefaults(hold); d.Broker().UncleanLeaderElectionEnable == hold || announced == hold {
+			t.Errorf("held is %v: the value is %v, and listeners have %v", hold, d.Broker().UncleanLeaderElectionEnable, announced)
+		}
+	}
+}

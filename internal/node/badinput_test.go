@@ -250,3 +250,16 @@ func within(limit time.Duration, cond func() bool) bool {
 	}
 	return true
 }
+
+func TestReadinessReportsRulesThatCannotBeRead(t *testing.T) {
+	for data, reported := range map[string]bool{`{`: true, `{"version":1,"acls":[]}`: false} {
+		engine := memstore.New()
+		put(t, engine.Client(), "/kafka-acl/Topic/orders", data)
+		cfg := configure(t, t.TempDir(), map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+		r, banner, ended := begin(t, Options{Config: cfg, Coordination: coordinationOn(engine.Client())})
+		awaitStart(t, r, banner, ended)
+		if _, body := r.get(t, "/readyz"); strings.Contains(body, "access rules cannot be read") != reported {
+			t.Errorf("/readyz with the node %s:\n%s", data, body)
+		}
+	}
+}
