@@ -1,7 +1,12 @@
 package commitlog
 
+import (
+	"klamm/internal/cluster"
+	"klamm/internal/record"
+)
+
 // Offset indexes and time indexes have no checksums, and a start only reads their ends. So an entry is compared with
-// its batch before it is used. The callers of these methods have acquired the segment.
+// its batch before it is used. The callers of a segment's methods have acquired it.
 
 // confirms reports whether a batch matches an entry of the offset index. If none does, it schedules a repair.
 func (s *segment) confirms(e indexEntry) (bool, error) {
@@ -35,4 +40,37 @@ func (s *segment) positionOfTime(timestamp, offset int64) (int64, error) {
 		s.log.m.repairLater(s)
 	}
 	return position, err
+}
+
+// confirmLargestTimestamps compares the last entry of each time index with its batch, once after a start. A search by
+// time skips segments because of these entries, so a wrong index is rebuilt at once.
+func (l *Log) confirmLargestTimestamps() error {
+	for _, s := range *l.segments.Load() {
+		if !s.unconfirmed.Load() || s.acquire() != nil {
+			continue
+		}
+		err := s.confirmLastTime()
+		s.release()
+		if err == nil {
+			err = l.repair(s)
+		}
+		if err != nil {
+			return err
+		}
+		s.unconfirmed.Store(false)
+	}
+	return nil
+}
+
+// confirmLastTime schedules a repair if the last entry of the time index does not match its batch.
+func (s *segment) confirmLastTime() error {
+	last, ok := s.times.last()
+	if !ok {
+		return nil
+	}
+	_, err := s.positionOfTime(last.key, s.base+int64(last.val))
+	if err != nil && record.Code(err) != cluster.UnknownServerError {
+		return nil // a damaged batch must not fail searches in other segments
+	}
+	return err
 }

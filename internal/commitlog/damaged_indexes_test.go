@@ -90,9 +90,6 @@ func TestAFlippedBitInAnIndexChangesNoAnswer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			reported := map[string]bool{}
 			for bit := 0; bit < 8*len(content); bit += testsize.Pick(5, 1) {
-				if at := bit/8 - (len(content) - timeEntryWidth); strings.HasSuffix(name, timeIndexSuffix) && at >= 0 && at < 8 {
-					continue // a search by time trusts the last timestamp of a time index
-				}
 				b := clone(t)
 				overwrite(t, b, name, func(data []byte) []byte {
 					data[bit/8] ^= 0x80 >> (bit % 8)

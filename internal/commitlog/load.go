@@ -360,6 +360,7 @@ func (ld *loader) openIndexes(s *segment) error {
 	}
 	if last, ok := s.times.last(); ok {
 		s.maxTimestamp, s.maxTimestampAt, s.unchecked = last.key, s.base+int64(last.val), true
+		s.unconfirmed.Store(true)
 	} else if s.offsets.count() > 0 && s.size.Load() > 0 {
 		if s.times.count() == 0 {
 			s.maxTimestamp = -1 // records without timestamps

@@ -44,6 +44,9 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 	case LatestTieredTimestamp: // there is no tiered storage
 		return TimestampOffset{-1, -1, cluster.NoLeaderEpoch}, true, nil
 	}
+	if err := l.confirmLargestTimestamps(); err != nil {
+		return found, false, l.ioError(err)
+	}
 	for {
 		l.mu.Lock()
 		view, err := l.timestampView()

@@ -46,6 +46,7 @@ type segment struct {
 	bytesSinceIndex int
 	synced          atomic.Bool // sealed by a roll, and durable with its indexes
 	wrongIndex      atomic.Bool // the indexes contradict the batches and will be rebuilt
+	unconfirmed     atomic.Bool // the time index is from before the start, see confirmLargestTimestamps
 
 	files struct {
 		sync.Mutex // guards the fields below; files are opened while it is held
