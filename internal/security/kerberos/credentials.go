@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	kdc "github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/iana/nametype"
 	"github.com/jcmturner/gokrb5/v8/messages"
@@ -37,24 +36,25 @@ func ticketOf(r messages.KDCRepFields) ticket {
 	return ticket{Ticket: r.Ticket, key: r.DecryptedEncPart.Key, client: r.CName, clientRealm: r.CRealm, ends: r.DecryptedEncPart.EndTime}
 }
 
-// open returns a client of the KDC. With a ticket cache, it also returns the ticket-granting ticket.
-func (c Credentials) open() (*kdc.Client, ticket, error) {
+// open returns a client of the KDC. It also returns the ticket-granting ticket of a ticket cache. With a keytab, that
+// ticket has only the client's name and realm.
+func (c Credentials) open() (*kdcClient, ticket, error) {
 	realms, err := config.Load(cmp.Or(os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
 	if _, isIgnored := errors.AsType[config.UnsupportedDirective](err); err != nil && !isIgnored {
 		return nil, ticket{}, fmt.Errorf("read krb5.conf (KRB5_CONFIG can name another file): %w", err)
 	}
 	name, realm := types.ParseSPNString(c.Principal)
 	realm = cmp.Or(realm, realms.LibDefaults.DefaultRealm)
+	kdc := &kdcClient{realms: realms, send: sendToKDC}
 	if c.Keytab != "" {
-		keys, err := readKeytab(c.Keytab)
-		// Active Directory does not answer the negotiation of FAST.
-		return kdc.NewWithKeytab(name.PrincipalNameString(), realm, keys, realms, kdc.DisablePAFXFAST(true)), ticket{}, err
+		kdc.keys, err = readKeytab(c.Keytab)
+		return kdc, ticket{client: name, clientRealm: realm}, err
 	}
 	granting, err := c.readCache()
 	if err == nil && c.Principal != "" && (!granting.client.Equal(name) || granting.clientRealm != realm) {
 		err = fmt.Errorf("the Kerberos tickets belong to %s@%s: run kinit %s", granting.client.PrincipalNameString(), granting.clientRealm, c.Principal)
 	}
-	return kdc.NewWithPassword(granting.client.PrincipalNameString(), granting.clientRealm, "", realms), granting, err
+	return kdc, granting, err
 }
 
 // readCache returns the ticket-granting ticket of kinit.
@@ -74,35 +74,26 @@ func (c Credentials) readCache() (ticket, error) {
 	return t, nil
 }
 
-// requestTicket gets a ticket for a broker from the KDC. It does not use gokrb5's cache of tickets, which hides their
-// end and keeps old keys.
+// requestTicket gets a ticket for a broker from the KDC.
 func (c Credentials) requestTicket(host string) (ticket, error) {
-	client, granting, err := c.open()
+	kdc, granting, err := c.open()
 	if err != nil {
 		return ticket{}, err
 	}
-	defer client.Destroy()
-	realm := client.Credentials.Domain()
 	if c.Keytab != "" {
-		req, err := messages.NewASReqForTGT(realm, client.Config, client.Credentials.CName())
-		if err != nil {
-			return ticket{}, err
-		}
-		reply, err := client.ASExchange(realm, req, 0)
-		if err != nil {
+		if granting, err = kdc.logIn(granting.client, granting.clientRealm); err != nil {
 			return ticket{}, fmt.Errorf("log in to the KDC as %s with keytab %s: %w", c.Principal, c.Keytab, brief(err))
 		}
-		granting = ticketOf(reply.KDCRepFields)
 	}
 	service := c.Service + "/" + host
-	_, reply, err := client.TGSREQGenerateAndExchange(types.NewPrincipalName(nametype.KRB_NT_SRV_HST, service), realm, granting.Ticket, granting.key, false)
+	t, err := kdc.serviceTicket(granting, types.NewPrincipalName(nametype.KRB_NT_SRV_HST, service))
 	if err != nil {
-		return ticket{}, fmt.Errorf("get a ticket for %s@%s: %w", service, realm, brief(err))
+		return ticket{}, fmt.Errorf("get a ticket for %s@%s: %w", service, granting.clientRealm, brief(err))
 	}
-	return ticketOf(reply.KDCRepFields), nil
+	return t, nil
 }
 
-// brief returns the KDC's own message if an error has one. gokrb5 keeps it only as text, behind its own steps.
+// brief returns the KDC's own message if an error has one.
 func brief(err error) error {
 	if _, message, found := strings.Cut(err.Error(), "KRB Error: "); found {
 		return errors.New(message)
