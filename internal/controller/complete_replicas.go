@@ -28,6 +28,12 @@ func (c *Core) mayLackRecords(p *partitionContext, id cluster.BrokerID) bool {
 	return c.ctx.brokers[id].Klamm && (r == nil || !r.complete)
 }
 
+// reportedEmpty reports whether a broker has reported an empty log since the partition lost its leader.
+func (p *partitionContext) reportedEmpty(id cluster.BrokerID) bool {
+	r := p.replica(id)
+	return r != nil && r.log != nil && r.log.End == 0
+}
+
 // noteComplete records whether a broker's answer shows that its replica is complete. It reports whether a reassignment
 // may have waited for that.
 func (c *Core) noteComplete(r replicaRef, pe PartitionError) bool {

@@ -193,10 +193,12 @@ func (c *Core) settleTarget(r *reassignment, current cluster.ReplicaAssignment, 
 }
 
 // neededReplica returns one of the dropped replicas that may have the only complete log. That is any replica while logs
-// are compared, and a member of the ISR while no kept member is known to be complete.
+// are compared. While no kept member of the ISR is known to be complete, it is any other member, and any replica that
+// may have records.
 func (c *Core) neededReplica(p *partitionContext, dropped, kept []cluster.BrokerID) (cluster.BrokerID, bool) {
+	unproven := p.leadership != nil && !c.hasComplete(p, kept)
 	for _, id := range dropped {
-		if p.recovery != nil || p.leadership != nil && slices.Contains(p.leadership.ISR, id) && !c.hasComplete(p, kept) {
+		if p.recovery != nil || unproven && (slices.Contains(p.leadership.ISR, id) || !p.reportedEmpty(id)) {
 			return id, true
 		}
 	}

@@ -145,3 +145,46 @@ func TestACancellationWaitsUntilTheOriginIsComplete(t *testing.T) {
 	w.SettleFor(20_000)
 	wantAllRecords(t, w, tp)
 }
+
+// onBrokerOne returns a running cluster with a partition that has one record and only a replica on broker 1.
+func onBrokerOne(t *testing.T) (*World, cluster.TopicPartition) {
+	w, tp := New(Options{}), partition("a", 0)
+	t.Cleanup(w.Close)
+	w.StartAll()
+	w.Settle()
+	w.CreateTopic("a", brokers(1))
+	w.Settle()
+	if !w.Produce(tp) {
+		t.Fatal("the partition accepts no records")
+	}
+	return w, tp
+}
+
+// Broker 2 has copied the log, but has not joined the ISR when the origin loses power. A cancellation deleted the copy.
+func TestACancellationKeepsACopyOutsideTheISRWhileTheOriginIsAway(t *testing.T) {
+	w, tp := onBrokerOne(t)
+	w.Request(1, reassignmentOf(tp, brokers(2)))
+	w.SettleFor(1000)
+	w.Replicate()
+	w.PowerCut(1)
+	w.ExpireDead()
+	w.SettleFor(20_000)
+	w.Request(2, reassignmentOf(tp, nil))
+	w.SettleFor(20_000)
+	wantAllRecords(t, w, tp)
+}
+
+// Operators try to move a partition away from a broker that is down. Nothing is copied, so they can undo that.
+func TestAReassignmentThatCopiedNothingCanBeCancelledWhileTheOriginIsAway(t *testing.T) {
+	w, tp := onBrokerOne(t)
+	w.Kill(1)
+	w.ExpireDead()
+	w.SettleFor(20_000)
+	for _, step := range []struct{ target, want []cluster.BrokerID }{{brokers(2), brokers(2, 1)}, {nil, brokers(1)}} {
+		w.Request(2, reassignmentOf(tp, step.target))
+		w.SettleFor(1000)
+		if got := w.store.topics["a"].partitions[0].Replicas; !slices.Equal(got, step.want) {
+			t.Errorf("the replicas are %v, want %v", got, step.want)
+		}
+	}
+}
