@@ -5,6 +5,7 @@ package interop
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -190,4 +191,20 @@ func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) 
 	}
 	c.start(0)
 	c.verifyEach("n", &a)
+}
+
+// The added replica has to report its empty log, or the cancellation is refused.
+func TestAMoveAwayFromAStoppedBrokerCanBeCancelled(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t)
+	c.brokers[0].topics("--create", "--topic", "n", "--replica-assignment", "1").ok(t)
+	c.brokers[0].stop()
+	admin := kadm.NewClient(client(t, c.brokers[1]))
+	for _, target := range [][]int32{{2}, nil} {
+		eventually(t, 20*time.Second, "the controller accepts the request", func() (bool, string) {
+			got, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"n": {0: target}})
+			err = errors.Join(err, got.Error())
+			return err == nil, errText(err)
+		})
+	}
 }
