@@ -64,7 +64,7 @@ func TestSettingsThatCannotBeReadAllowNoUncleanElection(t *testing.T) {
 	r := newRig(t, 1)
 	r.c.cfg.UncleanLeaderElectionEnable = true
 	r.answer = func(s Store) StoreResult {
-		return StoreResult{Token: s.Token, Outcome: Applied, Value: TopicConfigsRead{[]TopicConfigRead{{Topic: "t", Err: "no permission"}}}}
+		return StoreResult{Token: s.Token, Outcome: Applied, Value: TopicConfigsRead{Topics: []TopicConfigRead{{Topic: "t", Err: "no permission"}}}}
 	}
 	var allowed map[string]string
 	err := r.do(func() (err error) {

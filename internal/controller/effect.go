@@ -280,11 +280,11 @@ type (
 	ReadPartitionStates struct{ Partitions []cluster.TopicPartition }
 	// ReadDeletionMarkers reads the children of /admin/delete_topics. Result: MarkersRead.
 	ReadDeletionMarkers struct{}
-	// ReadTopicConfigs reads topic configurations. Result: TopicConfigsRead.
-	ReadTopicConfigs struct{ Topics []string }
-
-	// ReadBrokerMinISR reads min.insync.replicas from the stored settings of brokers. Result: BrokerMinISRRead.
-	ReadBrokerMinISR struct{ Brokers []cluster.BrokerID }
+	// ReadTopicConfigs reads topic configurations, and the stored defaults of some brokers. Result: TopicConfigsRead.
+	ReadTopicConfigs struct {
+		Topics  []string
+		Brokers []cluster.BrokerID
+	}
 	// ReadLogDirEvents reads log dir notifications. Result: LogDirEventsRead.
 	ReadLogDirEvents struct{}
 	// ReadISRChanges reads ISR change notifications. Result: ISRChangesRead.
@@ -449,7 +449,6 @@ func (ReadTopicNames) storeOp()          {}
 func (ReadTopics) storeOp()              {}
 func (ReadPartitionStates) storeOp()     {}
 func (ReadDeletionMarkers) storeOp()     {}
-func (ReadBrokerMinISR) storeOp()        {}
 func (ReadTopicConfigs) storeOp()        {}
 func (ReadLogDirEvents) storeOp()        {}
 func (ReadISRChanges) storeOp()          {}

@@ -236,11 +236,12 @@ type (
 	MarkersRead struct{ Markers []Marker }
 
 	// TopicConfigsRead is the result of ReadTopicConfigs: one entry per topic asked for, in order.
-	TopicConfigsRead struct{ Topics []TopicConfigRead }
-
-	// BrokerMinISRRead is the result of ReadBrokerMinISR. A broker has no entry if no value is stored for it or for all
-	// brokers. Its entry is 0 if the value cannot be read.
-	BrokerMinISRRead struct{ Brokers map[cluster.BrokerID]int }
+	TopicConfigsRead struct {
+		Topics []TopicConfigRead
+		// BrokerMinISR is the stored min.insync.replicas of each broker, or 0 if it cannot be read. A broker has no
+		// entry if no value is stored for it or for all brokers.
+		BrokerMinISR map[cluster.BrokerID]int
+	}
 
 	// LogDirEventsRead is the result of ReadLogDirEvents.
 	LogDirEventsRead struct{ Events []LogDirEvent }
@@ -416,7 +417,6 @@ func (TopicsRead) storeValue()            {}
 func (StatesRead) storeValue()            {}
 func (MarkersRead) storeValue()           {}
 func (TopicConfigsRead) storeValue()      {}
-func (BrokerMinISRRead) storeValue()      {}
 func (LogDirEventsRead) storeValue()      {}
 func (ISRChangesRead) storeValue()        {}
 func (FeaturesRead) storeValue()          {}

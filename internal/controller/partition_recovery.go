@@ -331,20 +331,25 @@ type recoveryRules struct {
 	unclean  bool
 	minISR   int
 	inherits bool // the topic has no min.insync.replicas of its own
+	// ofBrokers is TopicConfigsRead.BrokerMinISR. Operators lower the value during an outage, sometimes for one broker,
+	// so the controller's own value proves nothing.
+	ofBrokers map[cluster.BrokerID]int
 }
 
 func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, error) {
 	var topics []string
+	var brokers []cluster.BrokerID
 	for _, p := range ps {
-		topics = append(topics, p.Topic)
+		topics, brokers = append(topics, p.Topic), append(brokers, p.assignment.Replicas...)
 	}
 	slices.Sort(topics)
-	topics = slices.Compact(topics)
+	slices.Sort(brokers)
+	topics, brokers = slices.Compact(topics), slices.Compact(brokers)
 	out := make(map[string]recoveryRules, len(topics))
 	err := chunks(c, topics, func(topics []string) error {
-		r, err := query[TopicConfigsRead](c, ReadTopicConfigs{topics})
+		r, err := query[TopicConfigsRead](c, ReadTopicConfigs{topics, brokers})
 		for _, t := range r.Topics {
-			rules := recoveryRules{unclean: c.cfg.UncleanLeaderElectionEnable, minISR: t.MinInSyncReplicas, inherits: t.MinInSyncReplicas <= 0}
+			rules := recoveryRules{unclean: c.cfg.UncleanLeaderElectionEnable, minISR: t.MinInSyncReplicas, inherits: t.MinInSyncReplicas <= 0, ofBrokers: r.BrokerMinISR}
 			if t.Unclean != nil {
 				rules.unclean = *t.Unclean
 			}
@@ -358,27 +363,15 @@ func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, 
 	return out, err
 }
 
-// readBrokerMinISR returns the stored min.insync.replicas of the brokers that have replicas of the partitions.
-// Operators lower it during an outage, sometimes for one broker, so the controller's own value proves nothing.
-func (c *Core) readBrokerMinISR(ps []*partitionContext) (map[cluster.BrokerID]int, error) {
-	var ids []cluster.BrokerID
-	for _, p := range ps {
-		ids = append(ids, p.assignment.Replicas...)
-	}
-	slices.Sort(ids)
-	r, err := query[BrokerMinISRRead](c, ReadBrokerMinISR{slices.Compact(ids)})
-	return r.Brokers, err
-}
-
 // leastMinISR returns the least min.insync.replicas that a leader of the partition applies, or 0 if it is unknown. The
 // files of other brokers are assumed to have the same value as the controller's.
-func (c *Core) leastMinISR(p *partitionContext, topic recoveryRules, stored map[cluster.BrokerID]int) int {
+func (c *Core) leastMinISR(p *partitionContext, topic recoveryRules) int {
 	if !topic.inherits {
 		return topic.minISR
 	}
 	least := len(p.assignment.Replicas)
 	for _, id := range p.assignment.Replicas {
-		n, ok := stored[id]
+		n, ok := topic.ofBrokers[id]
 		if !ok {
 			n = c.cfg.MinInSyncReplicas
 		}
@@ -396,16 +389,12 @@ func (c *Core) decideByLogs(ps []*partitionContext, s ElectionStrategy) (able []
 	if err != nil {
 		return nil, nil, err
 	}
-	stored, err := c.readBrokerMinISR(ps)
-	if err != nil {
-		return nil, nil, err
-	}
 	for _, p := range ps {
 		view := c.logView(p)
 		view.Unclean = rules[p.Topic].unclean || s == UncleanStrategy
 		view.Late = view.Late || s == UncleanStrategy
 		if !p.assignment.BeingReassigned() {
-			view.MinISR = p.recovery.provenBy(c.leastMinISR(p, rules[p.Topic], stored))
+			view.MinISR = p.recovery.provenBy(c.leastMinISR(p, rules[p.Topic]))
 		}
 		choice := chooseByLogs(view)
 		p.recovery.outcome = choice

@@ -354,7 +354,7 @@ func (c *Core) candidates(p *partitionContext, s ElectionStrategy) candidates {
 func (c *Core) uncleanAllowed(topics []string) (map[string]string, error) {
 	out := make(map[string]string, len(topics))
 	err := chunks(c, topics, func(topics []string) error {
-		r, err := query[TopicConfigsRead](c, ReadTopicConfigs{topics})
+		r, err := query[TopicConfigsRead](c, ReadTopicConfigs{Topics: topics})
 		for _, t := range r.Topics {
 			switch {
 			case t.Err != "":

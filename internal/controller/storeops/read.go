@@ -155,25 +155,6 @@ func (o *storeOp) readMarkers(ctx context.Context) (controller.StoreValue, error
 	return out, nil
 }
 
-func (o *storeOp) readBrokerMinISR(ctx context.Context, brokers []cluster.BrokerID) (controller.StoreValue, error) {
-	var reads coord.Reads
-	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
-	own := make([]*coord.Found[map[string]string], len(brokers))
-	for i, id := range brokers {
-		own[i] = reads.Config(coord.BrokerConfigs, strconv.Itoa(int(id)))
-	}
-	if err := reads.Do(ctx, o.Store); err != nil {
-		return nil, fmt.Errorf("read broker configs: %w", err)
-	}
-	out := controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{}}
-	for i, id := range brokers {
-		if n, stored := storedMinISR(own[i], all); stored {
-			out.Brokers[id] = n
-		}
-	}
-	return out, nil
-}
-
 // storedMinISR returns min.insync.replicas of the first node that may set it. It is 0 if that node or its value cannot
 // be read.
 func storedMinISR(nodes ...*coord.Found[map[string]string]) (n int, stored bool) {
@@ -192,18 +173,28 @@ func storedMinISR(nodes ...*coord.Found[map[string]string]) (n int, stored bool)
 	return 0, false
 }
 
-func (o *storeOp) readTopicConfigs(ctx context.Context, topics []string) (controller.StoreValue, error) {
+func (o *storeOp) readTopicConfigs(ctx context.Context, topics []string, brokers []cluster.BrokerID) (controller.StoreValue, error) {
 	var reads coord.Reads
 	configs := make([]*coord.Found[map[string]string], len(topics))
 	for i, t := range topics {
 		configs[i] = reads.Config(coord.TopicConfigs, t)
 	}
+	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
+	own := make([]*coord.Found[map[string]string], len(brokers))
+	for i, id := range brokers {
+		own[i] = reads.Config(coord.BrokerConfigs, strconv.Itoa(int(id)))
+	}
 	if err := reads.Do(ctx, o.Store); err != nil {
 		return nil, fmt.Errorf("read topic configs: %w", err)
 	}
-	out := controller.TopicConfigsRead{Topics: make([]controller.TopicConfigRead, len(topics))}
+	out := controller.TopicConfigsRead{Topics: make([]controller.TopicConfigRead, len(topics)), BrokerMinISR: map[cluster.BrokerID]int{}}
 	for i, c := range configs {
 		out.Topics[i] = topicConfigRead(topics[i], c)
+	}
+	for i, id := range brokers {
+		if n, stored := storedMinISR(own[i], all); stored {
+			out.BrokerMinISR[id] = n
+		}
 	}
 	return out, nil
 }

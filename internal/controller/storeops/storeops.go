@@ -120,9 +120,7 @@ func (o *storeOp) run(ctx context.Context, op controller.StoreOp) (controller.St
 	case controller.ReadDeletionMarkers:
 		return o.readMarkers(ctx)
 	case controller.ReadTopicConfigs:
-		return o.readTopicConfigs(ctx, op.Topics)
-	case controller.ReadBrokerMinISR:
-		return o.readBrokerMinISR(ctx, op.Brokers)
+		return o.readTopicConfigs(ctx, op.Topics, op.Brokers)
 	case controller.ReadLogDirEvents:
 		return o.readLogDirEvents(ctx)
 	case controller.ReadISRChanges:

@@ -405,8 +405,10 @@ func TestTheMinISROfABrokerIsItsOwnOrThatOfAll(t *testing.T) {
 		"3": `{"config":{"min.insync.replicas":"9999999999"}}`, "4": `{`} {
 		h.create(coord.ConfigEntityPath(coord.BrokerConfigs, entity), value)
 	}
-	read := controller.ReadBrokerMinISR{Brokers: []cluster.BrokerID{1, 2, 3, 4, 5}}
-	h.want("without a default", controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{1: 1, 3: 0, 4: 0}}, h.run(read))
+	read := func() map[cluster.BrokerID]int {
+		return h.run(controller.ReadTopicConfigs{Brokers: []cluster.BrokerID{1, 2, 3, 4, 5}}).(controller.TopicConfigsRead).BrokerMinISR
+	}
+	h.want("without a default", map[cluster.BrokerID]int{1: 1, 3: 0, 4: 0}, read())
 	h.create(coord.ConfigEntityPath(coord.BrokerConfigs, coord.DefaultEntity), `{"config":{"min.insync.replicas":"2"}}`)
-	h.want("with a default", controller.BrokerMinISRRead{Brokers: map[cluster.BrokerID]int{1: 1, 2: 2, 3: 0, 4: 0, 5: 2}}, h.run(read))
+	h.want("with a default", map[cluster.BrokerID]int{1: 1, 2: 2, 3: 0, 4: 0, 5: 2}, read())
 }
