@@ -73,33 +73,27 @@ func newClient() *client {
 // ticket returns the first message.
 func (c *client) ticket(t testing.TB) []byte {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	name, _ := types.ParseSPNString(c.name)
 	to, _ := types.ParseSPNString(c.service)
 	now := time.Now().UTC().Truncate(time.Second)
 	ticket, session, err := messages.NewTicket(name, testRealm, to, testRealm, types.NewKrbFlags(), keysOf(t, c.service, c.password), cipher, 1, now.Add(-2*time.Hour), now.Add(-2*time.Hour),
 		now.Add(c.life), now.Add(c.life))
-	must(err)
+	noError(t, err)
 	c.session = session
 	c.sent, err = types.NewAuthenticator(testRealm, name)
-	must(err)
-	must(c.sent.GenerateSeqNumberAndSubKey(cipher, 32))
+	noError(t, err)
+	noError(t, c.sent.GenerateSeqNumberAndSubKey(cipher, 32))
 	c.sub = c.sent.SubKey
 	c.sent.Cksum = types.Checksum{CksumType: chksumtype.GSSAPI, Checksum: make([]byte, 24)}
 	req, err := messages.NewAPReq(ticket, session, c.sent)
-	must(err)
+	noError(t, err)
 	if c.mutual {
 		types.SetFlag(&req.APOptions, flags.APOptionMutualRequired)
 	}
 	text, err := req.Marshal()
-	must(err)
+	noError(t, err)
 	token, err := frame(tokenAPReq, text)
-	must(err)
+	noError(t, err)
 	return token
 }
 
