@@ -118,6 +118,7 @@ func dev(args []string, stdout, stderr io.Writer) int {
 // runDev runs the cluster and the command. run runs the cluster until its context ends or a broker fails.
 func runDev(o devOptions, run func(context.Context, node.DevOptions) error, stdout, stderr io.Writer) (code int, err error) {
 	began := time.Now()
+	surviveClosedOutput()
 	place := o.Dir
 	if o.Dir == "" {
 		if o.Dir, err = os.MkdirTemp("", "klamm-dev-"); err != nil {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -90,6 +89,7 @@ func serve(args []string, stdout, stderr io.Writer) int {
 		printHelp(stdout, serveHelp)
 		return 0
 	}
+	surviveClosedOutput()
 	levels := newLoggers(stderr, opts)
 	log := levels.Logger(loglevel.Root)
 	cfg, warnings, err := config.Load(opts.file, opts.overrides, os.Environ())
@@ -170,28 +170,4 @@ func newLoggers(w io.Writer, o serveOptions) *loglevel.Levels {
 		return loglevel.New(slog.NewJSONHandler(w, everything), o.logLevel)
 	}
 	return loglevel.New(slog.NewTextHandler(w, everything), o.logLevel)
-}
-
-// stopOnSignal returns a context that ends at the first SIGTERM or SIGINT. The second signal exits the process at once.
-func stopOnSignal() (context.Context, func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if _, ok := <-signals; !ok {
-			return
-		}
-		cancel()
-		if _, ok := <-signals; ok {
-			os.Exit(130)
-		}
-	}()
-	return ctx, func() {
-		signal.Stop(signals)
-		close(signals)
-		<-done
-		cancel()
-	}
 }
