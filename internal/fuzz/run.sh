@@ -6,6 +6,7 @@
 # TIME is the duration of each test, such as 10m. PATTERN selects tests by their names in times.txt. The tests with the
 # least time so far run first. Afterwards corpus/ has the new inputs, and times.txt the total processor time and number
 # of inputs. Commit both. Go stores a failing input in testdata/fuzz of its package, and "go test" then repeats it.
+# A failure sets the time of its test to zero, so times.txt has the time since the last failure.
 set -euo pipefail
 duration=${1:?usage: run.sh TIME [PATTERN]} pattern=${2:-.}
 cd "$(dirname "$0")/.."
@@ -17,12 +18,17 @@ trap 'rm -rf "$work"' EXIT
 # recorded prints the seconds and the inputs of a test so far.
 recorded() { awk -v name="$1" '$1 == name { seconds = $2; inputs = $3 } END { print seconds + 0, inputs == "" ? 0 : inputs }' "$times"; }
 
+# store sets the seconds and the inputs of a test.
+store() {
+	{ awk -v name="$1" '$1 != name' "$times"; printf '%-56s %8d %13d\n' "$@"; } | LC_ALL=C sort >"$work/times"
+	cp "$work/times" "$times"
+}
+
 # record adds seconds and inputs to those of a test.
 record() {
 	local seconds inputs
 	read -r seconds inputs < <(recorded "$1")
-	{ awk -v name="$1" '$1 != name' "$times"; printf '%-56s %8d %13d\n' "$1" $((seconds + $2)) $((inputs + $3)); } | LC_ALL=C sort >"$work/times"
-	cp "$work/times" "$times"
+	store "$1" $((seconds + $2)) $((inputs + $3))
 }
 
 # fuzz runs one test, given as package/Name.
@@ -37,6 +43,7 @@ fuzz() {
 	tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -C "$work/cache/$name" -c . | gzip -9n >"$archive"
 	if [ $status != 0 ]; then
 		tail -n 60 "$work/log"
+		store "$1" 0 0
 		return $status
 	fi
 	read -r user system <"$work/time"
