@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -44,7 +45,10 @@ func openConsole(in *input) (*result, error) {
 	return said(map[string]string{"address": address}, "%s", address), nil
 }
 
-const linkTimeout = 5 * time.Second
+const (
+	linkTimeout  = 5 * time.Second
+	linkBytesMax = 1 << 20
+)
 
 // consoleLink returns an address that signs a browser in, or the address itself if no login is needed. It sends the
 // login only to this machine, because the console has no encryption of its own.
@@ -76,7 +80,7 @@ func (in *input) consoleLink(address string) (string, error) {
 	var link struct {
 		Path string `json:"path"`
 	}
-	if resp.StatusCode != http.StatusOK || json.NewDecoder(resp.Body).Decode(&link) != nil {
+	if resp.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(resp.Body, linkBytesMax)).Decode(&link) != nil {
 		return "", fmt.Errorf("the console refused the login (%s)", resp.Status)
 	}
 	return address + link.Path, nil

@@ -27,7 +27,7 @@ var coreTests = map[string][]string{"controller": {"controller", "sim"}, "txn": 
 	"console": {"console"}, "node": {"node"}, "clientprops": {"clientprops"}, "wire": {"wire"}, "kafkatool": {"kafkatool", "node"}, "security/acl": {"api"},
 	"coord/etcdstore": {"coord/etcdstore"}, "coord/zkstore": {"coord/zkstore"}, "producer": {"node"}, "coord": {"coord", "node"},
 	"security/authorizer": {"security/authorizer"}, "security/kerberos": {"security/kerberos"}, "settings": {"settings"}, "config": {"settings", "node"},
-	"migrate": {"migrate"}}
+	"migrate": {"migrate"}, "web": {"web"}}
 
 // longForms are the flags with which the tests try more than by default.
 var longForms = map[string][]string{

@@ -20,6 +20,8 @@ const (
 	// forwardedHeader marks a request that another broker has forwarded. It is not forwarded again.
 	forwardedHeader = "Klamm-Forwarded"
 	forwardTimeout  = 5 * time.Second
+	// deletionsBytesMax limits the controller's answer. Each replica takes a few hundred bytes.
+	deletionsBytesMax = 64 << 20
 )
 
 // Deletions returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
@@ -80,7 +82,7 @@ func (s *Resources) askController(ctx context.Context, forwarded bool) ([]ops.De
 	}
 	out, err := fetchDeletions(ctx, addr)
 	if err != nil {
-		return nil, &klammapi.Refusal{Status: http.StatusBadGateway, Text: fmt.Sprintf("broker %d, the controller, does not answer on %s: %v; ask it directly, or set its web.listen to an address that other brokers can reach", id, addr, err)}
+		return nil, &klammapi.Refusal{Status: http.StatusBadGateway, Text: fmt.Sprintf("broker %d, the controller, gave no usable answer on %s: %v; ask it directly, or set its web.listen to an address that other brokers can reach", id, addr, err)}
 	}
 	return out, nil
 }
@@ -116,5 +118,9 @@ func fetchDeletions(ctx context.Context, addr string) ([]ops.Deletion, error) {
 		return nil, fmt.Errorf("status %s", resp.Status)
 	}
 	out := []ops.Deletion{}
-	return out, json.NewDecoder(resp.Body).Decode(&out)
+	err = json.NewDecoder(http.MaxBytesReader(nil, resp.Body, deletionsBytesMax)).Decode(&out)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, fmt.Errorf("its list of deletions has more than %d MiB", deletionsBytesMax>>20)
+	}
+	return out, err
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -36,5 +37,17 @@ func TestDeletionsAreReadFromTheControllersWebAddress(t *testing.T) {
 	b, _ := json.Marshal([]ops.Deletion{want})
 	if string(a) != string(b) {
 		t.Errorf("got %s, want %s", a, b)
+	}
+}
+
+// Another program may listen on the controller's web address.
+func TestAnAnswerWithDeletionsIsLimited(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "["+strings.Repeat(" ", deletionsBytesMax)+"]")
+	}))
+	defer srv.Close()
+	_, err := fetchDeletions(t.Context(), strings.TrimPrefix(srv.URL, "http://"))
+	if err == nil || !strings.Contains(err.Error(), "more than 64 MiB") {
+		t.Errorf("got %v, want an error that names the limit", err)
 	}
 }

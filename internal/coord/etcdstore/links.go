@@ -20,8 +20,8 @@ type links struct {
 	client *http.Client
 }
 
-// membersBytesMax limits the size of a list of members.
-const membersBytesMax = 1 << 20
+// answerBytesMax limits the size of an answer of another member.
+const answerBytesMax = 1 << 20
 
 func newLinks(c MemberConfig) (*links, error) {
 	rt, err := rafthttp.NewRoundTripper(c.TLS.info(), peerProbeTimeout)
@@ -47,7 +47,7 @@ func (l *links) members(ctx context.Context, p Peer) ([]*membership.Member, erro
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, membersBytesMax))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
 	if err != nil {
 		return nil, innermost(err)
 	}

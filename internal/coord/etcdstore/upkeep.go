@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"sync/atomic"
@@ -162,7 +163,7 @@ func (l *links) upkeep(ctx context.Context, p Peer, method string) (upkeepState,
 	if resp.StatusCode != http.StatusOK {
 		return state, fmt.Errorf("answered %s", resp.Status)
 	}
-	return state, json.NewDecoder(resp.Body).Decode(&state)
+	return state, json.NewDecoder(io.LimitReader(resp.Body, answerBytesMax)).Decode(&state)
 }
 
 // liftAlarms clears the alarms of members that this leader has had no connection to for alarmLiftedAfter.
