@@ -3,6 +3,7 @@ package budget
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -159,21 +160,20 @@ func TestStateLeavesHalfOfTheBudgetToRequests(t *testing.T) {
 
 func TestStateCountsForAsLongAsItIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, checks := New(100<<20), 0
+		b, checks := New(100<<20), new(atomic.Int32)
 		isKept := func(answer func(bool)) {
-			checks++
-			answer(checks < 3)
+			answer(checks.Add(1) < 3)
 		}
 		if err := b.Lend(t.Context(), "c", 5, time.Minute, isKept, 0); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(3*time.Minute - time.Second)
-		if b.Used() != 5 || checks != 2 {
-			t.Errorf("%d bytes are used after %d checks", b.Used(), checks)
+		if b.Used() != 5 || checks.Load() != 2 {
+			t.Errorf("%d bytes are used after %d checks", b.Used(), checks.Load())
 		}
 		time.Sleep(2 * time.Second)
-		if b.Used() != 0 || checks != 3 {
-			t.Errorf("%d bytes are used after the last of %d checks", b.Used(), checks)
+		if b.Used() != 0 || checks.Load() != 3 {
+			t.Errorf("%d bytes are used after the last of %d checks", b.Used(), checks.Load())
 		}
 	})
 }

@@ -24,6 +24,15 @@ func startEmbedded(t *testing.T, dir string) *Engine {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// etcd ends the process up to 30 seconds after the directory of a running member is removed.
+	t.Cleanup(func() {
+		select {
+		case <-e.Stopped():
+		default:
+			t.Error("the test has not closed its engine")
+			_ = e.Close()
+		}
+	})
 	return e
 }
 
@@ -220,7 +229,9 @@ func TestAStartDoesNotReadTheUnusedEndOfTheDatabase(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Size() > 1<<20 {
 		t.Errorf("the database is %+v, with error %v", info, err)
 	}
-	if n, err := startEmbedded(t, dir).Store().Get(t.Context(), "/a"); err != nil || !bytes.Equal(n.Data, value) {
+	e = startEmbedded(t, dir)
+	defer func() { _ = e.Close() }()
+	if n, err := e.Store().Get(t.Context(), "/a"); err != nil || !bytes.Equal(n.Data, value) {
 		t.Errorf("the node has %d bytes after the start, with error %v", len(n.Data), err)
 	}
 }

@@ -53,10 +53,12 @@ func TestTheVersionIsTwoWhileAllBrokersKnowIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
-		changes := map[string][]string{}
+		changes := map[string]*[]string{}
 		start := func(name string) *Finder {
+			told := new([]string) // the finders run concurrently, so they must not write to the map
+			changes[name] = told
 			f := New(engine.Client(), func(_, now State) {
-				changes[name] = append(changes[name], fmt.Sprint(now.Level, map[bool]string{true: " mixed"}[now.Mixed]))
+				*told = append(*told, fmt.Sprint(now.Level, map[bool]string{true: " mixed"}[now.Mixed]))
 			}, slog.New(slog.DiscardHandler))
 			go func() {
 				if err := f.Run(ctx); err != nil {
@@ -104,7 +106,7 @@ func TestTheVersionIsTwoWhileAllBrokersKnowIt(t *testing.T) {
 		b.join(3, nil)
 		step("a broker of Kafka again", time.Millisecond, 0)
 		// Requests of version 2 are offered except beside other brokers, also by a broker that has just started.
-		if got, want := changes["a"], []string{"2", "0 mixed", "0", "0 mixed", "0", "2", "0 mixed"}; !slices.Equal(got, want) {
+		if got, want := *changes["a"], []string{"2", "0 mixed", "0", "0 mixed", "0", "2", "0 mixed"}; !slices.Equal(got, want) {
 			t.Errorf("changes told: %v, want %v", got, want)
 		}
 		stop()
