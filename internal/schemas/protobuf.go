@@ -36,7 +36,13 @@ func tooComplex(sources []source) bool {
 	left := maxTokens
 	for _, s := range sources {
 		depth, statement := 0, 0
-		for _, token := range protobufToken().FindAllString(s.text, left+1) {
+		for rest := s.text; ; {
+			at := protobufToken().FindStringIndex(rest)
+			if at == nil {
+				break
+			}
+			token := rest[at[0]:at[1]]
+			rest = rest[at[1]:]
 			switch token {
 			case "{", "[", "<":
 				depth++
