@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/lazy"
+	"klamm/internal/ops"
 )
 
 var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe and delete consumer groups, reset their offsets", check: checkGroupOptions, run: runGroups, options: []option{
@@ -549,7 +550,7 @@ func (c *call) target(scenario string, topics []string) (resetTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	after, err := c.adm.ListOffsetsAfterMilli(c, when.UnixMilli(), topics...)
+	after, err := ops.ListOffsetsAt(c, c.adm, when, topics...)
 	return func(topic string, p int32, _, end, _ int64) (int64, bool) {
 		if o, ok := after.Lookup(topic, p); ok && o.Err == nil && o.Offset >= 0 {
 			return o.Offset, false

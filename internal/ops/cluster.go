@@ -223,23 +223,6 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 	return topics.Names(), err
 }
 
-// OffsetsAt returns the offset of the first record at or after a time, for each partition. Without such a record it is
-// the end. Partitions whose leaders do not answer are missing.
-func (c *Client) OffsetsAt(ctx context.Context, topic string, when time.Time) (map[int32]int64, error) {
-	after, err := c.adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), topic)
-	if err != nil && len(after) == 0 {
-		return nil, c.failed("list offsets", err)
-	}
-	out := map[int32]int64{}
-	for p, o := range after[topic] {
-		if o.Err != nil {
-			return nil, refused("look up times in", fmt.Sprintf("partition %d of %s", p, topic), o.Err, "")
-		}
-		out[p] = o.Offset // kadm returns the end if no record is that new
-	}
-	return out, nil
-}
-
 // Ends returns the end offsets of all partitions, summed by topic, and the number of partitions without all in-sync
 // copies.
 func (c *Client) Ends(ctx context.Context) (ends map[string]int64, notInSync int, err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/producer"
 )
@@ -183,10 +184,12 @@ func (c *Client) Consume(ctx context.Context, r Read, yield func(*Record) bool) 
 // read is poll with a new consumer, which begins at the given offsets.
 func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, yield func(*Record) bool) error {
 	at := map[int32]kgo.Offset{}
+	var leaderless []int32
 	for p, o := range from {
-		at[p] = kgo.NewOffset().At(o)
 		if o == startByTime {
-			at[p] = kgo.NewOffset().AfterMilli(r.Since.UnixMilli())
+			leaderless = append(leaderless, p)
+		} else {
+			at[p] = kgo.NewOffset().At(o)
 		}
 	}
 	opts := append(slices.Clone(c.opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.Topic: at}),
@@ -199,7 +202,13 @@ func (c *Client) read(ctx context.Context, r Read, from, until map[int32]int64, 
 		return err
 	}
 	defer client.Close()
-	return c.poll(ctx, client, r, until, yield)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	adding, ctx := errgroup.WithContext(ctx)
+	adding.Go(func() error { return c.addWhenLed(ctx, client, r, leaderless) })
+	err = c.poll(ctx, client, r, until, yield)
+	stop()
+	return cmp.Or(adding.Wait(), err)
 }
 
 func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error) {
@@ -251,7 +260,7 @@ func (c *Client) span(ctx context.Context, r Read, detail kadm.TopicDetail) (fro
 	}
 	var after kadm.ListedOffsets
 	if !r.Since.IsZero() {
-		if after, err = c.adm.ListOffsetsAfterMilli(ctx, r.Since.UnixMilli(), r.Topic); err != nil && len(after) == 0 {
+		if after, err = ListOffsetsAt(ctx, c.adm, r.Since, r.Topic); err != nil && len(after) == 0 {
 			return nil, nil, c.failed("list offsets", err)
 		}
 	}

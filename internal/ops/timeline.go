@@ -166,7 +166,7 @@ func (t *Timelines) offsetsAt(ctx context.Context, topic *TopicReport, past *pas
 	for some := range slices.Chunk(missing, lookupsAtOnce) {
 		var asked sync.WaitGroup
 		for _, i := range some {
-			asked.Go(func() { out[i], errs[i] = t.client.OffsetsAt(ctx, topic.Name, times[i]) })
+			asked.Go(func() { out[i], errs[i] = t.client.roughOffsetsAt(ctx, topic.Name, times[i]) })
 		}
 		asked.Wait()
 		for _, i := range some {
