@@ -107,7 +107,8 @@ func (c comparison) takeTurns(ctx context.Context, work string, bins [2]string, 
 			return startErr
 		}
 		defer func() { err = errors.Join(err, stop()) }()
-		if clients[side], err = rawClient(addr, kgo.MaxVersions(kversion.V3_0_0())); err != nil { // Fetch has topic names
+		seeds := kgo.SeedBrokers(slices.Repeat([]string{addr}, 8)...)                                    // each seed has its own connections
+		if clients[side], err = rawClient(addr, seeds, kgo.MaxVersions(kversion.V3_0_0())); err != nil { // Fetch has topic names
 			return err
 		}
 		defer clients[side].Close()

@@ -12,7 +12,7 @@ func compareReplicated(ctx context.Context, work string, bins [2]string, pairs i
 	trials := []trial{
 		{"three replicas: produce 100 B", roundTripOf(trialProduce(100)), 10},
 		{"three replicas: produce 64 KiB", roundTripOf(trialProduce(64 << 10)), 3},
-		{"three replicas: produce 100 B to a waiting fetch", timeToWaitingFetch, 2},
+		{"three replicas: produce 100 B to a waiting fetch", waitingFetches{100, 1}.delivered, 2},
 	}
 	c := comparison{}
 	for pair := range pairs {

@@ -29,8 +29,12 @@ func trials() []trial {
 		{"fetch 32 KiB", roundTripOf(trialFetch(0, 32<<10)), 5},
 		{"fetch 1 KiB", roundTripOf(trialFetch(0, 1<<10)), 10},
 		{"produce 100 B", roundTripOf(trialProduce(100)), 10},
-		{"produce 100 B to a waiting fetch", timeToWaitingFetch, 2},
-		{"produce 100 B beside a waiting fetch", timeBesideWaitingFetch, 2},
+		{"produce 100 B to a waiting fetch", waitingFetches{100, 1}.delivered, 2},
+		{"produce 100 B beside a waiting fetch", waitingFetches{100, 1}.acknowledged, 2},
+		{"produce 100 B to two waiting fetches", waitingFetches{100, 2}.delivered, 1},
+		{"produce 100 B to eight waiting fetches", waitingFetches{100, 8}.delivered, 1},
+		{"produce 16 KiB to a waiting fetch", waitingFetches{16 << 10, 1}.delivered, 1},
+		{"produce 256 KiB to a waiting fetch", waitingFetches{256 << 10, 1}.delivered, 1},
 		{"metadata of a topic", roundTripOf(metadata), 10},
 	}
 }
@@ -62,8 +66,8 @@ func trialFetch(offset int64, size int32) *kmsg.FetchRequest {
 }
 
 // sendTrial sends a request. The error includes that of the partition.
-func sendTrial(ctx context.Context, cl *kgo.Client, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
+func sendTrial(ctx context.Context, broker *kgo.Broker, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := broker.Request(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -79,43 +83,53 @@ func sendTrial(ctx context.Context, cl *kgo.Client, req kmsg.Request) (kmsg.Resp
 func roundTripOf(req kmsg.Request) func(context.Context, *kgo.Client) (time.Duration, error) {
 	return func(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
 		began := time.Now()
-		_, err := sendTrial(ctx, cl, req)
+		_, err := sendTrial(ctx, cl.SeedBrokers()[0], req)
 		return time.Since(began), err
 	}
 }
 
-// timeToWaitingFetch returns the time from sending a record until a consumer at the end of the log has it.
-func timeToWaitingFetch(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
-	delivered, _, err := produceToWaitingFetch(ctx, cl)
+// waitingFetches is a write of size bytes while up to eight consumers wait at the end of the log.
+type waitingFetches struct{ size, consumers int }
+
+// delivered returns the mean time from sending the record until a consumer has it.
+func (w waitingFetches) delivered(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
+	delivered, _, err := w.produce(ctx, cl)
 	return delivered, err
 }
 
-// timeBesideWaitingFetch returns the time until the producer of that record has its response. A broker can shorten one
-// of the two times at the cost of the other.
-func timeBesideWaitingFetch(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
-	_, acknowledged, err := produceToWaitingFetch(ctx, cl)
+// acknowledged returns the time until the producer of that record has its response. A broker can shorten one of the two
+// times at the cost of the other.
+func (w waitingFetches) acknowledged(ctx context.Context, cl *kgo.Client) (time.Duration, error) {
+	_, acknowledged, err := w.produce(ctx, cl)
 	return acknowledged, err
 }
 
-func produceToWaitingFetch(ctx context.Context, cl *kgo.Client) (delivered, acknowledged time.Duration, _ error) {
-	produce := trialProduce(100)
-	last, err := sendTrial(ctx, cl, produce)
+func (w waitingFetches) produce(ctx context.Context, cl *kgo.Client) (delivered, acknowledged time.Duration, _ error) {
+	produce, seeds := trialProduce(w.size), cl.SeedBrokers()
+	last, err := sendTrial(ctx, seeds[0], produce)
 	if err != nil {
 		return 0, 0, err
 	}
-	fetch := trialFetch(last.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset+1, 1<<20)
-	fetch.MinBytes, fetch.MaxWaitMillis = 1, 5000
-	var arrived time.Time
-	fetched := make(chan error)
-	go func() {
-		_, err := sendTrial(ctx, cl, fetch)
-		arrived = time.Now()
-		fetched <- err
-	}()
+	arrived := make([]time.Time, w.consumers)
+	fetched := make(chan error, w.consumers)
+	for i := range arrived {
+		fetch := trialFetch(last.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset+1, 1<<20)
+		fetch.MinBytes, fetch.MaxWaitMillis = 1, 5000
+		go func() {
+			_, err := sendTrial(ctx, seeds[i], fetch)
+			arrived[i] = time.Now()
+			fetched <- err
+		}()
+	}
 	time.Sleep(time.Millisecond) // a broker does not report that a fetch waits
 	began := time.Now()
-	_, err = sendTrial(ctx, cl, produce)
+	_, err = sendTrial(ctx, seeds[0], produce)
 	acknowledged = time.Since(began)
-	err = errors.Join(err, <-fetched)
-	return arrived.Sub(began), acknowledged, err
+	for range w.consumers {
+		err = errors.Join(err, <-fetched)
+	}
+	for _, at := range arrived {
+		delivered += at.Sub(began) / time.Duration(w.consumers)
+	}
+	return delivered, acknowledged, err
 }
