@@ -87,6 +87,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		Isolation:    replica.Isolation(req.IsolationLevel),
 		HardMaxBytes: req.Version < 3,
 		FollowersToo: req.Version >= 11,
+		Direct:       req.Version >= 4 && r.Conn.SendsDirectly(),
 		Rack:         req.Rack,
 		Listener:     r.Conn.Listener(),
 		MaxBytes:     min(req.MaxBytes, int32(h.d.Config.Broker().FetchMaxBytes)),
@@ -248,6 +249,7 @@ func (f *fetchAnswer) answer(results []replica.FetchResult) {
 		}
 		f.from = append(f.from, p.FetchOffset)
 		f.results[i].CountSent()
+		resp.Direct = f.results[i].Direct
 		resp.Topics[last].Partitions = append(resp.Topics[last].Partitions, f.partition(resp, p, &f.results[i]))
 	}
 	if f.version < 4 {

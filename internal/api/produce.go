@@ -49,6 +49,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Timeout:               time.Duration(req.TimeoutMillis) * time.Millisecond,
 		Origin:                record.Client,
 		Pace:                  r.TakeLongTurn,
+		Flush:                 r.Flush,
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
 	}
 	im := h.d.Cache.Image()

@@ -26,7 +26,10 @@ type AppendRequest struct {
 	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held. It may block.
 	// If it returns false, Append leaves the remaining partitions alone and does not call done.
 	AdmitProducer func(*AppendPartition) bool
-	Partitions    []AppendPartition
+	// Flush, if set, may be called after done and before Append returns. It sends the producer's response, and reports
+	// whether the goroutine is then free to send those of consumers. See deliver.
+	Flush      func() bool
+	Partitions []AppendPartition
 }
 
 // AppendPartition holds one partition's records: one batch, or several from a coordinator.
@@ -95,6 +98,7 @@ type LeaderIDAndEpoch struct {
 // appended describes an append to one partition, for the steps that follow it.
 type appended struct {
 	p        *Partition
+	base     int64               // offset of the first record
 	end      int64               // offset after the last record; 0 if nothing was appended
 	ledSince cluster.LeaderEpoch // the first epoch of the leadership that appended
 	hwMoved  bool
@@ -146,6 +150,7 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	case len(notes) < len(results): // a producer was not admitted
 	case waiting == 0:
 		done(results)
+		m.deliver(&req, notes)
 	default:
 		m.waitForAcks(&req, results, notes, waiting, done)
 	}
@@ -300,7 +305,7 @@ func (p *Partition) appendChecked(log *commitlog.Log, moves uint32, checked *com
 	if err != nil {
 		return info, note, commitlog.Code(err), err
 	}
-	note = appended{p: p, end: info.LastOffset + 1, ledSince: p.mu.ledSince, hwMoved: p.advanceHighWatermarkLocked(time.Now())}
+	note = appended{p: p, base: info.FirstOffset, end: info.LastOffset + 1, ledSince: p.mu.ledSince, hwMoved: p.advanceHighWatermarkLocked(time.Now())}
 	return info, note, cluster.None, nil
 }
 

@@ -34,6 +34,8 @@ type FetchRequest struct {
 	// FollowersToo lets a consumer read from a partition that this broker follows, up to the high watermark known here.
 	// It is set from Fetch version 11 on (KIP-392).
 	FollowersToo bool
+	// Direct is set if the caller can make use of FetchResult.Direct.
+	Direct bool
 	// Rack is the consumer's rack, or empty. Listener is the listener that the consumer uses.
 	Rack, Listener string
 	Partitions     []FetchPartition
@@ -76,6 +78,9 @@ type FetchResult struct {
 	PreferredReadReplica cluster.BrokerID
 	// Records is nil if there are none. The receiver must call Release once.
 	Records wire.RecordSource
+	// Direct is set in all results if the present goroutine has just appended their records, and should send them, too.
+	// See wire.FetchResponse.Direct.
+	Direct bool
 
 	sent *atomic.Int64 // counts the bytes of Records when they are sent
 	more bool          // the log has records after the fetch offset

@@ -98,25 +98,28 @@ func (p *purgatory) add(op pending, n int, key func(int) cluster.TopicPartition,
 
 // wake checks the requests that wait for the partition and completes those that are ready.
 func (p *purgatory) wake(tp cluster.TopicPartition) {
-	if p.waiting.Load() == 0 {
-		return
-	}
 	var few [8]*watch
-	found := few[:0]
-	s := p.shard(tp)
-	s.Lock()
-	if first := s.lists[tp]; first != nil {
-		for e := first; ; e = e.next {
-			found = append(found, e)
-			if e.next == first {
-				break
-			}
-		}
-	}
-	s.Unlock()
-	for _, e := range found {
+	for _, e := range p.watches(few[:0], tp, math.MaxInt) {
 		e.waiter.try(e.index)
 	}
+}
+
+// watches appends the watches of the requests that wait for the partition to found, until that has the length most.
+func (p *purgatory) watches(found []*watch, tp cluster.TopicPartition, most int) []*watch {
+	if p.waiting.Load() == 0 {
+		return found
+	}
+	s := p.shard(tp)
+	s.Lock()
+	defer s.Unlock()
+	first := s.lists[tp]
+	for e := first; e != nil && len(found) < most; e = e.next {
+		found = append(found, e)
+		if e.next == first {
+			break
+		}
+	}
+	return found
 }
 
 func (p *purgatory) link(e *watch) {
@@ -152,16 +155,22 @@ func (p *purgatory) unlink(e *watch) {
 
 // try checks the request and completes it if it is ready. It reports whether the request is complete.
 func (w *waiter) try(index int) bool {
+	if w.claim(index) {
+		w.op.complete(false)
+	}
+	return w.done.Load()
+}
+
+// claim checks the request and ends its wait if it is ready. If it returns true, the caller must complete the request.
+func (w *waiter) claim(index int) bool {
 	w.mu.Lock()
 	if w.done.Load() || !w.op.check(index) {
-		finished := w.done.Load()
 		w.mu.Unlock()
-		return finished
+		return false
 	}
 	w.done.Store(true)
 	w.mu.Unlock()
 	w.leave()
-	w.op.complete(false)
 	return true
 }
 

@@ -26,7 +26,7 @@ const unknownSoftware = "unknown"
 // Conn is one client's connection. Its exported methods are safe for concurrent use.
 //
 // The queue holds the requests that were read and whose responses were not taken for writing, in the order of reading.
-// Only the reader appends to it. The writer removes ready requests from the front, and so does sendNow.
+// Only the reader appends to it. The writer removes ready requests from the front, and so does sendFirst.
 type Conn struct {
 	id       uint64
 	srv      *Server
@@ -69,8 +69,9 @@ type Conn struct {
 	wake wait.Signal // wakes the writer: the front of the queue became ready, or the queue was sealed
 	room wait.Signal // wakes the reader: the queue became shorter
 
-	in  connReader // only for the reader goroutine
-	out connWriter // only for the writer goroutine
+	in  connReader      // only for the reader goroutine
+	out connWriter      // only for the writer goroutine
+	now immediateWriter // only for the goroutine in sendFirst
 }
 
 func newConn(ctx context.Context, id uint64, srv *Server, l *Listener, nc net.Conn, host string) *Conn {
@@ -216,7 +217,9 @@ func (c *Conn) answered(r *Request, a answer) {
 		a.release()
 		return
 	}
-	if front {
+	if front && a.direct {
+		c.sendDirectly(r)
+	} else if front {
 		c.wake.Set()
 	}
 	c.room.Set()

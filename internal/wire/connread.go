@@ -40,7 +40,6 @@ type connReader struct {
 	streak  int           // requests handled since the last read from the network
 	early   int           // requests before the authentication
 	sasl    saslState
-	now     immediateWriter // see sendNow
 
 	endLongWork func()    // see TakeLongTurn; nil without such work
 	notedActive time.Time // see noteActive

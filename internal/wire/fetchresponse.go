@@ -21,8 +21,9 @@ const (
 type RecordSource interface {
 	// Len returns the number of bytes.
 	Len() int
-	// ReadInto fills dst, which has Len bytes. It is called at most once, on a goroutine of the connection. If it
-	// returns fewer bytes or an error, for instance because the segment was truncated, the connection is closed.
+	// ReadInto fills dst, which has Len bytes. It is called at most once, on a goroutine of the connection unless the
+	// response is Direct. If it returns fewer bytes or an error, for instance because the segment was truncated, the
+	// connection is closed.
 	ReadInto(dst []byte) (int, error)
 	// Release is called exactly once, after ReadInto or instead of it.
 	Release()
@@ -58,6 +59,10 @@ type FetchResponse struct {
 	SessionID      int32                      // v7+
 	Topics         []FetchTopic               // in the order of the response
 	Brokers        []kmsg.FetchResponseBroker // node endpoints, v16+
+
+	// Direct allows Respond to read the records and send a short response itself, which saves waking the writer. The
+	// caller must hold no locks, and reading the records must not need the disk.
+	Direct bool
 
 	// Prepare, if set, is called with the response before it is encoded, on the connection's writer goroutine. It is
 	// for work that would take too long for the caller of Respond. It may change all fields except Version. It

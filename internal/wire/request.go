@@ -71,7 +71,8 @@ type answer struct {
 	closing    bool           // close the connection here
 
 	correlationID int32 // of unprepared
-	sent          int   // bytes of encoded that the reader has sent
+	sent          int   // bytes of encoded that sendFirst has sent
+	direct        bool  // the caller of Respond sends fetch
 }
 
 func (a *answer) release() {
@@ -185,7 +186,7 @@ func (r *Request) encode(resp Response, throttle time.Duration) (a answer) {
 			return answer{unprepared: resp, correlationID: r.CorrelationID}
 		}
 		r.stats().countErrors(resp)
-		return answer{fetch: resp.mustEncode(r.CorrelationID)}
+		return answer{fetch: resp.mustEncode(r.CorrelationID), direct: resp.Direct && r.Conn.SendsDirectly()}
 	case kmsg.Response:
 		r.stats().countErrors(resp)
 		return answer{encoded: encodeResponse(resp, r.CorrelationID)}

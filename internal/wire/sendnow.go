@@ -1,10 +1,13 @@
 package wire
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Most requests are answered by their handler, while the client waits and sends nothing else. Waking the writer for
 // such a response takes longer than the rest of the request. So the reader sends it, if the socket accepts it without
-// a wait. Everything else is left to the writer.
+// a wait. The caller of Respond does the same for a FetchResponse that is Direct. The writer sends all others.
 
 // sendNowBytes is the size up to which the reader sends a response. The writer sends larger ones while the reader
 // reads the next request.
@@ -18,20 +21,55 @@ const fetchNowBytes = 256 << 10
 // combines the responses to requests that arrive together.
 func (c *Conn) maySendNow() bool { return c.out.socket != nil && c.in.buf.Buffered() == 0 }
 
+// Flush sends the response to r before the handler returns, if the reader has no other work. It reports whether the
+// response was sent completely. Only the handler may call it, on the reader's goroutine.
+func (r *Request) Flush() bool {
+	c := r.Conn
+	return !c.in.hasTurn && c.in.endLongWork == nil && c.sendNow(r)
+}
+
+// SendsDirectly reports whether FetchResponse.Direct has an effect on this connection. It has none with TLS.
+func (c *Conn) SendsDirectly() bool { return c.out.socket != nil }
+
 // sendNow ends the time in which the reader is responsible for the response to r. If there is a response, it sends it
-// or wakes the writer.
-func (c *Conn) sendNow(r *Request) {
+// or wakes the writer. It reports whether it has sent the whole response.
+func (c *Conn) sendNow(r *Request) bool {
 	c.mu.Lock()
+	responsible := c.mu.inHandler == r
 	c.mu.inHandler = nil
+	c.mu.Unlock()
+	if r.Key == keyFetch {
+		c.endTurn() // other clients must not wait for the disk
+	}
+	return responsible && c.sendFirst(r)
+}
+
+// sendDirectly sends a response on the goroutine of another client. A panic therefore closes only this connection.
+func (c *Conn) sendDirectly(r *Request) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.logPanic(p, r)
+			c.close()
+		}
+	}()
+	c.sendFirst(r)
+}
+
+// sendFirst sends the response to r or wakes the writer, if that response is ready and the first in the queue. It
+// reports whether it has sent the whole response.
+//
+// During the write, r stays at the front of the queue and is not ready. So no other goroutine uses the socket.
+func (c *Conn) sendFirst(r *Request) bool {
+	c.mu.Lock()
 	if len(c.mu.queue) == 0 || c.mu.queue[0] != r || !r.ready {
 		c.mu.Unlock()
-		return
+		return false
 	}
 	a := r.answer
 	if c.mu.writerBusy || !a.isShort() {
 		c.mu.Unlock()
 		c.wake.Set()
-		return
+		return false
 	}
 	r.answer, r.ready = answer{}, false // now neither the writer nor close touches the response
 	c.mu.Unlock()
@@ -39,16 +77,27 @@ func (c *Conn) sendNow(r *Request) {
 	taken := time.Now()
 	if !c.writeAnswerNow(&a) {
 		c.leaveToWriter(r, a)
-		return
+		return false
 	}
 	a.release()
-	c.mu.Lock()
-	clear(c.mu.queue) // it has only r, because only the reader appends
-	c.mu.queue = c.mu.queue[:0]
-	c.mu.Unlock()
+	c.removeFirst()
 	now := time.Now()
 	c.touch(now)
 	r.countSent(taken, now)
+	return true
+}
+
+// removeFirst removes the request that sendFirst has answered. It wakes the writer if that got work in the meantime.
+func (c *Conn) removeFirst() {
+	c.mu.Lock()
+	if !c.mu.closed {
+		c.mu.queue = slices.Delete(c.mu.queue, 0, 1)
+	}
+	hasWork := c.mu.sealed || len(c.mu.queue) > 0 && c.mu.queue[0].ready
+	c.mu.Unlock()
+	if hasWork {
+		c.wake.Set()
+	}
 }
 
 // isShort reports whether the answer is no response, or a short one that needs no preparation.
@@ -62,7 +111,6 @@ func (a *answer) isShort() bool {
 // writeAnswerNow sends an answer or its beginning. It reports whether the answer is complete.
 func (c *Conn) writeAnswerNow(a *answer) bool {
 	if f := a.fetch; f != nil {
-		c.endTurn() // other clients must not wait for the disk
 		if f.size() >= sendFileBytes {
 			return c.sendFilesNow(f)
 		}
@@ -96,7 +144,7 @@ func (c *Conn) sendFilesNow(f *fetchFrame) bool {
 // writeNow writes b from the offset sent on, without a wait, and advances sent. It reports whether b is complete.
 func (c *Conn) writeNow(b []byte, sent *int) bool {
 	if *sent < len(b) {
-		n := c.in.now.write(c.out.socket, b[*sent:])
+		n := c.now.write(c.out.socket, b[*sent:])
 		c.srv.stats.BytesOut.Add(int64(n))
 		*sent += n
 	}
