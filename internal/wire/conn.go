@@ -212,13 +212,14 @@ func (c *Conn) answered(r *Request, a answer) {
 		r.answer, r.ready = a, true
 		front = c.mu.queue[0] == r && c.mu.inHandler != r
 	}
+	direct := front && a.direct && c.takeFirstLocked(&a)
 	c.mu.Unlock()
 	if closed {
 		a.release()
 		return
 	}
-	if front && a.direct {
-		c.sendDirectly(r)
+	if direct {
+		c.sendDirectly(r, a)
 	} else if front {
 		c.wake.Set()
 	}
@@ -229,7 +230,7 @@ func (c *Conn) answered(r *Request, a answer) {
 func (c *Conn) takeReady(batch []*Request) (taken []*Request, more bool) {
 	c.mu.Lock()
 	n := 0
-	for n < len(c.mu.queue) && c.mu.queue[n].ready {
+	for n < len(c.mu.queue) && c.mu.queue[n].ready && c.mu.queue[n] != c.mu.inHandler {
 		n++
 	}
 	batch = append(batch, c.mu.queue[:n]...)

@@ -35,45 +35,50 @@ func (c *Conn) SendsDirectly() bool { return c.out.socket != nil }
 // or wakes the writer. It reports whether it has sent the whole response.
 func (c *Conn) sendNow(r *Request) bool {
 	c.mu.Lock()
-	responsible := c.mu.inHandler == r
+	front := c.mu.inHandler == r && !c.mu.closed && r.ready && c.mu.queue[0] == r
 	c.mu.inHandler = nil
+	var a answer
+	taken := front && c.takeFirstLocked(&a)
 	c.mu.Unlock()
-	if r.Key == keyFetch {
+	if !taken {
+		if front {
+			c.wake.Set()
+		}
+		return false
+	}
+	if a.fetch != nil {
 		c.endTurn() // other clients must not wait for the disk
 	}
-	return responsible && c.sendFirst(r)
+	return c.sendFirst(r, a)
+}
+
+// takeFirstLocked moves the first response, which must be ready, to a. It returns false if the writer has to send it.
+// The request stays at the front of the queue and is no longer ready. So no other goroutine uses the socket.
+//
+// The caller must not have released the lock since it decided to send. Otherwise it could take a response that another
+// goroutine has begun, and only the writer can continue one.
+func (c *Conn) takeFirstLocked(a *answer) bool {
+	r := c.mu.queue[0]
+	if c.mu.writerBusy || !r.answer.isShort() {
+		return false
+	}
+	*a, r.answer, r.ready = r.answer, answer{}, false
+	return true
 }
 
 // sendDirectly sends a response on the goroutine of another client. A panic therefore closes only this connection.
-func (c *Conn) sendDirectly(r *Request) {
+func (c *Conn) sendDirectly(r *Request, a answer) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.logPanic(p, r)
 			c.close()
 		}
 	}()
-	c.sendFirst(r)
+	c.sendFirst(r, a)
 }
 
-// sendFirst sends the response to r or wakes the writer, if that response is ready and the first in the queue. It
-// reports whether it has sent the whole response.
-//
-// During the write, r stays at the front of the queue and is not ready. So no other goroutine uses the socket.
-func (c *Conn) sendFirst(r *Request) bool {
-	c.mu.Lock()
-	if len(c.mu.queue) == 0 || c.mu.queue[0] != r || !r.ready {
-		c.mu.Unlock()
-		return false
-	}
-	a := r.answer
-	if c.mu.writerBusy || !a.isShort() {
-		c.mu.Unlock()
-		c.wake.Set()
-		return false
-	}
-	r.answer, r.ready = answer{}, false // now neither the writer nor close touches the response
-	c.mu.Unlock()
-
+// sendFirst sends a response from takeFirstLocked. It reports whether it has sent all of it.
+func (c *Conn) sendFirst(r *Request, a answer) bool {
 	taken := time.Now()
 	if !c.writeAnswerNow(&a) {
 		c.leaveToWriter(r, a)
