@@ -25,7 +25,7 @@ check:
 	@test -z "$$(gofmt -l .)" || { echo "gofmt wants changes in:"; gofmt -l .; exit 1; }
 	go vet ./... && go vet -tags interop ./interop/...
 	go run $(STATICCHECK) ./... && go run $(STATICCHECK) -tags interop ./interop/...
-	go test ./internal/arch
+	go test ./internal/testkit/arch
 	go mod tidy -diff
 
 # Known vulnerabilities in code that klamm calls, with the installed release of Go. VULNDB can be a file:// copy of the database.
@@ -39,32 +39,32 @@ SEEDS ?= 20000
 FIRST ?= 1000000
 SCENARIOS ?= 1
 sim:
-	go test ./internal/sim -count=1 -timeout 0 -v -run RandomSchedules -sim.first=$(FIRST) -sim.seeds=$(SEEDS)
-	[ $(SCENARIOS) = 0 ] || go test ./internal/sim -count=1 -timeout 0 -v -run Scenarios -sim.complete | grep -v '^=== RUN'
+	go test ./internal/testkit/sim -count=1 -timeout 0 -v -run RandomSchedules -sim.first=$(FIRST) -sim.seeds=$(SEEDS)
+	[ $(SCENARIOS) = 0 ] || go test ./internal/testkit/sim -count=1 -timeout 0 -v -run Scenarios -sim.complete | grep -v '^=== RUN'
 
 # Transactions simulated for long: random schedules of SEEDS seeds from FIRST on, and every pair of faults.
 sim-transactions:
-	go test ./internal/txn -count=1 -timeout 0 -txn.first=$(FIRST) -txn.seeds=$(SEEDS) -txn.pairs=0
+	go test ./internal/broker/txn -count=1 -timeout 0 -txn.first=$(FIRST) -txn.seeds=$(SEEDS) -txn.pairs=0
 
-# The core with one small fault at a time (internal/sim/mutants): every one must be found by the tests. Writes docs/mutants.md.
+# The core with one small fault at a time (internal/testkit/sim/mutants): every one must be found by the tests. Writes docs/mutants.md.
 mutants:
-	go test ./internal/sim -count=1 -timeout 0 -run EveryMutantOfTheCore -sim.mutants
+	go test ./internal/testkit/sim -count=1 -timeout 0 -run EveryMutantOfTheCore -sim.mutants
 
 # The log on a file system that loses what was not synced: a power cut with DISASTERS seeds at every file operation, each operation failing, each derived file
 # missing or damaged. A failing seed prints the flag that repeats it.
 DISASTERS = 200
 disasters:
-	go test ./internal/commitlog -count=1 -timeout 0 -run Disaster -commitlog.seeds=$(DISASTERS)
+	go test ./internal/storage/commitlog -count=1 -timeout 0 -run Disaster -commitlog.seeds=$(DISASTERS)
 
 # Real clients, Kafka's own tools and jars; installs what is missing through apt, pip and Maven.
 interop:
 	env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop -count=1 -timeout 60m ./interop/... ./internal/coord/zkstore
 
-# The fuzz tests whose names match FUZZ, for FUZZTIME each. They continue from the inputs in internal/fuzz/corpus, and add to them.
+# The fuzz tests whose names match FUZZ, for FUZZTIME each. They continue from the inputs in internal/testkit/fuzz/corpus, and add to them.
 FUZZTIME = 1m
 FUZZ = .
 fuzz:
-	bash internal/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
+	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
 # Random requests of every key to Kafka and klamm with the same random rules: both must refuse the same.
 authorization:

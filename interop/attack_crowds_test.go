@@ -19,7 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
 	"klamm/interop/process"
 )
 

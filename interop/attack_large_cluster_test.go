@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/klammapi"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Like TestACrowdDoesNotCostTheOthers, for requests that are only expensive if the cluster has many partitions, groups

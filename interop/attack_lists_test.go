@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/klammapi"
+	"klamm/internal/protocol/klammapi"
 )
 
 // listedPages are the addresses whose cost depends on the state of clients.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
 )
 
 func isLongAttack() bool { return os.Getenv("KLAMM_ATTACK") == "long" }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
+	"klamm/internal/protocol/cluster"
 	"klamm/interop/jvm"
 )
 

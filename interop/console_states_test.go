@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // visitor is a browser that looks at the console.

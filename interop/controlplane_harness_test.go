@@ -20,8 +20,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 	"klamm/interop/etcdserver"
 	"klamm/interop/process"
 )

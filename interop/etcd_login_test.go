@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/config"
 	"klamm/internal/node"
+	"klamm/internal/protocol/config"
 	"klamm/interop/etcdserver"
 	"klamm/interop/process"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // incarnation is a topic as it was before its deletion. No two have the same records, setting or group.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/config"
 	"klamm/internal/node"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/ops"
 )
 
 const clusterHelp = `Show and change the members of the etcd that klamm brokers run (etcd.cluster).

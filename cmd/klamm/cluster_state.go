@@ -14,11 +14,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/config"
-	"klamm/internal/migrate"
+	"klamm/internal/coord/migrate"
 	"klamm/internal/node"
+	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
+	"klamm/internal/tools/cli"
 )
 
 const stateHelp = `Back up and restore the cluster's state: topics, leaders, settings, users, access

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // freeAddress returns a loopback address at which no process listens.

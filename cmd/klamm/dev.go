@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/loglevel"
+	"klamm/internal/base/loglevel"
 	"klamm/internal/node"
+	"klamm/internal/tools/cli"
 )
 
 const devHelp = `Run a cluster of klamm brokers in one process, for development and CI.

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"sigs.k8s.io/yaml"
 
-	"klamm/internal/cli"
-	"klamm/internal/clientprops"
-	"klamm/internal/config"
-	"klamm/internal/doctor"
 	"klamm/internal/node"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/clientprops"
+	"klamm/internal/tools/doctor"
 )
 
 const doctorHelp = `Find problems in a cluster, with their effects on users and the next steps. It writes

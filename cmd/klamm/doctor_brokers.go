@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/cli"
-	"klamm/internal/doctor"
-	"klamm/internal/ops"
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/doctor"
+	"klamm/internal/tools/ops"
 )
 
 // doctorTimeout is the default limit for one check of the brokers.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cli"
-	"klamm/internal/doctor"
-	"klamm/internal/ops"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/doctor"
+	"klamm/internal/tools/ops"
 )
 
 func TestTheReportOfTheBrokersReadsBack(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cli"
-	"klamm/internal/doctor"
 	"klamm/internal/node"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/doctor"
 )
 
 func TestToolsExplainUsageErrors(t *testing.T) {

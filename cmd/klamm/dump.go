@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
+	"klamm/internal/tools/cli"
 )
 
 const dumpHelp = `Show the records in segment files, without a broker. For a directory, it shows all

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
 )
 
 func TestDumpShowsTheRecordsOfADirectoryAndWhereTheyEnd(t *testing.T) {

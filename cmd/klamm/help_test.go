@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"klamm/internal/cli"
+	"klamm/internal/tools/cli"
 )
 
 func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {

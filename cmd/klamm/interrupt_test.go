@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cli"
+	"klamm/internal/tools/cli"
 )
 
 // idleInput calls interrupt at its first read. The read returns when done is closed.

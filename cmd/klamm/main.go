@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/kafkatool"
-	"klamm/internal/lazy"
+	"klamm/internal/base/lazy"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/kafkatool"
 )
 
 func main() {

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/config"
-	"klamm/internal/migrate"
+	"klamm/internal/base/wait"
+	"klamm/internal/coord/migrate"
 	"klamm/internal/node"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/cli"
 )
 
 const migrateHelp = `Copy the state of a stopped cluster between ZooKeeper and klamm's etcd, and compare

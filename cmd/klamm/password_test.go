@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cli"
+	"klamm/internal/tools/cli"
 )
 
 func TestThePasswordComesFromACommandTheEnvironmentOrAPrompt(t *testing.T) {

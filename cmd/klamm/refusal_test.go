@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 func TestARefusalNamesTheRuleThatDenies(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/cli"
-	"klamm/internal/config"
-	"klamm/internal/loglevel"
+	"klamm/internal/base/loglevel"
+	"klamm/internal/base/startup"
 	"klamm/internal/node"
-	"klamm/internal/startup"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/cli"
 )
 
 const serveUsage = `Run a klamm broker until SIGTERM or SIGINT (a second signal exits at once).

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 func TestServeOptions(t *testing.T) {

@@ -12,13 +12,13 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"klamm/internal/node"
 
-	_ "klamm/internal/testdisk" // tests start brokers and logs, which sync to the disk
+	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
 
 // TestMain lets scripts run klamm in a separate process.

@@ -25,13 +25,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"golang.org/x/sys/unix"
 
-	"klamm/internal/config"
+	"klamm/internal/base/loglevel"
+	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/loglevel"
 	"klamm/internal/node"
-	"klamm/internal/record"
-	"klamm/internal/testsize"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testsize"
 )
 
 // The tour runs the commands of testdata/tour.txtar in a pipe, and on terminals of three widths.

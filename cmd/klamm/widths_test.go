@@ -16,8 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/cli"
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
+	"klamm/internal/tools/cli"
 )
 
 // Every example of the help runs in a pipe, at 60, 100 and 160 columns, and as JSON, which must decode to the original

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestAlterPartitionAnswersByItsTable(t *testing.T) {

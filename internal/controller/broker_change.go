@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // handleBrokerChange compares the registered brokers with the known ones and finds new, failed and bounced brokers. A

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Writes are split into chunks. With chunks of one item, every result but the first is in a later chunk.

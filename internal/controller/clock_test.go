@@ -3,8 +3,8 @@ package controller_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // A machine starts with a clock that is hours ahead and fails to become controller. Then its clock is corrected.

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A member of the ISR may lack records if it lost its disk while all brokers were down. No controller has removed it

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // controllerContext is the controller's state during one term (Kafka: ControllerContext). All state of a topic is in

@@ -1,6 +1,6 @@
 package controller
 
-import "klamm/internal/cluster"
+import "klamm/internal/protocol/cluster"
 
 // ControlledShutdown is the request of a stopping broker to move its leaderships to others. Reply:
 // ControlledShutdownResult.

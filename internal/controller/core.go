@@ -27,7 +27,7 @@ import (
 	"iter"
 	"runtime/debug"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Config is the configuration of a Core. A zero number means its default.

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // serving adds topics to the context, with the states that they have in a running cluster.

@@ -1,6 +1,6 @@
 package controller
 
-import "klamm/internal/cluster"
+import "klamm/internal/protocol/cluster"
 
 // Effect is an action that the core asks for. The driver carries out the effects of one Step in their order. Slices and
 // maps in effects are shared with the core and with other effects, so they are read-only.

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // ElectionStrategy is a way to choose a partition's leader (Kafka: PartitionLeaderElectionStrategy).

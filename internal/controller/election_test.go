@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 
-	_ "klamm/internal/testsize" // fewer garbage collections
+	_ "klamm/internal/testkit/testsize" // fewer garbage collections
 )
 
 // TestElectionsFollowTheDecisionTables tries every assignment order, ISR order, set of online and set of shutting-down

@@ -3,8 +3,8 @@ package controller_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
-	"klamm/internal/sim"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/sim"
 )
 
 // The controller epoch belongs to the cluster. It grows by one with each term, and does not depend on a broker.

@@ -3,7 +3,7 @@ package controller
 import (
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Time is a moment in milliseconds of the driver's monotonic clock. The core has no clock of its own. It compares only

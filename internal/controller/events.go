@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // eventKind is the name and the handling of one type of event. To add an event, define its type and handler and add a

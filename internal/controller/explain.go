@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // DeletionPhase is how far the deletion of a topic has come.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // ---- election

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Finalized features (KIP-584) are levels in /feature that every broker of the cluster must support. The controller

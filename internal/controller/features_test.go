@@ -4,7 +4,7 @@ import (
 	"maps"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 var rangeTo3 = map[string]cluster.VersionRange{"f": {Min: 1, Max: 3}}

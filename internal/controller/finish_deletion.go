@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // FinishDeletion is an operator's request to end the deletion of a topic without the offline replicas of one broker.

@@ -3,8 +3,8 @@ package controller_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
-	"klamm/internal/sim"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/sim"
 )
 
 // A state node can have a broker in its ISR that is not assigned, because it was written by hand or the topic was

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // AlterPartition is the request of a leader to change the ISR of its partitions (KIP-497). Reply: AlterPartitionResult.

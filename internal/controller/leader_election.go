@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // ElectionType is the kind of a requested election. The values are those of the protocol.

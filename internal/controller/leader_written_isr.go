@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Below inter.broker.protocol.version 2.7-IV2 leaders write their ISRs into the state nodes themselves and send a

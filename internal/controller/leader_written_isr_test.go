@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // stored answers reads of states with the values that leaders have written meanwhile, and applies conditional writes to

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // TestChoicesByLogsFollowTheirTable has a case for each row of chooseByLogs, with three replicas.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // handleLogDirEventNotification finds the lost replicas of brokers that reported a failed log dir. It sends

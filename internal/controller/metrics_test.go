@@ -3,7 +3,7 @@ package controller
 import (
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Partitions count as offline until they have a leader again, or until the deletion of their topic has started. While

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // OfflineReplicas is the policy for replicas that a topic's deletion cannot delete now: their broker is absent, their

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // After a power cut, or with a new disk, a broker's log may lack records that the broker acknowledged. The broker

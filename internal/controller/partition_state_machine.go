@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // PartitionState is a partition's state in the controller (Kafka: PartitionState).

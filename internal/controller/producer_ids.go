@@ -3,7 +3,7 @@ package controller
 import (
 	"math"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // producerIDBlockSize is the number of ids in a block.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A partition is reassigned in two phases (KIP-455; Kafka: onPartitionReassignment). The origin is the list of its

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // writeAssignments writes the topic nodes of partitions with their new assignments. Other partitions keep the

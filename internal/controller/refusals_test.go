@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // If the answer to a write is lost, the content of the node decides whether it was applied. The write is not repeated.

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // ReplicaState is a replica's state in the controller (Kafka: ReplicaState).

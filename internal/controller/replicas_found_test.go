@@ -3,7 +3,7 @@ package controller
 import (
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // foundAgain returns a partition on brokers 2 and 3 whose replica on broker 3 is offline with its log dir, and an

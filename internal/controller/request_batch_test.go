@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // batchRig has brokers 1, 2 and 3, of which 3 shuts down, and two led topics of which "q" is queued for deletion.

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // After a start a broker may lack records that it acknowledged, because it has a new disk, or a power cut lost records

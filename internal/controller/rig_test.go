@@ -5,7 +5,7 @@ import (
 	"iter"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // rig is the core of an active controller. A test fills its context directly, and a function answers its store

@@ -8,9 +8,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/sim"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/sim"
 )
 
 // TestScripts runs the scripts in testdata. They are commands for a simulated cluster, and their output is the whole

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // bigTopic is a topic as the store returns it: n partitions with the given replication factor over the brokers.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // commentTable reads the table of valid previous states from a file's comment: target -> previous, by short names.

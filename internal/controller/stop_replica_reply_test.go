@@ -3,7 +3,7 @@ package controller
 import (
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // W26: the present state decides the meaning of an answer to a deletion. Everything but a plain success is a failure

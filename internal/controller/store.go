@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // These errors end the term. Handlers return them unwrapped.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // electionRig drives a core by Step alone, against a store that only has the nodes of the election.

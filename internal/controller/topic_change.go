@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // handleTopicChange compares the topics in the store with the known ones. It creates the partitions of new topics and

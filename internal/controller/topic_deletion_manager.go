@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // topicDeletionManager deletes queued topics (Kafka: TopicDeletionManager). It has no state of its own. Each queued

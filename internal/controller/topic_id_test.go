@@ -3,9 +3,9 @@ package controller_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/sim"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/sim"
 )
 
 // idCluster is a settled cluster with one topic that has no id.

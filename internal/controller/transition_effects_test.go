@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // said returns the requests to brokers among the effects, in short form: "lisr 2 new", "stop 2", "delete 2", "umr 1".

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A deleted topic can be restored for a while: log.trash.retention.ms, or trash.retention.ms of the topic. Before any

@@ -3,7 +3,7 @@ package controller
 import (
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A registered broker can be out of the controller's reach: a link is cut, or its advertised.listeners has a wrong

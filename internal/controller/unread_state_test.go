@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A partition can have a state that the controller does not know. The first write was applied but seemed to fail, or an

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // W24: a changed rack of a live broker is announced. Kafka compares only endpoints and features.

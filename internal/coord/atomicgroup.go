@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/cluster"
-	"klamm/internal/lazy"
+	"klamm/internal/base/lazy"
+	"klamm/internal/protocol/cluster"
 )
 
 // brokerVersion is the version that brokers write since 2.7-IV0.

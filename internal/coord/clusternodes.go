@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cluster"
-	"klamm/internal/fuzz"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/fuzz"
 )
 
 // recode decodes a recorded node and encodes it again; it returns nil for paths that no codec owns.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Term is one term of a controller. The controller guards all its writes by EpochVersion, so no write is applied

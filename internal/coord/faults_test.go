@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 // faulty returns a client whose n-th write has a fault.

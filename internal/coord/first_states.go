@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // StatesAtOnce is the highest number of partitions whose states are restored in one write with the topic. The states of

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 const (

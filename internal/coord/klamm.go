@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // The nodes of klamm's own. They are all below one root, which Kafka's brokers and tools do not read:

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // KlammBroker is the content of a broker's node below KlammBrokersPath.

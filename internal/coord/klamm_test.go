@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestLeftoversAreReadAsWritten(t *testing.T) {

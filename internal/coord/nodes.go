@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // CreateRecursive creates a persistent node and its missing parents, which have no data. It returns ErrNodeExists if

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Nodes with fixed paths (Kafka: ZkData.scala).

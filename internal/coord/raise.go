@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // epochRise is added to the epochs of a store that was restored to an earlier state. No cluster has that many elections

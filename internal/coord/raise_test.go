@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 // After the loss of brokers 2 and 3, partition 0 has one replica left. It must not wait for logs that no longer exist.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Reads is the typed client of the tree for reading. It collects nodes of known types and reads all of them with one

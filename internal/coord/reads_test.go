@@ -3,9 +3,9 @@ package coord_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 // A node that does not exist, one that is malformed and one with data are three different results.

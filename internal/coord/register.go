@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // RegisterOptions configures how RegisterBroker handles an existing registration.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 const (

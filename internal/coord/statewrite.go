@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // StateWrite is the next state of a partition, written by its leader. State.PartitionEpoch is the expected current

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // Topic is the content of a topic's node. ID is zero if the topic was written by a version before Kafka 2.8.

@@ -3,7 +3,7 @@ package coord
 import (
 	"fmt"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // TopicSettings are the settings of a topic that only klamm knows. They have their own node, because Kafka's brokers

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // TrashPath is the parent of the deleted topics that can be restored. Brokers keep the data of such a topic as long as

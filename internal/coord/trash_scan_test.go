@@ -3,9 +3,9 @@ package coord_test
 import (
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestTheTrashIsScannedInPartsAndWithoutDamagedNodes(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // TrashedMarker is the outcome of a transaction that ended while one of its topics was in the trash.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // WatchSet is the Watcher of all engines. The engine reports changes to it, and it stores and combines the events for

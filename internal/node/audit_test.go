@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/klammapi"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {

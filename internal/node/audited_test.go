@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // awaitAudited waits until the audit has an entry, which is written as "BY: WHAT". It returns all entries.

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/testsize"
+	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testsize"
 )
 
 // spoilt are nodes with malformed data or a future format. The log must contain their paths.

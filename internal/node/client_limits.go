@@ -14,12 +14,12 @@ import (
 	"syscall"
 	"time"
 
-	"klamm/internal/budget"
-	"klamm/internal/commitlog"
-	"klamm/internal/config"
-	"klamm/internal/topics"
-	"klamm/internal/wait"
-	"klamm/internal/wire"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/topics"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/storage/commitlog"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 func TestTheProcessMayUseTheLeastOfItsLimits(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/clientprops"
-	"klamm/internal/doctor"
-	"klamm/internal/kafkatool"
-	"klamm/internal/ops"
+	"klamm/internal/tools/clientprops"
+	"klamm/internal/tools/doctor"
+	"klamm/internal/tools/kafkatool"
+	"klamm/internal/tools/ops"
 )
 
 // klamm's own tools read the same client properties as Kafka's tools.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/record"
-	"klamm/internal/testsize"
+	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testsize"
 )
 
 // startWithTinyRecords starts a broker with the least memory for clients. Its topic t has a batch that takes about 40

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // The console needs several requests for these records.

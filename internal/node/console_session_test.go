@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"klamm/internal/console"
-	"klamm/internal/klammapi"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/console"
+	"klamm/internal/tools/ops"
 )
 
 // signedIn is a console in which anna is signed in. She may read topic orders, and change the brokers' settings.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 )
 
 // signedIn returns a browser with a new session of the user mira.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func get(t testing.TB, address string) (int, string, http.Header) {

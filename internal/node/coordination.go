@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"strings"
 
-	"klamm/internal/config"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
-	"klamm/internal/lifecycle"
+	"klamm/internal/protocol/config"
 	"klamm/internal/web/metrics"
 )
 

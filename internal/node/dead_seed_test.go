@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func TestToolsWaitOnlyOnceForANamedBrokerThatIsSilent(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func TestAPatternIsDescribedAfterTheTopicsOwnProtectionHasEnded(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"sync"
 
-	"klamm/internal/config"
+	"klamm/internal/base/loglevel"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/loglevel"
+	"klamm/internal/protocol/config"
 )
 
 // DevOptions configures a cluster for development and tests. Its brokers run in this process.

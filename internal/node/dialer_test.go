@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // TestBrokersGiveUpConnectionsAsConfigured connects to a port with a full backlog, where connections are neither

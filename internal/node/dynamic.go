@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/config"
-	"klamm/internal/settings"
-	"klamm/internal/trash"
-	"klamm/internal/wire"
+	"klamm/internal/broker/settings"
+	"klamm/internal/broker/trash"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/wire"
 )
 
 // loadConfigs reads the dynamic configs and quotas from the store. The logs and the request handlers need them.

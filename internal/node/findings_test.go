@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // The brokers of a move have the throttle, and the controller need not be one of them.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/fuzz"
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/fuzz"
+	"klamm/internal/testkit/testsize"
 )
 
 const fuzzedPlan = `plan={"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":["any"]}]}`

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/fuzz"
-	"klamm/internal/klammapi"
-	"klamm/internal/testsize"
-	"klamm/internal/wire"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/fuzz"
+	"klamm/internal/testkit/testsize"
 )
 
 // FuzzWebAndOwnRequests sends fuzzed addresses to the console and the web API of a running broker, and fuzzed requests

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"klamm/internal/ops"
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
+	"klamm/internal/tools/ops"
 )
 
 // withTransactions starts a broker that accepts records of transactions that no coordinator knows, as Kafka did before

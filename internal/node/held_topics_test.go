@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"klamm/internal/api"
-	"klamm/internal/ops"
+	"klamm/internal/broker/api"
+	"klamm/internal/tools/ops"
 )
 
 func TestNotesOfHeldTopicsHideNames(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
+	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
-	"klamm/internal/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
 )
 
 // openDirs opens the log dirs and checks which broker they belong to, before anything is written or started.

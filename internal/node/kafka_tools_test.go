@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/coord/memstore"
-	"klamm/internal/kafkatool"
+	"klamm/internal/tools/kafkatool"
 )
 
 // tool runs one of Kafka's tools and returns its output. The word FILE names a file with the text, and EMPTY is "".

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"klamm/internal/budget"
-	"klamm/internal/wait"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
 )
 
 // unownedProducerBytes is the approximate memory of a producer that counts for no client. It needs no timers, which are

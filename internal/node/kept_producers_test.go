@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/budget"
-	"klamm/internal/record"
+	"klamm/internal/base/budget"
+	"klamm/internal/protocol/record"
 )
 
 // clientMemory returns the metric of the memory that clients use.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func TestTopicsAreOrderedByTheSizeOfOneCopy(t *testing.T) {

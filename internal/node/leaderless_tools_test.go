@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/cli"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/ops"
+	"klamm/internal/tools/cli"
+	"klamm/internal/tools/ops"
 )
 
 // leaderless is a cluster whose topic t has one record in each of its two partitions. Broker 2 has the only replica of

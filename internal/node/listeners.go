@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/txn/version"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/txn/version"
-	"klamm/internal/wire"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // boundListener is an open listener with the address that it advertises to clients.

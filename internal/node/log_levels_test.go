@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/loglevel"
+	"klamm/internal/base/loglevel"
 )
 
 // The state-change log can be switched on and off while the broker is running, without any other logger.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/doctor"
-	"klamm/internal/ops"
+	"klamm/internal/tools/doctor"
+	"klamm/internal/tools/ops"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

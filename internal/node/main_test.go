@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 )
 
 // TestMain runs more tests at once than a small machine has cores, because they mostly wait for timers.

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"klamm/internal/config"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/ops"
 )
 
 func etcdTLS(e config.Etcd) etcdstore.TLS {

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"klamm/internal/api"
+	"klamm/internal/broker/api"
 )
 
 func TestTheListOfMembersNeedsDescribeOnTheCluster(t *testing.T) {

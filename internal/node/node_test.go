@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/config"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/config"
 
-	_ "klamm/internal/testdisk" // tests start brokers and logs, which sync to the disk
+	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
 
 // running is a broker of this process, ready to serve.

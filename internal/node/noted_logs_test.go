@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"klamm/internal/api"
-	"klamm/internal/ops"
+	"klamm/internal/broker/api"
+	"klamm/internal/tools/ops"
 )
 
 // wantFinding checks that klamm doctor reports one directory of a broker with this code, on etcd and from any machine.

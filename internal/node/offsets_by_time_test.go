@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // afterListOffsets is called after each response to ListOffsets, before the client uses it.

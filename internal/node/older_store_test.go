@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/doctor"
-	"klamm/internal/ops"
+	"klamm/internal/tools/doctor"
+	"klamm/internal/tools/ops"
 )
 
 // stores is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.

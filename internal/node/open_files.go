@@ -4,7 +4,7 @@ import (
 	"os"
 	"syscall"
 
-	"klamm/internal/commitlog"
+	"klamm/internal/storage/commitlog"
 )
 
 const (

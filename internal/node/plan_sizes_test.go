@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // sizeAnswers counts the answers to DescribeLogDirs.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 // Regression test for S8.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // Brokers recognize each other's connections by a proof that follows from a secret in the coordination store. The

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func TestTheListOfTopicsShowsTheirOwnProtection(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/config"
-	"klamm/internal/quota"
+	"klamm/internal/base/quota"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 )
 
 // quotas holds the limits of this broker and their current use.

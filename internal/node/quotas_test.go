@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // devAdmin returns a client of a dev cluster. It sends records of any size without compression.

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 // freePort returns a port that was free a moment ago.

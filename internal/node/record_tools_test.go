@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
-	"klamm/internal/kafkatool"
-	"klamm/internal/ops"
-	"klamm/internal/producer"
+	"klamm/internal/tools/kafkatool"
+	"klamm/internal/tools/ops"
+	"klamm/internal/tools/producer"
 )
 
 var recordWith = flag.String("record-tools-with", "", "a directory with the jars of Kafka 3.9.1, whose tools then write "+recordedTools)

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord/memstore"
-	"klamm/internal/kafkatool"
-	"klamm/internal/ops"
+	"klamm/internal/tools/kafkatool"
+	"klamm/internal/tools/ops"
 )
 
 // Broker 2 never fetches, so the move runs until it is cancelled.

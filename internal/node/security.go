@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/clientprops"
-	"klamm/internal/config"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/security/certs"
 	"klamm/internal/security/kerberos"
@@ -24,7 +24,7 @@ import (
 	"klamm/internal/security/scram"
 	"klamm/internal/security/token"
 	"klamm/internal/security/users"
-	"klamm/internal/wire"
+	"klamm/internal/tools/clientprops"
 )
 
 // access has the parts that authenticate and authorize clients.

@@ -25,8 +25,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"klamm/internal/ops"
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
+	"klamm/internal/tools/ops"
 )
 
 // certificate is a self-signed certificate for loopback, which both sides use and trust.

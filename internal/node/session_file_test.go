@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/lifecycle"
+	"klamm/internal/protocol/cluster"
 )
 
 // endingStore ends sessions of the engine by their id and key.

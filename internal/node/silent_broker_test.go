@@ -18,7 +18,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // listenSilently returns a listener whose connections the system accepts, as it does for a frozen process.

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 )
 
 // OpenState connects a tool that only reads to the coordination store in a broker's configuration. The cluster may be

@@ -17,9 +17,9 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"klamm/internal/clientprops"
-	"klamm/internal/kafkatool"
-	"klamm/internal/ops"
+	"klamm/internal/tools/clientprops"
+	"klamm/internal/tools/kafkatool"
+	"klamm/internal/tools/ops"
 )
 
 // klamm's own commands and Kafka's tools log in with tokens of a provider, and with a token in a file. The broker logs

@@ -1,6 +1,6 @@
 package node
 
-import "klamm/internal/txn/version"
+import "klamm/internal/broker/txn/version"
 
 // changeTransactionVersion applies a new state of transaction.version. Producers only read the offered versions when
 // they connect. So they must connect again in two cases. When a broker without support for version 2 joins, it would

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/migrate"
+	"klamm/internal/coord/migrate"
 )
 
 // migrated returns another store with the state of a stopped cluster, as klamm migrate leaves it.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/cluster"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {

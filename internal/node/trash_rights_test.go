@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 func TestARestorationUnderAnotherNameNeedsRightsOnTheOldOne(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/ops"
+	"klamm/internal/tools/ops"
 )
 
 // deletedWithRecords returns a broker with a deleted topic t that has a record.

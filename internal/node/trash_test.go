@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 func restoreWith(value string) map[string]*string { return map[string]*string{"trash.restore": &value} }

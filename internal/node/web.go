@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/commitlog"
-	"klamm/internal/lag"
-	"klamm/internal/lifecycle"
-	"klamm/internal/ops"
+	"klamm/internal/broker/lag"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"time"
 
-	"klamm/internal/config"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
+	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 )
 

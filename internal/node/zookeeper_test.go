@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 func TestAStoreOfZooKeepersTLSThatCannotBeUsedIsNamedByItsKey(t *testing.T) {

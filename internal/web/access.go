@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
-	"klamm/internal/wire"
 )
 
 // Authorizer reports whether the access rules allow an operation to a principal on a host.

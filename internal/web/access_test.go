@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/replica"
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/security/acl"
+	"klamm/internal/storage/commitlog"
 )
 
 // The web address has no login. A client has the permissions of User:ANONYMOUS at its address.

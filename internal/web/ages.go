@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/klammapi"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 )
 
 // Ages answers a list of ops.Position in JSON with the age of each record. The age is 0 if this broker does not lead

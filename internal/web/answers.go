@@ -11,11 +11,11 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"klamm/internal/budget"
-	"klamm/internal/connlimit"
-	"klamm/internal/console"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/connlimit"
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
+	"klamm/internal/tools/console"
 )
 
 // answers limits the responses with metrics or lists. Each is built in a turn, and is kept compressed until the client

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"strings"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
-	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Change is a change for which Kafka's protocol has no request.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"klamm/internal/console"
-	"klamm/internal/klammapi"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/console"
+	"klamm/internal/tools/ops"
 )
 
 // Provider is an identity provider where people can sign in to the console.

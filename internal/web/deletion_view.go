@@ -3,9 +3,9 @@ package web
 import (
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 // deletionView returns a deletion as the web API, the console and the command line show it.

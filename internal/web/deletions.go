@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
-	"klamm/internal/klammapi"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 // A broker that is not the controller shows the controller's deletions. The controller must not forward its request

@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/security/acl"
+	"klamm/internal/tools/ops"
 )
 
 // findingsTimeout limits the time to ask the controller and the store. If they are busy, their findings come later.

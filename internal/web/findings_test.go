@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/budget"
-	"klamm/internal/cluster"
+	"klamm/internal/base/budget"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 // twoTopics returns a cache in which broker 1 is the controller, broker 2 leads "led", and "offline" has no leader.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/ops"
-	"klamm/internal/replica"
-	"klamm/internal/wire"
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/tools/ops"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/budget"
-	"klamm/internal/wait"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
 )
 
 func askFrom(host string, handle http.HandlerFunc) *httptest.ResponseRecorder {

@@ -5,11 +5,11 @@ import (
 	"path"
 	"slices"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
-	"klamm/internal/replica"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 )
 
 // LogNotes collects the facts about this broker's logs that an operator should know.

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/config"
-	"klamm/internal/ops"
-	"klamm/internal/record"
-	"klamm/internal/replica"
-	"klamm/internal/vfs"
+	"klamm/internal/base/vfs"
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/record"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 )
 
 func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {

@@ -11,15 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/budget"
-	"klamm/internal/cluster"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
-	"klamm/internal/klammapi"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 // Resources answers questions about deleted topics. The web API, the console and klamm's own requests over Kafka's

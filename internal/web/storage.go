@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 )
 
 // Storage returns a summary of this broker's partitions. It only names topics that pass sees.

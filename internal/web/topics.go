@@ -7,11 +7,11 @@ import (
 	"strings"
 	"weak"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/klammapi"
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/tools/ops"
 )
 
 // Limits of one query, which is compared with every topic.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/metadata"
-	"klamm/internal/ops"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/tools/ops"
 )
 
 // A page has the wanted topics first. Topics that the user may not see are neither shown nor counted.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // trashedGroupsLife is how long a number of groups is used again. Brokers write the offsets within moments of a

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/klammapi"
-	"klamm/internal/metadata"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
-	"klamm/internal/wire"
+	"klamm/internal/storage/commitlog"
 )
 
 // Broker describes the broker that the web address belongs to.

@@ -15,14 +15,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/budget"
-	"klamm/internal/connlimit"
-	"klamm/internal/console"
-	"klamm/internal/klammapi"
-	"klamm/internal/metadata"
-	"klamm/internal/replica"
+	"klamm/internal/base/budget"
+	"klamm/internal/base/connlimit"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
-	"klamm/internal/wait"
+	"klamm/internal/tools/console"
 )
 
 // Options configures a Server.

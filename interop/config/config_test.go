@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 	"klamm/interop/jvm"
 )
 

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/record"
-	"klamm/internal/record/recordtest"
+	"klamm/internal/protocol/record"
+	"klamm/internal/protocol/record/recordtest"
 )
 
 var (

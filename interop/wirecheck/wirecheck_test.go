@@ -19,8 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/wire"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/protocol/wire/wiretest"
 	"klamm/interop/jvm"
 )
 

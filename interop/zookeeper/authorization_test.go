@@ -24,7 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"klamm/internal/record"
+	"klamm/internal/protocol/record"
 )
 
 // The names of topics, groups and transactional ids in requests and rules. The first ones exist.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	core "klamm/internal/cluster"
 	"klamm/internal/coord"
+	core "klamm/internal/protocol/cluster"
 )
 
 // TestDoctorNamesTheCauseOfEachStuckState brings three Kafka brokers, with broker 2 as the controller, into states that

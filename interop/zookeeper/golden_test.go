@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	core "klamm/internal/cluster"
 	"klamm/internal/coord"
+	core "klamm/internal/protocol/cluster"
 )
 
 // znode is a recorded node in testdata, with the parts that must be equal everywhere.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	core "klamm/internal/cluster"
+	core "klamm/internal/protocol/cluster"
 )
 
 func clusterID(id int32) core.BrokerID { return core.BrokerID(id) }

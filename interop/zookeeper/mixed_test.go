@@ -15,9 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	core "klamm/internal/cluster"
 	"klamm/internal/coord"
-	"klamm/internal/ops"
+	core "klamm/internal/protocol/cluster"
+	"klamm/internal/tools/ops"
 )
 
 // TestMixedCluster tests two Kafka brokers with one klamm broker, and then one with two, during the usual events of a

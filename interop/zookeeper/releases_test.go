@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	core "klamm/internal/cluster"
 	"klamm/internal/coord"
+	core "klamm/internal/protocol/cluster"
 )
 
 // peer is a release of Kafka, its ZooKeeper, and the inter-broker protocol that it uses with klamm.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	core "klamm/internal/cluster"
 	"klamm/internal/coord"
+	core "klamm/internal/protocol/cluster"
 )
 
 // TestTheProtocolIsRolledOver27 upgrades inter.broker.protocol.version from 2.6 to 2.8, broker by broker, while records

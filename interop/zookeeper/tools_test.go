@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	core "klamm/internal/cluster"
+	core "klamm/internal/protocol/cluster"
 )
 
 // toolbox is a JVM that runs Kafka's tools.

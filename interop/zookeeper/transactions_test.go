@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	core "klamm/internal/cluster"
-	"klamm/internal/shard"
+	"klamm/internal/broker/shard"
+	core "klamm/internal/protocol/cluster"
 )
 
 // TestTransactionsBesideKafka copies records in transactions with Kafka's own TransactionalMessageCopier, with offsets.

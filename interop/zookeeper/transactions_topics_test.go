@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	core "klamm/internal/cluster"
-	"klamm/internal/record"
+	core "klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
 )
 
 // rawTransaction is a transaction that klamm's broker 1 coordinates, in two partitions that Kafka's broker 0 leads. It

@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/metadata"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire/wiretest"
 )
 
 // benchCluster is an embedded etcd with one registered broker that answers at once.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // R01: a deletion is blocked only while it waits for an absent broker. A deletion that has ended, or never existed,

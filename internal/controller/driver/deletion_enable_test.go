@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // R02, W28: if delete.topic.enable is switched off at run time, new deletions are refused and started ones continue,

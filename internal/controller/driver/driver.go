@@ -33,11 +33,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/clock"
-	"klamm/internal/cluster"
-	"klamm/internal/config"
+	"klamm/internal/base/clock"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 )
 
 // ErrNotController is returned by calls that only the active controller can answer.

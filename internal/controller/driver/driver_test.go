@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 var (

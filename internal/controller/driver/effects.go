@@ -6,8 +6,8 @@ import (
 	"maps"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // carryOut carries out effects in order. It returns the store operation at their end, if there is one.

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // leadElsewhere makes t-0, whose first replica is 2, led by 1 with both in the ISR.

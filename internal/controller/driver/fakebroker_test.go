@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
-	"klamm/internal/wire"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/protocol/wire/wiretest"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }

@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 )
 
 // loseFirstAnswers makes each distinct write fail with an unknown outcome at the first attempt. Writes with even

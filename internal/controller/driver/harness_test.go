@@ -16,14 +16,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/lifecycle"
-	"klamm/internal/metadata"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire/wiretest"
 
-	_ "klamm/internal/testdisk" // tests start brokers and logs, which sync to the disk
+	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
 
 const testTTL = 6 * time.Second

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // registerAsKlamm records a broker as one that runs klamm, or did so before.

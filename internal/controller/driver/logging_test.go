@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // logLines collects structured records.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/klammapi"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/storeops"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/cluster"
 )
 
 const (

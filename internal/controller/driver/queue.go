@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
-	"klamm/internal/wait"
 )
 
 // item is one entry of the event queue.

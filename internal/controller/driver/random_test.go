@@ -10,11 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 
-	_ "klamm/internal/testsize" // fewer garbage collections
+	_ "klamm/internal/testkit/testsize" // fewer garbage collections
 )
 
 // chaos is a cluster of three brokers with random faults by seed.

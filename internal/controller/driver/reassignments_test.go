@@ -8,9 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 func (b *testBroker) reassign(topic string, replicas ...cluster.BrokerID) cluster.ErrorCode {

@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
-	"klamm/internal/lifecycle"
-	"klamm/internal/metadata"
+	"klamm/internal/protocol/cluster"
 )
 
 func TestABrokerForgetsATopicDeletedWhileItCouldNotBeReached(t *testing.T) {

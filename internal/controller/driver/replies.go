@@ -3,8 +3,8 @@ package driver
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // reply maps the topic ids of version 5 and later to the names in the request. It leaves out unknown ids (Kafka skips

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // requests has one request of each type.

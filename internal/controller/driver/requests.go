@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // outgoing is a request in a broker's queue. The broker's sender builds it, so that the owner goroutine spends no time

@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/wire"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 var (

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/cluster"
 )
 
 // resendPause is the pause before a request is repeated after a failure of the connection (Kafka:

@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
-	"klamm/internal/config"
 	"klamm/internal/controller"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/wire/wiretest"
 )
 
 // senderUnderTest is a sender to broker 2, with its deliveries.

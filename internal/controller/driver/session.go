@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // reregisterPause is the pause between two attempts to open a new session (Kafka:

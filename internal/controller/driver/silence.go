@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
-	"klamm/internal/wait"
 )
 
 // A broker that does not answer is busy, or it cannot be reached. A busy one still answers ApiVersions on another

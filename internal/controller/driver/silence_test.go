@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire/wiretest"
 )
 
 // A busy broker, which answers on other connections, is not reported. One behind a cut link is reported once. When the

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
-	"klamm/internal/wait"
+	"klamm/internal/protocol/cluster"
 )
 
 // stateChangesMax limits the waiting records. A controller with 100,000 partitions writes about 200,000 at a failover.

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/clock"
-	"klamm/internal/cluster"
+	"klamm/internal/base/clock"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 const (

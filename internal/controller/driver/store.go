@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/storeops"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // treesInFlight limits the number of topics whose nodes are deleted at the same time.

@@ -3,8 +3,8 @@ package driver
 import (
 	"sync"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
 )
 
 // view is the part of the controller's state that request goroutines may read without asking its goroutine. The active

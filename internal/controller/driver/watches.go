@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // watches sets the core's watches in the store and turns their notifications into events.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 func (o *storeOp) readController(ctx context.Context) (controller.StoreValue, error) {

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // uncleanElectionKey is the topic setting for unclean elections.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strconv"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // recordDeletedTopics records topics with their settings before their deletion.

@@ -3,9 +3,9 @@ package storeops
 import (
 	"testing"
 
-	"klamm/internal/cluster"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // A migration gives the marker of an unfinished deletion another creation id. A broker that goes on reporting its

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // procedureTests test the functions of coord that use several operations of a Store.

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // etcd's alarm NOSPACE blocks the changes of the whole cluster, because a member without space would write them too. So

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"klamm/internal/vfs"
+	"klamm/internal/base/vfs"
 )
 
 // Files of klamm beside etcd's directory "member".

@@ -15,7 +15,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 )
 
 func startEmbedded(t *testing.T, dir string) *Engine {

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/lease"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // checkedLessor is etcd's lessor with another rule for expired leases. They only end when a majority has confirmed that

@@ -17,10 +17,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"klamm/internal/cluster"
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
-	_ "klamm/internal/testdisk"
+	"klamm/internal/protocol/cluster"
+	_ "klamm/internal/testkit/testdisk"
 )
 
 // group is a cluster of members in this process, each with a listener on loopback.

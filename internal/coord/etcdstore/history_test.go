@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 )
 
 // The test runs alone, because it measures the heap.

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // initialMembers decides whether a member creates a cluster or joins one. A member with data does not need this. A

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"klamm/internal/connlimit"
+	"klamm/internal/base/connlimit"
 )
 
 // memberListener is the listener of a member. Peers use HTTP/1 on it, and clients use gRPC, which is HTTP/2.

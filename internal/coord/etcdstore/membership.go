@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // Membership lists and changes the members of an etcd cluster. It uses the members' client addresses.

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // RecoverConfig describes a member whose cluster has permanently lost its majority.

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // ClientConfig configures the connection to an etcd outside this process.

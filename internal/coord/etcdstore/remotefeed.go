@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"klamm/internal/clock"
-	"klamm/internal/wait"
+	"klamm/internal/base/clock"
+	"klamm/internal/base/wait"
 )
 
 // A frozen member keeps its connections open. So the feed requests a sign of life every progressEvery. After

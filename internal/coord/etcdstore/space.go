@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"golang.org/x/sys/unix"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // etcd ends its process if it cannot write. So a member rejects changes if its disk is almost full, and accepts them

@@ -23,8 +23,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // backend contains the functions of etcd that a Store needs. A clientv3 client implements all but subscribe. For a

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 )
 
 // The members free the unused space in their databases by themselves, see upkeep.

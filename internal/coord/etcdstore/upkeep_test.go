@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/testsize"
+	"klamm/internal/testkit/testsize"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )

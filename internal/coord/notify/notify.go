@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // PurgeAge is the time after which a notification is deleted.

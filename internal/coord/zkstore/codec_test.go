@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 func TestConnectStringsAreRead(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/wait"
 )
 
 // link keeps a ZooKeeper session alive over changing connections, and sends requests over it in order.

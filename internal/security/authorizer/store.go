@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/security/acl"
-	"klamm/internal/wait"
 )
 
 func path(p acl.Pattern) string {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/clock"
+	"klamm/internal/base/clock"
 	"klamm/internal/security/acl"
 )
 

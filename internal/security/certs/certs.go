@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // checkInterval is the shortest time between two checks of the files for changes.

@@ -23,7 +23,7 @@ import (
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // authority is a CA of the test.

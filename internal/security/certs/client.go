@@ -3,7 +3,7 @@ package certs
 import (
 	"crypto/tls"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // Client returns the configuration of a tool's connections to brokers. The key is optional, but brokers may require

@@ -13,8 +13,8 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"klamm/internal/config"
-	"klamm/internal/fuzz"
+	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/fuzz"
 )
 
 // FuzzStores reads files with anything in them as key stores, trust stores and lists of revoked certificates.

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"klamm/internal/lazy"
+	"klamm/internal/base/lazy"
 )
 
 // Mapper maps the subject of a client's certificate to a principal by ssl.principal.mapping.rules.

@@ -8,8 +8,8 @@ import (
 	"net"
 	"runtime"
 
-	"klamm/internal/connlimit"
-	"klamm/internal/wait"
+	"klamm/internal/base/connlimit"
+	"klamm/internal/base/wait"
 )
 
 // signing limits the number of processors for the signatures of TLS handshakes. With a large RSA key, a signature takes

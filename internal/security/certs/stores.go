@@ -14,7 +14,7 @@ import (
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
 
-	"klamm/internal/config"
+	"klamm/internal/protocol/config"
 )
 
 // The content of a file shows its format. Java ignores a wrong ssl.keystore.type, too, since the default of keytool has

@@ -18,7 +18,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 func noError(t testing.TB, err error) {

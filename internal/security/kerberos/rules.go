@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"klamm/internal/lazy"
+	"klamm/internal/base/lazy"
 )
 
 // rule maps principals to user names (Kafka: KerberosRule). Without a format it is DEFAULT: the first component of a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/iana/errorcode"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 // serveTCP returns the address of a server that sends the same bytes on each connection.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"klamm/internal/wait"
+	"klamm/internal/base/wait"
 	"log/slog"
 	"net/http"
 	"net/url"

@@ -21,7 +21,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 // provider is a token provider with one key at a time.

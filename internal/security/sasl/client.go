@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/kerberos"
 	"klamm/internal/security/scram"
-	"klamm/internal/wire"
 )
 
 // Versions that all brokers since 2.2 serve. SaslAuthenticate v1 returns the lifetime of the session.

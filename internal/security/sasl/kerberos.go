@@ -1,8 +1,8 @@
 package sasl
 
 import (
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/kerberos"
-	"klamm/internal/wire"
 )
 
 // kerberosExchange is GSSAPI (RFC 4752).

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 // BearerToken is the content of a valid OAUTHBEARER token.

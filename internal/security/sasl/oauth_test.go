@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 func bearer() *oauthExchange {

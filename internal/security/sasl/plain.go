@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 // plainExchange is PLAIN (RFC 4616): authorization id, name and password in one token, separated by zero bytes.

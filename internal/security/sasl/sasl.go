@@ -9,9 +9,9 @@ import (
 	"crypto/rand"
 	"time"
 
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/kerberos"
 	"klamm/internal/security/scram"
-	"klamm/internal/wire"
 )
 
 // Names of mechanisms, besides those of SCRAM.

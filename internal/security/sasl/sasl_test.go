@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/protocol/wire/wiretest"
 	"klamm/internal/security/scram"
-	"klamm/internal/wire"
-	"klamm/internal/wire/wiretest"
+	"klamm/internal/testkit/fuzz"
 )
 
 func plain(token string) (string, error) {

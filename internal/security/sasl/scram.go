@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"klamm/internal/protocol/wire"
 	"klamm/internal/security/scram"
-	"klamm/internal/wire"
 )
 
 // scramExchange is SCRAM, with a user's password or with a delegation token's secret.

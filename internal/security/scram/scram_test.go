@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/fuzz"
+	"klamm/internal/testkit/fuzz"
 )
 
 // RFC 7677 section 3 has this exchange of user "user" with password "pencil".

@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/clock"
+	"klamm/internal/base/clock"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
 	"klamm/internal/security/sasl"

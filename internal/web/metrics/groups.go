@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/group"
-	"klamm/internal/group/coordinator"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/coordinator"
 )
 
 // groupStates are the states for which Kafka has a metric.

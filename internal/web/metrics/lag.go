@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/cluster"
-	"klamm/internal/lag"
+	"klamm/internal/broker/lag"
+	"klamm/internal/protocol/cluster"
 )
 
 const (

@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // endSample is the end of a partition for as long as nothing was written.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // A partition gets 10 records a second for an hour, and is looked at every 15 seconds.

@@ -1,6 +1,6 @@
 package metrics
 
-import "klamm/internal/commitlog"
+import "klamm/internal/storage/commitlog"
 
 // Logs covers the log dirs and their files.
 func Logs(logs *commitlog.Manager) Source {

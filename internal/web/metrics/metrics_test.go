@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/cluster"
+	"klamm/internal/protocol/cluster"
 )
 
 // gather returns the values of the series that a source writes, by name.

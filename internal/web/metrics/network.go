@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"klamm/internal/budget"
-	"klamm/internal/wire"
+	"klamm/internal/base/budget"
+	"klamm/internal/protocol/wire"
 )
 
 // Network covers the connections of clients and the memory that they take.

@@ -1,9 +1,9 @@
 package metrics
 
 import (
-	"klamm/internal/cluster"
-	"klamm/internal/commitlog"
-	"klamm/internal/metadata"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
 )
 
 // partitionsInMetrics bounds the partitions that get metrics of their own, so that a scrape stays small with 100,000.

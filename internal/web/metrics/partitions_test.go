@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/commitlog"
-	"klamm/internal/metadata"
-	"klamm/internal/vfs"
+	"klamm/internal/base/vfs"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/storage/commitlog"
 )
 
 // The broker leads all partitions. They have no logs, so each has 10 of its 16 series.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/quota"
 	"klamm/internal/coord"
-	"klamm/internal/quota"
 )
 
 // clientsInMetrics bounds the clients that get metrics: clients choose their ids.

@@ -1,6 +1,6 @@
 package metrics
 
-import "klamm/internal/replica"
+import "klamm/internal/broker/replica"
 
 // topicsInMetrics bounds the topics that get metrics of their own.
 const topicsInMetrics = 200

@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/cluster"
-	"klamm/internal/wire"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
 )
 
 // The quantiles that the JMX exporter shows, and its labels for them.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 // Clients choose the names of their software. A name keeps its place for some time after its last connection, so that

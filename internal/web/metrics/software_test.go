@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/wire"
+	"klamm/internal/protocol/wire"
 )
 
 func TestClientsCannotCreateSeriesWithoutBound(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/replica"
-	"klamm/internal/txn"
-	txncoordinator "klamm/internal/txn/coordinator"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/txn"
+	txncoordinator "klamm/internal/broker/txn/coordinator"
 )
 
 // Transactions covers the transaction coordinator.

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/topics"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// The audit reads the former settings of topics from the store. The broker's cache lacks those that only klamm knows,
+// and may not have the last change yet.
+
+// formerStateTimeout limits the wait for former settings and quotas. Without them, a change has no undo.
+const formerStateTimeout = 2 * time.Second
+
+// formerStateContext returns the context for the audit's reads. The client pays for them as for those of the handler.
+func formerStateContext(r *wire.Request) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(coord.WithReadMeter(context.Background(), r.Spend), formerStateTimeout)
+}
+
+// formerSettings has the settings of topics before a request, by name. Topics with unknown settings are missing.
+type formerSettings map[string]map[string]string
+
+// settingsBefore reads the settings of those of n resources that are topics which the client may change.
+func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (kmsg.ConfigResourceType, string)) formerSettings {
+	var names []string
+	for i := range n {
+		if kind, name := resource(i); kind == kmsg.ConfigResourceTypeTopic && h.allowedQuietly(r, acl.AlterConfigs, acl.Topic, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := formerStateContext(r)
+	defer cancel()
+	found, _ := topics.Read(ctx, h.d.Store, names) // the changes are then reported without their undo
+	before := formerSettings{}
+	for name, t := range found {
+		if settings, err := t.Settings(); err == nil {
+			before[name] = settings
+		}
+	}
+	return before
+}
+
+// keptTopics returns the ids of those topics that the client may delete, and that then go to the trash.
+func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluster.TopicID {
+	var reads coord.Reads
+	ids, own, image := map[string]cluster.TopicID{}, map[string]*coord.Found[coord.TopicSettings]{}, h.d.Cache.Image()
+	for _, name := range names {
+		if t, exists := image.Topic(name); exists && own[name] == nil && h.allowedQuietly(r, acl.Delete, acl.Topic, name) {
+			ids[name], own[name] = t.ID, reads.TopicSettings(name)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	ctx, cancel := formerStateContext(r)
+	defer cancel()
+	if err := reads.Do(ctx, h.d.Store); err != nil {
+		return nil
+	}
+	broker := h.d.Config.Broker()
+	maps.DeleteFunc(ids, func(name string, id cluster.TopicID) bool {
+		return !own[name].Value.IsKept(id, broker.TrashRetention > 0, broker.TrashLocked)
+	})
+	return ids
+}

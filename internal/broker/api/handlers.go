@@ -1,0 +1,370 @@
+// Package api translates requests of the Kafka protocol: a handler checks permissions, calls the package that does the
+// work, and builds the answer (Kafka: KafkaApis).
+//
+// Each request has a file, which begins with its behaviour and versions. New enters these versions in wire's table,
+// from which package wire answers ApiVersions (0-4).
+//
+// Goroutines:
+//
+//   - Handle runs on the connection's reader. Metadata, Produce, Fetch and other reads are handled there, because they
+//     take microseconds, and because the batches of an idempotent producer must keep their order. Requests that must
+//     wait (acks, long polls) wait in package replica, and the reader continues.
+//   - Requests that use the coordination store run on workers (lanes), in the order of their connection. The
+//     controller's requests have their own workers, so that they do not wait for clients.
+//   - Requests that wait for metadata (topics created, deleted) are waiters of metadata.Cache, without a goroutine.
+//
+// Every request is answered exactly once, also while the broker stops.
+//
+// Each handler checks permissions with the authorizer, if there is one. See authorize.go.
+package api
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/base/loglevel"
+	"klamm/internal/base/quota"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/settings"
+	"klamm/internal/broker/topics"
+	"klamm/internal/broker/txn/producerid"
+	"klamm/internal/controller"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/authorizer"
+	"klamm/internal/security/token"
+)
+
+// Deps are the parts that the handlers work with. All fields are required unless the comment says otherwise.
+type Deps struct {
+	Log       *slog.Logger
+	BrokerID  cluster.BrokerID
+	ClusterID string
+	// BrokerEpoch returns the epoch of this broker's registration, or NoBrokerEpoch before it.
+	BrokerEpoch func() cluster.BrokerEpoch
+
+	Table *wire.APITable // New enters the served versions here
+	// LikeKafka39 offers clients no newer versions than Kafka 3.9 in ZooKeeper mode, so that clients see no difference
+	// between brokers.
+	LikeKafka39 bool
+	Config      *config.Dynamic // broker config as it is now, and per-topic settings
+	Cache       *metadata.Cache
+	Gate        *metadata.Gate // delays clients while Cache may be out of date; nil for no delay
+	Store       coord.Store
+	Replicas    *replica.Manager
+	Quotas      *quota.Clients
+	Settings    *settings.Follower // applies the settings in the store to this broker
+	Groups      Groups             // this broker's group coordinator
+	// Transactions asks the transaction coordinators of all brokers.
+	Transactions   TransactionVerifier
+	TxnCoordinator TransactionCoordinator // this broker's transaction coordinator
+	ProducerIDs    *producerid.Manager
+	Controller     Controller        // this broker's own controller module
+	Features       FinalizedFeatures // the finalized features as this broker knows them
+	Link           ControllerLink    // sends requests to the active controller on any broker
+	LogLevels      *loglevel.Levels  // of this broker
+	// Memory limits the memory of all clients together; nil for no limit.
+	Memory *budget.Budget
+	// Partitions is optional. It limits the partitions that clients create.
+	Partitions topics.PartitionLimit
+	// Authorizer is optional: without one, every client may do everything.
+	Authorizer *authorizer.Authorizer
+	// Tokens is optional: without a secret for tokens it is nil.
+	Tokens *token.Manager
+	// Own is optional. It serves klamm's own requests.
+	Own OwnResources
+	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
+	Audit func(klammapi.Change)
+}
+
+// Controller is this broker's controller module. Its methods are safe for concurrent use.
+type Controller interface {
+	topics.Controller
+	// Ask sends a request to the active controller, see driver.Driver.Ask. Handlers call it through askController.
+	Ask(r controller.Request, done func(controller.Reply))
+	IsActive() bool
+	ActiveControllerID() cluster.BrokerID
+	// TopicName resolves an id in the active controller's context.
+	TopicName(id cluster.TopicID) (string, bool)
+	IsTopicQueuedForDeletion(topic string) bool
+}
+
+// askController sends a request to this broker's controller. It calls done exactly once, on any goroutine, with a reply
+// of the type that the request's comment names. done must not block.
+func askController[R controller.Reply](h *Handlers, r controller.Request, done func(R)) {
+	h.d.Controller.Ask(r, func(reply controller.Reply) { done(reply.(R)) })
+}
+
+// FinalizedFeatures follows the finalized features for this broker.
+type FinalizedFeatures interface {
+	// Await calls done when this broker has read the node of features at the version or a later one, or at the deadline.
+	Await(version int32, deadline time.Time, done func(seen bool))
+}
+
+// ControllerLink sends a request to the active controller and waits for the answer. It is safe for concurrent use.
+type ControllerLink interface {
+	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+}
+
+const (
+	adminWorkers   = 8 // for requests that use the store; more would not make the store faster
+	controlWorkers = 2 // for the controller's requests; at a failover the old and the new controller have a connection each
+	storeTimeout   = 30 * time.Second
+)
+
+// Handlers serves the Kafka protocol of one broker. It is safe for concurrent use.
+type Handlers struct {
+	d           Deps
+	serve       map[int16]func(ctx context.Context, r *wire.Request)
+	topics      *topics.Manager
+	adminLanes  *lanes
+	deferral    *deferral // of requests on adminLanes
+	controlLane *lanes
+	autoTopics  *topics.AutoCreation
+	settings    *settings.Manager
+	sessions    *replica.FetchSessionCache
+	allTopics   allTopicsCache
+	denials     denialLog
+	writers     writers
+	kept        *budget.Ledger
+	members     *memberStates
+	newMembers  wire.Pace
+	producerIDs wire.Pace
+	newSessions wire.Pace
+	changes     *changePaces
+	control     *controlCheck
+	registered  *registrations
+	controlLog  logBudget // of refused requests in the controller's name
+
+	convertedUp, convertedDown atomic.Int64 // messages
+}
+
+// Conversions returns the number of messages that were converted from the formats of old producers and to those of old
+// consumers.
+func (h *Handlers) Conversions() (produced, fetched int64) {
+	return h.convertedUp.Load(), h.convertedDown.Load()
+}
+
+// FetchSessions returns the statistics of the clients' and followers' fetch sessions.
+func (h *Handlers) FetchSessions() replica.FetchSessionStats { return h.sessions.Stats() }
+
+// New returns the handlers and enters the served versions in d.Table. It starts no goroutine.
+func New(d Deps) *Handlers {
+	h := &Handlers{
+		// Each new member causes a rebalance and a record. Each thousand ids cause a write to the coordination store.
+		newMembers:  wire.Pace{What: "JoinGroup of new members", Burst: 2000, PerSecond: 1000},
+		producerIDs: wire.Pace{What: "InitProducerId", Burst: 5000, PerSecond: 2500},
+		newSessions: wire.Pace{What: "Fetch with new sessions that it does not use", Burst: 100, PerSecond: 100},
+		changes:     newChangePaces(),
+
+		d:           d,
+		serve:       map[int16]func(context.Context, *wire.Request){},
+		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),
+		adminLanes:  newLanes(d.Log, adminWorkers-2),
+		controlLane: newLanes(d.Log, controlWorkers),
+		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
+		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer)},
+		registered:  newRegistrations(d.Store, d.Log),
+		kept:        new(budget.Ledger),
+		members:     &memberStates{groups: d.Groups},
+		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
+	}
+	h.control = &controlCheck{store: d.Store, broker: d.BrokerID, epoch: d.BrokerEpoch, cache: d.Cache,
+		hosted: d.Replicas.Hosted, topicID: d.Replicas.TopicID}
+	if d.Memory != nil {
+		h.sessions.CountIn(d.Memory)
+		h.kept = d.Memory.Ledger()
+	}
+	h.deferral = newDeferral(h.adminLanes)
+	h.autoTopics = topics.NewAutoCreation(h.topics)
+	h.autoTopics.OnCreated = h.auditAutoCreation
+	for _, a := range h.apis() {
+		h.serve[a.key.Int16()] = h.handlerOf(a)
+		d.serve(a)
+	}
+	if d.Own != nil {
+		h.serve[wire.KeyOwn] = h.inOrder(h.handleOwn)
+		d.Table.ServeOwn()
+	}
+	return h
+}
+
+// servedAPI is one row of the table of served requests.
+type servedAPI struct {
+	key      kmsg.Key
+	min, max int16
+	scope    wire.Scope
+	handle   func(ctx context.Context, r *wire.Request)
+}
+
+// handlerOf returns the complete handler of a request. The audit runs on the same worker as the change, so that it
+// reads the former state after earlier requests have changed it.
+func (h *Handlers) handlerOf(a servedAPI) func(context.Context, *wire.Request) {
+	handle := h.audited(a.key, a.handle)
+	switch {
+	case a.scope == wire.InterBrokerOnly:
+		return h.betweenBrokers(handle)
+	case effects[a.key] == administers && a.key != kmsg.DescribeLogDirs: // DescribeLogDirs waits for memory first
+		return h.inOrder(handle)
+	}
+	return handle
+}
+
+// apis returns the served requests.
+func (h *Handlers) apis() []servedAPI {
+	return []servedAPI{
+		{kmsg.Produce, 0, 13, wire.AllListeners, h.handleProduce},
+		{kmsg.Fetch, 0, 18, wire.AllListeners, h.handleFetch},
+		{kmsg.ListOffsets, 0, 11, wire.AllListeners, h.handleListOffsets},
+		{kmsg.Metadata, 0, 13, wire.AllListeners, h.handleMetadata},
+		{kmsg.OffsetCommit, 1, 9, wire.AllListeners, h.handleOffsetCommit},
+		{kmsg.OffsetFetch, 1, 9, wire.AllListeners, h.handleOffsetFetch},
+		{kmsg.FindCoordinator, 0, 6, wire.AllListeners, h.handleFindCoordinator},
+		{kmsg.JoinGroup, 0, 9, wire.AllListeners, h.handleJoinGroup},
+		{kmsg.Heartbeat, 0, 4, wire.AllListeners, h.handleHeartbeat},
+		{kmsg.LeaveGroup, 0, 5, wire.AllListeners, h.handleLeaveGroup},
+		{kmsg.SyncGroup, 0, 5, wire.AllListeners, h.handleSyncGroup},
+		{kmsg.DescribeGroups, 0, 5, wire.AllListeners, h.handleDescribeGroups},
+		{kmsg.ListGroups, 0, 5, wire.AllListeners, h.handleListGroups},
+		{kmsg.DeleteGroups, 0, 2, wire.AllListeners, h.handleDeleteGroups},
+		{kmsg.OffsetDelete, 0, 0, wire.AllListeners, h.handleOffsetDelete},
+		{kmsg.OffsetForLeaderEpoch, 0, 4, wire.AllListeners, h.handleOffsetForLeaderEpoch},
+		{kmsg.CreateTopics, 0, 7, wire.AllListeners, h.handleCreateTopics},
+		{kmsg.DeleteTopics, 0, 6, wire.AllListeners, h.handleDeleteTopics},
+		{kmsg.DeleteRecords, 0, 2, wire.AllListeners, h.handleDeleteRecords},
+		{kmsg.InitProducerID, 0, 5, wire.AllListeners, h.handleInitProducerID},
+		{kmsg.CreatePartitions, 0, 3, wire.AllListeners, h.handleCreatePartitions},
+		{kmsg.DescribeConfigs, 0, 4, wire.AllListeners, h.handleDescribeConfigs},
+		{kmsg.AlterConfigs, 0, 2, wire.AllListeners, h.handleAlterConfigs},
+		{kmsg.IncrementalAlterConfigs, 0, 1, wire.AllListeners, h.handleIncrementalAlterConfigs},
+		{kmsg.DescribeClientQuotas, 0, 1, wire.AllListeners, h.handleDescribeClientQuotas},
+		{kmsg.AlterClientQuotas, 0, 1, wire.AllListeners, h.handleAlterClientQuotas},
+		{kmsg.AlterReplicaLogDirs, 0, 2, wire.AllListeners, h.handleAlterReplicaLogDirs},
+		{kmsg.DescribeLogDirs, 0, 5, wire.AllListeners, h.admitDescribeLogDirs},
+		{kmsg.DescribeUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleDescribeUserSCRAM},
+		{kmsg.AlterUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleAlterUserSCRAM},
+		{kmsg.CreateDelegationToken, 0, 3, wire.AllListeners, h.handleCreateToken},
+		{kmsg.RenewDelegationToken, 0, 2, wire.AllListeners, h.handleRenewToken},
+		{kmsg.ExpireDelegationToken, 0, 2, wire.AllListeners, h.handleExpireToken},
+		{kmsg.DescribeDelegationToken, 0, 3, wire.AllListeners, h.handleDescribeTokens},
+		{kmsg.DescribeACLs, 0, 3, wire.AllListeners, h.handleDescribeACLs},
+		{kmsg.CreateACLs, 0, 3, wire.AllListeners, h.handleCreateACLs},
+		{kmsg.DeleteACLs, 0, 3, wire.AllListeners, h.handleDeleteACLs},
+		{kmsg.DescribeCluster, 0, 2, wire.AllListeners, h.handleDescribeCluster},
+		{kmsg.DescribeProducers, 0, 0, wire.AllListeners, h.handleDescribeProducers},
+		{kmsg.DescribeTopicPartitions, 0, 0, wire.AllListeners, h.handleDescribeTopicPartitions},
+		{kmsg.AddPartitionsToTxn, 0, 5, wire.AllListeners, h.handleAddPartitionsToTxn},
+		{kmsg.AddOffsetsToTxn, 0, 4, wire.AllListeners, h.handleAddOffsetsToTxn},
+		{kmsg.TxnOffsetCommit, 0, 5, wire.AllListeners, h.handleTxnOffsetCommit},
+		{kmsg.EndTxn, 0, 5, wire.AllListeners, h.handleEndTxn},
+		{kmsg.DescribeTransactions, 0, 0, wire.AllListeners, h.handleDescribeTransactions},
+		{kmsg.ListTransactions, 0, 1, wire.AllListeners, h.handleListTransactions},
+		{kmsg.WriteTxnMarkers, 0, 2, wire.AllListeners, h.handleWriteTxnMarkers},
+		{kmsg.ElectLeaders, 0, 2, wire.AllListeners, h.handleElectLeaders},
+		{kmsg.UpdateFeatures, 0, 1, wire.AllListeners, h.handleUpdateFeatures},
+		{kmsg.AlterPartitionAssignments, 0, 0, wire.AllListeners, h.handleAlterPartitionReassignments},
+		{kmsg.ListPartitionReassignments, 0, 0, wire.AllListeners, h.handleListPartitionReassignments},
+
+		{kmsg.LeaderAndISR, 0, 7, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleLeaderAndISR))},
+		{kmsg.StopReplica, 0, 4, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleStopReplica))},
+		{kmsg.UpdateMetadata, 0, 8, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleUpdateMetadata))},
+		{kmsg.AlterPartition, 0, 3, wire.InterBrokerOnly, h.bySender(h.handleAlterPartition)},
+		{kmsg.AllocateProducerIDs, 0, 0, wire.InterBrokerOnly, h.bySender(h.handleAllocateProducerIDs)},
+		{kmsg.ControlledShutdown, 0, 3, wire.InterBrokerOnly, h.bySender(h.handleControlledShutdown)},
+	}
+}
+
+// Handle is the wire.Handler of a broker.
+func (h *Handlers) Handle(ctx context.Context, r *wire.Request) {
+	serve := h.serve[r.Key]
+	if serve == nil {
+		r.Close("api key in the table has no handler", nil)
+		return
+	}
+	if h.d.Gate != nil && !h.d.Gate.IsOpen(r.Received) && needsAnnouncement(r) && !h.awaitAnnouncement(ctx, r) {
+		return
+	}
+	if !r.AwaitEarlier(mustPrecede) {
+		r.Close("connection ended while its request waited", nil)
+		return
+	}
+	serve(ctx, r)
+}
+
+// Run runs queued requests until the context ends, and then answers those that are left. It must be called once, before
+// the wire server serves.
+func (h *Handlers) Run(ctx context.Context) error {
+	var all sync.WaitGroup
+	all.Go(func() { h.adminLanes.run(ctx, adminWorkers) })
+	all.Go(func() { h.deferral.run(ctx) })
+	all.Go(func() { h.controlLane.run(ctx, controlWorkers) })
+	all.Go(func() { h.registered.run(ctx) })
+	all.Wait()
+	return nil
+}
+
+// EndWaits blocks until ctx ends and then answers the requests that wait for leaders, see topics.Manager.EndWaits.
+func (h *Handlers) EndWaits(ctx context.Context) error { return h.topics.EndWaits(ctx) }
+
+// AutoCreated returns the topics that this broker created for clients, see topics.AutoCreation.Created.
+func (h *Handlers) AutoCreated() []topics.AutoCreated { return h.autoTopics.Created() }
+
+// PartitionUsage returns the state of klamm.partitions.max.
+func (h *Handlers) PartitionUsage() topics.PartitionUsage { return h.topics.PartitionUsage() }
+
+// AutoCreatedTotal returns the number of topics that this broker created for clients since it started.
+func (h *Handlers) AutoCreatedTotal() int64 { return h.autoTopics.Total() }
+
+// autoCreate creates topics that a client asks for, see topics.AutoCreation.Create. Their partitions count against the
+// client's quota, but are never refused: Kafka throttles no client for topics that the broker creates.
+func (h *Handlers) autoCreate(ctx context.Context, r *wire.Request, names []string, done func(map[string]cluster.ErrorCode)) {
+	client := topics.Client{ID: r.ClientID, Remote: r.Conn.RemoteHost(), Principal: r.Conn.Principal()}
+	h.autoTopics.Create(ctx, client, names, charging(h.d.Quotas.MutationQuota(clientOf(r), false)), done)
+}
+
+// inOrder returns a handler that runs on the workers, for requests that use the store. Its context ends with the broker
+// or after storeTimeout, but not with the connection: a request is completed even if the client has disconnected.
+func (h *Handlers) inOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
+	return func(_ context.Context, r *wire.Request) {
+		if mayChange(r) {
+			r.AwaitPace(h.changePace(r))
+		}
+		h.onWorker(r, h.bounded(handle, r))
+	}
+}
+
+// onWorker runs a request on the workers and charges its time there to the client.
+func (h *Handlers) onWorker(r *wire.Request, run func(context.Context)) {
+	r.Queued()
+	h.adminLanes.submit(r, func(ctx context.Context) {
+		r.Working()
+		run(ctx)
+		r.Waiting()
+	})
+}
+
+// bounded limits the time and the writes of a handler.
+func (h *Handlers) bounded(handle func(ctx context.Context, r *wire.Request), r *wire.Request) func(context.Context) {
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(h.metered(ctx, r), storeTimeout)
+		defer cancel()
+		handle(ctx, r)
+	}
+}
+
+// controlInOrder is inOrder for the controller's requests.
+func (h *Handlers) controlInOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
+	return func(_ context.Context, r *wire.Request) {
+		h.controlLane.submit(r, func(ctx context.Context) { handle(ctx, r) })
+	}
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// groupType is the type of all groups; KIP-848 adds others.
+const groupType = "classic"
+
+// listedBytes is the approximate size of a group or transactional id in an answer that lists them, without its names.
+const listedBytes = 150
+
+// ListGroups, key 16, versions 0-5. It returns the groups that this broker coordinates; a client asks every broker.
+// With DESCRIBE on the cluster it returns all of them, otherwise those that the client may DESCRIBE. While a partition
+// is being loaded, the answer has COORDINATOR_LOAD_IN_PROGRESS and the groups of the other partitions.
+//
+//	v3  flexible
+//	v4  states, to filter by and in the answer, compared without case (KIP-518)
+//	v5  types likewise: all are "classic"
+func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
+	req := r.Msg.(*kmsg.ListGroupsRequest)
+	seesAll := h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName)
+	if !r.Survey() {
+		return
+	}
+	h.d.Groups.List(knownStates(req.StatesFilter), func(res group.ListResult) {
+		r.Spend(time.Duration(len(res.Groups)) * listedWork)
+		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
+		res.Groups = slices.DeleteFunc(res.Groups, func(g group.Overview) bool {
+			return !wanted || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
+		})
+		size := 0
+		for _, g := range res.Groups {
+			size += listedBytes + len(g.Group) + len(g.ProtocolType)
+		}
+		if !r.Take(size) {
+			res = group.ListResult{Err: cluster.CoordinatorNotAvailable} // clients ask again
+		}
+		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+		resp.ErrorCode = int16(res.Err)
+		for _, g := range res.Groups {
+			out := kmsg.NewListGroupsResponseGroup()
+			out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.Group, g.ProtocolType, g.State, groupType
+			resp.Groups = append(resp.Groups, out)
+		}
+		r.Respond(resp, 0)
+	})
+}
+
+// listedWork is the processor time to collect and sort an entry of a list, even one that the client may not see.
+const listedWork = 600 * time.Nanosecond
+
+// knownStates returns the states that groups can be in. Each coordinator compares them with every group, and a client
+// may name any number. If no state is known, it returns one unknown state, which matches no group.
+func knownStates(names []string) []string {
+	var known []string
+	for s := group.Empty; s <= group.Dead; s++ {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, s.String()) }) {
+			known = append(known, s.String())
+		}
+	}
+	if len(known) == 0 {
+		return names[:min(len(names), 1)]
+	}
+	return known
+}

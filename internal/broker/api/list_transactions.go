@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/txn"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// ListTransactions, key 66, versions 0-1 (KIP-664). It returns the transactional ids that this broker coordinates and
+// the client may DESCRIBE. While a partition is being loaded, the answer has COORDINATOR_LOAD_IN_PROGRESS and the ids
+// of the others.
+//
+//	v1  only transactions that have been open for longer than a duration (KIP-994)
+func (h *Handlers) handleListTransactions(_ context.Context, r *wire.Request) {
+	req := r.Msg.(*kmsg.ListTransactionsRequest)
+	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+	ask := txn.List{ProducerIDs: txn.SetOf(req.ProducerIDFilters), LongerThanMs: -1}
+	if req.Version >= 1 {
+		ask.LongerThanMs = req.DurationFilterMillis
+	}
+	if len(req.StateFilters) > 0 {
+		ask.States = map[txn.State]bool{}
+	}
+	for _, name := range req.StateFilters {
+		if s, known := txn.ParseState(name); known {
+			ask.States[s] = true
+		} else {
+			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
+		}
+	}
+	if len(req.StateFilters) > 0 && len(ask.States) == 0 { // no transaction is in an unknown state
+		r.Respond(resp, 0)
+		return
+	}
+	if !r.Survey() {
+		return
+	}
+	h.d.TxnCoordinator.List(ask, func(res txn.ListResult) {
+		resp.ErrorCode = int16(res.Err)
+		r.Spend(time.Duration(len(res.Transactions)) * listedWork)
+		size := 0
+		for _, t := range res.Transactions {
+			if !h.allowedQuietly(r, acl.Describe, acl.TransactionalID, t.ID) {
+				continue
+			}
+			size += listedBytes + len(t.ID)
+			out := kmsg.NewListTransactionsResponseTransactionState()
+			out.TransactionalID, out.ProducerID, out.TransactionState = t.ID, t.ProducerID, t.State.String()
+			resp.TransactionStates = append(resp.TransactionStates, out)
+		}
+		if !r.Take(size) {
+			resp.ErrorCode, resp.TransactionStates = int16(cluster.CoordinatorNotAvailable), nil // clients ask again
+		}
+		r.Respond(resp, 0)
+	})
+}

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// OffsetCommit, key 8, versions 1-9. It needs READ on the group and on each topic. Version 0, which stores offsets in
+// ZooKeeper, is not served; Kafka 4 has dropped it, too. A partition that is not in this broker's metadata is
+// UNKNOWN_TOPIC_OR_PARTITION; the group coordinator handles the others.
+//
+//	v1     the time of the commit, per partition
+//	v2-v4  how long to keep the offsets; -1 for the broker's retention
+//	v6     the leader epoch of the record before the offset
+//	v7     static members
+//	v8     flexible
+//	v9     nothing new for classic groups
+func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
+	req := r.Msg.(*kmsg.OffsetCommitRequest)
+	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	expires := int64(-1)
+	if req.RetentionTimeMillis != -1 {
+		expires = time.Now().UnixMilli() + req.RetentionTimeMillis
+	}
+	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation}, h: h, r: r}
+	c.checkGroup()
+	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
+	for i, t := range req.Topics {
+		out := &resp.Topics[i]
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+		refused := c.checkTopic(t.Topic)
+		for j, p := range t.Partitions {
+			out.Partitions[j].Partition = p.Partition
+			c.add(group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
+				Metadata: text(p.Metadata), CommitTimestamp: p.Timestamp, ExpireTimestamp: expires}, refused, &out.Partitions[j].ErrorCode)
+		}
+	}
+	if !c.proceeds(resp) {
+		return
+	}
+	askGroup(h.d.Groups, r.Conn.Client(), c.Commit, func(res group.CommitResult) {
+		for i, code := range res.Errs {
+			*c.codes[i] = int16(code)
+		}
+		r.Respond(resp, 0)
+	})
+}
+
+// offsetCommit collects the offsets that a client may commit, with or without a transaction.
+type offsetCommit struct {
+	group.Commit
+	h       *Handlers
+	r       *wire.Request
+	refused cluster.ErrorCode // for all partitions; None if the client may commit offsets of the group
+	codes   []*int16          // the places in the response for the codes of Offsets
+}
+
+func (c *offsetCommit) checkGroup() {
+	if c.refused == cluster.None && !c.h.allowed(c.r, acl.Read, acl.Group, c.Group) {
+		c.refused = cluster.GroupAuthorizationFailed
+	}
+}
+
+// checkTopic returns the error of all partitions of a topic, or None.
+func (c *offsetCommit) checkTopic(name string) cluster.ErrorCode {
+	if c.refused == cluster.None && !c.h.allowed(c.r, acl.Read, acl.Topic, name) {
+		return cluster.TopicAuthorizationFailed
+	}
+	return c.refused
+}
+
+// add adds an offset to the commit, or sets the error of its partition in the response.
+func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code *int16) {
+	if refused = c.h.checkExists(o.TopicPartition, refused); refused != cluster.None {
+		*code = int16(refused)
+		return
+	}
+	o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
+	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
+}
+
+// checkExists returns refused, or the error of a partition that does not exist.
+func (h *Handlers) checkExists(tp cluster.TopicPartition, refused cluster.ErrorCode) cluster.ErrorCode {
+	if refused == cluster.None && !h.partitionExists(tp) {
+		return cluster.UnknownTopicOrPartition
+	}
+	return refused
+}
+
+// proceeds reports whether there are offsets for the coordinator, and memory for them. If not, it has answered the
+// request or closed it.
+func (c *offsetCommit) proceeds(resp wire.Response) bool {
+	if len(c.Offsets) == 0 {
+		c.r.Respond(resp, 0)
+		return false
+	}
+	return c.h.awaitOffsets(c.r, &c.Commit)
+}

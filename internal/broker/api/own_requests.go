@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// OwnRequest is one of klamm's own requests.
+type OwnRequest struct {
+	Path string
+	Body []byte // JSON; empty for requests without arguments
+	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
+	Sees, Deletes func(topic string) bool
+	SeesGroup     func(group string) bool // reports whether it may DESCRIBE a group
+	SeesCluster   bool                    // the client may DESCRIBE the cluster
+	// SeesChange reports whether the client may see a change of the audit.
+	SeesChange func(*klammapi.Change) bool
+	Alters     func() bool // reports whether it may ALTER the cluster
+	Principal  string
+	Client     string // address
+	ClientID   string
+}
+
+// OwnResources answers klamm's own requests with an HTTP status and JSON.
+type OwnResources func(ctx context.Context, r OwnRequest) (status int, json []byte)
+
+const (
+	ownBodyMax = 1 << 20
+	// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
+	ownBodyCost = 32
+	// jsonByteWork is the processor time to encode a byte.
+	jsonByteWork = 6 * time.Nanosecond
+)
+
+// handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
+func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
+	req := r.Msg.(*klammapi.Request)
+	if len(req.Body) > ownBodyMax || !r.Take(ownBodyCost*len(req.Body)) {
+		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
+		return
+	}
+	status, json := h.d.Own(ctx, OwnRequest{
+		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
+		SeesCluster: h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
+		SeesChange:  func(c *klammapi.Change) bool { return h.seesChange(r, c) },
+		Sees:        func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
+		SeesGroup:   func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) },
+		Deletes:     func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
+		Alters:      func() bool { return h.allowedOnCluster(r, acl.Alter) },
+	})
+	r.Spend(time.Duration(len(json)) * jsonByteWork)
+	if !r.Take(len(json)) {
+		status, json = 503, []byte(`{"error":"the broker has no memory for the answer now"}`)
+	}
+	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
+}
+
+// seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and
+// otherwise those of topics if it could also read the changed data with other requests.
+func (h *Handlers) seesChange(r *wire.Request, c *klammapi.Change) bool {
+	switch {
+	case h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName):
+		return true
+	case c.Topic == "" || c.Shows == klammapi.ShowsRules || !h.allowedQuietly(r, acl.Describe, acl.Topic, c.Topic):
+		return false
+	case c.Shows == klammapi.ShowsSettings:
+		return h.allowedQuietly(r, acl.DescribeConfigs, acl.Topic, c.Topic)
+	case c.Shows == klammapi.ShowsOffsets:
+		return h.allowedQuietly(r, acl.Describe, acl.Group, c.Group)
+	}
+	return true
+}

@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+func TestOnlyKlammsClientsSeeItsOwnRequests(t *testing.T) {
+	inBubble(t, nil, func(b *testBroker) {
+		b.h.d.Table.ServeOwn()
+		for software, want := range map[string]bool{klammapi.Software: true, "librdkafka": false} {
+			req := kmsg.NewPtrApiVersionsRequest()
+			req.ClientSoftwareName, req.ClientSoftwareVersion = software, "1"
+			told := false
+			for _, k := range b.do(3, req).(*kmsg.ApiVersionsResponse).ApiKeys {
+				told = told || k.ApiKey == klammapi.Key
+			}
+			if told != want {
+				t.Errorf("client %s sees the request: %v", software, told)
+			}
+		}
+	})
+}
+
+func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
+	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
+	inBubble(t, settings, func(b *testBroker) {
+		b.h.d.Own = func(_ context.Context, r OwnRequest) (int, []byte) {
+			if r.Sees("secret") || r.Deletes("secret") || r.Alters() {
+				t.Error("a client without rights sees a topic")
+			}
+			return 404, []byte(r.Path)
+		}
+		b.h.d.Table.ServeOwn()
+		b.h.serve[wire.KeyOwn] = b.h.inOrder(b.h.handleOwn)
+		got := b.do(0, &klammapi.Request{Path: "/x"}).(*klammapi.Response)
+		same(t, klammapi.Response{Status: 404, Body: []byte("/x")}, *got)
+	})
+}
+
+func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
+	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
+	inBubble(t, settings, func(b *testBroker) {
+		changes := []klammapi.Change{{What: "delete topic t", Topic: "t"}, {What: "set a=b", Topic: "t", Shows: klammapi.ShowsSettings},
+			{What: "move offsets", Topic: "t", Shows: klammapi.ShowsOffsets, Group: "g"}, {What: "add a rule", Topic: "t", Shows: klammapi.ShowsRules}, {What: "set a password"}}
+		var seen []string
+		b.h.d.Own = func(_ context.Context, r OwnRequest) (int, []byte) {
+			seen = nil
+			for i := range changes {
+				if r.SeesChange(&changes[i]) {
+					seen = append(seen, changes[i].What)
+				}
+			}
+			return 200, nil
+		}
+		b.h.d.Table.ServeOwn()
+		b.h.serve[wire.KeyOwn] = b.h.inOrder(b.h.handleOwn)
+		for _, step := range []struct {
+			op   acl.Operation
+			kind acl.ResourceType
+			name string
+			want []string
+		}{
+			{acl.Describe, acl.Topic, "t", []string{"delete topic t"}},
+			{acl.DescribeConfigs, acl.Topic, "t", []string{"delete topic t", "set a=b"}},
+			{acl.Describe, acl.Group, "g", []string{"delete topic t", "set a=b", "move offsets"}},
+			{acl.Describe, acl.Cluster, acl.ClusterName, []string{"delete topic t", "set a=b", "move offsets", "add a rule", "set a password"}},
+		} {
+			b.grant(step.op, step.kind, step.name)
+			b.do(0, &klammapi.Request{Path: "/audit"})
+			same(t, step.want, seen)
+		}
+	})
+}

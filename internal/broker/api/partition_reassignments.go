@@ -1,0 +1,87 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/controller"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
+)
+
+// AlterPartitionReassignments, key 45, version 0 (KIP-455). It needs ALTER on the cluster. The answer comes when the
+// reassignments have begun; the timeout is ignored, as in Kafka. A broker that is not the controller answers
+// NOT_CONTROLLER for the whole request.
+func (h *Handlers) handleAlterPartitionReassignments(_ context.Context, r *wire.Request) {
+	req := r.Msg.(*kmsg.AlterPartitionAssignmentsRequest)
+	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
+	if !h.allowedOnCluster(r, acl.Alter) {
+		resp.ErrorCode, resp.ErrorMessage = int16(clusterDenied.Code), nullable(clusterDenied.Message)
+		r.Respond(resp, 0)
+		return
+	}
+	var asked controller.AlterPartitionReassignments
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			one := controller.PartitionReassignment{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}}
+			if p.Replicas != nil {
+				one.Target = brokerIDs(p.Replicas)
+			}
+			asked.Partitions = append(asked.Partitions, one)
+		}
+	}
+	askController(h, asked, func(result controller.AlterPartitionReassignmentsResult) {
+		resp.ErrorCode = int16(result.Err)
+		for _, o := range result.Partitions {
+			if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != o.Topic {
+				t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+				t.Topic = o.Topic
+				resp.Topics = append(resp.Topics, t)
+			}
+			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+			p.Partition, p.ErrorCode, p.ErrorMessage = o.Partition, int16(o.Err), nullable(o.Message)
+			t := &resp.Topics[len(resp.Topics)-1]
+			t.Partitions = append(t.Partitions, p)
+		}
+		r.Respond(resp, 0)
+	})
+}
+
+// ListPartitionReassignments, key 46, version 0 (KIP-455). It needs DESCRIBE on the cluster. A null list of topics asks
+// for all. The answer leaves out unknown partitions and those without a reassignment.
+func (h *Handlers) handleListPartitionReassignments(_ context.Context, r *wire.Request) {
+	req := r.Msg.(*kmsg.ListPartitionReassignmentsRequest)
+	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	if !h.allowedOnCluster(r, acl.Describe) {
+		resp.ErrorCode, resp.ErrorMessage = int16(clusterDenied.Code), nullable(clusterDenied.Message)
+		r.Respond(resp, 0)
+		return
+	}
+	asked := controller.ListPartitionReassignments{All: req.Topics == nil}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			asked.Partitions = append(asked.Partitions, cluster.TopicPartition{Topic: t.Topic, Partition: p})
+		}
+	}
+	if !r.Survey() {
+		return
+	}
+	askController(h, asked, func(result controller.ListPartitionReassignmentsResult) {
+		resp.ErrorCode = int16(result.Err)
+		for _, o := range result.Partitions {
+			if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != o.Topic {
+				t := kmsg.NewListPartitionReassignmentsResponseTopic()
+				t.Topic = o.Topic
+				resp.Topics = append(resp.Topics, t)
+			}
+			t := &resp.Topics[len(resp.Topics)-1]
+			t.Partitions = append(t.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
+				Partition: o.Partition, Replicas: wireIDs(o.Assignment.Replicas),
+				AddingReplicas: wireIDs(o.Assignment.Adding), RemovingReplicas: wireIDs(o.Assignment.Removing),
+			})
+		}
+		r.Respond(resp, 0)
+	})
+}

@@ -1,0 +1,53 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/klammapi"
+)
+
+func TestChangesOutlastARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, noted := vfs.NewMem(), 0
+		// run starts an audit, checks the changes of earlier runs, and notes more.
+		run := func(changes int) {
+			t.Helper()
+			a := New(Options{Log: slog.New(slog.DiscardHandler), Stored: func() bool { return false }, Dir: dir})
+			seen := a.SeenBy(func(*klammapi.Change) bool { return true }, 2*kept)
+			if len(seen) != min(noted, kept) {
+				t.Fatalf("%d of %d changes are remembered", len(seen), noted)
+			}
+			for i, c := range seen {
+				if want := fmt.Sprint("change ", noted-i); c.What != want {
+					t.Fatalf("entry %d is %q, want %q", i, c.What, want)
+				}
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			go func() { _ = a.RunJournal(ctx) }()
+			for range changes {
+				noted++
+				a.Note(klammapi.Change{What: fmt.Sprint("change ", noted)})
+				synctest.Wait()
+			}
+			stop()
+			synctest.Wait()
+		}
+		run(3)
+		data, _ := vfs.ReadFile(dir, journalFile)
+		if err := vfs.WriteFile(dir, journalFile, append(data, `{"what":"cut by a power fail`...)); err != nil {
+			t.Fatal(err)
+		}
+		run(2)
+		run(2*kept + 10)
+		run(0)
+		if data, _ = vfs.ReadFile(dir, journalFile); bytes.Count(data, []byte("\n")) > 2*kept {
+			t.Errorf("the file has grown to %d bytes", len(data))
+		}
+	})
+}

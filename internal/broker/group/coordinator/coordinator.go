@@ -1,0 +1,191 @@
+// Package coordinator runs the group coordinator of a broker. For each partition of __consumer_offsets that the broker
+// leads, a shard owns one group.Core (Kafka: GroupCoordinator, GroupMetadataManager; see package shard).
+//
+// A shard passes requests and events to the core one at a time and carries out the effects: replies, appends to its
+// partition, timers. Functions named done are called without locks, exactly once, on a shard's goroutine or the
+// caller's.
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/shard"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// Options configure a Coordinator. All fields except Memory, TopicIDs, TopicsReplaced and KeepOffsets are required.
+type Options struct {
+	Log      *slog.Logger
+	Config   *config.Dynamic
+	Cache    *metadata.Cache
+	Replicas *replica.Manager
+	// Memory counts the state that counts for no client, such as loaded groups.
+	Memory *budget.Budget
+	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
+	// store. It may block until ctx ends.
+	TopicsGone func(ctx context.Context, topics []string) ([]string, error)
+	// TopicIDs returns the ids of those topics that exist, according to the coordination store. It may block until ctx
+	// ends.
+	TopicIDs func(ctx context.Context, topics []string) (map[string]cluster.TopicID, error)
+	// TopicsReplaced returns those of the topics that had a predecessor of the same name, with the time of its deletion in
+	// milliseconds since 1970. It may block until ctx ends.
+	TopicsReplaced func(ctx context.Context, topics []string) (map[string]int64, error)
+	// KeepOffsets, if set, receives the offsets that are removed with a topic, and their partition of
+	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have them.
+	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
+}
+
+// Coordinator coordinates the groups whose partition of __consumer_offsets this broker leads. It is safe for concurrent
+// use.
+type Coordinator struct {
+	o        Options
+	shards   *shard.Manager[*groups]
+	counters counters
+}
+
+// New returns a coordinator. It accepts requests when Run is running and a leadership was announced.
+func New(o Options) *Coordinator {
+	c := &Coordinator{o: o}
+	c.shards = shard.New(shard.Options{
+		Log: o.Log, Topic: cluster.GroupOffsetsTopic, Replicas: o.Replicas,
+		LoadBufferSize: func() int { return o.Config.Broker().OffsetsLoadBufferSize },
+		TickInterval:   func() time.Duration { return o.Config.Broker().OffsetsRetentionCheckInterval },
+	}, c.newGroups)
+	return c
+}
+
+// Run runs the shards until the context ends. It then replies to all waiting requests. It must be called once.
+func (c *Coordinator) Run(ctx context.Context) error { return c.shards.Run(ctx) }
+
+// LeadershipChanged implements replica.Hooks.LeadershipChanged. It does not block.
+func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpoch) {
+	c.shards.LeadershipChanged(elected, resigned)
+}
+
+// PartitionsRemoved implements replica.Hooks.PartitionsRemoved. It removes the committed offsets of the partitions. It
+// does not block.
+func (c *Coordinator) PartitionsRemoved(changes metadata.Changes) {
+	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs, Successors: map[string]cluster.TopicID{}}
+	for name, deleted := range changes.RemovedIDs {
+		if id := c.o.Cache.Image().TopicID(name); !id.IsZero() && id != deleted {
+			e.Successors[name] = id
+		}
+	}
+	for _, s := range c.shards.Machines() {
+		// A commit that waits already is for the deleted topic, and a later one may be for the next topic of the name.
+		s.PostInOrder(func() { s.step(e) })
+	}
+}
+
+// EndTxn applies the outcome of a transaction after its marker was appended to a partition of __consumer_offsets. The
+// transaction's offsets become valid or are removed. done is called afterwards on any goroutine, perhaps before EndTxn
+// returns. If another broker leads the partition by then, that one reads the marker from the log.
+func (c *Coordinator) EndTxn(partition int32, e group.TxnEnded, done func()) {
+	s, _ := c.shards.Find(partition)
+	if s == nil {
+		done()
+		return
+	}
+	s.PostAwaited(func() {
+		s.endTxn(e)
+		done()
+	}, done)
+}
+
+// RestoreOffsets commits offsets again that were removed with a topic. done reports whether all of them are stored. It
+// is called once, on any goroutine.
+func (c *Coordinator) RestoreOffsets(partition int32, offsets []group.DroppedOffset, done func(ok bool)) {
+	s, code := c.shards.FindServing(partition)
+	if code != cluster.None || len(offsets) == 0 {
+		done(code == cluster.None)
+		return
+	}
+	byGroup := map[string][]group.CommitOffset{}
+	for _, o := range offsets {
+		byGroup[o.Group] = append(byGroup[o.Group], o.CommitOffset)
+	}
+	var left, failed atomic.Int64
+	left.Store(int64(len(byGroup)))
+	for name, list := range byGroup {
+		s.ask("", group.Commit{Group: name, Generation: -1, Offsets: list, Restored: true}, func(v any) {
+			if slices.ContainsFunc(v.(group.CommitResult).Errs, func(code cluster.ErrorCode) bool { return code != cluster.None }) {
+				failed.Add(1)
+			}
+			if left.Add(-1) == 0 {
+				done(failed.Load() == 0)
+			}
+		})
+	}
+}
+
+// PartitionFor returns the partition of __consumer_offsets that holds the group. It depends on the number of partitions
+// that the topic has, or will have when it is created.
+func (c *Coordinator) PartitionFor(groupID string) int32 {
+	n := c.o.Config.Broker().OffsetsTopicNumPartitions
+	if t, ok := c.o.Cache.Image().Topic(cluster.GroupOffsetsTopic); ok {
+		n = len(t.Partitions)
+	}
+	return shard.PartitionOf(groupID, n)
+}
+
+// Ask passes a request of a client about one group to its shard. It sets the request's token. done receives the result,
+// of the type in the request's comment in package group. The result is NOT_COORDINATOR if the broker does not lead the
+// group's partition, or may not lead it any more (see replica.Manager.InDoubt).
+func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
+	if r.GroupID() == "" && needsGroupID(r) {
+		done(group.Refusal(r, cluster.InvalidGroupID))
+		return
+	}
+	s, code := c.shards.FindServing(c.PartitionFor(r.GroupID()))
+	if _, isHolds := r.(group.Holds); isHolds && code != cluster.None {
+		if s, code = c.shards.Find(c.PartitionFor(r.GroupID())); code != cluster.None { // a shard in doubt keeps its members
+			code = cluster.UnknownMemberID
+		}
+	}
+	if code != cluster.None {
+		done(group.Refusal(r, code))
+		return
+	}
+	s.ask(client, r, done)
+}
+
+// needsGroupID reports whether a request requires a group name. Others also accept the group with an empty name, in
+// which old clients store offsets (Kafka: GroupCoordinator.isValidGroupId).
+func needsGroupID(r group.Request) bool {
+	switch r.(type) {
+	case group.Commit, group.FetchOffsets, group.Describe, group.DeleteGroup:
+		return false
+	}
+	return true
+}
+
+// List returns the groups of all partitions that this broker leads. states is a filter; if empty, it matches all. If
+// some partitions are being loaded, the result has COORDINATOR_LOAD_IN_PROGRESS and the groups of the others.
+func (c *Coordinator) List(states []string, done func(group.ListResult)) {
+	if _, code := c.shards.Find(0); code == cluster.CoordinatorNotAvailable {
+		done(group.ListResult{Err: code})
+		return
+	}
+	ask := func(s *groups, answered func(any)) { s.ask("", group.List{States: states}, answered) }
+	shard.Gather(c.shards.Machines(), ask, func(parts []group.ListResult) {
+		var all group.ListResult
+		for _, part := range parts {
+			all.Groups = append(all.Groups, part.Groups...)
+			if part.Err == cluster.CoordinatorLoadInProgress { // ignore the error of a coordinator that has just resigned
+				all.Err = part.Err
+			}
+		}
+		slices.SortFunc(all.Groups, func(a, b group.Overview) int { return cmp.Compare(a.Group, b.Group) })
+		done(all)
+	})
+}

@@ -1,0 +1,185 @@
+package coordinator
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/shard"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+	"klamm/internal/storage/commitlog"
+)
+
+// groups coordinates the groups of one partition for one term of leadership. It implements shard.Machine with a
+// group.Core. The shard's goroutine owns the fields.
+type groups struct {
+	*shard.Shard
+	c           *Coordinator
+	core        *group.Core
+	requests    shard.Requests[group.Token]
+	timers      *shard.Timers[group.Timer]
+	codec       record.Codec
+	keeper      *budget.Keeper
+	answerLimit group.SizeLimit
+
+	loaded bool
+	ended  []group.TxnEnded // markers that were appended during the load
+}
+
+func (c *Coordinator) newGroups(s *shard.Shard) *groups {
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()), keeper: c.o.Memory.Keeper(), answerLimit: c.answerLimit(),
+		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
+	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
+	return g
+}
+
+func (c *Coordinator) coreConfig() group.Config {
+	b := c.o.Config.Broker()
+	return group.Config{
+		MinSessionTimeoutMs: b.GroupMinSessionTimeout.Milliseconds(), MaxSessionTimeoutMs: b.GroupMaxSessionTimeout.Milliseconds(),
+		MaxSize: b.GroupMaxSize, InitialRebalanceMs: b.GroupInitialRebalanceDelay.Milliseconds(),
+		OffsetMetadataMax: b.OffsetMetadataMaxBytes, OffsetsRetentionMs: b.OffsetsRetention.Milliseconds(),
+	}
+}
+
+// ask queues a request. It refuses the request at once if the shard has ended or the inbox is full.
+func (s *groups) ask(client string, r group.Request, done func(any)) {
+	s.Ask(client, func() {
+		if _, isJoin := r.(group.Join); isJoin {
+			s.core.SetSizeLimit(s.sizeLimit())
+		}
+		s.step(r.WithToken(s.requests.Add(done)))
+	}, func(code cluster.ErrorCode) { done(group.Refusal(r, code)) })
+}
+
+// appended processes the result of an append.
+func (s *groups) appended(id group.AppendID, code cluster.ErrorCode) {
+	if code == cluster.KafkaStorageError {
+		s.Log().Warn("cannot store committed offsets, reading the partition's groups again unless another broker takes over", "err", code)
+		s.Abandon()
+	}
+	s.step(group.Appended{Append: id, Err: code})
+}
+
+// endTxn applies a marker that was just appended. During a load it waits for the end of the log. Otherwise it could end
+// an earlier transaction of the producer, whose own marker is not read yet.
+func (s *groups) endTxn(e group.TxnEnded) {
+	if !s.loaded {
+		s.ended = append(s.ended, e)
+		return
+	}
+	s.step(e)
+}
+
+// RunTimers implements shard.Machine.
+func (s *groups) RunTimers() time.Duration {
+	return s.timers.Run(s.NowMs, func(t group.Timer) { s.step(group.TimerFired{Timer: t}) })
+}
+
+// Tick implements shard.Machine.
+func (s *groups) Tick() {
+	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
+	s.count()
+}
+
+// Reelected implements shard.Machine. Groups do not use leader epochs.
+func (s *groups) Reelected(cluster.LeaderEpoch) {}
+
+// End implements shard.Machine.
+func (s *groups) End() {
+	s.step(group.Unload{})
+	s.keeper.Close()
+}
+
+// step passes an event to the core and carries out the effects, in order.
+func (s *groups) step(ev group.Event) {
+	s.core.SetShift(group.Time(s.ShiftMs()))
+	for _, e := range s.core.Step(group.Time(s.NowMs()), ev) {
+		switch e := e.(type) {
+		case group.Reply:
+			s.requests.Reply(e.Token, e.Value)
+		case group.StartTimer:
+			s.timers.Start(e.Timer, int64(e.At))
+		case group.Append:
+			s.append(e)
+		case group.OffsetsDropped:
+			s.keepOffsets(e)
+		case group.StateChange:
+			s.note(e)
+		case group.MemberTooLarge:
+			s.noteTooLarge(e)
+		}
+	}
+}
+
+// keepOffsets passes dropped offsets on, and tells the core when they are saved.
+func (s *groups) keepOffsets(e group.OffsetsDropped) {
+	saved := func() { s.Post(func() { s.step(group.OffsetsSaved{TopicID: e.TopicID}) }) }
+	if s.c.o.KeepOffsets == nil {
+		saved()
+		return
+	}
+	s.c.o.KeepOffsets(s.TP().Partition, e.Offsets, saved)
+}
+
+// note logs and counts changes of groups. Groups that only store offsets are logged at the debug level.
+func (s *groups) note(e group.StateChange) {
+	level := slog.LevelInfo
+	switch {
+	case e.To == group.CompletingRebalance:
+		s.c.counters.rebalances.Add(1)
+		level = slog.LevelDebug
+	case e.To == group.Dead && e.Generation == 0:
+		level = slog.LevelDebug
+	}
+	s.Log().Log(context.Background(), level, "group state changed", "group", e.Group, "from", e.From.String(), "to", e.To.String(),
+		"generation", e.Generation, "members", e.Members, "reason", e.Reason)
+}
+
+// append writes records as one batch, waits for all in-sync replicas and posts the result.
+func (s *groups) append(a group.Append) {
+	batch, err := s.batch(a, true)
+	if len(batch) > s.c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes {
+		batch, err = s.batch(a, false) // a commit that fits into Kafka's log must not fail
+	}
+	if err != nil {
+		s.Log().Error("cannot build a batch of group records", "err", err)
+		s.Post(func() { s.appended(a.ID, cluster.UnknownServerError) })
+		return
+	}
+	part := replica.AppendPartition{TP: s.TP(), Records: batch}
+	if a.Txn != nil {
+		part.Guard, _ = a.Txn.Guard.(commitlog.TxnGuard)
+	}
+	s.c.o.Replicas.Append(replica.AppendRequest{
+		Acks: -1, Timeout: s.c.o.Config.Broker().OffsetCommitTimeout, Origin: record.Coordinator, InternalTopicsAllowed: true,
+		Partitions: []replica.AppendPartition{part},
+	}, func(results []replica.AppendResult) {
+		s.c.counters.appends.Note(len(a.Records), results[0].Err)
+		s.Post(func() { s.appended(a.ID, results[0].Err) })
+	})
+}
+
+// noteHeader is the key of the header with the note of a record.
+const noteHeader = "klamm"
+
+func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
+	o := record.BuilderOptions{Compression: record.Compression{Codec: s.codec}}
+	if a.Txn != nil {
+		o.Transactional, o.ProducerID, o.ProducerEpoch = true, a.Txn.ID, a.Txn.Epoch
+	}
+	b := record.NewBuilder(o)
+	now := s.NowMs()
+	for _, r := range a.Records {
+		if withNotes && r.Note != nil {
+			b.Append(now, r.Key, r.Value, record.Header{Key: noteHeader, Value: r.Note})
+		} else {
+			b.Append(now, r.Key, r.Value)
+		}
+	}
+	return b.Build()
+}

@@ -1,0 +1,197 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// Reset implements shard.Machine. The next attempt finds the markers so far in the log.
+func (s *groups) Reset() { s.core, s.ended = s.core.Again(), nil }
+
+// FinishLoad implements shard.Machine. It removes the offsets of topics that were deleted while no broker coordinated
+// these groups.
+func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
+	var committed []group.CommittedPartition
+	if err := run(func() { committed = s.core.Committed() }); err != nil {
+		return err
+	}
+	ids, err := s.presentIDs(ctx, committed)
+	if err != nil {
+		return err
+	}
+	gone, replaced := s.deletedUnseen(ctx, committed), s.replacedUnseen(ctx, committed)
+	return run(func() {
+		for _, e := range s.ended {
+			s.step(e)
+		}
+		s.loaded, s.ended = true, nil
+		s.step(group.PartitionsDeleted{Partitions: gone})
+		s.step(group.Loaded{})
+		if len(ids)+len(replaced) > 0 {
+			s.step(group.TopicsReplaced{IDs: ids, Deleted: replaced})
+		}
+		s.count()
+	})
+}
+
+// presentIDs returns the ids in the store of those topics whose offsets have an id that the metadata does not confirm.
+// If the metadata has another id, either the metadata or the offsets are old. Only the store knows which, so the load
+// fails without its answer.
+func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPartition) (map[string]cluster.TopicID, error) {
+	im := s.c.o.Cache.Image()
+	names, disputed := map[string]bool{}, ""
+	for _, p := range committed {
+		if known := im.TopicID(p.Topic); !p.TopicID.IsZero() && p.TopicID != known {
+			if names[p.Topic] = true; !known.IsZero() {
+				disputed = p.Topic
+			}
+		}
+	}
+	if s.c.o.TopicIDs == nil || len(names) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
+	defer cancel()
+	ids, err := s.c.o.TopicIDs(ctx, slices.Sorted(maps.Keys(names)))
+	switch {
+	case err != nil && disputed != "":
+		return nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w", disputed, err)
+	case err != nil:
+		s.Log().Warn(unknownPredecessors, "err", err)
+	}
+	return ids, nil
+}
+
+const unknownPredecessors = "cannot read from the coordination store which topics were created again; they may have the committed offsets of their predecessors"
+
+// clockSkew is the largest difference between the clocks of two brokers that must not cost a committed offset.
+const clockSkew = time.Minute
+
+// replacedUnseen is for offsets without a topic id. It returns their topics that were deleted and created again, with
+// the time before which an offset belongs to the deleted topic. Normally the coordinator has removed those offsets. But
+// the partition may have had no leader at that time.
+func (s *groups) replacedUnseen(ctx context.Context, committed []group.CommittedPartition) map[string]group.Time {
+	names := map[string]bool{}
+	for _, p := range committed {
+		if p.TopicID.IsZero() {
+			names[p.Topic] = true
+		}
+	}
+	if s.c.o.TopicsReplaced == nil || len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
+	defer cancel()
+	deleted, err := s.c.o.TopicsReplaced(ctx, slices.Sorted(maps.Keys(names)))
+	if err != nil {
+		s.Log().Warn(unknownPredecessors, "err", err)
+		return nil
+	}
+	out := make(map[string]group.Time, len(deleted))
+	for name, ms := range deleted {
+		out[name] = group.Time(ms - clockSkew.Milliseconds())
+	}
+	return out
+}
+
+// topicsGoneTimeout limits the wait for the coordination store during a load, because the load can end without it.
+const topicsGoneTimeout = 2 * time.Second
+
+// deletedUnseen returns those of the partitions whose topics were deleted while no broker coordinated these groups,
+// because the partition had no leader or its leader died at the same time. Otherwise a new topic of the same name would
+// get their offsets. (Kafka keeps them.) The metadata alone is not sufficient, because a broker may lead before it
+// knows all topics.
+func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedPartition) (gone []cluster.TopicPartition) {
+	im := s.c.o.Cache.Image()
+	asked := map[string]bool{} // maps a topic to whether it is deleted
+	for _, tp := range committed {
+		if _, known := im.Topic(tp.Topic); !known {
+			asked[tp.Topic] = false
+		}
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
+	defer cancel()
+	names, err := s.c.o.TopicsGone(ctx, slices.Sorted(maps.Keys(asked)))
+	if err != nil {
+		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted topics until this partition's groups load again", "err", err)
+		return nil
+	}
+	for _, name := range names {
+		asked[name] = true
+	}
+	for _, tp := range committed {
+		if asked[tp.Topic] {
+			gone = append(gone, tp.TopicPartition)
+		}
+	}
+	if len(gone) > 0 {
+		s.Log().Info("removed the committed offsets of topics that were deleted while no broker coordinated the groups", "topics", names)
+	}
+	return gone
+}
+
+// Load implements shard.Machine.
+func (s *groups) Load(b record.Batch, from int64) error {
+	events, err := appendEvents(nil, b, from)
+	if err != nil {
+		return err
+	}
+	for _, ev := range events {
+		s.step(ev)
+	}
+	return nil
+}
+
+// appendEvents converts a batch to events. It copies keys and values, because the core keeps parts of them.
+func appendEvents(events []group.Event, b record.Batch, from int64) ([]group.Event, error) {
+	if b.Attributes.IsControl() {
+		if b.NumRecords == 0 { // compaction keeps the header of a producer's last batch
+			return events, nil
+		}
+		m, err := record.ParseEndTxnMarker(b)
+		if err != nil {
+			return nil, err
+		}
+		return append(events, group.TxnEnded{ProducerID: m.ProducerID, Commit: m.Type == record.Commit}), nil
+	}
+	var producer *group.Producer
+	if b.Attributes.IsTransactional() {
+		producer = &group.Producer{ID: b.ProducerID, Epoch: b.ProducerEpoch}
+	}
+	err := b.ForEach(0, func(r *record.Record) error {
+		if r.Offset >= from {
+			events = append(events, group.LoadRecord{Key: clone(r.Key), Value: clone(r.Value), Note: noteOf(r), Txn: producer})
+		}
+		return nil
+	})
+	return events, err
+}
+
+// noteOf returns a copy of a record's note, or nil.
+func noteOf(r *record.Record) []byte {
+	headers, _ := r.Headers() // the record is valid without them
+	for _, h := range headers {
+		if h.Key == noteHeader {
+			return clone(h.Value)
+		}
+	}
+	return nil
+}
+
+// clone copies bytes. It returns nil for nil, which is null, and a non-nil slice for empty bytes.
+func clone(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	return append(make([]byte, 0, len(b)), b...)
+}

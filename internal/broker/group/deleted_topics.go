@@ -1,0 +1,105 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// CommittedPartition is a partition with committed offsets. The id is zero for offsets that have none.
+type CommittedPartition struct {
+	cluster.TopicPartition
+	TopicID cluster.TopicID
+}
+
+// Committed lists the partitions with committed offsets, including those of open transactions, in no particular order.
+// It may be called during a load.
+func (c *Core) Committed() []CommittedPartition {
+	all := map[CommittedPartition]struct{}{}
+	for _, g := range c.groups {
+		for tp := range g.offsets {
+			all[CommittedPartition{tp, g.newest(tp).topicID}] = struct{}{}
+		}
+		for _, staged := range g.txn {
+			for tp := range staged {
+				all[CommittedPartition{tp, g.newest(tp).topicID}] = struct{}{}
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(all))
+}
+
+// newest returns the offset of a partition with the last record, also if its transaction is open.
+func (o *committed) newest(tp cluster.TopicPartition) offset {
+	last := o.offsets[tp]
+	for _, pending := range o.txn {
+		for _, v := range pending[tp] {
+			if v.order > last.order {
+				last = v.offset
+			}
+		}
+	}
+	return last
+}
+
+// removePartitions removes the offsets of deleted partitions and writes their tombstones.
+func (c *Core) removePartitions(e PartitionsDeleted) {
+	c.removeOffsets(e.TopicIDs, func(g *group) []cluster.TopicPartition {
+		if len(e.Successors) == 0 {
+			return e.Partitions
+		}
+		return slices.DeleteFunc(slices.Clone(e.Partitions), func(tp cluster.TopicPartition) bool {
+			next, has := e.Successors[tp.Topic]
+			return has && g.newest(tp).topicID == next
+		})
+	})
+}
+
+// removeReplaced removes the offsets of topics that were deleted and created again. Groups would skip the records of
+// the new topics up to these offsets.
+func (c *Core) removeReplaced(e TopicsReplaced) {
+	c.removeOffsets(nil, func(g *group) []cluster.TopicPartition {
+		return slices.DeleteFunc(g.partitions(), func(tp cluster.TopicPartition) bool {
+			return g.inFlight[tp] > 0 || !e.outdates(tp.Topic, g.newest(tp).shifted(c.shift))
+		})
+	})
+}
+
+// outdates reports whether an offset belongs to an earlier topic with the name.
+func (e TopicsReplaced) outdates(topic string, o offset) bool {
+	if o.topicID.IsZero() {
+		at, replaced := e.Deleted[topic]
+		return replaced && o.committed < at
+	}
+	present := e.IDs[topic]
+	return !present.IsZero() && present != o.topicID
+}
+
+// removeOffsets removes the selected offsets of each group and writes their tombstones. topicIDs are for offsets
+// without one.
+func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*group) []cluster.TopicPartition) {
+	var records []Record
+	var dropped []DroppedOffset
+	for _, name := range sortedKeys(c.groups) {
+		g := c.groups[name]
+		for _, tp := range selected(g) {
+			o, has := g.offsets[tp]
+			if !has && !g.undecided(tp) {
+				continue
+			}
+			o.topicID = cmp.Or(o.topicID, g.newest(tp).topicID, topicIDs[tp.Topic])
+			var value []byte
+			if has {
+				dropped, value = append(dropped, c.dropped(name, tp, o)), offsetRecord(name, tp, o.shifted(c.shift)).Value
+			}
+			c.keepOrphans(g, tp, o.topicID)
+			g.forget(tp, c.nextAppend)
+			records = append(records, droppingTombstone(name, tp, o.topicID, value))
+		}
+		records = append(records, c.maybeEnd(g)...)
+	}
+	c.appendAll(records)
+	c.dropOffsets(dropped)
+}

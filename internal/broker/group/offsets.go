@@ -1,0 +1,361 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"unicode/utf16"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// offset is a committed offset.
+type offset struct {
+	topicID     cluster.TopicID // zero if unknown, such as for a commit at a coordinator of Kafka
+	offset      int64
+	leaderEpoch int32
+	metadata    string
+	committed   Time
+	expires     Time // negative: determined by the group's retention
+	// order is the position of its record in the log, relative to others. An append with a late result must not replace
+	// a later offset.
+	order AppendID
+	// restoredFrom is the time of day of the original commit if the offset was restored, and otherwise 0.
+	restoredFrom Time
+}
+
+// shifted returns the offset with later times.
+func (o offset) shifted(by Time) offset {
+	o.committed += by
+	if o.expires >= 0 {
+		o.expires = max(o.expires+by, 0)
+	}
+	return o
+}
+
+// committed holds a group's offsets.
+type committed struct {
+	offsets map[cluster.TopicPartition]offset
+	// inFlight is the number of appends without a result per partition.
+	inFlight map[cluster.TopicPartition]int
+	// removed is set for partitions with appends in flight. It is the last append that a tombstone has revoked.
+	removed map[cluster.TopicPartition]AppendID
+	// txn holds the offsets of open transactions per producer id.
+	txn map[int64]map[cluster.TopicPartition][]staged
+}
+
+// staged is an offset of an open transaction. A partition has several while appends are in flight: a client that got no
+// answer repeats its commit, and the log can refuse either of the two.
+type staged struct {
+	offset
+	epoch int16 // of the producer
+}
+
+func newCommitted() committed {
+	return committed{offsets: map[cluster.TopicPartition]offset{}, inFlight: map[cluster.TopicPartition]int{},
+		removed: map[cluster.TopicPartition]AppendID{}, txn: map[int64]map[cluster.TopicPartition][]staged{}}
+}
+
+// hasOffsets reports whether there are offsets, including undecided ones.
+func (o *committed) hasOffsets() bool {
+	return len(o.offsets) > 0 || len(o.inFlight) > 0 || len(o.txn) > 0
+}
+
+// undecided reports whether a commit for the partition is in progress.
+func (o *committed) undecided(tp cluster.TopicPartition) bool {
+	if o.inFlight[tp] > 0 {
+		return true
+	}
+	for _, pending := range o.txn {
+		if _, ok := pending[tp]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// put stores an offset unless there is a later one.
+func (o *committed) put(tp cluster.TopicPartition, v offset) {
+	if old, ok := o.offsets[tp]; !ok || old.order <= v.order {
+		o.offsets[tp] = v
+	}
+}
+
+// stage stores an offset of an open transaction.
+func (o *committed) stage(producer *Producer, tp cluster.TopicPartition, v offset) {
+	if o.txn[producer.ID] == nil {
+		o.txn[producer.ID] = map[cluster.TopicPartition][]staged{}
+	}
+	o.txn[producer.ID][tp] = append(o.txn[producer.ID][tp], staged{v, producer.Epoch})
+}
+
+// unstage removes the selected offsets of an open transaction.
+func (o *committed) unstage(producer int64, tp cluster.TopicPartition, selected func(staged) bool) {
+	of := o.txn[producer]
+	left := slices.DeleteFunc(of[tp], selected)
+	if len(left) > 0 {
+		of[tp] = left
+		return
+	}
+	delete(of, tp)
+	if len(of) == 0 {
+		delete(o.txn, producer)
+	}
+}
+
+// latest returns the offset that is valid if the transaction commits. A late commit of an earlier epoch can be in
+// flight. The log will refuse it.
+func latest(all []staged) offset { return slices.MaxFunc(all, staged.compare).offset }
+
+func (s staged) compare(other staged) int {
+	return cmp.Or(cmp.Compare(s.epoch, other.epoch), cmp.Compare(s.order, other.order))
+}
+
+// forget removes all offsets of a partition. It reports whether the log has a record of one, or may still get one. last
+// is the latest append, which precedes the tombstone.
+func (o *committed) forget(tp cluster.TopicPartition, last AppendID) bool {
+	_, stored := o.offsets[tp]
+	stored = stored || o.undecided(tp)
+	delete(o.offsets, tp)
+	for producer := range o.txn {
+		o.unstage(producer, tp, func(staged) bool { return true })
+	}
+	if o.inFlight[tp] > 0 {
+		o.removed[tp] = last
+	}
+	return stored
+}
+
+// partitions returns the partitions with a record in the log, or with one in flight, sorted.
+func (o *committed) partitions() []cluster.TopicPartition {
+	all := map[cluster.TopicPartition]bool{}
+	for tp := range o.offsets {
+		all[tp] = true
+	}
+	for tp := range o.inFlight {
+		all[tp] = true
+	}
+	for _, pending := range o.txn {
+		for tp := range pending {
+			all[tp] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(all), cluster.TopicPartition.Compare)
+}
+
+func commitError(e Commit, code cluster.ErrorCode) CommitResult {
+	return CommitResult{repeat(code, len(e.Offsets))}
+}
+
+// handleCommit follows Kafka's GroupCoordinator.doCommitOffsets and doTxnCommitOffsets.
+func (c *Core) handleCommit(e Commit) {
+	if c.senders.isLate(e.Txn) {
+		c.reply(e.Token, commitError(e, cluster.CoordinatorLoadInProgress)) // all clients repeat the request
+		return
+	}
+	g := c.groups[e.Group]
+	if g == nil {
+		if e.Generation >= 0 && e.Txn == nil {
+			c.reply(e.Token, commitError(e, cluster.IllegalGeneration))
+			return
+		}
+		// The group only stores offsets, and its consumers assign their partitions themselves.
+		g = newGroup(e.Group, c.now)
+		c.groups[e.Group] = g
+	}
+	if !e.Restored {
+		if code := c.mayCommit(g, e); code != cluster.None {
+			c.reply(e.Token, commitError(e, code))
+			c.maybeForget(g)
+			return
+		}
+	}
+	errs := make([]cluster.ErrorCode, len(e.Offsets))
+	var accepted []int                       // indexes in the request
+	last := map[cluster.TopicPartition]int{} // of a repeated partition only the last offset is written, as in Kafka
+	for i, o := range e.Offsets {
+		if e.Restored && !g.accepts(o) {
+			continue
+		}
+		if e.Restored && g.undecided(o.TopicPartition) {
+			errs[i] = cluster.UnstableOffsetCommit // it is only needed if that commit fails
+			continue
+		}
+		if !e.Restored && javaLength(o.Metadata) > c.cfg.OffsetMetadataMax { // a restored one was accepted before
+			errs[i] = cluster.OffsetMetadataTooLarge
+			continue
+		}
+		accepted, last[o.TopicPartition] = append(accepted, i), i
+	}
+	var records []Record
+	written := map[int]offset{} // by index in the request
+	for _, i := range slices.Sorted(maps.Values(last)) {
+		o := e.Offsets[i]
+		v := c.toStore(o, c.nextAppend+1)
+		if e.Restored {
+			// With its old time, it could expire at once, or pass for an offset of a topic that had the name in between.
+			v.committed, v.restoredFrom = c.now, Time(o.CommitTimestamp)
+		}
+		written[i] = v
+		records = append(records, offsetRecord(e.Group, o.TopicPartition, v.shifted(c.shift)))
+		g.inFlight[o.TopicPartition]++
+		if e.Txn != nil {
+			c.stage(g, e.Txn, o.TopicPartition, v)
+		}
+	}
+	if len(records) == 0 {
+		c.reply(e.Token, CommitResult{errs})
+		c.maybeForget(g)
+		return
+	}
+	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
+		for _, i := range accepted {
+			errs[i] = commitAppendError(code)
+		}
+		for _, i := range sortedKeys(written) {
+			c.settle(g, e.Offsets[i].TopicPartition, written[i], e.Txn, code)
+		}
+		c.reply(e.Token, CommitResult{errs})
+		if g.state != Dead {
+			c.maybeForget(g)
+		}
+	})
+}
+
+// settle processes the result of an offset's append.
+func (c *Core) settle(g *group, tp cluster.TopicPartition, v offset, txn *Producer, code cluster.ErrorCode) {
+	takenBack := v.order <= g.removed[tp]
+	if g.inFlight[tp]--; g.inFlight[tp] == 0 {
+		delete(g.inFlight, tp)
+		delete(g.removed, tp)
+	}
+	if txn != nil && code != cluster.None {
+		c.endOrphans(txn.ID, false, func(o staged) bool { return o.order == v.order })
+	}
+	switch {
+	case g.state == Dead || takenBack:
+	case txn == nil && code == cluster.None:
+		g.put(tp, v)
+	case txn != nil && code != cluster.None:
+		g.unstage(txn.ID, tp, func(o staged) bool { return o.order == v.order })
+	case txn != nil:
+		g.unstage(txn.ID, tp, func(o staged) bool { return o.order < v.order }) // this one replaces them
+	}
+}
+
+// javaLength returns the length in UTF-16 units, which Kafka compares with offset.metadata.max.bytes.
+func javaLength(s string) (n int) {
+	for _, r := range s {
+		n += utf16.RuneLen(r)
+	}
+	return n
+}
+
+func (c *Core) toStore(o CommitOffset, order AppendID) offset {
+	s := offset{topicID: o.TopicID, offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, committed: c.now, expires: -1, order: order}
+	if o.CommitTimestamp >= 0 {
+		s.committed = Time(o.CommitTimestamp) - c.shift
+	}
+	if o.ExpireTimestamp >= 0 {
+		s.expires = max(Time(o.ExpireTimestamp)-c.shift, 0)
+	}
+	return s
+}
+
+// mayCommit checks whether the sender of a commit may change the offsets (Kafka: validateOffsetCommit).
+func (c *Core) mayCommit(g *group, e Commit) cluster.ErrorCode {
+	switch {
+	case e.Generation < 0 && g.state == Empty:
+		// The sender is an operator, or a consumer that assigns its partitions itself.
+		return cluster.None
+	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "" && e.Txn != nil:
+		return cluster.None // producers before TxnOffsetCommit v3 do not name the member
+	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "":
+		// Clients that are not members must not change the offsets of live members.
+		return cluster.UnknownMemberID
+	}
+	m, code := g.current(e.MemberID, e.InstanceID)
+	switch {
+	case code != cluster.None:
+		return code
+	case e.Generation != g.generation:
+		return cluster.IllegalGeneration
+	case e.Txn != nil:
+		return cluster.None
+	case g.state == CompletingRebalance:
+		return cluster.RebalanceInProgress
+	}
+	c.keepAlive(g, m, m.sessionTimeoutMs)
+	return cluster.None
+}
+
+// stage stores an offset of a producer's open transaction.
+func (c *Core) stage(g *group, producer *Producer, tp cluster.TopicPartition, v offset) {
+	g.stage(producer, tp, v)
+	if c.staged[producer.ID] == nil {
+		c.staged[producer.ID] = map[string]struct{}{}
+	}
+	c.staged[producer.ID][g.id] = struct{}{}
+}
+
+// endTxn makes the offsets of a transaction valid, or removes them (Kafka: handleTxnCompletion).
+func (c *Core) endTxn(e TxnEnded) {
+	ofNext := func(v staged) bool { return e.NextEpoch > 0 && v.epoch >= e.NextEpoch }
+	c.endOrphans(e.ProducerID, e.Commit, func(v staged) bool { return !ofNext(v) })
+	for _, id := range sortedKeys(c.staged[e.ProducerID]) {
+		g := c.groups[id]
+		if g == nil {
+			delete(c.staged[e.ProducerID], id)
+			continue
+		}
+		for tp, all := range g.txn[e.ProducerID] {
+			ended := slices.DeleteFunc(slices.Clone(all), ofNext)
+			if e.Commit && len(ended) > 0 {
+				g.put(tp, latest(ended))
+			}
+			g.unstage(e.ProducerID, tp, func(v staged) bool { return !ofNext(v) })
+		}
+		if g.txn[e.ProducerID] == nil {
+			delete(c.staged[e.ProducerID], id)
+		}
+		if !c.loading {
+			c.maybeForget(g)
+		}
+	}
+	if len(c.staged[e.ProducerID]) == 0 {
+		delete(c.staged, e.ProducerID)
+	}
+}
+
+func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
+	g := c.groups[e.Group]
+	parts := e.Partitions
+	if e.All {
+		parts = nil
+		if g != nil {
+			parts = slices.SortedFunc(maps.Keys(g.offsets), cluster.TopicPartition.Compare)
+		}
+	}
+	r := FetchOffsetsResult{Offsets: make([]FetchedOffset, 0, len(parts))}
+	for _, tp := range parts {
+		f := FetchedOffset{TopicPartition: tp, Offset: -1, LeaderEpoch: -1}
+		switch {
+		case g == nil:
+		case e.RequireStable && g.undecided(tp):
+			f.Err = cluster.UnstableOffsetCommit
+		default:
+			if o, ok := g.offsets[tp]; ok {
+				f.Offset, f.LeaderEpoch, f.Metadata = o.offset, o.leaderEpoch, o.metadata
+			}
+		}
+		r.Offsets = append(r.Offsets, f)
+	}
+	return r
+}
+
+// sortedKeys returns the keys of a map in an order that is the same in every run.
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
+
+func repeat(code cluster.ErrorCode, n int) []cluster.ErrorCode {
+	return slices.Repeat([]cluster.ErrorCode{code}, n)
+}

@@ -1,0 +1,105 @@
+package lag
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/tools/ops"
+)
+
+// Limits of a History. Groups beyond them have none.
+const (
+	groupsKept  = 500
+	offsetsRead = 50_000 // for each sample
+)
+
+// missesMax is the number of incomplete samples in a row that a group may be missing from before it is forgotten.
+const missesMax = 4
+
+// History keeps the progress of groups in the last hour, so that the console has charts when it is opened. It is safe
+// for concurrent use.
+type History struct {
+	read func(context.Context) (groups []Group, complete bool)
+	mu   struct {
+		sync.Mutex
+		groups map[string]*progress
+	}
+}
+
+// NewHistory returns an empty History.
+func NewHistory(r Reader) *History {
+	return &History{read: func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }}
+}
+
+// Run takes samples until ctx ends.
+func (h *History) Run(ctx context.Context) error {
+	wait.Every(ctx, ops.TrendEvery, func(time.Time) { h.add(h.read(ctx)) })
+	return nil
+}
+
+// add records the present state of all groups, and forgets the groups that are no longer coordinated here. An
+// incomplete sample does not show that.
+func (h *History) add(groups []Group, complete bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	present := make(map[string]*progress, len(groups))
+	for _, g := range groups {
+		p := h.mu.groups[g.Name]
+		if p == nil {
+			p = &progress{}
+		}
+		p.add(g)
+		present[g.Name] = p
+	}
+	for name, p := range h.mu.groups {
+		if !complete && present[name] == nil && p.missed < missesMax {
+			p.missed++
+			present[name] = p
+		}
+	}
+	h.mu.groups = present
+}
+
+// Trends returns the groups of a query, and all groups that fall behind. The figures add up all topics of a group, so
+// the client must see the group and each of them.
+func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]ops.GroupTrend {
+	slices.Sort(q.Groups)
+	out := map[string]ops.GroupTrend{}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, p := range h.mu.groups {
+		_, asked := slices.BinarySearch(q.Groups, name)
+		if !asked && p.falling == nil || !seesGroup(name) || !p.seenBy(seesTopic) {
+			continue
+		}
+		t := ops.GroupTrend{Falling: p.falling}
+		if asked {
+			t.Behind, t.Read, t.Arrive = p.series(q.Rates)
+		}
+		out[name] = t
+	}
+	return out
+}
+
+// Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
+// permissions as Trends.
+func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []ops.Group) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, p := range h.mu.groups {
+		if p.last.behind == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
+			continue
+		}
+		g := ops.Group{Name: name, Members: p.members, Topics: p.topics, Behind: ops.Count(p.last.behind)}
+		if g.Members > 0 {
+			g.Falling = p.falling
+		}
+		out = append(out, g)
+	}
+	slices.SortFunc(out, func(a, b ops.Group) int { return cmp.Or(cmp.Compare(b.Behind, a.Behind), cmp.Compare(a.Name, b.Name)) })
+	return out
+}

@@ -1,0 +1,162 @@
+// Package lag measures how far the groups that this broker coordinates are behind, now and in the last hour.
+package lag
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/storage/commitlog"
+)
+
+// readTimeout limits Read for all groups together.
+const readTimeout = 2 * time.Second
+
+// Coordinator is the part of the group coordinator that Reader uses.
+type Coordinator interface {
+	List(states []string, done func(group.ListResult))
+	Ask(client string, r group.Request, done func(any))
+}
+
+// Reader reads the offsets of groups and the ends of their partitions.
+type Reader struct {
+	Groups Coordinator
+	Logs   *commitlog.Manager
+	Topics *metadata.Cache
+	// Dial connects to the leader of a partition that has no replica here.
+	Dial func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+}
+
+// Group is a group with committed offsets.
+type Group struct {
+	Name       string
+	Generation int32
+	Members    int
+	Offsets    []Offset
+}
+
+// Offset is the position of a group in one partition.
+type Offset struct {
+	cluster.TopicPartition
+	Next int64 // committed
+	End  int64 // -1 if unknown
+}
+
+// Read returns those of the first groupsMax groups, by name, that have offsets. It skips groups whose offsets would
+// exceed offsetsMax in all.
+func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
+	groups, _ := r.read(ctx, groupsMax, offsetsMax)
+	return groups
+}
+
+// read is like Read. complete is false if groups may be missing because the coordinator was slow or is still loading.
+func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []Group, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	all := make(chan group.ListResult, 1)
+	r.Groups.List(nil, func(v group.ListResult) { all <- v })
+	list := await(ctx, all)
+	listed := list.Groups[:min(len(list.Groups), groupsMax)]
+	// All groups are asked at once, because each request waits for those of clients.
+	answers := make([]chan any, len(listed))
+	for i, g := range listed {
+		answers[i] = make(chan any, 1)
+		r.Groups.Ask("", group.FetchOffsets{Group: g.Group, All: true}, func(v any) { answers[i] <- v })
+	}
+	for i, g := range listed {
+		if offsets := committed(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
+			groups = append(groups, Group{g.Group, g.Generation, g.Members, offsets})
+			offsetsMax -= len(offsets)
+		}
+	}
+	complete = ctx.Err() == nil && list.Err == cluster.None
+	r.fillEnds(ctx, groups)
+	return groups, complete
+}
+
+// await returns the answer to a request, or the zero value if there is none when ctx ends.
+func await[T any](ctx context.Context, answered <-chan T) (answer T) {
+	if len(answered) > 0 {
+		return <-answered
+	}
+	select {
+	case answer = <-answered:
+	case <-ctx.Done():
+	}
+	return answer
+}
+
+// committed returns the offsets in the answer to FetchOffsets.
+func committed(answer any) (out []Offset) {
+	result, _ := answer.(group.FetchOffsetsResult) // an error of another kind has no offsets
+	for _, o := range result.Offsets {
+		if o.Err == cluster.None && o.Offset >= 0 {
+			out = append(out, Offset{o.TopicPartition, o.Offset, -1})
+		}
+	}
+	return out
+}
+
+// fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader.
+func (r Reader) fillEnds(ctx context.Context, groups []Group) {
+	ends := map[cluster.TopicPartition]int64{}
+	elsewhere := map[cluster.BrokerID][]cluster.TopicPartition{}
+	image := r.Topics.Image()
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			tp := o.TopicPartition
+			if _, known := ends[tp]; known {
+				continue
+			}
+			ends[tp] = -1
+			if log, ok := r.Logs.Get(tp); ok {
+				ends[tp] = log.HighWatermark()
+			} else if p, ok := image.Partition(tp); ok && p.Leader != cluster.NoBroker {
+				elsewhere[p.Leader] = append(elsewhere[p.Leader], tp)
+			}
+		}
+	}
+	for leader, partitions := range elsewhere {
+		r.askLeader(ctx, leader, partitions, ends)
+	}
+	for _, g := range groups {
+		for i, o := range g.Offsets {
+			g.Offsets[i].End = ends[o.TopicPartition]
+		}
+	}
+}
+
+// askLeader reads end offsets from another broker. Partitions without an answer keep -1.
+func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition, ends map[cluster.TopicPartition]int64) {
+	conn, err := r.Dial(ctx, leader)
+	if err != nil {
+		return
+	}
+	defer func() { _ = conn.Close() }() // only read from
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = 2, -1 // every broker of a cluster knows version 2
+	var topics cluster.Grouped[kmsg.ListOffsetsRequestTopic]
+	for _, tp := range partitions {
+		t := topics.Topic(tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = tp.Partition, -1
+		t.Partitions = append(t.Partitions, p)
+	}
+	req.Topics = topics.Topics
+	resp, err := conn.Request(ctx, req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				ends[cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			}
+		}
+	}
+}

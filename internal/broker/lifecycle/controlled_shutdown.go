@@ -1,0 +1,115 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// controlledShutdownPause is the first pause between two requests. It doubles each time. Kafka waits for
+// controlled.shutdown.retry.backoff.ms each time; here retries times backoff is the total time.
+const controlledShutdownPause = 100 * time.Millisecond
+
+// loneFetches times replica.fetch.wait.max.ms without a fetch from a follower means that the broker has no live
+// followers. Fetches wait for one replica.fetch.wait.max.ms at most, 500 ms by default.
+const loneFetches = 3
+
+// ControlledShutdown moves this broker's leaderships to other brokers before it stops, so that clients are not
+// interrupted.
+type ControlledShutdown struct {
+	Config       *config.Broker
+	Registration *Registration
+	Controller   *ControllerChannel
+	Cluster      *metadata.Cache
+	// LastFetch returns the time of the last fetch from a follower.
+	LastFetch func() time.Time
+	Longest   time.Duration // limit for the duration of Run
+	Log       *slog.Logger
+}
+
+// Run asks the controller to move the leaderships (Kafka: KafkaServer.controlledShutdown). It asks again while
+// partitions remain, because a follower may still catch up. It returns when the time is over or no follower is alive.
+// The broker has to serve requests until then, since the controller sends it some.
+func (s ControlledShutdown) Run(ctx context.Context) {
+	if s.alone() {
+		s.Log.Info("no other broker is registered, so leaderships stay here")
+		return
+	}
+	began := time.Now()
+	tries, last := movingTime(s.Config, s.Longest)
+	end := began.Add(tries)
+	ctx, cancel := context.WithDeadline(ctx, began.Add(last))
+	defer cancel()
+	for pause := controlledShutdownPause; ; pause = min(2*pause, s.Config.ControlledShutdownRetryBackoff) {
+		remaining, err := s.ask(ctx)
+		if err == nil && remaining == 0 {
+			s.Log.Info("leaderships moved to other brokers", "duration", time.Since(began))
+			return
+		}
+		lone := s.alone() || time.Since(later(began, s.LastFetch())) > loneFetches*s.Config.ReplicaFetchWaitMax
+		if !time.Now().Add(pause).Before(end) || lone {
+			s.Log.Warn("stopping although this broker still leads partitions with other replicas; the controller elects new leaders when it is gone",
+				"partitions", remaining, "followed", !lone, "err", err)
+			return
+		}
+		s.Log.Info("some leaderships are not moved yet, asking the controller again", "partitions", remaining, "err", err)
+		select {
+		case <-time.After(pause):
+		case <-s.Registration.Session().Done():
+			return // the broker is no longer registered, so it leads nothing
+		}
+	}
+}
+
+// movingTime returns the time after which Run sends no more requests, and the time after which the last one ends.
+// Both are at most most, which leaves time for the rest of a clean stop.
+func movingTime(c *config.Broker, most time.Duration) (tries, last time.Duration) {
+	retries, pause := time.Duration(c.ControlledShutdownMaxRetries), c.ControlledShutdownRetryBackoff
+	if tries = most; pause <= 0 || retries <= most/pause {
+		tries = retries * pause
+	}
+	return tries, min(max(tries, pause), most)
+}
+
+// alone reports whether no other broker is registered.
+func (s ControlledShutdown) alone() bool {
+	brokers := s.Cluster.Image().Brokers()
+	return len(brokers) == 0 || len(brokers) == 1 && brokers[0].ID == s.Config.ID
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// ask returns the number of partitions with other replicas that this broker still leads.
+func (s ControlledShutdown) ask(ctx context.Context) (int, error) {
+	req := kmsg.NewPtrControlledShutdownRequest()
+	req.Version = s.Config.InterBrokerProtocol.ControlledShutdown()
+	req.BrokerID, req.BrokerEpoch = int32(s.Config.ID), int64(s.Registration.Epoch())
+	// A controller that does not answer may be frozen. The short timeout leaves time to ask its successor.
+	ctx, cancel := context.WithTimeout(ctx, min(s.Config.ControllerSocketTimeout, s.Config.ControlledShutdownRetryBackoff))
+	defer cancel()
+	answer, err := s.Controller.Request(ctx, req)
+	if err != nil {
+		return 0, err
+	}
+	resp, ok := answer.(*kmsg.ControlledShutdownResponse)
+	if !ok {
+		return 0, fmt.Errorf("the controller answered a %T", answer)
+	}
+	if code := cluster.ErrorCode(resp.ErrorCode); code != cluster.None {
+		return 0, errors.New(code.String())
+	}
+	return len(resp.PartitionsRemaining), nil
+}

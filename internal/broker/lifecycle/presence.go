@@ -1,0 +1,238 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+const (
+	// topicsTimeout bounds the wait for metadata of all existing topics. The controller may have a reason to omit one,
+	// and a broker that serves all others is useful.
+	topicsTimeout = 10 * time.Second
+	// doubtAtMost is the time that clients wait after the session was lost. Then the coordination store counts as down
+	// for all brokers, and this one serves clients again.
+	doubtAtMost = time.Second
+	// announcedWarning is the time after which the log says that the broker still waits for the controller.
+	announcedWarning = 10 * time.Second
+)
+
+// PresenceOptions configures a Presence. All fields are required.
+type PresenceOptions struct {
+	Broker       Broker
+	Registration *Registration
+	Cluster      *metadata.Cache
+	Reconciler   *Reconciler
+	// Controller returns the id of the active controller, as the coordination store has it.
+	Controller func() cluster.BrokerID
+	Together   int    // the number of brokers that must know each other before this one is ready; 0 for any
+	Address    string // of this broker, for other brokers
+	StoreName  string // for people
+}
+
+// Presence makes sure that clients get complete metadata. Their requests wait at its gate until a controller has sent
+// this broker all metadata since its latest registration.
+type Presence struct {
+	o        PresenceOptions
+	gate     *metadata.Gate
+	renewed  wait.Signal // has an entry after each registration but the first
+	stopping atomic.Bool
+	missing  atomic.Pointer[[]liveTopic] // existing topics that may be missing from the metadata; nil when the metadata is complete
+}
+
+// NewPresence returns a Presence with a closed gate.
+func NewPresence(o PresenceOptions) *Presence {
+	p := &Presence{o: o, gate: metadata.NewGate(), renewed: wait.NewSignal()}
+	p.missing.Store(&[]liveTopic{})
+	return p
+}
+
+// Gate returns the gate at which requests of clients wait.
+func (p *Presence) Gate() *metadata.Gate { return p.gate }
+
+// RegisteredAgain closes the gate. It is called after each registration but the first.
+func (p *Presence) RegisteredAgain() {
+	p.missing.Store(&[]liveTopic{})
+	p.gate.Close()
+	p.renewed.Set()
+}
+
+// Stop rejects the requests that still wait for the first metadata.
+func (p *Presence) Stop() {
+	p.stopping.Store(true)
+	if p.missing.Load() != nil {
+		p.gate.End()
+	}
+}
+
+// Run follows the registrations after the first until ctx ends.
+func (p *Presence) Run(ctx context.Context) error {
+	session := p.o.Registration.Session()
+	for {
+		select {
+		case <-session.Done():
+			p.gate.Doubt(doubtAtMost)
+			select {
+			case <-p.renewed:
+			case <-ctx.Done():
+				return nil
+			}
+		case <-p.renewed:
+		case <-ctx.Done():
+			return nil
+		}
+		session = p.o.Registration.Session()
+		if err := p.awaitAnnouncedIn(ctx, session); err != nil && ctx.Err() == nil {
+			p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the coordination store does not answer", "err", err)
+			p.gate.Open()
+		}
+	}
+}
+
+// awaitAnnouncedIn is AwaitAnnounced, but it returns nil when the session ends.
+func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-session.Done():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err := p.AwaitAnnounced(ctx, nil)
+	if ctx.Err() != nil {
+		return nil // Run handles the end of the session
+	}
+	return err
+}
+
+// AwaitAnnounced waits until a controller has sent this broker, since its latest registration, metadata of all live
+// brokers and of all existing topics. Then it opens the gate. It returns early with the error from failed, if there
+// is one.
+func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) error {
+	knowsItself := func(im *metadata.Image) bool {
+		return im.IsFor(p.o.Registration.Epoch()) && im.Controller() != cluster.NoBroker && im.HasBroker(p.o.Broker.ID) && len(im.Brokers()) >= p.o.Together
+	}
+	for known := false; !known; {
+		var err error
+		if known, err = p.await(ctx, failed, announcedWarning, knowsItself); err != nil {
+			return err
+		}
+		if !known {
+			reason, next := p.Problem()
+			p.o.Broker.Log.Warn("clients have to wait: "+reason, "next", next)
+		}
+	}
+	topics, err := p.liveTopics(ctx)
+	if err != nil {
+		return err
+	}
+	p.missing.Store(&topics)
+	complete, err := p.await(ctx, failed, topicsTimeout, func(im *metadata.Image) bool { return len(unannounced(im, topics)) == 0 })
+	if err != nil {
+		return err
+	}
+	if !complete {
+		p.o.Broker.Log.Warn("serving clients without the topics that the controller has not announced; look at the log of the controller", "missing", unannounced(p.o.Cluster.Image(), topics))
+	}
+	if err := p.o.Reconciler.Settle(ctx); err != nil {
+		return err
+	}
+	p.awaitController(ctx)
+	p.missing.Store(nil)
+	p.gate.Open()
+	return nil
+}
+
+// await waits until the metadata fulfils a condition. It returns false when the time is over.
+func (p *Presence) await(ctx context.Context, failed <-chan error, timeout time.Duration, cond func(*metadata.Image) bool) (bool, error) {
+	met := make(chan bool, 1)
+	p.o.Cluster.Await(nil, time.Now().Add(timeout), cond, func(ok bool) { met <- ok })
+	select {
+	case ok := <-met:
+		return ok, ctx.Err()
+	case err := <-failed:
+		return false, err
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// liveTopic is a topic that exists and is not being deleted.
+type liveTopic struct {
+	name       string
+	partitions int
+}
+
+// unannounced returns the topics that are missing from the metadata, or have too few partitions there.
+func unannounced(im *metadata.Image, topics []liveTopic) (names []string) {
+	for _, t := range topics {
+		if !im.IsConfirmed(t.name, t.partitions) {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
+// liveTopics reads the topics without a deletion marker from the store.
+func (p *Presence) liveTopics(ctx context.Context) ([]liveTopic, error) {
+	names, err := p.o.Broker.Store.Children(ctx, coord.TopicsPath)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	marked, err := coord.List(ctx, p.o.Broker.Store, coord.DeleteTopicsPath)
+	if err != nil {
+		return nil, fmt.Errorf("list topics marked for deletion: %w", err)
+	}
+	names = slices.DeleteFunc(names, func(t string) bool { _, is := slices.BinarySearch(marked, t); return is })
+	topics, err := coord.ReadTopics(ctx, p.o.Broker.Store, names)
+	if err != nil {
+		return nil, err
+	}
+	var out []liveTopic
+	for _, name := range names {
+		if t, exists := topics[name]; exists {
+			out = append(out, liveTopic{name, len(t.Partitions)})
+		}
+	}
+	return out, nil
+}
+
+// Problem returns the reason why this broker is not ready, and the next step for a person. Both are empty if it is
+// ready.
+func (p *Presence) Problem() (reason, next string) {
+	im, active := p.o.Cluster.Image(), p.o.Controller()
+	waiting := p.missing.Load()
+	var missing []string
+	if waiting != nil {
+		missing = unannounced(im, *waiting)
+	}
+	switch {
+	case p.stopping.Load():
+		return "the broker is stopping", "nothing; start it again when it is needed"
+	case !p.o.Registration.Alive():
+		return fmt.Sprintf("the broker has no session with the coordination store (%s)", p.o.StoreName),
+			"check that the store runs, has a majority, and can be reached from here; the broker then registers by itself"
+	case active == cluster.NoBroker:
+		return "no broker is the controller", "wait a few seconds for the election; if it does not end, look for \"controller\" in the logs of the brokers"
+	case !im.IsFor(p.o.Registration.Epoch()) || !im.HasBroker(p.o.Broker.ID):
+		return fmt.Sprintf("the controller, broker %d, has not announced this broker", active),
+			fmt.Sprintf("check that broker %d reaches this one at its advertised address %s; the log of broker %d shows the reason", active, p.o.Address, active)
+	case len(im.Brokers()) < p.o.Together:
+		return fmt.Sprintf("%d of %d brokers have started", len(im.Brokers()), p.o.Together), "wait for the others, or look at their output"
+	case len(missing) > 0:
+		return fmt.Sprintf("the controller, broker %d, has not announced %d topics yet", active, len(missing)),
+			fmt.Sprintf("wait a few seconds; if this does not change, look at the log of broker %d", active)
+	case waiting != nil:
+		return "the broker is reading the list of topics", "wait a few seconds"
+	}
+	return "", ""
+}

@@ -1,0 +1,104 @@
+package lifecycle
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/broker/settings"
+)
+
+// retentionFile holds the settings of topics that decide which records this broker deletes. A store that was restored
+// from a backup may have earlier ones. With these, records would be deleted that a person had decided to keep.
+const retentionFile = ".klamm_retention"
+
+// retentionInterval is the pause between two checks whether the file is up to date.
+const retentionInterval = 10 * time.Second
+
+// RetentionWitness remembers these settings outside of the store.
+type RetentionWitness struct {
+	b        Broker
+	files    Files
+	settings *settings.Follower
+	written  []byte
+}
+
+// NewRetentionWitness returns the witness of a broker that has read all settings.
+func NewRetentionWitness(b Broker, files Files, s *settings.Follower) *RetentionWitness {
+	return &RetentionWitness{b: b, files: files, settings: s}
+}
+
+type retentionJSON struct {
+	ClusterID string              `json:"cluster_id"`
+	Topics    settings.Retentions `json:"topics"`
+	Doubted   settings.Retentions `json:"doubted"`
+	Defaults  map[string]string   `json:"defaults"`
+}
+
+// Compare keeps the records of topics whose retention differs from the one in the file, if the store is an older or
+// another one. It runs before the first deletion.
+func (w *RetentionWitness) Compare(otherStore bool) {
+	known, found := w.read()
+	if !found {
+		return
+	}
+	if otherStore {
+		w.settings.Doubt(known.Topics)
+		var topics []string
+		for _, log := range w.b.Logs.Logs() {
+			topics = append(topics, log.TopicPartition().Topic)
+		}
+		w.settings.DoubtDefaults(known.Defaults, slices.Compact(topics))
+	}
+	w.settings.DoubtAgain(known.Doubted)
+}
+
+// read returns the newest file of the log dirs.
+func (w *RetentionWitness) read() (known retentionJSON, found bool) {
+	var newest time.Time
+	for _, d := range w.files.Dirs {
+		if d.Err != nil {
+			continue
+		}
+		fi, err := d.FS.Stat(retentionFile)
+		if err != nil || found && !fi.ModTime().After(newest) {
+			continue
+		}
+		var j retentionJSON
+		if data, err := vfs.ReadFile(d.FS, retentionFile); err == nil && json.Unmarshal(data, &j) == nil && j.ClusterID == w.files.ClusterID {
+			known, found, newest = j, true, fi.ModTime()
+		}
+	}
+	return known, found
+}
+
+// Run keeps the file up to date until ctx ends.
+func (w *RetentionWitness) Run(ctx context.Context) error {
+	tick := time.NewTicker(retentionInterval)
+	defer tick.Stop()
+	for {
+		w.note()
+		select {
+		case <-ctx.Done():
+			w.note()
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+func (w *RetentionWitness) note() {
+	inForce, doubted := w.settings.Retentions()
+	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted, w.settings.DefaultRetention()})
+	if err != nil || bytes.Equal(data, w.written) {
+		return
+	}
+	if err := w.files.writeToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, retentionFile, data) }); err != nil {
+		w.b.Log.Warn("cannot write the retention of topics to the log dirs; an earlier one in a restored store may go unnoticed", "file", retentionFile, "err", err)
+		return
+	}
+	w.written = data
+}

@@ -1,0 +1,82 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/coord"
+	"klamm/internal/storage/commitlog"
+)
+
+// StartEvidence finds out whether the log dirs still hold all records that this broker has acknowledged. Each start
+// gives the log dirs new names, and the coordination store keeps them. A dir with another name, or without one, was
+// replaced or restored.
+type StartEvidence struct {
+	b      Broker
+	dirs   int               // configured log dirs
+	starts commitlog.Witness // the names of this start
+}
+
+// NewStartEvidence returns the StartEvidence of a broker with open logs.
+func NewStartEvidence(b Broker, dirs int) *StartEvidence {
+	return &StartEvidence{b: b, dirs: dirs}
+}
+
+// Judge compares the log dirs with the names in the store. Replicas that may lack records do not lead where others
+// have more (see replica.Manager). It runs before the registration, because the controller may ask a registered
+// broker to lead.
+func (e *StartEvidence) Judge(ctx context.Context) error {
+	var known coord.KlammBroker
+	err := coord.Retry(ctx, func() (err error) {
+		known, err = coord.ReadKlammBroker(ctx, e.b.Store, e.b.ID)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("read the names of the log dirs: %w", err)
+	}
+	if e.starts, err = e.b.Logs.JudgeStart(commitlog.Witness(known.LogDirs)); err != nil {
+		e.b.Log.Error("cannot mark replicas that may lack records; their log dir is offline now. Check the disk", "err", err)
+	}
+	return nil
+}
+
+// Remember writes the names of this start to the store. It runs after the registration, which rejects a second broker
+// with the same id: that one must not change the names of the first one's log dirs.
+func (e *StartEvidence) Remember(ctx context.Context) error {
+	err := coord.Retry(ctx, func() error {
+		return coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: e.starts})
+	})
+	if err != nil {
+		return fmt.Errorf("write the names of the log dirs: %w", err)
+	}
+	return nil
+}
+
+// namedWithin is the time for a controller to send the first requests for all replicas of a broker.
+const namedWithin = 30 * time.Second
+
+// ForgetLostDirs deletes the names of lost log dirs from the store when a controller has had the time to name all
+// replicas. It returns when ctx ends. It only writes while the broker is registered, because another process may have
+// its id otherwise.
+func (e *StartEvidence) ForgetLostDirs(ctx context.Context, registered func() bool) error {
+	for len(e.starts) > e.dirs {
+		named := e.b.Logs.SettledStart() != nil
+		if !wait.Sleep(ctx, namedWithin) {
+			return nil
+		}
+		settled := e.b.Logs.SettledStart()
+		if !named || settled == nil || !registered() {
+			continue
+		}
+		// One attempt, so that no write follows the end of the registration. The next round repeats it.
+		if err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: settled}); err == nil {
+			e.starts = settled
+		} else if ctx.Err() == nil {
+			e.b.Log.Warn("cannot delete the names of lost log dirs from the store, retrying", "err", err)
+		}
+	}
+	<-ctx.Done()
+	return nil
+}

@@ -1,0 +1,147 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
+	"klamm/internal/coord"
+)
+
+// storeFile holds the latest change of the coordination store that the broker has seen: the cluster id, the change
+// that created the store's tree, and the latest one. A store that is behind it was restored from a backup. Leader
+// epochs in logs do not always show this: a broker that started earlier may have caused elections already.
+const storeFile = ".klamm_store"
+
+// storeWitnessInterval is the pause between two checks of storeFile. It is written only if there is a later change.
+const storeWitnessInterval = 10 * time.Second
+
+// StoreWitness notices that the coordination store is older than this broker's logs, see Compare.
+type StoreWitness struct {
+	b     Broker
+	name  string // of the store
+	files Files
+
+	// isOther is set if the store is not the one in storeFile, or older than it or the logs.
+	isOther bool
+	older   atomic.Pointer[olderStore] // nil until Compare finds one
+
+	mu   sync.Mutex // held while storeFile is written
+	seen storeMoment
+}
+
+// NewStoreWitness returns a witness for a broker with open logs. name is the name of the store for people.
+func NewStoreWitness(b Broker, name string, files Files) *StoreWitness {
+	return &StoreWitness{b: b, name: name, files: files}
+}
+
+// storeMoment is a position in the history of a coordination store.
+type storeMoment struct {
+	origin int64 // identifies the store: after a move to another one the numbers of changes can't be compared
+	change int64
+}
+
+func (m storeMoment) encode(clusterID string) []byte {
+	return fmt.Appendf(nil, "%s %d %d\n", clusterID, m.origin, m.change)
+}
+
+// latestMoment returns the latest entry in the log dirs; zero if there is none.
+func (f Files) latestMoment() (latest storeMoment) {
+	for _, d := range f.Dirs {
+		if d.Err != nil {
+			continue
+		}
+		data, err := vfs.ReadFile(d.FS, storeFile)
+		if err != nil {
+			continue
+		}
+		var m storeMoment
+		var id string
+		n, err := fmt.Sscanf(strings.TrimSpace(string(data)), "%s %d %d", &id, &m.origin, &m.change)
+		if n == 3 && err == nil && id == f.ClusterID && m.change > latest.change {
+			latest = m
+		}
+	}
+	return latest
+}
+
+func (f Files) rememberMoment(m storeMoment) error {
+	return f.writeToOne(func(fs vfs.FS) error { return vfs.WriteFileAtomic(fs, storeFile, m.encode(f.ClusterID)) })
+}
+
+// wentBack compares the store with storeFile. It returns the position to remember from now on, which is zero for an
+// engine that does not number its changes, and the evidence if the store went back.
+func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence string, err error) {
+	teller, ok := w.b.Store.(coord.LastChanger)
+	if !ok {
+		return now, "", nil
+	}
+	node, err := w.b.Store.Get(ctx, coord.ClusterIDPath)
+	if err != nil {
+		return now, "", fmt.Errorf("read %s: %w", coord.ClusterIDPath, err)
+	}
+	engine := fnv.New32()
+	_, _ = engine.Write([]byte(w.name)) // it never fails
+	now = storeMoment{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange()}
+	known := w.files.latestMoment()
+	if known.origin != now.origin || known.change <= now.change {
+		w.isOther = known.origin != 0 && known.origin != now.origin
+		return now, "", nil
+	}
+	// The server that answered may be behind the others. A write gets a number after all existing changes.
+	if now.change, err = coord.NewestChange(ctx, w.b.Store); err != nil || known.change <= now.change {
+		return now, "", err
+	}
+	return now, fmt.Sprintf("broker %d has seen change %d of the store, which is at change %d now", w.b.ID, known.change, now.change), nil
+}
+
+// IsOther reports whether Compare found another store than at the last start, or an older state of it.
+func (w *StoreWitness) IsOther() bool { return w.isOther }
+
+// Run keeps storeFile up to date until ctx ends.
+func (w *StoreWitness) Run(ctx context.Context) error {
+	wait.Every(ctx, storeWitnessInterval, func(time.Time) { w.Note() })
+	return nil
+}
+
+// Note writes the latest change of the store to storeFile. A broker also calls it when it stops.
+func (w *StoreWitness) Note() {
+	teller, ok := w.b.Store.(coord.LastChanger)
+	if !ok {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := storeMoment{w.seen.origin, teller.LastChange()}
+	if now.origin == 0 || now.change <= w.seen.change {
+		return // not compared yet, no later change, or a store that was restored: the next registration compares
+	}
+	if err := w.files.rememberMoment(now); err != nil {
+		w.warn(err)
+		return
+	}
+	w.seen = now
+}
+
+// adopt remembers the position of the store, even if it is earlier than the one before.
+func (w *StoreWitness) adopt(now storeMoment) {
+	if now.origin == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen = now
+	if err := w.files.rememberMoment(now); err != nil {
+		w.warn(err)
+	}
+}
+
+func (w *StoreWitness) warn(err error) {
+	w.b.Log.Warn("cannot write the position of the coordination store to the log dirs; a store restored from an old backup may go unnoticed", "file", storeFile, "err", err)
+}

@@ -1,0 +1,100 @@
+package lifecycle
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/metadata"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
+)
+
+// A deletion marker only counts after this broker has received topics. Before that, the controller may still reject the
+// deletion.
+func TestTopicsAreGoneWithoutTheirNodeOrWithAMarker(t *testing.T) {
+	store := memstore.New().Client()
+	topics := Topics{store, metadata.New(slog.New(slog.DiscardHandler))}
+	if err := coord.EnsurePersistentPaths(t.Context(), store); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{coord.TopicPath("lives"), coord.TopicPath("going"), coord.DeleteTopicPath("going")} {
+		if err := coord.EnsurePath(t.Context(), store, path, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := func(gone ...string) {
+		t.Helper()
+		got, err := topics.Gone(t.Context(), []string{"lives", "going", "gone"})
+		if err != nil || !slices.Equal(got, gone) {
+			t.Errorf("gone: %v, %v, want %v", got, err, gone)
+		}
+	}
+	want("gone")
+	topics.Known.Apply(&kmsg.UpdateMetadataRequest{Version: 8, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "other",
+		PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1}}}}})
+	want("going", "gone")
+	// A store that was restored to an earlier state lacks later topics.
+	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
+		t.Fatal(err)
+	}
+	want("going")
+}
+
+func TestADeletedTopicHasReplicasUntilEveryBrokerHasRemovedThem(t *testing.T) {
+	store := memstore.New().Client()
+	if err := errors.Join(coord.EnsurePath(t.Context(), store, coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}})),
+		coord.EnsurePath(t.Context(), store, coord.LeftoverPath(5, cluster.TopicID{2}), nil)); err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[byte]bool{1: true, 2: true, 3: false} {
+		if got, err := (Topics{Store: store}).HasReplicas(t.Context(), "t", cluster.TopicID{id}); got != want || err != nil {
+			t.Errorf("the topic with id %d has replicas: %v, %v", id, got, err)
+		}
+	}
+}
+
+func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
+	store := memstore.New().Client()
+	for _, path := range append(coord.PersistentPaths(), coord.OwnPaths()...) {
+		if err := coord.EnsurePath(t.Context(), store, path, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var ops []coord.Op
+	for i, topic := range []coord.TrashedTopic{
+		{Topic: "again", DeletedMs: 10}, {Topic: "again", DeletedMs: 30}, {Topic: "again", DeletedMs: 20}, {Topic: "gone", DeletedMs: 40},
+		{Topic: "back", DeletedMs: 50, RestoredAs: "back"}, {Topic: "going", DeletedMs: 60}, {Topic: "unasked", DeletedMs: 70},
+	} {
+		topic.TopicID = cluster.TopicID{1, byte(i)}
+		ops = append(ops, coord.Create(coord.TrashedTopicPath(topic.TopicID), coord.EncodeTrashedTopic(topic)))
+	}
+	for name, id := range map[string]cluster.TopicID{"again": {2}, "back": {1, 4}, "going": {1, 5}, "unasked": {3}} {
+		ops = append(ops, coord.Create(coord.TopicPath(name), coord.EncodeTopic(coord.Topic{ID: id})))
+	}
+	if _, err := store.Multi(t.Context(), ops...); err != nil {
+		t.Fatal(err)
+	}
+	p := Predecessors{Store: store}
+	asked := []string{"again", "back", "going", "gone", "other"}
+	if got, err := p.DeletedAt(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if got, err := (Topics{Store: store}).IDs(t.Context(), []string{"again", "gone"}); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
+		t.Errorf("ids: %v, %v", got, err)
+	}
+	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := (Topics{Store: store}).IDs(t.Context(), asked); err != nil || len(got) > 0 {
+		t.Errorf("ids in a restored store: %v, %v", got, err)
+	}
+	if got, err := p.DeletedAt(t.Context(), asked); err != nil || len(got) > 0 {
+		t.Errorf("in a restored store: %v, %v", got, err)
+	}
+}

@@ -1,0 +1,239 @@
+package metadata
+
+import (
+	"hash/maphash"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// shardCount is the number of parts of the topic tables. An update of one topic only copies one part. With 10,000
+// topics and 128 shards, a shard has about 80 entries, and copying it takes a few microseconds.
+const shardCount = 128
+
+var shardSeed = maphash.MakeSeed()
+
+// Partition is a partition as the controller last announced it. It is immutable after its publication.
+type Partition struct {
+	Index           int32
+	Leader          cluster.BrokerID // cluster.NoBroker if there is none
+	LeaderEpoch     cluster.LeaderEpoch
+	ControllerEpoch cluster.ControllerEpoch // epoch of the controller that chose the leader
+	PartitionEpoch  cluster.PartitionEpoch
+	ISR             []cluster.BrokerID
+	Replicas        []cluster.BrokerID
+	OfflineReplicas []cluster.BrokerID // assigned replicas whose broker or log dir was offline
+}
+
+// Topic is a topic of an Image. It is immutable after its publication. So two images share a *Topic if and only if the
+// topic is the same in both.
+type Topic struct {
+	Name       string
+	ID         cluster.TopicID // zero if the controller knows none
+	Internal   bool
+	Partitions []*Partition // sorted by Index, never empty
+
+	round   uint64  // of the last update with this topic, see Image.Unconfirmed
+	pending []int32 // partitions that no update of that round has contained yet
+}
+
+// Partition returns the partition with the index.
+func (t *Topic) Partition(index int32) (*Partition, bool) {
+	// Indexes have no gaps, unless only some partitions of a topic were announced. So the position is nearly always the
+	// index.
+	if i := int(index); i >= 0 && i < len(t.Partitions) && t.Partitions[i].Index == index {
+		return t.Partitions[i], true
+	}
+	if i, ok := t.search(index); ok {
+		return t.Partitions[i], true
+	}
+	return nil, false
+}
+
+func (t *Topic) search(index int32) (int, bool) {
+	return slices.BinarySearchFunc(t.Partitions, index, func(p *Partition, i int32) int { return int(p.Index) - int(i) })
+}
+
+// Image is the cluster as this broker knows it at one point in time. It is immutable and safe for concurrent use.
+//
+// Invariants:
+//   - The list of names contains exactly the names in the topic table, sorted.
+//   - Every topic has at least one partition.
+//   - The id table contains exactly the non-zero ids of the topics, with the names of their topics.
+type Image struct {
+	generation uint64
+	controller cluster.BrokerID
+	// A round begins with a new controller epoch or a new registration of this broker. The controller then announces
+	// every topic again.
+	round           uint64
+	controllerEpoch cluster.ControllerEpoch
+	brokerEpoch     cluster.BrokerEpoch
+	hasEpochs       bool             // the last update contained a broker epoch
+	brokers         []cluster.Broker // sorted by id; Epoch is NoBrokerEpoch, because UpdateMetadata does not contain it
+	names           []string
+	partitions      int
+	topics          [shardCount]map[string]*Topic
+	ids             [shardCount]map[cluster.TopicID]string
+	sorted          *sortedTopics
+}
+
+// sortedTopics has the topics of one image by name. It is filled at its first use, so that updates stay cheap.
+type sortedTopics struct {
+	once   sync.Once
+	topics []*Topic
+}
+
+// Generation returns the number of updates so far. Two images of a Cache with the same generation are the same image,
+// so an encoded response is valid for both.
+func (im *Image) Generation() uint64 { return im.generation }
+
+// Controller returns the active controller, or cluster.NoBroker if it is unknown.
+func (im *Image) Controller() cluster.BrokerID { return im.controller }
+
+// Brokers returns the live brokers, sorted by id. The slice must not be changed.
+func (im *Image) Brokers() []cluster.Broker { return im.brokers }
+
+// Broker returns a live broker.
+func (im *Image) Broker(id cluster.BrokerID) (cluster.Broker, bool) {
+	i, ok := slices.BinarySearchFunc(im.brokers, id, func(b cluster.Broker, id cluster.BrokerID) int { return int(b.ID) - int(id) })
+	if !ok {
+		return cluster.Broker{}, false
+	}
+	return im.brokers[i], true
+}
+
+// HasBroker reports whether the broker is live.
+func (im *Image) HasBroker(id cluster.BrokerID) bool {
+	_, ok := im.Broker(id)
+	return ok
+}
+
+// Endpoint returns a live broker's endpoint on a listener. It returns false if the broker is not live or lacks the
+// listener.
+func (im *Image) Endpoint(id cluster.BrokerID, listener string) (cluster.Endpoint, bool) {
+	b, ok := im.Broker(id)
+	if !ok {
+		return cluster.Endpoint{}, false
+	}
+	return b.Endpoint(listener)
+}
+
+// BrokersOn returns the live brokers that have the listener, sorted by id.
+func (im *Image) BrokersOn(listener string) []cluster.Broker {
+	out := make([]cluster.Broker, 0, len(im.brokers))
+	for _, b := range im.brokers {
+		if _, ok := b.Endpoint(listener); ok {
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// TopicCount returns the number of topics.
+func (im *Image) TopicCount() int { return len(im.names) }
+
+// PartitionCount returns the number of partitions of all topics.
+func (im *Image) PartitionCount() int { return im.partitions }
+
+// TopicNames returns all topic names, sorted. The slice must not be changed.
+func (im *Image) TopicNames() []string { return im.names }
+
+// Topics iterates over all topics, sorted by name.
+func (im *Image) Topics() iter.Seq[*Topic] {
+	im.sorted.once.Do(func() {
+		im.sorted.topics = make([]*Topic, len(im.names))
+		for i, name := range im.names {
+			im.sorted.topics[i] = im.topics[nameShard(name)][name]
+		}
+	})
+	return slices.Values(im.sorted.topics)
+}
+
+// Topic returns a topic by name.
+func (im *Image) Topic(name string) (*Topic, bool) {
+	t, ok := im.topics[nameShard(name)][name]
+	return t, ok
+}
+
+// IsFor reports whether a controller has sent metadata to this broker since it registered with that epoch. Controllers
+// with an inter.broker.protocol.version below 2.2 do not send the broker epoch. For them any update is enough.
+func (im *Image) IsFor(registration cluster.BrokerEpoch) bool {
+	return im.generation > 0 && (!im.hasEpochs || im.brokerEpoch >= registration)
+}
+
+// IsConfirmed reports whether the controller has announced the topic again in the current round (see Unconfirmed): at
+// least the given number of partitions, and all known ones. A new controller may announce the partitions of a topic in
+// several updates.
+func (im *Image) IsConfirmed(name string, partitions int) bool {
+	t, ok := im.Topic(name)
+	return ok && t.round == im.round && len(t.pending) == 0 && len(t.Partitions) >= partitions
+}
+
+// Unconfirmed returns the topics that the controller has not announced since its election or this broker's
+// registration, whichever was later. It announces all topics at both times. So a topic that stays in the list was
+// deleted when this broker could not receive the request. Kafka's brokers keep such a topic until they are restarted.
+// The caller looks it up in the coordination store and calls Cache.Forget.
+func (im *Image) Unconfirmed() []*Topic {
+	var out []*Topic
+	for t := range im.Topics() {
+		if t.round < im.round {
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// TopicByID returns a topic by id. No topic has the zero id.
+func (im *Image) TopicByID(id cluster.TopicID) (*Topic, bool) {
+	name, ok := im.ids[idShard(id)][id]
+	if !ok {
+		return nil, false
+	}
+	return im.Topic(name)
+}
+
+// TopicName returns the name of the topic with the id.
+func (im *Image) TopicName(id cluster.TopicID) (string, bool) {
+	name, ok := im.ids[idShard(id)][id]
+	return name, ok
+}
+
+// TopicID returns a topic's id, or the zero id if the topic is unknown or has none.
+func (im *Image) TopicID(name string) cluster.TopicID {
+	if t, ok := im.Topic(name); ok {
+		return t.ID
+	}
+	return cluster.TopicID{}
+}
+
+// Partition returns a partition by name and index.
+func (im *Image) Partition(tp cluster.TopicPartition) (*Partition, bool) {
+	t, ok := im.Topic(tp.Topic)
+	if !ok {
+		return nil, false
+	}
+	return t.Partition(tp.Partition)
+}
+
+func nameShard(name string) int { return int(maphash.String(shardSeed, name) % shardCount) }
+
+// idShard uses the last byte of the id, which is random.
+func idShard(id cluster.TopicID) int { return int(id[15]) % shardCount }
+
+// mergeNames returns the sorted names after adding and removing some. It does not change names.
+func mergeNames(names, added []string, removed map[string]bool) []string {
+	out := make([]string, 0, len(names)+len(added))
+	slices.Sort(added)
+	for _, n := range names {
+		for len(added) > 0 && strings.Compare(added[0], n) < 0 {
+			out, added = append(out, added[0]), added[1:]
+		}
+		if !removed[n] {
+			out = append(out, n)
+		}
+	}
+	return append(out, added...)
+}

@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+)
+
+// A leadership is in doubt while this broker has no session with the coordination store and no other in-sync replica
+// fetches from it. The other brokers may have elected another leader, and this broker cannot know. Its clients then get
+// NOT_LEADER_OR_FOLLOWER and look for another leader.
+//
+// Kafka's leader holds such requests until they time out, as long as its own metadata names it. It also accepts records
+// with acks 0 and 1 that are truncated later.
+//
+// A failure of the whole store stops no leader, because followers continue to fetch, which is proof enough. Nor does it
+// stop a leader that is alone in the ISR, since no other replica can be elected.
+
+// doubtEvery is the interval between checks of the leaderships while there is no session.
+const doubtEvery = 250 * time.Millisecond
+
+// silenceFactor times the longest wait of a follower's fetch (replica.fetch.wait.max.ms) is the time after which a
+// follower counts as silent.
+const silenceFactor = 2
+
+func (m *Manager) runDoubts(ctx context.Context) {
+	doubted := 0
+	wait.Every(ctx, doubtEvery, func(now time.Time) {
+		lost := !m.registered()
+		if !lost && doubted == 0 {
+			return
+		}
+		before := doubted
+		doubted = m.doubt(lost, now)
+		switch {
+		case before == 0 && doubted > 0:
+			m.log.Warn("this broker has no session with the coordination store and no in-sync follower fetches, telling clients to look for other leaders",
+				"partitions", doubted)
+		case before > 0 && doubted == 0:
+			m.log.Info("serving clients of all led partitions again")
+		}
+	})
+}
+
+// doubt checks all leaderships and returns the number of doubtful ones. It wakes the requests of partitions that have
+// become doubtful.
+func (m *Manager) doubt(lost bool, now time.Time) (doubted int) {
+	online, _ := m.online()
+	for _, p := range online {
+		doubtful := lost && p.unheard(now, silenceFactor*m.cfg.ReplicaFetchWaitMax)
+		if doubtful {
+			doubted++
+		}
+		if was := p.doubtful.Swap(doubtful); doubtful && !was {
+			m.wakeAll(p.tp)
+		}
+	}
+	return doubted
+}
+
+// unheard reports whether this broker leads, is not alone in the ISR, and has had no fetch from another in-sync replica
+// for the given time.
+func (p *Partition) unheard(now time.Time, silence time.Duration) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if !p.isLeaderLocked() || len(p.mu.isr.committed) < 2 {
+		return false
+	}
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	for _, f := range p.followers.list {
+		if contains(p.mu.isr.committed, f.id) && now.Sub(later(f.fetchTime, f.caughtUpTime)) <= silence {
+			return false
+		}
+	}
+	return true
+}
+
+// InDoubt reports whether clients of a partition that this broker leads are told to look for another leader.
+func (m *Manager) InDoubt(tp cluster.TopicPartition) bool {
+	p, _ := m.Partition(tp)
+	return p != nil && p.doubtful.Load()
+}
+
+// servesClientsLocked reports whether clients may treat this broker as the leader. The caller holds mu at least for
+// reading.
+func (p *Partition) servesClientsLocked() bool { return p.isLeaderLocked() && !p.doubtful.Load() }

@@ -1,0 +1,562 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/storage/commitlog"
+)
+
+// Conn is a connection to another broker. After an error the fetcher only closes it. wire.ClientConn implements it. The
+// fetcher uses that type's Fetch method if there is one, because it avoids copying the records.
+type Conn interface {
+	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+	Close() error
+}
+
+// fencedPause is the pause of a partition whose leader has a newer epoch than this broker, in units of the fetch
+// backoff. A LeaderAndIsr request normally arrives long before it ends.
+const fencedPause = 10
+
+// firstBackoff is the pause after a leader's first refusal of a partition. It doubles up to replica.fetch.backoff.ms.
+// The leader of a new partition has often not received its LeaderAndIsr request yet.
+const firstBackoff = 20 * time.Millisecond
+
+// lossesPerWarning is the number of failed attempts per warning about an unreachable leader.
+const lossesPerWarning = 30
+
+// expressWait is the longest poll of an express fetcher, which only lives until the main fetcher's poll returns.
+const expressWait = 20 * time.Millisecond
+
+// fetcher copies partitions from one leader, with one request in flight (Kafka: ReplicaFetcherThread). Its goroutine
+// owns session, conn, proven and losses. mu guards the partitions and is never held during IO. Partition checks under
+// its own lock whether an append is still valid, so the controller's requests need not wait for a fetcher when they
+// remove partitions.
+type fetcher struct {
+	m       *Manager
+	key     fetcherKey
+	dial    func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
+	wake    wait.Signal
+	polling atomic.Bool // a request is in flight, and partitions added now would have to wait for it
+	// unanswered is when the first request since the leader's last response began, by clock.Nanos; 0 for none.
+	unanswered atomic.Int64
+
+	session followerSession
+	conn    Conn
+	proven  []*followed // doubted partitions that the present response has completed
+	losses  int         // consecutive failures of the connection
+
+	mu struct {
+		sync.Mutex
+		parts map[cluster.TopicPartition]*followed
+		// order is the order in which partitions are requested. A partition that returned records moves to the end.
+		order []*followed
+	}
+}
+
+// followed is a partition that a fetcher copies.
+type followed struct {
+	tp      cluster.TopicPartition
+	p       *Partition
+	topicID cluster.TopicID
+	epoch   cluster.LeaderEpoch // of the leadership that this replica follows
+	offset  int64               // next offset to fetch
+	// lastEpoch is the leader epoch of the last record in the log. It is -1 if there is none, or if the protocol does
+	// not detect divergence by fetching.
+	lastEpoch  cluster.LeaderEpoch
+	truncating bool // the log has to be truncated to match the leader's before the first fetch
+	notBefore  time.Time
+	fenced     bool
+	refusals   int   // consecutive refusals
+	lag        int64 // messages behind the leader's high watermark; -1 unknown
+	served     bool  // returned records in the last response
+	// doubted is set for a member of the ISR whose log may lack records. It is complete when it has reached
+	// leaderEnd, which is -1 until the leader has reported the end of its log.
+	doubted   bool
+	leaderEnd int64
+}
+
+// asksFirst reports whether the fetcher has to ask for the end of a leader epoch before it fetches the partition.
+func (part *followed) asksFirst() bool { return part.truncating || part.doubted && part.leaderEnd < 0 }
+
+func newFetcher(m *Manager, key fetcherKey, dial func(context.Context, cluster.BrokerID) (Conn, error)) *fetcher {
+	f := &fetcher{m: m, key: key, dial: dial, wake: wait.NewSignal()}
+	f.session.none = key.express // a session would outlive the fetcher on the leader, and take the place of a consumer's
+	f.mu.parts = map[cluster.TopicPartition]*followed{}
+	return f
+}
+
+func (f *fetcher) nudge() {
+	f.wake.Set()
+}
+
+func (f *fetcher) add(parts ...*followed) {
+	for _, part := range parts {
+		part.p.following.Lock()
+		part.p.fetchedFor = part
+		part.p.following.Unlock()
+	}
+	f.mu.Lock()
+	for _, part := range parts {
+		if old := f.mu.parts[part.tp]; old != nil {
+			f.mu.order = slices.DeleteFunc(f.mu.order, func(x *followed) bool { return x == old })
+		}
+		f.mu.parts[part.tp] = part
+		f.mu.order = append(f.mu.order, part)
+	}
+	f.mu.Unlock()
+	f.nudge()
+}
+
+// remove removes partitions from the fetcher.
+func (f *fetcher) remove(tps []cluster.TopicPartition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before := len(f.mu.parts)
+	for _, tp := range tps {
+		delete(f.mu.parts, tp)
+	}
+	if len(f.mu.parts) < before {
+		f.mu.order = slices.DeleteFunc(f.mu.order, func(part *followed) bool { return f.mu.parts[part.tp] != part })
+	}
+}
+
+// takeAll removes all partitions and returns copies of them, because the fetcher may still write a response into the
+// originals.
+func (f *fetcher) takeAll() []*followed {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := make([]*followed, len(f.mu.order))
+	for i, part := range f.mu.order {
+		moved := *part
+		all[i] = &moved
+	}
+	f.mu.order = nil
+	clear(f.mu.parts)
+	return all
+}
+
+func (f *fetcher) setTopicID(tp cluster.TopicPartition, id cluster.TopicID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if part := f.mu.parts[tp]; part != nil {
+		part.topicID = id
+	}
+}
+
+// run fetches until the context ends or no partition is left.
+func (f *fetcher) run(ctx context.Context) {
+	defer f.disconnect()
+	for ctx.Err() == nil {
+		f.m.fetchers.adoptExpress(f)
+		if f.m.fetchers.retire(f) {
+			return
+		}
+		if err := f.round(ctx); err != nil && ctx.Err() == nil {
+			f.lost(err)
+		}
+	}
+}
+
+// lost closes the connection and pauses. The first pauses are short, because the leader may just have restarted.
+func (f *fetcher) lost(err error) {
+	f.m.counters.fetcherErrors.Add(1)
+	level := slog.LevelDebug
+	if f.losses == 0 || f.losses%lossesPerWarning == 0 {
+		level = slog.LevelWarn
+	}
+	f.m.log.Log(context.Background(), level, "cannot fetch from a leader, retrying", "broker", f.key.leader, "failures", f.losses+1, "err", err)
+	f.disconnect()
+	f.delayAll(min(firstBackoff<<min(f.losses, 10), f.m.cfg.ReplicaFetchBackoff))
+	f.noteNoProgress()
+	f.losses++
+}
+
+// round truncates the logs that need it and fetches once. If there is nothing to fetch, it waits.
+func (f *fetcher) round(ctx context.Context) error {
+	if err := f.truncateDue(ctx); err != nil {
+		return err
+	}
+	want, pause := f.ready(time.Now())
+	if len(want) == 0 {
+		if c, ok := f.conn.(*wire.ClientConn); ok {
+			c.Idle() // so that connect notices a restart of the leader
+		}
+		f.wake.Wait(ctx, pause)
+		return nil
+	}
+	f.unanswered.CompareAndSwap(0, clock.Nanos())
+	if err := f.connect(ctx); err != nil {
+		return err
+	}
+	f.polling.Store(true)
+	defer f.polling.Store(false)
+	reqCtx, cancel := context.WithTimeout(ctx, f.m.cfg.ReplicaSocketTimeout)
+	defer cancel()
+	req, began := f.request(want, pause), time.Now()
+	isFull := req.SessionEpoch <= InitialFetchEpoch
+	reply, release, err := f.fetch(reqCtx, req)
+	if err != nil {
+		return err
+	}
+	defer release()
+	f.losses = 0
+	f.unanswered.Store(0)
+	if f.session.answered(reply) {
+		f.process(ctx, reply)
+	}
+	// A leader that is stopping responds without waiting, and so does one that refuses the session. Pause in both
+	// cases.
+	if early := time.Duration(req.MaxWaitMillis)*time.Millisecond - time.Since(began); early > 0 && !hasNews(reply, isFull) {
+		f.delayAll(min(firstBackoff, early))
+	}
+	return nil
+}
+
+// hasNews reports whether the leader had a reason to respond before the end of the poll: records, or an error of a
+// partition. An incremental response only contains partitions with changes, such as a new high watermark.
+func hasNews(resp *kmsg.FetchResponse, isFull bool) bool {
+	if !isFull && len(resp.Topics) > 0 {
+		return true
+	}
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			p := &resp.Topics[i].Partitions[j]
+			if len(p.RecordBatches) > 0 || p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ready lists the partitions to fetch now, in order, and returns the time until another one is due.
+func (f *fetcher) ready(now time.Time) (want []FetchPartition, wait time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	wait = time.Minute
+	want = make([]FetchPartition, 0, len(f.mu.order))
+	for _, part := range f.mu.order {
+		if d := part.notBefore.Sub(now); d > 0 {
+			wait = min(wait, d)
+			continue
+		}
+		log := part.p.Log()
+		if part.asksFirst() || log == nil || f.throttled(part, now) {
+			wait = min(wait, f.m.cfg.ReplicaFetchBackoff)
+			continue
+		}
+		part.served = false
+		want = append(want, FetchPartition{
+			TP: part.tp, TopicID: part.topicID, CurrentLeaderEpoch: part.epoch, FetchOffset: part.offset,
+			LastFetchedEpoch: part.lastEpoch, LogStartOffset: log.LogStartOffset(), MaxBytes: int32(f.m.cfg.ReplicaFetchMaxBytes),
+		})
+	}
+	return want, wait
+}
+
+// throttled reports whether a partition must not be fetched now, because its replica is throttled and behind, and
+// throttled replicas have used up their quota (KIP-73, Kafka: ReplicaFetcherThread.shouldFollowerThrottle).
+func (f *fetcher) throttled(part *followed, now time.Time) bool {
+	t := f.m.throttle
+	return t.Throttled(part.tp.Topic, part.tp.Partition) && part.lag != 0 && t.Exceeded(now)
+}
+
+// request builds the request for the partitions. Its poll ends when another partition is due.
+func (f *fetcher) request(want []FetchPartition, due time.Duration) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version = f.m.versions.Fetch
+	wait := min(f.m.cfg.ReplicaFetchWaitMax, max(due, time.Millisecond))
+	if f.key.express {
+		wait = min(wait, expressWait)
+	}
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), int32(f.m.cfg.ReplicaFetchMinBytes), int32(f.m.cfg.ReplicaFetchResponseMaxBytes)
+	f.session.fill(req, want)
+	if self := int32(f.m.cfg.ID); req.Version >= 15 {
+		req.ReplicaState.ID, req.ReplicaState.Epoch = self, int64(f.m.brokerEpoch())
+	} else {
+		req.ReplicaID = self
+	}
+	return req
+}
+
+func (f *fetcher) connect(ctx context.Context) error {
+	if f.conn != nil && !dead(f.conn) {
+		return nil
+	}
+	f.disconnect() // the leader may have restarted while there was nothing to fetch
+	dialCtx, cancel := context.WithTimeout(ctx, f.m.cfg.ReplicaSocketTimeout)
+	defer cancel()
+	conn, err := f.dial(dialCtx, f.key.leader)
+	if err != nil {
+		return fmt.Errorf("connect to broker %d: %w", f.key.leader, err)
+	}
+	f.conn = conn
+	return nil
+}
+
+// dead reports whether a connection is known to be broken.
+func dead(c Conn) bool {
+	d, ok := c.(interface{ Done() <-chan struct{} })
+	if !ok {
+		return false
+	}
+	select {
+	case <-d.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+func (f *fetcher) disconnect() {
+	f.session.reset()
+	f.session.id = NoFetchSession
+	if f.conn != nil {
+		_ = f.conn.Close() // the connection is not used again, so an error of Close does not matter
+		f.conn = nil
+	}
+}
+
+// fetch sends the request. release returns the memory of the records.
+func (f *fetcher) fetch(ctx context.Context, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, release func(), err error) {
+	if direct, ok := f.conn.(interface {
+		Fetch(context.Context, *kmsg.FetchRequest) (*wire.FetchReply, error)
+	}); ok {
+		reply, err := direct.Fetch(ctx, req)
+		if err != nil {
+			return nil, nil, err
+		}
+		return reply.FetchResponse, reply.Release, nil
+	}
+	answer, err := f.conn.Request(ctx, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp, ok := answer.(*kmsg.FetchResponse)
+	if !ok {
+		return nil, nil, fmt.Errorf("broker %d sent no fetch response", f.key.leader)
+	}
+	return resp, func() {}, nil
+}
+
+func (f *fetcher) delayAll(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	until := time.Now().Add(d)
+	for _, part := range f.mu.order {
+		part.notBefore = until
+	}
+}
+
+// noteNoProgress marks all partitions as possibly lacking records, because the leader is unreachable.
+func (f *fetcher) noteNoProgress() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, part := range f.mu.order {
+		part.p.noteProgress(false)
+	}
+}
+
+// delay pauses a partition. Like refused it does nothing if the partition has a newer leadership.
+func (f *fetcher) delay(part *followed, d time.Duration, fenced bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.parts[part.tp] == part {
+		part.notBefore, part.fenced = time.Now().Add(d), fenced
+	}
+}
+
+// refused pauses a partition that the leader refused, longer each time.
+func (f *fetcher) refused(part *followed) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.parts[part.tp] == part {
+		part.notBefore = time.Now().Add(min(firstBackoff<<min(part.refusals, 10), f.m.cfg.ReplicaFetchBackoff))
+		part.p.noteProgress(false)
+		part.refusals++
+	}
+}
+
+// process applies the response to each partition.
+func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
+	var risen []*commitlog.Log
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			part, ok := f.session.asked(t, t.Partitions[j].Partition, resp.Version)
+			if !ok {
+				continue
+			}
+			f.processPartition(ctx, &part, &t.Partitions[j])
+			if t.Partitions[j].LogStartOffset <= part.LogStartOffset {
+				continue
+			}
+			if log, ok := f.m.logs.Get(part.TP); ok && log.LogStartOffset() > part.LogStartOffset {
+				risen = append(risen, log)
+			}
+		}
+	}
+	f.saveStarts(risen)
+	if len(f.proven) > 0 {
+		f.completeProven()
+	}
+	f.moveServed()
+}
+
+// saveStarts writes increased log start offsets to disk before the next fetch reports them to the leader, which then
+// completes a DeleteRecords request.
+func (f *fetcher) saveStarts(logs []*commitlog.Log) {
+	if len(logs) == 0 {
+		return
+	}
+	if err := f.m.logs.SaveLogStarts(logs); err != nil {
+		f.m.log.Error("cannot write log start offsets, deleted records may return after a crash", "partitions", len(logs), "err", err)
+	}
+}
+
+// current returns the partition, or nil if its fetch state has changed since the request.
+func (f *fetcher) current(asked *FetchPartition) *followed {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	part := f.mu.parts[asked.TP]
+	if part == nil || part.epoch != asked.CurrentLeaderEpoch || part.offset != asked.FetchOffset || part.truncating {
+		return nil
+	}
+	return part
+}
+
+func (f *fetcher) processPartition(ctx context.Context, asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) {
+	part := f.current(asked)
+	if part == nil {
+		return
+	}
+	switch code := cluster.ErrorCode(got.ErrorCode); code {
+	case cluster.None:
+		if got.DivergingEpoch.EndOffset >= 0 && f.m.versions.TruncationOnFetch {
+			f.truncate(part, EpochEndOffset{LeaderEpoch: cluster.LeaderEpoch(got.DivergingEpoch.Epoch), EndOffset: got.DivergingEpoch.EndOffset})
+			return
+		}
+		f.take(part, asked, got)
+	case cluster.OffsetOutOfRange:
+		f.m.log.Warn("the leader does not have the next offset of this replica, looking for an offset where both can continue", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "leader", f.key.leader, "offset", asked.FetchOffset)
+		f.restart(ctx, part)
+	case cluster.FencedLeaderEpoch:
+		f.delay(part, fencedPause*f.m.cfg.ReplicaFetchBackoff, true)
+	default:
+		f.m.counters.fetcherErrors.Add(1)
+		f.m.log.Debug("the leader refused a fetch", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "leader", f.key.leader, "err", code)
+		f.refused(part)
+	}
+}
+
+// take appends fetched records and adopts the leader's high watermark and log start offset.
+func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) {
+	info, err := part.p.appendAsFollower(asked, got)
+	switch {
+	case errors.Is(err, errNotFollowing):
+		return // a request of the controller is removing the partition from this fetcher
+	case errors.Is(err, errMovedOn):
+		f.catchUp(part)
+		return
+	case err != nil:
+		f.m.counters.fetcherErrors.Add(1)
+		f.m.log.Error("cannot append fetched records, retrying", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "offset", asked.FetchOffset, "err", err)
+		f.delay(part, f.m.cfg.ReplicaFetchBackoff, false)
+		return
+	}
+	f.m.fetches.wake(asked.TP)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	part.fenced, part.refusals = false, 0
+	if info.LastOffset >= 0 {
+		part.offset = info.LastOffset + 1
+		part.served = true
+		if f.m.versions.TruncationOnFetch && info.LastLeaderEpoch != cluster.NoLeaderEpoch {
+			part.lastEpoch = info.LastLeaderEpoch
+		}
+		part.p.stats.replicationBytesIn.Add(int64(len(got.RecordBatches)))
+		if f.m.throttle.Throttled(part.tp.Topic, part.tp.Partition) {
+			f.m.throttle.Record(int64(len(got.RecordBatches)), time.Now())
+		}
+	}
+	part.lag = max(0, got.HighWatermark-part.offset)
+	part.p.noteProgress(part.lag == 0)
+	if part.doubted && part.offset >= part.leaderEnd {
+		part.doubted = false
+		f.proven = append(f.proven, part)
+	}
+}
+
+// catchUp sets the partition's fetch offset to the present end of its log.
+func (f *fetcher) catchUp(part *followed) {
+	var offset int64
+	var last cluster.LeaderEpoch
+	if part.p.asFollower(part, func(log *commitlog.Log) error {
+		offset, last = log.LogEndOffset(), f.lastEpoch(log)
+		return nil
+	}) != nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	part.offset, part.lastEpoch = offset, last
+}
+
+// moveServed moves partitions that returned records behind the others, so that full responses do not starve those.
+func (f *fetcher) moveServed() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	served := 0
+	for _, part := range f.mu.order {
+		if part.served {
+			served++
+		}
+	}
+	if served == 0 || served == len(f.mu.order) {
+		return
+	}
+	order := make([]*followed, 0, len(f.mu.order))
+	for _, pass := range []bool{false, true} {
+		for _, part := range f.mu.order {
+			if part.served == pass {
+				order = append(order, part)
+			}
+		}
+	}
+	f.mu.order = order
+}
+
+// Reasons to ignore the response to a fetch.
+var (
+	errNotFollowing = errors.New("the partition's leader or epoch has changed")
+	errMovedOn      = errors.New("the log's end has moved since the fetch began")
+)
+
+// asFollower calls fn with the log if the partition still follows the leadership of part and belongs to its fetcher. No
+// other fetcher uses the log during the call.
+func (p *Partition) asFollower(part *followed, fn func(*commitlog.Log) error) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.mu.log == nil || p.isLeaderLocked() || p.mu.leader == cluster.NoBroker || p.mu.leaderEpoch != part.epoch {
+		return errNotFollowing
+	}
+	p.following.Lock()
+	defer p.following.Unlock()
+	if p.fetchedFor != part {
+		return errNotFollowing
+	}
+	return fn(p.mu.log)
+}

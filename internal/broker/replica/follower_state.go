@@ -1,0 +1,206 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+	"klamm/internal/storage/commitlog"
+)
+
+// followerState is the leader's knowledge of one follower, from its fetches (Kafka: Replica.scala ReplicaState).
+type followerState struct {
+	id          cluster.BrokerID
+	brokerEpoch cluster.BrokerEpoch // from the last fetch; -1 before the first
+	startOffset int64               // log start offset; -1 if unknown
+	endOffset   int64               // log end offset; -1 if unknown
+	// leaderEndOffset and fetchTime are the leader's log end offset and the time of the last fetch.
+	leaderEndOffset int64
+	fetchTime       time.Time
+	// caughtUpTime is the largest time t such that a fetch at or after t requested at least the leader's log end offset
+	// of time t.
+	caughtUpTime time.Time
+}
+
+// caughtUp reports whether the follower is at the leader's log end, or was there within the allowed lag.
+func (f *followerState) caughtUp(leaderEndOffset int64, now time.Time, lagMax time.Duration) bool {
+	return f.endOffset == leaderEndOffset || !f.caughtUpTime.IsZero() && now.Sub(f.caughtUpTime) <= lagMax
+}
+
+// fetched records a fetch from offset, made when the leader's log ended at leaderEndOffset.
+func (f *followerState) fetched(offset, startOffset, leaderEndOffset int64, epoch cluster.BrokerEpoch, now time.Time) {
+	switch {
+	case offset >= leaderEndOffset:
+		f.caughtUpTime = later(f.caughtUpTime, now)
+	case offset >= f.leaderEndOffset:
+		f.caughtUpTime = later(f.caughtUpTime, f.fetchTime)
+	}
+	f.endOffset, f.startOffset, f.brokerEpoch, f.fetchTime = offset, startOffset, epoch, now
+	f.leaderEndOffset = max(f.leaderEndOffset, leaderEndOffset)
+}
+
+// reset starts a new leader epoch. A new leader discards its old knowledge of the followers. A re-elected leader keeps
+// their offsets. ISR members count as caught up now. Others count as never caught up, so that they do not hold back the
+// high watermark.
+func (f *followerState) reset(now time.Time, leaderEndOffset int64, newLeader, inSync bool) {
+	f.caughtUpTime, f.fetchTime = time.Time{}, time.Time{}
+	if inSync {
+		f.caughtUpTime = now
+	}
+	if newLeader {
+		f.startOffset, f.endOffset, f.leaderEndOffset, f.brokerEpoch = -1, -1, -1, cluster.NoBrokerEpoch
+		return
+	}
+	f.leaderEndOffset = leaderEndOffset
+	if inSync {
+		f.fetchTime = now
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// setFollowersLocked replaces the list of followers and keeps the state of those that remain. The caller holds mu for
+// writing.
+func (p *Partition) setFollowersLocked(ids []cluster.BrokerID) {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	list := make([]followerState, 0, len(ids))
+	for _, id := range ids {
+		f := followerState{id: id, startOffset: -1, endOffset: -1, brokerEpoch: cluster.NoBrokerEpoch}
+		if i := p.followerIndexLocked(id); i >= 0 {
+			f = p.followers.list[i]
+		}
+		list = append(list, f)
+	}
+	p.followers.list = list
+}
+
+// followerIndexLocked returns the index of a follower, or -1 if the broker is not one. The caller holds followers.
+func (p *Partition) followerIndexLocked(id cluster.BrokerID) int {
+	return slices.IndexFunc(p.followers.list, func(f followerState) bool { return f.id == id })
+}
+
+func (p *Partition) hasFollowerLocked(id cluster.BrokerID) bool {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	return p.followerIndexLocked(id) >= 0
+}
+
+// followerFetch describes one follower's fetch of a partition.
+type followerFetch struct {
+	id              cluster.BrokerID
+	brokerEpoch     cluster.BrokerEpoch
+	offset          int64
+	startOffset     int64
+	leaderEndOffset int64 // taken before the read, so that appends during it do not count against the follower
+	leaderEpoch     cluster.LeaderEpoch
+	now             time.Time
+}
+
+// noteFollowerFetch records the progress of a follower and proposes it for the ISR when it has caught up. It returns
+// the high watermark if that has moved and -1 otherwise, and reports whether the low watermark has moved.
+func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved bool) {
+	high = -1
+	p.mu.RLock()
+	// The fetch was read under an earlier hold of mu. A new leadership since then has reset the follower's state.
+	if !p.isLeaderLocked() || p.mu.leaderEpoch != f.leaderEpoch {
+		p.mu.RUnlock()
+		return high, false
+	}
+	lost := p.hasLostRecordsLocked(f.id, f.offset)
+	p.followers.Lock()
+	i := p.followerIndexLocked(f.id)
+	if i < 0 {
+		p.followers.Unlock()
+		p.mu.RUnlock()
+		return high, false
+	}
+	state := &p.followers.list[i]
+	endBefore, startBefore := state.endOffset, state.startOffset
+	state.fetched(f.offset, f.startOffset, f.leaderEndOffset, f.brokerEpoch, f.now)
+	if lost {
+		state.caughtUpTime = time.Time{}
+	}
+	p.followers.Unlock()
+	if f.offset != endBefore && p.advanceHighWatermarkLocked(f.now) {
+		high = p.mu.log.HighWatermark()
+	}
+	expand := p.mayExpandLocked(f.id, f.offset)
+	p.mu.RUnlock()
+	if expand {
+		p.expandISR(f.id, f.offset)
+	}
+	if lost {
+		p.shrinkISR(f.now)
+	}
+	return high, f.startOffset != startBefore
+}
+
+// FollowerLag is the progress of a follower of a led partition.
+type FollowerLag struct {
+	Broker       cluster.BrokerID
+	EndOffset    int64 // -1 if unknown
+	CaughtUpTime time.Time
+}
+
+// Followers returns the progress of the followers. It returns an empty list on a follower.
+func (p *Partition) Followers() []FollowerLag {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	out := make([]FollowerLag, len(p.followers.list))
+	for i, f := range p.followers.list {
+		out[i] = FollowerLag{f.id, f.endOffset, f.caughtUpTime}
+	}
+	return out
+}
+
+// appendAsFollower appends fetched records if the partition still follows in the leader epoch of the request. It adopts
+// the leader's high watermark and log start offset. It returns errMovedOn if the log does not end where the fetch
+// began, because another fetcher had the partition in the meantime.
+func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) (info commitlog.AppendInfo, err error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log := p.mu.log
+	if log == nil || p.isLeaderLocked() || p.mu.leaderEpoch != asked.CurrentLeaderEpoch {
+		return info, errNotFollowing
+	}
+	p.following.Lock()
+	defer p.following.Unlock()
+	info.LastOffset, info.LastLeaderEpoch = -1, cluster.NoLeaderEpoch
+	if log.LogEndOffset() != asked.FetchOffset {
+		return info, errMovedOn // also without records: they would leave a hole behind a truncated log
+	}
+	if len(got.RecordBatches) > 0 {
+		if info, err = p.appendFetchedLocked(got.RecordBatches); err != nil {
+			return info, err
+		}
+	}
+	if _, err = log.SetHighWatermark(got.HighWatermark); err != nil {
+		return info, err
+	}
+	if got.LogStartOffset > log.LogStartOffset() {
+		err = log.MaybeIncrementLogStartOffset(min(got.LogStartOffset, log.HighWatermark()), "leader's log start offset moved")
+	}
+	return info, err
+}
+
+// appendFetchedLocked appends fetched records. If the leader's log starts inside a batch, an empty log whose start is
+// inside that batch moves its start to the first offset of the batch.
+func (p *Partition) appendFetchedLocked(records []byte) (commitlog.AppendInfo, error) {
+	log := p.mu.log
+	if h, err := record.ParseHeader(records); err == nil && h.BaseOffset < log.LogEndOffset() &&
+		log.LogEndOffset() == log.LogStartOffset() && h.LastOffset() >= log.LogEndOffset() {
+		if err := log.TruncateFullyAndStartAt(h.BaseOffset); err != nil {
+			return commitlog.AppendInfo{}, err
+		}
+	}
+	return log.AppendAsFollower(records)
+}

@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"time"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+)
+
+// transition is the entry for one partition in a LeaderAndIsr request.
+type transition struct {
+	tp              cluster.TopicPartition
+	topicID         cluster.TopicID // zero if the request has none
+	leader          cluster.BrokerID
+	leaderEpoch     cluster.LeaderEpoch
+	partitionEpoch  cluster.PartitionEpoch
+	controllerEpoch cluster.ControllerEpoch
+	isr             []cluster.BrokerID
+	assignment      cluster.ReplicaAssignment
+	isNew           bool
+	// chosen is set if the controller knows which records the leader's log may lack. comparesLogs is set if the
+	// controller looks for the most complete replica.
+	chosen, comparesLogs bool
+	// answer describes the log in the response. It may be nil.
+	answer *cluster.ReplicaLog
+}
+
+// outcome is the effect of a transition on its partition.
+type outcome struct {
+	// changed is set for a broker that was not the leader before, and for a follower whose leader epoch has grown, so
+	// that its fetcher has to restart. Without a live leader, it is set if the broker has led or followed until now.
+	changed bool
+}
+
+// makeLeader makes this broker the leader (Kafka: Partition.makeLeader). log is the partition's log, which the caller
+// has opened outside the lock. The call has no effect if the partition epoch is older than the known one, which an
+// AlterPartition response may have raised already.
+func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time) (outcome, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed {
+		return outcome{}, nil
+	}
+	newLeader, newEpoch := !p.isLeaderLocked(), t.leaderEpoch > p.mu.leaderEpoch
+	if newEpoch {
+		// Followers may hold records of later epochs than any in this log. They find the point of truncation by asking
+		// for an epoch below this one. So record the start of this epoch even if it has no records.
+		start := log.LogEndOffset()
+		if err := log.AssignLeaderEpochStart(t.leaderEpoch, start); err != nil {
+			return outcome{}, err
+		}
+		p.mu.epochStart = start
+	}
+	if newLeader {
+		p.mu.ledSince = t.leaderEpoch
+	}
+	p.mu.log = log
+	p.mu.controllerEpoch = t.controllerEpoch
+	p.mu.assignment = t.assignment
+	// A partition in the state RECOVERING counts as recovered at once. The next AlterPartition request reports that.
+	p.mu.isr = isrState{committed: t.isr}
+	p.setFollowersLocked(without(t.assignment.Replicas, p.env.self))
+	if newEpoch {
+		p.resetFollowersLocked(now, newLeader)
+	}
+	p.mu.leader, p.mu.leaderEpoch, p.mu.partitionEpoch = p.env.self, t.leaderEpoch, t.partitionEpoch
+	p.doubtful.Store(false)           // the controller has just confirmed the leadership
+	p.advanceHighWatermarkLocked(now) // the caller wakes waiting requests
+	return outcome{changed: newLeader}, nil
+}
+
+func (p *Partition) resetFollowersLocked(now time.Time, newLeader bool) {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	for i := range p.followers.list {
+		f := &p.followers.list[i]
+		f.reset(now, p.mu.epochStart, newLeader, contains(p.mu.isr.committed, f.id))
+	}
+}
+
+// makeFollower makes this broker a follower of another one (Kafka: Partition.makeFollower).
+func (p *Partition) makeFollower(t *transition, log *commitlog.Log) outcome {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed {
+		return outcome{}
+	}
+	changed := t.leaderEpoch > p.mu.leaderEpoch
+	p.mu.log = log
+	p.mu.controllerEpoch = t.controllerEpoch
+	p.mu.assignment = t.assignment
+	p.mu.isr = isrState{}
+	p.mu.outOfSync = !contains(t.isr, p.env.self)
+	if p.behindSince.Store(0); p.mu.outOfSync {
+		p.behindSince.Store(longBehind)
+	}
+	p.setFollowersLocked(nil)
+	p.mu.leader, p.mu.leaderEpoch, p.mu.partitionEpoch, p.mu.epochStart = t.leader, t.leaderEpoch, t.partitionEpoch, -1
+	p.doubtful.Store(false)
+	return outcome{changed: changed}
+}
+
+// awaitLeader ends this broker's leadership or its following, because the partition has no live leader. The controller
+// may choose the next leader by the ends of the logs, so this log must not grow after its report. (Kafka's broker keeps
+// its role.) The epochs stay, so that the same transition can be applied when its leader is alive.
+func (p *Partition) awaitLeader(t *transition, log *commitlog.Log) outcome {
+	p.adoptLog(log)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed || p.mu.leader == cluster.NoBroker {
+		return outcome{}
+	}
+	p.mu.isr = isrState{}
+	p.setFollowersLocked(nil)
+	p.mu.leader, p.mu.epochStart = cluster.NoBroker, -1
+	return outcome{changed: true}
+}
+
+// adoptLog sets the log of a partition that neither leads nor follows, so that its high watermark stays in the
+// checkpoint.
+func (p *Partition) adoptLog(log *commitlog.Log) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.mu.closed {
+		p.mu.log = log
+	}
+}
+
+func contains(ids []cluster.BrokerID, id cluster.BrokerID) bool {
+	for _, x := range ids {
+		if x == id {
+			return true
+		}
+	}
+	return false
+}
+
+func without(ids []cluster.BrokerID, id cluster.BrokerID) []cluster.BrokerID {
+	out := make([]cluster.BrokerID, 0, len(ids))
+	for _, x := range ids {
+		if x != id {
+			out = append(out, x)
+		}
+	}
+	return out
+}

@@ -1,0 +1,210 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/quota"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+)
+
+// Partition is a partition that this broker hosts, as leader or follower (Kafka: Partition.scala).
+//
+// Invariants: (1) epochStart >= 0 exactly while this broker leads; (2) the ISR is empty on a follower; (3) leader epoch
+// and partition epoch never decrease; (4) at most one ISR change is pending; (5) a closed partition has no log and
+// never gets one again. Safe for concurrent use.
+type Partition struct {
+	tp       cluster.TopicPartition
+	env      *environment
+	stats    *topicStats
+	logMoves atomic.Uint32 // counts moves of the log to another dir; changed while mu is held
+
+	mu struct {
+		sync.RWMutex
+		log             *commitlog.Log // nil until the log is opened, and after close
+		leader          cluster.BrokerID
+		leaderEpoch     cluster.LeaderEpoch
+		partitionEpoch  cluster.PartitionEpoch
+		controllerEpoch cluster.ControllerEpoch // of the controller that elected the leader
+		epochStart      int64                   // log end offset at which this leadership began; -1 on followers
+		ledSince        cluster.LeaderEpoch     // first epoch of this broker's uninterrupted leadership; undefined on followers
+		assignment      cluster.ReplicaAssignment
+		isr             isrState
+		outOfSync       bool // this broker was not in the ISR when it began to follow the leader
+		closed          bool
+	}
+	// doubtful is set if clients must look for another leader; see doubt.go.
+	doubtful atomic.Bool
+	// behindSince is the time of the monotonic clock since which a follower has lacked records that its leader has
+	// committed. It is 0 while it has all of them.
+	behindSince atomic.Int64
+	// following serialises the changes that fetchers make to a follower's log, because a partition may be moving from
+	// one fetcher to another. It is taken while mu is held for reading, and held during an append or a truncation.
+	following sync.Mutex
+	// fetchedFor is the entry of the fetcher that has the partition now. An earlier fetcher may still wait for the
+	// offset at which to truncate the log, which may contain acknowledged records by then. Guarded by following.
+	fetchedFor *followed
+	// followers has one entry per other replica while this broker leads. The list is replaced while mu is held for
+	// writing. Its entries change under this lock while mu is held for reading.
+	followers struct {
+		sync.Mutex
+		list []followerState
+	}
+}
+
+// environment is the part of the manager that partitions use.
+type environment struct {
+	self     cluster.BrokerID
+	lagMax   time.Duration
+	logs     *commitlog.Manager
+	metadata *metadata.Cache
+	isr      *alterPartitions
+	counters *counters
+	throttle *quota.Replication // for leaders on this broker
+	// rackAware is set if consumers are sent to the replicas in their racks.
+	rackAware bool
+	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append.
+	highWatermarkMoved func(cluster.TopicPartition)
+}
+
+func newPartition(tp cluster.TopicPartition, env *environment, stats *topicStats) *Partition {
+	p := &Partition{tp: tp, env: env, stats: stats}
+	p.mu.leader, p.mu.leaderEpoch, p.mu.partitionEpoch, p.mu.epochStart = cluster.NoBroker, cluster.NoLeaderEpoch, -1, -1
+	return p
+}
+
+// TP returns the name of the partition.
+func (p *Partition) TP() cluster.TopicPartition { return p.tp }
+
+// Log returns the partition's log. It is nil before the log is opened and after the partition is stopped.
+func (p *Partition) Log() *commitlog.Log {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.mu.log
+}
+
+// PartitionState is a copy of the state of a Partition.
+type PartitionState struct {
+	TopicID         cluster.TopicID
+	IsLeader        bool
+	Leader          cluster.BrokerID
+	LeaderEpoch     cluster.LeaderEpoch
+	PartitionEpoch  cluster.PartitionEpoch
+	ControllerEpoch cluster.ControllerEpoch
+	ISR             []cluster.BrokerID // committed; empty on followers
+	ISRPending      bool               // a change waits for the controller
+	Assignment      cluster.ReplicaAssignment
+	LogStartOffset  int64 // the offsets are -1 if there is no log
+	HighWatermark   int64
+	LogEndOffset    int64
+}
+
+// State returns a copy of the partition's state.
+func (p *Partition) State() PartitionState {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	s := PartitionState{
+		IsLeader: p.isLeaderLocked(), Leader: p.mu.leader, LeaderEpoch: p.mu.leaderEpoch, PartitionEpoch: p.mu.partitionEpoch,
+		ControllerEpoch: p.mu.controllerEpoch, ISR: slices.Clone(p.mu.isr.committed), ISRPending: p.mu.isr.pending != nil,
+		Assignment: p.mu.assignment.Clone(), LogStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
+	}
+	if log := p.mu.log; log != nil {
+		s.TopicID = log.TopicID()
+		s.LogStartOffset, s.HighWatermark, s.LogEndOffset = log.LogStartOffset(), log.HighWatermark(), log.LogEndOffset()
+	}
+	return s
+}
+
+// leadership returns the leader and the leader epoch.
+func (p *Partition) leadership() (cluster.BrokerID, cluster.LeaderEpoch) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.mu.leader, p.mu.leaderEpoch
+}
+
+func (p *Partition) isLeaderLocked() bool { return p.mu.leader == p.env.self && p.mu.log != nil }
+
+// checkEpochLocked compares the leader epoch of a request with the partition's. It accepts -1.
+func (p *Partition) checkEpochLocked(e cluster.LeaderEpoch) cluster.ErrorCode {
+	switch {
+	case e == cluster.NoLeaderEpoch || e == p.mu.leaderEpoch:
+		return cluster.None
+	case e < p.mu.leaderEpoch:
+		return cluster.FencedLeaderEpoch
+	default:
+		return cluster.UnknownLeaderEpoch
+	}
+}
+
+// logForReadLocked returns the log for a read request with the given leader epoch. client is set for requests of
+// consumers.
+func (p *Partition) logForReadLocked(e cluster.LeaderEpoch, leaderOnly, client bool) (*commitlog.Log, cluster.ErrorCode) {
+	if code := p.checkEpochLocked(e); code != cluster.None {
+		return nil, code
+	}
+	if p.mu.log == nil || leaderOnly && !p.isLeaderLocked() || client && p.doubtful.Load() {
+		return nil, cluster.NotLeaderOrFollower
+	}
+	return p.mu.log, cluster.None
+}
+
+// close stops the partition. It waits for running appends and reads; later ones fail.
+func (p *Partition) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.closed = true
+	p.mu.log = nil
+	p.mu.leader, p.mu.epochStart = cluster.NoBroker, -1
+	p.mu.isr = isrState{}
+	p.setFollowersLocked(nil)
+}
+
+// minISRLocked returns min.insync.replicas, but at most the number of replicas, because a larger value can never be
+// reached.
+func (p *Partition) minISRLocked() int {
+	return min(p.mu.log.Config().MinInSyncReplicas, max(len(p.mu.assignment.Replicas), 1))
+}
+
+// advanceHighWatermarkLocked moves the high watermark to the smallest log end offset among the members of the maximal
+// ISR and the live followers that have caught up and are about to join. Without the latter, the only follower of a
+// leader that is alone in the ISR might never reach the watermark. The high watermark does not move while the ISR is
+// smaller than min.insync.replicas, and it never goes back. The caller holds mu at least for reading.
+func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
+	if !p.isLeaderLocked() || len(p.mu.isr.committed) < p.minISRLocked() {
+		return false
+	}
+	end := p.mu.log.LogEndOffset()
+	hw := end
+	if len(p.mu.assignment.Replicas) > 1 {
+		image := p.env.metadata.Image()
+		p.followers.Lock()
+		for i := range p.followers.list {
+			f := &p.followers.list[i]
+			if f.endOffset < hw && (p.mu.isr.inMaximal(f.id) || f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
+				hw = f.endOffset
+			}
+		}
+		p.followers.Unlock()
+	}
+	_, advanced := p.mu.log.MaybeIncrementHighWatermark(hw)
+	return advanced
+}
+
+// lowWatermarkLocked returns the smallest log start offset of this leader and its live followers, or -1 while one of
+// them has not reported its own.
+func (p *Partition) lowWatermarkLocked() int64 {
+	low := p.mu.log.LogStartOffset()
+	image := p.env.metadata.Image()
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	for i := range p.followers.list {
+		if f := &p.followers.list[i]; f.startOffset < low && image.HasBroker(f.id) {
+			low = f.startOffset
+		}
+	}
+	return low
+}

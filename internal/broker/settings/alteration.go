@@ -1,0 +1,228 @@
+package settings
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"klamm/internal/broker/topics"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// Alteration is a change of the settings of one topic, one broker or all brokers, and the outcome.
+type Alteration struct {
+	Entity
+	Changes []config.Change
+	Replace bool // Changes is the whole new set
+
+	Err cluster.APIError
+}
+
+// Alter checks the changes and writes those that pass, unless validateOnly is set. Items that already have an error are
+// skipped (Kafka: ZkAdminManager.alterConfigs).
+func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly bool) {
+	pending := items
+	for try := 0; len(pending) > 0; try++ {
+		nodes, err := m.readNodes(ctx, pending)
+		if err != nil {
+			m.Log.Error("cannot change settings: the coordination store did not return the present ones", "err", err)
+			for _, a := range pending {
+				if !a.Err.Failed() {
+					a.Err = coord.APIError(err)
+				}
+			}
+			return
+		}
+		var groups []*coord.AtomicGroup
+		var writing []*Alteration
+		for i, a := range pending {
+			if a.Err.Failed() {
+				continue
+			}
+			var settings map[string]string
+			if settings, a.Err = m.altered(a, nodes[i]); a.Err.Failed() || validateOnly {
+				continue
+			}
+			groups = append(groups, &coord.AtomicGroup{Ops: nodes[i].writes(settings)})
+			writing = append(writing, a)
+		}
+		coord.WriteGroups(ctx, m.Store, groups)
+		pending = nil
+		for i, a := range writing {
+			switch err := groups[i].Err; {
+			case err == nil:
+			case coord.IsConflict(err) && try < coord.ConflictTriesMax:
+				pending = append(pending, a)
+			default:
+				m.Log.Error("cannot write settings to the coordination store", "entity", a.String(), "err", err)
+				a.Err = coord.APIError(err)
+			}
+		}
+	}
+}
+
+// configNode is the config node of a topic or broker as it was read. A topic has a second node for the settings that
+// only klamm knows.
+type configNode struct {
+	Entity
+	settings map[string]string // of both nodes
+	noTopic  bool
+	kafkas   *coord.Found[map[string]string]
+	own      *coord.Found[coord.TopicSettings] // nil for brokers, like topic
+	topic    *coord.Found[coord.Topic]
+}
+
+// readNodes reads the nodes of the items without an error. The result is parallel to items.
+func (m *Manager) readNodes(ctx context.Context, items []*Alteration) (out []*configNode, err error) {
+	for some := range slices.Chunk(items, coord.NamesPerRead) {
+		nodes, err := m.readNodesTogether(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, nodes...)
+	}
+	return out, nil
+}
+
+func (m *Manager) readNodesTogether(ctx context.Context, items []*Alteration) ([]*configNode, error) {
+	out := make([]*configNode, len(items))
+	var reads coord.Reads
+	for i, a := range items {
+		if a.Err.Failed() {
+			continue
+		}
+		out[i] = &configNode{Entity: a.Entity}
+		switch {
+		case a.Kind != coord.TopicConfigs:
+			out[i].kafkas = a.read(&reads)
+		case cluster.ValidateTopicName(a.Name) != nil: // it must not become a path
+			out[i].noTopic = true
+		default:
+			out[i].kafkas, out[i].topic, out[i].own = a.read(&reads), reads.Topic(a.Name), reads.TopicSettings(a.Name)
+		}
+	}
+	if err := reads.Do(ctx, m.Store); err != nil {
+		return nil, err
+	}
+	for _, n := range out {
+		if n != nil && n.kafkas != nil {
+			if err := n.settle(); err != nil {
+				return nil, err
+			}
+			if n.noTopic {
+				*n = configNode{Entity: n.Entity, noTopic: true} // frees the nodes
+			}
+		}
+	}
+	return out, nil
+}
+
+// settle sets the settings from the nodes that were read.
+func (n *configNode) settle() (err error) {
+	if n.kafkas.Malformed {
+		return n.kafkas.Err
+	}
+	n.settings = n.kafkas.Value
+	if n.topic == nil {
+		return nil
+	}
+	if !n.topic.WasRead() {
+		n.noTopic = !n.topic.Exists()
+		return nil
+	}
+	if n.topic.Malformed {
+		return n.topic.Err
+	}
+	n.settings, err = coord.SettingsOf(n.topic.Value.ID, n.kafkas, n.own)
+	return err
+}
+
+// altered validates the changes and returns the new settings.
+func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, cluster.APIError) {
+	if n.noTopic {
+		return nil, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.Name)
+	}
+	var settings map[string]string
+	var err *config.Error
+	isTopic, isOne := a.Kind == coord.TopicConfigs, a.Name != coord.DefaultEntity
+	switch {
+	case isTopic:
+		settings, err = m.alteredTopic(a, n)
+	case a.Replace:
+		settings, err = m.Config.ValidateBroker(wholeSet(a.Changes), isOne)
+	default:
+		settings, err = m.Config.AlterBroker(n.settings, a.Changes, isOne)
+	}
+	switch {
+	case err == nil:
+		if isTopic {
+			config.DropPassedProtectionEnd(settings, a.Changes, time.Now())
+		}
+		return settings, cluster.APIError{}
+	case isTopic && err.Code == cluster.InvalidConfig && strings.HasPrefix(err.Message, "Invalid value "):
+		// Kafka: a ConfigException gets this prefix, other exceptions do not.
+		resource := fmt.Sprintf("ConfigResource(type=TOPIC, name='%s')", a.Name)
+		return nil, cluster.Errorf(err.Code, "Invalid config value for resource %s: %s", resource, err.Message)
+	default:
+		return nil, cluster.APIError{Code: err.Code, Message: err.Message}
+	}
+}
+
+// alteredTopic checks the sizes twice: before the values are parsed, and after lists have grown.
+func (m *Manager) alteredTopic(a *Alteration, n *configNode) (map[string]string, *config.Error) {
+	partitions := len(n.topic.Value.Partitions)
+	if err := config.CheckTopicSizes(config.ValuesOf(a.Changes), n.settings, partitions); err != nil {
+		return nil, err
+	}
+	if a.Replace {
+		return m.Config.ValidateTopic(withOwnSettings(wholeSet(a.Changes), n.settings))
+	}
+	settings, err := m.Config.AlterTopic(n.settings, a.Changes)
+	if err != nil {
+		return nil, err
+	}
+	return settings, config.CheckTopicSizes(settings, n.settings, partitions)
+}
+
+// withOwnSettings adds the present settings that only klamm knows, unless the new set has them. A client that replaces
+// all settings of a topic may not know deletion.protection, and must not remove it by accident.
+func withOwnSettings(set map[string]*string, present map[string]string) map[string]*string {
+	_, own := config.SplitTopic(present)
+	for k, v := range own {
+		if _, given := set[k]; !given {
+			set[k] = &v
+		}
+	}
+	return set
+}
+
+func wholeSet(changes []config.Change) map[string]*string {
+	out := make(map[string]*string, len(changes))
+	for _, c := range changes {
+		out[c.Name] = c.Value
+	}
+	return out
+}
+
+// writes returns the writes that replace the settings and announce the change. A topic must still exist, so that no
+// settings outlive it.
+func (n *configNode) writes(settings map[string]string) []coord.Op {
+	if n.Kind != coord.TopicConfigs {
+		return []coord.Op{n.write(settings), n.changed()}
+	}
+	kafkas, own := config.SplitTopic(settings)
+	ops := []coord.Op{coord.Check(coord.TopicPath(n.Name), coord.AnyVersion), n.write(kafkas), n.changed()}
+	return append(ops, topics.OwnSettingsWrites(n.Name, n.topic.Value.ID, own, n.own)...)
+}
+
+// write returns the write of Kafka's node.
+func (n *configNode) write(settings map[string]string) coord.Op {
+	if n.kafkas.WasRead() {
+		return coord.Set(n.path(), coord.EncodeConfig(settings), n.kafkas.Stat.Version)
+	}
+	return coord.Create(n.path(), coord.EncodeConfig(settings))
+}

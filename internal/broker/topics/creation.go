@@ -1,0 +1,257 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// NewTopic is a topic as a client asks for it (Kafka: NewTopic).
+type NewTopic struct {
+	Name              string
+	Partitions        int32 // -1 for num.partitions
+	ReplicationFactor int16 // -1 for default.replication.factor
+	// Assignment has the replicas of each partition if the client chose them; Partitions and ReplicationFactor are then
+	// -1.
+	Assignment map[int32][]cluster.BrokerID
+	Settings   []Setting
+	// Essential marks a topic that the brokers need. It is created even above klamm.partitions.max.
+	Essential bool
+}
+
+// Setting is a setting as a client wrote it.
+type Setting struct {
+	Name  string
+	Value *string // nil is an error
+}
+
+// Creation is one topic to create, and the outcome.
+type Creation struct {
+	NewTopic
+	// Rights are those of the client. Only a restoration needs them.
+	Rights Rights
+
+	Err      cluster.APIError
+	ID       cluster.TopicID
+	Replicas map[int32][]cluster.BrokerID // of each partition
+	Own      map[string]string            // the topic's own settings
+
+	marked  bool // Err reports that the name is marked for deletion
+	charged bool // an earlier attempt has called chargeAssignment
+	decided bool // Err is final, see CreateRequest
+}
+
+// Create validates the topics in Kafka's order and writes those that pass. Items that already have an error are
+// skipped. Afterwards each item without an error exists in the store, or could be created if validateOnly is set.
+func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bool, charge Charge) {
+	names := make([]string, 0, len(items))
+	for _, c := range items {
+		if !c.Err.Failed() {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	found, err := Read(ctx, m.Store, names)
+	var existing map[string][]string
+	if err == nil {
+		existing, err = m.collisionCandidates(ctx, names)
+	}
+	if err != nil {
+		m.Log.Error("cannot create topics: the coordination store did not return the existing ones", "err", err)
+		for _, c := range items {
+			if !c.Err.Failed() {
+				c.Err = coord.APIError(err)
+			}
+		}
+		return
+	}
+	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
+	v := creationValidator{manager: m, room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
+	var groups []*coord.AtomicGroup
+	var writing []*Creation
+	for _, c := range items {
+		if c.Err.Failed() {
+			continue
+		}
+		var ops []coord.Op
+		if wanted, ok := c.restores(); ok {
+			ops = m.restore(ctx, &v, c, wanted)
+		} else {
+			c.Err = v.validate(ctx, c)
+		}
+		if !c.Err.Failed() {
+			c.Err = room.admit(len(c.Replicas), c.priority())
+		}
+		if c.Err.Failed() {
+			c.ID, c.Replicas = cluster.TopicID{}, nil
+		}
+		if c.Err.Failed() || validateOnly {
+			continue
+		}
+		if v.existing != nil {
+			metric := cluster.TopicMetricName(c.Name)
+			v.existing[metric] = append(v.existing[metric], c.Name)
+		}
+		if ops == nil {
+			if m.topicIDs() {
+				c.ID = cluster.NewTopicID()
+			}
+			ops = c.writes(found[c.Name])
+		}
+		groups = append(groups, &coord.AtomicGroup{Ops: ops})
+		writing = append(writing, c)
+	}
+	coord.WriteGroups(ctx, m.Store, groups)
+	m.settleCreations(ctx, writing, groups)
+}
+
+// collisionCandidates returns all topics by the name that they have in metrics, if that of a new topic could collide
+// with another one, or else nil.
+func (m *Manager) collisionCandidates(ctx context.Context, names []string) (map[string][]string, error) {
+	if !slices.ContainsFunc(names, cluster.HasCollidingChars) {
+		return nil, nil
+	}
+	all, err := coord.List(ctx, m.Store, coord.TopicsPath)
+	if err != nil {
+		return nil, err
+	}
+	existing := make(map[string][]string, len(all))
+	for _, name := range all {
+		metric := cluster.TopicMetricName(name)
+		existing[metric] = append(existing[metric], name)
+	}
+	return existing, nil
+}
+
+// writes returns the writes of the topic's nodes. Its config comes first and is written even when empty, so a reader
+// that finds the topic finds its config. Kafka writes the two apart. Here they are one transaction, so a creation that
+// lost a race leaves no config behind.
+func (c *Creation) writes(old *Stored) []coord.Op {
+	kafkas, own := config.SplitTopic(c.Own)
+	data := coord.EncodeConfig(kafkas)
+	path := coord.ConfigEntityPath(coord.TopicConfigs, c.Name)
+	settings := coord.Create(path, data)
+	if old.config.WasRead() { // an earlier topic of this name left it
+		settings = coord.Set(path, data, coord.AnyVersion)
+	}
+	topic := coord.Topic{ID: c.ID, Partitions: make(map[int32]cluster.ReplicaAssignment, len(c.Replicas))}
+	for p, replicas := range c.Replicas {
+		topic.Partitions[p] = cluster.ReplicaAssignment{Replicas: replicas}
+	}
+	ops := []coord.Op{settings, coord.Create(coord.TopicPath(c.Name), coord.EncodeTopic(topic))}
+	return append(ops, OwnSettingsWrites(c.Name, c.ID, own, old.own)...)
+}
+
+// topicIDs reports whether new topics get ids (inter.broker.protocol.version 2.8-IV0; Kafka: KafkaConfig.usesTopicId).
+func (m *Manager) topicIDs() bool {
+	return m.Config.Broker().InterBrokerProtocol.TopicIDs()
+}
+
+// settleCreations turns the outcomes of the writes into answers. If the answer to a write was lost, it reads the topic
+// and compares the id, or the assignment if topics have no ids.
+func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups []*coord.AtomicGroup) {
+	var unknown []string
+	for i, c := range items {
+		err := groups[i].Err
+		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), err)
+		if err == nil {
+			continue
+		}
+		if e, failed := c.restoreFailed(err); failed {
+			c.Err, c.ID = e, cluster.TopicID{}
+			continue
+		}
+		switch {
+		case errors.Is(err, coord.ErrNodeExists):
+			c.Err, c.ID = topicExists(c.Name), cluster.TopicID{}
+		case errors.Is(err, coord.ErrUnknownOutcome):
+			unknown = append(unknown, c.Name)
+			c.Err = coord.APIError(err)
+		default:
+			m.Log.Error("cannot write a new topic to the coordination store", "topic", c.Name, "err", err)
+			c.Err, c.ID = coord.APIError(err), cluster.TopicID{}
+		}
+	}
+	if len(unknown) == 0 {
+		return
+	}
+	found, err := Read(ctx, m.Store, unknown)
+	if err != nil {
+		m.Log.Error("cannot read from the coordination store whether topics were created", "topics", unknown, "err", err)
+		return
+	}
+	for _, c := range items {
+		if t := found[c.Name]; t != nil && t.Exists {
+			if c.Err = (cluster.APIError{}); t.Topic.ID != c.ID || c.ID.IsZero() && !c.wrote(t.Topic) {
+				c.Err, c.ID = topicExists(c.Name), cluster.TopicID{}
+			}
+		}
+	}
+}
+
+// wrote reports whether a topic without an id has the assignment that this creation writes.
+func (c *Creation) wrote(t coord.Topic) bool {
+	return maps.EqualFunc(t.Partitions, c.Replicas, func(a cluster.ReplicaAssignment, replicas []cluster.BrokerID) bool {
+		return slices.Equal(a.Replicas, replicas)
+	})
+}
+
+func topicExists(name string) cluster.APIError {
+	return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' already exists.", name)
+}
+
+// A creation waits, within its own timeout, for a deletion of the same name to end. Kafka refuses it until then, and
+// clients that delete a topic and create it again must guess the time. A deletion that is not blocked ends within
+// milliseconds after the answer to DeleteTopics, or once the session of a dead broker is over. If the deletion is
+// blocked, the creation is refused after DeletionGrace.
+const (
+	DeletionGrace    = 2 * time.Second
+	DeletionPoll     = 5 * time.Millisecond // pause between two reads of a marker
+	DeletionSlowPoll = 100 * time.Millisecond
+)
+
+// CreateRequest is a request to create topics, which may take several attempts.
+type CreateRequest struct {
+	Items        []*Creation
+	ValidateOnly bool
+	Charge       Charge
+	Timeout      time.Duration // after Began; 0 allows one attempt
+	Began        time.Time
+}
+
+// TryCreate creates the topics of a request. Topics whose name is marked for deletion stay open if the deletion may end
+// soon. TryCreate returns the pause before the next call, or 0 if the request is done.
+func (m *Manager) TryCreate(ctx context.Context, r *CreateRequest) (pause time.Duration) {
+	open := slices.DeleteFunc(slices.Clone(r.Items), func(c *Creation) bool { return c.decided })
+	m.Create(ctx, open, r.ValidateOnly, r.Charge)
+	waited, pause := time.Since(r.Began), DeletionPoll
+	again := ctx.Err() == nil && !r.ValidateOnly && waited < r.Timeout
+	if again && waited >= DeletionGrace {
+		again, pause = m.deletionsGoOn(ctx, open), DeletionSlowPoll
+	}
+	done := true
+	for _, c := range open {
+		if c.decided = !again || !c.marked; !c.decided {
+			c.Err, c.marked, done = cluster.APIError{}, false, false
+		}
+	}
+	if done {
+		return 0
+	}
+	return pause
+}
+
+// deletionsGoOn reports whether one of the deletions that the creations wait for is not blocked, or has just ended.
+func (m *Manager) deletionsGoOn(ctx context.Context, items []*Creation) bool {
+	return slices.ContainsFunc(items, func(c *Creation) bool {
+		return c.marked && !m.Controller.DeletionBlocked(ctx, c.Name)
+	})
+}

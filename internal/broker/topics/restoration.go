@@ -1,0 +1,363 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// A creation with the setting trash.restore brings a deleted topic back under the requested name, with its id, records
+// and settings. The value is "latest", for the last deleted topic of that name, or a topic id. So every admin client
+// can undo a deletion. Other settings of the creation replace those that the topic had.
+//
+// One write restores the whole topic. The controller sees either nothing or a topic with all its states, and treats it
+// as after a failover. The brokers find the directories that they kept. If the topic is too large for that, the write
+// has all states in one node, and the controller creates the state nodes from it.
+//
+// With trash.restore.swap=true, a request that only validates is checked as if the name were free.
+const (
+	restoreKey    = "trash.restore"
+	restoreLatest = "latest"
+	swapKey       = "trash.restore.swap"
+)
+
+// Rights report whether a client may do an operation on a topic.
+type Rights struct {
+	Read, Write, Delete, AlterConfigs func(topic string) bool
+}
+
+// restores returns the value of trash.restore, if the client set it.
+func (c *Creation) restores() (value string, wanted bool) {
+	for _, s := range c.Settings {
+		if s.Name == restoreKey && s.Value != nil {
+			return *s.Value, true
+		}
+	}
+	return "", false
+}
+
+// swaps reports whether the client set trash.restore.swap to true.
+func (c *Creation) swaps() bool {
+	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == swapKey && s.Value != nil && *s.Value == "true" })
+}
+
+// otherSettings returns the settings that are not about the restoration itself.
+func (c *Creation) otherSettings() []Setting {
+	return slices.DeleteFunc(slices.Clone(c.Settings), func(s Setting) bool { return s.Name == restoreKey || s.Name == swapKey })
+}
+
+// checkRestoredName checks that the name is free, or that the client may free it for a swap.
+func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
+	_, cached := v.image.Topic(c.Name)
+	switch {
+	case c.swaps() && !v.validateOnly:
+		return cluster.Errorf(cluster.InvalidRequest, "%s is only for requests that validate. Delete topic '%s', and restore the other one without this setting.", swapKey, c.Name)
+	case c.swaps() && !c.Rights.Delete(c.Name):
+		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To swap topic '%s' with a deleted one, you need the right to delete it.", c.Name)
+	case c.swaps() && v.found[c.Name] != nil && v.found[c.Name].Exists:
+		return cluster.APIError{}
+	case cached:
+		return topicExists(c.Name)
+	}
+	return v.checkName(c)
+}
+
+// restoration is a deleted topic with the data that was read for its restoration.
+type restoration struct {
+	topic     coord.TrashNode
+	states    map[int32]cluster.LeaderAndISR
+	leftovers []string // nodes that ask absent brokers to remove their replicas
+	// inPieces leaves the state nodes to the controller.
+	inPieces bool
+}
+
+// restore validates the restoration of a topic and returns the writes for it. It marks an item if its error may pass by
+// itself.
+func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation, wanted string) []coord.Op {
+	if c.Err = v.checkRestoredName(c); c.Err.Failed() {
+		return nil
+	}
+	switch {
+	case len(c.otherSettings()) > 0 && !c.Rights.AlterConfigs(c.Name):
+		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' with other settings, you need the right to change its settings.", c.Name)
+	case len(c.Assignment) > 0 || c.Partitions != -1 || c.ReplicationFactor != -1:
+		c.Err = cluster.Errorf(cluster.InvalidRequest, "A restored topic has the partitions and replicas that it had: ask for -1 partitions and replication factor -1.")
+	}
+	if c.Err.Failed() {
+		return nil
+	}
+	r, e := v.findDeleted(c.Name, wanted)
+	if c.Err = e; e.Failed() {
+		return nil
+	}
+	if r.topic.Topic != c.Name && !(c.Rights.Read(r.topic.Topic) && c.Rights.Delete(r.topic.Topic) && c.Rights.Write(c.Name)) {
+		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore the topic with id %s under another name, you need the rights to read and to delete it, and to write to '%s'.",
+			r.topic.TopicID, c.Name)
+		return nil // without the name, which the client may not be allowed to see (KIP-516)
+	}
+	if r.topic.RestoredAs != "" {
+		c.Err = cluster.Errorf(cluster.InvalidConfig, "The topic with id %s was restored already, as '%s'.", r.topic.TopicID, r.topic.RestoredAs)
+		return nil
+	}
+	if r.topic.Topic != c.Name && cluster.IsInternalTopic(c.Name) {
+		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
+		return nil
+	}
+	if c.Err = v.checkRestoredSize(c, len(r.topic.Partitions)); c.Err.Failed() {
+		return nil
+	}
+	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
+		return nil
+	}
+	if c.Err, c.marked = m.findReplicas(ctx, v, r, c.Name); c.Err.Failed() {
+		return nil
+	}
+	if len(r.states) > coord.StatesAtOnce {
+		var err error
+		if r.inPieces, err = m.onlyKlamm(ctx); err != nil {
+			m.Log.Error("cannot read from the coordination store which brokers run klamm", "err", err)
+			c.Err = coord.APIError(err)
+			return nil
+		}
+	}
+	c.ID = r.topic.TopicID
+	c.Replicas = make(map[int32][]cluster.BrokerID, len(r.topic.Partitions))
+	for n, p := range r.topic.Partitions {
+		c.Replicas[n] = p.Replicas
+	}
+	return r.writes(c, v.found[c.Name])
+}
+
+// checkRestoredSize limits the work of a request. Its first topic may have any number of partitions.
+func (v *creationValidator) checkRestoredSize(c *Creation, partitions int) cluster.APIError {
+	if v.assigned > 0 && v.assigned+partitions > maxPartitionsPerRequest {
+		return tooManyInRequest
+	}
+	v.assigned += partitions
+	return checkSizes(c.otherSettings(), partitions)
+}
+
+// restoredSettings returns the settings that a topic had, with the client's changes. They are written with the topic,
+// so no check of the retention sees the old ones.
+func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[string]string, cluster.APIError) {
+	if e := nullSettings(given); e.Failed() || len(given) == 0 {
+		return had, e
+	}
+	changes := asChanges(given)
+	settings, err := m.Config.AlterTopic(had, changes)
+	if err != nil {
+		return nil, cluster.APIError{Code: err.Code, Message: err.Message}
+	}
+	config.DropPassedProtectionEnd(settings, changes, time.Now())
+	return settings, cluster.APIError{}
+}
+
+// restorable has the deleted topics that a request asks for. The value is nil for one that is not in the trash.
+type restorable struct {
+	latest map[string]*coord.TrashNode // by name
+	byID   map[cluster.TopicID]*coord.TrashNode
+}
+
+func newRestorable(items []*Creation) *restorable {
+	r := &restorable{map[string]*coord.TrashNode{}, map[cluster.TopicID]*coord.TrashNode{}}
+	for _, c := range items {
+		if wanted, _ := c.restores(); wanted == restoreLatest {
+			r.latest[c.Name] = nil
+		} else if id, err := cluster.ParseTopicID(wanted); err == nil {
+			r.byID[id] = nil
+		}
+	}
+	return r
+}
+
+func (r *restorable) add(topics []coord.TrashNode) error {
+	for _, t := range topics {
+		if t.Purging {
+			continue
+		}
+		if _, asked := r.byID[t.TopicID]; asked {
+			r.byID[t.TopicID] = &t
+		}
+		if last, asked := r.latest[t.Topic]; asked && t.RestoredAs == "" && (last == nil || t.DeletedMs > last.DeletedMs) {
+			r.latest[t.Topic] = &t
+		}
+	}
+	return nil
+}
+
+// trashOnce returns a function that reads the deleted topics at its first call.
+func (m *Manager) trashOnce(ctx context.Context, items []*Creation) func() (*restorable, error) {
+	return sync.OnceValues(func() (*restorable, error) {
+		found := newRestorable(items)
+		err := coord.ScanTrash(ctx, m.Store, found.add)
+		if err != nil {
+			m.Log.Error("cannot read deleted topics in the coordination store", "err", err)
+		}
+		return found, err
+	})
+}
+
+// findDeleted returns the deleted topic that matches the client's request. By its id, that may be a restored one.
+func (v *creationValidator) findDeleted(name, wanted string) (*restoration, cluster.APIError) {
+	all, err := v.trash()
+	if err != nil {
+		return nil, coord.APIError(err)
+	}
+	var t *coord.TrashNode
+	if wanted == restoreLatest {
+		t = all.latest[name]
+	} else if id, err := cluster.ParseTopicID(wanted); err == nil {
+		t = all.byID[id]
+	}
+	if t == nil {
+		what := "topic id " + strconv.Quote(wanted)
+		if wanted == restoreLatest {
+			what = "name '" + name + "'"
+		}
+		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
+			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
+	}
+	return &restoration{topic: *t}, cluster.APIError{}
+}
+
+// findReplicas reads the brokers' reports about the replicas that they kept, and decides the first state of each
+// partition. again reports whether the error may pass by itself.
+func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *restoration, name string) (e cluster.APIError, again bool) {
+	brokers := map[cluster.BrokerID]cluster.HeldReplica{}
+	for _, p := range r.topic.Partitions {
+		for _, id := range p.Replicas {
+			brokers[id] = cluster.HeldReplica{Live: v.image.HasBroker(id)}
+		}
+	}
+	ids := slices.Sorted(maps.Keys(brokers))
+	var reads coord.Reads
+	old := reads.Topic(r.topic.Topic)
+	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[struct{}], len(ids))
+	registered := make([]*coord.Found[coord.BrokerNode], len(ids))
+	for i, id := range ids {
+		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
+		registered[i] = reads.Broker(id)
+	}
+	if err := reads.Do(ctx, m.Store); err != nil {
+		m.Log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
+		return coord.APIError(err), false
+	}
+	if old.Err == nil && old.Value.ID == r.topic.TopicID {
+		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is still being deleted.", r.topic.Topic), true
+	}
+	reports, isKafka := map[cluster.BrokerID]coord.TrashReport{}, map[cluster.BrokerID]bool{}
+	for i, id := range ids {
+		if kept[i].Err == nil && kept[i].Value.Marker == r.topic.Marker {
+			reports[id] = kept[i].Value
+		}
+		// Kafka's brokers never report. They remove the directories of deleted topics, also those that klamm has left.
+		if isKafka[id] = registered[i].Err == nil && registered[i].Value.Klamm == nil; isKafka[id] {
+			reports[id] = coord.TrashReport{Whole: true, Lost: slices.AppendSeq(reports[id].Lost, maps.Keys(reports[id].Partitions))}
+		}
+		// Under another name the leftover stays: the broker must remove its old replica before it can restore it.
+		if leftovers[i].Err == nil && r.topic.Topic == name {
+			r.leftovers = append(r.leftovers, leftovers[i].Path)
+		}
+	}
+	return m.decideStates(r, brokers, reports, isKafka)
+}
+
+// decideStates decides the first state of each partition. It returns the same as findReplicas.
+func (m *Manager) decideStates(r *restoration, brokers map[cluster.BrokerID]cluster.HeldReplica, reports map[cluster.BrokerID]coord.TrashReport,
+	isKafka map[cluster.BrokerID]bool,
+) (e cluster.APIError, again bool) {
+	r.states = map[int32]cluster.LeaderAndISR{}
+	var lost []int32
+	some := false // there are records
+	for _, n := range slices.Sorted(maps.Keys(r.topic.Partitions)) {
+		had, has, onlyKafka := false, false, len(r.topic.Partitions[n].ISR) > 0
+		s := r.topic.Partitions[n].RestoredState(func(id cluster.BrokerID) cluster.HeldReplica {
+			h, report := brokers[id], reports[id]
+			h.HighWatermark, h.HasRecords = report.Partitions[n]
+			h.Known = h.HasRecords || report.Whole
+			had, has, onlyKafka = had || slices.Contains(report.Lost, n), has || h.HasRecords, onlyKafka && isKafka[id]
+			return h
+		})
+		if some = some || has; (had || onlyKafka) && !has {
+			lost = append(lost, n)
+		}
+		switch {
+		case len(s.Silent) > 0:
+			return cluster.Errorf(cluster.ReplicaNotAvailable, "Brokers %s have not yet reported whether they have records of partition %d of the deleted topic '%s'. Try again soon. If one of their log dirs is offline, repair it.",
+				joinIDs(s.Silent), n, r.topic.Topic), true
+		case len(s.Away) > 0:
+			return cluster.Errorf(cluster.ReplicaNotAvailable, "No running broker has the records of partition %d of the deleted topic '%s', but one that is down may have them. "+
+				"Start it and restore the topic again. The brokers that are down: %s.", n, r.topic.Topic, joinIDs(s.Away)), false
+		case len(s.State.ISR) > 0:
+			r.states[n] = s.State
+		}
+	}
+	switch {
+	case len(lost) > 0 && !some:
+		return cluster.Errorf(cluster.InvalidConfig, "No broker has the records of the deleted topic '%s' any more: its data was removed from the disks.", r.topic.Topic), false
+	case len(lost) > 0:
+		m.Log.Error("restoring a deleted topic without the records of some partitions: no broker has them any more", "topic", r.topic.Topic, "partitions", len(lost), "first", lost[0])
+	}
+	return cluster.APIError{}, false
+}
+
+// onlyKlamm reports whether all running brokers run klamm. The controller of a Kafka broker would initialise partitions
+// without a state node as new ones, and their records would be lost.
+func (m *Manager) onlyKlamm(ctx context.Context) (bool, error) {
+	ids, err := coord.BrokerIDs(ctx, m.Store)
+	if err != nil {
+		return false, err
+	}
+	klamm, err := coord.List(ctx, m.Store, coord.KlammBrokersPath)
+	if err != nil {
+		return false, err
+	}
+	return !slices.ContainsFunc(ids, func(id cluster.BrokerID) bool { return !slices.Contains(klamm, strconv.Itoa(int(id))) }), nil
+}
+
+// writes returns the writes that create all nodes of the topic. The states have controller epoch 0, so the active
+// controller treats them as written by an earlier controller and keeps them.
+func (r *restoration) writes(c *Creation, old *Stored) []coord.Op {
+	record := r.topic.TrashedTopic
+	record.RestoredAs = c.Name
+	record.Partitions = nil // brokers only need the record's existence from now on, and read it often
+	ops := append([]coord.Op{coord.Set(coord.TrashedTopicPath(record.TopicID), coord.EncodeTrashedTopic(record), r.topic.Version)}, c.writes(old)...)
+	separate := r.states
+	switch {
+	case r.inPieces:
+		ops = append(ops, coord.Create(coord.PartitionsPath(c.Name), coord.EncodeFirstStates(coord.FirstStates{TopicID: c.ID, States: r.states})))
+		separate = nil
+	case len(r.states) > 0:
+		ops = append(ops, coord.Create(coord.PartitionsPath(c.Name), nil))
+	}
+	for _, n := range slices.Sorted(maps.Keys(separate)) {
+		tp := cluster.TopicPartition{Topic: c.Name, Partition: n}
+		ops = append(ops, coord.Create(coord.PartitionPath(tp), nil), coord.Create(coord.PartitionStatePath(tp), coord.EncodePartitionState(separate[n])))
+	}
+	for _, path := range r.leftovers {
+		ops = append(ops, coord.Delete(path, coord.AnyVersion))
+	}
+	return append(ops, coord.Set(coord.TrashPath, nil, coord.AnyVersion)) // notifies the brokers that have offsets to restore
+}
+
+// restoreFailed returns the answer if the creation is a restoration whose writes were not applied.
+func (c *Creation) restoreFailed(err error) (answer cluster.APIError, failed bool) {
+	if _, wanted := c.restores(); !wanted {
+		return cluster.APIError{}, false
+	}
+	switch {
+	case errors.Is(err, coord.ErrNoNode), errors.Is(err, coord.ErrBadVersion):
+		return cluster.Errorf(cluster.InvalidConfig, "The deleted topic was restored or removed for good in the meantime."), true
+	case errors.Is(err, coord.ErrUnknownOutcome), errors.Is(err, coord.ErrUnavailable), errors.Is(err, coord.ErrNodeExists), errors.Is(err, coord.ErrTooManyWrites):
+		return cluster.APIError{}, false
+	}
+	return cluster.Errorf(cluster.UnknownServerError, "The coordination store could not write the topic with its %d partitions in one transaction: %v", len(c.Replicas), err), true
+}

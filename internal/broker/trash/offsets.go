@@ -1,0 +1,261 @@
+package trash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/base/chunk"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/group"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+const (
+	// offsetsNodeBytes limits a node with offsets. The node must stay below one megabyte, and so must the batch that
+	// restores its offsets.
+	offsetsNodeBytes = 256 << 10
+	// twinDeletions is the minimum time between two deletions of the same topic name. With less, offsets without a
+	// topic id cannot be matched to one of the two topics.
+	twinDeletions = time.Minute
+	// droppedMax limits the offsets that wait for the store.
+	droppedMax = 1_000_000
+	// restoreOffsetsTimeout limits the wait for a group coordinator of this broker.
+	restoreOffsetsTimeout = 10 * time.Second
+)
+
+// droppedOffsets holds group offsets of deleted topics until they are written to the store.
+type droppedOffsets struct {
+	wake wait.Signal
+	mu   struct {
+		sync.Mutex
+		lists []droppedList
+		count int
+	}
+}
+
+type droppedList struct {
+	partition int32 // of __consumer_offsets
+	offsets   []group.DroppedOffset
+	saved     func() // see KeepOffsets
+}
+
+// keep adds offsets for the next check.
+func (d *droppedOffsets) keep(lists ...droppedList) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, list := range lists {
+		if d.mu.count+len(list.offsets) <= droppedMax { // otherwise their coordinator finds them at its next load
+			d.mu.lists, d.mu.count = append(d.mu.lists, list), d.mu.count+len(list.offsets)
+		}
+	}
+}
+
+func (d *droppedOffsets) take() []droppedList {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := d.mu.lists
+	d.mu.lists, d.mu.count = nil, 0
+	return out
+}
+
+// KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
+// is that of __consumer_offsets. It does not block. saved is called when the offsets are in the store, or when their
+// topic is gone without a record.
+func (t *Trash) KeepOffsets(partition int32, offsets []group.DroppedOffset, saved func()) {
+	t.dropped.keep(droppedList{partition, offsets, saved})
+	t.dropped.wake.Set()
+}
+
+// keepOffsets writes the committed offsets of groups under the records of the deleted topics. Offsets of topics that
+// get no record are dropped.
+func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics []coord.TrashNode) error {
+	var ops []coord.Op
+	var unrecorded []droppedList
+	for _, list := range dropped {
+		var others []group.DroppedOffset
+		byTopic := map[cluster.TopicID][]coord.TrashedOffset{}
+		for _, o := range list.offsets {
+			if id, known := ownerOf(o, topics); known {
+				byTopic[id] = append(byTopic[id], coord.TrashedOffset{Group: o.Group, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
+					Metadata: o.Metadata, CommittedMs: o.CommitTimestamp, ExpiresMs: o.ExpireTimestamp})
+			} else if !o.TopicID.IsZero() {
+				others = append(others, o)
+			}
+		}
+		unrecorded = append(unrecorded, droppedList{list.partition, others, list.saved})
+		for id, offsets := range byTopic {
+			for _, part := range chunk.BySize(offsets, offsetsNodeBytes, coord.TrashedOffset.MaxBytes) {
+				ops = append(ops, coord.CreateSequential(coord.TrashOffsetsPrefix(id, list.partition), coord.EncodeTrashedOffsets(part)))
+			}
+		}
+	}
+	for _, op := range ops {
+		if _, err := t.o.Store.Multi(ctx, op); err != nil && !errors.Is(err, coord.ErrNoNode) { // otherwise it was purged in the meantime
+			t.dropped.keep(dropped...) // writing an offset twice does no harm
+			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
+		}
+	}
+	if len(ops) > 0 {
+		t.dropped.wake.Set() // their topic may be restored already
+	}
+	return t.awaitRecords(ctx, unrecorded)
+}
+
+// awaitRecords keeps offsets in memory while their topic may still get a record, which causes the next check.
+// Brokers can learn of a deletion while the controller is unable to write the record. It reports the other lists as
+// saved.
+func (t *Trash) awaitRecords(ctx context.Context, unrecorded []droppedList) error {
+	type nodes struct {
+		topic  *coord.Found[coord.Topic]
+		record *coord.Found[coord.TrashedTopic]
+	}
+	var reads coord.Reads
+	found := map[cluster.TopicID]nodes{}
+	for _, list := range unrecorded {
+		for _, o := range list.offsets {
+			if _, asked := found[o.TopicID]; !asked {
+				found[o.TopicID] = nodes{reads.Topic(o.Topic), reads.TrashedTopic(o.TopicID)} // the topic is removed after the record is written
+			}
+		}
+	}
+	err := reads.Do(ctx, t.o.Store)
+	for _, list := range unrecorded {
+		list.offsets = slices.DeleteFunc(list.offsets, func(o group.DroppedOffset) bool {
+			n := found[o.TopicID]
+			isGone := !n.topic.Exists() || n.topic.Err == nil && n.topic.Value.ID != o.TopicID
+			return err == nil && n.record.Err != nil && isGone
+		})
+		if len(list.offsets) > 0 {
+			t.dropped.keep(list)
+		} else {
+			list.saved()
+		}
+	}
+	return err
+}
+
+// ownerOf returns the topic in the trash that an offset belongs to. The topic may be restored already.
+//
+// Kafka's coordinators store no topic id with an offset. If the coordinator has also missed the deletion, it only knows
+// the name. The owner is then the last topic with that name, unless two were deleted shortly after each other. An
+// offset that was committed later belongs to a topic that was not kept.
+func ownerOf(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
+	if !o.TopicID.IsZero() {
+		return o.TopicID, slices.ContainsFunc(topics, func(t coord.TrashNode) bool { return t.TopicID == o.TopicID })
+	}
+	var named, deleted []coord.TrashNode
+	for _, t := range topics {
+		if t.Topic != o.Topic {
+			continue
+		}
+		if named = append(named, t); t.RestoredAs == "" {
+			deleted = append(deleted, t)
+		}
+	}
+	if id, known = lastOwner(o, deleted); known {
+		return id, true
+	}
+	return lastOwner(o, named) // the restoration can be faster than the coordinator's successor
+}
+
+// lastOwner returns the topic that was deleted last, and reports whether the offset certainly belongs to it.
+func lastOwner(o group.DroppedOffset, topics []coord.TrashNode) (id cluster.TopicID, known bool) {
+	var latest, before int64
+	for _, t := range topics {
+		if t.DeletedMs >= latest {
+			id, latest, before = t.TopicID, t.DeletedMs, latest
+		} else {
+			before = max(before, t.DeletedMs)
+		}
+	}
+	margin := twinDeletions.Milliseconds()
+	return id, latest > 0 && (before == 0 || latest-before > margin) && o.CommitTimestamp <= latest+margin
+}
+
+// errOffsetsWait is returned if this broker can restore offsets in a moment, but not now.
+var errOffsetsWait = errors.New("the group coordinator cannot write them now")
+
+// restoreOffsets restores the committed offsets of restored topics, for the groups that this broker coordinates.
+func (t *Trash) restoreOffsets(ctx context.Context, restored []*restoredTopic) error {
+	var errs []error
+	for _, topic := range restored {
+		for _, name := range slices.Backward(topic.children) { // after two deletions, the later offsets win
+			partition, ok := coord.ParseTrashOffsetsName(name)
+			if !ok || topic.name == "" {
+				continue
+			}
+			if err := t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.id)+"/"+name, partition, topic); err != nil {
+				errs = append(errs, fmt.Errorf("restore the group offsets of topic %s: %w", topic.name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// hasName reports whether a restored topic still has its name. Groups store offsets by name, so another topic would
+// get them otherwise.
+func (t *Trash) hasName(ctx context.Context, topic *restoredTopic) (bool, error) {
+	there, err := coord.ReadTopic(ctx, t.o.Store, topic.name)
+	if err != nil || there.ID != topic.id {
+		return false, err
+	}
+	if id := t.o.Topics.Image().TopicID(topic.name); !id.IsZero() && id != topic.id {
+		return false, errOffsetsWait // it has yet to remove the offsets of that topic
+	}
+	return true, nil
+}
+
+// coordinates reports whether this broker leads a partition of __consumer_offsets.
+func (t *Trash) coordinates(partition int32) bool {
+	p, ok := t.o.Topics.Image().Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: partition})
+	return ok && p.Leader == t.o.Broker
+}
+
+func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition int32, topic *restoredTopic) error {
+	if !t.coordinates(partition) {
+		if !slices.Contains(t.elsewhere, partition) {
+			t.elsewhere = append(t.elsewhere, partition)
+		}
+		return nil // another broker restores them
+	}
+	if has, err := t.hasName(ctx, topic); !has {
+		return err
+	}
+	node, err := t.o.Store.Get(ctx, path)
+	if errors.Is(err, coord.ErrNoNode) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	kept, err := coord.DecodeTrashedOffsets(node.Data)
+	if err != nil {
+		return err
+	}
+	offsets := make([]group.DroppedOffset, len(kept))
+	for i, o := range kept {
+		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
+			TopicID: topic.id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
+	}
+	safe := make(chan bool, 1)
+	t.o.RestoreOffsets(partition, offsets, func(ok bool) { safe <- ok })
+	ctx, cancel := context.WithTimeout(ctx, restoreOffsetsTimeout)
+	defer cancel()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case ok := <-safe:
+		if !ok {
+			return errOffsetsWait
+		}
+	}
+	if _, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion)); errors.Is(err, coord.ErrNoNode) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,356 @@
+// Package trash keeps the data of deleted topics on this broker, so that they can be restored. It removes the data when
+// the retention of a topic ends, on request, and when a disk is too full.
+package trash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/commitlog"
+)
+
+// checkEvery is the interval between checks of the deleted topics if nothing changes. Their retention may have ended.
+const checkEvery = 30 * time.Second
+
+// checkSoon replaces checkEvery while a disk is too full, or transactions or offsets may wait for the next check.
+const checkSoon = time.Second
+
+// leadersEvery is the interval at which a broker looks in its metadata whether it has become the coordinator of saved
+// offsets.
+const leadersEvery = 100 * time.Millisecond
+
+// checkPause combines deletions and restorations that happen together into one check.
+const checkPause = 20 * time.Millisecond
+
+// Options configures a Trash. All fields are required.
+type Options struct {
+	Broker   cluster.BrokerID
+	Store    coord.Store
+	Logs     *commitlog.Manager
+	Replicas *replica.Manager
+	Topics   *metadata.Cache
+	Settings *config.Dynamic
+	Log      *slog.Logger
+	// IsController reports whether this broker is the active controller.
+	IsController func() bool
+	// RestoreOffsets writes offsets to a partition of __consumer_offsets, and calls done when they are replicated.
+	RestoreOffsets func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
+	// Locked reports log.trash.locked: nobody can remove deleted topics early.
+	Locked bool
+	// Audit records that a deleted topic was removed from a full disk.
+	Audit func(klammapi.Change)
+}
+
+// Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a
+// record of the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
+// restored from the replicas that have records.
+type Trash struct {
+	o        Options
+	dropped  droppedOffsets
+	cache    coord.TrashCache
+	reported map[cluster.TopicID]reported
+	empty    emptyTopics
+	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
+	crowded  bool            // a log dir is too full, so the next check is soon
+
+	partitions atomic.Int64                         // see Partitions
+	awaiting   atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
+	unwritten  bool                                 // the last check found saved markers of restored topics
+	unreadable map[cluster.TopicID]bool             // restored topics whose markers the last check could not read
+	elsewhere  []int32                              // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
+}
+
+// New returns a Trash.
+func New(o Options) *Trash {
+	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{}}
+}
+
+// Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
+// one more for each topic, because its nodes in the store take memory, too.
+func (t *Trash) Partitions() int { return int(t.partitions.Load()) }
+
+// Retention returns log.trash.retention.ms. With log.trash.locked it is never shorter than in the broker's file.
+func Retention(file, now *config.Broker) time.Duration {
+	if file.TrashLocked {
+		return max(now.TrashRetention, file.TrashRetention)
+	}
+	return now.TrashRetention
+}
+
+// Run checks the deleted topics whenever one of them changes, until ctx ends.
+func (t *Trash) Run(ctx context.Context) error {
+	w := t.o.Store.NewWatcher()
+	defer w.Close()
+	w.Add(coord.TrashPath, coord.WatchChildren)
+	w.Add(coord.TrashPath, coord.WatchNode) // written when a record changes
+	changed := wait.NewSignal()
+	go func() {
+		for {
+			if _, err := w.Next(ctx); err != nil {
+				return
+			}
+			changed.Set()
+		}
+	}()
+	tick := time.NewTimer(checkEvery)
+	defer tick.Stop()
+	for failing := false; ; {
+		err := t.look(ctx)
+		next := checkEvery
+		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) || errors.Is(err, errOffsetsWait) {
+			next = checkSoon
+		}
+		tick.Reset(next)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil && !failing {
+			t.o.Log.Warn("cannot finish the check of deleted and restored topics, retrying; their data and offsets are kept until then", "err", err, "every", next)
+		}
+		failing = err != nil
+		if t.awaitWork(ctx, changed, tick.C); !wait.Sleep(ctx, checkPause) {
+			return nil
+		}
+	}
+}
+
+// awaitWork returns when the next check is due or ctx ends. One reason for a check is that this broker has become the
+// coordinator of saved offsets: consumers that start before these return lose their position.
+func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
+	for !slices.ContainsFunc(t.elsewhere, t.coordinates) {
+		var poll <-chan time.Time
+		if len(t.elsewhere) > 0 {
+			poll = time.After(leadersEvery)
+		}
+		select {
+		case <-poll:
+			continue
+		case <-ctx.Done():
+		case <-changed:
+		case <-t.o.Logs.HeldChanged():
+		case <-t.dropped.wake:
+		case <-due:
+		}
+		return
+	}
+}
+
+// look removes the data of topics that no longer have a record, and reports the data of the others.
+func (t *Trash) look(ctx context.Context) error {
+	t.elsewhere = nil
+	dropped := t.dropped.take()
+	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
+	leaders := t.o.Topics.Image()
+	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
+	var restored []*restoredTopic
+	if err == nil {
+		restored, err = t.readRestored(ctx, topics, damaged)
+	}
+	if err != nil {
+		// This error lasts until an operator acts, and must not stop the transactions of all topics for that long.
+		if errors.Is(err, coord.ErrNoPermission) && t.awaiting.Load() == nil {
+			t.awaitMarkers(nil, held)
+		}
+		t.dropped.keep(dropped...)
+		return err
+	}
+	recorded, partitions := map[cluster.TopicID]bool{}, 0
+	for _, topic := range topics {
+		recorded[topic.TopicID] = true
+		partitions += 1 + len(topic.Partitions)
+	}
+	t.partitions.Store(int64(partitions))
+	isRecorded := func(h commitlog.HeldLog) bool {
+		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
+	}
+	var here commitlog.Inventory
+	if len(topics)+len(damaged) > 0 { // it visits every log
+		here = t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
+	}
+	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
+	free, err := t.withoutTopic(ctx, slices.DeleteFunc(slices.Clone(held), isRecorded)) // nil after an error, which must not stop the rest
+	t.o.Logs.LetGo(free)
+	for id := range t.reported {
+		if !recorded[id] {
+			delete(t.reported, id)
+		}
+	}
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, here),
+		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
+}
+
+// withoutTopic returns the logs whose topic does not exist, or is being deleted. A store that was restored from a
+// backup may have a topic that was deleted later, and no record of the deletion. The replicas then need their logs
+// again.
+func (t *Trash) withoutTopic(ctx context.Context, held []commitlog.HeldLog) ([]commitlog.HeldLog, error) {
+	if len(held) == 0 {
+		return nil, nil
+	}
+	var reads coord.Reads
+	topics, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[struct{}]{}
+	for _, h := range held {
+		if topics[h.Topic] == nil {
+			topics[h.Topic], markers[h.Topic] = reads.Topic(h.Topic), reads.DeletionMarker(h.Topic)
+		}
+	}
+	if err := reads.Do(ctx, t.o.Store); err != nil {
+		return nil, fmt.Errorf("read the topics of deleted logs: %w", err)
+	}
+	return slices.DeleteFunc(held, func(h commitlog.HeldLog) bool {
+		topic := topics[h.Topic]
+		if !topic.Exists() {
+			_, exists := t.o.Topics.Image().TopicByID(h.TopicID) // the name may be cut off
+			return exists
+		}
+		return !markers[h.Topic].Exists() && (topic.Err != nil || topic.Value.ID == h.TopicID)
+	}), nil
+}
+
+// reported identifies the last report about a topic. It changes whenever the report would, because the files of a held
+// directory do not change.
+type reported struct {
+	marker int64
+	whole  bool
+	held   int // number of directories
+}
+
+// report writes to the store which data this broker has of deleted topics with a replica here. It skips topics whose
+// replicas this broker has not deleted yet. here must be newer than topics.
+func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, here commitlog.Inventory) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	of := map[cluster.TopicID][]commitlog.HeldLog{}
+	for _, h := range here.Held {
+		of[h.TopicID] = append(of[h.TopicID], h)
+	}
+	var ops []coord.Op
+	var reports []coord.TrashReport
+	var about []coord.TrashNode
+	var fresh []reported
+	for _, topic := range topics {
+		now := reported{topic.Marker, here.Whole, len(of[topic.TopicID])}
+		if t.reported[topic.TopicID] == now || topic.RestoredAs != "" || here.Topics[topic.TopicID] || !hasReplica(topic.TrashedTopic, t.o.Broker) {
+			continue
+		}
+		r := coord.TrashReport{Marker: topic.Marker, Whole: here.Whole, Partitions: map[int32]int64{}}
+		for _, h := range of[topic.TopicID] {
+			r.Bytes += t.o.Logs.HeldBytes(h)
+			if _, later := r.Partitions[h.Partition]; !later {
+				r.Partitions[h.Partition] = h.HighWatermark
+			}
+		}
+		ops = append(ops, coord.Create(coord.TrashReportPath(topic.TopicID, t.o.Broker), coord.EncodeTrashReport(r)))
+		reports, about, fresh = append(reports, r), append(about, topic), append(fresh, now)
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	results, err := t.o.Store.Batch(ctx, nil, ops)
+	if err != nil {
+		return fmt.Errorf("report the data of deleted topics: %w", err)
+	}
+	var errs []error
+	for i, r := range results {
+		if errors.Is(r.Err, coord.ErrNodeExists) {
+			r.Err = t.reportAgain(ctx, about[i], reports[i])
+		}
+		switch {
+		case r.Err == nil:
+			t.reported[about[i].TopicID] = fresh[i]
+		case !errors.Is(r.Err, coord.ErrNoNode): // otherwise it was purged in the meantime
+			errs = append(errs, fmt.Errorf("report the data of a deleted topic: %w", r.Err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// reportAgain replaces the broker's earlier report. Records that are missing now are lost. Without this note, their
+// partition would look as if it had always been empty.
+func (t *Trash) reportAgain(ctx context.Context, topic coord.TrashNode, now coord.TrashReport) error {
+	var reads coord.Reads
+	found, record := reads.TrashReport(topic.TopicID, t.o.Broker), reads.TrashedTopic(topic.TopicID)
+	if err := reads.Do(ctx, t.o.Store); err != nil {
+		return err
+	}
+	if record.Err == nil && record.Value.RestoredAs != "" {
+		return nil // the restoration may have taken the directories that seem to be missing
+	}
+	if before := found.Value; found.Err == nil && before.Marker == now.Marker {
+		now.Lost = lostSince(before, now)
+		if len(now.Lost) > len(before.Lost) {
+			t.o.Log.Error("records of a deleted topic are no longer on this broker's disks, so that it can only restore them from other brokers",
+				"topic", topic.Topic, "id", topic.TopicID, "partitions", len(now.Lost), "first", now.Lost[0])
+		}
+	}
+	_, err := t.o.Store.Multi(ctx, coord.Set(coord.TrashReportPath(topic.TopicID, t.o.Broker), coord.EncodeTrashReport(now), coord.AnyVersion))
+	return err
+}
+
+// lostSince returns the partitions whose records a broker had before. Records in a log dir that is offline may return,
+// so they are not lost.
+func lostSince(before, now coord.TrashReport) []int32 {
+	lost := slices.Clone(before.Lost)
+	if now.Whole {
+		lost = slices.AppendSeq(lost, maps.Keys(before.Partitions))
+	}
+	lost = slices.DeleteFunc(lost, func(n int32) bool { _, here := now.Partitions[n]; return here })
+	slices.Sort(lost)
+	return slices.Compact(lost)
+}
+
+func hasReplica(t coord.TrashedTopic, id cluster.BrokerID) bool {
+	for _, p := range t.Partitions {
+		if slices.Contains(p.Replicas, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only
+// the broker with the active controller does this. Records that have changed since they were read stay.
+func (t *Trash) purge(ctx context.Context, topics []coord.TrashNode) error {
+	now := t.o.Logs.AgeMillis()
+	if !t.o.IsController() {
+		return nil
+	}
+	var errs []error
+	for _, topic := range topics {
+		if topic.RestoredAs == "" && !topic.Purging && now < topic.UntilMs {
+			continue
+		}
+		// Absent brokers may have data of a restored topic. They need its record as long as the topic exists.
+		if topic.RestoredAs != "" {
+			there, err := coord.ReadTopic(ctx, t.o.Store, topic.RestoredAs)
+			if err != nil {
+				errs = append(errs, err)
+				continue
+			}
+			if there.ID == topic.TopicID {
+				continue
+			}
+		}
+		switch purged, err := coord.PurgeTrash(ctx, t.o.Store, topic); {
+		case err != nil:
+			errs = append(errs, err)
+		case purged && topic.RestoredAs == "":
+			t.o.Log.Info("removed a deleted topic from the trash; it can no longer be restored", "topic", topic.Topic, "id", topic.TopicID)
+		}
+	}
+	return errors.Join(errs...)
+}

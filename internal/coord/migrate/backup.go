@@ -1,0 +1,209 @@
+package migrate
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// Backup is the state of a cluster at one point in time. Its file contains JSON, one value on each line: a header, the
+// nodes, and a last line with their number and checksum. It contains secrets: password hashes and token keys.
+type Backup struct {
+	Taken     time.Time
+	ClusterID string
+	From      string // description of the store, for people
+	Tree      Tree
+}
+
+const (
+	backupFormat  = "klamm cluster backup"
+	backupVersion = 1
+)
+
+type backupHeader struct {
+	Format    string    `json:"format"`
+	Version   int       `json:"version"`
+	Taken     time.Time `json:"taken"`
+	ClusterID string    `json:"cluster_id"`
+	From      string    `json:"from"`
+}
+
+// backupLine is a node, or the last line if Nodes is set.
+type backupLine struct {
+	Path        string `json:"path,omitempty"`
+	RawPath     []byte `json:"raw_path,omitempty"` // instead of a Path that is not UTF-8, which JSON would change
+	Data        []byte `json:"data,omitempty"`
+	DataVersion int32  `json:"data_version,omitempty"`
+	Nodes       *int   `json:"nodes,omitempty"`
+	SHA256      string `json:"sha256,omitempty"`
+}
+
+// steadyReadings limits the reads of a store that has no snapshots and changes all the time.
+const steadyReadings = 10
+
+// TakeBackup reads the state of a cluster, which may be running. If the store has no snapshots, TakeBackup reads it
+// until two reads return the same state.
+func TakeBackup(ctx context.Context, s coord.Store, from string) (Backup, error) {
+	b := Backup{Taken: time.Now().UTC().Truncate(time.Second), From: from}
+	node, err := s.Get(ctx, coord.ClusterIDPath)
+	if err == nil {
+		b.ClusterID, err = coord.DecodeClusterID(node.Data)
+	}
+	if err != nil {
+		return b, fmt.Errorf("read the cluster id: %w", err)
+	}
+	if snapshots, ok := s.(coord.Snapshotter); ok {
+		nodes, err := snapshots.Snapshot(ctx)
+		if err != nil {
+			return b, err
+		}
+		b.Tree, err = choose(nodes, false)
+		return b, err
+	}
+	before := ""
+	for range steadyReadings {
+		nodes, err := readNodes(ctx, s, nil)
+		if err != nil {
+			return b, err
+		}
+		if b.Tree, err = choose(nodes, false); err != nil {
+			return b, err
+		}
+		sum := b.Tree.Checksum()
+		if sum == before {
+			return b, nil
+		}
+		before = sum
+	}
+	return b, fmt.Errorf("the state changed during each of %d reads; take the backup when fewer topics are created or moved", steadyReadings)
+}
+
+// Write writes the backup to a file.
+func (b Backup) Write(w io.Writer) error {
+	out := bufio.NewWriter(w)
+	enc := json.NewEncoder(out)
+	if err := enc.Encode(backupHeader{backupFormat, backupVersion, b.Taken, b.ClusterID, b.From}); err != nil {
+		return err
+	}
+	for _, n := range b.Tree.Nodes {
+		line := backupLine{Path: n.Path, Data: n.Data, DataVersion: n.Stat.Version}
+		if !utf8.ValidString(n.Path) {
+			line.Path, line.RawPath = "", []byte(n.Path)
+		}
+		if err := enc.Encode(line); err != nil {
+			return err
+		}
+	}
+	count := len(b.Tree.Nodes)
+	if err := enc.Encode(backupLine{Nodes: &count, SHA256: b.Tree.Checksum()}); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// ReadBackup reads a file and checks that it is complete.
+func ReadBackup(r io.Reader) (Backup, error) {
+	dec := json.NewDecoder(bufio.NewReader(r))
+	var h backupHeader
+	if err := dec.Decode(&h); err != nil || h.Format != backupFormat {
+		return Backup{}, errors.New("it is not a backup made by klamm")
+	}
+	if h.Version != backupVersion {
+		return Backup{}, fmt.Errorf("its format has version %d, this program reads version %d", h.Version, backupVersion)
+	}
+	b := Backup{Taken: h.Taken, ClusterID: h.ClusterID, From: h.From}
+	for {
+		var l backupLine
+		if err := dec.Decode(&l); err != nil {
+			return Backup{}, fmt.Errorf("it ends after %d nodes: %w", len(b.Tree.Nodes), err)
+		}
+		if l.Nodes == nil {
+			b.Tree.Nodes = append(b.Tree.Nodes, coord.Node{Path: cmp.Or(l.Path, string(l.RawPath)), Data: l.Data, Stat: coord.Stat{Version: l.DataVersion}})
+			b.Tree.Bytes += int64(len(l.Data))
+			continue
+		}
+		if sum := b.Tree.Checksum(); *l.Nodes != len(b.Tree.Nodes) || l.SHA256 != sum {
+			return Backup{}, fmt.Errorf("it is damaged: it contains %d nodes with checksum %s, but %d with %s were written", len(b.Tree.Nodes), sum, *l.Nodes, l.SHA256)
+		}
+		return b, nil
+	}
+}
+
+// Restorable returns the state to write to a store. Its leader epochs, controller epoch and producer ids are higher
+// than any that the cluster can have used since the backup.
+func (b Backup) Restorable() (Tree, error) {
+	t := Tree{Bytes: b.Tree.Bytes}
+	for _, n := range b.Tree.Nodes {
+		if n.Path == coord.RestoredPath {
+			continue
+		}
+		if _, isState := coord.ParsePartitionStatePath(n.Path); isState {
+			if state, err := coord.DecodePartitionState(n.Data, n.Stat.Version); err == nil {
+				n.Data = coord.EncodePartitionState(coord.PutBack(state, coord.InLogs{}))
+			}
+		}
+		switch n.Path {
+		case coord.ControllerEpochPath:
+			epoch, err := coord.DecodeControllerEpoch(n.Data)
+			if err != nil {
+				return t, err
+			}
+			n.Data = coord.EncodeControllerEpoch(coord.RaisedControllerEpoch(epoch, coord.InLogs{}))
+		case coord.ProducerIDBlockPath:
+			n.Data = coord.RaisedProducerIDs(n.Data, coord.InLogs{})
+		}
+		t.Nodes = append(t.Nodes, n)
+	}
+	note := coord.Restored{TimestampMs: b.Taken.UnixMilli(), Broker: cluster.NoBroker, Reason: "a backup of " + b.Taken.Format(time.RFC3339) + " was restored"}
+	t.add(coord.Node{Path: coord.KlammPath})
+	t.add(coord.Node{Path: coord.RestoredPath, Data: coord.EncodeRestored(note)})
+	t.addLostStates()
+	return t, nil
+}
+
+// addLostStates adds the states of partitions that had none when the backup was taken.
+func (t *Tree) addLostStates() {
+	for _, n := range slices.Clone(t.Nodes) {
+		name, isTopic := coord.ParseTopicPath(n.Path)
+		topic, err := coord.DecodeTopic(n.Data)
+		if !isTopic || err != nil {
+			continue
+		}
+		for p, a := range topic.Partitions {
+			tp := cluster.TopicPartition{Topic: name, Partition: p}
+			t.add(coord.Node{Path: coord.PartitionsPath(name)})
+			t.add(coord.Node{Path: coord.PartitionPath(tp)})
+			t.add(coord.Node{Path: coord.PartitionStatePath(tp), Data: coord.EncodePartitionState(coord.LostState(a.Replicas, coord.InLogs{}))})
+		}
+	}
+}
+
+// add inserts a node, unless the tree already contains it.
+func (t *Tree) add(n coord.Node) {
+	at, there := slices.BinarySearchFunc(t.Nodes, n.Path, func(n coord.Node, path string) int { return strings.Compare(n.Path, path) })
+	if !there {
+		t.Nodes = slices.Insert(t.Nodes, at, n)
+	}
+}
+
+// CountTopics returns the number of topics among the nodes of a store.
+func CountTopics(nodes []coord.Node) int {
+	n := 0
+	for _, node := range nodes {
+		if _, isTopic := coord.ParseTopicPath(node.Path); isTopic {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,14 @@
+package migrate
+
+import (
+	"testing"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"klamm/internal/testkit/testsize"
+)
+
+func TestMain(m *testing.M) {
+	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
+	m.Run()
+}

@@ -1,0 +1,77 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("config.update", false, "write the tables of settings into docs/configs.md")
+
+const (
+	docsPage  = "../../../docs/configs.md"
+	docsBegin = "<!-- Settings: written by `go test ./internal/protocol/config -config.update` -->\n"
+	docsEnd   = "<!-- End of the settings -->\n"
+)
+
+// The tables in the documentation are those of the declarations.
+func TestTheDocumentationListsEverySetting(t *testing.T) {
+	page, err := os.ReadFile(docsPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, begins := strings.Cut(string(page), docsBegin)
+	documented, after, ends := strings.Cut(rest, docsEnd)
+	if !begins || !ends {
+		t.Fatalf("%s has no place for the settings", docsPage)
+	}
+	want := settingsTables()
+	if documented == want {
+		return
+	}
+	if !*update {
+		t.Fatalf("%s lists other settings than the code: run go test ./internal/protocol/config -config.update", docsPage)
+	}
+	if err := os.WriteFile(docsPage, []byte(before+docsBegin+want+docsEnd+after), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func settingsTables() string {
+	var b strings.Builder
+	b.WriteString("\n### Settings of topics\n\n| setting | default | meaning |\n|---|---|---|\n")
+	for _, d := range topicDefinitions {
+		if !d.Internal && !strings.HasPrefix(d.Name, "remote.") && !strings.HasPrefix(d.Name, "local.") {
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, defaultCell(d), cell(d.Doc))
+		}
+	}
+	b.WriteString("\n### Settings of brokers\n\nThe third column shows which settings can change while brokers run.\n\n")
+	b.WriteString("| setting | default | changes | meaning |\n|---|---|---|---|\n")
+	for _, list := range [][]*Definition{brokerDefinitions, throttleKeys} {
+		for _, d := range list {
+			if hasEffect[d.Name] && !d.Internal && !strings.HasPrefix(d.Name, "log.local.") {
+				change := d.Update.String()
+				if d.Update == ReadOnly || isFixed(d.Name, d) {
+					change = ""
+				}
+				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", d.Name, defaultCell(d), change, cell(d.Doc))
+			}
+		}
+	}
+	b.WriteString("\n")
+	return b.String()
+}
+
+func defaultCell(d *Definition) string {
+	switch {
+	case !d.HasDefault || d.Default == "":
+		return ""
+	case d.Default == "9223372036854775807":
+		return "no limit"
+	}
+	return "`" + d.Default + "`"
+}
+
+func cell(text string) string { return strings.NewReplacer("|", `\|`, "*", `\*`).Replace(text) }

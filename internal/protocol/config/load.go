@@ -1,0 +1,299 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"klamm/internal/base/lazy"
+	"klamm/internal/base/spelling"
+)
+
+// Fault is one error in a configuration.
+type Fault struct {
+	Key     string
+	Value   string
+	Set     bool   // false: the fault is about the default
+	Source  string // place of the value, such as "server.properties:12"; "" if it does not matter
+	Problem string // the reason and the allowed values
+}
+
+// String returns key, value, source and problem on one line.
+func (f Fault) String() string {
+	s := f.Key
+	if f.Set {
+		s += fmt.Sprintf(" = %q", f.Value)
+	}
+	if f.Source != "" {
+		s += " (" + f.Source + ")"
+	}
+	return s + ": " + f.Problem
+}
+
+// Faults are all errors in a configuration, in the order in which they were found.
+type Faults struct{ List []Fault }
+
+// Error lists all faults, one on a line.
+func (f *Faults) Error() string {
+	var b strings.Builder
+	noun := "faults"
+	if len(f.List) == 1 {
+		noun = "fault"
+	}
+	fmt.Fprintf(&b, "%d %s in the configuration:", len(f.List), noun)
+	for _, x := range f.List {
+		b.WriteString("\n  " + x.String())
+	}
+	return b.String()
+}
+
+// Warning is a problem of a configuration that does not prevent the start.
+type Warning struct {
+	Key     string // "" if it concerns several
+	Message string
+}
+
+// String returns the message.
+func (w Warning) String() string { return w.Message }
+
+// The defaults of a broker that was started without a file, where they are not Kafka's.
+var noFileDefaults = map[string]string{
+	"broker.id":                        "1",
+	"listeners":                        "PLAINTEXT://127.0.0.1:9092",
+	"log.dirs":                         "klamm-data/log",
+	"etcd.data.dir":                    "klamm-data/etcd",
+	"offsets.topic.replication.factor": "1",
+	"transaction.state.log.replication.factor": "1",
+	"transaction.state.log.min.isr":            "1",
+	"group.initial.rebalance.delay.ms":         "0",
+}
+
+// Default is the configuration of `klamm serve` without a file: broker 1 on PLAINTEXT://127.0.0.1:9092, data in
+// ./klamm-data, one replica of the internal topics, and groups that do not wait for more members.
+func Default() *Broker {
+	b, _, err := FromProperties(noFileDefaults)
+	if err != nil {
+		panic("config: defaults: " + err.Error())
+	}
+	return b
+}
+
+// FromProperties returns the configuration for settings, with Kafka's defaults for the others. The error is a *Faults.
+func FromProperties(props map[string]string) (*Broker, []Warning, error) {
+	s := settings{}
+	for k, v := range props {
+		s[k] = setting{value: v}
+	}
+	return s.build("")
+}
+
+// Load returns the configuration of a broker. Overrides ("key=value") have precedence over the environment, which has
+// precedence over the file and Kafka's defaults. If path is empty, the settings of Default replace the file. In a
+// cluster of at least three brokers, internal topics still have Kafka's number of replicas. env has entries
+// "NAME=value", of which KAFKA_*, KLAMM_* and CLUSTER_ID are used. The error is a *Faults with all errors in the
+// configuration, or the reason why the file cannot be read.
+func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
+	s := settings{}
+	var faults []Fault
+	var open []Warning
+	if path == "" {
+		for k, v := range noFileDefaults {
+			s[k] = setting{value: v}
+		}
+	} else if err := s.addFile(path); err != nil {
+		return nil, nil, err
+	} else {
+		open = openSecret(path, s)
+	}
+	warnings, clusterID := s.addEnvironment(env)
+	warnings = append(open, warnings...)
+	for _, o := range overrides {
+		key, value, ok := strings.Cut(o, "=")
+		if key = strings.TrimSpace(key); !ok || key == "" {
+			faults = append(faults, Fault{Key: o, Source: "--override", Problem: "must be of the form key=value"})
+			continue
+		}
+		s[key] = setting{strings.TrimSpace(value), "--override"}
+	}
+	if path == "" {
+		s.replicate()
+	}
+	unresolved, secrets := s.resolve()
+	faults, warnings = append(faults, unresolved...), append(warnings, secrets...)
+	b, more, err := s.build(clusterID)
+	if found, ok := err.(*Faults); ok {
+		faults = append(faults, found.List...)
+	}
+	warnings = append(warnings, more...)
+	if len(faults) > 0 {
+		return nil, warnings, &Faults{faults}
+	}
+	return b, warnings, nil
+}
+
+// replicate restores Kafka's defaults for the internal topics if the broker belongs to a cluster of at least three.
+// With one replica, groups and transactions would stop with the broker that has it.
+func (s settings) replicate() {
+	if strings.Count(s["etcd.cluster"].value, ",") < 2 {
+		return
+	}
+	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
+		if s[key].source == "" { // not set by the user
+			delete(s, key)
+		}
+	}
+}
+
+// setting is the value of a key and its source.
+type setting struct{ value, source string }
+
+type settings map[string]setting
+
+func (s settings) addFile(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("read the configuration: %w", err)
+	}
+	props, err := parseProperties(string(text))
+	if err != nil {
+		return fmt.Errorf("read the configuration: %s: %w", path, err)
+	}
+	for _, p := range props {
+		s[p.key] = setting{p.value, fmt.Sprintf("%s:%d", filepath.Base(path), p.line)}
+	}
+	return nil
+}
+
+// openSecret warns about a file with a password that every account of the machine may read.
+func openSecret(path string, s settings) []Warning {
+	info, err := os.Stat(path)
+	if err != nil || info.Mode().Perm()&0o004 == 0 {
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		if d := brokerDefinition(key); d != nil && d.Type == Password && reference().ReplaceAllString(s[key].value, "") != "" {
+			return []Warning{{key, fmt.Sprintf("%s holds a password (%s), and every account of this machine can read it: run chmod o-r %s", path, key, path)}}
+		}
+	}
+	return nil
+}
+
+// notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
+// them.
+var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
+
+// environmentKeys finds the key by the name that its variable has: without prefix, lower case, every separator a dot.
+var environmentKeys = func() map[string]string {
+	m := map[string]string{}
+	for _, d := range brokerDefinitions {
+		m[strings.ToLower(d.Name)] = d.Name
+	}
+	for _, k := range pluginKeys {
+		m[strings.ToLower(k)] = k
+	}
+	return m
+}()
+
+// addEnvironment takes KAFKA_* (the official image's mapping: _ is a dot, __ an underscore, ___ a dash) and KLAMM_* for
+// klamm's own keys.
+func (s settings) addEnvironment(env []string) (warnings []Warning, clusterID string) {
+	for _, e := range slices.Sorted(slices.Values(env)) {
+		name, value, _ := strings.Cut(e, "=")
+		if name == "CLUSTER_ID" {
+			clusterID = value
+			continue
+		}
+		rest, kafka := strings.CutPrefix(name, "KAFKA_")
+		if !kafka {
+			var ours bool
+			if rest, ours = strings.CutPrefix(name, "KLAMM_"); !ours {
+				continue
+			}
+		}
+		key := keyOfVariable(rest)
+		if known, ok := environmentKeys[key]; ok {
+			s[known] = setting{value, "environment " + name}
+		} else if kafka && listenerKey().MatchString(key) {
+			s[key] = setting{value, "environment " + name}
+		} else if !notSettings().MatchString(name) {
+			warnings = append(warnings, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
+		}
+	}
+	return warnings, clusterID
+}
+
+func keyOfVariable(name string) string {
+	return strings.ToLower(strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(name))
+}
+
+// listenerKey is a key of one listener only, like listener.name.internal.ssl.keystore.location.
+var listenerKey = lazy.Regexp(`^listener\.name\.[^.]+\.(.+)$`)
+
+// pluginKeys belong to Kafka's own plugins, not to its table of keys.
+var pluginKeys = []string{superUsersKey, allowEveryoneIfNoACLKey, "zookeeper.client.cnxn.socket", allowedURLsKey}
+
+// build parses and checks everything and reports all faults at once.
+func (s settings) build(clusterID string) (*Broker, []Warning, error) {
+	c := &checker{set: map[string]string{}, sources: map[string]string{}}
+	for k, v := range s {
+		c.set[k], c.sources[k] = v.value, v.source
+	}
+	b := c.run()
+	if len(c.faults) > 0 {
+		return nil, c.warnings(false), &Faults{c.faults}
+	}
+	b.fill()
+	b.ClusterID = clusterID
+	return b, c.warnings(true), nil
+}
+
+// newBroker builds from plain settings without warnings; used for settings that change while the broker runs.
+func newBroker(set map[string]string) (*Broker, *Faults) {
+	c := &checker{set: set}
+	b := c.run()
+	if len(c.faults) > 0 {
+		return nil, &Faults{c.faults}
+	}
+	b.fill()
+	return b, nil
+}
+
+// warnings names unknown keys, with the nearest known one. If idle is set, it also lists known keys without effect, on
+// one line.
+func (c *checker) warnings(listIdle bool) []Warning {
+	var out []Warning
+	var idle []string
+	for _, k := range slices.Sorted(maps.Keys(c.set)) {
+		base := k
+		if m := listenerKey().FindStringSubmatch(k); m != nil {
+			base = m[1]
+		}
+		_, known := brokerIndex[base]
+		switch {
+		case hasEffect[k] || c.used[k]:
+		case known || slices.Contains(pluginKeys, k) || base != k:
+			idle = append(idle, k)
+		default:
+			out = append(out, Warning{k, fmt.Sprintf("unknown key %s is ignored%s", k, hint(k))})
+		}
+	}
+	if listIdle && len(idle) > 0 {
+		out = append(out, Warning{"", "accepted, has no effect in klamm: " + strings.Join(idle, ", ")})
+	}
+	return out
+}
+
+// hint suggests a known key that differs little from an unknown one.
+func hint(key string) string {
+	names := make([]string, len(brokerDefinitions))
+	for i, d := range brokerDefinitions {
+		names[i] = d.Name
+	}
+	if near := spelling.Nearest(strings.ToLower(key), names); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}

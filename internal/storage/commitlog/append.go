@@ -1,0 +1,443 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/record"
+)
+
+// Origin is the source of a batch. It determines the checks that the batch must pass.
+type Origin = record.Origin
+
+// The origins.
+const (
+	Client      = record.Client      // a producer: all checks
+	Coordinator = record.Coordinator // this broker's own batches, including control batches: no check of sequence numbers
+	// replication marks batches that a leader has accepted before.
+	replication Origin = 255
+)
+
+// AppendOptions configure an append by a leader.
+type AppendOptions struct {
+	LeaderEpoch cluster.LeaderEpoch
+	Origin      Origin
+	APIVersion  int16 // of the produce request; 0 if there is none
+	// TopicID, if set, makes the log of another topic with the same name refuse the append.
+	TopicID cluster.TopicID
+	// Guard is required for a batch that begins its producer's transaction in this log; see GuardTxn.
+	Guard TxnGuard
+	// RaisesEpoch is set if a marker has a later epoch than the transaction that it ends (KIP-890, transaction.version
+	// 2).
+	RaisesEpoch bool
+	// Stamp, if set, makes the log refuse a marker that arrives late.
+	Stamp cluster.MarkerStamp
+	// KnownProducersOnly makes the log return ErrNewProducer instead of creating the state of a producer.
+	KnownProducersOnly bool
+	// Pace is called while a large batch is checked; see record.ProduceOptions.
+	Pace func()
+}
+
+// ErrNewProducer is returned for AppendOptions.KnownProducersOnly. Nothing was written, and AppendChecked may be called
+// with the batch again.
+var ErrNewProducer = &Error{Code: cluster.UnknownProducerID, Message: "the log has no state of the producer"}
+
+// AppendInfo describes appended batches.
+type AppendInfo struct {
+	FirstOffset     int64
+	LastOffset      int64
+	LastLeaderEpoch cluster.LeaderEpoch
+	MaxTimestamp    int64
+	LogAppendTime   int64 // in ms; -1 unless message.timestamp.type is LogAppendTime
+	LogStartOffset  int64
+	NumRecords      int // computed from the offsets
+	Bytes           int
+	// Duplicate is set if the batch was appended before. The offsets are the original ones, and nothing was written.
+	Duplicate bool
+}
+
+// UnexpectedOffsetError is returned if a follower's append starts before the end of its log. If the log start is inside
+// the leader's first batch, the follower can continue with TruncateFullyAndStartAt(First).
+type UnexpectedOffsetError struct {
+	TopicPartition    cluster.TopicPartition
+	First, Last, Next int64
+}
+
+// Error returns a message with the three offsets.
+func (e *UnexpectedOffsetError) Error() string {
+	return fmt.Sprintf("unexpected offset in append to %s: first offset %d (last %d) is less than the next offset %d", e.TopicPartition, e.First, e.Last, e.Next)
+}
+
+// Checked is a batch that has passed Check.
+type Checked struct {
+	batch []byte
+	info  record.ProduceInfo
+	cfg   *config.LogConfig // the configuration that it was checked with
+	now   int64
+}
+
+// AppendAsLeader checks and appends a producer's batch.
+func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
+	c, err := l.Check(b, &o)
+	if err != nil {
+		return AppendInfo{}, err
+	}
+	return l.AppendChecked(&c, o)
+}
+
+// Check validates a producer's batch and compresses it as the topic requires. The caller must not hold locks, because
+// Check may decompress gigabytes, which takes seconds. It modifies b in place. It returns an *Error if it refuses the
+// batch; see Code. The result stays valid if the log moves to another dir.
+func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
+	cfg, now := l.cfg.Load(), time.Now().UnixMilli()
+	opts := record.ProduceOptions{
+		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,
+		TimestampType: cfg.MessageTimestampType, NowMs: now,
+		TimestampBeforeMaxMs: cfg.TimestampBeforeMaxMs, TimestampAfterMaxMs: cfg.TimestampAfterMaxMs, Pace: o.Pace,
+	}
+	info, err := record.ValidateProduce(b, &opts)
+	if err != nil {
+		return Checked{}, refusal(err)
+	}
+	if b, err = l.compressed(b[:info.Bytes], &info, cfg); err != nil {
+		return Checked{}, err
+	}
+	if isMarker := o.Origin == Coordinator && info.Header.IsControl(); len(b) > cfg.SegmentBytes && !isMarker {
+		return Checked{}, refuse(cluster.RecordListTooLarge, "Message batch size is %d bytes in append to partition %s, which exceeds the maximum configured segment size of %d.",
+			len(b), l.tp, cfg.SegmentBytes)
+	}
+	return Checked{b, info, cfg, now}, nil
+}
+
+// AppendChecked sets the offsets, the leader epoch and, if the topic requires it, the append time of a batch, and
+// writes the batch with a single write. It does not retain the batch. It returns an *Error or a *StorageError if it
+// refuses the batch; see Code.
+func (l *Log) AppendChecked(c *Checked, o AppendOptions) (AppendInfo, error) {
+	if !o.TopicID.IsZero() && o.TopicID != l.TopicID() && !l.TopicID().IsZero() {
+		return AppendInfo{}, refuse(cluster.UnknownTopicOrPartition, "Partition %s belongs to topic id %s, not %s", l.TopicPartition(), l.TopicID(), o.TopicID)
+	}
+	b, info, cfg, now := c.batch, &c.info, c.cfg, c.now
+	appendTime := int64(-1)
+	if cfg.MessageTimestampType == record.LogAppendTime {
+		appendTime = now
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return AppendInfo{}, err
+	}
+	first := l.LogEndOffset()
+	next := record.Assign(b, first, int32(o.LeaderEpoch), -1) // validation has written the append time into the header
+	out := AppendInfo{
+		FirstOffset: first, LastOffset: next - 1, LastLeaderEpoch: o.LeaderEpoch, MaxTimestamp: info.MaxTimestamp, LogAppendTime: appendTime,
+		LogStartOffset: l.start.Load(), NumRecords: int(next - first), Bytes: len(b),
+	}
+	dup, err := l.checkProducers(b, &o)
+	if err != nil {
+		return AppendInfo{}, refusal(err)
+	}
+	if dup != nil {
+		out.FirstOffset, out.LastOffset, out.LogAppendTime, out.Duplicate = dup.firstOffset(), dup.lastOffset, dup.timestamp, true
+		return out, nil
+	}
+	if p := l.producers.prepared; o.KnownProducersOnly && len(p) > 0 && p[0].unknown { // the batches have one producer
+		return AppendInfo{}, ErrNewProducer
+	}
+	l.noteEpoch(o.LeaderEpoch, first)
+	if err := l.writeLocked(b, first, next, info.MaxTimestamp, cfg); err != nil {
+		return AppendInfo{}, l.ioError(err)
+	}
+	return out, nil
+}
+
+// refusal converts a validation error to an *Error.
+func refusal(err error) error {
+	var ve *record.ValidationError
+	if errors.As(err, &ve) {
+		return &Error{Code: ve.Code, Message: ve.Message, Records: ve.Records}
+	}
+	return err
+}
+
+// compressed applies compression.type. That is "producer" almost always, and compressed then returns b itself.
+func (l *Log) compressed(b []byte, info *record.ProduceInfo, cfg *config.LogConfig) ([]byte, error) {
+	target, change := cfg.TargetCompression(info.Header.Codec())
+	if !change || info.Header.IsControl() {
+		return b, nil
+	}
+	out, err := record.Recompress(b, target)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	for rest := out; len(rest) > 0; {
+		batch, after, err := record.NextBatch(rest)
+		if err != nil {
+			return nil, refusal(err)
+		}
+		if batch.Size() > cfg.MaxMessageBytes {
+			return nil, refuse(cluster.MessageTooLarge, "Message batch size is %d bytes in append to partition %s which exceeds the maximum configured size of %d.",
+				batch.Size(), l.tp, cfg.MaxMessageBytes)
+		}
+		rest = after
+	}
+	return out, nil
+}
+
+// checkProducers validates the batches of idempotent producers and prepares their new state. dup is set if the first
+// batch was appended before (Kafka: analyzeAndValidateProducerState).
+func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err error) {
+	l.producers.begin()
+	for len(b) > 0 {
+		batch, rest, err := record.NextBatch(b)
+		if err != nil {
+			return nil, err
+		}
+		b = rest
+		if !batch.HasProducerID() {
+			continue
+		}
+		if o.Origin == Client {
+			if m, found := l.producers.duplicate(&batch.BatchHeader); found {
+				return &m, nil
+			}
+		}
+		if err := l.producers.checkGuard(l.tp, &batch.BatchHeader, o.Guard); err != nil {
+			return nil, err
+		}
+		if o.RaisesEpoch {
+			if err := l.producers.checkRaisedEpoch(l.tp, &batch.BatchHeader); err != nil {
+				return nil, err
+			}
+		}
+		if err := l.producers.check(l.tp, batch, o.Origin); err != nil {
+			return nil, err
+		}
+		if !o.Stamp.IsZero() {
+			if err := l.producers.checkStamp(l.tp, batch.ProducerID, o); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// writeLocked writes checked batches and makes them visible to readers. The caller holds mu.
+func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config.LogConfig) error {
+	if err := l.materialize(); err != nil {
+		return err
+	}
+	s, now := l.active(), time.Now().UnixMilli()
+	roll, err := s.shouldRoll(len(b), next-1, maxTimestamp, now, cfg)
+	if err != nil {
+		return err
+	}
+	// A roll cannot wait if the index cannot store the offset. It need not wait before a large batch.
+	if roll && (!s.fits(next-1) || len(b) >= smallSegmentBytes || l.admitRollLocked(s)) {
+		if s, err = l.rollLocked(first); err != nil {
+			return err
+		}
+	}
+	l.touch(now)
+	p := &l.producers
+	if slices.ContainsFunc(p.completed, func(c completedTxn) bool { return c.aborted }) {
+		// Open the transaction index before the marker is written. If that failed afterwards, because of too many open
+		// files, the next batch would get the marker's offset.
+		if err := s.acquire(); err != nil {
+			return err
+		}
+		defer s.release()
+		if _, err := s.file(txnIndexSuffix, true); err != nil {
+			return err
+		}
+	}
+	if err := s.append(b, cfg.IndexIntervalBytes); err != nil {
+		return err
+	}
+	p.commit(l.m.steady.Millis())
+	for _, c := range p.completed {
+		if c.aborted {
+			if err := s.aborted.append(abortedEntry{c.producerID, c.first, c.last, p.stableAfter(c)}); err != nil {
+				return err
+			}
+		}
+		p.complete(c)
+	}
+	p.mapEnd = next
+	l.updateUnstable()
+	l.setEnd(OffsetMetadata{Offset: next, SegmentBase: s.base, Position: s.size.Load()})
+	if cfg.FlushMessages > 0 && next-l.recovery.Load() >= cfg.FlushMessages {
+		return l.flushTo(next)
+	}
+	return nil
+}
+
+// materialize creates the log's directory and partition.metadata before the first record. The write itself then creates
+// the segment's .log, and the indexes and leader-epoch-checkpoint follow later. It syncs nothing. The caller holds mu.
+func (l *Log) materialize() error {
+	if l.onDisk.Load() {
+		return nil
+	}
+	name := *l.name.Load()
+	err := l.dir.fs.Mkdir(name, vfs.DirPerm)
+	if errors.Is(err, fs.ErrExist) {
+		// The directory was created by hand since the start. An empty one is fine. Otherwise only this log fails.
+		if there, rerr := l.dir.fs.ReadDir(name); rerr != nil || len(there) > 0 {
+			return &StorageError{Dir: l.dir.path, Err: fmt.Errorf("%s exists and is not an empty directory: %w", name, err)}
+		}
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	l.namesDirty.Store(true)
+	if err := l.writePartitionMeta(); err != nil {
+		return err
+	}
+	l.onDisk.Store(true)
+	l.m.later(l) // writes leader-epoch-checkpoint
+	return nil
+}
+
+// gapsFile is an empty file in the directory of a log that has gaps, because compaction has removed batches or because
+// the log was copied from such a log. Recovery then does not treat a gap as a loss. Kafka ignores the file. Its name is
+// on disk before that of any later segment.
+const gapsFile = "has-gaps"
+
+// noteGap creates gapsFile. The caller holds mu.
+func (l *Log) noteGap() error {
+	if l.hasGaps {
+		return nil
+	}
+	if err := vfs.WriteFile(l.dir.fs, l.path(gapsFile), nil); err != nil {
+		return err
+	}
+	l.hasGaps = true
+	l.namesDirty.Store(true)
+	return nil
+}
+
+// AppendAsFollower appends a leader's batches with their offsets and epochs. It ignores a partial batch at the end of
+// b, because a fetch ends at its size limit. It returns an *UnexpectedOffsetError if b starts before the end of the
+// log.
+func (l *Log) AppendAsFollower(b []byte) (AppendInfo, error) {
+	if err := l.usable(); err != nil {
+		return AppendInfo{}, err
+	}
+	if record.OldMessageSize(b) > 0 { // from a leader that runs Kafka; see convertOldMessages
+		converted, used, _, err := convertPiece(b)
+		if err != nil {
+			return AppendInfo{}, refusal(err)
+		}
+		if b = b[used:]; record.OldMessageSize(b) > len(b) {
+			b = nil // the fetch ended inside this message
+		}
+		b = append(converted, b...)
+	}
+	out, whole, err := l.analyzeFetched(b)
+	if err != nil {
+		return AppendInfo{}, refusal(err)
+	}
+	if len(whole) == 0 {
+		return out, nil
+	}
+	cfg := l.cfg.Load()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return AppendInfo{}, err
+	}
+	if next := l.LogEndOffset(); out.FirstOffset < next {
+		return AppendInfo{}, &UnexpectedOffsetError{l.tp, out.FirstOffset, out.LastOffset, next}
+	}
+	for len(whole) > 0 {
+		n, err := l.appendRun(whole, cfg)
+		if err != nil {
+			return AppendInfo{}, l.ioError(refusal(err))
+		}
+		whole = whole[n:]
+	}
+	out.LogStartOffset = l.start.Load()
+	return out, nil
+}
+
+// analyzeFetched checks the complete batches at the start of b.
+func (l *Log) analyzeFetched(b []byte) (out AppendInfo, whole []byte, err error) {
+	out = AppendInfo{FirstOffset: -1, LastOffset: -1, LastLeaderEpoch: cluster.NoLeaderEpoch, MaxTimestamp: -1, LogAppendTime: -1, LogStartOffset: l.start.Load()}
+	rest := b
+	for len(rest) > 0 {
+		batch, after, err := record.NextBatch(rest)
+		if errors.Is(err, record.ErrShort) {
+			break
+		}
+		if err == nil {
+			err = batch.Validate()
+		}
+		if err != nil {
+			return out, nil, fmt.Errorf("fetched batch for %s: %w", l.tp, err)
+		}
+		if out.FirstOffset < 0 {
+			out.FirstOffset = batch.BaseOffset
+		}
+		if batch.BaseOffset <= out.LastOffset && out.LastOffset >= 0 {
+			return out, nil, refuse(cluster.CorruptMessage, "Out of order offsets found in append to %s: %d after %d", l.tp, batch.BaseOffset, out.LastOffset)
+		}
+		out.LastOffset = batch.LastOffset()
+		out.LastLeaderEpoch = cluster.LeaderEpoch(batch.PartitionLeaderEpoch)
+		out.MaxTimestamp = max(out.MaxTimestamp, batch.MaxTimestamp)
+		out.Bytes += batch.Size()
+		rest = after
+	}
+	if out.FirstOffset >= 0 {
+		out.NumRecords = int(out.LastOffset - out.FirstOffset + 1)
+	}
+	return out, b[:out.Bytes], nil
+}
+
+// appendRun writes the batches that fit into one segment, at least one, and returns their size. (Kafka refuses a fetch
+// larger than segment.bytes. No follower could then copy from a leader with segments smaller than
+// replica.fetch.max.bytes.)
+func (l *Log) appendRun(b []byte, cfg *config.LogConfig) (int, error) {
+	l.producers.begin()
+	n, first, next, maxTimestamp, end := 0, int64(-1), int64(0), int64(-1), l.LogEndOffset()
+	gap := false
+	for rest := b; len(rest) > 0; {
+		batch, after, err := record.NextBatch(rest)
+		if err != nil {
+			return 0, err
+		}
+		if n > 0 && n+batch.Size() > cfg.SegmentBytes {
+			break
+		}
+		if first < 0 {
+			first = batch.BaseOffset
+		}
+		gap = gap || batch.BaseOffset > end
+		end = batch.NextOffset()
+		l.noteEpoch(cluster.LeaderEpoch(batch.PartitionLeaderEpoch), batch.BaseOffset)
+		if batch.HasProducerID() {
+			if err := l.producers.check(l.tp, batch, replication); err != nil {
+				return 0, err
+			}
+		}
+		n += batch.Size()
+		next = batch.NextOffset()
+		maxTimestamp = max(maxTimestamp, batch.MaxTimestamp)
+		rest = after
+	}
+	if gap && !l.hasGaps {
+		if err := l.materialize(); err != nil {
+			return 0, err
+		}
+		if err := l.noteGap(); err != nil {
+			return 0, err
+		}
+	}
+	return n, l.writeLocked(b[:n], first, next, maxTimestamp, cfg)
+}

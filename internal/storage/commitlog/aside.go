@@ -1,0 +1,287 @@
+package commitlog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// Recovery keeps the records that it cuts off a log. It creates a directory in the partition's directory, named after
+// asidePrefix and the time. That holds the bytes as segment files, and aboutFile. Kafka ignores such directories. They
+// are deleted with the partition, or earlier when one of the limits below is reached, the oldest first.
+//
+// A leader that gives up lost segments creates such a directory with lostPrefix. It only holds aboutFile.
+const (
+	asidePrefix = "cut-"
+	lostPrefix  = "lost-"
+	aboutFile   = "about.txt"
+
+	// AsideAge is the time for which records that were set aside are kept.
+	AsideAge = 7 * 24 * time.Hour
+	// AsideCount is the maximum number of sets of records in one log dir.
+	AsideCount = 1000
+	// AsideShare is the divisor of the volume's size that yields their maximum size in one log dir.
+	AsideShare = 10
+)
+
+// SetAside is a set of records that recovery cut off a log, or a note about records that are lost.
+type SetAside struct {
+	log     *Log
+	name    string // in the partition's directory
+	Since   time.Time
+	Offset  int64 // offset of the first record, or where it would be
+	Records int   // in batches with readable headers
+	Bytes   int64
+}
+
+// Path returns the directory that holds the records.
+func (s *SetAside) Path() string { return path.Join(s.log.dir.path, s.log.path(s.name)) }
+
+// TopicPartition returns the partition of the records.
+func (s *SetAside) TopicPartition() cluster.TopicPartition { return s.log.tp }
+
+// Lost reports whether the records are lost, so that the directory only describes them.
+func (s *SetAside) Lost() bool { return strings.HasPrefix(s.name, lostPrefix) }
+
+// cutOff is the part of a log that recovery is going to cut off.
+type cutOff struct {
+	why    string
+	offset int64      // new end of the log
+	tail   *segment   // the segment to truncate; nil if only whole segments are cut off
+	from   int64      // position in tail where the cut is
+	size   int64      // size of tail's file
+	rest   []*segment // later segments
+}
+
+// setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
+func (l *Log) setAside(c cutOff) error {
+	a, err := l.newAside(asidePrefix, c.offset)
+	if err != nil {
+		return err
+	}
+	if c.tail != nil {
+		if err := a.copyTail(c); err != nil {
+			return err
+		}
+	}
+	for _, s := range slices.Backward(c.rest) { // in reverse, so that a crash in between leaves no hole
+		if err := a.take(s); err != nil {
+			return err
+		}
+	}
+	if a.Bytes == 0 { // empty segments, or the zeros of a preallocated file
+		return errors.Join(removeTree(l.dir, l.path(a.name), &pacer{ctx: context.Background()}), l.dir.fs.SyncDir(*l.name.Load()))
+	}
+	if err := a.finish(fmt.Sprintf("why: %s\noffset: %d\nrecords: %d\nbytes: %d\n", c.why, a.Offset, a.Records, a.Bytes)); err != nil {
+		return err
+	}
+	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(), "reason", c.why, "offset", a.Offset, "records", a.Records,
+		"bytes", a.Bytes, "dir", a.Path(), "until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339), "command", "klamm log dump "+a.Path())
+	return nil
+}
+
+// newAside creates an empty directory for the records from an offset on.
+func (l *Log) newAside(prefix string, offset int64) (*SetAside, error) {
+	now := time.Now()
+	a := &SetAside{log: l, name: prefix + now.UTC().Format("20060102T150405.000000000Z"), Since: now, Offset: offset}
+	return a, l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm)
+}
+
+// finish writes aboutFile, makes the directory durable, and adds it to the log dir's list.
+func (a *SetAside) finish(about string) error {
+	l := a.log
+	err := errors.Join(vfs.WriteFileSync(l.dir.fs, l.path(path.Join(a.name, aboutFile)), []byte(about)),
+		l.dir.fs.SyncDir(l.path(a.name)), l.dir.fs.SyncDir(*l.name.Load()))
+	if err == nil {
+		l.dir.keepAside(a)
+	}
+	return err
+}
+
+// copyTail copies the end of a segment into a segment file that is named after its first offset.
+func (a *SetAside) copyTail(c cutOff) error {
+	in, err := c.tail.file(logSuffix, false)
+	if err != nil {
+		return err
+	}
+	fsys, name := a.log.dir.fs, a.log.path(path.Join(a.name, fileName(c.offset, logSuffix)))
+	out, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, vfs.FilePerm)
+	if err != nil {
+		return err
+	}
+	content := false
+	buf := make([]byte, min(scanBuffer, c.size-c.from))
+	for pos := c.from; pos < c.size && err == nil; pos += int64(len(buf)) {
+		n := 0
+		if n, err = readFull(in, buf[:min(int64(len(buf)), c.size-pos)], pos); err == nil {
+			content = content || len(bytes.Trim(buf[:n], "\x00")) > 0
+			_, err = out.WriteAt(buf[:n], pos-c.from)
+		}
+	}
+	if err == nil && content {
+		a.Bytes += c.size - c.from
+		a.Records += countRecords(out, c.size-c.from)
+		err = out.Sync()
+	}
+	if err = errors.Join(err, out.Close()); err != nil || content {
+		return err
+	}
+	return fsys.Remove(name)
+}
+
+// take moves a segment's files into the directory.
+func (a *SetAside) take(s *segment) error {
+	if size := s.size.Load(); size > 0 {
+		f, err := s.file(logSuffix, false)
+		if err != nil {
+			return err
+		}
+		a.Bytes += size
+		a.Records += countRecords(f, size)
+	}
+	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
+		name := fileName(s.base, kind)
+		if err := removeIfThere(a.log.dir.fs.Rename(a.log.path(name), a.log.path(path.Join(a.name, name)))); err != nil {
+			return err
+		}
+	}
+	s.drop()
+	return nil
+}
+
+// countRecords adds up the counts in the batches' headers, up to the first unreadable one.
+func countRecords(f vfs.File, size int64) int {
+	var b [record.HeaderSize]byte
+	n := 0
+	for pos := int64(0); pos+record.HeaderSize <= size; {
+		if _, err := f.ReadAt(b[:], pos); err != nil {
+			break
+		}
+		h, err := record.ParseHeader(b[:])
+		if err != nil {
+			break
+		}
+		n += max(int(h.NumRecords), 0)
+		pos += int64(h.Size())
+	}
+	return n
+}
+
+// foundAside registers records that an earlier recovery set aside.
+func (ld *loader) foundAside(e fs.DirEntry) error {
+	a := &SetAside{log: ld.l, name: e.Name()}
+	fi, err := e.Info()
+	if err != nil {
+		return removeIfThere(err)
+	}
+	a.Since = fi.ModTime()
+	_, since, _ := strings.Cut(a.name, "-")
+	if at, err := time.Parse("20060102T150405.999999999Z", since); err == nil {
+		a.Since = at
+	}
+	about, err := vfs.ReadFile(ld.l.dir.fs, ld.l.path(path.Join(a.name, aboutFile)))
+	if err != nil && !isNotExist(err) {
+		return err
+	}
+	for line := range strings.Lines(string(about)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		switch key {
+		case "offset":
+			_, _ = fmt.Sscan(value, &a.Offset) // only for display, like the others
+		case "records":
+			_, _ = fmt.Sscan(value, &a.Records)
+		case "bytes":
+			_, _ = fmt.Sscan(value, &a.Bytes)
+		}
+	}
+	ld.l.dir.keepAside(a)
+	return nil
+}
+
+func (d *logDir) keepAside(a *SetAside) {
+	d.aside.Lock()
+	defer d.aside.Unlock()
+	d.aside.list = append(d.aside.list, a)
+}
+
+// SetAside lists the records that recovery has set aside and that still exist, and the notes about lost records. The
+// oldest come first.
+func (m *Manager) SetAside() []*SetAside {
+	var out []*SetAside
+	for _, d := range m.dirs {
+		d.aside.Lock()
+		out = append(out, slices.DeleteFunc(slices.Clone(d.aside.list), func(a *SetAside) bool { return a.log.gone.Load() })...)
+		d.aside.Unlock()
+	}
+	slices.SortFunc(out, func(a, b *SetAside) int { return a.Since.Compare(b.Since) })
+	return out
+}
+
+// trimAside removes the sets of records that exceed the limits.
+func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
+	room := int64(-1)
+	if u, err := d.fs.Usage(); err == nil {
+		room = u.Total / AsideShare
+	}
+	d.aside.Lock()
+	var excess []*SetAside
+	list := slices.DeleteFunc(d.aside.list, func(a *SetAside) bool { return a.log.gone.Load() })
+	slices.SortFunc(list, func(a, b *SetAside) int { return b.Since.Compare(a.Since) }) // newest first
+	sum, kept := int64(0), list[:0]
+	for _, a := range list {
+		if sum += a.Bytes; now.Sub(a.Since) > AsideAge || len(kept) >= AsideCount || room >= 0 && sum > room && len(kept) > 0 {
+			excess = append(excess, a)
+			continue
+		}
+		kept = append(kept, a)
+	}
+	clear(list[len(kept):])
+	d.aside.list = kept
+	d.aside.Unlock()
+	for _, a := range excess {
+		if err := removeTree(d, a.log.path(a.name), p); err != nil {
+			m.log.Warn("cannot remove old records that recovery set aside, retrying at the next start", "dir", a.Path(), "errno", errno(err), "err", err)
+		} else if !a.Lost() {
+			m.log.Info("removed old records that recovery had set aside", "partition", a.log.tp.String(), "offset", a.Offset, "records", a.Records, "bytes", a.Bytes,
+				"since", a.Since)
+		}
+	}
+}
+
+// forgetRemovedAside drops the directories from the lists that a person has removed.
+func (d *logDir) forgetRemovedAside() {
+	d.aside.Lock()
+	sets, strays := slices.Clone(d.aside.list), slices.Clone(d.aside.strays)
+	d.aside.Unlock()
+	exists := func(name string) bool { _, err := d.fs.Stat(name); return !isNotExist(err) }
+	sets = slices.DeleteFunc(sets, func(a *SetAside) bool { return exists(a.log.path(a.name)) })
+	strays = slices.DeleteFunc(strays, func(k KeptLog) bool { return exists(path.Base(k.Path)) })
+	d.aside.Lock()
+	defer d.aside.Unlock()
+	d.aside.list = slices.DeleteFunc(d.aside.list, func(a *SetAside) bool { return slices.Contains(sets, a) })
+	d.aside.strays = slices.DeleteFunc(d.aside.strays, func(k KeptLog) bool { return slices.Contains(strays, k) })
+}
+
+func (m *Manager) serveAside(ctx context.Context) {
+	p := &pacer{ctx: ctx}
+	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = m.o.RetentionInterval {
+		for _, d := range m.dirs {
+			if d.online() {
+				d.forgetRemovedAside()
+				m.trimAside(d, p, time.UnixMilli(m.age.Millis()))
+			}
+		}
+	}
+}

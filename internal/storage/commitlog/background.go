@@ -1,0 +1,260 @@
+package commitlog
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
+)
+
+// The leader-epoch and index files of a log may be written late, so that a burst of first appends or of new leaders
+// need not wait for them. They are written when no further log has asked for it for burstPause, but no later than after
+// lateDelay.
+const (
+	burstPause = 250 * time.Millisecond
+	lateDelay  = 2 * time.Second
+)
+
+// workQueue holds the work that appends and failures leave to Run. Each log is in a set at most once, so the number of
+// logs limits its size.
+type workQueue struct {
+	mu       sync.Mutex // guards the fields below
+	failed   []*logDir
+	broken   []*Log
+	flush    map[*Log]int64 // maps a log to the offset up to which to flush it
+	late     map[*Log]struct{}
+	repair   []*segment  // with wrong indexes
+	wake     wait.Signal // failed, broken, flush or repair has grown
+	lateWake wait.Signal
+}
+
+func (q *workQueue) init() {
+	q.flush, q.late = map[*Log]int64{}, map[*Log]struct{}{}
+	q.wake, q.lateWake = wait.NewSignal(), wait.NewSignal()
+}
+
+func (m *Manager) dirFailed(d *logDir) {
+	m.queue.mu.Lock()
+	m.queue.failed = append(m.queue.failed, d)
+	m.queue.mu.Unlock()
+	m.queue.wake.Set()
+}
+
+// flushSoon schedules a flush of the log up to an offset, after a roll.
+func (m *Manager) flushSoon(l *Log, offset int64) {
+	if l.future.Load() {
+		return // the log's Move flushes it
+	}
+	m.queue.mu.Lock()
+	m.queue.flush[l] = max(m.queue.flush[l], offset)
+	m.queue.mu.Unlock()
+	m.queue.wake.Set()
+}
+
+// later schedules a write of the log's leader-epoch file.
+func (m *Manager) later(l *Log) {
+	m.queue.mu.Lock()
+	m.queue.late[l] = struct{}{}
+	m.queue.mu.Unlock()
+	m.queue.lateWake.Set()
+}
+
+// repairLater schedules the repair of a segment whose indexes contradict its batches.
+func (m *Manager) repairLater(s *segment) {
+	if s.wrongIndex.Swap(true) {
+		return
+	}
+	m.log.Warn("an index contradicts its segment, rebuilding it; reads are slower until then", "partition", s.log.tp.String(), "dir", s.log.dir.path, "offset", s.base)
+	m.queue.mu.Lock()
+	m.queue.repair = append(m.queue.repair, s)
+	m.queue.mu.Unlock()
+	m.queue.wake.Set()
+}
+
+func (q *workQueue) takeRepairs() []*segment {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	repair := q.repair
+	q.repair = nil
+	return repair
+}
+
+func (q *workQueue) take() (failed []*logDir, broken []*Log, flush map[*Log]int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	failed, broken, flush = q.failed, q.broken, q.flush
+	q.failed, q.broken, q.flush = nil, nil, map[*Log]int64{}
+	return failed, broken, flush
+}
+
+func (q *workQueue) takeLate() map[*Log]struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	late := q.late
+	q.late = map[*Log]struct{}{}
+	return late
+}
+
+// Run does the background work until ctx ends: flushes after rolls and by time, retention, checkpoints, removal of
+// deleted directories and segments, compaction, and the handling of failed dirs. An error of a single log fails the log
+// or its dir, but does not end Run.
+func (m *Manager) Run(ctx context.Context) error {
+	for _, d := range m.dirs {
+		if e := d.failure.Load(); e != nil && d.fs == nil {
+			m.o.OnDirFailure(d.path, e.Err)
+		}
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { m.serveQueue(ctx); return nil })
+	g.Go(func() error { m.serveLate(ctx); return nil })
+	g.Go(func() error { m.serveSettling(ctx); return nil })
+	g.Go(func() error { m.serveRemovals(ctx); return nil })
+	g.Go(func() error { m.serveCleaner(ctx); return nil })
+	g.Go(func() error { m.serveAside(ctx); return nil })
+	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
+	periodic := func(interval time.Duration, work func(*Log)) {
+		g.Go(func() error { m.every(ctx, interval, work); return nil })
+	}
+	periodic(m.o.RetentionInterval, m.retain)
+	periodic(m.o.FlushInterval, func(l *Log) { m.report(l, "flush", l.maybeFlushByTime(clock.Millis())) })
+	periodic(m.o.ProducerIDCheckInterval, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
+	g.Go(func() error { m.checkpointEvery(ctx, m.o.CheckpointInterval, m.checkpointRecoveryPoints); return nil })
+	g.Go(func() error {
+		m.checkpointEvery(ctx, m.o.LogStartCheckpointInterval, m.checkpointLogStarts)
+		return nil
+	})
+	return g.Wait()
+}
+
+// every calls work for each log, first after the initial task delay and then at the interval.
+func (m *Manager) every(ctx context.Context, interval time.Duration, work func(*Log)) {
+	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
+		for _, l := range m.liveLogs() {
+			if ctx.Err() != nil {
+				return
+			}
+			work(l)
+		}
+	}
+}
+
+func (m *Manager) checkpointEvery(ctx context.Context, interval time.Duration, write func(*logDir, []*Log) error) {
+	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
+		for _, d := range m.dirs {
+			if err := write(d, m.logsIn(d)); err != nil {
+				m.log.Error("cannot write a checkpoint, retrying", "dir", d.path, "err", err)
+			}
+			if err := d.setWhole(); err != nil {
+				m.log.Error("cannot write a log dir's list of replicas, retrying", "dir", d.path, "err", err)
+			}
+		}
+	}
+}
+
+// report logs an error of background work on a log. It ignores errors of deleted logs.
+func (m *Manager) report(l *Log, what string, err error) {
+	if err == nil || l.gone.Load() {
+		return
+	}
+	m.log.Error(what, "partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
+}
+
+func (m *Manager) retain(l *Log) {
+	n, err := l.applyRetention(m.age.Millis())
+	m.report(l, "cannot delete old segments", err)
+	if n > 0 {
+		m.log.Info("deleted old segments", "partition", l.tp.String(), "segments", n, "offset", l.LogStartOffset())
+	}
+}
+
+func (m *Manager) serveQueue(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.queue.wake:
+		}
+		failed, broken, flush := m.queue.take()
+		for _, d := range failed {
+			m.leaveDir(d)
+		}
+		m.leaveLogs(broken)
+		for l, offset := range flush {
+			if l.usable() == nil {
+				m.report(l, "cannot flush a log", l.ioError(l.flushTo(offset)))
+			}
+		}
+		for _, s := range m.queue.takeRepairs() {
+			m.report(s.log, "cannot rebuild an index", s.log.ioError(s.log.repair(s)))
+		}
+	}
+}
+
+// leaveDir removes a failed dir's logs from the manager.
+func (m *Manager) leaveDir(d *logDir) {
+	cause := d.failure.Load().Err
+	var dropped []*Log
+	m.mu.Lock()
+	for _, in := range []map[cluster.TopicPartition]*Log{m.logs, m.futures} {
+		for tp, l := range in {
+			if l.dir == d {
+				dropped = append(dropped, l)
+				delete(in, tp)
+				m.indexLocked(tp)
+			}
+		}
+	}
+	d.logs = 0
+	m.mu.Unlock()
+	m.log.Error("a log dir failed, its replicas are offline. Check the disk, then restart the broker", "dir", d.path, "logs", len(dropped), "errno", errno(cause), "err", cause)
+	for _, l := range dropped {
+		for _, s := range *l.segments.Load() {
+			s.drop()
+		}
+	}
+	if err := d.closeHandles(); err != nil {
+		m.log.Warn("cannot close the files of a failed log dir", "dir", d.path, "err", err)
+	}
+	m.o.OnDirFailure(d.path, cause)
+}
+
+func (m *Manager) serveLate(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.queue.lateWake:
+		}
+		if !m.awaitBurst(ctx) {
+			return
+		}
+		for l := range m.queue.takeLate() {
+			m.report(l, "cannot write leader-epoch-checkpoint", l.ioError(l.saveLater()))
+		}
+	}
+}
+
+// awaitBurst returns when no log has asked for a write of its late files for burstPause. It returns false if ctx ends
+// first.
+func (m *Manager) awaitBurst(ctx context.Context) bool {
+	for end := time.Now().Add(lateDelay); time.Now().Before(end); {
+		if !wait.Sleep(ctx, burstPause) {
+			return false
+		}
+		select {
+		case <-m.queue.lateWake:
+		default:
+			return true
+		}
+	}
+	return true
+}
+
+// never is a time beyond any deadline.
+var never = time.UnixMilli(math.MaxInt64 / 2)

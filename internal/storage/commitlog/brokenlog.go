@@ -1,0 +1,101 @@
+package commitlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+)
+
+// An error of a single file, for instance because of a bad sector, takes only that file's partition offline on this
+// broker, if the log dir can still be written and read. (Kafka takes the whole log dir offline after any error.) Errors
+// that concern the volume, or a dir that fails the probe, take the dir offline.
+
+// probeFile is written to check a log dir, and then removed.
+const probeFile = ".klamm_probe"
+
+// probeSize is larger than the smallest unit of a file system, so that the probe fails on a full volume.
+const probeSize = 64 << 10
+
+// volumeError reports whether the error concerns the whole volume.
+func volumeError(err error) bool {
+	for _, no := range []syscall.Errno{syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE, syscall.ENOSPC, syscall.EDQUOT} {
+		if errors.Is(err, no) {
+			return true
+		}
+	}
+	return errors.Is(err, os.ErrClosed)
+}
+
+// outlives reports whether the dir still works after an error of one partition's files.
+func (d *logDir) outlives(err error) bool {
+	return d.online() && !volumeError(err) && d.probe() == nil
+}
+
+// probe writes to the dir and reads the data back.
+func (d *logDir) probe() (err error) {
+	d.probing.Lock()
+	defer d.probing.Unlock()
+	defer func() { err = errors.Join(err, removeIfThere(d.fs.Remove(probeFile))) }()
+	data := bytes.Repeat([]byte("klamm"), probeSize/5)
+	if err := vfs.WriteFileSync(d.fs, probeFile, data); err != nil {
+		return err
+	}
+	back, err := vfs.ReadFile(d.fs, probeFile)
+	if err == nil && !bytes.Equal(back, data) {
+		err = io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// breakDown takes the log offline and returns the error for its users. Recent writes may be lost, so the replica is
+// incomplete until it has caught up with a leader.
+func (l *Log) breakDown(err error) *StorageError {
+	e := &StorageError{Dir: l.dir.path, Err: fmt.Errorf("partition %s: %w", l.tp, err)}
+	if !l.broken.CompareAndSwap(nil, e) {
+		return l.broken.Load()
+	}
+	l.brokeInUse.Store(true)
+	l.incomplete.Store(true)
+	l.m.queue.mu.Lock()
+	l.m.queue.broken = append(l.m.queue.broken, l)
+	l.m.queue.mu.Unlock()
+	l.m.queue.wake.Set()
+	return e
+}
+
+// LeaveDamaged takes the log offline because err shows that its records are damaged. Another replica can lead then.
+func (l *Log) LeaveDamaged(err error) { l.breakDown(err) }
+
+// leaveLogs logs and reports the logs that have failed.
+func (m *Manager) leaveLogs(broken []*Log) {
+	for _, l := range broken {
+		err := l.broken.Load()
+		m.log.Error("a partition's file failed while its log dir works, the partition is offline on this broker. Check the disk for errors. "+
+			"Restart the broker to use the partition's directory again, or remove the directory before that to have it copied from another replica",
+			"partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err.Err)
+		if l.future.Load() {
+			continue // the Move of this copy fails
+		}
+		if err := l.dir.enter([]*Log{l}); err != nil {
+			m.log.Error("cannot write to a log dir's list that a replica may lack records", "partition", l.tp.String(), "dir", l.dir.path, "err", err)
+		}
+		m.o.OnLogFailure(l.tp, err)
+	}
+}
+
+// Broken lists the partitions that are offline because of their own files, while their log dirs work.
+func (m *Manager) Broken() []cluster.TopicPartition {
+	var out []cluster.TopicPartition
+	for _, l := range m.knownLogs() {
+		if l.broken.Load() != nil {
+			out = append(out, l.tp)
+		}
+	}
+	return out
+}

@@ -1,0 +1,166 @@
+// Package commitlog stores the records of partitions on disk in Apache Kafka's format. There is one Log per partition,
+// and one Manager for all logs in the broker's log dirs.
+//
+// A log is a directory <topic>-<partition> with segments (<base>.log with .index, .timeindex and .txnindex),
+// leader-epoch-checkpoint, partition.metadata and producer snapshots. A log dir holds those directories,
+// meta.properties, four offset checkpoints, .lock, and after a clean shutdown .kafka_cleanshutdown. These files equal
+// those of Kafka 3.9 byte for byte, so that each program can use the other's directories. The code that writes a format
+// also describes it: index.go, txnindex.go, snapshot.go, checkpoint.go, meta.go.
+//
+// # Durability
+//
+// An append is one write into the page cache. It survives the death of the process. Records below the recovery point
+// also survive a power cut. After an unclean shutdown, the start checks all batches from the recovery point on and cuts
+// the log at the first bad one. Files that can be rebuilt from the batches (indexes, leader epochs, producer snapshots)
+// are written after the append. A deletion is one rename per partition, which is durable when Delete returns.
+//
+// A log that was idle for a while is settled: its files are completed as in a clean shutdown, but without a sync
+// (settle.go). A shutdown then only has to sync them. Recovery after a crash finds them correct and does not change
+// them.
+//
+// A log that was created but never written has no directory. The log dir's register lists it (register.go), and
+// RecordReplicas makes that durable for many logs at once. A log whose first offset is not 0 always has a directory.
+//
+// # Failures
+//
+// A file error takes its log offline, or the whole log dir if that does not work any more (brokenlog.go). The logs
+// leave the manager and return a *StorageError, while all others continue, and Options.OnLogFailure or OnDirFailure is
+// called. An error during the deletion of a log only fails the deletion.
+//
+// # Locks, outermost first
+//
+// Manager.mu guards maps and queues. It is not held during IO, nor while another lock is taken. Log.mu orders the
+// appends, rolls, truncations and deletion of one log, and is held during their file writes. Log.saving, segment.files,
+// index.mu and Log.marks are leaves.
+package commitlog
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// DirSpec is one of the broker's log dirs.
+type DirSpec struct {
+	Path string
+	FS   vfs.FS // nil: the dir is offline from the start
+	Err  error  // the reason if FS is nil
+}
+
+// OpenDirs opens the directories, and creates missing ones. It returns a dir that cannot be opened with its error. The
+// broker starts without it if another one works.
+func OpenDirs(paths []string) []DirSpec {
+	out := make([]DirSpec, 0, len(paths))
+	for _, p := range paths {
+		d := DirSpec{Path: p}
+		if d.Err = makeDir(p); d.Err == nil {
+			var fsys *vfs.OS
+			if fsys, d.Err = vfs.OpenOS(p); d.Err == nil {
+				d.FS = fsys
+			}
+		}
+		out = append(out, d)
+	}
+	return out
+}
+
+// makeDir creates a directory that only the broker's user can access. Missing parents get the usual permissions.
+func makeDir(path string) error {
+	if err := os.MkdirAll(filepath.Dir(filepath.Clean(path)), 0o755); err != nil {
+		return err
+	}
+	return os.MkdirAll(path, vfs.DirPerm)
+}
+
+// Options configure a Manager. Zero durations stand for Kafka's defaults.
+type Options struct {
+	Dirs      []DirSpec
+	BrokerID  cluster.BrokerID
+	ClusterID string
+	// BootID identifies the machine's present boot. It is empty if the system does not provide one. A crash of the
+	// process loses no written data as long as the machine has not rebooted.
+	BootID string
+	// Shared keeps the ends of the logs, so that a start after a kill notices missing records. If it is nil, the same
+	// boot counts as proof that there are none.
+	Shared vfs.Shared
+	// LogConfig returns the effective configuration of a topic. It is called at the start, when a log is created, and
+	// by UpdateConfig.
+	LogConfig func(topic string) *config.LogConfig
+	Log       *slog.Logger
+	// Deleted reports whether a log belongs to a topic that was deleted while the log dir was offline. If the partition
+	// is found in two dirs, that log is deleted. It is only called at the start, and may be nil.
+	Deleted func(tp cluster.TopicPartition, id cluster.TopicID) bool
+	// MaxSmallSegments is the number of small segments from which rolls are postponed; 0 for no limit.
+	MaxSmallSegments int
+	// HoldDeleted keeps the directories of deleted topics' replicas until Manager.LetGo.
+	HoldDeleted bool
+	// OnDirFailure is called by Run, once per failed dir, after the manager has removed the dir's logs.
+	OnDirFailure func(dir string, err error)
+	// OnLogFailure is called by Run, once for each log that fails while its dir works.
+	OnLogFailure func(tp cluster.TopicPartition, err error)
+
+	// MaxOpenFiles limits the number of segment files that are open at the same time. 0 means no limit. A few more may
+	// be open briefly.
+	MaxOpenFiles int
+
+	RecoveryThreads   int                  // num.recovery.threads.per.data.dir
+	DeleteDelay       func() time.Duration // the broker's log.segment.delete.delay.ms
+	InitialTaskDelay  time.Duration        // log.initial.task.delay.ms
+	RetentionInterval time.Duration        // log.retention.check.interval.ms
+	// FlushInterval is log.flush.scheduler.interval.ms. If it is unset or config.Forever, flush.ms is checked every
+	// second.
+	FlushInterval              time.Duration
+	CheckpointInterval         time.Duration        // log.flush.offset.checkpoint.interval.ms
+	LogStartCheckpointInterval time.Duration        // log.flush.start.offset.checkpoint.interval.ms
+	ProducerIDExpiration       func() time.Duration // producer.id.expiration.ms
+	ProducerIDCheckInterval    time.Duration        // producer.id.expiration.check.interval.ms
+	CleanerEnable              bool                 // log.cleaner.enable
+	CleanerBackoff             func() time.Duration // log.cleaner.backoff.ms
+	CleanerDedupeBytes         func() int64         // log.cleaner.dedupe.buffer.size
+}
+
+func (o *Options) setDefaults() {
+	set := func(d *time.Duration, value time.Duration) {
+		if *d <= 0 {
+			*d = value
+		}
+	}
+	set(&o.InitialTaskDelay, 30*time.Second)
+	set(&o.RetentionInterval, 5*time.Minute)
+	if o.FlushInterval == config.Forever {
+		o.FlushInterval = 0 // Kafka's default, with which Kafka ignores a topic's flush.ms
+	}
+	set(&o.FlushInterval, time.Second)
+	set(&o.CheckpointInterval, time.Minute)
+	set(&o.LogStartCheckpointInterval, time.Minute)
+	set(&o.ProducerIDCheckInterval, 10*time.Minute)
+	if o.CleanerBackoff == nil {
+		o.CleanerBackoff = func() time.Duration { return 15 * time.Second }
+	}
+	if o.CleanerDedupeBytes == nil {
+		o.CleanerDedupeBytes = func() int64 { return 128 << 20 }
+	}
+	if o.RecoveryThreads <= 0 {
+		o.RecoveryThreads = 1
+	}
+	if o.DeleteDelay == nil {
+		o.DeleteDelay = func() time.Duration { return time.Minute }
+	}
+	if o.ProducerIDExpiration == nil {
+		o.ProducerIDExpiration = func() time.Duration { return 24 * time.Hour }
+	}
+	if o.OnLogFailure == nil {
+		o.OnLogFailure = func(cluster.TopicPartition, error) {}
+	}
+	if o.OnDirFailure == nil {
+		o.OnDirFailure = func(string, error) {}
+	}
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+}

@@ -1,0 +1,623 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// loadState is the information of a log dir about a log before it is loaded.
+type loadState struct {
+	clean         bool  // the last shutdown was clean
+	recoveryPoint int64 // from the checkpoint; all records below are durable
+	pointKnown    bool  // there was a readable checkpoint of recovery points
+	start         int64 // from the checkpoint; 0 if it has no entry
+	highWatermark int64
+	cleaned       int64 // from the cleaner's checkpoint
+}
+
+// loader reads one partition's directory (Kafka: LogLoader). No other goroutine uses the log before it is loaded.
+type loader struct {
+	l     *Log
+	at    loadState
+	files map[string]int64 // names and sizes; -1 for checkpoints and the like
+	// recoveredFrom is the base of the first segment that recovery rebuilt.
+	recoveredFrom int64
+	stopped       bool                // original value of at.clean, which loading clears if it has to recover
+	lastEpoch     cluster.LeaderEpoch // of the last batch after a clean shutdown, or NoLeaderEpoch
+	staleIndexes  []*segment          // segments with an unusable index that recovery does not rebuild
+	staleAborted  []*segment          // the same for the transaction index
+	beforeGaps    []*segment          // recovered segments that may have lost their last batches
+}
+
+// load opens the log from its files. After a clean shutdown it only reads the ends of the indexes and of the active
+// segment. Otherwise it checks every batch from the recovery point on, cuts the log at the first bad one (see
+// setAside), and rebuilds indexes, leader epochs and producer state. If an index is missing or damaged, it is rebuilt
+// from its segment. That is no reason to doubt any record.
+func (l *Log) load(at loadState) error {
+	ld := &loader{l: l, at: at, stopped: at.clean, lastEpoch: cluster.NoLeaderEpoch}
+	l.onDisk.Store(true)
+	if err := ld.list(); err != nil {
+		return err
+	}
+	if err := ld.finishSwaps(); err != nil {
+		return err
+	}
+	if err := ld.readPartitionMeta(); err != nil {
+		return err
+	}
+	if err := ld.findOldMessages(); err != nil {
+		return err
+	}
+	if err := ld.openSegments(); err != nil {
+		return err
+	}
+	if err := ld.rebuildIndexes(); err != nil {
+		return err
+	}
+	end, err := ld.findEnd()
+	if err != nil {
+		return err
+	}
+	ld.checkEnd(end)
+	if end < at.start && ld.stopped {
+		// After a clean shutdown the end of a log is never before its start.
+		l.m.log.Warn("ignoring a log start offset beyond the end of a cleanly closed log",
+			"partition", l.tp.String(), "start", at.start, "end", end, "file", logStartFile)
+		ld.at.start = 0
+		l.start.Store((*l.segments.Load())[0].base)
+	} else if end < at.start {
+		// A client had deleted the records before the start, and a power cut has removed the end of the log.
+		if err := l.setAside(cutOff{why: "the log ended before its start", offset: end, rest: *l.segments.Load()}); err != nil {
+			return err
+		}
+		if err := l.restartLocked(at.start); err != nil {
+			return err
+		}
+		end = at.start
+	}
+	ld.publish(end)
+	if err := ld.checkSegments(); err != nil {
+		return err
+	}
+	ld.closeUnneeded()
+	return nil
+}
+
+// closeUnneeded closes the files of the loaded log. The active segment stays open while there is ample room, because a
+// failover would otherwise have to open the files of all partitions at once.
+func (ld *loader) closeUnneeded() {
+	l := ld.l
+	for _, s := range *l.segments.Load() {
+		s.suspendFiles(s == l.active() && l.m.files.hasAmpleRoom())
+	}
+}
+
+// list reads the directory and removes files that a crash has left unfinished.
+func (ld *loader) list() error {
+	entries, err := ld.l.dir.fs.ReadDir(*ld.l.name.Load())
+	if err != nil {
+		return err
+	}
+	ld.files = make(map[string]int64, len(entries))
+	minCleaned := int64(math.MaxInt64)
+	for _, e := range entries {
+		name := e.Name()
+		if e.IsDir() {
+			if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, lostPrefix) {
+				if err := ld.foundAside(e); err != nil {
+					return err
+				}
+			}
+			continue
+		}
+		switch name {
+		case movedHereFile:
+			ld.l.movedHere = true
+		case gapsFile:
+			ld.l.hasGaps = true
+		case keepFile:
+			ld.l.kept.Store(true)
+		}
+		if isSegmentList(name) {
+			if err := ld.foundSegmentList(name); err != nil {
+				return err
+			}
+			continue
+		}
+		if strings.HasSuffix(name, cleanedSuffix) {
+			if offset, _, ok := parseFileName(name); ok {
+				minCleaned = min(minCleaned, offset)
+			}
+		}
+		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, cleanedSuffix) || strings.HasSuffix(name, ".tmp") {
+			if err := ld.remove(name); err != nil {
+				return err
+			}
+			continue
+		}
+		size := int64(-1)
+		if _, _, ok := parseFileName(name); ok { // the sizes of checkpoints are not needed
+			fi, err := e.Info()
+			if errors.Is(err, fs.ErrNotExist) {
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			size = fi.Size()
+		}
+		ld.files[name] = size
+	}
+	// A ".swap" next to a later ".cleaned" belongs to an unfinished split. The original segments still exist.
+	for name := range ld.files {
+		if offset, _, ok := parseFileName(name); ok && strings.HasSuffix(name, swapSuffix) && offset >= minCleaned {
+			if err := ld.remove(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (ld *loader) remove(name string) error {
+	delete(ld.files, name)
+	return removeIfThere(ld.l.dir.fs.Remove(ld.l.path(name)))
+}
+
+// finishSwaps replaces segments with the output of a finished compaction.
+func (ld *loader) finishSwaps() error {
+	if !ld.hasSwaps() {
+		return nil
+	}
+	low, high := int64(math.MaxInt64), int64(math.MinInt64)
+	for name, size := range ld.files {
+		offset, suffix, ok := parseFileName(name)
+		if !ok || suffix != logSuffix+swapSuffix {
+			continue
+		}
+		next, err := ld.nextOffset(name, offset, size)
+		if err != nil {
+			return err
+		}
+		low, high = min(low, offset), max(high, next)
+	}
+	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
+		offset, suffix, ok := parseFileName(name)
+		if !ok || strings.HasSuffix(suffix, swapSuffix) || suffix == snapshotSuffix || offset < low || offset >= high {
+			continue
+		}
+		if err := ld.remove(name); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
+		final, swap := strings.CutSuffix(name, swapSuffix)
+		if !swap {
+			continue
+		}
+		if err := ld.l.dir.fs.Rename(ld.l.path(name), ld.l.path(final)); err != nil {
+			return err
+		}
+		ld.files[final] = ld.files[name]
+		delete(ld.files, name)
+	}
+	return nil
+}
+
+func (ld *loader) hasSwaps() bool {
+	for name := range ld.files {
+		if strings.HasSuffix(name, swapSuffix) {
+			return true
+		}
+	}
+	return false
+}
+
+// nextOffset reads a .log file and returns the offset after its last batch.
+func (ld *loader) nextOffset(name string, base, size int64) (int64, error) {
+	f, err := ld.l.dir.fs.OpenFile(ld.l.path(name), 0, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = f.Close() }() // opened for reading
+	next := base
+	_, err = scanBatches(f, 0, size, false, func(_ int64, b record.Batch) error {
+		next = b.NextOffset()
+		return nil
+	})
+	if errors.Is(err, errCorrupt) {
+		err = nil
+	}
+	return next, err
+}
+
+// readPartitionMeta determines the topic id. partition.metadata is written in place and synced later, so a power cut
+// may remove or damage it. The log dir's register has the id, too, and the file is then written again.
+func (ld *loader) readPartitionMeta() error {
+	l := ld.l
+	var id cluster.TopicID
+	if _, ok := ld.files[partitionMetaFile]; ok {
+		data, err := vfs.ReadFile(l.dir.fs, l.path(partitionMetaFile))
+		if err != nil {
+			return err
+		}
+		if id, err = decodePartitionMeta(data); err != nil {
+			l.m.log.Warn("partition.metadata is damaged, reading the topic id from the log dir's list of replicas or the next LeaderAndIsr request",
+				"partition", l.tp.String(), "dir", l.dir.path, "err", err)
+			id = cluster.TopicID{}
+		}
+	}
+	if !id.IsZero() {
+		if held := l.dir.register.held[l.tp].id; held != id && !l.future.Load() {
+			l.otherID = held
+		}
+		l.topicID.Store(&id)
+		l.metaDone = true
+		return nil
+	}
+	if id = l.TopicID(); id.IsZero() { // only Open uses the register's id
+		id = l.dir.register.held[l.tp].id
+	}
+	if l.future.Load() || id.IsZero() {
+		return nil
+	}
+	l.topicID.Store(&id)
+	return l.writePartitionMeta()
+}
+
+// openSegments creates a segment for every .log file.
+func (ld *loader) openSegments() error {
+	l := ld.l
+	aborted, err := ld.readAbortedCounts()
+	if err != nil {
+		return err
+	}
+	var list []*segment
+	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
+		offset, suffix, ok := parseFileName(name)
+		if !ok {
+			continue
+		}
+		switch suffix {
+		case snapshotSuffix:
+			l.producers.snapshots = append(l.producers.snapshots, offset)
+		case indexSuffix, timeIndexSuffix, txnIndexSuffix:
+			if _, ok := ld.files[fileName(offset, logSuffix)]; !ok {
+				if err := ld.remove(name); err != nil {
+					return err
+				}
+			}
+		case logSuffix:
+			s := l.newSegment(offset)
+			s.size.Store(ld.files[name])
+			list = append(list, s)
+		}
+	}
+	l.savedStart = ld.at.start
+	if len(list) == 0 {
+		list = []*segment{l.newSegment(ld.at.start)}
+		// The checkpoint of log starts only has offsets that differ from the first segment's name, so that name must be
+		// durable.
+		if err := l.makeSegmentFile(list[0]); err != nil {
+			return err
+		}
+	}
+	l.setSegments(list)
+	l.start.Store(max(ld.at.start, list[0].base))
+	slices.Sort(l.producers.snapshots)
+	for _, s := range list[:ld.recoverFrom()] { // recovery builds the indexes of the others
+		ld.openIndexesOf(s, aborted[s.base])
+	}
+	return nil
+}
+
+// openIndexesOf opens the indexes of a segment, or notes that they have to be rebuilt. aborted is the stored summary
+// of its transaction index.
+func (ld *loader) openIndexesOf(s *segment, aborted txnSummary) {
+	l := ld.l
+	if err := ld.openIndexes(s); err != nil {
+		if crashed := !ld.at.clean && errors.Is(err, errIndexMissing); !crashed {
+			l.m.log.Warn("an index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.base, "err", err)
+		}
+		ld.staleIndexes = append(ld.staleIndexes, s)
+	}
+	if err := ld.openAborted(s, aborted); err != nil {
+		l.m.log.Warn("a transaction index is missing or damaged, rebuilding it from its segment", "partition", l.tp.String(), "offset", s.base, "err", err)
+		ld.staleAborted = append(ld.staleAborted, s)
+	}
+}
+
+func (ld *loader) openIndexes(s *segment) error {
+	if s.size.Load() == 0 {
+		return nil
+	}
+	for _, x := range []*index{&s.offsets, &s.times} {
+		size, ok := ld.files[fileName(s.base, x.name)]
+		if !ok {
+			return fmt.Errorf("%s: %w", s.path(x.name), errIndexMissing)
+		}
+		if size == 0 && x == &s.times && !ld.at.clean {
+			return fmt.Errorf("%s is empty: %w", s.path(x.name), errIndexMissing) // preallocated, or the log was deleted and restored
+		}
+		if err := x.load(size); err != nil {
+			return err
+		}
+		s.files.made[fileSlot(x.name)] = true
+	}
+	if e, ok := s.offsets.last(); ok && int64(e.val) >= s.size.Load() {
+		return fmt.Errorf("index %s points to byte %d of a log of %d bytes", s.path(indexSuffix), e.val, s.size.Load())
+	}
+	if last, ok := s.times.last(); ok {
+		s.maxTimestamp, s.maxTimestampAt, s.unchecked = last.key, s.base+int64(last.val), true
+		s.unconfirmed.Store(true)
+	} else if s.offsets.count() > 0 && s.size.Load() > 0 {
+		if s.times.count() == 0 {
+			s.maxTimestamp = -1 // records without timestamps
+		}
+	}
+	return nil
+}
+
+// openAborted reads a segment's transaction index and compares it with its stored summary.
+func (ld *loader) openAborted(s *segment, saved txnSummary) error {
+	if _, ok := ld.files[fileName(s.base, txnIndexSuffix)]; ok {
+		if err := s.aborted.load(); err != nil {
+			return err
+		}
+	}
+	return s.aborted.check(saved)
+}
+
+// recoverFrom returns the index of the first segment that recovery reads, or the number of segments if it reads none.
+func (ld *loader) recoverFrom() int {
+	list := *ld.l.segments.Load()
+	if ld.at.clean {
+		return len(list)
+	}
+	return max(floorSegment(list, ld.at.recoveryPoint), 0)
+}
+
+// rebuildIndexes rebuilds unusable indexes. The records of these segments are durable, so they stay unchanged even if
+// they are damaged.
+func (ld *loader) rebuildIndexes() error {
+	for _, s := range ld.staleIndexes {
+		if err := ld.reindex(s); err != nil {
+			return fmt.Errorf("rebuild the indexes of %s/%s: %w", ld.l.dir.path, s.path(logSuffix), err)
+		}
+	}
+	for _, s := range ld.staleAborted {
+		if err := ld.findAborted(s); err != nil {
+			return fmt.Errorf("rebuild the transaction index of %s/%s: %w", ld.l.dir.path, s.path(logSuffix), err)
+		}
+	}
+	return nil
+}
+
+// reindex builds a segment's indexes from the headers of its batches.
+func (ld *loader) reindex(s *segment) error {
+	s.forgetIndexes()
+	next, interval := s.base, ld.l.cfg.Load().IndexIntervalBytes
+	markers := false
+	var bad error
+	err := s.headers(0, s.size.Load(), func(at batchAt) bool {
+		if at.header.BaseOffset < next || !s.fits(at.header.LastOffset()) {
+			bad = fmt.Errorf("%w: offset %d after %d", errCorrupt, at.header.BaseOffset, next)
+		} else {
+			next = at.header.NextOffset()
+			markers = markers || at.header.IsControl()
+			bad = s.note(&at.header, at.position, interval)
+		}
+		return bad == nil
+	})
+	err = errors.Join(err, bad)
+	if err != nil && record.Code(err) == cluster.UnknownServerError && !errors.Is(err, errCorrupt) {
+		return err
+	}
+	if err != nil {
+		ld.l.m.log.Error("a segment is damaged: its records from this offset on cannot be read. Check the disk", "partition", ld.l.tp.String(), "dir", ld.l.dir.path,
+			"offset", next, "err", err)
+	}
+	if markers && s.aborted.summary().count == 0 && !slices.Contains(ld.staleAborted, s) {
+		ld.staleAborted = append(ld.staleAborted, s) // the cause of the missing indexes may have removed this one, too
+	}
+	if err := ld.finishIndexes(s); err != nil {
+		return err
+	}
+	ld.l.namesDirty.Store(true)
+	return errors.Join(s.seal(), s.sync(true))
+}
+
+// findAborted builds a segment's transaction index from its batches and the producers' state before them.
+func (ld *loader) findAborted(s *segment) error {
+	if err := ld.resetAborted(s); err != nil {
+		return err
+	}
+	if err := ld.l.rebuildProducers(max(s.base, ld.l.start.Load())); err != nil {
+		return err
+	}
+	f, err := s.file(logSuffix, false)
+	if err != nil {
+		return err
+	}
+	_, err = scanBatches(f, 0, s.size.Load(), false, func(_ int64, b record.Batch) error { return ld.replay(s, b) })
+	if errors.Is(err, errCorrupt) {
+		return nil // reads report the damage, too
+	}
+	return err
+}
+
+// findEnd determines the log end offset, and restores epochs and producers.
+func (ld *loader) findEnd() (int64, error) {
+	l := ld.l
+	if err := ld.loadEpochs(); err != nil {
+		return 0, err
+	}
+	end, sane := int64(0), false
+	if ld.at.clean {
+		var err error
+		if end, sane, err = ld.readTail(l.active()); err != nil {
+			return 0, err
+		}
+	}
+	if sane {
+		if err := ld.checkEpochs(end); err != nil {
+			return 0, err
+		}
+		return end, ld.loadProducers(end)
+	}
+	if ld.at.clean {
+		l.m.log.Warn("a log ends inside a batch after a clean shutdown, recovering its last segment", "partition", l.tp.String())
+		ld.at.clean = false
+		ld.at.recoveryPoint = min(ld.at.recoveryPoint, l.active().base)
+	}
+	return ld.recover()
+}
+
+// readTail reads the headers after the last index entry of the active segment. sane is false if the last batch does not
+// end at the end of the file.
+func (ld *loader) readTail(s *segment) (end int64, sane bool, err error) {
+	size := s.size.Load()
+	end = s.base
+	if size == 0 {
+		return end, true, nil
+	}
+	var from int64
+	if e, ok := s.offsets.last(); ok {
+		from = int64(e.val)
+	}
+	pos := from
+	err = s.headers(from, size, func(at batchAt) bool {
+		pos = at.position + int64(at.header.Size())
+		end = at.header.NextOffset()
+		ld.lastEpoch = cluster.LeaderEpoch(at.header.PartitionLeaderEpoch)
+		if at.header.MaxTimestamp > s.maxTimestamp {
+			s.maxTimestamp, s.maxTimestampAt = at.header.MaxTimestamp, at.header.LastOffset()
+		}
+		return true
+	})
+	if err != nil && record.Code(err) == cluster.UnknownServerError {
+		return 0, false, err
+	}
+	s.bytesSinceIndex = int(size - from)
+	return end, err == nil && pos == size, nil
+}
+
+// checkEpochs rebuilds the leader epochs if the file contradicts the last batch, for example because it belongs to
+// another partition. Followers would otherwise truncate their logs at wrong offsets.
+func (ld *loader) checkEpochs(end int64) error {
+	l := ld.l
+	if known, ok := l.epochs.forOffset(end - 1); ld.lastEpoch < 0 || end <= l.start.Load() || ok && known == ld.lastEpoch {
+		return nil
+	}
+	l.m.log.Warn("leader-epoch-checkpoint contradicts the last batch, rebuilding it from the segments", "partition", l.tp.String(), "dir", l.dir.path)
+	l.epochs.clear()
+	return ld.rebuildEpochs()
+}
+
+func (ld *loader) loadEpochs() error {
+	l := ld.l
+	if _, ok := ld.files[leaderEpochFile]; ok {
+		data, err := vfs.ReadFile(l.dir.fs, l.path(leaderEpochFile))
+		if err != nil {
+			return err
+		}
+		entries, err := decodeEpochs(data)
+		if err == nil && len(entries) > 0 {
+			l.epochs.entries, l.loadedEpoch = entries, entries[len(entries)-1].epoch
+			return nil
+		}
+		if err != nil {
+			l.m.log.Warn("leader-epoch-checkpoint is damaged, rebuilding it from the segments", "partition", l.tp.String(), "err", err)
+		}
+	}
+	return ld.rebuildEpochs()
+}
+
+// rebuildEpochs reads the epochs from the headers of the batches that recovery does not read.
+func (ld *loader) rebuildEpochs() error {
+	for _, s := range *ld.l.segments.Load() {
+		if !ld.at.clean && s.base >= ld.at.recoveryPoint {
+			return nil
+		}
+		err := s.headers(0, s.size.Load(), func(at batchAt) bool {
+			ld.noteEpoch(&at.header)
+			return true
+		})
+		if err != nil && record.Code(err) == cluster.UnknownServerError {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ld *loader) noteEpoch(h *record.BatchHeader) {
+	if e := cluster.LeaderEpoch(h.PartitionLeaderEpoch); e >= 0 {
+		ld.l.epochs.confirm(e, h.BaseOffset)
+	}
+}
+
+// loadProducers restores the producers after a clean shutdown, which leaves a snapshot if there are any.
+func (ld *loader) loadProducers(end int64) error {
+	l := ld.l
+	if err := l.removeStraySnapshots(end); err != nil {
+		return err
+	}
+	if len(l.producers.snapshots) == 0 {
+		l.producers.reset(end)
+		return nil
+	}
+	return l.rebuildProducers(end)
+}
+
+// removeStraySnapshots keeps the newest snapshot at or below the end, and those at the start of a segment.
+func (l *Log) removeStraySnapshots(end int64) error {
+	bases := map[int64]bool{}
+	for _, s := range *l.segments.Load() {
+		bases[s.base] = true
+	}
+	newest := int64(-1)
+	for _, o := range l.producers.snapshots {
+		if o <= end {
+			newest = max(newest, o)
+		}
+	}
+	return l.removeSnapshots(func(o int64) bool { return o > end || o != newest && !bases[o] })
+}
+
+// publish sets the offsets of the loaded log.
+func (ld *loader) publish(end int64) {
+	l := ld.l
+	active := l.active()
+	l.start.Store(min(max(l.start.Load(), ld.at.start), end))
+	if ld.at.clean {
+		l.recovery.Store(end)
+	} else {
+		l.recovery.Store(min(ld.at.recoveryPoint, end))
+		l.namesDirty.Store(true)
+		l.touch(time.Now().UnixMilli())
+		l.epochs.synced = -1 // the file was read, but may not be durable
+	}
+	l.metaSynced.Store(ld.at.clean)
+	l.epochs.truncateFromEnd(end)
+	l.epochs.truncateFromStart(l.start.Load())
+	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
+	l.noteEnd(end) // of a log that is restored while the broker runs
+	l.marks.hw = OffsetMetadata{Position: -1}
+	l.setHighWatermarkLocked(ld.at.highWatermark) // also makes the recovered transactions below it stable
+	for _, s := range (*l.segments.Load())[:l.Segments()-1] {
+		s.synced.Store(ld.at.clean || s.base < ld.recoveredFrom)
+	}
+	l.flushedMs.Store(clock.Millis())
+	l.cleaned.Store(min(ld.at.cleaned, end))
+}

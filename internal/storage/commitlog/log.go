@@ -1,0 +1,469 @@
+package commitlog
+
+import (
+	"math/rand/v2"
+	"path"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/record"
+)
+
+// OffsetMetadata is an offset and the position of its batch in the segment files.
+type OffsetMetadata struct {
+	Offset      int64
+	SegmentBase int64
+	Position    int64 // -1 if unknown
+}
+
+// noOffset is an unknown offset.
+const noOffset = -1
+
+// Log is one partition's log (Kafka: UnifiedLog). Safe for concurrent use.
+//
+// Invariants:
+//  1. start <= high watermark <= end; last stable offset <= high watermark.
+//  2. There is at least one segment. Segments are sorted by base offset. Only the last one, the active segment, grows.
+//  3. The log has complete, validated batches with ascending offsets up to the end.
+//  4. There is no file before the first append (onDisk is false), which creates the directory, partition.metadata and
+//     the first .log.
+type Log struct {
+	tp  cluster.TopicPartition
+	dir *logDir
+	m   *Manager
+
+	cfg      atomic.Pointer[config.LogConfig]
+	name     atomic.Pointer[string] // of the partition's directory in the log dir
+	topicID  atomic.Pointer[cluster.TopicID]
+	segments atomic.Pointer[[]*segment]
+	start    atomic.Int64
+	recovery atomic.Int64 // the recovery point: all records below are durable
+	unstable atomic.Int64 // first unstable offset; -1 if there is none
+	epochs   epochCache
+	endEntry *endEntry // see noteEnd; guarded by mu
+	// gone is set, while mu is held, when the log is deleted or closed. All later operations return errLogGone.
+	gone atomic.Bool
+	// future is true for the copy of a log that moves to this dir. Only the Move writes and flushes it.
+	future atomic.Bool
+	// truncations is the number of truncations. A flush that overlaps with one does not raise the recovery point.
+	truncations atomic.Int64
+	flushedMs   atomic.Int64
+	cleaned     atomic.Int64 // all records below are compacted
+	uncleanable atomic.Bool  // compaction failed
+	incomplete  atomic.Bool  // see Complete
+	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline
+	// while the dir works. Only its deletion uses its files.
+	broken     atomic.Pointer[StorageError]
+	brokeInUse atomic.Bool  // the log was loaded before
+	emptied    atomic.Int64 // the log start while the log is being emptied, otherwise noOffset
+	kept       atomic.Bool  // see Keep
+	lost       atomic.Bool  // the replica's dir or directory is missing; incomplete is set, too
+	unproven   atomic.Bool  // the log was not closed cleanly, and has not followed a leader since
+
+	onDisk atomic.Bool // the partition's directory exists; set while mu is held
+	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock
+	// abortedCounts is the contents of abortedCountsFile without the header lines. Guarded by saving.
+	abortedCounts struct {
+		lines  string
+		synced bool
+	}
+	segmentList      string // the last name of the segment list, or "". Guarded by saving
+	segmentListStale bool   // the segment list has to be written. Guarded by saving
+	// lostSegments is nil unless segments were missing when the log was loaded.
+	lostSegments atomic.Pointer[[]segmentEntry]
+
+	// namesDirty is set when file names appear or change. The flush that syncs the directory clears it.
+	namesDirty atomic.Bool
+	metaSynced atomic.Bool // partition.metadata and the directory's own name are durable
+
+	marks struct {
+		sync.Mutex // guards the fields below; a leaf lock
+		end, hw    OffsetMetadata
+		// cut is the lowest offset of a truncation since a Move last asked, or noCut if there was none.
+		cut int64
+	}
+
+	// mu orders appends, rolls, truncations and deletion. It is held during their file writes, because it also orders
+	// those. Readers do not take it.
+	mu        sync.Mutex
+	metaDone  bool            // partition.metadata is written
+	touched   bool            // Close has something to write
+	touchedMs int64           // time when touched was last set
+	unsynced  bool            // the last write of these files may not be durable
+	settled   int             // number of times that the log was settled, at most settleDoublings
+	movedHere bool            // movedHereFile exists; only used while loading
+	otherID   cluster.TopicID // in the log dir's register if partition.metadata has another one; set while loading
+	hasGaps   bool            // gapsFile exists
+	// loadedEpoch is the latest epoch in the file at the start, or NoLeaderEpoch. Set while loading.
+	loadedEpoch cluster.LeaderEpoch
+	// savedStart is the highest start offset that the checkpoint may hold, if that is above the log's own.
+	savedStart int64
+	producers  producerState
+}
+
+func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
+	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch}
+	name := tp.String()
+	l.name.Store(&name)
+	l.cfg.Store(cfg)
+	l.topicID.Store(&id)
+	l.unstable.Store(-1)
+	l.marks.cut = noCut
+	l.emptied.Store(noOffset)
+	l.flushedMs.Store(clock.Millis())
+	l.setSegments([]*segment{l.newSegment(0)})
+	return l
+}
+
+func (l *Log) newSegment(base int64) *segment {
+	s := newSegment(l, base)
+	s.jitterMs = l.cfg.Load().RandomSegmentJitter(rand.Uint64()).Milliseconds()
+	return s
+}
+
+func (l *Log) setSegments(list []*segment) { l.segments.Store(&list) }
+
+// active returns the segment that appends use.
+func (l *Log) active() *segment {
+	list := *l.segments.Load()
+	return list[len(list)-1]
+}
+
+// floorSegment returns the index of the segment that contains an offset, or -1 if the offset is before the first one.
+func floorSegment(list []*segment, offset int64) int {
+	return sort.Search(len(list), func(i int) bool { return list[i].base > offset }) - 1
+}
+
+// path returns the path of a file in the partition's directory, relative to the log dir.
+func (l *Log) path(name string) string { return path.Join(*l.name.Load(), name) }
+
+// TopicPartition returns the partition.
+func (l *Log) TopicPartition() cluster.TopicPartition { return l.tp }
+
+// TopicID returns the topic's id, or zero if it is unknown.
+func (l *Log) TopicID() cluster.TopicID { return *l.topicID.Load() }
+
+// Dir returns the path of the log dir, which contains the partition's directory.
+func (l *Log) Dir() string { return l.dir.path }
+
+// Config returns the effective configuration.
+func (l *Log) Config() *config.LogConfig { return l.cfg.Load() }
+
+// LogStartOffset returns the first offset that may be read.
+func (l *Log) LogStartOffset() int64 { return l.start.Load() }
+
+// LogEndOffset returns the offset of the next record.
+func (l *Log) LogEndOffset() int64 { return l.EndOffsetMetadata().Offset }
+
+// EndOffsetMetadata returns the log end offset with its position.
+func (l *Log) EndOffsetMetadata() OffsetMetadata {
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	return l.marks.end
+}
+
+// HighWatermark returns the offset below which all records are replicated.
+func (l *Log) HighWatermark() int64 { return l.HighWatermarkMetadata().Offset }
+
+// HighWatermarkMetadata returns the high watermark. Its position is -1 if it cannot be determined without IO.
+func (l *Log) HighWatermarkMetadata() OffsetMetadata {
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	return l.marks.hw
+}
+
+// LastStableOffset returns the offset below which all records are replicated and all transactions decided.
+func (l *Log) LastStableOffset() int64 {
+	hw := l.HighWatermark()
+	if u := l.unstable.Load(); u >= 0 && u < hw {
+		return u
+	}
+	return hw
+}
+
+// RecoveryPoint returns the offset below which all records are durable.
+func (l *Log) RecoveryPoint() int64 { return l.recovery.Load() }
+
+// Size returns the number of bytes in all segments.
+func (l *Log) Size() int64 {
+	var sum int64
+	for _, s := range *l.segments.Load() {
+		sum += s.size.Load()
+	}
+	return sum
+}
+
+// Segments returns the number of segments.
+func (l *Log) Segments() int { return len(*l.segments.Load()) }
+
+// LatestEpoch returns the latest leader epoch of the log.
+func (l *Log) LatestEpoch() (cluster.LeaderEpoch, bool) {
+	e, ok := l.epochs.latest()
+	return e.epoch, ok
+}
+
+// HighestEpoch is like LatestEpoch, but includes a leadership without records from before this start.
+func (l *Log) HighestEpoch() cluster.LeaderEpoch {
+	latest, _ := l.LatestEpoch()
+	return max(latest, l.loadedEpoch)
+}
+
+// OffsetForLeaderEpoch returns the largest epoch that is not above the given one, and the offset after its last record.
+// It returns -1, -1 if there is none.
+func (l *Log) OffsetForLeaderEpoch(e cluster.LeaderEpoch) (cluster.LeaderEpoch, int64) {
+	return l.epochs.endOffset(e, l.LogEndOffset())
+}
+
+// AssignLeaderEpochStart records the start offset of a leader epoch.
+func (l *Log) AssignLeaderEpochStart(e cluster.LeaderEpoch, startOffset int64) error {
+	if e < 0 || startOffset < 0 {
+		return refuse(cluster.InvalidRequest, "invalid leader epoch %d or start offset %d", e, startOffset)
+	}
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.noteEpoch(e, startOffset)
+	return nil
+}
+
+func (l *Log) noteEpoch(e cluster.LeaderEpoch, start int64) {
+	if e >= 0 && l.epochs.assign(e, start) {
+		l.m.later(l)
+	}
+}
+
+// ActiveProducers lists the producers that the log has state for, sorted by id.
+func (l *Log) ActiveProducers() []ProducerState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := make([]ProducerState, 0, len(l.producers.entries))
+	for _, e := range l.producers.entries {
+		out = append(out, e.describe())
+	}
+	slices.SortFunc(out, func(a, b ProducerState) int { return int(max(min(a.ProducerID-b.ProducerID, 1), -1)) })
+	return out
+}
+
+// NextProducerID returns the lowest number above the ids of all producers that the log has state for, or 0. It ignores
+// ids that are too high for any cluster. Clients can write them.
+func (l *Log) NextProducerID() (next int64) {
+	const tooHigh = 1 << 62
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id := range l.producers.entries {
+		if id < tooHigh {
+			next = max(next, id+1)
+		}
+	}
+	return next
+}
+
+// Producer returns an active producer of the log.
+func (l *Log) Producer(id int64) (p ProducerState, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.producers.entries[id]
+	if e == nil {
+		return p, false
+	}
+	return e.describe(), true
+}
+
+func (e *producerEntry) describe() ProducerState {
+	return ProducerState{
+		ProducerID: e.id, ProducerEpoch: e.epoch, LastSequence: e.lastSequence(), LastTimestamp: e.lastTimestamp,
+		CoordinatorEpoch: e.coordinatorEpoch, CurrentTxnStartOffset: e.txnFirst,
+	}
+}
+
+// OpenTxn is a transaction with records in the log but without a marker.
+type OpenTxn struct {
+	// TransactionalID is empty if this broker has not led the partition since the transaction began.
+	TransactionalID string
+	ProducerID      int64
+	ProducerEpoch   int16
+	FirstOffset     int64
+	// Age is the time since the transaction began in this log. After a restart it is computed from the producer's
+	// timestamps: from the first batch, or from the last one if the state comes from a snapshot.
+	Age time.Duration
+}
+
+// OldestOpenTxn returns the open transaction with the lowest offset, from which on readers with read_committed get no
+// records. ok is false if no transaction is open.
+func (l *Log) OldestOpenTxn() (txn OpenTxn, ok bool) {
+	if l.unstable.Load() < 0 { // the usual case, checked without the lock
+		return txn, false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.producers.ongoing) == 0 {
+		return txn, false
+	}
+	first := l.producers.ongoing[0]
+	e := l.producers.entries[first.producerID]
+	return OpenTxn{e.txnID, e.id, e.epoch, first.first, time.Duration(clock.Millis()-e.txnSinceMs) * time.Millisecond}, true
+}
+
+// HasOngoingTransaction reports whether a producer has an undecided transaction in this log.
+func (l *Log) HasOngoingTransaction(producerID int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e, ok := l.producers.entries[producerID]
+	return ok && e.txnFirst >= 0
+}
+
+// AssignTopicID sets the log's topic id. It returns ErrInconsistentTopicID if the log has another one. If the log dir's
+// register and partition.metadata disagree, the log gets the id that is assigned, if it is one of the two.
+// partition.metadata may be a copy from another partition, and the log must not be deleted because of it.
+func (l *Log) AssignTopicID(id cluster.TopicID) error {
+	if have := l.TopicID(); have == id {
+		return nil
+	} else if !have.IsZero() && (id.IsZero() || id != l.otherID) {
+		return ErrInconsistentTopicID
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	if have := l.TopicID(); !have.IsZero() && have != id {
+		if id != l.otherID {
+			return ErrInconsistentTopicID
+		}
+		l.m.log.Warn("partition.metadata has the id of another topic, correcting it", "partition", l.tp.String(), "dir", l.dir.path, "found", have, "id", id)
+		l.metaDone = false
+	}
+	l.topicID.Store(&id)
+	if !l.onDisk.Load() {
+		return nil
+	}
+	return l.ioError(l.writePartitionMeta())
+}
+
+func (l *Log) writePartitionMeta() error {
+	id := l.TopicID()
+	if l.metaDone || id.IsZero() {
+		return nil
+	}
+	// Write in place, without a rename: the file is written before the first record, and a partial one counts as
+	// missing.
+	if err := vfs.WriteFile(l.dir.fs, l.path(partitionMetaFile), encodePartitionMeta(id)); err != nil {
+		return err
+	}
+	l.metaDone = true
+	l.metaSynced.Store(false)
+	l.namesDirty.Store(true)
+	return nil
+}
+
+// touch records that Close has something to write. The caller holds mu.
+func (l *Log) touch(nowMs int64) { l.touched, l.touchedMs = true, nowMs }
+
+// usable returns an error if the log was deleted, has failed, or is in an offline dir.
+func (l *Log) usable() error {
+	if l.gone.Load() {
+		return errLogGone
+	}
+	if e := l.broken.Load(); e != nil {
+		return e
+	}
+	return l.dir.usable()
+}
+
+// ioError converts an error of a file operation to the error that the log returns. It takes the log or its dir offline,
+// unless the log was deleted or closed in the meantime, which removes files during operations (in Kafka that failed the
+// dir: KAFKA-15391). It returns an *Error or *StorageError unchanged.
+func (l *Log) ioError(err error) error {
+	switch e := err.(type) {
+	case nil:
+		return nil
+	case *Error, *StorageError:
+		return e
+	}
+	if record.Code(err) != cluster.UnknownServerError {
+		return err // an error of the data, not of the disk
+	}
+	if l.gone.Load() {
+		return errLogGone
+	}
+	if e := l.broken.Load(); e != nil {
+		return e
+	}
+	if !outOfFiles(err) && l.dir.outlives(err) {
+		return l.breakDown(err)
+	}
+	return l.dir.ioError(err)
+}
+
+// setEnd sets the log end offset. It also moves the high watermark if that is at or above the new end.
+func (l *Log) setEnd(end OffsetMetadata) {
+	l.noteEnd(end.Offset)
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	l.marks.end = end
+	if l.marks.hw.Offset >= end.Offset {
+		l.marks.hw = end
+	}
+}
+
+// SetHighWatermark sets the high watermark, limited to the range of the log, and returns the new value. It may
+// decrease.
+func (l *Log) SetHighWatermark(hw int64) (int64, error) {
+	if hw < 0 {
+		return 0, refuse(cluster.InvalidRequest, "negative high watermark %d", hw)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.setHighWatermarkLocked(hw), nil
+}
+
+func (l *Log) setHighWatermarkLocked(hw int64) int64 {
+	hw = max(hw, l.start.Load())
+	l.marks.Lock()
+	switch {
+	case hw >= l.marks.end.Offset:
+		l.marks.hw = l.marks.end
+		hw = l.marks.end.Offset
+	case hw != l.marks.hw.Offset:
+		l.marks.hw = OffsetMetadata{Offset: hw, Position: -1}
+	}
+	l.marks.Unlock()
+	l.producers.replicated(hw)
+	l.updateUnstable()
+	return hw
+}
+
+// MaybeIncrementHighWatermark raises the high watermark, at most to the log's end. It returns the old value and whether
+// it has changed.
+func (l *Log) MaybeIncrementHighWatermark(hw int64) (old int64, advanced bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old = l.HighWatermark()
+	if hw <= old {
+		return old, false
+	}
+	return old, l.setHighWatermarkLocked(hw) > old
+}
+
+// updateUnstable recomputes the first unstable offset. The caller holds mu.
+func (l *Log) updateUnstable() {
+	first := l.producers.firstUnstable()
+	if first >= 0 {
+		first = max(first, l.start.Load())
+	}
+	l.unstable.Store(first)
+}
+
+// expireProducers removes the state of inactive producers.
+func (l *Log) expireProducers(nowMs int64, after time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.producers.expire(nowMs, after)
+}

@@ -1,0 +1,222 @@
+package commitlog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// A segment is lost if the segment list has it, and its file is missing or has another size at a start. It is also
+// lost if it was not durable yet, and records may be missing between it and the next one. Readers of such a log would
+// skip records that other replicas have. The log stays unchanged until its broker learns its role: a follower calls
+// TruncateAtLostSegment, and a leader calls GiveUpLostSegments.
+
+// HasLostSegments reports whether the log has lost segments.
+func (l *Log) HasLostSegments() bool { return l.lostSegments.Load() != nil }
+
+// lostEntries returns the lost segments, sorted by base offset.
+func (l *Log) lostEntries() []segmentEntry {
+	if lost := l.lostSegments.Load(); lost != nil {
+		return *lost
+	}
+	return nil
+}
+
+// foundSegmentList keeps the newest of the directory's segment lists, and removes the other one.
+func (ld *loader) foundSegmentList(name string) error {
+	l := ld.l
+	older := min(l.segmentList, name)
+	if l.segmentList = max(l.segmentList, name); older == "" || older == l.segmentList {
+		return nil
+	}
+	return ld.remove(older)
+}
+
+// readSegmentList returns the entries of the segment list.
+func (l *Log) readSegmentList() ([]segmentEntry, error) {
+	if l.segmentList == "" {
+		return nil, nil
+	}
+	data, err := vfs.ReadFile(l.dir.fs, l.path(l.segmentList))
+	return decodeSegmentList(l.segmentListOwner(), data), removeIfThere(err)
+}
+
+// checkSegments compares the segments of a loaded log with their list.
+func (ld *loader) checkSegments() error {
+	l := ld.l
+	entries, err := l.readSegmentList()
+	if err != nil {
+		return err
+	}
+	lost, outdated := ld.matchSegments(entries)
+	for _, s := range ld.beforeGaps {
+		if !slices.ContainsFunc(entries, func(e segmentEntry) bool { return e.base == s.base }) {
+			lost = append(lost, segmentEntry{base: s.base, size: s.size.Load() + 1, lost: true})
+		}
+	}
+	if len(lost) > 0 {
+		slices.SortFunc(lost, func(a, b segmentEntry) int { return cmp.Compare(a.base, b.base) })
+		l.lostSegments.Store(&lost)
+		l.incomplete.Store(true)
+		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+	}
+	if len(entries) < l.Segments()-1 {
+		l.m.later(l)
+	}
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	if outdated {
+		return l.replaceSegmentList()
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	// If the disk is full, the former list stays.
+	l.segmentListStale = l.writeSegmentList() != nil
+	return l.dir.fs.SyncDir(*l.name.Load())
+}
+
+// matchSegments notes which segments are listed, and returns the entries of lost ones. outdated is set if an entry has
+// to leave the list.
+func (ld *loader) matchSegments(entries []segmentEntry) (lost []segmentEntry, outdated bool) {
+	list := *ld.l.segments.Load()
+	for _, e := range entries {
+		i := floorSegment(list, e.base)
+		var size int64 = -1
+		if i >= 0 && list[i].base == e.base {
+			size = list[i].size.Load()
+		}
+		switch {
+		case i == len(list)-1 && size >= e.size: // it is the active segment again, and checkEnd has judged the log's end
+			outdated = true
+		case size == e.size, size > e.size && e.lost:
+			list[i].listing = listed
+		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
+			outdated = true
+		default:
+			lost = append(lost, segmentEntry{base: e.base, size: max(e.size, size+1), lost: true})
+		}
+	}
+	return lost, outdated
+}
+
+// TruncateAtLostSegment truncates the log at its first lost segment, so that a follower fetches from there. It sets
+// the later records aside if the volume has space for them. It does nothing if no segment is lost.
+func (l *Log) TruncateAtLostSegment() error {
+	return l.resolveLostSegments(func(lost []segmentEntry) error {
+		if !l.future.Load() { // afterwards only the log dir's register shows that records are missing
+			if err := l.dir.enter([]*Log{l}); err != nil {
+				return err
+			}
+		}
+		offset, list := lost[0].base, *l.segments.Load()
+		keep := floorSegment(list, offset-1) + 1
+		if err := l.lowerRecoveryPoint(offset); err != nil {
+			return err
+		}
+		if l.hasSpaceForCopy(list[keep:], lost) {
+			if err := l.setAside(cutOff{why: "segment " + fileName(offset, logSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
+				return err
+			}
+		}
+		if keep == 0 {
+			return l.restartLocked(offset)
+		}
+		return l.truncateLocked(keep, min(offset, l.LogEndOffset()))
+	})
+}
+
+// hasSpaceForCopy reports whether a second copy of segments, together with the lost ones, takes at most half of the
+// volume's free space.
+func (l *Log) hasSpaceForCopy(segments []*segment, lost []segmentEntry) bool {
+	var need int64
+	for _, s := range segments {
+		need += s.size.Load()
+	}
+	for _, e := range lost {
+		need += e.size
+	}
+	u, err := l.dir.fs.Usage()
+	return err != nil || need <= u.Usable/2
+}
+
+// GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment
+// is lost.
+func (l *Log) GiveUpLostSegments() error {
+	return l.resolveLostSegments(func(lost []segmentEntry) error {
+		list := *l.segments.Load()
+		for _, e := range lost {
+			if i := floorSegment(list, e.base); i >= 0 && list[i].base == e.base {
+				if err := list[i].dropTornBatch(); err != nil {
+					return err
+				}
+			}
+		}
+		l.m.log.Error("leading a partition without its lost segments: readers skip their records. If you have a backup, stop the broker and put the files back",
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+		if err := l.noteLoss(lost); err != nil { // on a full disk, the partition is more important than the note
+			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
+		}
+		return l.noteGap()
+	})
+}
+
+// noteLoss describes lost segments in a directory of the log. Afterwards their gaps look like those of compaction.
+func (l *Log) noteLoss(lost []segmentEntry) error {
+	a, err := l.newAside(lostPrefix, lost[0].base)
+	if err != nil {
+		return err
+	}
+	list, end := *l.segments.Load(), l.LogEndOffset()
+	if next := floorSegment(list, lost[len(lost)-1].base) + 1; next < len(list) {
+		end = list[next].base
+	}
+	return a.finish(fmt.Sprintf("segments: %d\noffset: %d\nnext intact offset: %d\n", len(lost), a.Offset, end))
+}
+
+// dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.
+func (s *segment) dropTornBatch() error {
+	size, whole, next := s.size.Load(), int64(0), s.base
+	err := s.headers(0, size, func(at batchAt) bool {
+		if end := at.position + int64(at.header.Size()); end <= size {
+			whole, next = end, at.header.NextOffset()
+		}
+		return true
+	})
+	if err != nil && record.Code(err) == cluster.UnknownServerError || whole == size {
+		return err
+	}
+	if err := s.log.setAside(cutOff{why: "the segment ended inside a batch", offset: next, tail: s, from: whole, size: size}); err != nil {
+		return err
+	}
+	if err := s.truncateFile(whole); err != nil {
+		return err
+	}
+	s.wrongIndex.Store(true)
+	return s.log.repairLocked(s)
+}
+
+// resolveLostSegments calls resolve with mu held, and then removes the lost segments from the list.
+func (l *Log) resolveLostSegments(resolve func(lost []segmentEntry) error) error {
+	if !l.HasLostSegments() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil || !l.HasLostSegments() {
+		return err
+	}
+	if err := resolve(l.lostEntries()); err != nil {
+		return l.ioError(err)
+	}
+	l.saving.Lock()
+	l.lostSegments.Store(nil)
+	err := l.replaceSegmentList()
+	l.saving.Unlock()
+	return l.ioError(err)
+}

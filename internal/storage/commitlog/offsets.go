@@ -1,0 +1,213 @@
+package commitlog
+
+import (
+	"errors"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// The special timestamps of ListOffsets.
+const (
+	LatestTimestamp        int64 = -1
+	EarliestTimestamp      int64 = -2
+	MaxTimestamp           int64 = -3
+	EarliestLocalTimestamp int64 = -4
+	LatestTieredTimestamp  int64 = -5
+)
+
+// TimestampOffset is a record's timestamp and offset for ListOffsets.
+type TimestampOffset struct {
+	Timestamp   int64 // -1 for the special timestamps
+	Offset      int64
+	LeaderEpoch cluster.LeaderEpoch // NoLeaderEpoch if unknown
+}
+
+// OffsetForTimestamp returns the first record whose timestamp is at or after ts, or the offset that a special timestamp
+// stands for. ok is false if there is no such record (Kafka: UnifiedLog.fetchOffsetByTimestamp). pace may be nil.
+// It is called without locks held while a large batch is decompressed, and may block.
+func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
+	if err := l.usable(); err != nil {
+		return found, false, err
+	}
+	switch ts {
+	case LatestTimestamp:
+		e, _ := l.epochs.latest()
+		return TimestampOffset{-1, l.LogEndOffset(), e.epoch}, true, nil
+	case EarliestTimestamp, EarliestLocalTimestamp:
+		start := l.start.Load()
+		epoch := cluster.NoLeaderEpoch
+		if e, ok := l.epochs.earliest(); ok && e.start <= start {
+			epoch = e.epoch
+		}
+		return TimestampOffset{-1, start, epoch}, true, nil
+	case LatestTieredTimestamp: // there is no tiered storage
+		return TimestampOffset{-1, -1, cluster.NoLeaderEpoch}, true, nil
+	}
+	if err := l.confirmLargestTimestamps(); err != nil {
+		return found, false, l.ioError(err)
+	}
+	for {
+		l.mu.Lock()
+		view, err := l.timestampView()
+		l.mu.Unlock()
+		if err != nil {
+			return found, false, l.ioError(err)
+		}
+		if ts == MaxTimestamp {
+			found, ok, err = l.maxTimestampRecord(view, pace)
+		} else {
+			found, ok, err = l.searchTimestamp(view, ts, pace)
+		}
+		if err == errLogGone && l.usable() == nil {
+			continue // a segment was replaced or deleted in the meantime
+		}
+		return found, ok, l.ioError(err)
+	}
+}
+
+// segmentTimes is a segment with its largest timestamp and size at one moment.
+type segmentTimes struct {
+	seg          *segment
+	max, largest int64 // largest is the file's modification time if no record has a timestamp
+	maxAt        int64
+	size         int64
+}
+
+func (l *Log) timestampView() ([]segmentTimes, error) {
+	list := *l.segments.Load()
+	out := make([]segmentTimes, 0, len(list))
+	for _, s := range list {
+		largest, err := s.largestTimestamp()
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, segmentTimes{s, s.maxTimestamp, largest, s.maxTimestampAt, s.size.Load()})
+	}
+	return out, nil
+}
+
+// searchTimestamp searches each segment that may have the record. (Kafka only searches the first one, whose record may
+// be below the log's start.)
+func (l *Log) searchTimestamp(view []segmentTimes, ts int64, pace func()) (found TimestampOffset, ok bool, err error) {
+	start := l.start.Load()
+	for i, t := range view {
+		if t.largest < ts || i+1 < len(view) && view[i+1].seg.base <= start {
+			continue
+		}
+		if found, ok, err = t.search(ts, start, pace); ok || err != nil {
+			return found, ok, err
+		}
+	}
+	return found, false, nil
+}
+
+func (t segmentTimes) search(ts, start int64, pace func()) (found TimestampOffset, ok bool, err error) {
+	s := t.seg
+	if err := s.acquire(); err != nil {
+		return found, false, err
+	}
+	defer s.release()
+	from, err := t.searchStart(ts, start)
+	if err != nil {
+		return found, false, err
+	}
+	return s.firstRecord(from, t.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp >= ts && b.LastOffset() >= start },
+		func(r *record.Record) bool { return r.Timestamp >= ts && r.Offset >= start })
+}
+
+// searchStart returns a position before which all records are older than ts or below the log's start.
+func (t segmentTimes) searchStart(ts, start int64) (from int64, err error) {
+	s := t.seg
+	e, ok, err := s.times.floor(ts)
+	if ok {
+		from, err = s.positionOfTime(e.key, s.base+int64(e.val))
+	}
+	if err != nil || start <= s.base {
+		return from, err
+	}
+	first, found, err := s.find(start, s.size.Load())
+	if !found {
+		return t.size, err
+	}
+	return max(from, first.position), err
+}
+
+func (l *Log) maxTimestampRecord(view []segmentTimes, pace func()) (found TimestampOffset, ok bool, err error) {
+	best := view[0]
+	for _, t := range view[1:] {
+		if t.max > best.max {
+			best = t
+		}
+	}
+	if best.max < 0 {
+		return found, false, nil
+	}
+	s := best.seg
+	if err := s.acquire(); err != nil {
+		return found, false, err
+	}
+	defer s.release()
+	from, err := s.positionOfTime(best.max, best.maxAt)
+	if err != nil {
+		return found, false, err
+	}
+	return s.firstRecord(from, best.size, pace, func(b *record.Batch) bool { return b.MaxTimestamp == best.max },
+		func(r *record.Record) bool { return r.Timestamp == best.max })
+}
+
+var errStop = errors.New("stop")
+
+// firstRecord returns the first record from a position on that matches, in a batch that matches. With LogAppendTime it
+// returns the first record of the batch. The caller has acquired the segment.
+func (s *segment) firstRecord(from, size int64, pace func(), inBatch func(*record.Batch) bool, match func(*record.Record) bool) (found TimestampOffset, ok bool, err error) {
+	if from >= size {
+		return found, false, nil // also for a log that was never written, which has no file
+	}
+	f, err := s.file(logSuffix, false)
+	if err != nil {
+		return found, false, err
+	}
+	_, err = scanBatches(f, from, size, false, func(_ int64, b record.Batch) error {
+		if !inBatch(&b) {
+			return nil
+		}
+		err := b.ForEachStamp(pace, func(r *record.Record) error {
+			if !match(r) {
+				return nil
+			}
+			found, ok = TimestampOffset{r.Timestamp, r.Offset, cluster.LeaderEpoch(b.PartitionLeaderEpoch)}, true
+			return errStop
+		})
+		return err
+	})
+	if errors.Is(err, errStop) {
+		err = nil
+	}
+	return found, ok, err
+}
+
+// TimestampAt returns the largest timestamp of the first batch with records of clients from an offset on. It only reads
+// headers. ok is false if there is no such batch near the offset, or if it cannot be read.
+func (l *Log) TimestampAt(offset int64) (ts int64, ok bool) {
+	const markersSkipped = 4 // a consumer of transactions usually stands before one
+	offset = max(offset, l.LogStartOffset())
+	for range markersSkipped + 1 {
+		r, err := l.Read(offset, ReadOptions{MaxBytes: 1, Isolation: LogEnd, MinOneMessage: true})
+		if err != nil {
+			return 0, false
+		}
+		var b [record.HeaderSize]byte
+		n, _ := r.Records.ReadAt(b[:min(len(b), r.Records.Len())], 0) // ParseHeader refuses fewer bytes
+		r.Records.Release()
+		h, err := record.ParseHeader(b[:n])
+		if err != nil {
+			return 0, false
+		}
+		if !h.IsControl() {
+			return h.MaxTimestamp, h.MaxTimestamp >= 0
+		}
+		offset = h.NextOffset()
+	}
+	return 0, false
+}

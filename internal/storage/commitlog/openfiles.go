@@ -1,0 +1,253 @@
+package commitlog
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/vfs"
+)
+
+// openFiles limits the number of open segment files. If there are too many, it closes those that have been unused for
+// the longest time, and the next use opens them again. Files in use stay open, so the limit may be exceeded briefly.
+type openFiles struct {
+	max   int          // 0: no limit
+	clock atomic.Int64 // number of openings; files store its value at their last use
+
+	mu      sync.Mutex // guards the fields below; a leaf lock
+	open    map[*segmentFile]struct{}
+	evicted time.Time // when files were last closed because of the limit
+}
+
+// evictShare is the divisor of the limit that yields the number of files to close at once.
+const evictShare = 16
+
+// reachedFor is the time after closing files during which the limit counts as reached.
+const reachedFor = 30 * time.Second
+
+// FileUse is the number of open segment files.
+type FileUse struct {
+	Open    int
+	Max     int  // 0: no limit
+	Reached bool // files were closed recently to open others
+}
+
+// OpenFiles returns the present use of segment files.
+func (m *Manager) OpenFiles() FileUse {
+	t := &m.files
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return FileUse{Open: len(t.open), Max: t.max, Reached: !t.evicted.IsZero() && time.Since(t.evicted) < reachedFor}
+}
+
+// add registers an opened file, and closes others if there are too many. The caller holds the lock of the file's
+// segment.
+func (t *openFiles) add(f *segmentFile) {
+	f.used.Store(t.clock.Add(1))
+	t.mu.Lock()
+	t.open[f] = struct{}{}
+	var idle []*segmentFile
+	if t.max > 0 && len(t.open) > t.max {
+		idle = make([]*segmentFile, 0, len(t.open))
+		for other := range t.open {
+			idle = append(idle, other)
+		}
+		t.evicted = time.Now()
+	}
+	t.mu.Unlock()
+	if idle == nil {
+		return
+	}
+	used := make(map[*segmentFile]int64, len(idle)) // a copy, because the values change while the list is sorted
+	for _, other := range idle {
+		used[other] = other.used.Load()
+	}
+	slices.SortFunc(idle, func(a, b *segmentFile) int { return cmp.Compare(used[a], used[b]) })
+	excess := len(idle) - t.max + t.max/evictShare
+	for _, other := range idle {
+		if excess <= 0 {
+			break
+		}
+		if other != f && other.suspend() {
+			excess--
+		}
+	}
+}
+
+// hasAmpleRoom reports whether at most half of the limit is used.
+func (t *openFiles) hasAmpleRoom() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.max == 0 || len(t.open) <= t.max/2
+}
+
+// suspendIdle closes all files that are not in use.
+func (t *openFiles) suspendIdle() {
+	t.mu.Lock()
+	open := slices.Collect(maps.Keys(t.open))
+	t.mu.Unlock()
+	for _, f := range open {
+		f.suspend()
+	}
+}
+
+func (t *openFiles) remove(f *segmentFile) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.open, f)
+}
+
+// segmentFile is a segment's file that may be closed while it is unused.
+type segmentFile struct {
+	seg    *segment
+	suffix string
+	used   atomic.Int64
+
+	mu     sync.RWMutex // held for reading while f is in use; taken after the segment's lock
+	f      vfs.File     // nil while suspended
+	closed bool
+}
+
+// suspend closes the file until its next use, unless it is in use now.
+func (h *segmentFile) suspend() bool {
+	files := &h.seg.files
+	if !files.TryLock() {
+		return false
+	}
+	defer files.Unlock()
+	if files.users > 0 || files.dropped || !h.mu.TryLock() {
+		return false
+	}
+	defer h.mu.Unlock()
+	if h.f == nil {
+		return false
+	}
+	_ = h.f.Close() // the kernel has the written data, and the next sync reports errors
+	h.f = nil
+	h.seg.log.m.files.remove(h)
+	return true
+}
+
+// resumeLocked opens the file again if necessary. The caller holds the segment's lock, which keeps the file open.
+func (h *segmentFile) resumeLocked() error {
+	h.mu.RLock() // a running sync must not block callers
+	open := h.f != nil
+	h.mu.RUnlock()
+	if open {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closed {
+		return os.ErrClosed
+	}
+	if h.f != nil {
+		return nil
+	}
+	f, err := h.seg.log.dir.fs.OpenFile(h.seg.path(h.suffix), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	h.f = f
+	h.seg.log.m.files.add(h)
+	return nil
+}
+
+// begin returns the open file, which stays open until end. The caller must not hold the segment's lock, unless the file
+// is known to be open.
+func (h *segmentFile) begin() (vfs.File, error) {
+	h.used.Store(h.seg.log.m.files.clock.Load())
+	for {
+		h.mu.RLock()
+		if h.f != nil {
+			return h.f, nil
+		}
+		h.mu.RUnlock()
+		h.seg.files.Lock()
+		err := h.resumeLocked()
+		h.seg.files.Unlock()
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (h *segmentFile) end() { h.mu.RUnlock() }
+
+// ReadAt reads from a position.
+func (h *segmentFile) ReadAt(b []byte, off int64) (int, error) {
+	f, err := h.begin()
+	if err != nil {
+		return 0, err
+	}
+	defer h.end()
+	return f.ReadAt(b, off)
+}
+
+// WriteAt writes at a position.
+func (h *segmentFile) WriteAt(b []byte, off int64) (int, error) {
+	f, err := h.begin()
+	if err != nil {
+		return 0, err
+	}
+	defer h.end()
+	return f.WriteAt(b, off)
+}
+
+// Sync makes the contents durable.
+func (h *segmentFile) Sync() error {
+	f, err := h.begin()
+	if err != nil {
+		return err
+	}
+	defer h.end()
+	return f.Sync()
+}
+
+// Truncate changes the size of the file.
+func (h *segmentFile) Truncate(size int64) error {
+	f, err := h.begin()
+	if err != nil {
+		return err
+	}
+	defer h.end()
+	return f.Truncate(size)
+}
+
+// Size returns the size of the file.
+func (h *segmentFile) Size() (int64, error) {
+	f, err := h.begin()
+	if err != nil {
+		return 0, err
+	}
+	defer h.end()
+	return f.Size()
+}
+
+// Close closes the file permanently.
+func (h *segmentFile) Close() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.closed = true
+	if h.f == nil {
+		return nil
+	}
+	f := h.f
+	h.f = nil
+	h.seg.log.m.files.remove(h)
+	return f.Close()
+}
+
+// held returns the underlying file. The caller has acquired the segment, which keeps the file open until the release.
+func (h *segmentFile) held() (vfs.File, error) {
+	f, err := h.begin()
+	if err != nil {
+		return nil, err
+	}
+	h.end()
+	return f, nil
+}

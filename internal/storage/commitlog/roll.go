@@ -1,0 +1,309 @@
+package commitlog
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"klamm/internal/base/clock"
+	"klamm/internal/base/vfs"
+)
+
+// rollLocked seals the active segment and starts a new one at an offset. The sealed one is flushed in the background.
+// The caller holds mu.
+func (l *Log) rollLocked(base int64) (*segment, error) {
+	list := *l.segments.Load()
+	old := list[len(list)-1]
+	replaced := old.size.Load() == 0 // the new segment replaces an empty one, whose range may not include the offset
+	if replaced {
+		if old.base == base {
+			return old, nil
+		}
+		list = list[:len(list)-1]
+	} else {
+		if err := old.seal(); err != nil {
+			return nil, err
+		}
+		l.producers.mapEnd = base
+		if err := l.takeSnapshot(); err != nil {
+			return nil, err
+		}
+	}
+	s := l.newSegment(base)
+	if l.onDisk.Load() {
+		if _, err := s.file(logSuffix, true); err != nil {
+			return nil, err
+		}
+	}
+	l.namesDirty.Store(true)
+	l.touch(time.Now().UnixMilli())
+	l.setSegments(append(slices.Clone(list), s))
+	if replaced { // not before: a log without any segment would begin at 0 after a power cut
+		if err := l.discard([]*segment{old}); err != nil {
+			return nil, err
+		}
+	}
+	end := l.EndOffsetMetadata()
+	l.setEnd(OffsetMetadata{Offset: end.Offset, SegmentBase: base})
+	l.m.flushSoon(l, base)
+	return s, nil
+}
+
+// Flush makes all appended records durable.
+func (l *Log) Flush() error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.ioError(l.flushTo(l.LogEndOffset()))
+}
+
+// flushTo makes all records below an offset durable and raises the recovery point to it. It takes no lock that blocks
+// appends. The caller may hold mu.
+func (l *Log) flushTo(offset int64) error {
+	from := l.recovery.Load()
+	truncations := l.truncations.Load()
+	list := *l.segments.Load()
+	i := max(floorSegment(list, from), 0)
+	// If the records of a segment were durable before it was sealed, because of a flush or the last shutdown, its
+	// indexes may still not be.
+	for i > 0 && !list[i-1].synced.Load() {
+		i--
+	}
+	if offset <= from && (i == len(list)-1 || list[i].synced.Load()) {
+		return nil
+	}
+	for ; i < len(list) && list[i].base < offset; i++ {
+		if err := l.flushSegment(list[i], i < len(list)-1, from); err != nil {
+			return err
+		}
+	}
+	// The epochs must be durable before the recovery point passes their batches, and the file names before either.
+	if err := l.saveCheckpoints(true); err != nil {
+		return err
+	}
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	l.flushedMs.Store(clock.Millis())
+	l.marks.Lock()
+	if l.truncations.Load() == truncations {
+		l.recovery.Store(max(l.recovery.Load(), min(offset, l.marks.end.Offset)))
+	}
+	l.marks.Unlock()
+	l.listSegments()
+	return nil
+}
+
+func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
+	if s.synced.Load() || s.size.Load() == 0 {
+		return nil
+	}
+	if err := s.acquire(); err != nil {
+		return nil // deleted by retention or truncation: nothing to flush
+	}
+	defer s.release()
+	if err := s.sync(sealed); err != nil {
+		return err
+	}
+	if sealed {
+		s.synced.Store(true)
+	}
+	if s.base < from {
+		return nil
+	}
+	return l.syncFile(fileName(s.base, snapshotSuffix))
+}
+
+// syncFile syncs a file of the partition's directory if it exists.
+func (l *Log) syncFile(name string) error {
+	f, err := l.dir.fs.OpenFile(l.path(name), os.O_RDWR, 0)
+	if isNotExist(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = f.Sync()
+	_ = f.Close() // already synced, so an error of Close does not matter
+	return err
+}
+
+// syncNames makes the names of the partition's files durable. The first call also does so for the directory's own name
+// and partition.metadata.
+func (l *Log) syncNames() error {
+	if l.namesDirty.Swap(false) {
+		if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
+			l.namesDirty.Store(true)
+			return err
+		}
+	}
+	if l.metaSynced.Load() {
+		return nil
+	}
+	if err := l.syncFile(partitionMetaFile); err != nil {
+		return err
+	}
+	if err := l.dir.fs.SyncDir("."); err != nil {
+		return err
+	}
+	l.metaSynced.Store(true)
+	return nil
+}
+
+// saveCheckpoints writes outdated checkpoints in the partition's directory.
+func (l *Log) saveCheckpoints(durably bool) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	if !l.onDisk.Load() {
+		return nil
+	}
+	if err := l.saveAbortedCounts(durably); err != nil {
+		return err
+	}
+	return l.saveEpochs(durably)
+}
+
+// saveEpochs writes leader-epoch-checkpoint. The caller holds saving.
+func (l *Log) saveEpochs(durably bool) error {
+	data, version, want := l.epochs.pending(durably)
+	if !want {
+		return nil
+	}
+	name := l.path(leaderEpochFile)
+	write := vfs.WriteFile
+	if durably {
+		write = vfs.WriteFileSync
+	}
+	if err := write(l.dir.fs, name+".tmp", data); err != nil {
+		return err
+	}
+	if err := l.dir.fs.Rename(name+".tmp", name); err != nil {
+		return err
+	}
+	l.namesDirty.Store(true)
+	l.epochs.wrote(version, durably)
+	return nil
+}
+
+// saveLater writes files in the background: the epoch file, which must be durable if batches with these epochs do not
+// need recovery any more, and the index files. Otherwise the index files would be created with their first entries, or
+// at the latest when the log is closed. Creating two files for each of thousands of logs would then delay the shutdown.
+func (l *Log) saveLater() error {
+	if !l.onDisk.Load() || l.usable() != nil {
+		return nil
+	}
+	if err := l.saveCheckpoints(l.recovery.Load() > 0); err != nil {
+		return err
+	}
+	l.listSegments()
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	s := l.active()
+	if !l.onDisk.Load() || l.gone.Load() || s.has(indexSuffix) && s.has(timeIndexSuffix) {
+		return nil
+	}
+	l.namesDirty.Store(true)
+	return s.makeIndexes()
+}
+
+// discard removes segments from use. Their files get the suffix ".deleted" and are deleted after file.delete.delay.ms.
+func (l *Log) discard(list []*segment) error {
+	if err := l.unlist(list, leaving); err != nil {
+		return err
+	}
+	delay := l.cfg.Load().FileDeleteDelay
+	for _, s := range list {
+		if l.onDisk.Load() {
+			if err := s.rename(deletedSuffix); err != nil {
+				return err
+			}
+			l.m.unlinkLater(l, s, delay)
+		}
+		s.drop()
+	}
+	l.namesDirty.Store(true)
+	return nil
+}
+
+// discardDurably does the same for segments that must not return after a power cut. It begins with the last one, so
+// that a power cut in between leaves a shorter log and not one with a hole.
+func (l *Log) discardDurably(list []*segment) error {
+	list = slices.Clone(list)
+	slices.Reverse(list)
+	if len(list) == 0 || !l.onDisk.Load() {
+		return l.discard(list)
+	}
+	return errors.Join(l.discard(list), l.dir.fs.SyncDir(*l.name.Load()))
+}
+
+// complete ends the use of the log at shutdown. It writes the data that appends have left in memory, without a sync. It
+// has nothing to do for a log without changes since the start or since it was settled. flushedAlone is set if
+// flushRest follows. The checkpoints are then written durably at once, because it would write them again.
+func (l *Log) complete(flushedAlone bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.gone.Load() {
+		return nil
+	}
+	if flushedAlone && l.touched {
+		if err := l.saveCheckpoints(true); err != nil {
+			return err
+		}
+	}
+	if l.onDisk.Load() {
+		if err := l.writeRest(); err != nil {
+			return err
+		}
+	}
+	l.gone.Store(true)
+	return nil
+}
+
+// writeRest writes the data that appends have left in memory. The caller holds mu.
+func (l *Log) writeRest() error {
+	if l.touched {
+		if err := l.active().seal(); err != nil {
+			return err
+		}
+		l.namesDirty.Store(true)
+		if len(l.producers.entries) > 0 || len(l.producers.snapshots) > 0 {
+			if err := l.takeSnapshot(); err != nil {
+				return err
+			}
+		}
+		l.touched, l.unsynced = false, true
+	}
+	if err := l.saveCheckpoints(false); err != nil {
+		return err
+	}
+	return l.writePartitionMeta()
+}
+
+// flushRest makes a single completed log durable.
+func (l *Log) flushRest() error {
+	if !l.onDisk.Load() {
+		return nil
+	}
+	if l.unsynced {
+		if s := l.active(); s.size.Load() > 0 {
+			if err := s.sync(true); err != nil {
+				return err
+			}
+		}
+		if err := l.syncFile(fileName(l.producers.mapEnd, snapshotSuffix)); err != nil {
+			return err
+		}
+	}
+	if err := l.flushTo(l.LogEndOffset()); err != nil {
+		return err
+	}
+	return l.saveCheckpoints(true)
+}
+
+// release closes the files of a completed log.
+func (l *Log) release() {
+	for _, s := range *l.segments.Load() {
+		s.drop()
+	}
+}

@@ -1,0 +1,119 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/record"
+)
+
+// batchAt is a batch's header and the position of the batch in its segment.
+type batchAt struct {
+	header   record.BatchHeader
+	position int64
+}
+
+// headerChunk is the number of bytes that are read at once to find headers. It is the default index interval.
+const headerChunk = 4096
+
+var headerChunks = sync.Pool{New: func() any { return new([headerChunk]byte) }}
+
+// headers calls fn for the batches that start at or after from and before upTo, until fn returns false. It reads only
+// the headers and trusts them, because all bytes below upTo were validated when they were written or recovered. The
+// caller has acquired the segment.
+func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
+	if from >= upTo {
+		return nil
+	}
+	f, err := s.file(logSuffix, false)
+	if err != nil {
+		return err
+	}
+	chunk := headerChunks.Get().(*[headerChunk]byte)
+	defer headerChunks.Put(chunk)
+	start, n := from, 0 // chunk[:n] holds the bytes of the file from start on
+	for pos := from; pos < upTo; {
+		if pos+record.HeaderSize > start+int64(n) {
+			start = pos
+			if n, err = f.ReadAt(chunk[:min(headerChunk, upTo-pos)], pos); err != nil && !errors.Is(err, io.EOF) {
+				return err
+			}
+			if n < record.HeaderSize {
+				return nil // truncated in the meantime
+			}
+		}
+		h, err := record.ParseHeader(chunk[pos-start : n])
+		if err != nil {
+			return fmt.Errorf("batch at byte %d of %s: %w", pos, s.path(logSuffix), err)
+		}
+		if !fn(batchAt{h, pos}) {
+			return nil
+		}
+		pos += int64(h.Size())
+	}
+	return nil
+}
+
+// scanBuffer is the initial size of the buffer for whole batches. It grows for larger ones.
+const scanBuffer = 256 << 10
+
+// errCorrupt ends a scan at bytes that are not a valid batch. Use errors.Is to match it.
+var errCorrupt = errors.New("corrupt batch")
+
+// scanBatches calls fn for every complete batch from a position to the end of the file. It verifies checksums if verify
+// is set. It returns the position after the last good batch. A partial or corrupt batch ends the scan with errCorrupt.
+// The raw bytes of a batch are only valid until fn returns.
+func scanBatches(f vfs.File, from, end int64, verify bool, fn func(pos int64, b record.Batch) error) (int64, error) {
+	buf := make([]byte, min(scanBuffer, max(end-from, record.HeaderSize)))
+	pos := from
+	for pos < end {
+		n, err := readFull(f, buf[:min(int64(len(buf)), end-pos)], pos)
+		if err != nil {
+			return pos, err
+		}
+		rest := buf[:n]
+		for len(rest) > 0 {
+			b, after, err := record.NextBatch(rest)
+			if errors.Is(err, record.ErrShort) {
+				break
+			}
+			if err == nil && verify {
+				err = b.Validate()
+			}
+			if err != nil {
+				return pos, fmt.Errorf("%w at byte %d: %w", errCorrupt, pos, err)
+			}
+			if err := fn(pos, b); err != nil {
+				return pos, err
+			}
+			pos += int64(b.Size())
+			rest = after
+		}
+		if len(rest) < n {
+			continue // there was at least one batch: continue after it
+		}
+		want := int64(len(buf)) * 2
+		if n >= record.HeaderSize {
+			if h, err := record.ParseHeader(rest); err == nil {
+				want = int64(h.Size())
+			}
+		}
+		if int64(n) >= end-pos || want > end-pos { // never allocate more than the rest of the file
+			return pos, fmt.Errorf("%w at byte %d: the file ends inside it", errCorrupt, pos)
+		}
+		buf = make([]byte, max(want, int64(len(buf))*2))
+	}
+	return pos, nil
+}
+
+// readFull reads len(b) bytes, or fewer at the end of the file.
+func readFull(f vfs.File, b []byte, pos int64) (int, error) {
+	n, err := f.ReadAt(b, pos)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return n, err
+}

@@ -1,0 +1,301 @@
+package commitlog
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// The directory of a deleted topic's replica is held until LetGo, because the topic may be restored. The replica then
+// gets its directory back unchanged. The directory's new name holds the values of the log in the log dir's checkpoints.
+// So a deletion remains a single rename, and no value can be lost between two writes:
+//
+//	<topic>-<partition>.<topic id, 32 hex digits>_<time>_<start>_<high watermark>_<recovery point>_<cleaned>_<random>-delete
+//
+// Numbers are in base 36. Kafka treats such a directory like that of any deleted partition.
+
+// heldName is the information in the name of a held directory.
+type heldName struct {
+	topic     string // cut off if it is very long
+	id        cluster.TopicID
+	partition int32
+	sinceMs   int64 // by the wall clock
+	at        loadState
+	unproven  bool  // see Log.unproven
+	bytes     int64 // size of the files; 0 until HeldBytes has counted them
+}
+
+const heldFields = 7
+
+// heldDirName returns the name for the log's directory while it is held. The caller holds mu.
+func (l *Log) heldDirName() string {
+	start := l.LogStartOffset()
+	if next := l.emptied.Load(); next != noOffset {
+		start = next
+	}
+	id := l.TopicID()
+	var unique [4]byte
+	_, _ = rand.Read(unique[:]) // crypto/rand.Read never fails
+	fields := []string{hex.EncodeToString(id[:])}
+	for _, n := range []int64{time.Now().UnixMilli(), start, l.HighWatermark(), l.RecoveryPoint(), max(l.cleaned.Load(), 0)} {
+		fields = append(fields, strconv.FormatInt(n, 36))
+	}
+	fields = append(fields, hex.EncodeToString(unique[:]))
+	tail := "-" + strconv.Itoa(int(l.tp.Partition)) + "." + strings.Join(fields, "_") + deleteDirSuffix
+	return l.tp.Topic[:min(len(l.tp.Topic), maxFileName-len(tail))] + tail
+}
+
+// parseHeldName parses the name of a held directory. ok is false for other deleted directories.
+func parseHeldName(name string) (h heldName, ok bool) {
+	rest, deleted := strings.CutSuffix(name, deleteDirSuffix)
+	dot := strings.LastIndexByte(rest, '.')
+	if !deleted || dot < 0 {
+		return h, false
+	}
+	fields := strings.Split(rest[dot+1:], "_")
+	dash := strings.LastIndexByte(rest[:dot], '-')
+	if len(fields) != heldFields || dash < 0 {
+		return h, false
+	}
+	partition, err := strconv.ParseInt(rest[dash+1:dot], 10, 32)
+	if err != nil || partition < 0 {
+		return h, false
+	}
+	if n, err := hex.Decode(h.id[:], []byte(fields[0][:min(len(fields[0]), 2*len(h.id))])); err != nil || n != len(h.id) || len(fields[0]) != 2*n || h.id.IsZero() {
+		return h, false
+	}
+	h.topic, h.partition, h.at.pointKnown = rest[:dash], int32(partition), true
+	for i, to := range []*int64{&h.sinceMs, &h.at.start, &h.at.highWatermark, &h.at.recoveryPoint, &h.at.cleaned} {
+		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
+			return h, false
+		}
+	}
+	return h, true
+}
+
+// HeldLog is the directory of a deleted topic's replica that waits for LetGo.
+type HeldLog struct {
+	Topic     string // cut off if it is very long
+	TopicID   cluster.TopicID
+	Partition int32
+	// HighWatermark is the high watermark of the log when it was deleted.
+	HighWatermark int64
+	Dir           string // path of the log dir
+	of            *removal
+}
+
+// DeleteForTopic does the same as Delete for replicas of deleted topics. If Options.HoldDeleted is set, their
+// directories stay until LetGo. Logs without a topic id or without a directory are not held.
+func (m *Manager) DeleteForTopic(tps []cluster.TopicPartition) map[cluster.TopicPartition]error {
+	failed := m.deleteAll(tps, m.o.HoldDeleted)
+	m.removal.holds.Set()
+	return failed
+}
+
+// HeldChanged returns a channel that receives a value after each DeleteForTopic.
+func (m *Manager) HeldChanged() <-chan struct{} { return m.removal.holds }
+
+// Held lists the directories that wait for LetGo, sorted by topic id and partition. If there are several of one
+// replica, the latest comes first.
+func (m *Manager) Held() []HeldLog {
+	m.removal.mu.Lock()
+	var out []HeldLog
+	for _, x := range m.removal.list {
+		if x.held != nil && x.dir.online() {
+			out = append(out, HeldLog{Topic: x.held.topic, TopicID: x.held.id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark, Dir: x.dir.path, of: x})
+		}
+	}
+	m.removal.mu.Unlock()
+	slices.SortFunc(out, func(a, b HeldLog) int {
+		if c := slices.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {
+			return c
+		}
+		if a.Partition != b.Partition {
+			return int(a.Partition) - int(b.Partition)
+		}
+		return int(min(max(b.of.held.sinceMs-a.of.held.sinceMs, -1), 1))
+	})
+	return out
+}
+
+// HeldBytes returns the size of a held directory. It counts once, because the files do not change.
+func (m *Manager) HeldBytes(h HeldLog) int64 {
+	x := h.of
+	m.removal.mu.Lock()
+	known := int64(0)
+	if x.held != nil {
+		known = x.held.bytes
+	}
+	m.removal.mu.Unlock()
+	if known > 0 {
+		return known
+	}
+	entries, err := x.dir.fs.ReadDir(x.name)
+	if err != nil {
+		return 0
+	}
+	var n int64
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			n += info.Size()
+		}
+	}
+	m.removal.mu.Lock()
+	if x.held != nil {
+		x.held.bytes = n
+	}
+	m.removal.mu.Unlock()
+	return n
+}
+
+// FreesSpace reports whether a log dir still has directories of deleted topics to remove after LetGo.
+func (m *Manager) FreesSpace(dir string) bool {
+	m.removal.mu.Lock()
+	defer m.removal.mu.Unlock()
+	return slices.ContainsFunc(m.removal.list, func(x *removal) bool {
+		_, was := parseHeldName(x.name)
+		return was && x.held == nil && x.dir.path == dir
+	})
+}
+
+// Inventory describes the data in the online log dirs. A log that is being deleted is in Topics, in Held, or in both.
+type Inventory struct {
+	// Topics has the ids of the topics with logs, including logs that cannot be loaded.
+	Topics map[cluster.TopicID]bool
+	Held   []HeldLog
+	// Whole is false if there may be more, because a log dir is offline or a log has no known id.
+	Whole bool
+}
+
+// Inventory returns the topics and the held directories of this broker. It does not wait for deletions. Instead it
+// looks in the order in which the data moves: a deletion queues the directory before it forgets the log, and a log dir
+// that fails takes both away.
+func (m *Manager) Inventory() Inventory {
+	in := Inventory{Topics: map[cluster.TopicID]bool{}, Whole: true}
+	m.mu.RLock()
+	logs := slices.Collect(maps.Values(m.logs))
+	m.mu.RUnlock()
+	for _, l := range logs {
+		switch id := l.TopicID(); {
+		case !l.dir.online():
+		case id.IsZero():
+			in.Whole = in.Whole && l.broken.Load() == nil
+		default:
+			in.Topics[id] = true
+		}
+	}
+	in.Held = m.Held()
+	in.Whole = in.Whole && !m.HasOfflineDir()
+	return in
+}
+
+// LetGo schedules the removal of held directories, like those of other deleted logs. It skips those that were restored
+// in the meantime.
+func (m *Manager) LetGo(logs []HeldLog) {
+	m.removal.mu.Lock()
+	for _, h := range logs {
+		if h.of.held != nil {
+			h.of.held = nil
+			m.removal.held.Add(-1)
+		}
+	}
+	m.removal.mu.Unlock()
+	m.removal.wake.Set()
+}
+
+// takeHeld removes the latest held directory of a replica from the queue and returns it, or nil if there is none.
+func (r *removals) takeHeld(id cluster.TopicID, partition int32) *removal {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var latest *removal
+	for _, x := range r.list {
+		if x.held != nil && x.held.id == id && x.held.partition == partition && x.dir.online() && (latest == nil || x.held.sinceMs > latest.held.sinceMs) {
+			latest = x
+		}
+	}
+	if latest != nil {
+		r.list = slices.DeleteFunc(r.list, func(x *removal) bool { return x == latest })
+		r.held.Add(-1)
+	}
+	return latest
+}
+
+// takeBack restores the held directory of a replica that has no log. If the directory cannot be used, it stays held.
+// The error is then the same as for an offline log dir, so that another replica leads.
+func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error {
+	if m.removal.held.Load() == 0 || id.IsZero() {
+		return nil
+	}
+	m.mu.RLock()
+	l, there := m.logs[tp]
+	m.mu.RUnlock()
+	if there && l.dir.online() {
+		return nil
+	}
+	x := m.removal.takeHeld(id, tp.Partition)
+	if x == nil {
+		return nil
+	}
+	err := m.loadHeld(x, tp)
+	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
+		m.files.suspendIdle()
+		err = m.loadHeld(x, tp)
+	}
+	if err != nil {
+		m.removal.add(x)
+		m.log.Error("cannot load the records of a restored partition, so it is offline on this broker. They stay in their directory: remove the cause and restart the broker", "partition", tp.String(), "dir", x.dir.path,
+			"name", x.name, "errno", errno(err), "err", err)
+		return &StorageError{Dir: x.dir.path, Err: fmt.Errorf("restore %s: %w", x.name, err)}
+	}
+	return nil
+}
+
+// outOfFilesRetries limits the attempts to load a restored log after closing idle files. New connections can take the
+// free descriptors first.
+const outOfFilesRetries = 3
+
+// loadHeld makes a held directory the log of a partition.
+func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
+	l := newLog(m, x.dir, tp, x.held.id, m.o.LogConfig(tp.Topic))
+	l.name.Store(&x.name)
+	err := l.load(x.held.at)
+	if err == nil {
+		l.unproven.Store(x.held.unproven)
+		if x.dir.doubted {
+			l.incomplete.Store(true)
+		}
+		m.mu.Lock()
+		m.addLocked(l)
+		m.mu.Unlock()
+		if err = m.giveName(l); err != nil {
+			m.forget(l)
+		}
+	}
+	if err != nil {
+		l.mu.Lock()
+		l.dropEnd()
+		l.mu.Unlock()
+		l.release()
+	}
+	return err
+}
+
+// giveName renames a held directory to the partition's name. It makes the start offset durable before, so that deleted
+// records do not return after a crash.
+func (m *Manager) giveName(l *Log) error {
+	if l.LogStartOffset() > (*l.segments.Load())[0].base {
+		if err := m.checkpointLogStarts(l.dir, m.logsIn(l.dir)); err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rename(l.tp.String())
+}

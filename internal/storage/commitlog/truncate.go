@@ -1,0 +1,228 @@
+package commitlog
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+// TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
+// UnifiedLog.truncateTo).
+func (l *Log) TruncateTo(offset int64) (bool, error) {
+	if offset < 0 {
+		return false, refuse(cluster.InvalidRequest, "cannot truncate partition %s to a negative offset (%d)", l.tp, offset)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return false, err
+	}
+	if end := l.LogEndOffset(); offset >= end {
+		l.epochs.dropUnused(end)
+		return false, nil
+	}
+	keep := floorSegment(*l.segments.Load(), offset) + 1
+	if keep == 0 {
+		return true, l.ioError(l.restartLocked(offset))
+	}
+	return true, l.ioError(l.truncateLocked(keep, offset))
+}
+
+// truncateLocked keeps the first n segments, and of these the records before an offset.
+func (l *Log) truncateLocked(n int, offset int64) error {
+	list := *l.segments.Load()
+	last := list[n-1]
+	if err := l.lowerRecoveryPoint(offset); err != nil {
+		return err
+	}
+	if err := l.lowerStart(offset); err != nil {
+		return err
+	}
+	l.touch(time.Now().UnixMilli())
+	l.setSegments(slices.Clone(list[:n]))
+	if err := l.unlist(list[n-1:], notListed); err != nil {
+		return err
+	}
+	// The removal of the later segments must be durable before this one is truncated. Otherwise a power cut in between
+	// could leave a hole that looks like one from compaction.
+	if err := l.discardDurably(list[n:]); err != nil {
+		return err
+	}
+	if err := last.truncateTo(offset); err != nil {
+		return err
+	}
+	l.lowerEnd(OffsetMetadata{Offset: offset, SegmentBase: last.base, Position: last.size.Load()})
+	if err := l.removeSnapshots(func(o int64) bool { return o > offset }); err != nil {
+		return err
+	}
+	l.epochs.truncateFromEnd(offset)
+	l.m.later(l)
+	if err := l.rebuildProducers(offset); err != nil {
+		return err
+	}
+	l.producers.replicated(l.HighWatermark()) // it may not move again, and readers would wait for ever
+	l.updateUnstable()
+	return nil
+}
+
+// lowerRecoveryPoint durably lowers the recovery point before a truncation. Otherwise, after a crash, records that were
+// appended later would count as durable. A running flush does not raise it again.
+func (l *Log) lowerRecoveryPoint(offset int64) error {
+	l.marks.Lock()
+	l.truncations.Add(1)
+	lower := l.recovery.Load() > offset
+	l.recovery.Store(min(l.recovery.Load(), offset))
+	l.cleaned.Store(min(l.cleaned.Load(), offset))
+	l.marks.cut = min(l.marks.cut, offset)
+	l.marks.Unlock()
+	if !lower || !l.onDisk.Load() {
+		return nil
+	}
+	return l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir))
+}
+
+// lowerEnd sets the end after a truncation.
+func (l *Log) lowerEnd(end OffsetMetadata) {
+	l.setEnd(end)
+	l.marks.Lock()
+	defer l.marks.Unlock()
+	if hw := l.marks.hw; hw.SegmentBase == end.SegmentBase && hw.Position > end.Position {
+		l.marks.hw.Position = -1
+	}
+}
+
+// TruncateFullyAndStartAt removes all records. The next one gets the offset.
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	if offset < 0 {
+		return refuse(cluster.InvalidRequest, "cannot start partition %s at a negative offset (%d)", l.tp, offset)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.ioError(l.restartLocked(offset))
+}
+
+// restartLocked empties the log. The next record gets the offset. That must be durable at every point. Otherwise, after
+// a power cut, a follower could reuse offsets that groups have committed. So the checkpoint of log starts has the
+// offset before the old segments are removed, and the new segment's name has it afterwards.
+func (l *Log) restartLocked(offset int64) error {
+	old := *l.segments.Load()
+	if err := l.lowerRecoveryPoint(offset); err != nil {
+		return err
+	}
+	if err := l.announceStart(offset); err != nil {
+		return err
+	}
+	l.touch(time.Now().UnixMilli())
+	if err := l.discardDurably(old); err != nil {
+		return err
+	}
+	s := l.newSegment(offset)
+	if offset > 0 {
+		if err := l.materialize(); err != nil {
+			return err
+		}
+	}
+	if err := l.makeSegmentFile(s); err != nil {
+		return err
+	}
+	l.setSegments([]*segment{s})
+	l.start.Store(offset)
+	l.emptied.Store(noOffset)
+	l.marks.Lock()
+	l.marks.end = OffsetMetadata{Offset: offset, SegmentBase: offset}
+	l.marks.hw = l.marks.end
+	l.marks.Unlock()
+	l.epochs.clear()
+	l.noteEnd(offset)
+	l.m.later(l)
+	l.producers.reset(offset)
+	l.producers.snapEnd = 0
+	l.unstable.Store(-1)
+	return l.removeSnapshots(func(int64) bool { return true })
+}
+
+// announceStart durably records the start of the log after it is emptied.
+func (l *Log) announceStart(offset int64) error {
+	if !l.onDisk.Load() {
+		return nil
+	}
+	l.emptied.Store(offset)
+	l.savedStart = offset
+	return l.m.checkpointLogStarts(l.dir, l.m.logsIn(l.dir))
+}
+
+// makeSegmentFile durably creates the file of an empty segment, if the log has files.
+func (l *Log) makeSegmentFile(s *segment) error {
+	if !l.onDisk.Load() {
+		return nil
+	}
+	if _, err := s.file(logSuffix, true); err != nil {
+		return err
+	}
+	l.namesDirty.Store(true)
+	return l.syncNames()
+}
+
+// lowerStart durably lowers a start that is above an offset. Otherwise the next start would treat records that are
+// appended there as deleted. The caller holds mu, or is loading the log.
+func (l *Log) lowerStart(offset int64) error {
+	if offset >= max(l.start.Load(), l.savedStart) {
+		return nil
+	}
+	l.start.Store(min(l.start.Load(), offset))
+	l.savedStart = min(l.savedStart, offset)
+	if !l.onDisk.Load() {
+		return nil
+	}
+	return l.m.checkpointLogStarts(l.dir, l.m.logsIn(l.dir))
+}
+
+// rebuildProducers restores the producers' state as of an offset from the newest earlier snapshot and the batches after
+// it (Kafka: UnifiedLog.rebuildProducerState). The caller holds mu, or is loading the log.
+func (l *Log) rebuildProducers(offset int64) error {
+	if err := l.loadSnapshot(offset); err != nil {
+		return err
+	}
+	p := &l.producers
+	list := *l.segments.Load()
+	for i := max(floorSegment(list, p.mapEnd), 0); i < len(list) && list[i].base < offset && p.mapEnd < offset; i++ {
+		if err := l.replaySegment(list[i], offset); err != nil {
+			return err
+		}
+	}
+	p.mapEnd = offset
+	return l.recallBatches(offset)
+}
+
+func (l *Log) replaySegment(s *segment, below int64) error {
+	size := s.size.Load()
+	from, found, err := s.find(l.producers.mapEnd, size)
+	if err != nil || !found {
+		return err
+	}
+	f, err := s.file(logSuffix, false)
+	if err != nil {
+		return err
+	}
+	_, err = scanBatches(f, from.position, size, false, func(_ int64, b record.Batch) error {
+		if b.BaseOffset >= below || b.NextOffset() <= l.producers.mapEnd {
+			return nil
+		}
+		c, done, err := l.producers.replay(l.tp, b)
+		if done {
+			l.producers.complete(c)
+		}
+		return err
+	})
+	if errors.Is(err, errCorrupt) {
+		l.m.log.Error("a segment that was already flushed is damaged. Check the disk", "partition", l.tp.String(), "dir", l.dir.path, "offset", l.producers.mapEnd, "err", err)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,151 @@
+package commitlog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"sync/atomic"
+
+	"klamm/internal/base/vfs"
+)
+
+// AbortedTxn is an aborted transaction in a fetch response.
+type AbortedTxn struct {
+	ProducerID  int64
+	FirstOffset int64
+}
+
+// abortedEntry is an entry of a transaction index: version int16 (0), producer id, first offset, last offset (of the
+// marker), and last stable offset after the abort. The last four are int64. All are big-endian (Kafka: AbortedTxn).
+type abortedEntry struct {
+	producerID, first, last, lastStable int64
+}
+
+const abortedEntrySize = 34
+
+// txnIndex lists the aborted transactions that end in one segment. It is held in memory, since there are few. The log's
+// mutex guards it. Published entries never change, so readers may keep a slice of them.
+type txnIndex struct {
+	seg     *segment
+	entries []abortedEntry
+	current atomic.Pointer[txnSummary] // summarizes entries for readers that do not hold the mutex
+}
+
+// txnSummary identifies the content of a transaction index.
+type txnSummary struct {
+	count    int64
+	checksum uint32 // CRC-32C of the entries, or 0 if it is unknown
+}
+
+// with returns the summary after further entries.
+func (s txnSummary) with(entries ...abortedEntry) txnSummary {
+	for _, e := range entries {
+		s = txnSummary{s.count + 1, crc32.Update(s.checksum, castagnoli, e.encode())}
+	}
+	return s
+}
+
+func (t *txnIndex) summary() txnSummary {
+	if s := t.current.Load(); s != nil {
+		return *s
+	}
+	return txnSummary{}
+}
+
+// set replaces the entries in memory.
+func (t *txnIndex) set(entries []abortedEntry) {
+	summary := txnSummary{}.with(entries...)
+	t.entries = entries
+	t.current.Store(&summary)
+}
+
+// check returns an error unless the index begins with the entries of an earlier summary.
+func (t *txnIndex) check(saved txnSummary) error {
+	found := t.summary()
+	if found.count < saved.count {
+		return fmt.Errorf("it lists %d aborted transactions instead of %d", found.count, saved.count)
+	}
+	if saved.checksum != 0 && found != saved && (txnSummary{}).with(t.entries[:saved.count]...) != saved {
+		return fmt.Errorf("its checksum is not the one in %s", abortedCountsFile)
+	}
+	return nil
+}
+
+func (e abortedEntry) encode() []byte {
+	b := make([]byte, abortedEntrySize)
+	binary.BigEndian.PutUint64(b[2:], uint64(e.producerID))
+	binary.BigEndian.PutUint64(b[10:], uint64(e.first))
+	binary.BigEndian.PutUint64(b[18:], uint64(e.last))
+	binary.BigEndian.PutUint64(b[26:], uint64(e.lastStable))
+	return b
+}
+
+func decodeAborted(data []byte) ([]abortedEntry, error) {
+	if len(data)%abortedEntrySize != 0 {
+		return nil, fmt.Errorf("%d bytes are no multiple of %d", len(data), abortedEntrySize)
+	}
+	var out []abortedEntry
+	for ; len(data) > 0; data = data[abortedEntrySize:] {
+		if v := binary.BigEndian.Uint16(data); v != 0 {
+			return nil, fmt.Errorf("unknown version %d", v)
+		}
+		out = append(out, abortedEntry{
+			producerID: int64(binary.BigEndian.Uint64(data[2:])),
+			first:      int64(binary.BigEndian.Uint64(data[10:])),
+			last:       int64(binary.BigEndian.Uint64(data[18:])),
+			lastStable: int64(binary.BigEndian.Uint64(data[26:])),
+		})
+	}
+	return out, nil
+}
+
+func (t *txnIndex) append(e abortedEntry) error {
+	f, err := t.seg.file(txnIndexSuffix, true)
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(e.encode(), int64(len(t.entries))*abortedEntrySize); err != nil {
+		return err
+	}
+	summary := t.summary().with(e)
+	t.entries = append(t.entries, e)
+	t.current.Store(&summary)
+	return nil
+}
+
+// truncateTo removes the transactions that end at or after an offset.
+func (t *txnIndex) truncateTo(offset int64) error {
+	for i, e := range t.entries {
+		if e.last < offset {
+			continue
+		}
+		f, err := t.seg.file(txnIndexSuffix, true)
+		if err != nil {
+			return err
+		}
+		t.set(t.entries[:i:i]) // readers may hold the longer slice
+		return f.Truncate(int64(i) * abortedEntrySize)
+	}
+	return nil
+}
+
+// load reads the index file.
+func (t *txnIndex) load() error {
+	data, err := vfs.ReadFile(t.seg.log.dir.fs, t.seg.path(txnIndexSuffix))
+	if err != nil {
+		return err
+	}
+	entries, err := decodeAborted(data)
+	if err == nil {
+		for _, e := range entries {
+			if e.last < t.seg.base {
+				err = fmt.Errorf("aborted transaction ends at %d, before the segment's base offset", e.last)
+			}
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("transaction index %s: %w", t.seg.path(txnIndexSuffix), err)
+	}
+	t.set(entries)
+	return nil
+}

@@ -1,0 +1,383 @@
+// Package arch holds the house rules of the source tree as tests: the allowed imports,
+// the required documentation, and the entries of the root folder.
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+)
+
+const (
+	module = "klamm"
+	root   = "../../.."
+)
+
+// allowedImports lists, per package below internal/, the klamm packages its non-test files may import.
+// A package that is not listed here fails the test, so a new package states its place.
+var allowedImports = map[string][]string{
+	"base/clock":                 {},
+	"base/wait":                  {},
+	"base/chunk":                 {},
+	"base/lazy":                  {},
+	"base/spelling":              {},
+	"base/startup":               {},
+	"protocol/cluster":           {},
+	"protocol/record":            {"protocol/cluster"},
+	"base/vfs":                   {},
+	"base/budget":                {},
+	"base/connlimit":             {},
+	"protocol/klammapi":          {},
+	"protocol/wire":              {"base/budget", "protocol/cluster", "base/connlimit", "protocol/klammapi"},
+	"protocol/record/recordtest": {"protocol/record"},
+	"protocol/wire/wiretest":     {},
+	"testkit/testdisk":           {},
+	"testkit/testsize":           {},
+	"testkit/fuzz":               {},
+	"protocol/config":            {"protocol/cluster", "protocol/record", "base/spelling"},
+	"protocol/config/configtest": {"protocol/config"},
+	"broker/metadata":            {"protocol/cluster", "protocol/wire"},
+	"base/quota":                 {},
+	"base/loglevel":              {},
+	"controller":                 {"protocol/cluster"},
+	"coord":                      {"protocol/cluster"},
+	"coord/coordtest":            {"protocol/cluster", "coord"},
+	"coord/memstore":             {"protocol/cluster", "coord"},
+	"coord/etcdstore":            {"protocol/cluster", "base/connlimit", "coord", "base/vfs"},
+	"coord/notify":               {"protocol/cluster", "coord"},
+	"coord/zkstore":              {"protocol/cluster", "coord"},
+	"storage/commitlog":          {"protocol/cluster", "protocol/record", "base/vfs", "protocol/config"},
+	"controller/driver":          {"protocol/cluster", "protocol/klammapi", "protocol/config", "controller", "controller/storeops", "coord", "broker/metadata", "protocol/wire"},
+	"controller/storeops":        {"protocol/cluster", "controller", "coord"},
+	"broker/group":               {"base/chunk", "protocol/cluster"},
+	"broker/group/coordinator":   {"base/budget", "protocol/cluster", "protocol/record", "protocol/config", "broker/metadata", "storage/commitlog", "broker/replica", "broker/group", "broker/shard"},
+	"broker/shard":               {"protocol/cluster", "protocol/record", "storage/commitlog", "broker/replica"},
+	"tools/clientprops":          {"protocol/config", "security/certs", "security/kerberos"},
+	"tools/ops":                  {"base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "protocol/record", "security/acl", "base/spelling"},
+	"tools/schemas":              {},
+	"tools/console":              {"base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/schemas"},
+	"tools/cli":                  {"tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/schemas", "base/spelling"},
+	"tools/kafkatool":            {"tools/clientprops", "protocol/cluster", "protocol/config", "tools/ops", "tools/producer", "protocol/record", "security/acl"},
+	"tools/producer":             {},
+	"tools/doctor":               {"protocol/cluster", "coord", "base/loglevel"},
+	"coord/migrate":              {"protocol/cluster", "coord"},
+	"broker/replica":             {"base/budget", "protocol/cluster", "protocol/record", "protocol/wire", "broker/metadata", "storage/commitlog", "protocol/config", "base/quota"},
+	"broker/topics":              {"protocol/cluster", "protocol/config", "coord", "broker/metadata"},
+	"broker/settings":            {"protocol/cluster", "protocol/config", "coord", "base/quota", "broker/topics", "security/scram", "security/users"},
+	"broker/api":                 {"base/budget", "protocol/cluster", "controller", "protocol/klammapi", "protocol/record", "protocol/wire", "protocol/config", "broker/metadata", "coord", "storage/commitlog", "broker/replica", "broker/group", "base/quota", "base/loglevel", "broker/shard", "broker/txn", "broker/txn/producerid", "broker/txn/verifier", "broker/settings", "broker/topics", "security/acl", "security/authorizer", "security/scram", "security/token", "security/users"},
+	"broker/txn":                 {"base/chunk", "protocol/cluster"},
+	"broker/txn/coordinator":     {"base/budget", "protocol/cluster", "coord", "protocol/record", "protocol/config", "broker/metadata", "broker/replica", "broker/shard", "broker/txn", "broker/txn/producerid", "protocol/wire"},
+	"broker/txn/producerid":      {"protocol/cluster", "protocol/config", "coord"},
+	"broker/txn/verifier":        {"protocol/cluster", "broker/metadata", "broker/shard", "protocol/wire"},
+	"broker/txn/version":         {"coord"},
+	"node":                       {"*"},
+	"broker/lifecycle":           {"protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/metadata", "broker/replica", "broker/settings", "base/vfs", "protocol/wire"},
+	"broker/audit":               {"protocol/cluster", "protocol/klammapi", "base/loglevel", "broker/metadata", "tools/ops", "protocol/record", "broker/topics", "base/vfs", "protocol/wire"},
+	"broker/trash":               {"base/chunk", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/group", "protocol/klammapi", "broker/metadata", "protocol/record", "broker/replica"},
+	"web":                        {"base/budget", "protocol/cluster", "storage/commitlog", "base/connlimit", "tools/console", "controller", "controller/driver", "coord", "protocol/klammapi", "broker/metadata", "tools/ops", "broker/replica", "security/acl", "protocol/wire"},
+	"broker/lag":                 {"protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "tools/ops", "protocol/wire"},
+	"web/metrics":                {"base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
+	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore"},
+
+	"security/acl":        {},
+	"security/certs":      {"protocol/config", "base/connlimit"},
+	"security/kerberos":   {},
+	"security/sasl":       {"protocol/cluster", "protocol/wire", "security/kerberos", "security/scram"},
+	"security/oauth":      {},
+	"security/scram":      {},
+	"security/users":      {"security/scram"},
+	"security/token":      {"coord", "coord/notify", "security/sasl", "security/scram"},
+	"security/authorizer": {"coord", "coord/notify", "security/acl"},
+}
+
+// forbiddenImports lists the packages of others that a package must not import.
+var forbiddenImports = map[string][]string{
+	"controller":       {"net", "os", "time", "sync", "math/rand", "math/rand/v2", "context", "log/slog", "log", "io", "crypto/rand"},
+	"broker/txn":       {"net", "os", "time", "sync", "math/rand", "math/rand/v2", "context", "log/slog", "log", "crypto/rand"},
+	"broker/group":     {"net", "os", "time", "sync", "math/rand", "math/rand/v2", "context", "log/slog", "log", "crypto/rand"},
+	"protocol/cluster": {"net", "os", "time", "sync", "context", "log/slog", "log"},
+	"base/quota":       {"net", "os", "context", "log/slog", "log"},
+	"protocol/record":  {"net", "os", "context", "log/slog", "log"},
+	"broker/api":       {"net"},
+	"broker/topics":    {"github.com/twmb/franz-go/pkg/kmsg"},
+	"broker/settings":  {"github.com/twmb/franz-go/pkg/kmsg"},
+
+	"security/scram": {"net", "os", "time", "sync", "context", "log/slog", "log"},
+	"security/acl":   {"net", "os", "time", "sync", "context", "log/slog", "log"},
+}
+
+// rootEntries are the only names allowed in the root folder.
+var rootEntries = []string{".ci", ".dockerignore", ".git", ".gitattributes", ".gitignore", "CONTRIBUTING.md", "Dockerfile", "LICENSE", "Makefile", "README.md", "bench", "bin", "cmd", "compose.yaml", "docs", "go.mod", "go.sum", "internal", "interop", "klamm-data"}
+
+// The wall clock can be set by hours at any moment. A duration is the difference of two time.Time values that come from
+// time.Now, or of two readings of package clock; never of numbers of the wall clock.
+func TestDurationsAreNotMeasuredByTheWallClock(t *testing.T) {
+	t.Parallel()
+	for _, files := range packages(t) {
+		for name, f := range files {
+			if strings.HasSuffix(name, "_test.go") {
+				continue
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				if what := wallClockDuration(n); what != "" {
+					t.Errorf("%s measures a duration by the wall clock: %s; use package clock", name, what)
+				}
+				return true
+			})
+		}
+	}
+}
+
+// wallClockDuration describes how an expression measures a duration by the wall clock, or returns "".
+func wallClockDuration(n ast.Node) string {
+	switch n := n.(type) {
+	case *ast.BinaryExpr:
+		if n.Op == token.SUB && (isWallNumber(n.X) || isWallNumber(n.Y)) {
+			return "a difference with time.Now().Unix..."
+		}
+	case *ast.CallExpr:
+		sel, ok := n.Fun.(*ast.SelectorExpr)
+		if !ok || len(n.Args) != 1 {
+			return ""
+		}
+		switch sel.Sel.Name {
+		case "Since", "Until", "Sub":
+			if made, ok := n.Args[0].(*ast.CallExpr); ok && isCallOf(made, "time", "Unix", "UnixMilli", "UnixMicro") {
+				return sel.Sel.Name + "(time.Unix...)"
+			}
+		case "Time": // the time of a pure core, which measures its timeouts by it
+			if isWallNumber(n.Args[0]) {
+				return "the time of a core is time.Now().Unix..."
+			}
+		}
+	}
+	return ""
+}
+
+// isWallNumber reports whether an expression is time.Now() as a number.
+func isWallNumber(e ast.Expr) bool {
+	call, ok := e.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	sel, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || !strings.HasPrefix(sel.Sel.Name, "Unix") {
+		return false
+	}
+	now, ok := sel.X.(*ast.CallExpr)
+	return ok && isCallOf(now, "time", "Now")
+}
+
+func isCallOf(call *ast.CallExpr, pkg string, names ...string) bool {
+	sel, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || !slices.Contains(names, sel.Sel.Name) {
+		return false
+	}
+	x, ok := sel.X.(*ast.Ident)
+	return ok && x.Name == pkg
+}
+
+// Each type of node has one decoder and one meaning of an absent or a malformed node.
+func TestNodesOfTheTreeAreReadByTheTypedClient(t *testing.T) {
+	for pkg, files := range packages(t) {
+		if pkg == "coord" || strings.HasPrefix(pkg, "coord/") && pkg != "coord/migrate" {
+			continue
+		}
+		for name, f := range files {
+			if strings.HasSuffix(name, "_test.go") {
+				continue
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.Name == "GetMany" {
+					t.Errorf("%s calls GetMany; use coord.Reads", name)
+				}
+				return true
+			})
+		}
+	}
+}
+
+func TestImportsOnlyPointDown(t *testing.T) {
+	for pkg, files := range packages(t) {
+		allowed, known := allowedImports[pkg]
+		if !known {
+			t.Errorf("internal/%s is not in the table of allowed imports", pkg)
+			continue
+		}
+		for path, f := range files {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			for _, imp := range f.Imports {
+				name, _ := strconv.Unquote(imp.Path.Value)
+				if slices.Contains(forbiddenImports[pkg], name) {
+					t.Errorf("%s imports %q, which internal/%s must not", path, name, pkg)
+				}
+				inner, isOurs := strings.CutPrefix(name, module+"/internal/")
+				if inner == "base/lazy" || (inner == "base/clock" || inner == "base/wait") && !slices.Contains(forbiddenImports[pkg], "time") {
+					continue // they stand beside the standard library's time
+				}
+				if isOurs && !slices.Contains(allowed, inner) && !slices.Contains(allowed, "*") {
+					t.Errorf("%s imports internal/%s; internal/%s may import %v", path, inner, pkg, allowed)
+				}
+			}
+		}
+	}
+}
+
+func TestEveryPackageHasADocComment(t *testing.T) {
+	for pkg, files := range packages(t) {
+		documented := false
+		for _, f := range files {
+			documented = documented || f.Doc != nil && strings.HasPrefix(f.Doc.Text(), "Package ")
+		}
+		if !documented {
+			t.Errorf("internal/%s has no package comment", pkg)
+		}
+	}
+}
+
+func TestEveryExportedNameIsDocumented(t *testing.T) {
+	for pkg, files := range packages(t) {
+		for path, f := range files {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			for _, d := range f.Decls {
+				if name := undocumented(d); name != "" {
+					t.Errorf("%s: exported %s of internal/%s has no doc comment", path, name, pkg)
+				}
+			}
+		}
+	}
+}
+
+func TestRootFolderHoldsOnlyKnownEntries(t *testing.T) {
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if !slices.Contains(rootEntries, e.Name()) {
+			t.Errorf("%s is in the root folder, but not in the list of files that belong there", e.Name())
+		}
+	}
+}
+
+// undocumented returns the first exported name of the declaration that lacks a comment, or "".
+func undocumented(d ast.Decl) string {
+	switch d := d.(type) {
+	case *ast.FuncDecl:
+		if d.Name.IsExported() && d.Doc == nil && (d.Recv == nil || receiverExported(d.Recv)) {
+			return d.Name.Name
+		}
+	case *ast.GenDecl:
+		if d.Tok == token.IMPORT || d.Doc != nil {
+			return ""
+		}
+		for _, s := range d.Specs {
+			switch s := s.(type) {
+			case *ast.TypeSpec:
+				if s.Name.IsExported() && s.Doc == nil {
+					return s.Name.Name
+				}
+			case *ast.ValueSpec:
+				if s.Names[0].IsExported() && s.Doc == nil && s.Comment == nil {
+					return s.Names[0].Name
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func receiverExported(r *ast.FieldList) bool {
+	t := r.List[0].Type
+	if s, ok := t.(*ast.StarExpr); ok {
+		t = s.X
+	}
+	if x, ok := t.(*ast.IndexExpr); ok {
+		t = x.X
+	}
+	id, ok := t.(*ast.Ident)
+	return ok && id.IsExported()
+}
+
+// packages returns every package below internal/, keyed by its folder, with its files.
+func packages(t *testing.T) map[string]map[string]*ast.File {
+	t.Helper()
+	out, err := parsed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// parsed parses the tree once for all tests.
+var parsed = sync.OnceValues(func() (map[string]map[string]*ast.File, error) {
+	fset := token.NewFileSet()
+	out := map[string]map[string]*ast.File{}
+	base := filepath.Join(root, "internal")
+	err := filepath.WalkDir(base, func(path string, d os.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") {
+			return err
+		}
+		pkg, _ := filepath.Rel(base, filepath.Dir(path))
+		if pkg == "testkit/arch" {
+			return nil
+		}
+		f, err := parser.ParseFile(fset, path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		if out[pkg] == nil {
+			out[pkg] = map[string]*ast.File{}
+		}
+		out[pkg][path] = f
+		return nil
+	})
+	return out, err
+})
+
+// Settings with a field are documented as having an effect, so some code must read each field.
+func TestEverySettingWithAFieldIsRead(t *testing.T) {
+	const configs = "protocol/config"
+	fields, read := map[string]bool{}, map[string]int{}
+	for dir, files := range packages(t) {
+		for path, f := range files {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				switch n := n.(type) {
+				case *ast.TypeSpec:
+					if s, ok := n.Type.(*ast.StructType); ok && dir == configs && n.Name.Name == "Broker" {
+						for _, field := range s.Fields.List {
+							for _, name := range field.Names {
+								fields[name.Name] = true
+							}
+						}
+					}
+				case *ast.SelectorExpr:
+					read[n.Sel.Name]++
+				}
+				return true
+			})
+		}
+	}
+	if len(fields) == 0 {
+		t.Fatal("config.Broker has no fields")
+	}
+	for name := range fields {
+		if ast.IsExported(name) && read[name] == 0 {
+			t.Errorf("no code reads config.Broker.%s: remove the field, so that the broker warns about a setting without effect", name)
+		}
+	}
+}

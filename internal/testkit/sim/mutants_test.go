@@ -1,0 +1,282 @@
+package sim
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var mutantsFlag = flag.Bool("sim.mutants", false, "build the core with each mutation, demand that the tests find it, and write the table (make mutants; ten minutes)")
+
+const (
+	mutantsDir   = "mutants"
+	mutantsTable = "../../../docs/mutants.md"
+)
+
+// coreTests are the packages whose tests look for faults in a core.
+var coreTests = map[string][]string{
+	"base/budget":         {"base/budget", "tools/ops"},
+	"broker/api":          {"broker/api"},
+	"broker/group":        {"broker/txn"},
+	"broker/replica":      {"broker/replica"},
+	"broker/settings":     {"broker/settings"},
+	"broker/topics":       {"broker/api"},
+	"broker/trash":        {"broker/trash"},
+	"broker/txn":          {"broker/txn"},
+	"controller":          {"controller", "testkit/sim"},
+	"controller/storeops": {"controller/storeops"},
+	"coord":               {"coord", "node"},
+	"coord/etcdstore":     {"coord/etcdstore"},
+	"coord/migrate":       {"coord/migrate"},
+	"coord/zkstore":       {"coord/zkstore"},
+	"node":                {"node"},
+	"protocol/cluster":    {"broker/txn"},
+	"protocol/config":     {"broker/settings", "node"},
+	"protocol/record":     {"protocol/record"},
+	"protocol/wire":       {"protocol/wire"},
+	"security/acl":        {"broker/api"},
+	"security/authorizer": {"security/authorizer"},
+	"security/kerberos":   {"security/kerberos"},
+	"storage/commitlog":   {"storage/commitlog", "broker/txn"},
+	"tools/clientprops":   {"tools/clientprops"},
+	"tools/console":       {"tools/console"},
+	"tools/kafkatool":     {"tools/kafkatool", "node"},
+	"tools/ops":           {"tools/ops", "node"},
+	"tools/producer":      {"node"},
+	"web":                 {"web"},
+}
+
+// longForms are the flags with which the tests try more than by default.
+var longForms = map[string][]string{
+	"testkit/sim": {"-sim.share=1", "-sim.seeds=300", "-sim.record-seeds=400"},
+	"broker/txn":  {"-txn.seeds=300"},
+}
+
+// mutant is one small fault in the source of a core. It is a file mutants/NAME.patch, whose first line describes the
+// effect.
+type mutant struct {
+	name, breaks string
+	pkg, file    string // of internal
+	hunks        []hunk
+}
+
+// hunk is one piece of a unified diff. Its text must be in the file exactly once. Line numbers are ignored.
+type hunk struct{ from, to string }
+
+// TestEveryMutantApplies checks that the patches, and the table of the tests that find them, match the source.
+func TestEveryMutantApplies(t *testing.T) {
+	all := readMutants(t)
+	if len(all) < 30 {
+		t.Errorf("%d mutants", len(all))
+	}
+	table := readTable(t)
+	for _, m := range all {
+		m.mutate(t)
+		if table[m.name] == "" {
+			t.Errorf("%s names nothing that kills %s; run make mutants", mutantsTable, m.name)
+		}
+	}
+	if len(table) != len(all) {
+		t.Errorf("%s has %d mutants, there are %d", mutantsTable, len(table), len(all))
+	}
+}
+
+// TestEveryMutantOfTheCoreIsKilled builds a core with one fault at a time and runs its tests.
+func TestEveryMutantOfTheCoreIsKilled(t *testing.T) {
+	if !*mutantsFlag {
+		return // by default only TestEveryMutantApplies runs
+	}
+	all, table := readMutants(t), readTable(t)
+	for _, m := range all {
+		t.Run(m.name, func(t *testing.T) {
+			table[m.name] = m.killer(t, table[m.name])
+			fmt.Printf("%s: %s\n  killed by %s\n", m.name, m.breaks, table[m.name])
+			writeTable(t, all, table)
+		})
+	}
+}
+
+// killer returns the first test that fails with the mutant. It begins with the test that failed the last time.
+func (m mutant) killer(t *testing.T, last string) string {
+	overlay := m.overlay(t)
+	if pkg, test, ok := strings.Cut(last, ".Test"); ok {
+		test, _, _ = strings.Cut(test, "/")
+		if killer := m.failure(t, pkg, "-run", "^Test"+test+"$", "-overlay", overlay); killer != "" {
+			return killer
+		}
+	}
+	for _, pkg := range coreTests[m.pkg] {
+		if killer := m.failure(t, pkg, "-skip", "EveryMutant", "-overlay", overlay); killer != "" {
+			return killer
+		}
+	}
+	t.Error("it survives")
+	return ""
+}
+
+// failure runs tests of a package and returns the first that fails, or "".
+func (m mutant) failure(t *testing.T, pkg string, flags ...string) string {
+	t.Helper()
+	args := append([]string{"test", "-vet=off", "-failfast", "-timeout", "5m"}, append(flags, "klamm/internal/"+pkg)...)
+	cmd := exec.Command("go", append(args, longForms[pkg]...)...)
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return ""
+	}
+	if strings.Contains(string(out), "build failed") {
+		t.Fatalf("it does not build:\n%s", out)
+	}
+	if failed := failedTest.FindAllStringSubmatch(string(out), -1); failed != nil {
+		return pkg + "." + deepest(failed)
+	}
+	if strings.Contains(string(out), "panic: test timed out") { // also happens without a mutant, on a busy machine
+		t.Fatalf("the tests of %s have timed out, which does not show that they find the mutant", pkg)
+	}
+	if strings.Contains(string(out), "panic:") {
+		return pkg + ": " + regexp.MustCompile(`panic: [^\n]*`).FindString(string(out))
+	}
+	t.Fatalf("the tests of %s fail without naming a test:\n%s", pkg, out)
+	return ""
+}
+
+var failedTest = regexp.MustCompile(`--- FAIL: (\S+)`)
+
+// deepest returns the first test that failed, by its innermost subtest.
+func deepest(failed [][]string) string {
+	name := failed[0][1]
+	for _, f := range failed {
+		if strings.HasPrefix(f[1], name) {
+			name = f[1]
+		}
+	}
+	return name
+}
+
+// overlay returns a file for go test -overlay that replaces the real source by the mutated one.
+func (m mutant) overlay(t *testing.T) string {
+	dir := t.TempDir()
+	mutated := filepath.Join(dir, m.file)
+	if err := os.WriteFile(mutated, []byte(m.mutate(t)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	path, err := filepath.Abs(filepath.Join("..", "..", m.pkg, m.file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	config, err := json.Marshal(map[string]map[string]string{"Replace": {path: mutated}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	overlay := filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(overlay, config, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return overlay
+}
+
+// mutate applies the patch to the present source.
+func (m mutant) mutate(t *testing.T) string {
+	t.Helper()
+	src, err := os.ReadFile(filepath.Join("..", "..", m.pkg, m.file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(src)
+	for _, h := range m.hunks {
+		if n := strings.Count(text, h.from); n != 1 {
+			t.Errorf("%s.patch: its text is %d times in %s:\n%s", m.name, n, m.file, h.from)
+			continue
+		}
+		text = strings.Replace(text, h.from, h.to, 1)
+	}
+	return text
+}
+
+func readMutants(t *testing.T) []mutant {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(mutantsDir, "*.patch"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []mutant
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(out, parseMutant(t, strings.TrimSuffix(filepath.Base(path), ".patch"), string(text)))
+	}
+	return out
+}
+
+func parseMutant(t *testing.T, name, text string) mutant {
+	t.Helper()
+	m := mutant{name: name}
+	m.breaks, _, _ = strings.Cut(text, "\n")
+	for line := range strings.Lines(text) {
+		switch {
+		case strings.HasPrefix(line, "+++ b/internal/"):
+			name := strings.TrimSpace(strings.TrimPrefix(line, "+++ b/internal/"))
+			m.pkg, m.file = filepath.Dir(name), filepath.Base(name)
+		case strings.HasPrefix(line, "@@"):
+			m.hunks = append(m.hunks, hunk{})
+		case len(m.hunks) > 0:
+			h := &m.hunks[len(m.hunks)-1]
+			if line[0] != '+' {
+				h.from += line[1:]
+			}
+			if line[0] != '-' {
+				h.to += line[1:]
+			}
+		}
+	}
+	if coreTests[m.pkg] == nil || m.file == "" || m.breaks == "" || len(m.hunks) == 0 {
+		t.Fatalf("%s.patch is not a unified diff of a file of a core below a line that says what it breaks", name)
+	}
+	return m
+}
+
+// readTable reads which test found each mutant the last time.
+func readTable(t *testing.T) map[string]string {
+	t.Helper()
+	text, err := os.ReadFile(mutantsTable)
+	if err != nil && !os.IsNotExist(err) {
+		t.Fatal(err)
+	}
+	table := map[string]string{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|.*\\| `([^`]+)` \\|$").FindAllStringSubmatch(string(text), -1) {
+		table[row[1]] = row[2]
+	}
+	return table
+}
+
+func writeTable(t *testing.T, all []mutant, table map[string]string) {
+	t.Helper()
+	var b strings.Builder
+	b.WriteString(`# Mutants: small faults and the tests that find them
+
+Each mutant is a patch in [internal/testkit/sim/mutants](../internal/testkit/sim/mutants). It adds a fault to one or two lines of the controller, the logs, the
+replicas, the trash, the transactions or the checks of requests.
+"make mutants" applies one at a time, runs the tests and simulators, and writes this table. A mutant that survives
+shows a gap in the tests. The ordinary tests check that every patch still applies.
+
+| mutant | what it breaks | first killed by |
+|---|---|---|
+`)
+	slices.SortFunc(all, func(a, b mutant) int { return strings.Compare(a.name, b.name) })
+	for _, m := range all {
+		if table[m.name] != "" {
+			fmt.Fprintf(&b, "| `%s` | %s | `%s` |\n", m.name, strings.TrimSuffix(m.breaks, "."), table[m.name])
+		}
+	}
+	if err := os.WriteFile(mutantsTable, []byte(b.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}

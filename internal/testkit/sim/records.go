@@ -1,0 +1,223 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"klamm/internal/controller"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// A log is a list of leader epochs, one for each record. The epoch and the offset identify a record, because an epoch
+// has one leader.
+
+// Produce writes a record to a partition with acks=all, and reports whether it was acknowledged. That requires at least
+// min.insync.replicas in-sync replicas, and all of them must have fetched the record.
+func (w *World) Produce(tp cluster.TopicPartition) bool {
+	leader := w.servingLeader(tp)
+	if leader == nil {
+		return false
+	}
+	h := leader.hosted[tp]
+	log := leader.logs[tp]
+	log.records = append(slices.Clone(log.records), h.state.LeaderEpoch)
+	leader.logs[tp] = log
+	isr := slices.Clone(h.state.ISR)
+	if h.proposed != nil {
+		isr = append(isr, h.proposed.req.ISR...)
+	}
+	if len(h.state.ISR) < w.minISR(leader.id) {
+		return false
+	}
+	for _, id := range isr {
+		if id != leader.id && !w.fetch(leader, w.nodes[id], tp) {
+			return false
+		}
+	}
+	w.checks.acked[stray{tp: tp, id: h.id}] = log.records
+	return true
+}
+
+// SetMinISR stores min.insync.replicas for a broker, or for all brokers if the entity is coord.DefaultEntity.
+func (w *World) SetMinISR(entity string, n int) {
+	if w.storedMinISR == nil {
+		w.storedMinISR = map[string]int{}
+	}
+	w.storedMinISR[entity] = n
+	w.store.put(coord.ConfigEntityPath(coord.BrokerConfigs, entity), coord.EncodeConfig(map[string]string{"min.insync.replicas": strconv.Itoa(n)}))
+}
+
+// minISR returns the min.insync.replicas that a broker applies.
+func (w *World) minISR(id cluster.BrokerID) int {
+	return cmp.Or(w.storedMinISR[strconv.Itoa(int(id))], w.storedMinISR[coord.DefaultEntity], w.opts.MinISR, 1)
+}
+
+// servingLeader returns the broker that considers itself the partition's leader in the latest epoch, or nil if there is
+// none.
+func (w *World) servingLeader(tp cluster.TopicPartition) *Node {
+	var leader *Node
+	for _, n := range w.sorted {
+		h := n.hosted[tp]
+		if !n.up || n.paused || h == nil || h.state.Leader != n.id || n.badDirs[n.logs[tp].dir] {
+			continue
+		}
+		if leader == nil || h.state.LeaderEpoch > leader.hosted[tp].state.LeaderEpoch {
+			leader = n
+		}
+	}
+	return leader
+}
+
+// fetch makes the log of a follower equal to its leader's, and truncates it if they differ. It returns false if the
+// broker does not follow this leader.
+func (w *World) fetch(leader, f *Node, tp cluster.TopicPartition) bool {
+	lh := leader.hosted[tp]
+	if f == nil || !f.up || f.paused || f.hosted[tp] == nil {
+		return false
+	}
+	fh := f.hosted[tp]
+	log, ok := f.logs[tp]
+	if !ok || f.badDirs[log.dir] || fh.id != lh.id || fh.state.Leader != leader.id || fh.state.LeaderEpoch != lh.state.LeaderEpoch {
+		return false
+	}
+	from := leader.logs[tp].records
+	w.checks.cut(f, tp, log, from)
+	log.records = slices.Clone(from)
+	if log.missing > cluster.EndMissing && len(from) > 0 {
+		log.missing = cluster.EndMissing
+	}
+	if !fh.outOfSync {
+		log.missing = cluster.NothingMissing // it never left the ISR, and has reached the end of its leader's log
+	}
+	f.logs[tp] = log
+	return true
+}
+
+// Replicate makes every follower fetch once.
+func (w *World) Replicate() {
+	for _, leader := range w.sorted {
+		for _, tp := range sortedPartitions(leader.hosted) {
+			if leader.up && leader == w.servingLeader(tp) {
+				for _, f := range w.sorted {
+					if f != leader {
+						w.fetch(leader, f, tp)
+					}
+				}
+			}
+		}
+	}
+}
+
+// PowerCut ends a broker's process and removes the last half of each of its logs, which was not on disk yet.
+func (w *World) PowerCut(id cluster.BrokerID) {
+	n := w.nodes[id]
+	if n.up {
+		w.Kill(id)
+	}
+	w.tracef(nil, "broker %d had a power cut", id)
+	for tp, log := range n.logs {
+		log.records = slices.Clone(log.records[:len(log.records)/2])
+		log.missing = max(log.missing, cluster.EndMissing)
+		n.logs[tp] = log
+	}
+	w.checks.damaged()
+}
+
+// RollBack removes the last half of each log of a killed broker, as the rollback of its volume to a recent snapshot
+// does. To the broker it looks like the kill alone.
+func (w *World) RollBack(id cluster.BrokerID) {
+	n := w.nodes[id]
+	w.tracef(nil, "the volume of broker %d was rolled back", id)
+	for tp, log := range n.logs {
+		log.records = slices.Clone(log.records[:len(log.records)/2])
+		n.logs[tp] = log
+	}
+	w.checks.damaged()
+}
+
+// lostRecord takes the place of a record in a lost segment.
+const lostRecord cluster.LeaderEpoch = -2
+
+// LoseSegments removes the first record from each longer log of a stopped broker. The logs keep their ends.
+func (w *World) LoseSegments(id cluster.BrokerID) {
+	n := w.nodes[id]
+	w.tracef(nil, "broker %d lost segments", id)
+	for tp, log := range n.logs {
+		if len(log.records) > 1 {
+			log.records = append([]cluster.LeaderEpoch{lostRecord}, log.records[1:]...)
+			log.missing = cluster.SegmentsMissing
+			n.logs[tp] = log
+		}
+	}
+	w.checks.damaged()
+}
+
+// checkLogs records which logs may lack records, as klamm's brokers do at start.
+func (n *Node) checkLogs() {
+	for tp, log := range n.logs {
+		if !n.closed {
+			log.missing = max(log.missing, cluster.EndUnproven)
+		}
+		n.logs[tp] = log
+	}
+	n.closed = false
+}
+
+// mustRefuse reports whether the broker must refuse to lead, because its log may lack records.
+func (n *Node) mustRefuse(log diskLog, p controller.LeaderAndISRPartition) bool {
+	if n.isKafka() || p.State.Leader != n.id || p.Chosen || p.IsNew {
+		return false
+	}
+	if log.missing == cluster.EndUnproven || log.missing == cluster.SegmentsMissing {
+		return len(p.Assignment.Replicas) > 1
+	}
+	return log.missing != cluster.NothingMissing
+}
+
+// logReport returns the log report in the broker's answer, for a partition that it does not lead.
+func (n *Node) logReport(tp cluster.TopicPartition, p controller.LeaderAndISRPartition) *cluster.ReplicaLog {
+	log, ok := n.logs[tp]
+	doubtedFollower := slices.Contains(p.State.ISR, n.id) && log.missing != cluster.NothingMissing
+	if !ok || n.isKafka() || n.badDirs[log.dir] || p.State.Leader != cluster.NoBroker && !n.mustRefuse(log, p) && !doubtedFollower {
+		return nil
+	}
+	out := &cluster.ReplicaLog{Missing: log.missing, Epoch: cluster.NoLeaderEpoch, End: int64(len(log.records))}
+	if len(log.records) > 0 {
+		out.Epoch = log.records[len(log.records)-1]
+	}
+	return out
+}
+
+// GiveUpRecords requests unclean elections for the partitions that wait for lost records.
+func (w *World) GiveUpRecords() {
+	n := w.Active()
+	if n == nil {
+		return
+	}
+	var tps []cluster.TopicPartition
+	for _, p := range n.core.WaitingPartitions() {
+		w.tracef(nil, "records of %s are given up: %s", p.TopicPartition, p.Detail)
+		tps = append(tps, p.TopicPartition)
+		w.checks.uncleanTopics[p.Topic] = true
+	}
+	if len(tps) > 0 {
+		w.Request(n.id, func(_ cluster.BrokerEpoch) controller.Request {
+			return controller.ElectLeaders{Type: controller.UncleanElection, Partitions: tps}
+		})
+	}
+}
+
+// hasAssigned reports whether the broker has a log for each of its assigned replicas. Until then it remembers that a
+// disk is gone.
+func (n *Node) hasAssigned() bool {
+	for name, t := range n.w.store.topics {
+		for p, a := range t.partitions {
+			if _, ok := n.logs[cluster.TopicPartition{Topic: name, Partition: p}]; !ok && slices.Contains(a.Replicas, n.id) {
+				return false
+			}
+		}
+	}
+	return true
+}

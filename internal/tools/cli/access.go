@@ -1,0 +1,326 @@
+package cli
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+func accessCommands() []command {
+	ruleFlags := func(f *pflag.FlagSet) {
+		f.StringArray("group", nil, "the same for this consumer group, with the operation read; repeatable")
+		f.String("host", "*", "only from this address or range, such as 10.0.0.0/8")
+	}
+	const ruleArgs = "WHO OPERATION,... KIND NAME"
+	const ruleLong = `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). A NAME that ends in * stands for all
+names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
+	return []command{
+		{path: "acl list", args: "[WHO]", max: 1, short: "List access rules", example: "klamm acl list billing", run: func(in *input) (*result, error) {
+			who := ""
+			if len(in.args) > 0 {
+				who = principal(in.args[0])
+			}
+			rules, err := in.client.Rules(in, who)
+			r := &result{data: rules}
+			if len(rules) == 0 {
+				r.head = []string{"There are no such rules."}
+			}
+			return done(r, err)
+		}},
+		{path: "acl allow", args: ruleArgs, min: 3, max: 4, short: "Allow a user an operation", long: ruleLong,
+			example: "klamm acl allow billing read topic orders --group 'billing-*'", changes: true, flags: ruleFlags,
+			run: func(in *input) (*result, error) { return addRules(in, false) }},
+		{path: "acl deny", args: ruleArgs, min: 3, max: 4, short: "Deny a user an operation, even if other rules allow it", long: ruleLong,
+			example: "klamm acl deny interns write topic '*'", changes: true, flags: ruleFlags, run: func(in *input) (*result, error) { return addRules(in, true) }},
+		{path: "acl remove", args: ruleArgs, min: 3, max: 4, short: "Remove access rules of a user", long: ruleLong,
+			example: "klamm acl remove billing read topic orders", changes: true, run: removeRules, flags: func(f *pflag.FlagSet) {
+				ruleFlags(f)
+				f.String("only", "", "allow or deny (default: rules of both kinds)")
+			}},
+		{path: "acl role", args: "WHO ROLE", min: 2, max: 2, short: "Add the access rules of a viewer, a reader or an operator",
+			long: `A viewer sees everything except records. A reader also reads all topics. An operator also writes, and changes and deletes everything,
+including access rules. The result is ordinary rules, which klamm acl list shows.`,
+			example: "klamm acl role mira viewer", changes: true, run: func(in *input) (*result, error) {
+				rules, err := ops.RoleRules(principal(in.args[0]), in.args[1])
+				if err != nil {
+					return nil, err
+				}
+				return in.addRules(rules)
+			}},
+		{path: "acl check", args: ruleArgs, min: 3, max: 4, short: "Check whether the rules allow a user an operation, and show the deciding rule",
+			long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
+User:CN=app. Without --host, only rules for all addresses decide.`,
+			example: "klamm acl check interns write topic orders --host 10.1.2.3", flags: func(f *pflag.FlagSet) { f.String("host", "*", "for a client with this address") }, run: checkRule},
+
+		{path: "user list", short: "List users with a password", example: "klamm user list", run: func(in *input) (*result, error) {
+			users, err := in.client.Users(in)
+			r := &result{data: users}
+			if len(users) == 0 {
+				r.head = []string{"No user has a password. Create a user: klamm user create NAME"}
+			}
+			return done(r, err)
+		}},
+		{path: "user create", args: "NAME", min: 1, max: 1, short: "Create a user with a password (SCRAM)", example: "klamm user create billing", changes: true, run: createUser,
+			long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
+			flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
+		{path: "user password", args: "NAME", min: 1, max: 1, short: "Change the password of a user", example: "klamm user password billing", changes: true, complete: userNames, run: changePassword},
+		{path: "user delete", args: "NAME", min: 1, max: 1, short: "Delete the passwords of a user; access rules remain", example: "klamm user delete billing", changes: true, complete: userNames,
+			run: func(in *input) (*result, error) {
+				if _, err := in.client.User(in, in.args[0]); err != nil {
+					return nil, err
+				}
+				if in.dryRun {
+					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
+				}
+				if err := in.confirm("User:" + in.args[0] + " will no longer be able to log in. Continue?"); err != nil {
+					return nil, err
+				}
+				return done(said(in.args[0], "User:%s can no longer log in.", in.args[0]), in.client.DeleteUser(in, in.args[0]))
+			}},
+
+		{path: "quota list", short: "List the limits of clients", example: "klamm quota list", run: listQuotas},
+		{path: "quota set", args: "WHO LIMIT=VALUE...", min: 2, max: -1, short: "Set limits for clients", long: quotaLong,
+			example: "klamm quota set user=billing produce=10MB/s consume=50MB/s", changes: true, run: func(in *input) (*result, error) { return setQuota(in, false) }},
+		{path: "quota unset", args: "WHO LIMIT...", min: 2, max: -1, short: "Remove limits", long: quotaLong,
+			example: "klamm quota unset user=billing produce", changes: true, run: func(in *input) (*result, error) { return setQuota(in, true) }},
+	}
+}
+
+const quotaLong = `WHO is user=NAME, client-id=NAME, user=NAME,client-id=NAME or ip=ADDRESS; the name * is the default for all without their own limit.
+Limits: produce, consume (bytes a second), requests (percent of a thread), changes (partitions a second), connections (a second).`
+
+// principal returns a Kafka principal. A name without a type is a user.
+func principal(who string) string {
+	if strings.Contains(who, ":") {
+		return who
+	}
+	return "User:" + who
+}
+
+// ruleArguments reads WHO OPERATION,... KIND NAME and the options.
+func ruleArguments(in *input, deny bool) ([]ops.Rule, error) {
+	base := ops.Rule{Principal: principal(in.args[0]), Deny: deny, Kind: in.args[2], Host: in.str("host")}
+	switch {
+	case base.Kind == "cluster":
+		base.Name = "kafka-cluster"
+	case len(in.args) < 4:
+		return nil, usageNext("For example: klamm acl allow billing read topic orders", "the name of the %s is missing", base.Kind)
+	default:
+		base.Name, base.Prefix = namePattern(in.args[3])
+	}
+	var rules []ops.Rule
+	for _, op := range strings.Split(in.args[1], ",") {
+		r := base
+		r.Operation = strings.TrimSpace(op)
+		rules = append(rules, r)
+	}
+	if in.flags.Lookup("group") != nil {
+		for _, g := range in.list("group") {
+			r := ops.Rule{Principal: base.Principal, Deny: deny, Operation: "read", Kind: "group", Host: base.Host}
+			r.Name, r.Prefix = namePattern(g)
+			rules = append(rules, r)
+		}
+	}
+	return rules, nil
+}
+
+func namePattern(text string) (name string, prefix bool) {
+	if text != "*" && strings.HasSuffix(text, "*") {
+		return strings.TrimSuffix(text, "*"), true
+	}
+	return text, false
+}
+
+func addRules(in *input, deny bool) (*result, error) {
+	rules, err := ruleArguments(in, deny)
+	if err != nil {
+		return nil, err
+	}
+	return in.addRules(rules)
+}
+
+func (in *input) addRules(rules []ops.Rule) (*result, error) {
+	r := &result{data: rules, rows: []struct{}{}}
+	for _, rule := range rules {
+		r.head = append(r.head, strings.TrimSpace(rule.Sentence()+". "+ops.RuleWarning(rule)))
+	}
+	if in.dryRun {
+		r.tail = []string{"Nothing has changed."}
+		return done(r, ops.ValidateRules(rules))
+	}
+	return done(r, in.client.AddRules(in, rules))
+}
+
+func removeRules(in *input) (*result, error) {
+	allow, err := ruleArguments(in, false)
+	if err != nil {
+		return nil, err
+	}
+	deny, _ := ruleArguments(in, true) // the same arguments
+	rules := map[string][]ops.Rule{"": slices.Concat(allow, deny), "allow": allow, "deny": deny}[in.str("only")]
+	if rules == nil {
+		return nil, usageNext("Write allow or deny.", "--only %q is not a kind of rule", in.str("only"))
+	}
+	remove := in.client.RemoveRules
+	if in.dryRun {
+		remove = in.client.CountRules
+	}
+	n, err := remove(in, rules)
+	if err != nil {
+		return nil, err
+	}
+	if n == 0 {
+		return nil, &ops.Error{Kind: ops.NotFound, Text: "there is no such rule", Next: "klamm acl list " + in.args[0] + " shows the present rules."}
+	}
+	if in.dryRun {
+		return said(rules, "Would remove %s. Nothing has changed.", ops.Plural(n, "rule")), nil
+	}
+	return said(n, "Removed %s.", ops.Plural(n, "rule")), nil
+}
+
+func checkRule(in *input) (*result, error) {
+	want, err := ruleArguments(in, false)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := in.client.Rules(in, "")
+	if err != nil {
+		return nil, err
+	}
+	decisions := []*ops.Decision{}
+	r := &result{rows: []struct{}{}}
+	var refusal error
+	for _, w := range want {
+		d, err := ops.Check(rules, w)
+		if err != nil {
+			return nil, err
+		}
+		if decisions = append(decisions, d); !d.Allowed {
+			refusal = exit(exitCodes[ops.Denied])
+		}
+		switch {
+		case d.Allowed:
+			r.head = append(r.head, "Yes: "+d.By.Sentence()+".")
+		case d.By != nil:
+			r.head = append(r.head, "No: "+d.By.Sentence()+".")
+		default:
+			r.head = append(r.head, "No: no rule allows it. Super users need none.")
+		}
+		if len(d.Elsewhere) > 0 {
+			r.head = append(r.head, fmt.Sprintf("The answer is different from %s. To check one address, add --host ADDRESS.", strings.Join(d.Elsewhere, ", ")))
+		}
+	}
+	r.data = decisions
+	return r, refusal
+}
+
+func userNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	users, _ := in.client.Users(in) // no completion without a cluster
+	return names(users)
+}
+
+func createUser(in *input) (*result, error) {
+	if _, err := in.client.User(in, in.args[0]); err == nil {
+		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already", Next: "To change the password: klamm user password " + in.args[0]}
+	}
+	return setPassword(in, in.on("sha256"), "User:%s can log in.")
+}
+
+// changePassword changes the password and keeps the user's mechanism.
+func changePassword(in *input) (*result, error) {
+	u, err := in.client.User(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return setPassword(in, len(u.Mechanisms) == 1 && u.Mechanisms[0] == "SCRAM-SHA-256", "User:%s has a new password. Connected clients stay connected.")
+}
+
+func setPassword(in *input, sha256 bool, done string) (*result, error) {
+	name := in.args[0]
+	if in.dryRun {
+		return said(name, "Would set the password of User:%s. Nothing has changed.", name), nil
+	}
+	password, err := in.password("Password for User:" + name + ", empty to generate one:")
+	if err != nil {
+		return nil, err
+	}
+	made := password == ""
+	if made {
+		password = strings.ToLower(rand.Text())
+	}
+	if err := in.client.SetPassword(in, name, password, sha256); err != nil {
+		return nil, err
+	}
+	r := said(map[string]string{"name": name}, done, name)
+	if made {
+		r.data = map[string]string{"name": name, "password": password}
+		r.head[0] += fmt.Sprintf(" Password: %s (shown once)", password)
+	}
+	return r, nil
+}
+
+// quotaRow is a quota with its effect.
+type quotaRow struct {
+	ops.Quota
+	Delay ops.Age `json:"delayMs,omitempty" col:"ANSWERS DELAYED BY,bad,drop=1"`
+}
+
+func listQuotas(in *input) (*result, error) {
+	quotas, err := in.client.Quotas(in)
+	if err != nil || len(quotas) == 0 {
+		return done(said([]quotaRow{}, "There are no quotas."), err)
+	}
+	rows, uses := make([]quotaRow, len(quotas)), in.client.QuotaUses(in)
+	for i, q := range quotas {
+		rows[i].Quota = q
+		for key := range q.Limits {
+			if use := q.Use(key, quotas, uses); use != nil {
+				rows[i].Delay = max(rows[i].Delay, ops.Age(use.Throttle.Milliseconds()))
+			}
+		}
+	}
+	return &result{data: rows}, nil
+}
+
+func setQuota(in *input, remove bool) (*result, error) {
+	client, texts := in.args[0], slices.Clone(in.args[1:])
+	for i, text := range texts {
+		if name, value, _ := strings.Cut(text, "="); remove {
+			texts[i] = name
+		} else if value == "" {
+			return nil, usageNext("For example: produce=10MB/s", "%q has no value", text)
+		}
+	}
+	who, limits, err := ops.ParseQuota(client, texts)
+	if err != nil {
+		return nil, err
+	}
+	before, unknown := in.client.QuotaOf(in, who)
+	if err := in.client.SetQuota(in, who, limits, in.dryRun); err != nil || in.dryRun {
+		return done(said(client, "Would change the limits of %s: %s. Nothing has changed.", client, quotaChange(texts, remove)), err)
+	}
+	r := said(client, "Changed the limits of %s.", client)
+	for _, key := range slices.Sorted(maps.Keys(limits)) {
+		if unknown == nil {
+			r.tail = append(r.tail, "Undo: "+klammapi.QuotaCommand(client, key, before[key]))
+		}
+	}
+	return r, nil
+}
+
+func quotaChange(limits []string, remove bool) string {
+	if remove {
+		return "none for " + strings.Join(limits, ", ")
+	}
+	return strings.Join(limits, " ")
+}

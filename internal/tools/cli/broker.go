@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"klamm/internal/base/spelling"
+	"klamm/internal/tools/ops"
+)
+
+func brokerCommands() []command {
+	return []command{
+		{path: "broker list", short: "List brokers with the partitions that they lead and the free space on their disks", example: "klamm broker list", run: func(in *input) (*result, error) {
+			brokers, err := in.client.BrokerList(in)
+			return done(&result{data: brokers}, err)
+		}},
+		{path: "broker show", args: "BROKER", min: 1, max: 1, short: "Show one broker: its release, its directories, and the partitions that are not in sync", example: "klamm broker show 2", complete: brokerIDs, run: showBroker},
+		{path: "broker log-level", args: "BROKER [LOGGER [LEVEL]]", min: 1, max: 3, short: "Show or change the log levels of a broker, until it stops", example: "klamm broker log-level 2 kafka.controller DEBUG",
+			long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", changes: true, complete: brokerIDs, run: logLevel},
+		{path: "broker forget", args: "BROKER", min: 1, max: 1, short: "Remove a broker that will not return",
+			long: `First it shows the effects. Then it moves the broker's copies to other brokers, and deletes the list of files that the broker had to
+remove. The broker's disk does not change. Records that no other broker has are lost; the command lists their partitions.`,
+			example: "klamm broker forget 5", changes: true, complete: brokerIDs, run: forgetBroker},
+	}
+}
+
+func brokerIDs(in *input) []string {
+	if in.client == nil || len(in.args) > 0 {
+		return nil
+	}
+	brokers, _ := in.client.BrokerList(in) // no completion without a cluster
+	return names(brokers)
+}
+
+func showBroker(in *input) (*result, error) {
+	id, err := brokerID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	b, err := in.client.BrokerReport(in, id)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: b, rows: b.LogDirs}
+	if b.Away() {
+		r.head = []string{fmt.Sprintf("Broker %d is away. It has copies of %s.", id, ops.Plural(b.Copies, "partition")), "If it will not return: klamm broker forget " + in.args[0]}
+		return r, nil
+	}
+	head := fmt.Sprintf("Broker %d at %s", id, b.Address)
+	if b.Runs != "" {
+		head += ", " + b.Runs
+	}
+	if b.Controller {
+		head += ", controller"
+	}
+	r.head = []string{head, fmt.Sprintf("  leads %s, has copies of %s", ops.Plural(b.Leads, "partition"), ops.Plural(b.Copies, "partition"))}
+	if b.Behind > 0 {
+		r.head = append(r.head, fmt.Sprintf("  behind with %s: klamm partition list --behind", ops.Plural(b.Behind, "partition")))
+	}
+	return r, nil
+}
+
+func logLevel(in *input) (*result, error) {
+	id, err := brokerID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	all, err := in.client.Loggers(in, id)
+	if err != nil {
+		return nil, err
+	}
+	if len(in.args) == 1 {
+		return &result{data: all}, nil
+	}
+	logger := in.args[1]
+	at := slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger })
+	if at < 0 {
+		e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("broker %d has no logger %q", id, logger), Next: fmt.Sprintf("klamm broker log-level %d lists them.", id)}
+		if near := spelling.Nearest(logger, names(all)); near != "" {
+			e.Next = "Did you mean " + near + "?"
+		}
+		return nil, e
+	}
+	if len(in.args) == 2 {
+		return &result{data: all[at : at+1]}, nil
+	}
+	level := strings.ToUpper(in.args[2])
+	if level == "DEFAULT" {
+		level = ""
+	} else if !slices.Contains([]string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"}, level) {
+		return nil, usageNext("Write TRACE, DEBUG, INFO, WARN, ERROR or default.", "%q is not a level", in.args[2])
+	}
+	if err := in.client.SetLogLevel(in, id, logger, level, in.dryRun); err != nil {
+		return nil, err
+	}
+	if in.dryRun {
+		return said(all[at], "Would change %s on broker %d. Nothing has changed.", logger, id), nil
+	}
+	if all, err = in.client.Loggers(in, id); err != nil {
+		return nil, err
+	}
+	now := all[slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger })]
+	return said(now, "%s on broker %d is %s until the broker stops. Undo: klamm broker log-level %d %s default", logger, id, now.Level, id, logger), nil
+}
+
+// lostShown is the highest number of listed partitions without another copy.
+const lostShown = 10
+
+func forgetBroker(in *input) (*result, error) {
+	id, err := brokerID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	f, err := in.client.PlanBrokerRemoval(in, id)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: f, rows: []struct{}{}}
+	if n := len(f.Plan.Partitions); n > 0 {
+		r.head = append(r.head, fmt.Sprintf("%s will move from broker %d to other brokers, %s to copy.", ops.Plural(n, "partition"), id, f.Bytes))
+	}
+	if n := len(f.Leftovers); n > 0 {
+		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, ops.Plural(n, "topic")))
+	}
+	for _, topic := range f.Deletions {
+		r.head = append(r.head, fmt.Sprintf("The deletion of %s no longer waits for broker %d.", topic, id))
+	}
+	if len(r.head) == 0 {
+		r.head = append(r.head, fmt.Sprintf("All copies are already moving away from broker %d. Progress: klamm reassign status", id))
+	}
+	if n := len(f.Lost); n > 0 {
+		r.head = append(r.head, fmt.Sprintf("Only this broker has all records of %s: %s. They have no leader until another copy is elected (klamm partition elect --unclean), or permanently if there is none.",
+			ops.Plural(n, "partition"), strings.Join(f.Lost[:min(n, lostShown)], ", ")))
+	}
+	if in.dryRun {
+		r.tail = []string{"Nothing has changed."}
+		return r, nil
+	}
+	if in.Interactive && !in.yes {
+		for _, line := range r.head {
+			in.note("%s", line)
+		}
+		r.head = nil
+	}
+	if err := in.confirmLoss(fmt.Sprintf("Remove broker %d from the cluster?", id), in.args[0]); err != nil {
+		return nil, err
+	}
+	if err := in.client.Forget(in, f); err != nil {
+		return nil, err
+	}
+	if len(f.Plan.Partitions) > 0 {
+		r.tail = append(r.tail, "The moves have started. Progress: klamm reassign status --watch",
+			fmt.Sprintf("The moves add files that broker %d would have to remove. To remove these entries, run this again after the moves: klamm broker forget %d", id, id))
+	}
+	return r, nil
+}

@@ -1,0 +1,162 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/tools/ops"
+)
+
+func clusterCommands() []command {
+	return []command{
+		{path: "cluster show", short: "Show the cluster: its id, brokers, topics and size", example: "klamm cluster show", run: showCluster},
+		{path: "cluster members", args: "[list]", max: 1, short: "List the etcd members of the brokers", example: "klamm cluster members", run: listEtcdMembers},
+		{path: "partition list", args: "[TOPIC]", max: 1, short: "List partitions, or only those with problems", example: "klamm partition list --behind",
+			complete: topicNames, run: listPartitions, flags: func(f *pflag.FlagSet) {
+				f.Bool("behind", false, "only partitions with a copy that is not in sync")
+				f.Bool("leaderless", false, "only partitions without a leader")
+			}},
+		{path: "partition elect", args: "[TOPIC]", max: 1, short: "Elect the preferred broker of each partition as its leader",
+			long:    `With --unclean a partition whose in-sync copies are all gone is led by a copy that may lack records. Those records are lost.`,
+			example: "klamm partition elect", changes: true, complete: topicNames, run: electLeaders,
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("preferred", false, "elect the first broker of each partition; this is the default")
+				f.Bool("unclean", false, "elect a copy that is not in sync if there is no other; loses records")
+			}},
+	}
+}
+
+func listPartitions(in *input) (*result, error) {
+	topic := ""
+	if len(in.args) > 0 {
+		topic = in.args[0]
+	}
+	parts, err := in.client.Partitions(in, topic)
+	if err != nil {
+		return nil, err
+	}
+	shown := []ops.PartitionState{}
+	for _, p := range parts {
+		if in.on("behind") && len(p.InSync) == len(p.Copies) || in.on("leaderless") && p.Leader >= 0 {
+			continue
+		}
+		shown = append(shown, p)
+	}
+	r := &result{data: shown}
+	if len(shown) == 0 {
+		r.head = []string{"There are no such partitions."}
+	}
+	if slices.ContainsFunc(shown, func(p ops.PartitionState) bool { return p.Leader < 0 }) {
+		in.noteRecoveries(topic)
+	}
+	return r, nil
+}
+
+// recoveriesNoted limits the partitions whose wait is explained.
+const recoveriesNoted = 10
+
+// noteRecoveries explains why partitions of a topic, or of all, wait for a more complete replica.
+func (in *input) noteRecoveries(topic string) {
+	all := slices.DeleteFunc(in.client.Recoveries(in), func(r ops.Recovery) bool { return topic != "" && r.Topic != topic })
+	for _, r := range all[:min(len(all), recoveriesNoted)] {
+		in.note("%s", r)
+	}
+	if more := len(all) - recoveriesNoted; more > 0 {
+		in.note("%d more wait for a more complete copy.", more)
+	}
+}
+
+func electLeaders(in *input) (*result, error) {
+	topic := ""
+	if len(in.args) > 0 {
+		topic = in.args[0]
+	}
+	unclean := in.on("unclean")
+	if unclean && in.on("preferred") {
+		return nil, usageNext("Choose one of them.", "--preferred and --unclean are different elections")
+	}
+	parts, err := in.client.ToElect(in, topic, unclean)
+	if err != nil {
+		return nil, err
+	}
+	if len(parts) == 0 {
+		return said(parts, "Nothing to elect."), in.waitingForPreferred(topic)
+	}
+	if unclean {
+		in.noteRecoveries(topic)
+	}
+	if in.dryRun {
+		return &result{data: parts, tail: []string{"Nothing has changed."}}, nil
+	}
+	if unclean {
+		if err := in.confirmLoss(fmt.Sprintf("Elect copies that may lack records for %s? The missing records are lost.", ops.Plural(len(parts), "partition")), cmp.Or(topic, "all")); err != nil {
+			return nil, err
+		}
+	}
+	moved, err := in.client.Elect(in, parts, unclean)
+	if err == nil {
+		err = in.waitingForPreferred(topic)
+	}
+	return said(moved, "%s: %d have a new leader.", ops.Plural(len(parts), "partition"), moved), err
+}
+
+// waitingForPreferred returns an error if a preferred election has left out partitions, because their preferred brokers
+// are not in sync.
+func (in *input) waitingForPreferred(topic string) error {
+	if in.on("unclean") {
+		return nil
+	}
+	parts, err := in.client.Partitions(in, topic)
+	var brokers ops.Brokers
+	for _, p := range parts {
+		if len(p.Copies) > 0 && (p.Leader < 0 || !slices.Contains(p.InSync, p.Copies[0])) {
+			brokers = append(brokers, p.Copies[0])
+		}
+	}
+	if err != nil || len(brokers) == 0 {
+		return err
+	}
+	waiting := ops.Plural(len(brokers), "partition")
+	slices.Sort(brokers)
+	return &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("%s must wait until broker %s is in sync", waiting, slices.Compact(brokers)), Next: "See them: klamm partition list --behind"}
+}
+
+func showCluster(in *input) (*result, error) {
+	c, err := in.client.Overview(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: c, rows: []struct{}{}, head: []string{"Cluster " + c.ID}}
+	add := func(label, format string, args ...any) {
+		r.head = append(r.head, fmt.Sprintf("  %-11s %s", label, fmt.Sprintf(format, args...)))
+	}
+	add("brokers", "%s", c.Brokers)
+	if c.Controller < 0 {
+		add("controller", "none now")
+	} else {
+		add("controller", "broker %d", c.Controller)
+	}
+	add("topics", "%s with %s", ops.Plural(c.Topics, "topic"), ops.Plural(c.Partitions, "partition"))
+	if c.Bytes >= 0 {
+		add("size", "%s, all copies counted", c.Bytes)
+	}
+	if c.Problems > 0 {
+		add("problem", "%s with problems: klamm doctor", ops.Plural(c.Problems, "partition"))
+	}
+	return r, nil
+}
+
+func listEtcdMembers(in *input) (*result, error) {
+	members, err := in.client.EtcdMembers(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: members}
+	if len(members) == 0 {
+		r.head = []string{"There are no members, because the brokers have no etcd.cluster."}
+	}
+	return r, nil
+}

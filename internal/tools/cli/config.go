@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/spelling"
+	"klamm/internal/tools/ops"
+)
+
+const thingHelp = `THING is topic/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
+
+func configCommands() []command {
+	return []command{
+		{path: "config show", args: "THING [KEY]", min: 1, max: 2, short: "Show settings, their origin, and the values without them", long: thingHelp, complete: configurables,
+			example: "klamm config show broker/2 --changed", run: showConfig,
+			flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
+		{path: "config set", args: "THING KEY=VALUE...", min: 2, max: -1, short: "Change settings", long: thingHelp, complete: configurables,
+			example: "klamm config set topic/orders retention.ms=7d", changes: true, run: func(in *input) (*result, error) {
+				set, err := keyValues(in.args[1:])
+				if err != nil {
+					return nil, err
+				}
+				return changeConfig(in, set, nil)
+			}},
+		{path: "config unset", args: "THING KEY...", min: 2, max: -1, short: "Remove settings, so that the default applies", long: thingHelp, complete: configurables,
+			example: "klamm config unset brokers log.retention.ms", changes: true, run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
+		{path: "config diff", args: "THING THING", min: 2, max: 2, short: "Show the different settings of two topics or two brokers", long: thingHelp,
+			complete: func(in *input) []string { in.args = nil; return configurables(in) },
+			example:  "klamm config diff topic/orders topic/orders-eu", run: diffConfig},
+	}
+}
+
+func showConfig(in *input) (*result, error) {
+	t, err := ops.ParseConfigurable(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	all, err := in.client.Settings(in, t)
+	if err != nil {
+		return nil, err
+	}
+	shown := slices.DeleteFunc(slices.Clone(all), func(s ops.Setting) bool {
+		return in.on("changed") && s.Source == "default" || len(in.args) > 1 && s.Key != in.args[1]
+	})
+	if len(in.args) > 1 && len(shown) == 0 {
+		return nil, noSetting(in.args[1], all)
+	}
+	r := &result{data: shown}
+	if len(shown) == 0 {
+		r.head = []string{"All settings have their default values."}
+	}
+	return r, nil
+}
+
+func noSetting(key string, all []ops.Setting) error {
+	var keys []string
+	for _, s := range all {
+		keys = append(keys, s.Key)
+	}
+	e := &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no setting %q", key)}
+	if near := spelling.Nearest(key, keys); near != "" {
+		e.Next = "Did you mean " + near + "?"
+	}
+	return e
+}
+
+func changeConfig(in *input, set map[string]string, unset []string) (*result, error) {
+	t, err := ops.ParseConfigurable(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return changeSettings(in, t, set, unset)
+}
+
+// changeSettings changes settings. If brokers would delete records because of that, it asks first.
+func changeSettings(in *input, t ops.Configurable, set map[string]string, unset []string) (*result, error) {
+	var changes []ops.Change
+	var loss string
+	var err error
+	if in.dryRun || !in.yes {
+		if changes, loss, err = in.client.PreviewSettings(in, t, set, unset); err != nil {
+			return nil, err
+		}
+	}
+	name, noun := t.String(), "config"
+	if t.Topic != "" {
+		name, noun = t.Topic, "topic"
+	}
+	if loss != "" {
+		in.note("%s", loss)
+	}
+	if loss != "" && !in.dryRun {
+		if err := in.confirmLoss("Continue?", name); err != nil {
+			return nil, err
+		}
+	}
+	if !in.dryRun {
+		if changes, err = in.client.ChangeSettings(in, t, set, unset, false); err != nil {
+			return nil, err
+		}
+	}
+	return changed(in, changes, name, "klamm "+noun+" set "+name, "klamm "+noun+" unset "+name), nil
+}
+
+// configurables completes the THING of a command, and after it the keys of its settings.
+func configurables(in *input) []string {
+	if len(in.args) > 0 {
+		t, _ := ops.ParseConfigurable(in.args[0])
+		return settingKeys(in, t)
+	}
+	all := []string{"brokers"}
+	for _, id := range brokerIDs(in) {
+		all = append(all, "broker/"+id)
+	}
+	for _, name := range topicNames(in) {
+		all = append(all, "topic/"+name)
+	}
+	return all
+}
+
+func topicThenKeys(in *input) []string {
+	if len(in.args) == 0 {
+		return topicNames(in)
+	}
+	return settingKeys(in, ops.Configurable{Topic: in.args[0]})
+}
+
+func settingKeys(in *input, t ops.Configurable) []string {
+	if in.client == nil {
+		return nil
+	}
+	if cluster, err := in.client.Cluster(in); err == nil && t.Broker < 0 {
+		t.Broker = cluster.Controller // the list for all brokers only has the keys that are set
+	}
+	all, _ := in.client.Settings(in, t) // no completion without an answer
+	return names(all)
+}
+
+type configDiff struct {
+	Key   string `json:"key" col:"KEY,name"`
+	Left  string `json:"left" col:"FIRST"`
+	Right string `json:"right" col:"SECOND"`
+}
+
+func diffConfig(in *input) (*result, error) {
+	var sides [2]map[string]string
+	for i := range sides {
+		t, err := ops.ParseConfigurable(in.args[i])
+		if err != nil {
+			return nil, err
+		}
+		all, err := in.client.Settings(in, t)
+		if err != nil {
+			return nil, err
+		}
+		sides[i] = map[string]string{}
+		for _, s := range all {
+			sides[i][s.Key] = s.Value
+		}
+	}
+	diffs := []configDiff{}
+	for key, left := range sides[0] {
+		if right := sides[1][key]; right != left {
+			diffs = append(diffs, configDiff{key, ops.Readable(key, left), ops.Readable(key, right)})
+		}
+	}
+	for key, right := range sides[1] {
+		if _, ok := sides[0][key]; !ok {
+			diffs = append(diffs, configDiff{key, "", ops.Readable(key, right)})
+		}
+	}
+	slices.SortFunc(diffs, func(a, b configDiff) int { return strings.Compare(a.Key, b.Key) })
+	r := &result{data: diffs}
+	if len(diffs) == 0 {
+		r.head = []string{"They have the same settings."}
+	}
+	return r, nil
+}

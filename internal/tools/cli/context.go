@@ -1,0 +1,350 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"sigs.k8s.io/yaml"
+
+	"klamm/internal/base/spelling"
+	"klamm/internal/tools/clientprops"
+	"klamm/internal/tools/ops"
+)
+
+const defaultBroker = "127.0.0.1:9092"
+
+// contexts is the file contexts.yaml: clusters by name.
+type contexts struct {
+	Current  string                  `json:"current,omitempty"`
+	Contexts map[string]clusterEntry `json:"contexts"`
+}
+
+type clusterEntry struct {
+	Brokers         string `json:"brokers"`
+	CommandConfig   string `json:"commandConfig,omitempty"`
+	PasswordCommand string `json:"passwordCommand,omitempty"` // prints the password of the login
+	Careful         bool   `json:"careful,omitempty"`         // the user types the name before data is lost
+
+	name string // of the context; "" for none
+}
+
+func (e Env) contextsFile() string { return filepath.Join(e.ConfigDir, "contexts.yaml") }
+
+func (e Env) readContexts() (contexts, error) {
+	c := contexts{Contexts: map[string]clusterEntry{}}
+	text, err := os.ReadFile(e.contextsFile())
+	if errors.Is(err, fs.ErrNotExist) || e.ConfigDir == "" {
+		return c, nil
+	}
+	if err != nil {
+		return c, err
+	}
+	if err := yaml.UnmarshalStrict(text, &c); err != nil {
+		return c, fmt.Errorf("%s cannot be read: %w", e.contextsFile(), err)
+	}
+	if c.Contexts == nil {
+		c.Contexts = map[string]clusterEntry{}
+	}
+	return c, nil
+}
+
+func (e Env) writeContexts(c contexts) error {
+	text, err := yaml.Marshal(c)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(e.ConfigDir, 0o700); err != nil {
+		return err
+	}
+	part := e.contextsFile() + ".part"
+	if err := os.WriteFile(part, text, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(part, e.contextsFile())
+}
+
+// cluster returns the brokers and the client properties. Flags have priority over the environment, and the environment
+// over the context.
+func (in *input) cluster() (clusterEntry, error) {
+	all, err := in.readContexts()
+	if err != nil {
+		return clusterEntry{}, err
+	}
+	name := cmp.Or(in.contextName, in.Getenv("KLAMM_CONTEXT"))
+	brokers := cmp.Or(in.brokers, in.Getenv("KLAMM_BROKERS"))
+	if in.contextName != "" {
+		brokers = in.brokers // the flag has priority over the environment
+	}
+	var at clusterEntry
+	if name == "" && brokers == "" {
+		name = all.Current
+	}
+	if name != "" {
+		entry, ok := all.Contexts[name]
+		if !ok {
+			return at, noContext(name, all)
+		}
+		at = entry
+		at.name = name
+	}
+	at.Brokers = cmp.Or(brokers, at.Brokers, defaultBroker)
+	if in.commandConfig != "" { // another login must not get the context's password
+		at.CommandConfig, at.PasswordCommand = in.commandConfig, ""
+	}
+	at.PasswordCommand = cmp.Or(in.passwordCommand, at.PasswordCommand)
+	return at, nil
+}
+
+func noContext(name string, all contexts) error {
+	next := "klamm context add " + name + " -b HOST:PORT creates it."
+	if near := spelling.Nearest(name, slices.Collect(maps.Keys(all.Contexts))); near != "" {
+		next = "Did you mean " + near + "?"
+	}
+	return &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no context %q", name), Next: next}
+}
+
+// Target is the cluster of a command, from its flags. For empty fields, Connect uses the environment, the current
+// context, and then 127.0.0.1:9092.
+type Target struct{ Brokers, Context, CommandConfig string }
+
+// Connect opens a cluster for a command that is not part of the table.
+func Connect(ctx context.Context, env Env, at Target) (*ops.Client, error) {
+	in := &input{Context: ctx, Env: env, globals: globals{brokers: at.Brokers, contextName: at.Context, commandConfig: at.CommandConfig}}
+	return in.connect()
+}
+
+func (in *input) connect() (*ops.Client, error) {
+	at, err := in.cluster()
+	if err != nil {
+		return nil, err
+	}
+	if in.secret, err = in.loginPassword(at); err != nil {
+		return nil, err
+	}
+	security, err := clientprops.OptionsWithPassword(at.CommandConfig, in.secret)
+	if err != nil {
+		return nil, err
+	}
+	client, err := ops.Open(in, brokerList(at.Brokers), security...)
+	if err != nil {
+		return nil, err
+	}
+	client.SetBrokerTimeout(silentBroker)
+	return client, nil
+}
+
+// firstAnswerWait is how long a command waits for its first answer before it prints a notice.
+const firstAnswerWait = 2 * time.Second
+
+// NoteSilence starts the timer that explains a long wait for the first answer.
+func (e Env) NoteSilence(client *ops.Client) *time.Timer {
+	return time.AfterFunc(firstAnswerWait, func() {
+		if client.Unanswered() {
+			e.note("klamm: %s accepts connections, but has not answered for %v. Is this the client port of a broker? Still waiting; Ctrl-C ends.",
+				strings.Join(client.Brokers(), ","), firstAnswerWait)
+		}
+	})
+}
+
+// silentBroker is how long lists wait for a broker that does not answer. They then lack its data.
+const silentBroker = 3 * time.Second
+
+// brokerList splits host:port,host:port. The default port is Kafka's.
+func brokerList(text string) []string {
+	var out []string
+	for _, part := range strings.Split(text, ",") {
+		if part = strings.TrimSpace(part); part == "" {
+			continue
+		}
+		if !strings.Contains(part, ":") {
+			part += ":9092"
+		}
+		out = append(out, part)
+	}
+	return out
+}
+
+type contextRow struct {
+	Mark     string `json:"-" col:" ,drop=2"`
+	Current  bool   `json:"current,omitempty"`
+	Name     string `json:"name" col:"CONTEXT,name"`
+	Brokers  string `json:"brokers" col:"BROKERS"`
+	Login    string `json:"commandConfig,omitempty" col:"COMMAND CONFIG,drop=1"`
+	Password string `json:"passwordCommand,omitempty" col:"PASSWORD COMMAND,wide"`
+	Careful  bool   `json:"careful" col:"CAREFUL"`
+}
+
+func contextCommands() []command {
+	return []command{
+		{path: "context list", short: "List named clusters", example: "klamm context list", local: true, run: listContexts},
+		{path: "context show", args: "[NAME]", max: 1, short: "Show a named cluster, or the cluster that commands use now", example: "klamm context show prod", local: true,
+			complete: contextNames, run: showContext},
+		{path: "context add", args: "NAME", min: 1, max: 1, short: "Name a cluster, and check that it answers",
+			example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
+			flags: func(f *pflag.FlagSet) {
+				f.String("password-command", "", "shell command that prints the password for the login of --command-config")
+				f.Bool("careful", false, "ask for the name of a topic or group before its data is lost")
+			}, single: true, run: addContext},
+		{path: "context use", args: "NAME", min: 1, max: 1, short: "Choose the cluster that commands use", example: "klamm context use prod", local: true,
+			complete: contextNames, run: func(in *input) (*result, error) {
+				all, err := in.readContexts()
+				if err != nil {
+					return nil, err
+				}
+				if _, ok := all.Contexts[in.args[0]]; !ok {
+					return nil, noContext(in.args[0], all)
+				}
+				all.Current = in.args[0]
+				return done(said(all.Current, "Commands now use %s.", all.Current), in.writeContexts(all))
+			}},
+		{path: "context remove", args: "NAME", min: 1, max: 1, short: "Remove the name of a cluster; the cluster itself does not change",
+			example: "klamm context remove prod", local: true, complete: contextNames, run: func(in *input) (*result, error) {
+				all, err := in.readContexts()
+				if err != nil {
+					return nil, err
+				}
+				if _, ok := all.Contexts[in.args[0]]; !ok {
+					return nil, noContext(in.args[0], all)
+				}
+				delete(all.Contexts, in.args[0])
+				if all.Current == in.args[0] {
+					all.Current = ""
+				}
+				return done(said(in.args[0], "Forgot %s.", in.args[0]), in.writeContexts(all))
+			}},
+	}
+}
+
+func listContexts(in *input) (*result, error) {
+	all, err := in.readContexts()
+	if err != nil {
+		return nil, err
+	}
+	rows := []contextRow{}
+	for _, name := range slices.Sorted(maps.Keys(all.Contexts)) {
+		e := all.Contexts[name]
+		row := contextRow{Name: name, Brokers: e.Brokers, Login: e.CommandConfig, Password: e.PasswordCommand, Careful: e.Careful}
+		if name == all.Current {
+			row.Mark, row.Current = "*", true
+		}
+		rows = append(rows, row)
+	}
+	r := &result{data: rows}
+	if len(rows) == 0 {
+		r.head = []string{"There are no named clusters. Commands use " + defaultBroker + ". Name a cluster: klamm context add NAME -b HOST:PORT"}
+	}
+	return r, nil
+}
+
+func showContext(in *input) (*result, error) {
+	if len(in.args) > 0 {
+		in.contextName = in.args[0]
+	}
+	at, err := in.cluster()
+	if err != nil {
+		return nil, err
+	}
+	row := contextRow{Name: at.name, Brokers: at.Brokers, Login: at.CommandConfig, Password: at.PasswordCommand, Careful: at.Careful}
+	return &result{data: row, rows: []contextRow{row}}, nil
+}
+
+func addContext(in *input) (*result, error) {
+	at, err := in.cluster()
+	if err != nil {
+		return nil, err
+	}
+	if at.CommandConfig != "" {
+		if at.CommandConfig, err = filepath.Abs(at.CommandConfig); err != nil {
+			return nil, err
+		}
+	}
+	info, err := in.client.Cluster(in)
+	if err != nil {
+		return nil, err
+	}
+	all, err := in.readContexts()
+	if err != nil {
+		return nil, err
+	}
+	name := in.args[0]
+	at.Careful = in.on("careful") || all.Contexts[name].Careful && !in.flags.Changed("careful")
+	all.Contexts[name] = at
+	if len(all.Contexts) == 1 {
+		all.Current = name
+	}
+	r := said(name, "Context %s reaches %s of cluster %s.", name, ops.Plural(len(info.Brokers), "broker"), info.ID)
+	if all.Current != name {
+		r.head[0] += " Use it with: klamm context use " + name
+	}
+	return done(r, in.writeContexts(all))
+}
+
+// completer returns the candidates for the next argument.
+type completer func(in *input) []string
+
+func contextNames(in *input) []string {
+	all, _ := in.readContexts() // no completion without the file
+	return slices.Sorted(maps.Keys(all.Contexts))
+}
+
+func topicNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	topics, _ := in.client.TopicNames(in) // no completion without a cluster
+	return topics
+}
+
+func deletedNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	topics, _ := in.client.DeletedTopics(in) // no completion without a cluster
+	return names(topics)
+}
+
+func groupNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	groups, _ := in.client.GroupNames(in) // no completion without a cluster
+	return groups
+}
+
+// completionTimeout is how long a shell waits for names from the cluster.
+const completionTimeout = 300 * time.Millisecond
+
+// completeOption lets the shell complete the value of an option, if the command has it.
+func completeOption(cmd *cobra.Command, name string, env Env, g *globals, complete completer) {
+	_ = cmd.RegisterFlagCompletionFunc(name, func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		return completion(cmd, env, *g, complete, args, prefix), cobra.ShellCompDirectiveNoFileComp
+	})
+}
+
+func completion(cmd *cobra.Command, env Env, g globals, complete completer, args []string, prefix string) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+	defer cancel()
+	in := &input{Context: ctx, Env: env, args: args, flags: cmd.Flags(), globals: g}
+	if client, err := in.connect(); err == nil {
+		defer client.Close()
+		in.client = client
+	}
+	var out []string
+	for _, name := range complete(in) {
+		if strings.HasPrefix(name, prefix) {
+			out = append(out, name)
+		}
+	}
+	return out
+}

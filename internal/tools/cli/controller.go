@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"fmt"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+func controllerCommands() []command {
+	return []command{
+		{path: "controller show", short: "Show the controller's broker, its queue and its problems", example: "klamm controller show", run: showController},
+		{path: "controller events", short: "List the last events that the controller has handled", example: "klamm controller events --watch", run: func(in *input) (*result, error) {
+			c, err := in.client.Controller(in)
+			if err != nil {
+				return nil, err
+			}
+			rows := []eventRow{}
+			for _, e := range c.Events {
+				rows = append(rows, eventRow{e.At.Local().Format("15:04:05.000"), e.Name, e.Detail, short(e.Waited), short(e.Worked)})
+			}
+			return &result{data: c.Events, rows: rows}, nil
+		}},
+		{path: "controller move", short: "Elect a new controller", changes: true, example: "klamm controller move",
+			long: "The present controller resigns, and all brokers take part in the election. Clients are not affected.", run: moveController},
+	}
+}
+
+type eventRow struct {
+	At     string `col:"AT"`
+	Name   string `col:"EVENT,name"`
+	Detail string `col:"OF,drop=1"`
+	Waited string `col:"WAITED,drop=2"`
+	Took   string `col:"TOOK"`
+}
+
+// short returns a duration with at most two decimals.
+func short(d time.Duration) string {
+	switch {
+	case d >= time.Second:
+		d = d.Round(10 * time.Millisecond)
+	case d >= time.Millisecond:
+		d = d.Round(10 * time.Microsecond)
+	default:
+		d = d.Round(time.Microsecond)
+	}
+	return d.String()
+}
+
+func showController(in *input) (*result, error) {
+	c, err := in.client.Controller(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: c, rows: []struct{}{}, head: []string{fmt.Sprintf("Broker %d is the controller, epoch %d. %s.", c.Controller, c.Epoch, waiting(c.Queue))}}
+	if len(c.Events) > 0 {
+		last := c.Events[0]
+		r.head = append(r.head, fmt.Sprintf("The last event (%s) took %s, %s ago.", last.Name, short(last.Worked), in.age(last.At)))
+	}
+	for _, p := range c.Problems {
+		r.head = append(r.head, "  problem  "+clean(p))
+	}
+	return r, nil
+}
+
+func waiting(events int) string {
+	if events == 0 {
+		return "Nothing waits"
+	}
+	return "Waiting: " + ops.Plural(events, "event")
+}
+
+func moveController(in *input) (*result, error) {
+	if in.dryRun {
+		c, err := in.client.Controller(in)
+		if err != nil {
+			return nil, err
+		}
+		return said(c, "Would make broker %d resign as the controller. Nothing has changed.", c.Controller), nil
+	}
+	before, after, err := in.client.MoveController(in)
+	switch {
+	case err != nil:
+		return nil, err
+	case before == after:
+		return said(after, "Broker %d was elected again.", after), nil
+	}
+	return said(after, "Broker %d is now the controller. Before, it was broker %d.", after, before), nil
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"cmp"
+
+	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
+)
+
+// decoder converts the records of klamm consume to JSON if there is a schema registry.
+type decoder struct {
+	in       *input
+	registry *schemas.Registry
+	failed   int
+}
+
+func newDecoder(in *input) (*decoder, error) {
+	registry, err := schemas.NewRegistry(cmp.Or(in.str("registry"), in.Getenv("KLAMM_REGISTRY")))
+	if err != nil {
+		return nil, &ops.Error{Kind: ops.Usage, Text: err.Error()}
+	}
+	return &decoder{in: in, registry: registry}, nil
+}
+
+// decode replaces the key and the value. It reports the first error at once, because --follow does not end.
+func (d *decoder) decode(r *ops.Record) {
+	if d.registry == nil {
+		return
+	}
+	var keyErr, valueErr error
+	r.Key, _, keyErr = d.registry.Decode(d.in, r.Key)
+	r.Value, _, valueErr = d.registry.Decode(d.in, r.Value)
+	if err := cmp.Or(valueErr, keyErr); err != nil {
+		if d.failed++; d.failed == 1 {
+			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, clean(err.Error()))
+		}
+	}
+}
+
+func (d *decoder) err() error {
+	if d.failed == 0 {
+		return nil
+	}
+	return &ops.Error{Kind: ops.Partial, Text: "could not decode " + ops.Plural(d.failed, "record"), Next: "The filter and the output got the stored bytes."}
+}

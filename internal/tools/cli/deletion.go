@@ -1,0 +1,201 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/tools/ops"
+)
+
+func deletionCommands() []command {
+	return []command{
+		{path: "deletion list", short: "List deletions that run or wait, and the reasons", example: "klamm deletion list --watch",
+			long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", run: listDeletions},
+		{path: "deletion why", args: "TOPIC", min: 1, max: 1, short: "Show why the deletion of a topic waits, for each broker", example: "klamm deletion why orders",
+			long: "With -o wide it lists each replica.", complete: deletingNames, run: whyDeletion},
+		{path: "deletion finish", args: "TOPIC", min: 1, max: 1, short: "End a deletion without a broker that is away, or whose log dir has failed",
+			long: "The name of the topic is free afterwards. The broker's copies stay on its disk.", example: "klamm deletion finish orders --without 5",
+			changes: true, complete: deletingNames, run: finishDeletion,
+			flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
+		{path: "deletion leftovers", short: "List replicas that brokers must remove when they return", example: "klamm deletion leftovers", run: func(in *input) (*result, error) {
+			left, err := in.client.Leftovers(in)
+			r := &result{data: left}
+			if len(left) == 0 {
+				r.head = []string{"No broker has replicas left to remove."}
+			}
+			return done(r, err)
+		}},
+	}
+}
+
+func deletingNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	var topics []string
+	all, _ := in.client.Deletions(in) // no completion without a cluster
+	for _, d := range all {
+		topics = append(topics, d.Topic)
+	}
+	return topics
+}
+
+type deletionRow struct {
+	Topic    string `col:"TOPIC,name"`
+	Phase    string `col:"PHASE"`
+	For      string `col:"FOR"`
+	Gone     string `col:"DELETED"`
+	Attempts int    `col:"ATTEMPTS,drop=1"`
+	Waits    string `col:"WAITS FOR,bad"`
+}
+
+// progressRow is the progress of one broker with one topic.
+type progressRow struct {
+	Topic    string `col:"TOPIC,drop=2"`
+	Broker   int32  `col:"BROKER"`
+	Gone     string `col:"DELETED"`
+	For      string `col:"FOR"`
+	Attempts int    `col:"ATTEMPTS,drop=1"`
+	Error    string `col:"LAST ERROR,drop=3"`
+	State    string `col:"STATE"`
+}
+
+func (in *input) age(since time.Time) string { return ops.Duration(max(0, in.Now().Sub(since))) }
+
+func ofAll(n, all int) string { return fmt.Sprintf("%d of %d", n, all) }
+
+func (in *input) progress(topic string, b ops.BrokerDeletion) progressRow {
+	state := cmp.Or(b.WaitsFor, "done")
+	return progressRow{topic, b.Broker, ofAll(b.Gone, b.All), in.age(b.Since), b.Attempts, b.LastError, state}
+}
+
+func listDeletions(in *input) (*result, error) {
+	all, err := in.client.Deletions(in)
+	if err != nil {
+		return nil, err
+	}
+	left, err := in.client.Leftovers(in)
+	if err != nil {
+		return nil, err
+	}
+	return in.deletions(all, left), nil
+}
+
+func (in *input) deletions(all []ops.Deletion, left []ops.Leftover) *result {
+	rows := []deletionRow{}
+	var progress []progressRow
+	for i := range all {
+		d := &all[i]
+		rows = append(rows, deletionRow{d.Topic, d.Phase, in.age(d.QueuedAt), ofAll(d.Gone(), len(d.Replicas)), d.Attempts, d.Waits()})
+		for _, b := range d.ByBroker() {
+			if in.watch > 0 && b.Gone < b.All {
+				progress = append(progress, in.progress(d.Topic, b))
+			}
+		}
+	}
+	r := &result{data: all, rows: rows}
+	if len(all) == 0 {
+		r.head = []string{"No topic is being deleted."}
+	}
+	if len(progress) > 0 {
+		r.tail = append([]string{""}, in.lines(progress)...)
+	}
+	for _, l := range left {
+		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, deleted or moved away %s ago.",
+			l.Broker, ops.Plural(len(l.Partitions), "replica"), clean(l.Topic), in.age(l.Since)))
+	}
+	return r
+}
+
+type replicaRow struct {
+	Partition int32  `col:"PARTITION"`
+	Broker    int32  `col:"BROKER"`
+	State     string `col:"STATE"`
+	For       string `col:"FOR"`
+	Attempts  int    `col:"ATTEMPTS"`
+	Error     string `col:"LAST ERROR"`
+	Waits     string `col:"WAITS FOR,bad"`
+}
+
+func whyDeletion(in *input) (*result, error) {
+	d, err := in.client.Deletion(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return in.explain(d), nil
+}
+
+func finishDeletion(in *input) (*result, error) {
+	if in.str("without") == "" {
+		return nil, usageNext("See which brokers it waits for: klamm deletion why "+in.args[0], "--without is missing")
+	}
+	without, err := brokerID(in.str("without"))
+	if err != nil {
+		return nil, err
+	}
+	d, err := in.client.Deletion(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	if d.EndedAt != nil {
+		return in.ended(d), nil
+	}
+	effect, err := d.FinishEffect(without)
+	if err != nil || in.dryRun {
+		return done(said(d, "%s Nothing has changed.", effect), err)
+	}
+	if err := in.confirm(effect + " Continue?"); err != nil {
+		return nil, err
+	}
+	return done(said(d, "The deletion of %s no longer waits for broker %d. See what is left: klamm deletion list", d.Topic, without), in.client.FinishDeletion(in, d.Topic, without))
+}
+
+// ended describes a completed deletion.
+func (in *input) ended(d *ops.Deletion) *result {
+	text := fmt.Sprintf("%s was deleted %s ago", d.Topic, in.age(*d.EndedAt))
+	if d.By != "" {
+		text += " by " + d.By
+	}
+	return said(d, "%s. It took %s.", text, ops.Duration(d.EndedAt.Sub(d.QueuedAt)))
+}
+
+func (in *input) explain(d *ops.Deletion) *result {
+	if d.EndedAt != nil {
+		return in.ended(d)
+	}
+	r := &result{data: d, head: []string{fmt.Sprintf("%s: %s for %s, %d of %d replicas are deleted.", d.Topic, d.Phase, in.age(d.QueuedAt), d.Gone(), len(d.Replicas))}}
+	for _, reason := range d.Reasons {
+		r.head = append(r.head, "  waits for  "+clean(reason.String()), "  ends with  "+clean(reason.LiftedBy))
+		if reason.RetryAt != nil {
+			r.head = append(r.head, "             by itself in "+ops.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
+		}
+	}
+	for _, id := range d.Absent() {
+		r.tail = append(r.tail, fmt.Sprintf("To end it without broker %d: klamm deletion finish %s --without %d", id, d.Topic, id))
+	}
+	if d.LastError != "" {
+		r.head = append(r.head, "  last error "+clean(d.LastError))
+	}
+	if in.output == "wide" {
+		rows := []replicaRow{}
+		for _, x := range d.Replicas {
+			row := replicaRow{x.Partition, x.Broker, x.State, in.age(x.Since), x.Attempts, x.LastError, ""}
+			if x.WaitsFor != nil {
+				row.Waits = x.WaitsFor.WaitsFor
+			}
+			rows = append(rows, row)
+		}
+		r.rows = rows
+		return r
+	}
+	rows := []progressRow{}
+	for _, b := range d.ByBroker() {
+		row := in.progress("", b)
+		rows = append(rows, row)
+	}
+	r.rows = rows
+	return r
+}

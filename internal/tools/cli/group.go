@@ -1,0 +1,230 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/tools/ops"
+)
+
+func groupCommands() []command {
+	return []command{
+		{path: "group list", args: "[PATTERN]", max: 1, short: "List consumer groups, with the longest lag first", example: "klamm group list 'billing*'",
+			complete: groupNames, run: func(in *input) (*result, error) {
+				pattern := ""
+				if len(in.args) > 0 {
+					pattern = in.args[0]
+				}
+				groups, err := in.client.Groups(in, pattern)
+				r := &result{data: groups}
+				if len(groups) == 0 {
+					r.head = []string{"There are no such groups. A group appears when its first member joins or commits."}
+				}
+				return done(r, err)
+			}},
+		{path: "group show", args: "GROUP", min: 1, max: 1, short: "Show the progress of a group in each partition, and its members", example: "klamm group show billing",
+			complete: groupNames, run: showGroup},
+		{path: "group seek", args: "GROUP", min: 1, max: 1, short: "Move the offsets of a group, so that it reads records again or skips them",
+			long: `--to takes oldest, now, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one, group:OTHER for the
+offsets of another group, or the name of a file that an earlier seek wrote with --save. The group must have no members.
+Afterwards it prints the command that restores the former offsets.`,
+			example: "klamm group seek billing --to 13:00 --save before.json", changes: true, complete: groupNames, run: seekGroup,
+			flags: func(f *pflag.FlagSet) {
+				f.String("to", "", "the new position (required)")
+				f.StringArray("topic", nil, "only this topic; repeatable")
+				f.String("save", "", "write the present offsets to this file first; --to FILE restores them")
+				f.Bool("wait", false, "wait until the group has no members")
+			}},
+		{path: "group forget", args: "GROUP TOPIC...", min: 2, max: -1, short: "Delete a group's offsets of some topics",
+			long: "If the group reads them again, its auto.offset.reset decides where it begins. No member may be reading them.", example: "klamm group forget billing orders", changes: true, complete: groupThenTopics,
+			run: func(in *input) (*result, error) { return deleteGroup(in, in.args[1:]) }},
+		{path: "group delete", args: "GROUP", min: 1, max: 1, short: "Delete a group with its offsets", example: "klamm group delete billing", changes: true, complete: groupNames,
+			run: func(in *input) (*result, error) { return deleteGroup(in, nil) }},
+	}
+}
+
+func showGroup(in *input) (*result, error) {
+	g, err := in.client.Group(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	head := fmt.Sprintf("%s, %s, %s, %s", clean(g.Name), g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
+	r := &result{data: g, head: []string{head}, rows: g.Offsets}
+	if why := g.Why(); why != "" {
+		r.head = append(r.head, "  why       "+why)
+	}
+	return r, nil
+}
+
+type seekRow struct {
+	ops.SeekStep
+	Effect string `json:"effect" col:"THAT"`
+}
+
+func seekGroup(in *input) (*result, error) {
+	group, topics := in.args[0], in.list("topic")
+	to, err := seekTarget(in.str("to"), in.Now())
+	if err != nil {
+		return nil, err
+	}
+	if in.on("wait") && !in.dryRun { // before the plan, because members still commit
+		if err := in.awaitNoMembers(group); err != nil {
+			return nil, err
+		}
+	}
+	steps, err := in.client.PlanSeek(in, group, topics, to)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]seekRow, len(steps))
+	for i, s := range steps {
+		rows[i] = seekRow{s, s.Effect()}
+	}
+	r := &result{data: rows}
+	if in.dryRun {
+		r.tail = []string{"Nothing has changed."}
+		return r, nil
+	}
+	if in.Interactive && !in.yes {
+		t := tableOf(rows, false)
+		t.write(in.Stderr, in.Width)
+	}
+	if err := in.confirm("Move the offsets?"); err != nil {
+		return nil, err
+	}
+	if file := in.str("save"); file != "" {
+		if err := saveOffsets(file, steps); err != nil {
+			return nil, err
+		}
+	}
+	if err := in.client.Seek(in, group, steps); err != nil {
+		return nil, err
+	}
+	r.tail = []string{fmt.Sprintf("Moved the offsets of %s in %s.", group, ops.Plural(len(steps), "partition"))}
+	back := in.str("save")
+	if back == "" {
+		back = ops.OffsetsBefore(steps).String()
+	}
+	r.tail = append(r.tail, "Undo: "+ops.SeekCommand(group, back))
+	return r, nil
+}
+
+// awaitNoMembers waits until a group has no members. It only has a time limit if --timeout is given.
+func (in *input) awaitNoMembers(group string) error {
+	for shown := 0; ; {
+		g, err := in.client.Group(in, group)
+		if ops.NotFound.Is(err) || err == nil && g.Members == 0 {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if g.Members != shown {
+			shown = g.Members
+			in.note("Waiting for %s of %s to stop. Ctrl-C ends the wait.", ops.Plural(shown, "member"), group)
+		}
+		if !wait.Sleep(in, time.Second) {
+			return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("group %s still has %s", group, ops.Plural(shown, "member")), Next: "Nothing was changed."}
+		}
+		if !in.flags.Changed("timeout") {
+			in.restartTimeout()
+		}
+	}
+}
+
+func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
+	var to ops.SeekTo
+	switch {
+	case text == "":
+		return to, usageNext("For example: --to oldest, --to 14:30, --to -100", "--to is missing")
+	case text == "oldest", text == "earliest":
+		to.Oldest = true
+		return to, nil
+	case text == "now", text == "newest", text == "latest":
+		to.Newest = true
+		return to, nil
+	case strings.HasPrefix(text, "group:") && text != "group:":
+		to.Group = strings.TrimPrefix(text, "group:")
+		return to, nil
+	case text[0] == '+', text[0] == '-':
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			to.By = n
+			return to, nil
+		}
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < leastMillis {
+		to.Offset = &n
+		return to, nil
+	}
+	if text[0] == '{' {
+		if err := json.Unmarshal([]byte(text), &to.Offsets); err != nil {
+			return to, usage("--to does not hold offsets: %v", err)
+		}
+		return to, nil
+	}
+	if content, err := os.ReadFile(text); err == nil {
+		if err := decodeFile(content, &to.Offsets); err != nil {
+			return to, usage("%s does not hold offsets: %v", text, err)
+		}
+		return to, nil
+	}
+	when, err := parseTime(text, now)
+	if err != nil {
+		return to, usageNext("Write oldest, now, 14:30, 2h, an offset, +N, -N, group:OTHER or a file of --save.", "%q is not a time, an offset or a file", text)
+	}
+	to.Time = when
+	return to, nil
+}
+
+// saveOffsets writes the present offsets as topic, partition, offset.
+func saveOffsets(file string, steps []ops.SeekStep) error {
+	text, err := json.MarshalIndent(ops.OffsetsBefore(steps), "", "  ")
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // never overwrites earlier offsets
+	if err != nil {
+		return err
+	}
+	if _, err := f.Write(append(text, '\n')); err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+func groupThenTopics(in *input) []string {
+	if len(in.args) == 0 {
+		return groupNames(in)
+	}
+	return topicNames(in)
+}
+
+func deleteGroup(in *input, topics []string) (*result, error) {
+	name := in.args[0]
+	what := "group " + name + " with its offsets"
+	if len(topics) > 0 {
+		what = fmt.Sprintf("the offsets of group %s for %s", name, strings.Join(topics, ", "))
+	}
+	if _, err := in.client.Group(in, name); err != nil {
+		return nil, err
+	}
+	for _, topic := range topics {
+		if _, err := in.client.TopicID(in, topic); err != nil {
+			return nil, err
+		}
+	}
+	if in.dryRun {
+		return said(name, "Would delete %s. Nothing has changed.", what), nil
+	}
+	if err := in.confirmLoss("Delete "+what+"?", name); err != nil {
+		return nil, err
+	}
+	return done(said(name, "Deleted %s.", what), in.client.DeleteGroup(in, name, topics...))
+}

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/spelling"
+)
+
+// ParseOptions parses the arguments of an External, for example of `klamm doctor`. It returns the arguments that are
+// not options, and whether --help is among the options.
+func ParseOptions(command string, options func(*pflag.FlagSet), args []string) (words []string, help bool, err error) {
+	f := pflag.NewFlagSet(command, pflag.ContinueOnError)
+	f.Usage = func() {}
+	options(f)
+	f.BoolVarP(&help, "help", "h", false, "show the help")
+	if err := f.Parse(args); err != nil {
+		return nil, false, optionError("klamm "+command, f, err)
+	}
+	return f.Args(), help, nil
+}
+
+// optionError returns the message for an error of the parser. For an unknown option, it suggests the nearest one.
+func optionError(command string, f *pflag.FlagSet, err error) error {
+	next := command + " --help lists the options."
+	var unknown *pflag.NotExistError
+	var cut *pflag.ValueRequiredError
+	var invalid *pflag.InvalidValueError
+	switch {
+	case errors.As(err, &unknown):
+		name, typed := unknown.GetSpecifiedName(), "--"+unknown.GetSpecifiedName()
+		if short := unknown.GetSpecifiedShortnames(); short != "" {
+			name, typed = short, "-"+short
+		}
+		if near := nearestOption(name, f); near != "" {
+			next = fmt.Sprintf("Did you mean --%s?", near)
+		}
+		return usageNext(next, "%s is not an option", typed)
+	case errors.As(err, &cut):
+		return usageNext(next, "--%s needs a value", cut.GetFlag().Name)
+	case errors.As(err, &invalid):
+		reason := invalid.Unwrap().Error()
+		switch invalid.GetFlag().Value.Type() {
+		case "int":
+			reason = "want a number"
+		case "duration":
+			reason = "want a duration such as 30s"
+		}
+		return usageNext(next, "--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), reason)
+	}
+	return usageNext(next, "%v", err)
+}
+
+func nearestOption(name string, f *pflag.FlagSet) string {
+	if len(name) < 2 {
+		return "" // a single letter is near to every short name
+	}
+	var names []string
+	f.VisitAll(func(o *pflag.Flag) {
+		if !o.Hidden {
+			names = append(names, o.Name)
+		}
+	})
+	return spelling.Nearest(name, names)
+}
+
+// checkValues returns an error for the first given option whose value no command can use.
+func checkValues(command string, f *pflag.FlagSet) (err error) {
+	f.Visit(func(o *pflag.Flag) {
+		if fault := valueFault(o); fault != "" && err == nil {
+			err = usageNext(command+" --help lists the options.", "--%s %s", o.Name, fault)
+		}
+	})
+	return err
+}
+
+func valueFault(o *pflag.Flag) string {
+	text := o.Value.String()
+	switch o.Value.Type() {
+	case "string":
+		// Commands take "" for an option that is not given. An unset variable of a script must not select the default.
+		if text == "" && o.Name != "key" {
+			return "is empty"
+		}
+	case "int", "int32", "int64":
+		least, most := int64(1), int64(math.MaxInt32)
+		if o.DefValue == "-1" { // partitions, offsets and ids begin at 0
+			least = 0
+		}
+		if o.Value.Type() == "int64" {
+			most = math.MaxInt64
+		}
+		if n, _ := strconv.ParseInt(text, 10, 64); n < least || n > most {
+			return fmt.Sprintf("%s: want a number from %d to %d", text, least, most)
+		}
+	case "duration":
+		if d, _ := time.ParseDuration(text); d <= 0 {
+			return text + ": want a duration above 0"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,218 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/tools/ops"
+)
+
+func reassignCommands() []command {
+	return []command{
+		{path: "reassign plan", args: "[TOPIC...]", max: -1, short: "Plan moves of partitions: empty a broker, change the number of copies, or spread them evenly",
+			long:    "The plan is written to the standard output, in the format of Kafka's kafka-reassign-partitions.sh, and a summary to the standard error. reassign start carries it out.",
+			example: "klamm reassign plan --without 5 > plan.json", complete: topicNames, single: true, run: planReassignment,
+			flags: func(f *pflag.FlagSet) {
+				f.Int32Slice("without", nil, "brokers to empty")
+				f.IntP("copies", "r", 0, "copies of each partition (default: as now)")
+			}},
+		{path: "reassign start", args: "FILE", min: 1, max: 1, short: "Start the moves of a plan; - reads it from the input", example: "klamm reassign start plan.json", changes: true, run: startReassignment,
+			flags: func(f *pflag.FlagSet) { f.String("save", "", "write a plan that undoes the moves to this file") }},
+		{path: "reassign status", short: "Show running moves of partitions", example: "klamm reassign status --watch", run: reassignmentStatus},
+		{path: "reassign cancel", args: "[TOPIC]", max: 1, short: "Cancel running moves", example: "klamm reassign cancel", changes: true, complete: topicNames, run: cancelReassignment},
+		{path: "reassign throttle", args: "RATE", min: 1, max: 1, short: "Limit how many bytes a second each broker copies for running moves; off removes all throttles",
+			example: "klamm reassign throttle 20MB", changes: true, run: throttleReassignment},
+	}
+}
+
+func cancelReassignment(in *input) (*result, error) {
+	topic := ""
+	if len(in.args) > 0 {
+		topic = in.args[0]
+	}
+	moving, err := in.client.Reassignments(in)
+	if err != nil {
+		return nil, err
+	}
+	moving = slices.DeleteFunc(moving, func(m ops.Reassignment) bool { return topic != "" && m.Topic != topic })
+	if len(moving) == 0 && topic != "" {
+		if _, err := in.client.TopicID(in, topic); err != nil {
+			return nil, err
+		}
+	}
+	if in.dryRun {
+		return &result{data: moving, tail: []string{fmt.Sprintf("Would cancel the moves of %s. Nothing has changed.", ops.Plural(len(moving), "partition"))}}, nil
+	}
+	n, err := in.client.CancelReassignments(in, topic)
+	return done(said(n, "Cancelled the moves of %s.", ops.Plural(n, "partition")), err)
+}
+
+func throttleReassignment(in *input) (*result, error) {
+	if in.args[0] == "off" {
+		if in.dryRun {
+			return said("off", "Would remove all throttles. Nothing has changed."), nil
+		}
+		return done(said("off", "Removed all throttles."), in.client.EndThrottle(in))
+	}
+	rate, err := ops.ParseBytes(strings.TrimSuffix(in.args[0], "/s"))
+	if err != nil {
+		return nil, err
+	}
+	if in.dryRun {
+		return said(rate, "Would let each broker copy at most %s/s for running moves. Nothing has changed.", ops.Bytes(rate)), nil
+	}
+	return done(said(rate, "Each broker copies at most %s/s. When the moves have ended: klamm reassign throttle off", ops.Bytes(rate)), in.client.ThrottleMoves(in, rate))
+}
+
+func reassignmentStatus(in *input) (*result, error) {
+	moving, err := in.client.Reassignments(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: moving}
+	if len(moving) == 0 {
+		r.head = []string{"Nothing moves."}
+		return r, nil
+	}
+	var left, all ops.Bytes
+	for _, m := range moving {
+		left, all = left+max(m.Left, 0), all+max(m.Bytes, 0)
+	}
+	r.head = []string{in.pace.line(len(moving), left, all, in.Now())}
+	return r, nil
+}
+
+// pace measures the speed of the moves between repetitions of --watch.
+type pace struct {
+	began       time.Time // time of the first measurement
+	partitions  int       // number of moving partitions at that time
+	left        ops.Bytes // bytes left at that time
+	largestLeft ops.Bytes
+}
+
+const barWidth = 20
+
+// line returns the progress. After the first measurement it also has the remaining time at the present speed.
+func (p *pace) line(partitions int, left, all ops.Bytes, now time.Time) string {
+	if p.began.IsZero() {
+		p.began, p.partitions, p.left = now, partitions, left
+	}
+	p.partitions = max(p.partitions, partitions)
+	p.largestLeft = max(p.largestLeft, all)
+	text := ops.Plural(partitions, "partition") + " moving"
+	if done := p.partitions - partitions; done > 0 {
+		text = fmt.Sprintf("%d of %s moved", done, ops.Plural(p.partitions, "partition"))
+	}
+	if p.largestLeft > 0 {
+		full := int(barWidth * (p.largestLeft - left) / p.largestLeft)
+		text += "  " + strings.Repeat("━", full) + strings.Repeat("─", barWidth-full)
+	}
+	text += fmt.Sprintf("  %s left", left)
+	took, copied := now.Sub(p.began), p.left-left
+	if took > 0 && copied > 0 && left > 0 {
+		text += ", " + ops.Duration(time.Duration(float64(took)*float64(left)/float64(copied)).Round(time.Second))
+	}
+	return text
+}
+
+func planReassignment(in *input) (*result, error) {
+	without, err := in.flags.GetInt32Slice("without")
+	if err != nil {
+		return nil, err
+	}
+	plan, err := in.client.MakePlan(in, ops.Target{Topics: in.args, Without: without, Copies: in.num("copies")})
+	if err != nil {
+		return nil, err
+	}
+	if len(plan.Partitions) == 0 {
+		in.note("No partition has to move.")
+		return nil, nil
+	}
+	var bytes ops.Bytes
+	for _, m := range plan.Partitions {
+		bytes += m.Bytes
+	}
+	if in.Terminal && in.output == "table" {
+		return &result{data: plan, rows: plan.Partitions, tail: []string{fmt.Sprintf("Copies %s.%s Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes, estimate(bytes))}}, nil
+	}
+	asJSON := *in
+	asJSON.output = "json"
+	if err := asJSON.print(&result{data: plan}); err != nil {
+		return nil, err
+	}
+	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))
+	return nil, nil
+}
+
+// assumedSpeed is the number of bytes a second with which a plan estimates its duration.
+const assumedSpeed ops.Bytes = 100e6
+
+// estimate returns a sentence with a leading space about the time to copy some bytes, or "" for less than a second.
+func estimate(bytes ops.Bytes) string {
+	takes := time.Duration(bytes/assumedSpeed) * time.Second
+	if takes <= 0 {
+		return ""
+	}
+	for _, unit := range []time.Duration{time.Minute, time.Hour} {
+		if takes >= 2*unit {
+			takes = takes.Round(unit)
+		}
+	}
+	return fmt.Sprintf(" Takes about %s at %s/s.", ops.Duration(takes), assumedSpeed)
+}
+
+func startReassignment(in *input) (*result, error) {
+	var text []byte
+	var err error
+	if in.args[0] == "-" {
+		text, err = io.ReadAll(in.reader)
+	} else {
+		text, err = os.ReadFile(in.args[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	var plan ops.Plan
+	if err := decodeFile(text, &plan); err != nil {
+		return nil, usageNext("klamm reassign plan creates one.", "%s is not a plan: %v", in.args[0], err)
+	}
+	if err := ops.CheckPlanText(text); err != nil {
+		return nil, err
+	}
+	// The whole plan is sent, because an entry with the present copies can replace a running move.
+	effect := ops.Plan{Version: plan.Version, Partitions: slices.Clone(plan.Partitions)}
+	if err := in.client.CheckPlan(in, &effect); err != nil {
+		return nil, err
+	}
+	if in.dryRun {
+		return &result{data: plan, rows: effect.Partitions, tail: []string{"Nothing has changed."}}, nil
+	}
+	back, err := in.client.StartPlan(in, &plan)
+	if err != nil {
+		return nil, err
+	}
+	r := said(plan, "Moving %s. Progress: klamm reassign status --watch", ops.Plural(len(plan.Partitions), "partition"))
+	if file := in.str("save"); file != "" {
+		text, err := json.MarshalIndent(back, "", "  ")
+		if err == nil {
+			err = os.WriteFile(file, append(text, '\n'), 0o600)
+		}
+		if err != nil {
+			return r, err
+		}
+		r.tail = []string{"Undo: klamm reassign start " + ops.ShellWord(file)}
+	}
+	return r, nil
+}
+
+// decodeFile decodes the JSON of a file. Editors on Windows may begin it with a byte order mark.
+func decodeFile(text []byte, v any) error {
+	return json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), v)
+}

@@ -1,0 +1,390 @@
+package cli
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"sigs.k8s.io/yaml"
+
+	"klamm/internal/tools/ops"
+)
+
+// result is the output of a command. json and yaml output has data. A table has the lines of head, the rows, and the
+// lines of tail.
+type result struct {
+	data any      // a struct or a slice of structs with json tags
+	head []string // text for people
+	rows any      // a slice of structs with col tags; nil: data, if that is a slice
+	tail []string
+}
+
+// said returns a result that is a sentence.
+func said(data any, format string, args ...any) *result {
+	return &result{data: data, head: []string{fmt.Sprintf(format, args...)}, rows: []struct{}{}}
+}
+
+// done returns the outcome of an operation. r reports success, so done drops it if the operation failed as a whole.
+func done(r *result, err error) (*result, error) {
+	if err != nil && !ops.Partial.Is(err) {
+		return nil, err
+	}
+	return r, err
+}
+
+func (in *input) print(r *result) error {
+	if r == nil {
+		return nil
+	}
+	out := bufio.NewWriter(in.Stdout) // a system call for each line would take most of the time of a long list
+	show := *in
+	show.Stdout = out
+	show.write(r)
+	return out.Flush()
+}
+
+// Write prints a list in a format of --output, for commands outside the table. With watching, JSON takes one line.
+func (e Env) Write(list any, output string, watching bool) {
+	in := input{Env: e, globals: globals{output: output}}
+	if watching {
+		in.watch = time.Second
+	}
+	in.write(&result{data: list})
+}
+
+// CheckOutput returns an error if output is not a value of --output.
+func CheckOutput(output string) error {
+	if !slices.Contains(outputs, output) {
+		return usage("--output %q: want table, wide, json, yaml or name", output)
+	}
+	return nil
+}
+
+func (in *input) write(r *result) {
+	if in.Observe != nil {
+		in.Observe(r.data)
+	}
+	rows := r.rows
+	if rows == nil && reflect.ValueOf(r.data).Kind() == reflect.Slice {
+		rows = r.data
+	}
+	switch in.output {
+	case "json":
+		writeJSON(in.Stdout, r.data, in.watch > 0)
+	case "yaml":
+		out, err := yaml.Marshal(r.data)
+		if err != nil {
+			panic(err) // data consists of plain structs
+		}
+		_, _ = in.Stdout.Write(out) // a closed pipe ends the process
+	case "name":
+		for _, name := range namesOf(r.data, rows) {
+			fmt.Fprintln(in.Stdout, name)
+		}
+	default:
+		in.say(r.head)
+		t := tableOf(rows, in.output == "wide")
+		t.colour = in.Colour
+		t.write(in.Stdout, in.Width)
+		in.say(r.tail)
+	}
+}
+
+// say writes sentences, folded to the width of the terminal.
+func (in *input) say(lines []string) {
+	for _, line := range lines {
+		for _, part := range fold(line, in.Width) {
+			if in.Colour && strings.HasPrefix(line, "  problem ") {
+				part = amber + part + plain
+			}
+			fmt.Fprintln(in.Stdout, part)
+		}
+	}
+}
+
+// lines returns rows formatted as a table.
+func (in *input) lines(rows any) []string {
+	var out strings.Builder
+	t := tableOf(rows, in.output == "wide")
+	t.write(&out, in.Width)
+	return strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
+}
+
+func writeJSON(w io.Writer, v any, oneLine bool) {
+	enc := json.NewEncoder(w)
+	enc.SetEscapeHTML(false)
+	if !oneLine {
+		enc.SetIndent("", "  ")
+	}
+	if err := enc.Encode(v); err != nil {
+		fmt.Fprintf(w, "%v\n", err) // a closed pipe; data itself always encodes
+	}
+}
+
+// Escape sequences of terminals.
+const (
+	red   = "\x1b[31m"
+	amber = "\x1b[33m"
+	plain = "\x1b[0m"
+)
+
+// column is a column of a table.
+type column struct {
+	head  string
+	cells []string
+	bad   bool // any value in it is a problem
+	drop  int  // order in which columns are left out on a narrow terminal, 1 first; 0 for never
+}
+
+// table is text in columns.
+type table struct {
+	columns []column
+	rows    int
+	colour  bool
+}
+
+// colTag is a parsed field tag `col:"HEAD,wide,name,bad,drop=1"`.
+type colTag struct {
+	head            string
+	wide, name, bad bool
+	drop            int
+}
+
+func tagOf(f reflect.StructField) (colTag, bool) {
+	text, ok := f.Tag.Lookup("col")
+	if !ok {
+		return colTag{}, false
+	}
+	parts := strings.Split(text, ",")
+	t := colTag{head: parts[0]}
+	for _, p := range parts[1:] {
+		key, value, _ := strings.Cut(p, "=")
+		switch key {
+		case "wide":
+			t.wide = true
+		case "name":
+			t.name = true
+		case "bad":
+			t.bad = true
+		case "drop":
+			t.drop, _ = strconv.Atoi(value)
+		}
+	}
+	return t, true
+}
+
+// tableOf makes a table from a slice of structs. It leaves out columns without values.
+func tableOf(rows any, wide bool) table {
+	v := reflect.ValueOf(rows)
+	if !v.IsValid() || v.Kind() != reflect.Slice || v.Len() == 0 {
+		return table{}
+	}
+	t := table{rows: v.Len()}
+	for _, f := range reflect.VisibleFields(v.Type().Elem()) {
+		tag, ok := tagOf(f)
+		if !ok || tag.wide && !wide {
+			continue
+		}
+		c := column{head: tag.head, drop: tag.drop, bad: tag.bad}
+		filled := false
+		for i := range v.Len() {
+			text := cell(v.Index(i).FieldByIndex(f.Index))
+			filled = filled || text != "-"
+			c.cells = append(c.cells, text)
+		}
+		if filled || tag.drop == 0 {
+			t.columns = append(t.columns, c)
+		}
+	}
+	return t
+}
+
+// cell returns a value as text, without control characters.
+func cell(v reflect.Value) string {
+	if v.Kind() == reflect.Pointer && v.IsNil() || v.Kind() == reflect.Interface && v.IsNil() {
+		return "-"
+	}
+	if t, ok := v.Interface().(time.Time); ok {
+		return t.Local().Format("2006-01-02 15:04")
+	}
+	if s, ok := v.Interface().(fmt.Stringer); ok {
+		return clean(s.String())
+	}
+	if v.Kind() == reflect.Slice {
+		parts := make([]string, v.Len())
+		for i := range parts {
+			parts[i] = cell(v.Index(i))
+		}
+		if len(parts) == 0 {
+			return "-"
+		}
+		return strings.Join(parts, ", ")
+	}
+	if v.Kind() == reflect.Bool {
+		return map[bool]string{true: "yes", false: "-"}[v.Bool()]
+	}
+	text := clean(fmt.Sprint(v.Interface()))
+	if text == "" {
+		return "-"
+	}
+	return text
+}
+
+// clean replaces control characters, which would change the terminal.
+func clean(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 || r == utf8.RuneError {
+			return '�'
+		}
+		return r
+	}, s)
+}
+
+// namesOf returns the name of the one thing that data describes, or else the names of the rows.
+func namesOf(data, rows any) []string {
+	if list, ok := data.([]string); ok {
+		return list
+	}
+	if v := reflect.Indirect(reflect.ValueOf(data)); v.Kind() == reflect.Struct {
+		one := reflect.Append(reflect.Zero(reflect.SliceOf(v.Type())), v)
+		if own := names(one.Interface()); len(own) > 0 {
+			return own
+		}
+	}
+	return names(rows)
+}
+
+func names(rows any) []string {
+	v := reflect.ValueOf(rows)
+	if !v.IsValid() || v.Kind() != reflect.Slice {
+		return nil
+	}
+	var out []string
+	for _, f := range reflect.VisibleFields(v.Type().Elem()) {
+		if tag, ok := tagOf(f); ok && tag.name {
+			for i := range v.Len() {
+				out = append(out, cell(v.Index(i).FieldByIndex(f.Index)))
+			}
+		}
+	}
+	return out
+}
+
+func (c *column) width() int {
+	w := columns(c.head)
+	for _, s := range c.cells {
+		w = max(w, columns(s))
+	}
+	return w
+}
+
+const gap = 2
+
+func (t *table) width() int {
+	w := -gap
+	for i := range t.columns {
+		w += t.columns[i].width() + gap
+	}
+	return w
+}
+
+// narrowest is the width below which each row is printed as a block of lines.
+const narrowest = 60
+
+// write prints the table. If it is wider than width, it leaves out columns in the order of their drop number, and then
+// shortens the widest cells. Width 0 means no limit.
+func (t *table) write(w io.Writer, width int) {
+	if t.rows == 0 {
+		return
+	}
+	if width > 0 && width < narrowest && t.width() > width {
+		t.writeBlocks(w, width)
+		return
+	}
+	for width > 0 && t.width() > width {
+		next := -1
+		for i, c := range t.columns {
+			if c.drop > 0 && (next < 0 || c.drop < t.columns[next].drop) {
+				next = i
+			}
+		}
+		if next < 0 {
+			t.cut(width)
+			break
+		}
+		t.columns = slices.Delete(t.columns, next, next+1)
+	}
+	widths := make([]int, len(t.columns))
+	heads := make([]string, len(t.columns))
+	for i := range t.columns {
+		widths[i], heads[i] = t.columns[i].width(), t.columns[i].head
+	}
+	t.writeRow(w, heads, widths, false)
+	for row := range t.rows {
+		cells := make([]string, len(t.columns))
+		for i := range t.columns {
+			cells[i] = t.columns[i].cells[row]
+		}
+		t.writeRow(w, cells, widths, t.colour)
+	}
+}
+
+func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool) {
+	var line strings.Builder
+	for i, c := range cells {
+		if colour && (t.columns[i].bad && c != "-" || c == ops.AwayAddress) {
+			line.WriteString(amber + c + plain)
+		} else {
+			line.WriteString(c)
+		}
+		line.WriteString(strings.Repeat(" ", widths[i]-columns(c)+gap))
+	}
+	fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+}
+
+// cut shortens the widest column until the table fits.
+func (t *table) cut(width int) {
+	for t.width() > width {
+		widest := 0
+		for i := range t.columns {
+			if t.columns[i].width() > t.columns[widest].width() {
+				widest = i
+			}
+		}
+		c := &t.columns[widest]
+		room := c.width() - (t.width() - width)
+		room = max(room, 4)
+		before := c.width()
+		c.head = shorten(c.head, room)
+		for i := range c.cells {
+			c.cells[i] = shorten(c.cells[i], room)
+		}
+		if c.width() >= before {
+			return
+		}
+	}
+}
+
+func (t *table) writeBlocks(w io.Writer, width int) {
+	label := 0
+	for i := range t.columns {
+		label = max(label, columns(t.columns[i].head))
+	}
+	for row := range t.rows {
+		if row > 0 {
+			fmt.Fprintln(w)
+		}
+		for _, c := range t.columns {
+			if c.cells[row] != "-" {
+				fmt.Fprintf(w, "%-*s  %s\n", label, strings.ToLower(c.head), shorten(c.cells[row], max(width-label-gap, 8)))
+			}
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"klamm/internal/tools/ops"
+)
+
+var wideTopics = []ops.Topic{
+	{Name: "orders", Partitions: 12, Copies: 3, Bytes: 2_500_000_000_000, Behind: &ops.Behind{Group: "billing-export", Records: 257_740}, Problems: &ops.Problems{NotInSync: 7}},
+	{Name: "orders-dlq", Partitions: 1, Copies: 3, Bytes: 1_200_000},
+}
+
+// Columns are left out in the order of their drop numbers until the table fits the terminal. Rows stay complete.
+func TestTablesFitTheTerminal(t *testing.T) {
+	for width, want := range map[int]string{
+		0: `TOPIC       PARTITIONS  COPIES  SIZE    BEHIND                  PROBLEM
+orders      12          3       2.5 TB  billing-export 257,740  7 partitions not fully replicated
+orders-dlq  1           3       1.2 MB  -                       -
+`,
+		75: `TOPIC       PARTITIONS  COPIES  SIZE    PROBLEM
+orders      12          3       2.5 TB  7 partitions not fully replicated
+orders-dlq  1           3       1.2 MB  -
+`,
+		60: `TOPIC       PARTITIONS  COPIES  SIZE
+orders      12          3       2.5 TB
+orders-dlq  1           3       1.2 MB
+`,
+		40: `topic       orders
+partitions  12
+copies      3
+size        2.5 TB
+behind      billing-export 257,740
+problem     7 partitions not fully repl…
+
+topic       orders-dlq
+partitions  1
+copies      3
+size        1.2 MB
+`,
+	} {
+		var out strings.Builder
+		table := tableOf(wideTopics, false)
+		table.write(&out, width)
+		if out.String() != want {
+			t.Errorf("%d columns:\n%s\nwant:\n%s", width, out.String(), want)
+		}
+		for _, line := range strings.Split(out.String(), "\n") {
+			if n := len([]rune(line)); width > 0 && n > width {
+				t.Errorf("%d columns: a line has %d: %s", width, n, line)
+			}
+		}
+	}
+}
+
+func TestCellsThatCannotBeDroppedAreCut(t *testing.T) {
+	var out strings.Builder
+	table := tableOf([]ops.Topic{{Name: strings.Repeat("long-", 30), Partitions: 1, Copies: 1}}, false)
+	table.write(&out, 70)
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if n := len([]rune(lines[1])); n > 70 || !strings.Contains(lines[1], "…") {
+		t.Errorf("%d letters: %s", n, lines[1])
+	}
+}
+
+func TestNothingThatComesFromOthersReachesTheTerminalAsACommand(t *testing.T) {
+	var out strings.Builder
+	table := tableOf([]ops.User{{Name: "a\x1b[2Jb\u009bc\nd"}}, false)
+	table.write(&out, 0)
+	if strings.ContainsAny(out.String(), "\x1b\u009b") || strings.Count(out.String(), "\n") != 2 {
+		t.Errorf("%q", out.String())
+	}
+}
+
+func TestWideCharactersTakeTwoColumns(t *testing.T) {
+	var out strings.Builder
+	table := tableOf([]ops.Logger{{Name: strings.Repeat("注文", 20), Level: "INFO"}, {Name: "cafe\u0301", Level: "WARN"}}, false)
+	table.write(&out, 61)
+	want := "LOGGER" + strings.Repeat(" ", 49) + "LEVEL\n" + strings.Repeat("注文", 13) + "…  INFO\ncafe\u0301" + strings.Repeat(" ", 51) + "WARN\n"
+	if out.String() != want {
+		t.Errorf("\n%swant:\n%s", &out, want)
+	}
+}

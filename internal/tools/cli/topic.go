@@ -1,0 +1,424 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/spelling"
+	"klamm/internal/protocol/config"
+	"klamm/internal/tools/ops"
+)
+
+func topicCommands() []command {
+	return []command{
+		{path: "topic list", args: "[PATTERN]", max: 1, short: "List topics with their partitions, size, and the group with the longest lag",
+			example: "klamm topic list 'order*'", complete: topicNames, run: listTopics,
+			flags: func(f *pflag.FlagSet) {
+				f.BoolP("all", "a", false, "include internal topics")
+				f.String("behind", "", "only topics with records that a group has not read; with a `DURATION` such as 10m, only if they are older")
+				f.Lookup("behind").NoOptDefVal = "0s"
+			}},
+		{path: "topic show", args: "TOPIC", min: 1, max: 1, short: "Show one topic: its partitions, settings and readers",
+			example: "klamm topic show orders", complete: topicNames, run: showTopic},
+		{path: "topic create", args: "TOPIC [KEY=VALUE...]", min: 1, max: -1, short: "Create a topic, optionally with settings",
+			example: "klamm topic create orders -p 12 retention.ms=7d", changes: true, run: createTopic,
+			flags: func(f *pflag.FlagSet) {
+				f.IntP("partitions", "p", 0, "number of partitions (default: num.partitions of the brokers)")
+				f.IntP("copies", "r", 0, "number of copies of each partition (default: default.replication.factor of the brokers)")
+			}},
+		{path: "topic set", args: "TOPIC KEY=VALUE...", min: 2, max: -1, short: "Change settings of a topic",
+			example: "klamm topic set orders retention.ms=14d", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
+				set, err := keyValues(in.args[1:])
+				if err != nil {
+					return nil, err
+				}
+				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, set, nil)
+			}},
+		{path: "topic unset", args: "TOPIC KEY...", min: 2, max: -1, short: "Remove settings of a topic, so that the brokers' settings apply",
+			example: "klamm topic unset orders retention.ms", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
+				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, nil, in.args[1:])
+			}},
+		{path: "topic grow", args: "TOPIC PARTITIONS", min: 2, max: 2, short: "Increase the number of partitions of a topic",
+			long:    "The key of a record decides its partition. With more partitions, new records of many keys go to other partitions than before.",
+			example: "klamm topic grow orders 24", changes: true, complete: topicNames, run: growTopic},
+		{path: "topic truncate", args: "TOPIC", min: 1, max: 1, short: "Delete the oldest records of a topic, or all of them",
+			long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
+			example: "klamm topic truncate orders --before 7d", changes: true, complete: topicNames, run: truncateTopic,
+			flags: func(f *pflag.FlagSet) {
+				f.String("before", "", "delete records older than this time or age (default: all records)")
+			}},
+		{path: "topic protect", args: "TOPIC", min: 1, max: 1, short: "Protect a topic against deletion",
+			long:    "No client and no tool can delete a protected topic, whatever its permissions. The brokers' setting deletion.protection.topics protects topics by patterns.",
+			example: "klamm topic protect orders --for 30d", changes: true, complete: topicNames, run: protectTopic,
+			flags: func(f *pflag.FlagSet) {
+				f.String("for", "", "end the protection after this time (default: never)")
+			}},
+		{path: "topic unprotect", args: "TOPIC", min: 1, max: 1, short: "End the protection of a topic, for some time or permanently",
+			example: "klamm topic unprotect orders --for 10m", changes: true, complete: topicNames, run: unprotectTopic,
+			flags: func(f *pflag.FlagSet) {
+				f.String("for", "", "protect it again after this time (default: never)")
+			}},
+		{path: "topic delete", args: "TOPIC|PATTERN...", min: 1, max: -1, short: "Delete topics with their records",
+			long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.\nA pattern never matches internal topics.",
+			example: "klamm topic delete orders", changes: true, complete: topicNames, run: deleteTopics,
+			flags: func(f *pflag.FlagSet) { f.Bool("purge", false, "do not keep the topics in the trash") }},
+	}
+}
+
+func listTopics(in *input) (*result, error) {
+	onlyBehind := in.flags.Changed("behind")
+	behind, err := ops.ParseDuration(cmp.Or(in.str("behind"), "0s"))
+	if err != nil {
+		return nil, err
+	}
+	onlyNames := in.output == "name" && !onlyBehind
+	f := ops.TopicFilter{Internal: in.on("all"), Lag: !onlyNames, Behind: behind, Brief: onlyNames}
+	if len(in.args) > 0 {
+		f.Pattern = in.args[0]
+	}
+	topics, err := in.client.Topics(in, f)
+	if err != nil {
+		return nil, err
+	}
+	if onlyBehind {
+		topics = slices.DeleteFunc(topics, func(t ops.Topic) bool { return t.Behind == nil })
+	}
+	r := &result{data: topics}
+	switch {
+	case len(topics) > 0:
+	case f.Pattern != "" || onlyBehind:
+		r.head = []string{"No topic matches."}
+	default:
+		r.head = []string{"There are no topics yet. Create one: klamm topic create NAME"}
+	}
+	return r, nil
+}
+
+func showTopic(in *input) (*result, error) {
+	t, err := in.client.Topic(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	head := fmt.Sprintf("%s, %s, %s", t.Name, ops.Plural(len(t.Partitions), "partition"), ops.Plural(t.Copies, "copy"))
+	if t.Bytes >= 0 {
+		head += ", " + t.Bytes.String()
+	}
+	r := &result{data: t, head: []string{head}, rows: t.Partitions}
+	add := func(label, text string) { r.head = append(r.head, fmt.Sprintf("  %-9s %s", label, text)) }
+	if t.Keeps != "" {
+		add("keeps", t.Keeps)
+	}
+	if t.Protected {
+		add("protected", "nobody can delete it")
+	}
+	if len(t.Writers) > 0 {
+		add("written", in.writtenBy(t.Writers))
+	}
+	for i, reader := range t.Readers {
+		label := "read by"
+		if i > 0 {
+			label = ""
+		}
+		add(label, fmt.Sprintf("%s, %s, %s", clean(reader.Group), ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
+	}
+	if t.LacksReaders {
+		add("not known", "some groups cannot be read now, see klamm group list")
+	}
+	for i, key := range slices.Sorted(maps.Keys(t.Settings)) {
+		label := "settings"
+		if i > 0 {
+			label = ""
+		}
+		add(label, key+"="+t.Settings[key])
+	}
+	if problem := problems(t.Partitions); problem != "" {
+		add("problem", problem)
+	}
+	return r, nil
+}
+
+// writtenBy describes the last write and the clients that write.
+func (in *input) writtenBy(writers []ops.Writer) string {
+	names := make([]string, len(writers))
+	for i, w := range writers {
+		names[i] = clean(ops.WriterName(w))
+	}
+	return fmt.Sprintf("%s ago, by %s", in.age(writers[0].At), strings.Join(names, ", "))
+}
+
+func behindText(n ops.Count, age ops.Age) string {
+	switch {
+	case n < 0:
+		return "not known how far behind"
+	case n == 0:
+		return "up to date"
+	}
+	text := ops.Plural(int(n), "record") + " behind"
+	if age > 0 {
+		text += " (" + age.String() + ")"
+	}
+	return text
+}
+
+// problems lists the problems of partitions, with the missing brokers.
+func problems(parts []ops.Partition) string {
+	leaderless := 0
+	missing := map[int32]int{}
+	for _, p := range parts {
+		if p.Leader < 0 {
+			leaderless++
+		}
+		for _, b := range p.Copies {
+			if !slices.Contains(p.InSync, b) {
+				missing[b]++
+			}
+		}
+	}
+	var all []string
+	if leaderless > 0 {
+		all = append(all, ops.Plural(leaderless, "partition")+" without a leader: clients cannot read or write there")
+	}
+	for _, b := range slices.Sorted(maps.Keys(missing)) {
+		all = append(all, fmt.Sprintf("%s not in sync on broker %d", ops.Plural(missing[b], "partition"), b))
+	}
+	return strings.Join(all, "; ")
+}
+
+// keyValues parses KEY=VALUE arguments.
+func keyValues(args []string) (map[string]string, error) {
+	set := map[string]string{}
+	for _, arg := range args {
+		key, value, ok := strings.Cut(arg, "=")
+		if !ok || key == "" {
+			return nil, usageNext("For example: retention.ms=7d", "%q is not KEY=VALUE", arg)
+		}
+		set[key] = value
+	}
+	return set, nil
+}
+
+// rawSettings returns arguments of the form KEY=VALUE, with the values in the brokers' units.
+func rawSettings(args []string) (map[string]string, error) {
+	settings, err := keyValues(args)
+	if err != nil {
+		return nil, err
+	}
+	for key, value := range settings {
+		if settings[key], err = ops.Raw(key, value); err != nil {
+			return nil, err
+		}
+	}
+	return settings, nil
+}
+
+func createTopic(in *input) (*result, error) {
+	settings, err := rawSettings(in.args[1:])
+	if err != nil {
+		return nil, err
+	}
+	t, err := in.client.CreateTopic(in, ops.NewTopic{Name: in.args[0], Partitions: in.num("partitions"), Copies: in.num("copies"), Settings: settings}, in.dryRun)
+	if err != nil {
+		return nil, withSettingHint(err, settings)
+	}
+	shape := ""
+	if t.Partitions > 0 {
+		shape = fmt.Sprintf(": %s, %s", ops.Plural(t.Partitions, "partition"), ops.Plural(t.Copies, "copy"))
+		if t.Partitions > 1 {
+			shape += " each"
+		}
+	}
+	if in.dryRun {
+		return said(t, "Would create %s%s. Nothing has changed.", t.Name, shape), nil
+	}
+	return said(t, "Created %s%s. Write to it: klamm produce %s", t.Name, shape, t.Name), nil
+}
+
+// withSettingHint adds the next step if a broker refuses a setting.
+func withSettingHint(err error, settings map[string]string) error {
+	var e *ops.Error
+	if !errors.As(err, &e) || e.Next != "" {
+		return err
+	}
+	for key := range settings {
+		switch {
+		case strings.HasSuffix(e.Text, "Unknown topic config name: "+key):
+			var keys []string
+			for _, d := range config.TopicKeys() {
+				keys = append(keys, d.Name)
+			}
+			e.Next = "klamm config show topic/NAME lists the settings of a topic."
+			if near := nearestSetting(key, keys); near != "" {
+				e.Next = "Did you mean " + near + "?"
+			}
+		case strings.Contains(e.Text, " for configuration "+key+":") && ops.IsDuration(key):
+			e.Next = "Write 30s, 10m, 12h or 7d."
+		case strings.Contains(e.Text, " for configuration "+key+":") && strings.HasSuffix(key, "bytes"):
+			e.Next = "Write 512MiB, 1GB or a number of bytes."
+		}
+	}
+	return err
+}
+
+// nearestSetting also finds a key by its first part.
+func nearestSetting(key string, keys []string) string {
+	if near := spelling.Nearest(key, keys); near != "" {
+		return near
+	}
+	for _, k := range keys {
+		if strings.HasPrefix(k, key+".") && strings.HasSuffix(k, ".ms") {
+			return k
+		}
+	}
+	return ""
+}
+
+// changed reports changed settings, with the commands that undo them.
+func changed(in *input, changes []ops.Change, thing, set, unset string) *result {
+	r := &result{data: changes, rows: []struct{}{}}
+	for _, c := range changes {
+		was := ops.Readable(c.Key, c.Was)
+		line := fmt.Sprintf("%s of %s: ", c.Key, thing)
+		if c.Value == "" {
+			line += "removed"
+		} else {
+			line += ops.Readable(c.Key, c.Value)
+		}
+		if c.Was != "" {
+			line += ", was " + was
+		}
+		switch {
+		case in.dryRun:
+			line += ". Nothing has changed."
+		case c.Was == ops.HiddenValue:
+		case c.WasOwn:
+			line += fmt.Sprintf(". Undo: %s %s=%s", set, c.Key, ops.ShellWord(ops.Typed(c.Key, c.Was)))
+		case c.Value != "":
+			line += fmt.Sprintf(". Undo: %s %s", unset, c.Key)
+		}
+		r.head = append(r.head, line)
+	}
+	return r
+}
+
+func growTopic(in *input) (*result, error) {
+	n, err := strconv.Atoi(in.args[1])
+	if err != nil || n > math.MaxInt32 {
+		return nil, usageNext("For example: klamm topic grow orders 24", "%q is not a number of partitions", in.args[1])
+	}
+	before, err := in.client.GrowTopic(in, in.args[0], n, true)
+	if err != nil || in.dryRun {
+		return done(said(n, "Would grow %s from %d to %d partitions. Nothing has changed.", in.args[0], before, n), err)
+	}
+	if err := in.confirm("New records of many keys will go to other partitions than before. Continue?"); err != nil {
+		return nil, err
+	}
+	if _, err = in.client.GrowTopic(in, in.args[0], n, false); err != nil {
+		return nil, err
+	}
+	return said(n, "%s now has %d partitions, it had %d.", in.args[0], n, before), nil
+}
+
+func truncateTopic(in *input) (*result, error) {
+	name := in.args[0]
+	t, err := in.client.Topic(in, name)
+	if err != nil {
+		return nil, err
+	}
+	before := map[int32]int64{}
+	if age := in.str("before"); age != "" {
+		when, err := parseTime(age, in.Now())
+		if err != nil {
+			return nil, err
+		}
+		if before, err = in.client.OffsetsAt(in, name, when); err != nil {
+			return nil, err
+		}
+	} else {
+		for _, p := range t.Partitions {
+			before[p.Partition] = int64(p.Next)
+		}
+	}
+	var records int64
+	for _, p := range t.Partitions {
+		at, answered := before[p.Partition]
+		if !answered || at < 0 || p.First < 0 {
+			return nil, &ops.Error{Text: fmt.Sprintf("nothing was deleted, because no leader reports the offsets of partition %d of %s", p.Partition, name),
+				Next: "Try again when it has a leader, or choose the other partitions with klamm kafka-delete-records."}
+		}
+		records += max(at-int64(p.First), 0)
+	}
+	if records == 0 {
+		return said(0, "%s has no such records. Nothing has changed.", name), nil
+	}
+	what := fmt.Sprintf("%s of %s", ops.Plural(int(records), "record"), name)
+	if in.dryRun {
+		return said(records, "Would delete %s. Nothing has changed.", what), nil
+	}
+	if err := in.confirmLoss(fmt.Sprintf("Delete %s? They cannot be restored.", what), name); err != nil {
+		return nil, err
+	}
+	if _, err := in.client.TruncateTopic(in, name, before); err != nil {
+		return nil, err
+	}
+	return said(records, "Deleted %s.", what), nil
+}
+
+// duration returns the value of a flag, or 0 if it is not given.
+func (in *input) duration(flag string) (time.Duration, error) {
+	text := in.str(flag)
+	if text == "" {
+		return 0, nil
+	}
+	d, err := ops.ParseDuration(text)
+	if err == nil && d == 0 {
+		return 0, usageNext("Leave it out for no limit.", "--%s %q: want a duration above 0", flag, text)
+	}
+	return d, err
+}
+
+func protectTopic(in *input) (*result, error) {
+	lasts, err := in.duration("for")
+	if err != nil {
+		return nil, err
+	}
+	p, err := in.client.ProtectFor(in, in.args[0], lasts, in.dryRun)
+	undo := " Undo: klamm topic unprotect " + p.Topic
+	if p.Was { // the command would also end the earlier protection
+		undo = ""
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case p.Until != nil && !in.dryRun:
+		return said(p, "%s is protected until %s: nobody can delete it.%s", p.Topic, p.Until.Local().Format("2006-01-02 15:04"), undo), nil
+	case in.dryRun:
+		return said(p, "Would protect %s. Nothing has changed.", p.Topic), nil
+	}
+	return said(p, "%s is protected: nobody can delete it.%s", p.Topic, undo), nil
+}
+
+func unprotectTopic(in *input) (*result, error) {
+	pause, err := in.duration("for")
+	if err != nil {
+		return nil, err
+	}
+	p, err := in.client.Unprotect(in, in.args[0], pause, in.dryRun)
+	switch {
+	case err != nil:
+		return nil, err
+	case in.dryRun:
+		return said(p, "Would end the protection of %s. Nothing has changed.", p.Topic), nil
+	case p.Until != nil:
+		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Format("15:04:05")), nil
+	}
+	return said(p, "%s is no longer protected. Undo: klamm topic protect %s", p.Topic, p.Topic), nil
+}

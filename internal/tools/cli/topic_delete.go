@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"klamm/internal/tools/ops"
+)
+
+// deleteTopics shows the topics, asks, and deletes them.
+func deleteTopics(in *input) (*result, error) {
+	topics, err := in.topicsToDelete()
+	if err != nil {
+		return nil, err
+	}
+	if len(topics) == 0 {
+		return said([]string{}, "No topic matches. Nothing has changed."), nil
+	}
+	all := names(topics)
+	if kept, err := in.client.ProtectedTopics(in, all); err != nil {
+		return nil, err
+	} else if len(kept) > 0 {
+		return nil, ops.ProtectedError(kept)
+	}
+	restorable := in.client.Restorable(in, all)
+	purge := in.on("purge") && (restorable.For > 0 || restorable.Unknown != nil)
+	if purge {
+		restorable = ops.Restorable{Why: "--purge skips the trash"}
+	}
+	if in.dryRun {
+		return &result{data: topics, head: in.deletionPreview(topics), rows: []struct{}{}, tail: []string{restorable.Text(itOrThem(all)), "Nothing has changed."}}, nil
+	}
+	if err := in.confirmDeletion(topics, restorable); err != nil {
+		return nil, err
+	}
+	gone, err := in.client.DeleteTopics(in, all)
+	if purge && err != nil && !ops.Denied.Is(err) {
+		in.note("Nothing was purged, so deleted topics go to the trash. See them: klamm trash list")
+	}
+	if len(gone) == 0 {
+		return nil, err
+	}
+	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
+	if restorable.For > 0 && len(restorable.Full) == 0 && !slices.Contains(restorable.Final, gone[0]) {
+		r.tail = []string{fmt.Sprintf("Undo, for %s: klamm trash restore %s", ops.Duration(restorable.For), gone[0])}
+	}
+	if purge && err == nil {
+		err = in.client.PurgeDeleted(in, topics)
+	}
+	return r, err
+}
+
+// topicsToDelete returns the topics that the arguments name, each once.
+func (in *input) topicsToDelete() (all []ops.Topic, err error) {
+	seen := map[string]bool{}
+	for _, arg := range in.args {
+		topics, err := in.client.Topics(in, ops.TopicFilter{Pattern: arg, Lag: true})
+		if err != nil {
+			return nil, err
+		}
+		if arg == "" || len(topics) == 0 && !ops.IsPattern(arg) { // an empty variable of a script must not select all
+			_, err := in.client.Topic(in, arg) // returns an error that suggests a name
+			return nil, err
+		}
+		for _, t := range topics {
+			if !seen[t.Name] && !(t.Internal && ops.IsPattern(arg)) { // * must not take the offsets of all groups
+				seen[t.Name] = true
+				all = append(all, t)
+			}
+		}
+	}
+	return all, nil
+}
+
+func (in *input) confirmDeletion(topics []ops.Topic, restorable ops.Restorable) error {
+	outcome := restorable.Text(itOrThem(names(topics)))
+	if in.yes && !in.on("purge") && (restorable.AtRisk() || restorable.Why != "") { // nobody sees the question
+		in.note("%s", outcome)
+	}
+	if !in.yes && in.Interactive {
+		for _, line := range in.deletionPreview(topics) {
+			in.note("%s", line)
+		}
+	}
+	question := "Delete it? " + outcome
+	if len(topics) > 1 || slices.ContainsFunc(in.args, ops.IsPattern) {
+		question = fmt.Sprintf("Delete %s? %s", ops.Plural(len(topics), "topic"), outcome)
+	}
+	if in.on("purge") {
+		return in.confirmName(question, in.args[0])
+	}
+	return in.confirmLoss(question, topics[0].Name)
+}
+
+// topicsExamined limits the topics whose use is described before a deletion. The others get a row of a table.
+const topicsExamined = 5
+
+// deletionPreview describes topics and their clients.
+func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
+	var others []ops.Topic
+	for i, t := range topics {
+		var use *ops.TopicUse
+		if i < topicsExamined {
+			use, _ = in.client.TopicUse(in, t.Name) // a topic without leaders can be deleted, too
+		}
+		if use == nil {
+			others = append(others, t)
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, ops.Plural(t.Partitions, "partition"), ops.Plural(int(use.Records()), "record"), t.Bytes),
+			"  last write  "+clean(use.Written(in.Now())), "  read by     "+clean(use.ReadBy()))
+		if use.Rules > 0 {
+			lines = append(lines, fmt.Sprintf("  rules       %d for this topic only; they stay", use.Rules))
+		}
+		if gap := use.Gap(); gap != "" {
+			lines = append(lines, "  "+gap)
+		}
+	}
+	if len(others) > 0 {
+		lines = append(lines, in.lines(others)...)
+	}
+	return lines
+}
+
+func itOrThem(names []string) string {
+	if len(names) == 1 {
+		return "it"
+	}
+	return "them"
+}

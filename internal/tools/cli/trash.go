@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/tools/ops"
+)
+
+func trashCommands() []command {
+	return []command{
+		{path: "trash list", short: "List deleted topics that can be restored", example: "klamm trash list",
+			long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 0.", run: listDeleted},
+		{path: "trash restore", args: "TOPIC|ID [KEY=VALUE...]", min: 1, max: -1, short: "Restore a deleted topic with its records and settings",
+			long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration. " +
+				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
+			example: "klamm trash restore orders",
+			changes: true, complete: deletedNames, run: restoreTopic,
+			flags: func(f *pflag.FlagSet) {
+				f.String("as", "", "restore it with another name")
+				f.Bool("swap", false, "delete the topic that has the name now; that one can be restored, too")
+			}},
+		{path: "trash purge", args: "TOPIC|ID", min: 1, max: 1, short: "Remove a deleted topic permanently, before its time is over", example: "klamm trash purge orders",
+			long: "This frees its disk space. Afterwards the topic cannot be restored. With log.trash.locked, the brokers refuse this.", changes: true,
+			complete: deletedNames, run: purgeTopic},
+	}
+}
+
+func listDeleted(in *input) (*result, error) {
+	topics, err := in.client.DeletedTopics(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: topics}
+	if len(topics) > 0 {
+		return r, nil
+	}
+	r.head = []string{"No deleted topic can be restored."}
+	if rules := in.client.TrashRules(in); rules.Known && rules.Retention == 0 {
+		r.tail = []string{"Deletions are final here. To keep topics that are deleted later: klamm config set brokers log.trash.retention.ms=7d"}
+	}
+	return r, nil
+}
+
+func restoreTopic(in *input) (*result, error) {
+	settings, err := rawSettings(in.args[1:])
+	if err != nil {
+		return nil, err
+	}
+	restore := ops.Restore{Topic: in.args[0], As: in.str("as"), Swap: in.on("swap"), Settings: settings}
+	less, err := in.client.KeepsLess(in, restore)
+	if err != nil {
+		return nil, withSettingHint(err, settings)
+	}
+	if less {
+		in.note("With these settings, the brokers may delete records that the topic kept before. Changing the settings back does not restore them.")
+	}
+	if less && !in.dryRun {
+		if err := in.confirm("Restore it with them?"); err != nil {
+			return nil, err
+		}
+	}
+	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
+	if err != nil {
+		return nil, err
+	}
+	r := said(t, "Restored %s with %s. See it: klamm topic show %s", t.Name, ops.Plural(t.Partitions, "partition"), t.Name)
+	keep := "To keep them, run this now: klamm topic set " + t.Name + " retention.ms=forever"
+	if in.dryRun {
+		r, keep = said(t, "Would restore %s. Nothing has changed.", t.Name), "To keep them, add a longer retention to this command: retention.ms=forever"
+	}
+	if t.Expiry != "" {
+		r.head = append(r.head, t.Expiry, keep)
+	}
+	return r, nil
+}
+
+func purgeTopic(in *input) (*result, error) {
+	d, err := in.client.PurgeTopic(in, in.args[0], true)
+	if err != nil {
+		return nil, err
+	}
+	if in.dryRun {
+		return said(d, "Would remove %s permanently. Nothing has changed.", d.Topic), nil
+	}
+	if err := in.confirmName(fmt.Sprintf("This frees %s. Afterwards %s cannot be restored.", d.Bytes, d.Topic), d.Topic); err != nil {
+		return nil, err
+	}
+	if _, err := in.client.PurgeTopic(in, d.TopicID, false); err != nil {
+		return nil, err
+	}
+	return said(d, "Removed %s permanently. This frees %s.", d.Topic, d.Bytes), nil
+}

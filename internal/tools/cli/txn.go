@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/tools/ops"
+)
+
+func txnCommands() []command {
+	return []command{
+		{path: "txn list", short: "List transactions with their state and producer", example: "klamm txn list --open", run: listTransactions,
+			flags: func(f *pflag.FlagSet) { f.Bool("open", false, "only transactions that have not ended") }},
+		{path: "txn show", args: "TRANSACTION", min: 1, max: 1, short: "Show one transaction: its start, and its partitions", example: "klamm txn show billing-7",
+			complete: transactionNames, run: showTransaction},
+		{path: "txn hanging", args: "[TOPIC]", max: 1, short: "Find transactions that no coordinator will end",
+			long: `Readers of committed records stop at the first record of an open transaction. One hangs if it is open in a partition, but no
+coordinator has it as open. The usual cause is a producer from before Kafka 3.8 whose last record arrived too late.
+
+Run this as a user who may describe the cluster, the topic __transaction_state and every transactional id. Otherwise open transactions could be hidden,
+and the command ends with an error.`,
+			example: "klamm txn hanging", complete: topicNames, run: hangingTransactions,
+			flags: func(f *pflag.FlagSet) {
+				f.String("older", "15m", "only transactions without writes for this time")
+			}},
+		{path: "txn abort", args: "[TRANSACTION]", max: 1, short: "Abort an open or a hanging transaction",
+			long: `A transaction with a name is aborted by its coordinator. The next request of its producer returns an error, and the producer must start
+again. A hanging transaction has no name: use the producer that klamm txn hanging shows. Readers of committed records skip the records of an aborted
+transaction.`,
+			example: "klamm txn abort billing-7\nklamm txn abort --producer 4021", changes: true, complete: transactionNames, run: abortTransaction,
+			flags: func(f *pflag.FlagSet) {
+				f.Int64("producer", -1, "the producer of a hanging transaction")
+				f.String("older", "15m", "with --producer: only transactions without writes for this time")
+			}},
+	}
+}
+
+func transactionNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	all, _ := in.client.Transactions(in) // no completion without a cluster
+	return names(all)
+}
+
+func listTransactions(in *input) (*result, error) {
+	all, err := in.client.Transactions(in)
+	if err != nil {
+		return nil, err
+	}
+	if in.on("open") {
+		all = slices.DeleteFunc(all, func(t ops.Transaction) bool { return !t.Open() })
+	}
+	r := &result{data: all}
+	if len(all) == 0 {
+		r.head = []string{"There are no such transactions."}
+	}
+	return r, nil
+}
+
+func showTransaction(in *input) (*result, error) {
+	t, err := in.client.Transaction(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	head := fmt.Sprintf("%s, %s, producer %d, epoch %d", t.ID, t.State, t.Producer, t.Epoch)
+	if t.Since != nil {
+		head += ", open for " + ops.Duration(in.Now().Sub(*t.Since))
+	}
+	return &result{data: t, head: []string{head, fmt.Sprintf("  timeout: %s after its start", ops.Duration(time.Duration(t.Timeout)*time.Millisecond))}, rows: t.Partitions}, nil
+}
+
+func hangingTransactions(in *input) (*result, error) {
+	age, err := ops.ParseDuration(in.str("older"))
+	if err != nil {
+		return nil, err
+	}
+	topic := ""
+	if len(in.args) > 0 {
+		topic = in.args[0]
+	}
+	found, err := in.client.HangingTransactions(in, topic, age)
+	if err != nil && !ops.Partial.Is(err) {
+		return nil, err
+	}
+	r := &result{data: found}
+	switch {
+	case len(found) == 0 && err != nil:
+		r.head = []string{"There are no hanging transactions in the partitions that were checked."}
+	case len(found) == 0:
+		r.head = []string{"There are no hanging transactions."}
+	default:
+		r.tail = []string{fmt.Sprintf("To unblock readers: klamm txn abort --producer %d", found[0].Producer)}
+	}
+	return r, err
+}
+
+func abortTransaction(in *input) (*result, error) {
+	producer, err := in.flags.GetInt64("producer")
+	if err != nil {
+		return nil, err
+	}
+	if (producer < 0) == (len(in.args) == 0) {
+		return nil, usageNext("For example: klamm txn abort billing-7", "klamm txn abort takes either a transaction or --producer")
+	}
+	if producer >= 0 {
+		return abortHanging(in, producer)
+	}
+	t, err := in.client.Transaction(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	if !t.Open() {
+		return said(t, "%s has no open transaction. Nothing has changed.", t.ID), nil
+	}
+	where := ops.Plural(len(t.Partitions), "partition")
+	if in.dryRun {
+		return said(t, "Would abort %s, which has written to %s. Nothing has changed.", t.ID, where), nil
+	}
+	if err := in.confirmLoss(fmt.Sprintf("Abort %s? Its records in %s are dropped, and its producer must start again.", t.ID, where), t.ID); err != nil {
+		return nil, err
+	}
+	return done(said(t, "Aborted %s.", t.ID), in.client.AbortTransaction(in, t))
+}
+
+func abortHanging(in *input, producer int64) (*result, error) {
+	age, err := ops.ParseDuration(in.str("older"))
+	if err != nil {
+		return nil, err
+	}
+	found, incomplete := in.client.HangingTransactions(in, "", age)
+	if incomplete != nil && !ops.Partial.Is(incomplete) {
+		return nil, incomplete
+	}
+	found = slices.DeleteFunc(found, func(h ops.HangingTransaction) bool { return h.Producer != producer })
+	if len(found) == 0 && incomplete != nil {
+		return nil, incomplete
+	}
+	if len(found) == 0 {
+		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("producer %d has no hanging transaction", producer), Next: "klamm txn hanging lists all."}
+	}
+	var parts []string
+	for _, h := range found {
+		parts = append(parts, fmt.Sprintf("%s-%d", h.Topic, h.Partition))
+	}
+	where := strings.Join(parts, ", ")
+	if in.dryRun {
+		return &result{data: found, tail: []string{"Nothing has changed."}}, nil
+	}
+	if err := in.confirmLoss(fmt.Sprintf("End the transaction of producer %d in %s? Its records there are dropped.", producer, where), where); err != nil {
+		return nil, err
+	}
+	if err := in.client.AbortHanging(in, found); err != nil {
+		return nil, err
+	}
+	return said(found, "Ended the transaction of producer %d in %s. Readers can continue.", producer, where), incomplete
+}

@@ -1,0 +1,45 @@
+package console
+
+import (
+	"strings"
+	"testing"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// A rule survives the way through the form that removes it.
+func TestARuleIsTheSameInAForm(t *testing.T) {
+	for _, r := range []ops.Rule{
+		{Principal: "User:billing", Operation: "read", Kind: "topic", Name: "orders", Host: "*"},
+		{Principal: "User:billing", Operation: "write", Kind: "group", Name: "billing-", Prefix: true, Deny: true, Host: "10.0.0.0/8"},
+		{Principal: "User:*", Operation: "all", Kind: "topic", Name: "*", Host: "*"},
+		{Principal: "User:admin", Operation: "alter", Kind: "cluster", Name: "kafka-cluster", Host: "*"},
+	} {
+		if got := ruleOf(ruleQuery(r)); got != r {
+			t.Errorf("got %+v, want %+v", got, r)
+		}
+	}
+}
+
+func TestTheAnswerNamesTheRule(t *testing.T) {
+	rules := []ops.Rule{{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders", Prefix: true, Host: "*"}, {Principal: "User:checkout", Operation: "write", Kind: "topic", Name: "orders-old", Deny: true, Host: "*"}}
+	for name, want := range map[string]string{
+		"orders-eu": "Yes. The rule for this: checkout may write every topic whose name begins with orders.", "orders-old": "No. A rule forbids it: checkout may not write topic orders-old.", "payments": "No. No rule allows it.",
+	} {
+		a := &answer{Rule: ops.Rule{Principal: "User:checkout", Operation: "write", Kind: "topic", Name: name, Host: "*"}}
+		if a.decide(rules); a.Text != want || a.Yes != strings.HasPrefix(want, "Yes") {
+			t.Errorf("%s: %+v", name, a)
+		}
+	}
+}
+
+func TestAQuotaShowsItsBusiestClient(t *testing.T) {
+	const key = "producer_byte_rate"
+	quotas := []ops.Quota{{Who: "user=*", Limits: map[string]float64{key: 10e6}}, {Who: "user=billing", Limits: map[string]float64{key: 4e6}}}
+	uses := []klammapi.QuotaUse{{Key: key, User: "billing", Rate: 3e6}, {Key: key, User: "checkout", Rate: 2e6}}
+	rows := quotaRows(quotas, uses)
+	if got, want := rows[0].Most()+"; "+rows[1].Most(), "2.0MB/s of 10MB/s by checkout; 3.0MB/s of 4.0MB/s"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

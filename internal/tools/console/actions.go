@@ -1,0 +1,310 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+// action makes a change. It returns a sentence about the result, and the next page. r.undo gets the form that undoes
+// the change.
+type action func(r *request, form url.Values) (said, next string, err error)
+
+// actions are the changes by their address. Each is called through changing, which refuses them if changes are off.
+var actions = map[string]action{
+	"/topics":                   createTopic,
+	"/topics/{topic}/delete":    deleteTopic,
+	"/trash/{id}/restore":       restoreTopic,
+	"/trash/{id}/purge":         purgeTopic,
+	"/settings":                 changeSetting,
+	"/selected/protect":         protectSelected,
+	"/selected/delete":          deleteSelected,
+	"/selected/restore":         restoreSelected,
+	cancelPath:                  cancelDeletion,
+	finishPath:                  finishDeletion,
+	"/brokers/{broker}/level":   changeLogLevel,
+	"/access/quotas":            changeQuota,
+	"/topics/{topic}/protect":   protect,
+	"/topics/{topic}/unprotect": unprotect,
+	"/topics/{topic}/produce":   produce,
+	recordPath:                  enterRecord,
+	"/groups/{group}/seek":      seek,
+	"/moves/plan":               enterPlan,
+	"/moves/start":              startMoves,
+	"/moves/throttle":           throttleMoves,
+	"/moves/elect":              elect,
+	"/moves/cancel":             cancelMoves,
+	"/controller/move":          handOver,
+	"/deletions/protect":        protectPatterns,
+	"/access/rules":             addRule,
+	"/access/rules/remove":      removeRule,
+	"/access/users":             createUser,
+	"/access/users/delete":      deleteUser,
+}
+
+const maxForm = 2 << 20
+
+// changing serves a change. It refuses the change unless web.access allows it, logs it with the user, and answers with
+// a redirect.
+func (s *Server) changing(act action) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.o.Changes {
+			http.Error(w, "This console is read-only. To allow changes, set web.access=full in the broker's configuration.", http.StatusForbidden)
+			return
+		}
+		se := s.sessions.of(r)
+		if se == nil {
+			if s.o.NeedsLogin {
+				s.loginPage(w, r, http.StatusForbidden, backTo(r), "You are not signed in, or your session has ended. Nothing was changed.")
+			} else {
+				http.Error(w, capital(errNoBroker.Error())+". Nothing was changed.", http.StatusServiceUnavailable)
+			}
+			return
+		}
+		defer s.sessions.weigh(se)
+		form := se.client.Meter()
+		defer form.Close()
+		if !readForm(w, r, form) {
+			return
+		}
+		req := &request{Server: s, session: se, url: r.URL, path: r.PathValue, from: hostOf(r)}
+		var said, next string
+		// The audit has the address of this broker for every change. The client id adds that of the browser.
+		err := withNewClient(r.Context(), se.client, "console for "+req.from, func(ctx context.Context, c *ops.Client) (err error) {
+			ctx, lists := c.Hold(ctx)
+			defer lists.Release()
+			req.Context, req.part, req.client = ctx, ctx, c
+			busy := s.pages.run(ctx, visitorOf(se, r), func() { said, next, err = act(req, r.PostForm) })
+			if err != nil {
+				return cmp.Or(lists.Seal(), err)
+			}
+			return busy
+		})
+		se.client.Refresh()
+		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
+		if err != nil {
+			said, next, req.undo = "Not done: "+err.Error(), backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
+		}
+		if said == "" { // the next page shows the result
+			http.Redirect(w, r, next, http.StatusSeeOther)
+			return
+		}
+		told := req.undo // a pointer into req would keep its client
+		told.Text, told.size = said, formSize(r)
+		http.Redirect(w, r, withQuery(next, "said="+se.say(&told)), http.StatusSeeOther)
+	})
+}
+
+// formCopies is the number of copies of a form while it is read and decoded.
+const formCopies = 4
+
+func formSize(r *http.Request) int {
+	if r.ContentLength < 0 {
+		return maxForm
+	}
+	return int(min(r.ContentLength, maxForm))
+}
+
+// readForm fills r.PostForm, or answers with an error and returns false.
+func readForm(w http.ResponseWriter, r *http.Request, m *ops.Meter) bool {
+	if err := cover(r.Context(), m, formSize(r), formCopies); err != nil {
+		http.Error(w, "Nothing was changed. "+sentence(err), http.StatusServiceUnavailable)
+		return false
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+	if err := r.ParseForm(); err != nil {
+		http.Error(w, "This form cannot be read.", http.StatusBadRequest)
+		return false
+	}
+	return true
+}
+
+// withNewClient calls do with a client that logs in again like the given one, and with the time limit of a page.
+func withNewClient(ctx context.Context, like *ops.Client, id string, do func(context.Context, *ops.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	c, err := like.Again(id)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// typedMax limits the bytes of a refused form that a session keeps.
+const typedMax = 16 << 10
+
+// typedOf returns the fields of a refused form, so that the person need not type them again.
+func typedOf(form url.Values) url.Values {
+	if len(form.Encode()) > typedMax {
+		return nil
+	}
+	return form
+}
+
+func outcome(err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return "done"
+}
+
+// backTo returns the page with the form that was sent.
+func backTo(r *http.Request) string {
+	if from, err := url.Parse(r.Referer()); err == nil && from.Host == r.Host {
+		q := from.Query()
+		q.Del("said")
+		from.RawQuery = q.Encode()
+		return safeTarget(from.RequestURI())
+	}
+	return "/"
+}
+
+// newTopicOf reads the form for a new topic.
+func newTopicOf(form url.Values) (t ops.NewTopic, err error) {
+	t = ops.NewTopic{Name: strings.TrimSpace(form.Get("name")), Settings: map[string]string{}}
+	for field, into := range map[string]*int{"partitions": &t.Partitions, "copies": &t.Copies} {
+		if text := form.Get(field); text != "" {
+			if *into, err = strconv.Atoi(text); err != nil {
+				return t, fmt.Errorf("%q is not a number of %s", text, field)
+			}
+		}
+	}
+	if keep := strings.TrimSpace(form.Get("keep")); keep != "" {
+		t.Settings["retention.ms"], err = ops.Raw("retention.ms", keep)
+	}
+	return t, err
+}
+
+func createTopic(r *request, form url.Values) (string, string, error) {
+	t, err := newTopicOf(form)
+	if err != nil {
+		return "", "", err
+	}
+	made, err := r.client.CreateTopic(r, t, false)
+	if err != nil {
+		return "", "", err
+	}
+	r.undo.Preview = deletionAddress(made.Name)
+	return fmt.Sprintf("Created %s with %s.", made.Name, ops.Plural(made.Partitions, "partition")), topicAddress(made.Name), nil
+}
+
+func deleteTopic(r *request, form url.Values) (string, string, error) {
+	name := r.path("topic")
+	if form.Get("name") != name {
+		return "", "", errors.New("the typed name is different")
+	}
+	said, err := r.deleteTopics([]string{name})
+	return said, "/deletions", err
+}
+
+func protect(r *request, _ url.Values) (string, string, error) {
+	name := r.path("topic")
+	p, err := r.client.Protect(r, name, false)
+	if !p.Was {
+		r.undo = removalOf(name, "deletion.protection")
+	}
+	return name + " is protected: nobody can delete it.", topicAddress(name), err
+}
+
+// removalOf returns the undo that removes a setting of a topic.
+func removalOf(topic, key string) note {
+	return note{Undo: "/settings", Fields: map[string]string{"of": "topic/" + topic, "key": key}}
+}
+
+const protectionPause = 10 * time.Minute
+
+func unprotect(r *request, _ url.Values) (string, string, error) {
+	name := r.path("topic")
+	p, err := r.client.Unprotect(r, name, protectionPause, false)
+	if err != nil {
+		return "", "", err
+	}
+	r.undo = removalOf(name, "deletion.protection.suspended.until")
+	return fmt.Sprintf("%s can be deleted until %s. Then it is protected again.", name, p.Until.Local().Format("15:04:05")), topicAddress(name), nil
+}
+
+func restoreTopic(r *request, form url.Values) (string, string, error) {
+	d, err := r.deleted(r.path("id"))
+	if err != nil {
+		return "", "", err
+	}
+	restore := ops.Restore{Topic: d.TopicID, Swap: form.Get("swap") != ""}
+	if !restore.Swap { // the browser sends the field with both buttons
+		restore.As = strings.TrimSpace(form.Get("as"))
+	}
+	return r.restore(restore, d.Topic)
+}
+
+// restore restores a topic that had some name, and offers the preview of the way back.
+func (r *request) restore(asked ops.Restore, name string) (said, next string, err error) {
+	swapped, lookupErr := "", error(nil)
+	if asked.Swap {
+		swapped, lookupErr = r.client.TopicID(r, name)
+	}
+	t, err := r.client.RestoreTopic(r, asked, false)
+	if err != nil {
+		return "", "", err
+	}
+	if r.undo.Preview = deletionAddress(t.Name); asked.Swap && lookupErr == nil {
+		r.undo.Preview = "/trash/" + swapped // that page swaps them again
+	}
+	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
+	if t.Expiry != "" {
+		said += " " + t.Expiry + " To keep them, raise retention.ms now."
+	}
+	return said, topicAddress(t.Name), nil
+}
+
+func purgeTopic(r *request, form url.Values) (string, string, error) {
+	d, err := r.client.PurgeTopic(r, r.path("id"), true)
+	if err != nil {
+		return "", "", err
+	}
+	if form.Get("name") != d.Topic {
+		return "", "", errors.New("the typed name is different")
+	}
+	if _, err := r.client.PurgeTopic(r, d.TopicID, false); err != nil {
+		return "", "", err
+	}
+	return fmt.Sprintf("Removed %s permanently. This frees %s.", d.Topic, d.Bytes), "/deletions", nil
+}
+
+func seek(r *request, form url.Values) (string, string, error) {
+	name := r.path("group")
+	to, err := seekTo(form.Get("to"))
+	if err != nil {
+		return "", "", err
+	}
+	steps, err := r.client.PlanSeek(r, name, nil, to)
+	if err != nil {
+		return "", "", err
+	}
+	if err := r.client.Seek(r, name, steps); err != nil {
+		return "", "", err
+	}
+	r.undo = note{Undo: groupAddress(name) + "/seek", Fields: map[string]string{"to": ops.OffsetsBefore(steps).String()}}
+	return fmt.Sprintf("Moved the offsets of %s in %s.", name, ops.Plural(len(steps), "partition")), groupAddress(name), nil
+}
+
+func elect(r *request, _ url.Values) (string, string, error) {
+	parts, err := r.client.ToElect(r, "", false)
+	if err != nil || len(parts) == 0 {
+		return "All partitions are led by their preferred brokers.", "/moves", err
+	}
+	n, err := r.client.Elect(r, parts, false)
+	return ops.Plural(n, "partition") + " went back to their preferred brokers.", "/moves", err
+}
+
+func cancelMoves(r *request, form url.Values) (string, string, error) {
+	n, err := r.client.CancelReassignments(r, form.Get("topic"))
+	return "Cancelled the moves of " + ops.Plural(n, "partition") + ".", "/moves", err
+}

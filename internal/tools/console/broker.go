@@ -1,0 +1,169 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"html/template"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/tools/ops"
+)
+
+// brokerPage is the page of one broker. For a broker that is away, the data comes from the others.
+type brokerPage struct {
+	brokerCard
+	Behind   int // copies on this broker that are not in sync
+	Waits    []brokerWait
+	Stored   ops.Storage
+	Settings []ops.Setting
+	Clients  []ops.Connections
+	Loggers  []ops.Logger
+	Problems []string // why some of it is missing
+}
+
+// Gone reports whether the broker is down.
+func (b brokerPage) Gone() bool { return b.Away() }
+
+// LedRows returns the rows of the topics that the broker leads. A template would take several times as long.
+func (b brokerPage) LedRows() template.HTML {
+	var rows strings.Builder
+	for _, t := range b.Stored.Leads {
+		rows.WriteString(storedRow(t.Topic, "break", t.Partitions.String(), t.Bytes))
+	}
+	return template.HTML(rows.String())
+}
+
+// LargestRows returns the rows of the broker's largest partitions.
+func (b brokerPage) LargestRows() template.HTML {
+	var rows strings.Builder
+	for _, p := range b.Stored.Largest {
+		rows.WriteString(storedRow(p.Topic, "n", strconv.Itoa(int(p.Partition)), p.Bytes))
+	}
+	return template.HTML(rows.String())
+}
+
+func storedRow(topic, class, partitions string, size ops.Bytes) string {
+	esc := template.HTMLEscapeString
+	return `<tr><td class="break"><a class="name" href="` + esc(topicAddress(topic)) + `?tab=partitions">` + esc(topic) + `</a></td><td class="` + class + `">` +
+		partitions + `</td><td class="n nowrap">` + size.String() + `</td></tr>`
+}
+
+// brokerWait is something that waits until the broker is back, or has caught up.
+type brokerWait struct {
+	Bad       bool // data cannot be read or written until then
+	What      string
+	Means     string
+	Link, Act string
+}
+
+const namesShown = 5
+
+func broker(r *request) builder {
+	id, err := r.brokerID()
+	if err != nil {
+		return built(nil, err)
+	}
+	t, leftovers := r.beginTraffic(), r.beginLeftovers()
+	one, err := r.beginBrokers(id)
+	waiting, waitingErr := r.waitingFor(id)
+	if err := errors.Join(err, waitingErr); err != nil {
+		return built(nil, err)
+	}
+	answers := optional(r, "answers", func() (p brokerPage) {
+		if len(one.known) > 0 && !one.known[0].Away() {
+			p.Broker = one.wait()[0]
+			p.ask(r)
+		}
+		return p
+	})
+	return func() (any, error) {
+		left := slices.DeleteFunc(slices.Clone(leftovers.value()), func(l ops.Leftover) bool { return l.Broker != id })
+		if len(one.known)+len(left) == 0 {
+			return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no broker %d", id), Next: "No partition has a copy on it, and nothing waits for it."}
+		}
+		p := answers.value()
+		runs := p.Runs
+		p.brokerCard = brokerCard{Broker: ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
+		if len(one.known) > 0 {
+			p.brokerCard = one.cards(t.value(), nil)[0]
+		}
+		p.Runs = cmp.Or(runs, p.Runs)
+		p.Behind, p.Waits = waiting.Behind.Count, waitsFor(id, waiting, r.deletions.value(), left) // only klamm's controllers know the deletions
+		return p, nil
+	}
+}
+
+// waitingFor returns the partitions that wait for a broker. It asks only if the counts show that any wait.
+func (r *request) waitingFor(id int32) (ops.Waiting, error) {
+	counts, err := r.client.Counts(r)
+	if err != nil || counts.NotInSync+counts.Leaderless == 0 {
+		return ops.Waiting{}, err
+	}
+	return r.client.WaitingFor(r, id)
+}
+
+// ask fills in the answers of the broker itself.
+func (p *brokerPage) ask(r *request) {
+	var errs [2]error
+	together(
+		func() {
+			if p.Runs == "" || p.Runs == "Kafka" { // the status has no release
+				p.Runs = r.client.Runs(r.part, p.ID)
+			}
+		},
+		func() { p.Clients = r.client.Connections(r.part, p.ID) },
+		func() { p.Loggers, _ = r.client.Loggers(r.part, p.ID) }, // the settings have the same error
+		func() { p.Stored, errs[0] = r.client.Storage(r.part, p.ID) },
+		func() { p.Settings, errs[1] = r.client.ChangedBrokerSettings(r.part, p.ID) },
+	)
+	for _, err := range errs {
+		if err != nil {
+			p.Problems = append(p.Problems, sentence(err))
+		}
+	}
+}
+
+// waitsFor returns the things that wait for a broker, those with data that cannot be read first.
+func waitsFor(id int32, partitions ops.Waiting, deletions []ops.Deletion, leftovers []ops.Leftover) []brokerWait {
+	offline, missing := partitions.Offline, partitions.Behind
+	var deleting, removing []string
+	for _, d := range deletions {
+		if slices.ContainsFunc(d.Reasons, func(r ops.DeletionReason) bool { return r.Broker != nil && *r.Broker == id }) {
+			deleting = append(deleting, d.Topic)
+		}
+	}
+	for _, l := range leftovers {
+		removing = append(removing, l.Topic)
+	}
+	var out []brokerWait
+	add := func(names []string, count int, w brokerWait) {
+		if len(names) > 0 {
+			w.Means += " Affected: " + firstNames(names, count) + "."
+			out = append(out, w)
+		}
+	}
+	add(offline.First, offline.Count, brokerWait{true, ops.Plural(offline.Count, "partition") + " without a leader", "They cannot be read or written until a broker with a complete copy is back. This broker has one.", "/topics", "Topics"})
+	add(missing.First, missing.Count, brokerWait{false, ops.Plural(missing.Count, "partition") + " with a copy that is not in sync", "They can be read and written. The copy is completed when the broker is back.", "/topics", "Topics"})
+	add(deleting, len(deleting), brokerWait{false, ops.Plural(len(deleting), "deletion") + " waiting", "They continue when the broker answers.", "/deletions", "See why"})
+	add(removing, len(removing), brokerWait{false, ops.Plural(len(removing), "deleted topic") + " with files on this broker", "The broker removes the files when it is back.", "/deletions", "Deletions"})
+	return out
+}
+
+// some lists the first of many names.
+func some(names []string) string { return someNames(names) + "." }
+
+// someNames is some without the full stop.
+func someNames(names []string) string { return firstNames(names, len(names)) }
+
+// firstNames lists the first names of a list with the given length.
+func firstNames(names []string, length int) string {
+	shown := names[:min(len(names), namesShown)]
+	text := strings.Join(shown, ", ")
+	if more := length - len(shown); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}

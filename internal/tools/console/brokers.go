@@ -1,0 +1,81 @@
+package console
+
+import (
+	"slices"
+
+	"klamm/internal/tools/ops"
+)
+
+// brokerCard is a broker with its work.
+type brokerCard struct {
+	ops.Broker
+	Late    bool // it has not reported its status yet
+	Written []float64
+	Trash   ops.Bytes // of deleted topics
+}
+
+// brokerParts has a part for each broker, so that a silent one does not hide the status of the others.
+type brokerParts struct {
+	known    []ops.Broker
+	statuses []*part[ops.Broker]
+}
+
+// beginBrokers asks the brokers for their status; only those with the given ids if there are any.
+func (r *request) beginBrokers(only ...int32) (brokerParts, error) {
+	known, err := r.client.KnownBrokers(r)
+	b := brokerParts{known: slices.DeleteFunc(known, func(b ops.Broker) bool { return only != nil && !slices.Contains(only, b.ID) })}
+	for _, one := range b.known {
+		b.statuses = append(b.statuses, optional(r, "brokers", func() ops.Broker { return r.client.WithStatus(r, one) }))
+	}
+	return b, err
+}
+
+// wait returns the brokers when all have answered, or their time is over.
+func (b brokerParts) wait() []ops.Broker {
+	out := make([]ops.Broker, len(b.statuses))
+	for i, s := range b.statuses {
+		out[i], _ = s.wait()
+	}
+	return out
+}
+
+// list returns the brokers to a builder. Late ones have no status.
+func (b brokerParts) list() []ops.Broker {
+	out := slices.Clone(b.known)
+	for i, s := range b.statuses {
+		if !s.late {
+			out[i] = s.data
+		}
+	}
+	return out
+}
+
+func (b brokerParts) cards(t traffic, deleted []ops.DeletedTopic) []brokerCard {
+	out := make([]brokerCard, len(b.known))
+	for i, one := range b.list() {
+		out[i] = brokerCard{Broker: one, Late: b.statuses[i].late, Written: t.Brokers[one.ID]}
+		for _, d := range deleted {
+			out[i].Trash += d.On[one.ID]
+		}
+	}
+	return out
+}
+
+func (r *request) beginTrash() *part[[]ops.DeletedTopic] {
+	return begin(r, "trash", func() ([]ops.DeletedTopic, error) { return r.client.DeletedTopics(r.part) })
+}
+
+func (r *request) beginTrashRules() *part[ops.TrashRules] {
+	return optional(r, "rules", func() ops.TrashRules { return r.client.TrashRules(r.part) })
+}
+
+type brokersPage struct {
+	Brokers []brokerCard
+	Rules   ops.TrashRules
+}
+
+func brokers(r *request) builder {
+	t, deleted, rules := r.beginTraffic(), r.beginTrash(), r.beginTrashRules()
+	all, err := r.beginBrokers()
+	return func() (any, error) { return brokersPage{all.cards(t.value(), deleted.value()), rules.value()}, err }
+}

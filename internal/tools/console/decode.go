@@ -1,0 +1,57 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"unicode/utf8"
+
+	"klamm/internal/tools/ops"
+)
+
+// shownRecord is a record as a user may see it.
+type shownRecord struct {
+	ops.Record
+	size   ops.Bytes // of the stored key and value
+	schema string    // the schema with which it was decoded, or why that failed; "" for none
+	memory int       // reserved for the decoded key and value
+}
+
+// decode applies the schemas and the masks to a copy of a record. as is topicPage.As. The caller releases the
+// memory of the result.
+func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
+	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value))}
+	reserve := func(n int) error {
+		err := meter.Reserve(ctx, n)
+		if err == nil {
+			out.memory += n
+		}
+		return err
+	}
+	if as == "" {
+		key, ofKey, keyErr := s.registry.DecodeWithin(ctx, rec.Key, reserve)
+		value, ofValue, valueErr := s.registry.DecodeWithin(ctx, rec.Value, reserve)
+		out.Key, out.Value, out.schema = key, value, cmp.Or(ofValue, ofKey)
+		if err := errors.Join(valueErr, keyErr); err != nil {
+			out.schema = cut(err.Error(), valueShown)
+		}
+	}
+	hidden.apply(&out.Record)
+	return out
+}
+
+// trimmed returns the record without the part of its key and value that no page shows.
+func (r *shownRecord) trimmed() *ops.Record {
+	out := r.Record
+	out.Key, out.Value = beginning(r.Key), beginning(r.Value)
+	return &out
+}
+
+// beginning returns about valueOpened bytes. It keeps the last letter whole, so that text stays text.
+func beginning(b []byte) []byte {
+	n := min(len(b), valueOpened)
+	for n < min(len(b), valueOpened+utf8.UTFMax) && !utf8.RuneStart(b[n]) {
+		n++
+	}
+	return b[:n]
+}

@@ -1,0 +1,72 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"html/template"
+	"net/http"
+	"slices"
+	"strings"
+
+	"klamm/internal/tools/ops"
+)
+
+// hit is a result of the search.
+type hit struct{ name, kind, address string }
+
+var pageHits = []hit{{"Overview", "page", "/"}, {"Brokers", "page", "/brokers"}, {"Topics", "page", "/topics"}, {"Groups", "page", "/groups"}, {"Deletions & trash", "page", "/deletions"},
+	{"Controller", "page", "/controller"}, {"Reassignments", "page", "/moves"}, {"Users, rules, quotas", "page", "/access"}, {"Audit", "page", "/audit"}, {"New topic", "action", "/topics/new"}}
+
+const hitsShown = 9
+
+// serveFind returns the things with a text in their name, for the search dialog.
+func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
+	se := s.sessions.of(r)
+	if se == nil {
+		http.Error(w, "sign in again", http.StatusForbidden)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	defer cancel()
+	all := slices.Clone(pageHits)
+	var groups []string
+	var cluster *ops.Cluster
+	asked := strings.ToLower(r.URL.Query().Get("q"))
+	topics := &ops.TopicSelection{}
+	lookups := []func(){func() {
+		if found, err := se.client.SelectTopics(ctx, ops.TopicQuery{Text: asked, Internal: true, Limit: hitsShown}); err == nil {
+			topics = found
+		}
+	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
+	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
+		se.client.AwaitShare(ctx)
+		var lists *ops.Hold
+		ctx, lists = se.client.Hold(ctx)
+		defer lists.Release()
+		together(lookups...)
+		groups = slices.DeleteFunc(groups, func(name string) bool { return !strings.Contains(strings.ToLower(name), asked) })
+		groups = slices.Clone(groups[:min(len(groups), hitsShown)])
+	})
+	if cluster != nil {
+		for _, id := range cluster.Brokers {
+			all = append(all, hit{fmt.Sprint("Broker ", id), "broker", fmt.Sprint("/brokers/", id)})
+		}
+	}
+	for _, name := range topics.Names() {
+		all = append(all, hit{name, "topic", topicAddress(name)})
+	}
+	for _, name := range groups {
+		all = append(all, hit{name, "group", groupAddress(name)})
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	shown := 0
+	for _, h := range all {
+		if shown < hitsShown && strings.Contains(strings.ToLower(h.name), asked) {
+			shown++
+			fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a></li>`, template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
+		}
+	}
+	if shown == 0 {
+		fmt.Fprint(w, `<li class="empty">Nothing has this in its name.</li>`)
+	}
+}

@@ -1,0 +1,99 @@
+package console
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// Finding is a problem with a link to its page.
+type Finding struct {
+	ops.Finding
+	Link, Act string
+	Since     time.Time // zero if it is not known
+}
+
+// Bad reports whether data cannot be read or written. Other findings are less urgent.
+func (f Finding) Bad() bool { return f.Severity == ops.SeverityError }
+
+// findingsOfAKind limits the findings with the same code on the overview. A client can cause one for each of its
+// groups, and these must not hide the others.
+const findingsOfAKind = 10
+
+func firstOfEachKind(all []ops.Finding) (first []ops.Finding) {
+	seen := map[string]int{}
+	for _, f := range all {
+		if seen[f.Code]++; seen[f.Code] <= findingsOfAKind {
+			first = append(first, f)
+		}
+	}
+	return first
+}
+
+// linked adds the links to findings.
+func linked(all []ops.Finding) []Finding {
+	out := make([]Finding, len(all))
+	for i, f := range all {
+		out[i] = Finding{Finding: f, Link: "/topics", Act: "Topics"}
+		kind, name, _ := strings.Cut(f.Subject, " ")
+		switch {
+		case f.Code == "deletion-waits":
+			out[i].Link, out[i].Act = "/deletions", "See why"
+		case f.Code == "throttle-left":
+			out[i].Link, out[i].Act = "/moves", "Reassignments"
+		case f.Code == "no-controller":
+			out[i].Link, out[i].Act = "/controller", "Controller"
+		case kind == "broker":
+			out[i].Link, out[i].Act = "/brokers/"+url.PathEscape(name), "Broker "+name
+		case kind == "group":
+			out[i].Link, out[i].Act = groupAddress(name), "Show the group"
+		}
+	}
+	return out
+}
+
+// addTimes sets when the problems began, as far as the brokers remember it.
+func addTimes(all []Finding, members []klammapi.MemberChange, s ops.State, now time.Time) {
+	for i, f := range all {
+		for _, m := range members { // the oldest first
+			if f.Code == "broker-down" && m.Kind == klammapi.Left && f.Subject == fmt.Sprint("broker ", m.Broker) {
+				all[i].Since = m.At
+			}
+		}
+		for _, d := range s.Deletions {
+			if f.Code == "deletion-waits" && f.Subject == "topic "+d.Topic {
+				all[i].Since = d.QueuedAt
+			}
+		}
+		for _, g := range s.Groups {
+			if f.Code == "group-falls-behind" && g.Falling != nil && strings.TrimPrefix(f.Subject, "group ") == g.Name {
+				all[i].Since = now.Add(-g.Falling.For.Duration()).Truncate(time.Minute)
+			}
+		}
+	}
+}
+
+var numbers = []string{"No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"}
+
+// counted returns a number at the start of a sentence, and the words for one or for several behind it.
+func counted(n int, one, several string) string {
+	switch {
+	case n == 1:
+		return "One " + one
+	case n < len(numbers):
+		return numbers[n] + " " + several
+	}
+	return ops.Count(n).String() + " " + several
+}
+
+// headline returns the first sentence of the overview.
+func headline(all []ops.Finding) string {
+	if len(all) == 0 {
+		return "All is well"
+	}
+	return counted(len(all), "thing needs you", "things need you")
+}

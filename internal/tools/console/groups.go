@@ -1,0 +1,219 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+type groupsPage struct {
+	Groups []groupRow
+	Filter string
+	Sort   string // "name", or "" for the furthest behind first
+	More   int
+	Lead   string
+	Open   string       // the name of the open group; "" for none
+	Group  *groupDetail // the open group
+}
+
+type groupRow struct {
+	ops.Group
+	Trend ops.GroupTrend
+	Open  bool
+}
+
+type groupDetail struct {
+	*ops.GroupReport
+	Since  time.Time    // of the first value of the charts
+	Most   ops.Count    // the largest number of records behind in one partition
+	Spread string       // how the unread records are spread over the partitions
+	Moves  []offsetMove // the latest first
+}
+
+// offsetMove is a past change of a group's offsets.
+type offsetMove struct {
+	klammapi.Change
+	Before string // the former offsets, for the preview of a move
+}
+
+const (
+	movesShown = 5
+	movesKept  = 7 * 24 * time.Hour
+)
+
+// offsetMoves returns the recent moves of a group's offsets that can be undone.
+func offsetMoves(all []klammapi.Change, group string, now time.Time) (out []offsetMove) {
+	for _, c := range all {
+		if before := klammapi.OffsetsOf(c.Undo, group); before != "" && now.Sub(c.At) < movesKept && len(out) < movesShown {
+			out = append(out, offsetMove{c, before})
+		}
+	}
+	return out
+}
+
+func groups(r *request) builder { return r.groupsWith("") }
+
+func group(r *request) builder { return r.groupsWith(r.path("group")) }
+
+// groupsWith returns the list of groups, with the details of one of them; "" for none.
+func (r *request) groupsWith(name string) builder {
+	asked := groupsPage{Filter: r.query("filter"), Sort: r.query("sort"), Open: name}
+	list := begin(r, "groups", func() (groupsPage, error) { return asked.withList(r) })
+	if name == "" {
+		return func() (any, error) { return list.or(asked), list.failure() }
+	}
+	report := begin(r, "group", func() (*ops.GroupReport, error) { return r.client.Group(r, name) })
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: "group"}) // the page is useful without them
+	return func() (any, error) {
+		p, now := list.or(asked), r.o.Now()
+		if open, err := report.get(); err == nil {
+			p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * ops.TrendEvery),
+				Most: open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now)}
+		}
+		return p, cmp.Or(report.failure(), list.failure())
+	}
+}
+
+// withList returns the page with the groups that match its filter.
+func (p groupsPage) withList(r *request) (groupsPage, error) {
+	all, err := r.client.Groups(r, "")
+	if err != nil {
+		return p, err
+	}
+	for _, g := range all {
+		if strings.Contains(strings.ToLower(g.Name+" "+strings.Join(g.Topics, " ")), strings.ToLower(p.Filter)) {
+			p.Groups = append(p.Groups, groupRow{Group: g, Open: g.Name == p.Open})
+		}
+	}
+	if p.Sort == "name" {
+		slices.SortFunc(p.Groups, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
+	} else {
+		slices.SortStableFunc(p.Groups, func(a, b groupRow) int { return cmp.Compare(b.Age, a.Age) })
+	}
+	p.Lead = groupsSentence(all)
+	if len(p.Groups) > rowsShown {
+		p.More, p.Groups = len(p.Groups)-rowsShown, p.Groups[:rowsShown]
+	}
+	r.addTrends(p.Groups)
+	return p, nil
+}
+
+func (r *request) addTrends(rows []groupRow) {
+	shown := make([]ops.Group, len(rows))
+	for i, row := range rows {
+		shown[i] = row.Group
+	}
+	trends := r.client.Trends(r.part, shown, false)
+	for i, row := range rows {
+		rows[i].Trend = trends[row.Name]
+	}
+}
+
+// groupsSentence counts the groups, and those with a problem.
+func groupsSentence(all []ops.Group) string {
+	falling, idle := 0, 0
+	for _, g := range all {
+		if g.Falling != nil {
+			falling++
+		} else if g.Behind > 0 && g.Members == 0 {
+			idle++
+		}
+	}
+	text := ops.Plural(len(all), "group") + "."
+	if falling > 0 {
+		text += " " + counted(falling, "falls", "fall") + " further behind."
+	}
+	if idle > 0 {
+		text += " " + counted(idle, "has", "have") + " records to read, but no members."
+	}
+	return text
+}
+
+// spread returns how the unread records of a group are spread over its partitions; "" if there are few.
+func spread(g *ops.GroupReport) string {
+	most := g.Furthest()
+	switch n := ops.Count(len(g.Offsets)); {
+	case n < 3 || g.Behind < 10*n:
+		return ""
+	case most.Behind*2 > g.Behind:
+		return fmt.Sprintf("partition %d of %s has most of it", most.Partition, most.Topic)
+	case most.Behind*n < 2*g.Behind:
+		return "spread evenly: no single slow key"
+	}
+	return "some partitions have more than others"
+}
+
+// late returns how far a group is behind, in time if that is known, otherwise in records.
+func late(age ops.Age, behind ops.Count) template.HTML {
+	records := ops.Plural(int(behind), "record")
+	switch {
+	case behind < 0:
+		return "not known"
+	case behind == 0:
+		return "up to date"
+	case age > 0:
+		return template.HTML(`<span title="` + records + `">` + age.String() + `</span>`)
+	}
+	return template.HTML(records)
+}
+
+type seekPage struct {
+	Group, To string
+	Steps     []ops.SeekStep
+	Members   int
+	Skipped   ops.Count
+}
+
+func seekPreview(r *request) (any, error) {
+	name, text := r.path("group"), cmp.Or(r.query("to"), "oldest")
+	g, err := r.client.Group(r, name)
+	if err != nil {
+		return nil, err
+	}
+	to, err := seekTo(text)
+	if err != nil {
+		return nil, err
+	}
+	steps, err := r.client.PlanSeek(r, name, nil, to)
+	p := seekPage{Group: name, To: text, Steps: steps, Members: g.Members}
+	for _, s := range steps {
+		if s.Was >= 0 {
+			p.Skipped += max(s.Next-s.Was, 0)
+		}
+	}
+	return p, err
+}
+
+func seekTo(text string) (ops.SeekTo, error) {
+	switch text {
+	case "oldest":
+		return ops.SeekTo{Oldest: true}, nil
+	case "newest", "now":
+		return ops.SeekTo{Newest: true}, nil
+	}
+	if other, ok := strings.CutPrefix(text, "group:"); ok && other != "" {
+		return ops.SeekTo{Group: other}, nil
+	}
+	if strings.HasPrefix(text, "{") {
+		var to ops.SeekTo
+		if err := json.Unmarshal([]byte(text), &to.Offsets); err != nil {
+			return to, &ops.Error{Kind: ops.Usage, Text: "these are not offsets: " + err.Error(), Next: "Write them like {\"orders\":{\"0\":1200}}."}
+		}
+		return to, nil
+	}
+	if t, err := time.ParseInLocation("2006-01-02T15:04", text, time.Local); err == nil {
+		return ops.SeekTo{Time: t}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return ops.SeekTo{By: n}, nil
+	}
+	return ops.SeekTo{}, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a valid position", text), Next: "Choose oldest, newest, a time, or a number of records."}
+}

@@ -1,0 +1,49 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+func TestThePagesOfATopicShowAPartOfManyReaders(t *testing.T) {
+	report := &ops.TopicReport{Name: "orders"}
+	for i := range rowsShown + 50 {
+		report.Readers = append(report.Readers, ops.Reader{Group: fmt.Sprint("reader-", i), Members: i / rowsShown})
+	}
+	for rest, page := range map[string]string{
+		"And 50 more groups.":                   rendered(t, "topic", topicPage{TopicReport: report, Tab: "groups"}, true),
+		"In total 250 groups, 50 with members.": rendered(t, "deletetopic", deletionPage{TopicUse: &ops.TopicUse{TopicReport: report}}, true),
+	} {
+		wantText(t, page, rest)
+		if n := strings.Count(page, ">reader-"); n != rowsShown {
+			t.Errorf("the page with %q has %d readers", rest, n)
+		}
+	}
+}
+
+func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
+	state := ops.State{Partitions: &ops.PartitionCounts{All: 1}, Brokers: []ops.Broker{{ID: 1, Controller: true}}}
+	for i := range 500 {
+		state.Groups = append(state.Groups, ops.Group{Name: fmt.Sprint("idle-", i), Behind: 1e6})
+	}
+	state.Groups = append(state.Groups, ops.Group{Name: "billing", Members: 1, Behind: 5, Falling: &ops.Falling{}})
+	p := overviewPage{Partitions: state.Partitions}
+	p.judge(&request{Server: &Server{o: Options{Now: time.Now}}}, state)
+	wantText(t, rendered(t, "overview", p, true), "501 things need you", "Group idle-9 ", "Group billing", "And 490 more like these.")
+}
+
+func TestThePageOfDeletionsShowsAPartOfManyLeftovers(t *testing.T) {
+	var p deletionsPage
+	for i := range rowsShown + 50 {
+		p.Leftovers = append(p.Leftovers, ops.Leftover{Topic: fmt.Sprint("left-", i)})
+	}
+	page := rendered(t, "deletions", p, true)
+	wantText(t, page, "And 50 more.")
+	if n := strings.Count(page, ">left-"); n != rowsShown {
+		t.Errorf("the page has %d leftovers", n)
+	}
+}

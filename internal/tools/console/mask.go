@@ -1,0 +1,86 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"klamm/internal/tools/ops"
+)
+
+// mask is an entry of web.mask. Both parts are patterns.
+type mask struct{ topic, field string }
+
+func parseMasks(entries []string) (out []mask, err error) {
+	for _, entry := range entries {
+		topic, field, _ := strings.Cut(entry, ":")
+		if topic == "" || field == "" {
+			return nil, fmt.Errorf("web.mask: %q names no topic and field; write it like orders:card.*", entry)
+		}
+		out = append(out, mask{topic, field})
+	}
+	return out, nil
+}
+
+// hiddenFields has patterns for the paths of JSON fields, such as card.number. Arrays add nothing to a path.
+type hiddenFields []string
+
+// hiddenFields returns the fields of a topic that the user of a session must not see.
+func (s *Server) hiddenFields(ctx context.Context, se *session, topic string) (fields hiddenFields) {
+	for _, m := range s.masks {
+		if ops.Matches(m.topic, topic) {
+			fields = append(fields, m.field)
+		}
+	}
+	if fields != nil && s.o.NeedsLogin && se.client.Allows(ctx, topic, "alter") {
+		return nil
+	}
+	return fields
+}
+
+// hiddenDepth is the depth from which all fields are hidden. It limits the work for the paths of one record.
+const hiddenDepth = 32
+
+// apply replaces the hidden fields in the value of a record. It hides a value completely if that is not a JSON object
+// or array. It must run before a filter, which would otherwise reveal the fields.
+func (h hiddenFields) apply(rec *ops.Record) {
+	if h == nil || rec.Value == nil {
+		return
+	}
+	var value any
+	in := json.NewDecoder(bytes.NewReader(rec.Value))
+	in.UseNumber()
+	if len(rec.Value) < valueOpened {
+		_ = in.Decode(&value) // it stays nil after an error
+	}
+	switch value.(type) {
+	case map[string]any, []any:
+		var out bytes.Buffer
+		enc := json.NewEncoder(&out)
+		enc.SetEscapeHTML(false)
+		_ = enc.Encode(h.hide(value, "", 0)) // decoded values have no errors
+		rec.Value = bytes.TrimSpace(out.Bytes())
+	default:
+		rec.Value = []byte(ops.HiddenValue)
+	}
+}
+
+func (h hiddenFields) hide(value any, path string, depth int) any {
+	if depth > hiddenDepth || path != "" && slices.ContainsFunc(h, func(pattern string) bool { return ops.Matches(pattern, path[1:]) }) {
+		return ops.HiddenValue
+	}
+	switch v := value.(type) {
+	case map[string]any:
+		for name, field := range v {
+			v[name] = h.hide(field, path+"."+name, depth+1)
+		}
+	case []any:
+		for i, item := range v {
+			v[i] = h.hide(item, path, depth+1)
+		}
+	}
+	return value
+}

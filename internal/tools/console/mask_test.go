@@ -1,0 +1,28 @@
+package console
+
+import (
+	"testing"
+
+	"klamm/internal/tools/ops"
+)
+
+func TestMaskedFieldsAreHidden(t *testing.T) {
+	for value, want := range map[string]string{
+		`{"card":{"number":"4111","ends":12},"id":12345678901234567890}`: `{"card":{"ends":"(hidden)","number":"(hidden)"},"id":12345678901234567890}`,
+		`[{"people":[{"\u006dail":"a@b"}]}]`:                             `[{"people":[{"mail":"(hidden)"}]}]`,
+		`{"id":1} {"card":{"number":"4111"}}`:                            `{"id":1}`,
+		`{"card":{"number":"4111"`:                                       `(hidden)`,
+		`"{\"card\":{\"number\":4111}}"`:                                 `(hidden)`,
+	} {
+		rec := &ops.Record{Value: []byte(value)}
+		if (hiddenFields{"card.*", "people.mail"}).apply(rec); string(rec.Value) != want {
+			t.Errorf("%s is shown as %s, want %s", value, rec.Value, want)
+		}
+	}
+}
+
+func TestAMaskWithoutAFieldIsRefused(t *testing.T) {
+	if _, err := New(Options{Masks: []string{"orders"}}); err == nil {
+		t.Error("the console starts, and would hide nothing")
+	}
+}

@@ -1,0 +1,150 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+type overviewPage struct {
+	Headline, Lead string
+	Findings       []Finding
+	MoreFindings   int // left out of Findings
+	Traffic        traffic
+	Partitions     *ops.PartitionCounts
+	Brokers        []brokerCard
+	Busiest        []topicRow
+	Happened       []happening
+}
+
+type topicRow struct {
+	ops.Topic
+	Written []float64 // bytes a second, by minute
+	Read    float64
+}
+
+const (
+	busiestShown = 8
+	changesShown = 8
+	// If fewer topics are written, the largest of this number of topics follow.
+	largestOf = 50
+)
+
+func overview(r *request) builder {
+	t, behind, trash, rules := r.beginTraffic(), r.beginBehind(), r.beginTrash(), r.beginTrashRules()
+	busiest := begin(r, "busiest", func() ([]topicRow, error) {
+		written, _ := t.wait()
+		return r.busiest(written)
+	})
+	groups := begin(r, "groups", func() ([]ops.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
+	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: changesShown})
+	brokers, err := r.beginBrokers()
+	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
+	recoveries := optional(r, "recoveries", func() []ops.Recovery {
+		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
+			return nil
+		}
+		return r.client.Recoveries(r.part)
+	})
+	return func() (any, error) {
+		counts, countsErr := r.counts.get()
+		if err := cmp.Or(err, countsErr, busiest.failure()); err != nil {
+			return nil, err
+		}
+		p := overviewPage{Partitions: counts, Traffic: t.value(), Busiest: slices.Clone(busiest.value()), Brokers: brokers.cards(t.value(), trash.value())}
+		for i, t := range p.Busiest {
+			p.Busiest[i].Behind = behind.value()[t.Name]
+		}
+		if n := len(p.Traffic.Behind); n > 0 { // the last sample can be 20 seconds older than the number above the chart
+			p.Traffic.Behind = append(p.Traffic.Behind[:n-1:n-1], float64(counts.NotInSync))
+		}
+		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
+		p.judge(r, ops.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
+			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value()})
+		return p, nil
+	}
+}
+
+// BusiestRows returns the number of rows that the table of the busiest topics will have, with its head.
+func (p overviewPage) BusiestRows() int { return 1 + min(p.Partitions.Topics, busiestShown) }
+
+// judge adds the findings and the first sentences.
+func (p *overviewPage) judge(r *request, state ops.State) {
+	all := state.Findings()
+	p.Findings = linked(firstOfEachKind(all))
+	p.MoreFindings = len(all) - len(p.Findings)
+	addTimes(p.Findings, p.Traffic.members, state, r.o.Now())
+	p.Headline, p.Lead = headline(all), "Every partition has a leader and all its copies."
+	if p.Partitions.All == 0 && r.session.user != "" {
+		p.Lead = "You see no partitions."
+	} else if p.Partitions.All == 0 {
+		p.Lead = "The brokers are ready for the first topic."
+	}
+	if slices.ContainsFunc(p.Findings, Finding.Bad) {
+		p.Lead = "Some data cannot be read or written now."
+	} else if len(p.Findings) > 0 {
+		p.Lead = "No partition is offline."
+	}
+}
+
+// busiest returns the topics with the most traffic, and then the largest ones.
+func (r *request) busiest(t traffic) ([]topicRow, error) {
+	selected, err := r.client.SelectTopics(r, ops.TopicQuery{First: t.mostWritten(), Limit: largestOf})
+	if err != nil {
+		return nil, err
+	}
+	rows := t.rows(r.withSizes(selected.Topics, nil))
+	slices.SortStableFunc(rows, func(a, b topicRow) int {
+		return cmp.Or(cmp.Compare(latest(b.Written), latest(a.Written)), cmp.Compare(b.Bytes, a.Bytes))
+	})
+	return rows[:min(len(rows), busiestShown)], nil
+}
+
+// withSizes returns a copy of the topics with their sizes. It asks for those that are not known.
+func (r *request) withSizes(topics []ops.Topic, known ops.TopicSizes) []ops.Topic {
+	sizes := make(map[string]ops.Bytes, len(known))
+	for _, s := range known {
+		sizes[s.Name] = s.Bytes
+	}
+	topics = slices.Clone(topics)
+	var unknown []*ops.Topic
+	for i := range topics {
+		if topics[i].Bytes = sizes[topics[i].Name]; topics[i].Bytes == 0 {
+			unknown = append(unknown, &topics[i])
+		}
+	}
+	if len(unknown) > 0 {
+		r.client.AddSizes(r, unknown)
+	}
+	return topics
+}
+
+func (t traffic) rows(topics []ops.Topic) []topicRow {
+	rows := make([]topicRow, len(topics))
+	for i, topic := range topics {
+		rows[i] = topicRow{topic, t.topicWritten[topic.Name], t.topicRead[topic.Name]}
+	}
+	return rows
+}
+
+// beginTraffic asks all brokers for their last hour.
+func (r *request) beginTraffic() *part[traffic] {
+	return optional(r, "traffic", func() traffic {
+		live := r.liveBrokers()
+		if live == nil { // the client would use the empty answer again
+			return traffic{}
+		}
+		all := r.client.Histories(r, live)
+		t := sumTraffic(all, time.Now())
+		t.Without = slices.DeleteFunc(slices.Clone(live), func(id int32) bool { _, has := all[id]; return has })
+		return t
+	})
+}
+
+// beginBehind asks for the group that is furthest behind in each topic.
+func (r *request) beginBehind() *part[map[string]*ops.Behind] {
+	return optional(r, "behind", func() map[string]*ops.Behind { return r.client.FurthestBehind(r) })
+}

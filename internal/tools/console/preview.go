@@ -1,0 +1,246 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// preview is a page that describes a change, and has the button that makes it.
+type preview struct {
+	Title, Lead string
+	Facts       []fact
+	Warnings    []string
+	Loss        string // the data that the change deletes for good; "" for none
+	Confirm     string // the text that the person has to type; "" for none
+	Command     string // makes the same change
+	Back        string // the address for people who decide against it
+	Button      string
+	Action      string     // "" if there is nothing to do
+	Fields      url.Values // of the form for Action
+}
+
+type fact struct{ Label, Text string }
+
+// settingsAddress returns the page with the settings of a topic or broker.
+func settingsAddress(t ops.Configurable) string {
+	switch {
+	case t.Topic != "":
+		return topicAddress(t.Topic) + "?tab=settings"
+	case t.Broker < 0:
+		return "/brokers"
+	}
+	return fmt.Sprint("/brokers/", t.Broker)
+}
+
+// settingOf reads the change of one setting from a form. An empty value removes the setting.
+func settingOf(form url.Values) (t ops.Configurable, set map[string]string, unset []string, err error) {
+	t, err = ops.ParseConfigurable(form.Get("of"))
+	key, value := strings.TrimSpace(form.Get("key")), strings.TrimSpace(form.Get("value"))
+	if value == "" {
+		return t, nil, []string{key}, err
+	}
+	return t, map[string]string{key: value}, nil, err
+}
+
+func settingText(key, value string) string { return cmp.Or(ops.Readable(key, value), "the default") }
+
+func previewSetting(r *request) (any, error) {
+	t, set, unset, err := settingOf(r.url.Query())
+	if err != nil {
+		return nil, err
+	}
+	changes, loss, err := r.client.PreviewSettings(r, t, set, unset)
+	if err != nil {
+		return nil, err
+	}
+	c := changes[0]
+	p := preview{Title: fmt.Sprintf("Change %s of %s?", c.Key, strings.Replace(t.String(), "/", " ", 1)), Lead: "No record is deleted because of it now. You can undo it.",
+		Facts:   []fact{{"Now", settingText(c.Key, c.Was)}, {"Afterwards", settingText(c.Key, c.Value)}},
+		Command: fmt.Sprintf("klamm config unset %s %s", t, c.Key), Back: settingsAddress(t), Button: "Change", Action: "/settings",
+		Fields: url.Values{"of": {t.String()}, "key": {c.Key}, "value": {c.Value}}}
+	if c.Value != "" {
+		p.Command = fmt.Sprintf("klamm config set %s %s", t, ops.ShellWord(c.Key+"="+ops.Typed(c.Key, c.Value)))
+	}
+	if loss != "" {
+		p.Lead, p.Loss, p.Confirm = "This change deletes records.", loss, c.Key
+	}
+	return p, nil
+}
+
+// changeSetting changes one setting. If that deletes records and the form lacks the confirmation, as an undo does, it
+// leads to the preview instead.
+func changeSetting(r *request, form url.Values) (string, string, error) {
+	t, set, unset, err := settingOf(form)
+	if err != nil {
+		return "", "", err
+	}
+	changes, loss, err := r.client.PreviewSettings(r, t, set, unset)
+	if err != nil {
+		return "", "", err
+	}
+	c := changes[0]
+	if loss != "" && form.Get("confirm") != c.Key {
+		return "", "/settings?" + form.Encode(), nil
+	}
+	if _, err := r.client.ChangeSettings(r, t, set, unset, false); err != nil {
+		return "", "", err
+	}
+	if c.Was != ops.HiddenValue {
+		r.undo = note{Undo: "/settings", Fields: map[string]string{"of": t.String(), "key": c.Key}}
+		if c.WasOwn {
+			r.undo.Fields["value"] = c.Was
+		}
+	}
+	return fmt.Sprintf("%s is %s now, it was %s.", c.Key, settingText(c.Key, c.Value), settingText(c.Key, c.Was)), settingsAddress(t), nil
+}
+
+// quotaChange is the change of one limit of a client. 0 stands for no limit.
+type quotaChange struct {
+	client, key string
+	was, now    float64
+}
+
+func (q quotaChange) text(value float64) string {
+	if value == 0 {
+		return "no limit"
+	}
+	return ops.Limits{q.key: value}.String()
+}
+
+// setQuota makes the change in a form, or only checks it.
+func (r *request) setQuota(form url.Values, dry bool) (quotaChange, error) {
+	q := quotaChange{client: strings.TrimSpace(form.Get("client"))}
+	if !strings.Contains(q.client, "=") {
+		q.client = "user=" + q.client
+	}
+	who, limits, err := ops.ParseQuota(q.client, []string{form.Get("limit") + "=" + strings.TrimSpace(form.Get("value"))})
+	if err != nil {
+		return q, err
+	}
+	before, err := r.client.QuotaOf(r, who)
+	if err != nil {
+		return q, err
+	}
+	for key, value := range limits {
+		if q.key, q.was = key, before[key]; value != nil {
+			q.now = *value
+		}
+	}
+	return q, r.client.SetQuota(r, who, limits, dry)
+}
+
+func previewQuota(r *request) (any, error) {
+	q, err := r.setQuota(r.url.Query(), true)
+	return preview{Title: "Change a limit of " + q.client + "?", Lead: "Each broker applies the limit on its own, by delaying its answers. You can undo it.",
+		Facts:   []fact{{"Now", q.text(q.was)}, {"Afterwards", q.text(q.now)}},
+		Command: klammapi.QuotaCommand(q.client, q.key, q.now), Back: "/access", Button: "Change", Action: "/access/quotas", Fields: r.url.Query()}, err
+}
+
+func changeQuota(r *request, form url.Values) (string, string, error) {
+	q, err := r.setQuota(form, false)
+	r.undo = note{Undo: "/access/quotas", Fields: map[string]string{"client": q.client, "limit": q.key}}
+	if q.was != 0 {
+		r.undo.Fields["value"] = strconv.FormatFloat(q.was, 'f', -1, 64)
+	}
+	return fmt.Sprintf("%s has %s now, it had %s.", q.client, q.text(q.now), q.text(q.was)), "/access", err
+}
+
+func previewRule(r *request) (any, error) {
+	a := &answer{Rule: ruleOf(r.url.Query())}
+	a.match(r)
+	return preview{Title: "Add this rule?", Lead: sentenceOf(a.Rule) + ". " + a.Applies(),
+		Command: a.Rule.AddCommand(), Back: "/access", Button: "Add", Action: "/access/rules", Fields: ruleQuery(a.Rule)}, nil
+}
+
+func previewTopic(r *request) (any, error) {
+	t, err := newTopicOf(r.url.Query())
+	if err != nil {
+		return nil, err
+	}
+	made, err := r.client.CreateTopic(r, t, true)
+	if err != nil {
+		return nil, err
+	}
+	p := preview{Title: "Create " + t.Name + "?", Back: "/topics/new?" + r.url.RawQuery, Button: "Create", Action: "/topics", Fields: r.url.Query(),
+		Facts:   []fact{{"Partitions", strconv.Itoa(made.Partitions)}, {"Copies", strconv.Itoa(made.Copies)}, {"Keeps records", settingText("retention.ms", t.Settings["retention.ms"])}},
+		Command: fmt.Sprintf("klamm topic create %s -p %d -r %d", t.Name, made.Partitions, made.Copies)}
+	for key, value := range t.Settings {
+		p.Command += " " + key + "=" + ops.Typed(key, value)
+	}
+	if cluster, err := r.client.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more copies.", ops.Plural(made.Copies, "copy"), ops.Plural(made.Copies, "disk")))
+	}
+	if strings.Contains(t.Name, ".") && strings.Contains(t.Name, "_") {
+		p.Warnings = append(p.Warnings, "Names of topics must differ in more than . and _, so it is best to use only one of the two.")
+	}
+	return p, nil
+}
+
+func previewFinish(r *request) (any, error) {
+	without, err := r.brokerID()
+	if err != nil {
+		return nil, err
+	}
+	d, err := r.client.Deletion(r, r.path("topic"))
+	if err != nil {
+		return nil, err
+	}
+	effect, err := d.FinishEffect(without)
+	return preview{Title: fmt.Sprintf("Finish the deletion of %s without broker %d?", d.Topic, without), Lead: effect,
+		Command: fmt.Sprintf("klamm deletion finish %s --without %d", d.Topic, without), Back: "/deletions", Button: "Finish", Action: r.url.Path}, err
+}
+
+func finishDeletion(r *request, _ url.Values) (string, string, error) {
+	without, err := r.brokerID()
+	if err == nil {
+		err = r.client.FinishDeletion(r, r.path("topic"), without)
+	}
+	return fmt.Sprintf("The deletion of %s no longer waits for broker %d.", r.path("topic"), without), "/deletions", err
+}
+
+func previewElection(r *request) (any, error) {
+	parts, err := r.client.ToElect(r, "", false)
+	p := preview{Title: "Elect the preferred leaders?", Lead: "No partition can move to its preferred broker now.", Command: "klamm partition elect", Back: "/moves", Button: "Elect"}
+	gains := map[int32]int{}
+	for _, part := range parts {
+		gains[part.Copies[0]]++
+		p.Action, p.Lead = "/moves/elect", "Clients of these partitions wait for a moment. No record is lost or copied."
+	}
+	for _, id := range slices.Sorted(maps.Keys(gains)) {
+		p.Facts = append(p.Facts, fact{fmt.Sprint("Broker ", id), "takes over " + ops.Plural(gains[id], "partition")})
+	}
+	return p, err
+}
+
+func previewCancel(r *request) (any, error) {
+	moves, err := r.client.Reassignments(r)
+	topic := r.query("topic")
+	moves = slices.DeleteFunc(moves, func(m ops.Reassignment) bool { return topic != "" && m.Topic != topic })
+	p := preview{Title: "Cancel the moves?", Lead: "The moves have ended. To go back, plan new ones.", Back: "/moves", Button: "Cancel the moves",
+		Command: "klamm reassign cancel", Fields: url.Values{"topic": {topic}}}
+	if topic != "" {
+		p.Command += " " + ops.ShellWord(topic)
+	}
+	var copied ops.Bytes
+	for _, m := range moves {
+		copied += max(m.Bytes-m.Left, 0)
+	}
+	if len(moves) > 0 {
+		p.Action, p.Lead = "/moves/cancel", "The partitions stay on their former brokers. No record is lost."
+		p.Facts = []fact{{"Moving", ops.Plural(len(moves), "partition")}, {"Copied in vain", copied.String()}}
+	}
+	return p, err
+}
+
+func previewHandOver(*request) (any, error) {
+	return preview{Title: "Elect another controller?", Lead: "Clients continue to write and read. Topics and leaders cannot change until the new controller has read the cluster's state.",
+		Command: "klamm controller move", Back: "/controller", Button: "Hand over", Action: "/controller/move"}, nil
+}

@@ -1,0 +1,145 @@
+package console
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+const recordPath = "/topics/{topic}/record"
+
+// recordOf reads the form for a new record. It has a header on each line.
+func recordOf(form url.Values) (*kgo.Record, error) {
+	rec := &kgo.Record{Value: []byte(lineEnds.Replace(form.Get("value")))}
+	if key := form.Get("key"); key != "" {
+		rec.Key = []byte(key)
+	}
+	if form.Get("json") != "" {
+		if err := json.Unmarshal(rec.Value, new(json.RawMessage)); err != nil {
+			return nil, fmt.Errorf("the value is not JSON: %w", err)
+		}
+	}
+	for line := range strings.Lines(form.Get("headers")) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, "=")
+		if !ok {
+			return nil, fmt.Errorf("the header %q is not NAME=VALUE", cut(line, valueShown))
+		}
+		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	}
+	return rec, nil
+}
+
+// enterRecord stores the form of a new record for its preview. An address is too short for a record, and browsers and
+// proxies keep addresses.
+func enterRecord(r *request, form url.Values) (string, string, error) {
+	if _, err := recordOf(form); err != nil {
+		return "", "", err
+	}
+	text := form.Encode()
+	if len(text) > draftMax {
+		return "", "", errors.New("this record is too large for a page. Write it with klamm produce")
+	}
+	return "", r.url.EscapedPath() + "?draft=" + r.session.drafts.add(text), nil
+}
+
+// draftedForm returns a form that enterRecord has stored, or nil.
+func (se *session) draftedForm(key string) url.Values {
+	form, err := url.ParseQuery(se.drafts.get(key))
+	if err != nil || len(form) == 0 {
+		return nil
+	}
+	return form
+}
+
+func previewRecord(r *request) (any, error) {
+	name, form := r.path("topic"), r.session.draftedForm(r.query("draft"))
+	if form == nil {
+		return nil, &ops.Error{Kind: ops.NotFound, Text: "this record is no longer known", Next: "Enter it again on the page of the topic."}
+	}
+	rec, err := recordOf(form)
+	if err != nil {
+		return nil, err
+	}
+	count, err := r.client.PartitionCount(r, name)
+	if err != nil {
+		return nil, err
+	}
+	key, where := "none", ""
+	if rec.Key != nil {
+		key = cut(string(rec.Key), valueShown)
+		where = fmt.Sprint(kgo.StickyKeyPartitioner(nil).ForTopic(name).Partition(rec, count), ", chosen by the key")
+	} else {
+		form.Set("partition", strconv.Itoa(rand.IntN(count)))
+		where = form.Get("partition") + ", chosen at random"
+	}
+	p := preview{Title: "Write this record to " + name + "?", Lead: "This cannot be undone. Consumers can read the record at once.",
+		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(rec.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
+		Command: "klamm produce " + name, Back: topicAddress(name) + "?draft=" + r.query("draft"), Button: "Write", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
+	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
+		p.Facts = append(p.Facts, fact{"Header", cut(h.Key+"="+string(h.Value), valueShown)})
+	}
+	if more := len(rec.Headers) - headersShown; more > 0 {
+		p.Facts = append(p.Facts, fact{"Not shown", ops.Plural(more, "header")})
+	}
+	return p, nil
+}
+
+// produce writes a record. Brokers do not audit records, so the console does, with the principal that its broker names.
+func produce(r *request, form url.Values) (string, string, error) {
+	name := r.path("topic")
+	rec, err := recordOf(form)
+	if err != nil {
+		return "", "", err
+	}
+	if rec.Partition = -1; form.Has("partition") {
+		n, err := strconv.ParseUint(form.Get("partition"), 10, 31)
+		if err != nil {
+			return "", "", fmt.Errorf("%q is not the number of a partition", cut(form.Get("partition"), valueShown))
+		}
+		rec.Partition = int32(n)
+	}
+	who, err := r.client.Principal(r)
+	if err != nil {
+		return "", "", err
+	}
+	p, err := r.client.Producer(r, name, rec.Partition)
+	if err != nil {
+		return "", "", err
+	}
+	outcome := make(chan error, 1)
+	p.Produce(r, rec, func(_ *kgo.Record, err error) { outcome <- err })
+	err = <-outcome
+	_ = p.Close(r) // the only record has its outcome
+	if r.o.Audit != nil {
+		c := writingOf(name, rec, err)
+		c.At, c.By, c.From, c.Client = r.o.Now(), who, r.from, "console for "+r.from
+		r.o.Audit(c)
+	}
+	return fmt.Sprintf("Written to partition %d at offset %s.", rec.Partition, ops.Count(rec.Offset)), topicAddress(name), err
+}
+
+// writingOf describes the outcome of a record for the audit, without its key, value and headers.
+func writingOf(topic string, rec *kgo.Record, err error) klammapi.Change {
+	c := klammapi.Change{What: "produce a record to topic " + topic, Topic: topic}
+	switch {
+	case err == nil:
+		c.What = fmt.Sprintf("produce a record at offset %d of partition %d of topic %s", rec.Offset, rec.Partition, topic)
+	case ops.Denied.Is(err):
+		c.Refused = "the access rules do not allow it"
+	default: // after a timeout the record may be in the log
+		c.What = "produce a record, which no broker has confirmed, to topic " + topic
+	}
+	return c
+}

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+const (
+	tailEvery    = time.Second
+	tailShown    = 10  // records a second that a person can follow
+	tailMatches  = 100 // the same with a filter
+	maxTails     = 50
+	tailDuration = time.Hour
+	tailOpened   = 8 << 10 // letters in an opened record
+)
+
+// tail collects the new records of a topic for one browser.
+type tail struct {
+	meter *ops.Meter
+	mu    sync.Mutex
+	limit int
+	as    string // see topicPage.As
+	seen  int    // records since the last take
+	kept  []*shownRecord
+}
+
+// add keeps the newest records, so a topic that is written fast needs little memory.
+func (t *tail) add(ctx context.Context, rec *shownRecord) error {
+	own, err := t.meter.Keep(ctx, rec.trimmed())
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.seen++
+	if len(t.kept) == t.limit {
+		t.release(t.kept[:1])
+		t.kept = append(t.kept[:0], t.kept[1:]...)
+	}
+	t.kept = append(t.kept, &shownRecord{Record: *own, size: rec.size, schema: rec.schema})
+	return nil
+}
+
+func (t *tail) release(records []*shownRecord) {
+	for _, rec := range records {
+		t.meter.Release(ops.MemoryOf(&rec.Record))
+	}
+}
+
+func (t *tail) take() (kept []*shownRecord, seen int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	kept, seen = t.kept, t.seen
+	t.kept, t.seen = nil, 0
+	return kept, seen
+}
+
+// serveTail sends the new records of a topic as they are written, with the permissions of the user.
+func (s *Server) serveTail(w http.ResponseWriter, r *http.Request) {
+	se := s.sessions.of(r)
+	if se == nil {
+		http.Error(w, "sign in again", http.StatusForbidden)
+		return
+	}
+	keep, err := filterOf(r.URL.Query().Get("filter"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if s.tails.Add(1) > maxTails {
+		s.tails.Add(-1)
+		http.Error(w, "too many people follow topics", http.StatusServiceUnavailable)
+		return
+	}
+	defer s.tails.Add(-1)
+	t := &tail{meter: se.client.Meter(), limit: tailShown, as: r.URL.Query().Get("as")}
+	defer t.meter.Close()
+	if r.URL.Query().Get("filter") != "" {
+		t.limit = tailMatches
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), tailDuration)
+	defer cancel()
+	var failure error
+	ended := background(func() { failure = s.follow(ctx, se, r.PathValue("topic"), t, keep) })
+	defer func() {
+		if cancel(); ended != nil {
+			<-ended
+		}
+	}()
+	events := newEvents(w, r)
+	defer events.close()
+	tick := time.NewTicker(tailEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case fault := <-ended:
+			if ended = nil; fault != nil {
+				panic(fault)
+			}
+			_ = events.send("share", capital(fmt.Sprintf("%v", failure)))
+			return
+		case <-s.sessions.done:
+			return
+		case <-tick.C:
+		}
+		if s.sessions.of(r) != se || s.sendTail(events, t) != nil { // the session may have ended
+			return
+		}
+	}
+}
+
+// follow adds the new records of a topic to a tail, until ctx ends or a read fails.
+func (s *Server) follow(ctx context.Context, se *session, topic string, t *tail, keep func(*ops.Record) bool) error {
+	hidden := s.hiddenFields(ctx, se, topic)
+	var refused error
+	err := se.client.Consume(ctx, ops.Read{Topic: topic, Partition: -1, Offset: -1, Follow: true, New: true, Meter: t.meter}, func(rec *ops.Record) bool {
+		shown := s.decode(ctx, t.meter, rec, hidden, t.as)
+		defer t.meter.Release(shown.memory)
+		if refused = t.meter.Err(); refused == nil && keep(&shown.Record) {
+			refused = t.add(ctx, shown)
+		}
+		return refused == nil
+	})
+	return cmp.Or(err, refused)
+}
+
+func (s *Server) sendTail(events *events, t *tail) error {
+	kept, seen := t.take()
+	defer t.release(kept)
+	var rows bytes.Buffer
+	for i := len(kept) - 1; i >= 0; i-- {
+		if err := render(&rows, "topic", "message", messageOf(kept[i], tailOpened, t.as)); err != nil {
+			return err
+		}
+	}
+	if rows.Len() > 0 {
+		if err := events.send("rows", rows.String()); err != nil {
+			return err
+		}
+	}
+	share := "Shows new records."
+	if seen > len(kept) {
+		share = fmt.Sprintf("Shows %d of %s new records a second.", len(kept), ops.Count(seen))
+	}
+	return events.send("share", share)
+}

@@ -1,0 +1,448 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+type topicPage struct {
+	*ops.TopicReport
+	Tab      string
+	Brokers  []int32
+	Messages []message
+	Filter   string
+	From     string    // newest, oldest, or a time
+	Part     string    // the partition with the messages; "" for all
+	As       string    // "text" or "hex" shows all values so; "" guesses
+	Hidden   bool      // web.mask hides fields
+	Reached  time.Time // of the last record that the filter has checked
+	Stopped  bool      // the filter took too long
+	Looked   int       // records that the filter has checked
+	Settings []ops.Setting
+	Rules    []ops.Rule
+	Changes  []klammapi.Change
+	Written  []float64     // bytes a second, by minute
+	Since    time.Time     // of the first of them
+	Timeline *ops.Timeline // nil if the topic is empty
+	Problem  string
+	Command  string
+}
+
+// message is a record as shown on the page: text, shortened if it is long.
+type message struct {
+	Time       time.Time
+	Partition  int32
+	Offset     ops.Count
+	Key, Value string
+	Pretty     string // the value as indented JSON, if it is JSON
+	JSON       bool
+	Bytes      ops.Bytes
+	Headers    []string
+	Tombstone  bool
+	Producer   string // id and epoch of an idempotent producer; "" for others
+	Batch      string
+	Schema     string
+	Again      string // the query that fills the form for a new record with this one; "" if that is not possible
+	ReadBy     string // the groups that have read it, and those that have not; "" if unknown
+}
+
+const (
+	messagesShown  = 50
+	messagesLooked = 5000     // records that a filter checks
+	messagesBytes  = 32 << 20 // of the newest records, which are in memory together
+	filterTime     = 3 * time.Second
+	valueShown     = 300       // letters in the table
+	valueOpened    = 64 << 10  // letters in an opened record
+	openedTogether = 256 << 10 // letters in all opened records of a page; the first ones come first
+	headersShown   = 20
+)
+
+func topic(r *request) builder {
+	name := r.path("topic")
+	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
+	t := r.beginTraffic()
+	outline, err := r.client.TopicOutline(r, name)
+	if err != nil {
+		return built(nil, err)
+	}
+	asked.TopicReport = outline
+	tab := optional(r, "tab", func() topicPage {
+		p := asked
+		if err := p.fillTab(r, name); err != nil { // the rest of the page is still shown
+			p.Problem = sentence(err)
+		}
+		return p
+	})
+	report := begin(r, "report", func() (*ops.TopicReport, error) { return r.client.CompleteTopic(r, *outline) })
+	timeline := optional(r, "timeline", func() (counted *ops.Timeline) {
+		if whole, err := report.wait(); err == nil && asked.Tab == "messages" {
+			counted, _ = r.session.records.Count(r.part, whole, r.o.Now()) // the page is useful without it
+		}
+		return counted
+	})
+	return func() (any, error) {
+		if err := report.failure(); err != nil {
+			return nil, err
+		}
+		p := tab.or(asked)
+		p.TopicReport, p.Timeline, p.Written = report.or(outline), timeline.value(), t.value().topicWritten[name]
+		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
+		if p.addBrokers(); !report.late {
+			p.addReaders()
+		}
+		return p, nil
+	}
+}
+
+// addBrokers lists the brokers with copies.
+func (p *topicPage) addBrokers() {
+	for _, part := range p.Partitions {
+		for _, b := range part.Copies {
+			if !slices.Contains(p.Brokers, b) {
+				p.Brokers = append(p.Brokers, b)
+			}
+		}
+	}
+	slices.Sort(p.Brokers)
+}
+
+// addReaders adds the groups that have read each message.
+func (p *topicPage) addReaders() {
+	p.Messages = slices.Clone(p.Messages)
+	for i := range p.Messages {
+		p.Messages[i].ReadBy = readBy(p.Readers, p.Messages[i])
+	}
+}
+
+func (p *topicPage) fillTab(r *request, name string) (err error) {
+	switch p.Tab {
+	case "messages":
+		p.Command = fmt.Sprintf("klamm consume %s --last %d", name, messagesShown)
+		if p.Filter != "" {
+			p.Command = fmt.Sprintf("klamm consume %s --last %d --filter %s", name, messagesLooked, ops.ShellWord(expressionOf(p.Filter)))
+		}
+		if p.Part != "" {
+			p.Command += " --partition " + ops.ShellWord(p.Part)
+		}
+		err = p.readMessages(r, name)
+	case "settings":
+		p.Command = "klamm config show topic/" + name
+		together(func() { p.Settings, err = r.client.TopicSettings(r, name) }, func() { p.Changes, _ = r.changesOf(name) })
+		own := slices.DeleteFunc(slices.Clone(p.Settings), func(s ops.Setting) bool { return !s.Own() })
+		p.Settings = append(own, slices.DeleteFunc(p.Settings, ops.Setting.Own)...)
+	case "access":
+		p.Command = "klamm acl list"
+		var all []ops.Rule
+		all, err = r.client.Rules(r, "")
+		p.Rules = slices.DeleteFunc(all, func(rule ops.Rule) bool {
+			return rule.Kind != "topic" || rule.Name != "*" && rule.Name != name && !(rule.Prefix && strings.HasPrefix(name, rule.Name))
+		})
+	case "timeline":
+		p.Command = "klamm audit"
+		p.Changes, err = r.changesOf(name)
+	}
+	return err
+}
+
+// deletionPage is the preview of a topic's deletion.
+type deletionPage struct {
+	*ops.TopicUse
+	Restorable ops.Restorable
+}
+
+func topicToDelete(r *request) (any, error) {
+	var p deletionPage
+	var err error
+	name := r.path("topic")
+	together(func() { p.TopicUse, err = r.client.TopicUse(r, name) }, func() { p.Restorable = r.client.Restorable(r, []string{name}) })
+	return p, err
+}
+
+// changesOf returns the changes of a topic, the newest first.
+func (r *request) changesOf(topic string) ([]klammapi.Change, error) {
+	all, err := r.client.SelectChanges(r, klammapi.ChangeQuery{Last: 5 * rowsShown, Text: topic})
+	return slices.DeleteFunc(all, func(c klammapi.Change) bool { return c.Topic != topic }), err
+}
+
+// SetBy returns the change that gave a setting its value, or nil if the audit does not have it.
+func (p topicPage) SetBy(s ops.Setting) *klammapi.Change {
+	for i, c := range p.Changes {
+		if s.Own() && c.Refused == "" && strings.HasPrefix(c.What, "set "+s.Key+"="+s.Value+" ") {
+			return &p.Changes[i]
+		}
+	}
+	return nil
+}
+
+// HasJSON reports whether all shown values are JSON.
+func (p topicPage) HasJSON() bool {
+	return len(p.Messages) > 0 && !slices.ContainsFunc(p.Messages, func(m message) bool { return !m.JSON && !m.Tombstone })
+}
+
+// readMessages reads the newest or the oldest records, or those from a time on. Filter is a text that the record must
+// contain.
+func (p *topicPage) readMessages(r *request, topic string) error {
+	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, MaxBytes: messagesBytes, Outline: p.TopicReport}
+	if p.Part != "" {
+		id, err := strconv.ParseInt(p.Part, 10, 32)
+		if err != nil || id < 0 {
+			return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the number of a partition", p.Part), Next: "Choose one from the list."}
+		}
+		read.Partition = int32(id)
+	}
+	switch {
+	case p.From == "oldest":
+	case p.From == "newest" && p.Filter != "":
+		read.Last = messagesLooked
+	case p.From == "newest":
+		read.Last = messagesShown
+	default:
+		at, err := time.ParseInLocation(timeForm, p.From, time.Local)
+		if err != nil {
+			return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", p.From), Next: "Write a time such as 2026-12-17T14:30."}
+		}
+		read.Since = at
+	}
+	keep, err := filterOf(p.Filter)
+	if err != nil {
+		return err
+	}
+	hidden := r.hiddenFields(r, r.session, topic)
+	p.Hidden = hidden != nil
+	read.Meter = r.client.Meter()
+	defer read.Meter.Close()
+	began, room := time.Now(), openedTogether
+	look := func(rec *ops.Record) bool { // returns false at a limit
+		p.Looked++
+		p.Reached = rec.Timestamp
+		shown := r.decode(r, read.Meter, rec, hidden, p.As)
+		defer read.Meter.Release(shown.memory)
+		if keep(&shown.Record) {
+			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
+			if r.o.Changes && !p.Hidden && shown.schema == "" {
+				m.Again = againOf(rec)
+			}
+			room -= len(m.Pretty)
+			p.Messages = append(p.Messages, m)
+		}
+		p.Stopped = p.Filter != "" && time.Since(began) > filterTime
+		return len(p.Messages) < messagesShown && p.Looked < messagesLooked && !p.Stopped && read.Meter.Err() == nil
+	}
+	if read.Last == 0 {
+		err = r.client.Consume(r, read, look)
+		return cmp.Or(err, read.Meter.Err())
+	}
+	var newest []*ops.Record
+	err = r.client.Consume(r, read, func(rec *ops.Record) bool {
+		newest = append(newest, rec)
+		return true
+	})
+	for _, rec := range slices.Backward(newest) {
+		if !look(rec) {
+			break
+		}
+	}
+	return cmp.Or(err, read.Meter.Err())
+}
+
+// filterOf returns the condition of a filter: one word is a text that the key or the value contains, everything else is
+// an expression as in klamm consume --filter.
+func filterOf(text string) (func(*ops.Record) bool, error) {
+	if !isWord(text) {
+		return ops.BoundedFilter(text)
+	}
+	word := []byte(text)
+	return func(rec *ops.Record) bool { return bytes.Contains(rec.Value, word) || bytes.Contains(rec.Key, word) }, nil
+}
+
+func isWord(text string) bool {
+	return strings.IndexFunc(text, func(r rune) bool { return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) < 0
+}
+
+// expressionOf returns a filter in the form of klamm consume --filter.
+func expressionOf(text string) string {
+	if isWord(text) {
+		return fmt.Sprintf("value contains %q or key contains %q", text, text)
+	}
+	return text
+}
+
+// againMax limits the bytes of a record in an address.
+const againMax = 2000
+
+// againOf returns the query that fills the form for a new record, or "" if the form cannot hold the record unchanged.
+func againOf(rec *ops.Record) string {
+	var headers strings.Builder
+	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
+		fmt.Fprintf(&headers, "%s=%s\n", cut(h.Key, againMax), h.Value[:min(len(h.Value), againMax)])
+	}
+	if len(rec.Key)+len(rec.Value)+headers.Len() > againMax || len(rec.Headers) > headersShown || !isText(slices.Concat(rec.Key, rec.Value, []byte(headers.String()))) {
+		return ""
+	}
+	return "?" + queryOf(map[string]string{"key": string(rec.Key), "value": string(rec.Value), "headers": headers.String()})
+}
+
+// isText reports whether bytes are UTF-8 without control characters other than white space.
+func isText(b []byte) bool {
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
+}
+
+// messageOf returns a record with at most so many letters of its value. For as, see topicPage.As.
+func messageOf(rec *shownRecord, opened int, as string) message {
+	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: cut(string(rec.Key), valueShown), Value: cut(string(rec.Value), valueShown),
+		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil}
+	switch {
+	case as == "hex", as == "" && !isText(rec.Value):
+		m.Value = fmt.Sprintf("% x", rec.Value[:min(len(rec.Value), valueShown/3)])
+		m.Pretty = cut(hex.Dump(rec.Value[:min(len(rec.Value), opened/4)]), opened)
+	case as == "" && len(rec.Value) < valueOpened && json.Valid(rec.Value):
+		m.JSON, m.Pretty = true, cut(indented(string(rec.Value), opened), opened)
+	default:
+		m.Pretty = cut(string(rec.Value), opened)
+	}
+	if rec.ProducerID >= 0 {
+		m.Producer = fmt.Sprintf("id %d, epoch %d", rec.ProducerID, rec.ProducerEpoch)
+	}
+	m.Batch = compressions[rec.Attrs.CompressionType()]
+	if rec.Attrs.IsTransactional() {
+		m.Batch += ", in a transaction"
+	}
+	if rec.LeaderEpoch >= 0 {
+		m.Batch += fmt.Sprintf(", leader epoch %d", rec.LeaderEpoch)
+	}
+	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
+		m.Headers = append(m.Headers, cut(h.Key, valueShown)+"="+cut(string(h.Value), valueShown))
+	}
+	if more := len(rec.Headers) - headersShown; more > 0 {
+		m.Headers = append(m.Headers, fmt.Sprintf("and %d more", more))
+	}
+	return m
+}
+
+// compressions are the names of Kafka's codecs by their number.
+var compressions = map[uint8]string{0: "not compressed", 1: "gzip", 2: "snappy", 3: "lz4", 4: "zstd"}
+
+// readBy names the groups whose committed offset is behind a record, and those that still have to read it.
+func readBy(readers []ops.Reader, m message) string {
+	var done, open []string
+	for _, r := range readers {
+		if r.HasRead(m.Partition, int64(m.Offset)) {
+			done = append(done, r.Group)
+		} else {
+			open = append(open, r.Group)
+		}
+	}
+	text := "no group"
+	if len(done) > 0 {
+		text = someNames(done)
+	}
+	if len(open) > 0 {
+		text += "; not yet " + someNames(open)
+	}
+	return text
+}
+
+// Address returns the address of the page with one parameter changed.
+func (p topicPage) Address(key, value string) string {
+	all := map[string]string{"filter": p.Filter, "from": p.From, "partition": p.Part, "as": p.As}
+	all[key] = value
+	return topicAddress(p.Name) + "?" + queryOf(all)
+}
+
+// Tail returns the address of the new records that pass the filter.
+func (p topicPage) Tail() string {
+	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As})
+}
+
+// timeForm is the form of times in addresses and in inputs.
+const timeForm = "2006-01-02T15:04"
+
+// barsMin keeps the bars of a chart narrow.
+const barsMin = 30
+
+// drawRecords draws the number of records by time. Each bar is a link to the records from its time on.
+func drawRecords(p topicPage) template.HTML {
+	t := *p.Timeline
+	if missing := barsMin - len(t.Records); missing > 0 { // a young topic
+		t.From, t.Records = t.From.Add(-time.Duration(missing)*t.Step), append(make([]int64, missing), t.Records...)
+	}
+	most := nice(float64(slices.Max(t.Records)))
+	width := float64(chartWidth) / float64(len(t.Records))
+	var bars, values strings.Builder
+	for i, n := range t.Records {
+		at := t.From.Add(time.Duration(i) * t.Step).Local()
+		class, height := "c1 soft", float64(n)/most*chartHeight
+		if i == len(t.Records)-1 {
+			class = "now"
+		}
+		if n > 0 {
+			height = max(height, 1)
+		}
+		text := at.Format("2 Jan 15:04") + ": " + ops.Plural(int(n), "record")
+		fmt.Fprintf(&bars, `<a href="%s" tabindex="-1" aria-label="%s"><rect class="pick" x="%.1f" width="%.1f" height="%d"/><rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></a>`,
+			template.HTMLEscapeString(p.Address("from", at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
+		if i > 0 {
+			values.WriteByte('|')
+		}
+		values.WriteString(text)
+	}
+	middle := t.From.Add(time.Duration(len(t.Records)/2) * t.Step)
+	form := "15:04"
+	if t.Step >= time.Hour {
+		form = "2 Jan"
+	}
+	return template.HTML(fmt.Sprintf(`<figure class="hour records" data-v="%s"><span class="scale">%s</span><svg viewBox="0 0 %d %d" preserveAspectRatio="none" role="group" aria-label="Records by time"><path class="gridline" d="M0 0H%d M0 %d H%d"/>%s</svg><figcaption><span>%s</span><span>%s</span><span>now</span></figcaption></figure>`,
+		values.String(), ops.Count(most), chartWidth, chartHeight, chartWidth, chartHeight, chartWidth, bars.String(), t.From.Local().Format(form), middle.Local().Format(form)))
+}
+
+// cut returns valid text of at most n characters.
+func cut(s string, n int) string {
+	s = strings.ToValidUTF8(s[:min(len(s), 4*n)], "�")
+	if r := []rune(s); len(r) > n {
+		return string(r[:n]) + "…"
+	}
+	return strings.Clone(s) // s may be the beginning of a large value
+}
+
+// colored marks names, texts and numbers of JSON, which may be incomplete. It escapes all text of the record.
+func colored(text string) template.HTML {
+	var out strings.Builder
+	mark := func(tag, s string) { fmt.Fprintf(&out, "<%s>%s</%s>", tag, template.HTMLEscapeString(s), tag) }
+	for i := 0; i < len(text); {
+		end := i + 1
+		switch c := text[i]; {
+		case c == '"':
+			end = endOfText(text, i)
+			if strings.HasPrefix(strings.TrimLeft(text[end:], " "), ":") {
+				mark("b", text[i:end])
+			} else {
+				mark("i", text[i:end])
+			}
+		case c == '-' || c >= '0' && c <= '9':
+			for end < len(text) && strings.IndexByte("0123456789.eE+-", text[end]) >= 0 {
+				end++
+			}
+			mark("u", text[i:end])
+		default:
+			for end < len(text) && strings.IndexByte(`"-0123456789`, text[end]) < 0 {
+				end++
+			}
+			out.WriteString(template.HTMLEscapeString(text[i:end]))
+		}
+		i = end
+	}
+	return template.HTML(out.String())
+}

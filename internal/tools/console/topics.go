@@ -1,0 +1,201 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"html/template"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+type topicsPage struct {
+	Topics             []topicRow
+	Filter, Sort, Only string
+	All                bool // with internal topics
+	Count, Matches     int
+	Skip               int    // matches before the first row
+	Gap                string // see traffic.Gap
+	stars              []string
+}
+
+const (
+	// rowsShown is the largest number of rows in a table.
+	rowsShown = 200
+	// namesAsked limits the names in a query for the broker.
+	namesAsked = 3000
+	// spareNames replace those that the broker leaves out, such as internal topics.
+	spareNames = 20
+	unusedFor  = 30 * 24 * time.Hour
+)
+
+func topics(r *request) builder {
+	asked := topicsPage{Filter: r.query("filter"), All: r.query("all") != "", Sort: r.query("sort"), Only: r.query("only"), stars: r.stars}
+	skip, _ := strconv.Atoi(r.query("skip")) // another text skips none
+	asked.Skip = max(skip, 0)
+	t, behind := r.beginTraffic(), r.beginBehind()
+	var largest ops.TopicSizes // if the page is sorted by them
+	selected := begin(r, "topics", func() (*ops.TopicSelection, error) {
+		if asked.Sort == "size" {
+			largest = r.client.LargestTopics(r)
+		}
+		q, err := asked.query(r, largest, t, behind)
+		if largest = largest[:min(len(largest), len(q.First))]; err != nil {
+			return nil, err
+		}
+		return r.client.SelectTopics(r, q)
+	})
+	sized := begin(r, "sizes", func() ([]ops.Topic, error) {
+		s, err := selected.wait()
+		if err != nil {
+			return nil, err
+		}
+		return r.withSizes(s.Topics, largest), nil
+	})
+	return func() (any, error) {
+		p := asked
+		if err := selected.failure(); err != nil {
+			return nil, err
+		}
+		if !selected.late {
+			p.add(selected.value(), sized.value(), t.value(), behind.value())
+		} else if counts := r.counts.value(); counts != nil {
+			p.count(counts)
+		}
+		return p, nil
+	}
+}
+
+// count sets the number of topics while their selection is late.
+func (p *topicsPage) count(counts *ops.PartitionCounts) {
+	if p.Count = counts.Topics; p.All {
+		p.Count += counts.Internal
+	}
+}
+
+// add adds the rows. sized is nil if the sizes are late.
+func (p *topicsPage) add(s *ops.TopicSelection, sized []ops.Topic, t traffic, behind map[string]*ops.Behind) {
+	if sized == nil {
+		sized = s.Topics
+	}
+	p.Topics, p.Count, p.Matches, p.Gap = t.rows(sized), s.All, s.Matches, t.Gap()
+	for i, row := range p.Topics {
+		p.Topics[i].Behind = behind[row.Name]
+	}
+}
+
+// query returns the selection and the order of the page's topics. It waits only for the parts that decide them.
+func (p topicsPage) query(r *request, largest ops.TopicSizes, t *part[traffic], lag *part[map[string]*ops.Behind]) (q ops.TopicQuery, err error) {
+	q = ops.TopicQuery{Text: p.Filter, Internal: p.All, Incomplete: p.Only == "incomplete", OnlyFirst: p.Only == "behind" || p.Only == "unused", Skip: p.Skip, Limit: rowsShown}
+	var behind map[string]*ops.Behind
+	if p.Sort == "behind" || p.Only == "behind" {
+		behind, _ = lag.wait()
+	}
+	switch p.Sort {
+	case "size":
+		q.First = largest.Names()
+	case "written":
+		written, _ := t.wait()
+		q.First = written.mostWritten()
+	case "behind":
+		q.First = slices.SortedFunc(maps.Keys(behind), func(a, b string) int {
+			return cmp.Or(cmp.Compare(behind[b].Age, behind[a].Age), cmp.Compare(behind[b].Records, behind[a].Records), strings.Compare(a, b))
+		})
+	}
+	var only []string // sorted
+	switch p.Only {
+	case "behind":
+		only = slices.Sorted(maps.Keys(behind))
+	case "unused":
+		only, err = r.client.UnusedTopics(r, r.o.Now().Add(-unusedFor))
+	}
+	q.First = slices.DeleteFunc(slices.Concat(p.stars, q.First, only), func(name string) bool {
+		_, wanted := slices.BinarySearch(only, name)
+		return q.OnlyFirst && !wanted || !q.Matches(name, false)
+	})
+	asked := namesAsked
+	if p.Sort == "size" && p.Only == "" { // later names are on later pages
+		asked = min(asked, min(p.Skip, asked)+rowsShown+len(p.stars)+spareNames)
+	}
+	q.First = q.First[:min(len(q.First), asked)]
+	return q, err
+}
+
+// With returns the address of the page with one parameter changed.
+func (p topicsPage) With(key string, value any) string {
+	all := map[string]string{"filter": p.Filter, "sort": p.Sort, "only": p.Only}
+	if p.All {
+		all["all"] = "1"
+	}
+	all[key] = fmt.Sprint(value)
+	return "/topics?" + queryOf(all)
+}
+
+// queryOf encodes the parameters that have a value.
+func queryOf(parameters map[string]string) string {
+	q := url.Values{}
+	for key, value := range parameters {
+		if value != "" {
+			q.Set(key, value)
+		}
+	}
+	return q.Encode()
+}
+
+// End returns the number of matches up to the last row.
+func (p topicsPage) End() int { return p.Skip + len(p.Topics) }
+
+// Rows returns the rows of the table. A template would take several times as long for hundreds of rows.
+func (p topicsPage) Rows(f *frame) template.HTML {
+	esc := template.HTMLEscapeString
+	var b strings.Builder
+	b.Grow(600 * len(p.Topics))
+	write := func(parts ...string) {
+		for _, part := range parts {
+			b.WriteString(part)
+		}
+	}
+	for _, t := range p.Topics {
+		name := esc(t.Name)
+		write(`<tr class="pick" id="t-`, name, `"><td class="break">`)
+		if f.CanChange {
+			write(`<input type="checkbox" name="topic" value="`, name, `" aria-label="Select `, name, `"> `)
+		}
+		write(`<a class="name" href="`, topicAddress(t.Name), `">`, name, `</a> <button type="button" class="star" data-star="`, name,
+			`" aria-label="Keep on top" aria-pressed="`, strconv.FormatBool(slices.Contains(p.stars, t.Name)), `"></button>`)
+		if t.Protected {
+			write(` <span class="tag">protected</span>`)
+		}
+		if t.Problems != nil {
+			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
+		}
+		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies),
+			`</td><td class="desk gauge">`, f.orGrey("traffic", string(spark(t.Written, "c1"))), `</td><td class="n">`, f.orGrey("traffic", ops.Rate(latest(t.Written)).String()),
+			`</td><td class="n desk">`, f.orGrey("traffic", ops.Rate(t.Read).String()), `</td><td class="n">`, f.orGrey("sizes", t.Bytes.String()), `</td><td class="desk">`)
+		if t.Behind != nil {
+			write(`<a class="link" href="`, esc(groupAddress(t.Behind.Group)), `">`, esc(cut(t.Behind.Group, valueShown)), `</a> <small>`, string(late(t.Behind.Age, t.Behind.Records)), `</small>`)
+		} else {
+			write(f.orGrey("behind", `<span class="dim">-</span>`))
+		}
+		write("</td></tr>\n")
+	}
+	return template.HTML(b.String())
+}
+
+// starsCookie has the topics that a person keeps on top, with colons between them. The script of the page sets it.
+const starsCookie = "klamm_stars"
+
+func starsOf(r *http.Request) []string {
+	c, err := r.Cookie(starsCookie)
+	if err != nil {
+		return nil
+	}
+	stars := strings.Split(c.Value, ":")
+	return stars[:min(len(stars), rowsShown)]
+}

@@ -1,0 +1,28 @@
+package console
+
+import (
+	"testing"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+func TestCommandsOfTheAuditLeadToTheirPreviews(t *testing.T) {
+	rule := ops.Rule{Principal: "User:o'hara", Deny: true, Operation: "read", Kind: "topic", Name: "pay", Prefix: true, Host: "10.0.0.0/8"}
+	for command, want := range map[string]string{
+		"klamm trash restore orders":                             "/trash/orders",
+		"klamm topic delete ../logout":                           "/topics/..%2Flogout/delete",
+		"klamm config set brokers 'a=b c'":                       "/settings?key=a&of=brokers&value=b+c",
+		"klamm config unset topic/orders retention.ms":           "/settings?key=retention.ms&of=topic%2Forders&value=",
+		klammapi.QuotaCommand("user=a", "producer_byte_rate", 5): "/access/quotas?client=user%3Da&limit=produce&value=5",
+		ops.SeekCommand("a b", "{}"):                             "/groups/a%20b/seek?to=%7B%7D",
+		rule.AddCommand():                                        "/access/rules?" + ruleQuery(rule).Encode(),
+		rule.RemoveCommand():                                     removeAddress(rule),
+		"klamm trash purge orders":                               "",
+		"":                                                       "",
+	} {
+		if got := undoAddress(command); got != want {
+			t.Errorf("%s leads to %s, want %s", command, got, want)
+		}
+	}
+}

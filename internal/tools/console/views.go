@@ -1,0 +1,417 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+const finishPath = "/deletions/{topic}/without/{broker}"
+
+// views are the pages by address.
+var views = map[string]view{
+	"/{$}":                   {"overview", "overview", overview},
+	"/brokers":               {"brokers", "brokers", brokers},
+	"/brokers/{broker}":      {"broker", "brokers", broker},
+	"/topics":                {"topics", "topics", topics},
+	"/topics/new":            {"newtopic", "topics", withoutData},
+	"/topics/{topic}":        {"topic", "topics", topic},
+	"/topics/{topic}/{$}":    {"topic", "topics", topic}, // see topicAddress
+	"/topics/{topic}/delete": {"deletetopic", "topics", whole(topicToDelete)},
+	"/groups":                {"groups", "groups", groups},
+	"/groups/{group}":        {"groups", "groups", group},
+	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
+	"/deletions":             {"deletions", "deletions", deletions},
+	"/trash/{id}":            {"trash", "deletions", whole(trash)},
+	"/controller":            {"controller", "controller", controllerPage},
+	"/moves":                 {"moves", "moves", moves},
+	"/moves/plan":            {"plan", "moves", whole(planMoves)},
+	"/access":                {"access", "access", access},
+	"/audit":                 {"audit", "audit", audit},
+	"/settings":              {"preview", "topics", whole(previewSetting)},
+	"/topics/new/preview":    {"preview", "topics", whole(previewTopic)},
+	"/selected/protect":      {"preview", "topics", whole(previewProtectSelected)},
+	"/selected/delete":       {"preview", "topics", whole(previewDeleteSelected)},
+	recordPath:               {"preview", "topics", whole(previewRecord)},
+	cancelPath:               {"preview", "deletions", whole(previewCancelDeletion)},
+	finishPath:               {"preview", "deletions", whole(previewFinish)},
+	"/controller/move":       {"preview", "controller", whole(previewHandOver)},
+	"/moves/elect":           {"preview", "moves", whole(previewElection)},
+	"/moves/cancel":          {"preview", "moves", whole(previewCancel)},
+	"/access/rules":          {"preview", "access", whole(previewRule)},
+	"/access/quotas":         {"preview", "access", whole(previewQuota)},
+	"/more":                  {"more", "more", withoutData},
+}
+
+func withoutData(*request) builder { return built(nil, nil) }
+
+type deletionsPage struct {
+	Deletions []deletionRow
+	Leftovers []ops.Leftover
+	Running   int // deletions that are not in Deletions
+	Kept      []ops.DeletedTopic
+	KeptCount int
+	KeptBytes ops.Bytes
+	Lead      string
+	Problem   string // the reason why some of it is unknown
+	Room      []brokerCard
+	Rules     ops.TrashRules
+	Refused   []klammapi.Change  // refused deletions
+	Groups    map[string]int     // that get their offsets back, by topic id; nil if unknown
+	OwnRules  map[string]int     // access rules for only this topic, by name; nil if unknown
+	Matching  ops.TopicSelection // topics that are protected by a pattern
+	Pattern   string             // to add; "" for none
+	New       ops.TopicSelection // topics that match it
+}
+
+// Returns describes the group offsets and access rules that a restored topic gets back.
+func (p deletionsPage) Returns(d ops.DeletedTopic) string {
+	if p.Groups == nil {
+		return "-"
+	}
+	text := "no group offsets"
+	if n := p.Groups[d.TopicID]; n > 0 {
+		text = ops.Plural(n, "group")
+	}
+	if n := p.OwnRules[d.Topic]; n > 0 {
+		text += ", " + ops.Plural(n, "rule")
+	}
+	return text
+}
+
+type deletionRow struct {
+	ops.Deletion
+	Gone    int
+	Brokers []brokerProgress
+	Reason  string
+	Ends    string
+	Without []int32 // brokers that it could finish without
+	Cancel  bool    // see canCancel
+}
+
+// Copies is the number of replicas.
+func (d deletionRow) Copies() int { return len(d.Replicas) }
+
+// Tenths is the share of deleted replicas in tenths, for the style sheet.
+func (d deletionRow) Tenths() int { return 10 * d.Gone / max(len(d.Replicas), 1) }
+
+// brokerProgress is the progress of a broker in removing the replicas of a topic.
+type brokerProgress struct {
+	Broker     int32
+	Gone, Left int
+	Waits      string
+}
+
+// All is the number of replicas.
+func (b brokerProgress) All() int { return b.Gone + b.Left }
+
+// Cells returns a value for each replica: true if it is deleted.
+func (b brokerProgress) Cells() []bool {
+	cells := make([]bool, min(b.Gone+b.Left, 48))
+	for i := range cells {
+		cells[i] = i*(b.Gone+b.Left) < b.Gone*len(cells)
+	}
+	return cells
+}
+
+const (
+	refusedShown   = 5
+	deletionsShown = 20
+)
+
+func deletions(r *request) builder {
+	pattern := strings.TrimSpace(r.query("protect"))
+	trash, rules := r.beginTrash(), r.beginTrashRules()
+	leftovers := r.beginLeftovers()
+	protected := optional(r, "rules", func() ops.TopicSelection {
+		known, _ := rules.wait()
+		return r.matching(known.Protected...)
+	})
+	added := optional(r, "rules", func() ops.TopicSelection { return r.matching(pattern) })
+	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
+	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
+	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
+	brokers, _ := r.beginBrokers() // the page is useful without them
+	return func() (any, error) {
+		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), New: added.value(),
+			Refused: refused.value(), OwnRules: own.value()}
+		if groups.failure() == nil {
+			p.Groups = groups.value()
+		}
+		if err := cmp.Or(r.deletions.failure(), trash.failure()); err != nil { // the rest of the page is still shown
+			p.Problem = sentence(err)
+		}
+		p.add(r.deletions.value(), trash.value(), brokers, r.o.Now())
+		return p, nil
+	}
+}
+
+func (r *request) beginLeftovers() *part[[]ops.Leftover] {
+	return begin(r, "leftovers", func() ([]ops.Leftover, error) { return r.client.Leftovers(r.part) })
+}
+
+// add adds the deletions and the trash.
+func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, brokers brokerParts, now time.Time) {
+	p.Kept = slices.DeleteFunc(slices.Clone(trash), func(k ops.DeletedTopic) bool { // it can only be restored after all brokers have removed it
+		return slices.ContainsFunc(all, func(d ops.Deletion) bool { return d.TopicID == k.TopicID })
+	})
+	p.Room = brokers.cards(traffic{}, p.Kept)
+	for _, d := range p.Kept {
+		p.KeptBytes += max(d.Bytes, 0)
+	}
+	waiting := 0
+	for _, d := range all {
+		row := progressOf(d, now)
+		if row.Reason != "" {
+			waiting++
+			row.Cancel = canCancel(d, trash)
+		}
+		p.Deletions = append(p.Deletions, row)
+	}
+	p.Lead = p.sentence(waiting, now)
+	slices.SortStableFunc(p.Deletions, func(a, b deletionRow) int { // those that wait come first
+		if (a.Reason == "") == (b.Reason == "") {
+			return 0
+		}
+		return strings.Compare(b.Reason, a.Reason)
+	})
+	p.Running = max(len(p.Deletions)-deletionsShown, 0)
+	p.Deletions = p.Deletions[:len(p.Deletions)-p.Running]
+	p.KeptCount = len(p.Kept)
+	p.Kept = p.Kept[:min(p.KeptCount, rowsShown)]
+}
+
+// matching returns the topics whose names match one of the patterns, or none if they are not known.
+func (r *request) matching(patterns ...string) ops.TopicSelection {
+	if cmp.Or(patterns...) == "" {
+		return ops.TopicSelection{}
+	}
+	selected, err := r.client.SelectTopics(r.part, ops.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
+	if err != nil {
+		return ops.TopicSelection{}
+	}
+	return *selected
+}
+
+// ownRules counts the access rules that name a single topic.
+func ownRules(r *request) map[string]int {
+	rules, _ := r.client.Rules(r.part, "") // the page is useful without them
+	out := map[string]int{}
+	for _, rule := range rules {
+		if rule.Kind == "topic" && !rule.Prefix {
+			out[rule.Name]++
+		}
+	}
+	return out
+}
+
+// protectPatterns adds a pattern to the protected ones. With the field "all" it replaces them, to undo a change.
+func protectPatterns(r *request, form url.Values) (string, string, error) {
+	rules := r.client.TrashRules(r)
+	if !rules.Known {
+		return "", "", errors.New("the present patterns are not known")
+	}
+	next := strings.FieldsFunc(form.Get("all"), func(c rune) bool { return c == ',' })
+	said := "Restored the former patterns of protected topics."
+	if !form.Has("all") {
+		pattern := strings.TrimSpace(form.Get("pattern"))
+		if pattern == "" || slices.Contains(rules.Protected, pattern) {
+			return "", "", errors.New("this needs a pattern that is not in the list")
+		}
+		next, said = append(slices.Clone(rules.Protected), pattern), "Nobody can delete topics that match "+pattern+" now."
+	}
+	if err := r.client.ProtectPatterns(r, next); err != nil {
+		return "", "", err
+	}
+	r.undo = note{Undo: "/deletions/protect", Fields: map[string]string{"all": strings.Join(rules.Protected, ",")}}
+	return said, "/deletions", nil
+}
+
+func refusedDeletions(r *request) []klammapi.Change {
+	all, _ := r.client.SelectChanges(r.part, klammapi.ChangeQuery{Last: rowsShown, Refused: true})
+	all = slices.DeleteFunc(all, func(c klammapi.Change) bool { return !strings.HasPrefix(c.What, "delete topic") })
+	return all[:min(len(all), refusedShown)]
+}
+
+func (p *deletionsPage) sentence(waiting int, now time.Time) string {
+	var out string
+	switch n := len(p.Deletions); {
+	case p.Problem != "":
+		return "The controller knows the deletions and the trash, and it has not reported them."
+	case waiting > 0:
+		out = ops.Plural(waiting, "deletion") + " waiting. The reasons are below."
+	case n > 0:
+		out = ops.Plural(n, "topic") + " being deleted."
+	default:
+		out = "Nothing is being deleted."
+	}
+	if len(p.Kept) == 0 {
+		return out + " The trash is empty."
+	}
+	next := slices.MinFunc(p.Kept, func(a, b ops.DeletedTopic) int { return a.Until.Compare(b.Until) })
+	return out + " " + ops.Plural(len(p.Kept), "topic") + " can be restored; " + next.Topic + " will be removed next, in " + ops.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
+}
+
+func progressOf(d ops.Deletion, now time.Time) deletionRow {
+	row := deletionRow{Deletion: d}
+	if d.IsStuck(now) {
+		row.Reason, row.Ends = d.Reasons[0].Sentences()
+		row.Without = d.Absent()
+	}
+	at := map[int32]int{}
+	for _, replica := range d.Replicas {
+		i, ok := at[replica.Broker]
+		if !ok {
+			i = len(row.Brokers)
+			at[replica.Broker] = i
+			row.Brokers = append(row.Brokers, brokerProgress{Broker: replica.Broker})
+		}
+		if replica.WaitsFor == nil {
+			row.Gone++
+			row.Brokers[i].Gone++
+		} else {
+			row.Brokers[i].Left++
+			row.Brokers[i].Waits = replica.WaitsFor.WaitsFor
+		}
+	}
+	slices.SortFunc(row.Brokers, func(a, b brokerProgress) int { return cmp.Compare(a.Broker, b.Broker) })
+	return row
+}
+
+// trash returns a deleted topic, which can be restored with another name or removed permanently.
+func trash(r *request) (any, error) { return r.deleted(r.path("id")) }
+
+// deleted returns a deleted topic by its id, or the latest one with a name.
+func (r *request) deleted(id string) (ops.DeletedTopic, error) {
+	all, err := r.client.DeletedTopics(r)
+	if err != nil {
+		return ops.DeletedTopic{}, err
+	}
+	at := slices.IndexFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id || d.Topic == id })
+	if at < 0 {
+		return ops.DeletedTopic{}, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash", Next: "It was restored already, or removed permanently. The page Audit shows by whom."}
+	}
+	return all[at], nil
+}
+
+type movesPage struct {
+	Moves       []ops.Reassignment
+	Unled       int       // partitions with a leader that is not the preferred one
+	Throttle    ops.Bytes // a second, of each broker; 0 for none
+	Bytes, Left ops.Bytes
+	Pace        ops.Bytes // a second; 0 if unknown
+	End         time.Time // at this pace; zero if unknown
+}
+
+// Done returns the copied share.
+func (p movesPage) Done() float64 {
+	if p.Bytes <= 0 {
+		return 0
+	}
+	return 1 - float64(p.Left)/float64(p.Bytes)
+}
+
+// movePace measures how fast the running moves copy, while somebody looks at them.
+type movePace struct {
+	mu    sync.Mutex
+	at    time.Time // of the first measurement
+	first ops.Bytes // left then
+	last  ops.Bytes
+}
+
+// measure returns the pace since the first measurement. New moves start it again.
+func (m *movePace) measure(left ops.Bytes, now time.Time) ops.Bytes {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.at.IsZero() || left > m.last || left == 0 {
+		m.at, m.first = now, left
+	}
+	m.last = left
+	if passed := now.Sub(m.at).Seconds(); passed > 1 {
+		return ops.Bytes(float64(m.first-left) / passed)
+	}
+	return 0
+}
+
+func moves(r *request) builder {
+	running := begin(r, "moves", func() (movesPage, error) { return runningMoves(r) })
+	brokers, _ := r.beginBrokers() // only for the throttle
+	return func() (any, error) {
+		counts, err := r.counts.get()
+		if err := cmp.Or(running.failure(), err); err != nil {
+			return nil, err
+		}
+		p := running.value()
+		p.Unled, p.Throttle = counts.ToElect, ops.ThrottleOf(brokers.list())
+		return p, nil
+	}
+}
+
+// runningMoves returns the moves with their progress.
+func runningMoves(r *request) (p movesPage, err error) {
+	if p.Moves, err = r.client.Reassignments(r); err != nil {
+		return p, err
+	}
+	for _, m := range p.Moves {
+		p.Bytes, p.Left = p.Bytes+max(m.Bytes, 0), p.Left+max(m.Left, 0)
+	}
+	now := r.o.Now()
+	if p.Pace = r.session.pace.measure(p.Left, now); p.Pace > 0 {
+		p.End = now.Add(time.Duration(float64(p.Left) / float64(p.Pace) * float64(time.Second)))
+	}
+	return p, nil
+}
+
+// The numbers of rows on the page of the audit.
+const firstChanges, mostChanges = 30, 1000
+
+type auditPage struct {
+	More    string // the address of a longer list, or ""
+	Changes []klammapi.Change
+	Filter  string
+	Refused bool // only refused changes
+	Stored  bool // the brokers write them to a topic
+}
+
+func audit(r *request) builder {
+	filter, refused := r.query("filter"), r.query("refused")
+	shown, _ := strconv.Atoi(r.query("last")) // the default for any other text
+	shown = min(max(shown, firstChanges), mostChanges)
+	stored := optional(r, "stored", func() bool { return r.client.AuditStored(r) })
+	changes := r.beginChanges(r, klammapi.ChangeQuery{Last: shown + 1, Refused: refused != "", Text: filter})
+	return func() (any, error) {
+		all := changes.value()
+		p := auditPage{Filter: filter, Refused: refused != "", Stored: stored.value(), Changes: all[:min(len(all), shown)]}
+		if len(all) > shown && shown < mostChanges {
+			p.More = "/audit?" + queryOf(map[string]string{"filter": filter, "refused": refused, "last": strconv.Itoa(4 * shown)})
+		}
+		return p, changes.failure()
+	}
+}
+
+func (r *request) beginChanges(ctx context.Context, q klammapi.ChangeQuery) *part[[]klammapi.Change] {
+	return begin(r, "changes", func() ([]klammapi.Change, error) { return r.client.SelectChanges(ctx, q) })
+}
+
+// topicAddress returns the page of a topic. /topics/new is the form for a new one.
+func topicAddress(name string) string {
+	if name == "new" {
+		return "/topics/new/"
+	}
+	return "/topics/" + url.PathEscape(name)
+}
+
+// deletionAddress returns the preview of a topic's deletion.
+func deletionAddress(topic string) string { return "/topics/" + url.PathEscape(topic) + "/delete" }
+
+// groupAddress returns the page of a group, whose name may have any characters.
+func groupAddress(name string) string { return "/groups/" + url.PathEscape(name) }

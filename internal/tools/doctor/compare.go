@@ -1,0 +1,312 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// compare compares the brokers' answers with the store.
+func (v *view) compare() []Finding {
+	if f, other := v.otherCluster(); other {
+		return []Finding{f}
+	}
+	var out []Finding
+	for _, id := range v.live {
+		if v.answers.of(id) == nil {
+			out = append(out, v.silent(id))
+		}
+	}
+	var registered []BrokerAnswer
+	for _, b := range v.answers.Brokers {
+		switch {
+		case b.Err != "":
+		case v.isLive(b.ID):
+			registered = append(registered, b)
+		default:
+			out = append(out, v.cutOff(b))
+		}
+	}
+	out = append(out, v.compareControllers(registered)...)
+	for _, name := range v.order {
+		if t := v.topics[name]; v.exists(name) && t.decoded {
+			out = append(out, v.compareTopic(t, registered)...)
+		}
+	}
+	for _, b := range registered {
+		out = append(out, v.forgotten(b)...)
+		out = append(out, v.logDirs(b)...)
+	}
+	return out
+}
+
+// otherCluster reports whether the brokers belong to another cluster than the store.
+func (v *view) otherCluster() (Finding, bool) {
+	n := v.node(coord.ClusterIDPath)
+	if n == nil {
+		return Finding{}, false
+	}
+	id, err := coord.DecodeClusterID(n.Data)
+	if err != nil {
+		return Finding{}, false
+	}
+	seen := []Evidence{v.see(n.Path)}
+	for _, b := range v.answers.Brokers {
+		if b.ClusterID != "" && b.ClusterID != id {
+			seen = append(seen, Evidence{brokerName(b.ID) + " at " + b.Addr, "cluster id " + b.ClusterID})
+		}
+	}
+	if len(seen) == 1 {
+		return Finding{}, false
+	}
+	return Finding{
+		Code: "brokers-of-another-cluster", Severity: Error, Subject: "examination",
+		What:     fmt.Sprintf("%s another cluster than the store.", either(len(seen)-1, "A broker that was asked belongs to", count(len(seen)-1, "broker")+" that were asked belong to")),
+		Evidence: seen,
+		Why:      "Their answers do not concern this cluster. This report does not use them.",
+		Next:     "Compare --bootstrap-server with --zookeeper and its chroot.",
+	}, true
+}
+
+// silentAmong returns the registered brokers in list that did not answer. The result is empty if no broker was asked.
+func (v *view) silentAmong(list []cluster.BrokerID) []cluster.BrokerID {
+	if v.answers == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(id cluster.BrokerID) bool { return !v.isLive(id) || v.answers.of(id) != nil })
+}
+
+// controllerID returns the broker in /controller, or NoBroker.
+func (v *view) controllerID() cluster.BrokerID {
+	if n := v.node(coord.ControllerPath); n != nil {
+		if c, err := coord.DecodeController(n.Data); err == nil {
+			return c.BrokerID
+		}
+	}
+	return cluster.NoBroker
+}
+
+func (v *view) silent(id cluster.BrokerID) Finding {
+	f := Finding{
+		Code: "broker-silent", Severity: Error, Subject: brokerName(id),
+		What:     fmt.Sprintf("Broker %d is registered and does not answer.", id),
+		Evidence: v.seeAll(coord.BrokerPath(id)),
+		Why:      "The cluster treats it as alive, so it keeps its leaderships. But it cannot be reached at its advertised address, at least from here, or it is missing in the metadata of the bootstrap servers.",
+		Next:     "Check its advertised address from a client's machine, and its server.log.",
+	}
+	for _, b := range v.answers.Brokers {
+		if b.ID == id {
+			f.Evidence = append(f.Evidence, Evidence{brokerName(id) + " at " + b.Addr, b.Err})
+		}
+	}
+	if id != v.controllerID() {
+		return f
+	}
+	f.Code, f.Subject = "controller-silent", "controller"
+	f.What = fmt.Sprintf("Broker %d is the controller and does not answer.", id)
+	f.Evidence = append(v.seeAll(coord.ControllerPath), f.Evidence...)
+	f.Why = "If it hangs (a stopped process, a long garbage collection, a disk that does not respond), no leader is elected and no topic is created or deleted until its session expires. It may also be unreachable only from here."
+	f.Next = fmt.Sprintf("Check the process of broker %d and the network to it. If it hangs, kill it: another broker takes over when its session has expired. If it continues after that, its writes are fenced.", id)
+	return f
+}
+
+// cutOff returns the finding about a broker that serves clients but is not registered.
+func (v *view) cutOff(b BrokerAnswer) Finding {
+	led := 0
+	for _, t := range b.Topics {
+		for _, leader := range t.Leaders {
+			if leader == b.ID {
+				led++
+			}
+		}
+	}
+	f := Finding{
+		Code: "broker-cut-off", Severity: Error, Subject: brokerName(b.ID),
+		What: fmt.Sprintf("Broker %d answers clients and is not registered.", b.ID),
+		Evidence: append(v.seeAll(coord.BrokerPath(b.ID), coord.ControllerPath),
+			Evidence{brokerName(b.ID) + " at " + b.Addr, fmt.Sprintf("reports controller %d, and itself as the leader of %s", b.Controller, count(led, "partition"))}),
+		Why:  "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 are lost when it returns.",
+		Next: fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
+	}
+	if b.Controller == b.ID {
+		f.Code = "controller-zombie"
+		f.What = fmt.Sprintf("Broker %d still acts as the controller, but is not registered.", b.ID)
+		if now := v.controllerID(); now != cluster.NoBroker {
+			f.What += fmt.Sprintf(" The controller is broker %d.", now)
+		}
+		f.Why += " Its writes as a controller are fenced, but it still answers clients that request topic changes."
+	}
+	return f
+}
+
+// compareControllers finds brokers that name another controller than the store.
+func (v *view) compareControllers(answered []BrokerAnswer) []Finding {
+	id := v.controllerID()
+	if id == cluster.NoBroker {
+		return nil
+	}
+	seen := v.seeAll(coord.ControllerPath)
+	for _, b := range answered {
+		if b.Controller != id {
+			seen = append(seen, Evidence{brokerName(b.ID), fmt.Sprintf("reports controller %d", b.Controller)})
+		}
+	}
+	if len(seen) == 1 {
+		return nil
+	}
+	return []Finding{{
+		Code: "controllers-differ", Severity: Warning, Subject: "controller",
+		What:     fmt.Sprintf("Broker %d is the controller, and %s.", id, either(len(seen)-1, "one broker reports another", count(len(seen)-1, "broker")+" report another")),
+		Evidence: seen,
+		Why:      "The controller has not informed them: it cannot reach them, or is blocked at the start of its term. Clients send topic changes to the wrong broker.",
+		Next:     "Check again in a minute. If it remains, see controller.log of the controller, and check the network between it and these brokers.",
+	}}
+}
+
+// compareTopic finds leaders and topic ids that differ between the brokers and the store.
+func (v *view) compareTopic(t *topic, answered []BrokerAnswer) []Finding {
+	var ids, differ []Evidence
+	var unheard []*partition
+	for _, b := range answered {
+		known, ok := b.Topics[t.name]
+		if ok && !known.ID.IsZero() && !t.id.IsZero() && known.ID != t.id {
+			ids = append(ids, Evidence{brokerName(b.ID), "topic id " + known.ID.String()})
+		}
+	}
+	for _, p := range t.sorted() {
+		if p.state == nil || p.assignment == nil || p.state.Leader < 0 {
+			continue
+		}
+		aware := 0
+		var other []Evidence
+		for _, b := range answered {
+			leader, ok := b.Topics[t.name].Leaders[p.tp.Partition]
+			switch {
+			case !ok:
+				other = append(other, Evidence{brokerName(b.ID), fmt.Sprintf("does not know partition %d", p.tp.Partition)})
+			case leader != p.state.Leader:
+				aware++
+				other = append(other, Evidence{brokerName(b.ID), fmt.Sprintf("reports leader %d of partition %d", leader, p.tp.Partition)})
+			default:
+				aware++
+			}
+		}
+		if aware == 0 && len(answered) > 0 {
+			unheard = append(unheard, p)
+		} else if len(other) > 0 {
+			differ = append(append(differ, v.see(p.stateNode.Path)), other...)
+		}
+	}
+	return v.topicDifferences(t, ids, differ, unheard)
+}
+
+func (v *view) topicDifferences(t *topic, ids, differ []Evidence, unheard []*partition) []Finding {
+	var out []Finding
+	change := "Restart the broker that is the controller: the next controller reads all states and informs all brokers."
+	if len(ids) > 0 {
+		out = append(out, Finding{
+			Code: "topic-id-differs", Severity: Error, Subject: "topic " + t.name,
+			What:     fmt.Sprintf("Topic %s: brokers have another topic id than the store.", t.name),
+			Evidence: append([]Evidence{{t.node.Path, "topic id " + t.id.String()}}, ids...),
+			Why:      "The topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
+			Next:     "If you need the data of the old topic, save it. Restart the broker that is the controller, then delete the topic with kafka-topics: that removes both.",
+		})
+	}
+	if len(unheard) > 0 {
+		out = append(out, Finding{
+			Code: "leadership-not-announced", Severity: Error, Subject: "topic " + t.name,
+			What:     fmt.Sprintf("Topic %s: %s a leader in the store, but no broker knows it.", t.name, partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
+			Evidence: v.states(unheard),
+			Why:      "The controller does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
+			Next:     change,
+		})
+	}
+	if len(differ) > 0 {
+		out = append(out, Finding{
+			Code: "metadata-differs", Severity: Warning, Subject: "topic " + t.name,
+			What:     fmt.Sprintf("Topic %s: brokers name other leaders than the store.", t.name),
+			Evidence: differ,
+			Why:      "Clients that ask these brokers are sent to the wrong leader. This is normal for a moment while leaders change.",
+			Next:     "Check again in a minute. If it remains, see controller.log, and check the network from the controller to these brokers. " + change,
+		})
+	}
+	return out
+}
+
+// forgotten finds topics that a broker has, but the store does not.
+func (v *view) forgotten(b BrokerAnswer) []Finding {
+	var names []Evidence
+	for _, name := range slices.Sorted(maps.Keys(b.Topics)) {
+		if t := v.topics[name]; t == nil || t.node == nil {
+			names = append(names, Evidence{coord.TopicPath(name), "absent"})
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []Finding{{
+		Code: "topic-only-at-broker", Severity: Error, Subject: brokerName(b.ID),
+		What:     fmt.Sprintf("Broker %d shows %s that the store does not have.", b.ID, count(len(names), "topic")),
+		Evidence: names,
+		Why:      "Either they were deleted while this broker was frozen or cut off: if it registers again without a restart, the controller does not inform it of deleted topics. Or they were removed from the store by hand: then all brokers continue to serve them, and a new topic of the same name would not work.",
+		Next:     "Restart the broker: it then only gets the present topics. If several brokers show them, restart one after the other, the controller last. --bootstrap-server reports remaining directories as stray replicas.",
+	}}
+}
+
+// logDirs finds failed dirs, and replicas that do not belong to the broker.
+func (v *view) logDirs(b BrokerAnswer) []Finding {
+	var out []Finding
+	failed := b.failedDirs()
+	var strays []Evidence
+	if b.DirsErr != "" {
+		out = append(out, Finding{
+			Code: "log-dirs-unknown", Severity: Info, Subject: brokerName(b.ID),
+			What:     fmt.Sprintf("Broker %d does not report its log dirs.", b.ID),
+			Evidence: []Evidence{{brokerName(b.ID), b.DirsErr}},
+			Why:      "This needs DESCRIBE on the cluster. Without it, failed dirs and stray replicas cannot be found.",
+			Next:     "Give the user of this examination that permission.",
+		})
+	}
+	var bytes int64
+	for _, d := range b.Dirs {
+		for _, r := range d.Replicas {
+			if v.belongs(r.TopicPartition, b.ID) {
+				continue
+			}
+			bytes += r.Bytes
+			strays = append(strays, Evidence{d.Path + "/" + r.String(), fmt.Sprintf("%d bytes", r.Bytes)})
+		}
+	}
+	if failed != nil {
+		out = append(out, Finding{
+			Code: "log-dir-failed", Severity: Error, Subject: brokerName(b.ID),
+			What:     fmt.Sprintf("%s of broker %d failed.", either(len(failed), "A log dir", count(len(failed), "log dir")), b.ID),
+			Evidence: failed,
+			Why:      "Its replicas are offline, and deletions of topics with replicas there wait. A dir does not come back while the broker runs.",
+			Next:     fmt.Sprintf("Repair the disk, or remove the dir from log.dirs. Then restart broker %d.", b.ID),
+		})
+	}
+	if strays != nil {
+		out = append(out, Finding{
+			Code: "stray-replicas", Severity: Warning, Subject: brokerName(b.ID),
+			What:     fmt.Sprintf("Broker %d has %s without an assignment, %d bytes.", b.ID, count(len(strays), "replica"), bytes),
+			Evidence: strays,
+			Why:      "They use disk space. A reassignment or deletion left them while the broker was down, or the topics' nodes were removed by hand.",
+			Next:     fmt.Sprintf("Make sure that the data is not needed. Then stop broker %d, move these directories away, and start it.", b.ID),
+		})
+	}
+	return out
+}
+
+// belongs reports whether a replica is assigned to the broker, or its topic is being deleted anyway.
+func (v *view) belongs(tp cluster.TopicPartition, id cluster.BrokerID) bool {
+	t := v.topics[tp.Topic]
+	if t == nil || t.node == nil {
+		return false
+	}
+	p := t.partitions[tp.Partition]
+	return t.marker != nil || !t.decoded || p != nil && p.assignment != nil && slices.Contains(p.assignment.Replicas, id)
+}

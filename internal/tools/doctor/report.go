@@ -1,0 +1,132 @@
+package doctor
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"klamm/internal/base/loglevel"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// Report is an examination and its result.
+type Report struct {
+	Version    int       `json:"version"` // of this layout: 1
+	Source     string    `json:"source"`
+	TakenAt    time.Time `json:"takenAt"`
+	Nodes      int       `json:"nodes"`
+	Topics     int       `json:"topics"`
+	Brokers    []int32   `json:"brokers"`
+	Controller string    `json:"controller"`
+	Asked      bool      `json:"brokersAsked"`
+	Findings   []Finding `json:"findings"`
+}
+
+// NewReport analyses an observation.
+func NewReport(source string, o Observation) Report {
+	last := o.First
+	if o.Second != nil {
+		last = o.Second
+	}
+	v := newView(last)
+	r := Report{
+		Version: 1, Source: source, TakenAt: last.Taken.UTC(), Nodes: len(last.Nodes), Asked: o.Brokers != nil,
+		Brokers: []int32{}, Findings: Analyse(o), Topics: len(v.names[coord.TopicsPath]), Controller: "none",
+	}
+	if r.Findings == nil {
+		r.Findings = []Finding{}
+	}
+	for _, id := range v.live {
+		r.Brokers = append(r.Brokers, int32(id))
+	}
+	if id := v.controllerID(); id != cluster.NoBroker {
+		r.Controller = brokerName(id)
+	}
+	if e, err := epochOf(v); err == nil {
+		r.Controller += fmt.Sprintf(", epoch %d", e)
+	}
+	return r
+}
+
+// WriteJSON writes the report as one JSON object.
+func (r Report) WriteJSON(w io.Writer) error {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(r)
+}
+
+const (
+	valueWidthMax = 160 // in the text; the JSON output has all
+	evidenceMax   = 6
+	sameKindMax   = 5
+)
+
+// WriteText writes the report for people. columns is the width of the terminal, or 0 for a pipe.
+func (r Report) WriteText(w io.Writer, columns int) error {
+	p := &page{columns: columns}
+	p.line("", fmt.Sprintf("%s: %s, %s registered, controller: %s", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller))
+	counts, kinds := map[Severity]int{}, map[string]int{}
+	for i, f := range r.Findings {
+		counts[f.Severity]++
+		if kinds[f.Code]++; kinds[f.Code] <= sameKindMax {
+			f.writeText(p, i > 0 && r.Findings[i-1].Code == f.Code && r.Findings[i-1].Why == f.Why)
+		}
+		if last := i+1 == len(r.Findings) || r.Findings[i+1].Code != f.Code; last && kinds[f.Code] > sameKindMax {
+			p.heading(f.Severity, fmt.Sprintf("%s: %d more; -o json lists all", f.Code, kinds[f.Code]-sameKindMax))
+		}
+	}
+	if len(r.Findings) == 0 {
+		p.WriteString("\nNothing found.\n")
+	} else {
+		fmt.Fprintf(p, "\n%s, %s, %d for information\n", count(counts[Error], "error"), count(counts[Warning], "warning"), counts[Info])
+	}
+	_, err := io.WriteString(w, p.String())
+	return err
+}
+
+// writeText writes a finding. It leaves out the reason if the previous finding has the same.
+func (f Finding) writeText(p *page, sameWhy bool) {
+	p.heading(f.Severity, fmt.Sprintf("%s [%s]", f.Code, f.Subject))
+	p.paragraph(indent, f.What)
+	for i, e := range f.Evidence {
+		if i == evidenceMax && len(f.Evidence) > evidenceMax+1 {
+			p.line(indent+"  ", fmt.Sprintf("... and %d more; -o json lists all", len(f.Evidence)-i))
+			break
+		}
+		p.line(indent+"| ", e.Where+": "+loglevel.Clip(printable(e.Value), valueWidthMax))
+	}
+	if !sameWhy {
+		p.paragraph(indent+"why:  ", f.Why)
+	}
+	p.paragraph(indent+"next: ", f.Next)
+}
+
+// printable replaces bytes that would change the terminal.
+func printable(s string) string {
+	return strings.Map(func(c rune) rune {
+		if c < ' ' || c == 0x7f || c >= 0x80 && c < 0xa0 {
+			return '?'
+		}
+		return c
+	}, strings.ToValidUTF8(s, "?"))
+}
+
+// WritePlan writes repairs in readable form, each with the old content.
+func WritePlan(w io.Writer, plan []Repair) {
+	for i, r := range plan {
+		fmt.Fprintf(w, "%3d. %s\n", i+1, printable(r.What))
+		if was := printable(string(r.Was)); was != "" {
+			fmt.Fprintf(w, "     was  %s\n", was)
+		}
+		if r.Data != nil {
+			fmt.Fprintf(w, "     now  %s\n", printable(string(r.Data)))
+		}
+		if r.Absent != "" {
+			fmt.Fprintf(w, "     only while %s is absent\n", printable(r.Absent))
+		}
+	}
+}

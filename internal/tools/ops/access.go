@@ -1,0 +1,322 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/security/acl"
+)
+
+// Rule is one access rule.
+type Rule = klammapi.Rule
+
+// Rules returns the access rules, of one principal ("User:billing") if it is not "".
+func (c *Client) Rules(ctx context.Context, principal string) ([]Rule, error) {
+	b := kadm.NewACLs().AnyResource().Allow().AllowHosts().Deny().DenyHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
+	resp, err := c.adm.DescribeACLs(ctx, b)
+	if err != nil {
+		return nil, c.failed("list access rules", err)
+	}
+	rules := []Rule{}
+	for _, r := range resp {
+		if errors.Is(r.Err, kerr.SecurityDisabled) {
+			return nil, &Error{Kind: Failed, Text: "the brokers have no authorizer, so everybody may do everything", Next: "Set authorizer.class.name on each broker.", Cause: r.Err}
+		}
+		if r.Err != nil {
+			return nil, refused("list", "access rules", r.Err, r.ErrMessage)
+		}
+		for _, d := range r.Described {
+			if principal != "" && d.Principal != principal {
+				continue
+			}
+			rules = append(rules, klammapi.RuleOf(d))
+		}
+	}
+	slices.SortFunc(rules, func(a, b Rule) int {
+		return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.On, b.On), strings.Compare(a.May, b.May), strings.Compare(a.Host, b.Host))
+	})
+	return slices.Compact(rules), nil // the filters for allow and deny may both return a rule
+}
+
+func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, pattern kadm.ACLPattern, perm kmsg.ACLPermissionType, err error) {
+	kind, ok := klammapi.ResourceKinds[r.Kind]
+	if !ok {
+		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a resource type for access rules", r.Kind),
+			Next: "Write topic, group, cluster, transactional-id, delegation-token or user."}
+	}
+	if op, err = kmsg.ParseACLOperation(strings.ReplaceAll(r.Operation, "-", "_")); err != nil || op <= kmsg.ACLOperationAny {
+		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not an operation", r.Operation),
+			Next: "Write read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, idempotent-write or all."}
+	}
+	pattern, perm = kadm.ACLPatternLiteral, kmsg.ACLPermissionTypeAllow
+	if r.Prefix {
+		pattern = kadm.ACLPatternPrefixed
+	}
+	if r.Deny {
+		perm = kmsg.ACLPermissionTypeDeny
+	}
+	return op, kind, pattern, perm, nil
+}
+
+// ValidateRules returns an error if a rule has an unknown operation or kind of resource.
+func ValidateRules(rules []Rule) error {
+	for _, r := range rules {
+		if _, err := bindingOf(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RuleWarning returns a warning if no request needs the operation of a rule on its kind of resource, or else "".
+// Brokers accept such a rule.
+func RuleWarning(r Rule) string {
+	op, kind, _, _, err := ruleOnWire(r)
+	needed := acl.ResourceType(kind).Operations()
+	if err != nil || op == kmsg.ACLOperationAll || slices.Contains(needed, acl.Operation(op)) {
+		return ""
+	}
+	names := make([]string, len(needed))
+	for i, x := range needed {
+		names[i] = klammapi.OperationName(kmsg.ACLOperation(x))
+	}
+	return fmt.Sprintf("No request to klamm needs %s on a %s. Use one of these operations: %s.", r.Operation, r.Kind, strings.Join(names, ", "))
+}
+
+// CountRules returns how many of the rules exist.
+func (c *Client) CountRules(ctx context.Context, rules []Rule) (n int, err error) {
+	wanted := map[acl.Binding]bool{}
+	for _, r := range rules {
+		b, err := bindingOf(r)
+		if err != nil {
+			return 0, err
+		}
+		wanted[b] = true
+	}
+	present, err := c.Rules(ctx, "")
+	for _, r := range present {
+		if b, err := bindingOf(r); err == nil && wanted[b] {
+			n++
+		}
+	}
+	return n, err
+}
+
+// AddRules creates access rules.
+func (c *Client) AddRules(ctx context.Context, rules []Rule) error {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, r := range rules {
+		op, kind, pattern, perm, err := ruleOnWire(r)
+		if err != nil {
+			return err
+		}
+		x := kmsg.NewCreateACLsRequestCreation()
+		x.ResourceType, x.ResourceName, x.ResourcePatternType = kind, r.Name, pattern
+		x.Principal, x.Host, x.Operation, x.PermissionType = r.Principal, cmp.Or(r.Host, "*"), op, perm
+		req.Creations = append(req.Creations, x)
+	}
+	resp, err := req.RequestWith(ctx, c.conn)
+	if err != nil {
+		return c.failed("add access rules", err)
+	}
+	for i, r := range resp.Results {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return refused("add a rule for", rules[i].Principal, err, deref(r.ErrorMessage))
+		}
+	}
+	return nil
+}
+
+// RemoveRules deletes access rules and returns how many there were.
+func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, r := range rules {
+		op, kind, pattern, perm, err := ruleOnWire(r)
+		if err != nil {
+			return 0, err
+		}
+		f := kmsg.NewDeleteACLsRequestFilter()
+		f.ResourceType, f.ResourceName, f.ResourcePatternType = kind, &r.Name, pattern
+		host := cmp.Or(r.Host, "*")
+		f.Principal, f.Host, f.Operation, f.PermissionType = &r.Principal, &host, op, perm
+		req.Filters = append(req.Filters, f)
+	}
+	resp, err := req.RequestWith(ctx, c.conn)
+	if err != nil {
+		return 0, c.failed("remove access rules", err)
+	}
+	gone := 0
+	for i, r := range resp.Results {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return gone, refused("remove a rule of", rules[i].Principal, err, deref(r.ErrorMessage))
+		}
+		gone += len(r.MatchingACLs)
+	}
+	return gone, nil
+}
+
+// Decision is the answer to the question whether the rules let a client do something.
+type Decision struct {
+	Allowed bool  `json:"allowed"`
+	By      *Rule `json:"by,omitempty"` // the rule that decides; nil if no rule allows or denies it
+	// Elsewhere are the hosts of rules from which the answer is the opposite. It is only set for a question about no
+	// particular host.
+	Elsewhere []string `json:"elsewhere,omitempty"`
+}
+
+// Check decides by the rules as the brokers do. want.Host is the client's address, or "*" to consider only rules for
+// all hosts. Check does not know super users and allow.everyone.if.no.acl.found.
+func Check(rules []Rule, want Rule) (*Decision, error) {
+	op, kind, _, _, err := ruleOnWire(want)
+	if err != nil {
+		return nil, err
+	}
+	if op == kmsg.ACLOperationAll {
+		return nil, &Error{Kind: Usage, Text: "all is not one operation, and the rules may differ for each", Next: "Write the operations to check, such as read,write."}
+	}
+	if want.Prefix || want.Name == acl.Wildcard {
+		return nil, &Error{Kind: Usage, Text: "the rules may differ for each " + want.Kind + " of a pattern", Next: "Write the whole name of one " + want.Kind + "."}
+	}
+	host := cmp.Or(want.Host, acl.Wildcard)
+	if host != acl.Wildcard {
+		address, err := netip.ParseAddr(host)
+		if err != nil {
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("the host %q is not the address of one client", host), Next: "Write the address that the broker sees, such as --host 10.1.2.3"}
+		}
+		host = address.Unmap().WithZone("").String() // as the authorizer gets it
+	}
+	byPattern, ruleOf := map[acl.Pattern][]acl.Entry{}, map[acl.Binding]*Rule{}
+	for i, r := range rules {
+		b, err := bindingOf(r)
+		if err != nil {
+			return nil, err
+		}
+		byPattern[b.Pattern] = append(byPattern[b.Pattern], b.Entry)
+		ruleOf[b] = &rules[i]
+	}
+	index := (&acl.Rules{}).With(byPattern)
+	explain := func(host string) (bool, *Rule) {
+		verdict, by := index.Explain(want.Principal, host, acl.Operation(op), acl.ResourceType(kind), want.Name)
+		if by == nil {
+			return false, nil
+		}
+		return verdict == acl.Allowed, ruleOf[*by]
+	}
+	d := &Decision{}
+	d.Allowed, d.By = explain(host)
+	if host != acl.Wildcard {
+		return d, nil
+	}
+	for _, r := range rules {
+		if allowed, by := explain(firstAddress(r.Host)); allowed != d.Allowed && by != nil && !slices.Contains(d.Elsewhere, by.Host) {
+			d.Elsewhere = append(d.Elsewhere, by.Host)
+		}
+	}
+	return d, nil
+}
+
+// bindingOf returns the rule as the authorizer has it. Both use the numbers of the protocol.
+func bindingOf(r Rule) (acl.Binding, error) {
+	op, kind, pattern, perm, err := ruleOnWire(r)
+	return acl.Binding{
+		Pattern: acl.Pattern{Type: acl.ResourceType(kind), Name: r.Name, Kind: acl.PatternType(pattern)},
+		Entry:   acl.Entry{Principal: r.Principal, Host: cmp.Or(r.Host, acl.Wildcard), Operation: acl.Operation(op), Permission: acl.Permission(perm)},
+	}, err
+}
+
+// firstAddress returns the first address of a range, and other hosts unchanged.
+func firstAddress(host string) string {
+	if p, err := netip.ParsePrefix(host); err == nil {
+		return p.Masked().Addr().Unmap().String()
+	}
+	return host
+}
+
+// User is a user with SCRAM credentials.
+type User struct {
+	Name       string   `json:"name" col:"USER,name"`
+	Mechanisms []string `json:"mechanisms" col:"LOGS IN BY"`
+}
+
+// Users returns the users with SCRAM credentials.
+func (c *Client) Users(ctx context.Context) ([]User, error) {
+	resp, err := c.adm.DescribeUserSCRAMs(ctx)
+	if err != nil {
+		return nil, c.failed("list users", err)
+	}
+	users := []User{}
+	for _, u := range resp.Sorted() {
+		x := User{Name: u.User}
+		for _, i := range u.CredInfos {
+			x.Mechanisms = append(x.Mechanisms, i.Mechanism.String())
+		}
+		users = append(users, x)
+	}
+	return users, nil
+}
+
+// User returns one user with SCRAM credentials.
+func (c *Client) User(ctx context.Context, name string) (*User, error) {
+	all, err := c.Users(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := make([]string, len(all))
+	for i, u := range all {
+		if u.Name == name {
+			return &u, nil
+		}
+		names[i] = u.Name
+	}
+	return nil, missing("user", name, names)
+}
+
+const scramIterations = 8192
+
+// SetPassword creates a user, or changes the password of one.
+func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 bool) error {
+	mechanism := kadm.ScramSha512
+	if sha256 {
+		mechanism = kadm.ScramSha256
+	}
+	resp, err := c.adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Iterations: scramIterations, Password: password}})
+	if err != nil {
+		return c.failed("set a password", err)
+	}
+	return refused("set the password of", "User:"+user, resp[user].Err, resp[user].ErrMessage)
+}
+
+// DeleteUser removes all credentials of a user.
+func (c *Client) DeleteUser(ctx context.Context, user string) error {
+	resp, err := c.adm.DescribeUserSCRAMs(ctx, user)
+	if err != nil {
+		return c.failed("look up the user", err)
+	}
+	var del []kadm.DeleteSCRAM
+	for _, i := range resp[user].CredInfos {
+		del = append(del, kadm.DeleteSCRAM{User: user, Mechanism: i.Mechanism})
+	}
+	if len(del) == 0 {
+		all, _ := c.Users(ctx) // only for a suggestion
+		var names []string
+		for _, u := range all {
+			names = append(names, u.Name)
+		}
+		return missing("user", user, names)
+	}
+	gone, err := c.adm.AlterUserSCRAMs(ctx, del, nil)
+	if err != nil {
+		return c.failed("delete the user", err)
+	}
+	return refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
+}

@@ -1,0 +1,121 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Age is the time since a record was written, in milliseconds. It is 0 if it is unknown.
+type Age int64
+
+// Duration returns the age, in whole seconds from one second on.
+func (a Age) Duration() time.Duration {
+	d := time.Duration(a) * time.Millisecond
+	if d >= time.Second {
+		d = d.Truncate(time.Second)
+	}
+	return d
+}
+
+// String returns the age in readable form, or - if it is unknown.
+func (a Age) String() string {
+	if a <= 0 {
+		return "-"
+	}
+	return Duration(a.Duration())
+}
+
+// Position is the place of a record.
+type Position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// PositionsMax limits the positions whose ages a broker looks up for one request. Each can be a read from its disk.
+const PositionsMax = 1000
+
+// ages has the ages of records.
+type ages map[Position]Age
+
+// nextOf returns the first record that a group has not read in a partition.
+func nextOf(p kadm.GroupMemberLag) Position {
+	return Position{p.Topic, p.Partition, max(p.Commit.At, 0)}
+}
+
+// oldest returns the age of the oldest of some records.
+func (a ages) oldest(positions []Position) (age Age) {
+	for _, p := range positions {
+		age = max(age, a[p])
+	}
+	return age
+}
+
+// unread returns the first unread records of a group, the longest lags first.
+func unread(g kadm.DescribedGroupLag) (all []Position) {
+	lags := slices.DeleteFunc(g.Lag.Sorted(), func(p kadm.GroupMemberLag) bool { return p.Lag <= 0 })
+	slices.SortStableFunc(lags, func(a, b kadm.GroupMemberLag) int { return cmp.Compare(b.Lag, a.Lag) })
+	var rest []Position
+	seen := map[string]bool{} // each topic gets one in first, because the list is cut at PositionsMax
+	for _, p := range lags {
+		if seen[p.Topic] {
+			rest = append(rest, nextOf(p))
+		} else {
+			all, seen[p.Topic] = append(all, nextOf(p)), true
+		}
+	}
+	return append(all, rest...)[:min(len(lags), PositionsMax)]
+}
+
+// unreadOfAll is like unread for a list of groups.
+func unreadOfAll(groups []listedGroup) []Position {
+	var first, rest []Position
+	for _, g := range groups {
+		for _, r := range g.readings {
+			if len(r.unread) > 0 && len(first) < PositionsMax {
+				first, rest = append(first, r.unread[0]), append(rest, r.unread[1:]...)
+			}
+		}
+	}
+	all := append(first, rest...)
+	return all[:min(len(all), PositionsMax)]
+}
+
+// agesOf asks the leaders for the ages of records. Brokers of Apache Kafka do not report them.
+func (c *Client) agesOf(ctx context.Context, positions []Position) ages {
+	if len(positions) == 0 {
+		return nil
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil
+	}
+	body, _ := json.Marshal(positions) // strings and numbers have no errors
+	out, mu := ages{}, sync.Mutex{}
+	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: "/ages", Body: body}, func(_ int32, answer func(any) error) {
+		var found []Age
+		if answer(&found) != nil || len(found) != len(positions) {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for i, age := range found {
+			out[positions[i]] = max(out[positions[i]], age)
+		}
+	})
+	return out
+}
+
+// lagAges returns the ages of the unread records in the answer of allLags.
+func (c *Client) lagAges(ctx context.Context, groups []listedGroup) ages {
+	out, _ := c.ages.get(c.reuse, func() (ages, error) { return c.agesOf(ctx, unreadOfAll(groups)), ctx.Err() })
+	return out
+}

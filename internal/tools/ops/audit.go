@@ -1,0 +1,36 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// storedChanges reads the newest changes from the audit topic. It returns none if the topic does not exist.
+func (c *Client) storedChanges(ctx context.Context, n int) ([]klammapi.Change, error) {
+	details, err := c.adm.ListTopicsWithInternal(ctx, AuditTopic)
+	if d := details[AuditTopic]; d.Topic == "" || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
+		return nil, err
+	} else if d.Err != nil {
+		return nil, refused("read", "topic "+AuditTopic, d.Err, "")
+	}
+	var out []klammapi.Change
+	err = c.Consume(ctx, Read{Topic: AuditTopic, Partition: -1, Last: n, Offset: -1}, func(r *Record) bool {
+		var change klammapi.Change
+		if json.Unmarshal(r.Value, &change) == nil && change.What != "" {
+			out = append(out, change)
+		}
+		return true
+	})
+	return out, err
+}
+
+// AuditStored reports whether the brokers write changes to the audit topic.
+func (c *Client) AuditStored(ctx context.Context) bool {
+	const key = "audit.topic.enable"
+	return c.controllerSettings(ctx, key)[key] == "true"
+}

@@ -1,0 +1,114 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/base/wait"
+)
+
+// deletionPause is the time after which DeleteTopics asks a klamm controller for the progress of deletions.
+const deletionPause = 500 * time.Millisecond
+
+// DeleteTopics deletes topics and returns those that are gone for clients. The error names a refused one; its kind is
+// Partial if others were deleted. Its kind is TimedOut if a deletion has begun and waits.
+func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []string, err error) {
+	adm := kadm.NewClient(c.conn)
+	isKlamm := c.Ask(ctx, "/broker", &Software{}) == nil
+	if isKlamm {
+		adm.SetTimeoutMillis(int32(deletionPause.Milliseconds()))
+	}
+	resp, err := adm.DeleteTopics(ctx, names...)
+	if err != nil {
+		return nil, c.failed("delete topics", err)
+	}
+	var first error
+	var running []string
+	for _, r := range resp.Sorted() {
+		switch {
+		case r.Err == nil:
+			gone = append(gone, r.Topic)
+		case errors.Is(r.Err, kerr.RequestTimedOut):
+			running = append(running, r.Topic)
+		case first != nil:
+		case errors.Is(r.Err, kerr.PolicyViolation) && strings.Contains(r.ErrMessage, protectionKey):
+			first = ProtectedError([]string{r.Topic})
+		default:
+			first = refused("delete", "topic "+r.Topic, r.Err, r.ErrMessage)
+		}
+	}
+	hidden, waits := c.awaitDeletions(ctx, running)
+	if waits == nil && isKlamm {
+		waits = c.blockedDeletion(ctx, slices.Sorted(slices.Values(gone)))
+	}
+	gone = append(gone, hidden...)
+	switch {
+	case first == nil:
+		return gone, waits
+	case len(gone) > 0:
+		return gone, InPart(first, "%d of %d topics were not deleted; the first", len(names)-len(gone), len(names))
+	}
+	return nil, first
+}
+
+// awaitDeletions waits until deletions have ended, or until one needs a broker that is away. It returns the topics
+// whose deletion the controller has begun.
+func (c *Client) awaitDeletions(ctx context.Context, topics []string) (begun []string, err error) {
+	for i, topic := range topics {
+		for {
+			d, err := c.Deletion(ctx, topic)
+			var e *Error
+			if err == nil && d.EndedAt != nil || errors.As(err, &e) && e.Asked != "" { // the controller only remembers the last ones
+				break
+			}
+			if err == nil && d.isBlocked() {
+				return topics, d.blockedError()
+			}
+			if isNotKlamm(err) || !wait.Sleep(ctx, deletionPause/5) {
+				return topics[:i], &Error{Kind: TimedOut, Text: "the deletion of " + topic + " has not ended in time, and may continue", Next: "See why: klamm deletion why " + topic}
+			}
+		}
+	}
+	return topics, nil
+}
+
+// blockedDeletion returns an error if the deletion of one of the topics stays blocked. A broker confirms a deletion as
+// soon as clients no longer see the topic. Most deletions end a moment later, also if a broker is away.
+func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*deletionPause)
+	defer cancel()
+	var blocked error
+	for {
+		all, err := c.Deletions(ctx)
+		if err != nil {
+			return blocked // the user may lack the permission to see deletions
+		}
+		at := slices.IndexFunc(all, func(d Deletion) bool {
+			_, named := slices.BinarySearch(sorted, d.Topic)
+			return named && d.EndedAt == nil && d.isBlocked()
+		})
+		if at < 0 {
+			return nil
+		}
+		if blocked = all[at].blockedError(); !wait.Sleep(ctx, deletionPause/10) {
+			return blocked
+		}
+	}
+}
+
+// isBlocked reports whether a broker is away, or has failed to remove its replicas.
+func (d *Deletion) isBlocked() bool {
+	return (len(d.Absent()) > 0 || d.Attempts > 0) && len(d.Reasons) > 0
+}
+
+func (d *Deletion) blockedError() error {
+	return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s is gone for clients, but its name is not free yet: %s", d.Topic, d.Waits()),
+		Next: "See why: klamm deletion why " + d.Topic}
+}

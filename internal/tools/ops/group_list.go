@@ -1,0 +1,338 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/budget"
+)
+
+// The list of all groups is read in batches, and only a few bytes of each offset are kept. The requests go directly to
+// the broker that has listed a group, because kgo would remember the name of each group for good.
+
+const (
+	groupsAtOnce    = 2000
+	consoleBatches  = 16
+	consoleBatchMin = 8
+	consoleBatchMax = 100
+	// listedNameMax limits the names of groups in the console's lists.
+	listedNameMax = 1000
+	// groupListShare is the divisor of the budget that yields the limit for the console's list. It leaves a session
+	// room for the other parts of its pages.
+	groupListShare = 6
+)
+
+// The memory of the entries of a list of groups, without their names.
+const (
+	groupCost   = 200
+	readingCost = 150
+	commitCost  = 16
+)
+
+// listedGroup is a group in the list of all groups.
+type listedGroup struct {
+	name, state string
+	coordinator int32
+	members     int
+	readings    []reading // by topic
+	err         error     // the members or the offsets are not known
+}
+
+func (g *listedGroup) cost() int {
+	n := groupCost + len(g.name)
+	for _, r := range g.readings {
+		n += readingCost + len(r.topic) + commitCost*len(r.commits)
+	}
+	return n
+}
+
+// listedName returns the name of a group for a list.
+func (c *Client) listedName(name string) string {
+	if !c.forConsole() || len(name) <= listedNameMax {
+		return name
+	}
+	return strings.ToValidUTF8(name[:listedNameMax], "") + "…"
+}
+
+// GroupNames returns the sorted names of the groups whose coordinators answer.
+func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
+	byBroker, held, err := c.listGroups(ctx)
+	defer held.Release()
+	var names []string
+	size := 0
+	for _, some := range byBroker {
+		for _, name := range some {
+			name = c.listedName(name)
+			names, size = append(names, name), size+groupCost+len(name)
+		}
+	}
+	if err := cmp.Or(err, c.answers.pages.add(ctx, size)); err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// listGroups returns the groups of the brokers that answer in time. It fails if none does, or if one refuses. The
+// caller must release held when it no longer needs the names.
+func (c *Client) listGroups(ctx context.Context) (byBroker map[int32][]string, held *Hold, err error) {
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	ctx, held = c.answers.groups.hold(ctx)
+	answers, errs := make([]kmsg.Response, len(cluster.Brokers)), make([]error, len(cluster.Brokers))
+	var all sync.WaitGroup
+	for i, id := range cluster.Brokers {
+		all.Go(func() { answers[i], errs[i] = c.readFrom(ctx, id, kmsg.NewPtrListGroupsRequest()) })
+	}
+	all.Wait()
+	if err := held.Seal(); err != nil || !slices.Contains(errs, nil) {
+		return nil, held, cmp.Or(err, cmp.Or(errs...))
+	}
+	byBroker = map[int32][]string{}
+	for i, id := range cluster.Brokers {
+		if errs[i] != nil {
+			continue
+		}
+		listed := answers[i].(*kmsg.ListGroupsResponse)
+		if err := kerr.ErrorForCode(listed.ErrorCode); err != nil {
+			return nil, held, err
+		}
+		for _, g := range listed.Groups {
+			byBroker[id] = append(byBroker[id], g.Group)
+		}
+	}
+	return byBroker, held, nil
+}
+
+// askGroups returns the groups whose coordinators answer, by name. Their readings are not measured yet.
+func (c *Client) askGroups(ctx context.Context) ([]listedGroup, error) {
+	byBroker, held, err := c.listGroups(ctx)
+	defer held.Release()
+	if err != nil {
+		return nil, err
+	}
+	list := groupList{c: c, seen: map[string]bool{}}
+	for broker, names := range byBroker {
+		if err := list.readFrom(ctx, broker, names); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(list.groups, func(a, b listedGroup) int { return strings.Compare(a.name, b.name) })
+	return list.groups, nil
+}
+
+// groupList is the list of all groups while it is read.
+type groupList struct {
+	c             *Client
+	groups        []listedGroup
+	seen          map[string]bool // two brokers list a group while it moves
+	cost, counted int
+}
+
+// add fails if there is no memory for a group.
+func (l *groupList) add(ctx context.Context, g listedGroup) error {
+	if l.seen[g.name] {
+		return nil
+	}
+	l.seen[g.name] = true
+	g.name = l.c.listedName(g.name)
+	l.groups, l.cost = append(l.groups, g), l.cost+g.cost()
+	if b := l.c.memory; b != nil && !l.fit(int(min(b.Max()/groupListShare, b.ForRequests()/groupsShare))) {
+		return &Error{Text: "the list of groups needs more memory than klamm.client.memory.max allows", Next: "Use klamm group list, or raise the setting.", Cause: budget.ErrTooMuch}
+	}
+	if more := l.cost - l.counted; more >= smallAnswer {
+		l.counted = l.cost
+		return l.c.answers.pages.add(ctx, more)
+	}
+	return nil
+}
+
+var errGroupTooLarge = errors.New("the list of groups has no room for the offsets of this group")
+
+// fit reports whether the list is within a limit. If necessary, it drops the readings of the largest groups, so that
+// these do not hide the others.
+func (l *groupList) fit(limit int) bool {
+	if l.cost <= limit {
+		return true
+	}
+	type entry struct {
+		group *listedGroup
+		cost  int
+	}
+	var entries []entry
+	for i := range l.groups {
+		if g := &l.groups[i]; len(g.readings) > 0 {
+			entries = append(entries, entry{g, g.cost()})
+		}
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(b.cost, a.cost) })
+	for _, e := range entries {
+		e.group.readings, e.group.err = nil, errGroupTooLarge
+		if l.cost -= e.cost - e.group.cost(); l.cost <= limit*7/8 { // not every further group needs a sort
+			return true
+		}
+	}
+	return false
+}
+
+// readFrom adds the groups of one broker. Those without an answer get an error of their own.
+func (l *groupList) readFrom(ctx context.Context, broker int32, names []string) error {
+	atOnce := groupsAtOnce
+	if l.c.forConsole() {
+		// The size of a group is not known in advance. In random order, each batch has a small part of the large ones.
+		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+		atOnce = min(max(len(names)/consoleBatches, consoleBatchMin), consoleBatchMax)
+	}
+	var failed error
+	for some := range slices.Chunk(names, atOnce) {
+		if !timedOut(failed) { // a silent broker is not asked again
+			failed = l.readBatch(ctx, broker, some)
+		}
+		if LacksMemory(failed) {
+			return failed
+		}
+		for _, name := range some {
+			if err := l.add(ctx, listedGroup{name: name, coordinator: broker, err: cmp.Or(failed, errGroupLeftOut)}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+var errGroupLeftOut = errors.New("the answer of the coordinator lacks the group")
+
+// readBatch adds some groups of a broker, with their members and offsets.
+func (l *groupList) readBatch(ctx context.Context, broker int32, names []string) error {
+	ctx, held := l.c.answers.groups.hold(ctx)
+	defer held.Release()
+	described, err := l.c.readFrom(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names})
+	var offsets map[string]groupCommits
+	if err == nil {
+		offsets, err = l.c.askCommits(ctx, broker, names)
+	}
+	if err = cmp.Or(held.Seal(), err); err != nil {
+		return err
+	}
+	for _, d := range described.(*kmsg.DescribeGroupsResponse).Groups {
+		o, ok := offsets[d.Group]
+		if !ok {
+			continue
+		}
+		g := listedGroup{name: d.Group, coordinator: broker, state: d.State, members: len(d.Members), err: kerr.ErrorForCode(cmp.Or(d.ErrorCode, o.code))}
+		if g.err == nil {
+			g.readings = readingsOf(d, o.byTopic)
+		}
+		if err := l.add(ctx, g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readingsOf returns the topics in which a group has commits, and those that its members want or are assigned.
+func readingsOf(d kmsg.DescribeGroupsResponseGroup, commits map[string][]commit) []reading {
+	topics := slices.Collect(maps.Keys(commits))
+	if d.ProtocolType == "consumer" {
+		for _, m := range d.Members {
+			var wanted kmsg.ConsumerMemberMetadata
+			var assigned kmsg.ConsumerMemberAssignment
+			_, _ = wanted.ReadFrom(m.ProtocolMetadata), assigned.ReadFrom(m.MemberAssignment) // both are empty during a rebalance
+			topics = append(topics, wanted.Topics...)
+			for _, t := range assigned.Topics {
+				topics = append(topics, t.Topic)
+			}
+		}
+	}
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+	out := make([]reading, len(topics))
+	for i, topic := range topics {
+		out[i] = reading{topic: topic, commits: commits[topic]}
+	}
+	return out
+}
+
+// groupCommits is the answer to OffsetFetch for one group.
+type groupCommits struct {
+	code    int16
+	byTopic map[string][]commit
+}
+
+func (g *groupCommits) add(topic string, partition int32, offset int64, code int16) {
+	if g.byTopic == nil {
+		g.byTopic = map[string][]commit{}
+	}
+	g.byTopic[topic] = append(g.byTopic[topic], commit{partition, code, offset})
+}
+
+// offsetFetchByName leaves out the versions whose answers have ids instead of names of topics (KIP-848).
+type offsetFetchByName struct{ kmsg.OffsetFetchRequest }
+
+func (*offsetFetchByName) MaxVersion() int16 { return 9 }
+
+// askCommits returns the commits of some groups of a broker, by name.
+func (c *Client) askCommits(ctx context.Context, broker int32, names []string) (map[string]groupCommits, error) {
+	req := &offsetFetchByName{kmsg.OffsetFetchRequest{Group: names[0]}}
+	for _, name := range names {
+		g := kmsg.NewOffsetFetchRequestGroup()
+		g.Group = name
+		req.Groups = append(req.Groups, g)
+	}
+	answer, err := c.readFrom(ctx, broker, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := answer.(*kmsg.OffsetFetchResponse)
+	if resp.Version < 8 { // before Kafka 3.0, a request has one group (KIP-709)
+		return c.askCommitsSingly(ctx, broker, names)
+	}
+	out := make(map[string]groupCommits, len(names))
+	for _, g := range resp.Groups {
+		one := groupCommits{code: g.ErrorCode}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				one.add(t.Topic, p.Partition, p.Offset, p.ErrorCode)
+			}
+		}
+		out[g.Group] = one
+	}
+	return out, nil
+}
+
+func (c *Client) askCommitsSingly(ctx context.Context, broker int32, names []string) (map[string]groupCommits, error) {
+	answers, errs := make([]kmsg.Response, len(names)), make([]error, len(names))
+	var all sync.WaitGroup
+	for i, name := range names {
+		all.Go(func() { answers[i], errs[i] = c.readFrom(ctx, broker, &kmsg.OffsetFetchRequest{Group: name}) })
+	}
+	all.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
+	}
+	out := make(map[string]groupCommits, len(names))
+	for i, name := range names {
+		resp := answers[i].(*kmsg.OffsetFetchResponse)
+		one := groupCommits{code: resp.ErrorCode}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				one.add(t.Topic, p.Partition, p.Offset, p.ErrorCode)
+			}
+		}
+		out[name] = one
+	}
+	return out, nil
+}

@@ -1,0 +1,464 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
+)
+
+// Group is one line of a list of groups.
+type Group struct {
+	Name    string   `json:"name" col:"GROUP,name"`
+	State   string   `json:"state" col:"STATE"` // in lower case: stable, empty, preparingrebalance, ...
+	Members int      `json:"members" col:"MEMBERS"`
+	Topics  []string `json:"topics" col:"READS,drop=1"`
+	Behind  Count    `json:"behind" col:"BEHIND"`               // records; -1 if not known
+	Age     Age      `json:"ageMs,omitempty" col:"TIME,drop=2"` // of the oldest unread record
+	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
+	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
+	Next Count `json:"next"`
+	End  Count `json:"end"`
+	// Falling is nil unless the group has members that fall behind.
+	Falling *Falling `json:"falling,omitempty"`
+}
+
+// SomeTopics returns the first topics of the group, and the number of the others.
+func (g Group) SomeTopics() string { return some(g.Topics) }
+
+// Groups returns the groups that match a pattern. Groups that are furthest behind come first.
+func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
+	lags, err := c.allLags(ctx)
+	if err == nil {
+		err = c.answers.pages.add(ctx, groupCost*len(lags))
+	}
+	if err != nil {
+		return nil, c.failed("list groups", err)
+	}
+	groups, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
+	for _, l := range lags {
+		if !Matches(cmp.Or(pattern, "*"), l.name) {
+			continue
+		}
+		g := Group{Name: l.name, State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
+		for _, r := range l.readings {
+			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
+			g.Next, g.End = g.Next+Count(r.next), g.End+Count(r.end)
+		}
+		groups = append(groups, g)
+	}
+	c.addFalling(ctx, groups)
+	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(b.Behind, a.Behind) })
+	return groups, nil
+}
+
+// GroupReport is the output of `group show`.
+type GroupReport struct {
+	Name        string        `json:"name" col:"GROUP,name"`
+	State       string        `json:"state"`
+	Protocol    string        `json:"protocol"`
+	Coordinator int32         `json:"coordinator"`
+	Members     int           `json:"members"`
+	Behind      Count         `json:"behind"`
+	Age         Age           `json:"ageMs,omitempty"` // of the oldest unread record
+	Offsets     []GroupOffset `json:"offsets"`
+	Consumers   []Member      `json:"-"`
+	Trend       GroupTrend    `json:"-"`
+}
+
+// Member is a member of a group.
+type Member struct {
+	Name   string // its instance id, or else its client id
+	Host   string
+	Reads  string // the assigned partitions, such as "orders 0 to 5"
+	Behind Count  // records in these partitions
+}
+
+// membersOf returns the members of a group by name.
+func membersOf(l kadm.DescribedGroupLag) []Member {
+	var out []Member
+	for _, m := range l.Members {
+		x := Member{Name: cmp.Or(deref(m.InstanceID), m.ClientID), Host: strings.TrimPrefix(m.ClientHost, "/")}
+		if assigned, ok := m.Assigned.AsConsumer(); ok {
+			var topics []string
+			for _, t := range assigned.Topics {
+				topics = append(topics, t.Topic+" "+spans(t.Partitions))
+				for _, p := range t.Partitions {
+					if lag, ok := l.Lag.Lookup(t.Topic, p); ok {
+						x.Behind += Count(max(lag.Lag, 0))
+					}
+				}
+			}
+			slices.Sort(topics)
+			x.Reads = strings.Join(topics, ", ")
+		}
+		out = append(out, x)
+	}
+	slices.SortFunc(out, func(a, b Member) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Reads, b.Reads))
+	})
+	return out
+}
+
+// spans returns numbers in short form: "0 to 5, 8".
+func spans(numbers []int32) string {
+	numbers = slices.Sorted(slices.Values(numbers))
+	var out []string
+	for i := 0; i < len(numbers); {
+		end := i
+		for end+1 < len(numbers) && numbers[end+1] == numbers[end]+1 {
+			end++
+		}
+		text := fmt.Sprint(numbers[i])
+		if end > i {
+			text = fmt.Sprintf("%d to %d", numbers[i], numbers[end])
+		}
+		out = append(out, text)
+		i = end + 1
+	}
+	return strings.Join(out, ", ")
+}
+
+// GroupOffset is the progress of a group in one partition.
+type GroupOffset struct {
+	Topic     string `json:"topic" col:"TOPIC"`
+	Partition int32  `json:"partition" col:"PARTITION"`
+	Next      Count  `json:"next" col:"NEXT"` // the committed offset; -1 without a commit
+	End       Count  `json:"end" col:"END"`
+	Behind    Count  `json:"behind" col:"BEHIND"`
+	Age       Age    `json:"ageMs,omitempty" col:"TIME,drop=2"`
+	Member    string `json:"member,omitempty" col:"MEMBER,drop=1"`
+}
+
+// Group reports on one group.
+func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
+	l, err := c.groupLag(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r := &GroupReport{Name: name, State: strings.ToLower(l.State), Protocol: l.Protocol, Coordinator: l.Coordinator.NodeID, Members: len(l.Members), Offsets: []GroupOffset{}, Consumers: membersOf(l),
+		Behind: totalBehind(l.Lag)}
+	ages := c.agesOf(ctx, unread(l))
+	for _, p := range l.Lag.Sorted() {
+		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
+		if p.End.Err == nil {
+			o.End = Count(p.End.Offset)
+		}
+		if p.Member != nil {
+			o.Member = fmt.Sprintf("%s (%s)", cmp.Or(deref(p.Member.InstanceID), p.Member.ClientID), strings.TrimPrefix(p.Member.ClientHost, "/"))
+		}
+		r.Age = max(r.Age, o.Age)
+		r.Offsets = append(r.Offsets, o)
+	}
+	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
+	return r, nil
+}
+
+// Furthest returns the partition with the most unread records.
+func (g *GroupReport) Furthest() (most GroupOffset) {
+	for _, o := range g.Offsets {
+		if o.Behind > most.Behind {
+			most = o
+		}
+	}
+	return most
+}
+
+// Why returns the likely reason why the group is behind, or "" if there is no sign of one.
+func (g *GroupReport) Why() string {
+	switch most := g.Furthest(); {
+	case g.Behind <= 0:
+		return ""
+	case g.Members == 0:
+		return "It has no members. Start its consumers."
+	case strings.Contains(g.State, "rebalance") && g.Trend.Falling == nil:
+		return "Its members are being assigned new partitions. They continue in a moment."
+	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
+		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
+	case g.Trend.Falling != nil:
+		return g.Trend.Falling.Why(g.Members)
+	}
+	return ""
+}
+
+func deref(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+// The first group of a cluster makes its brokers create the topic for offsets, which takes a moment.
+const (
+	coordinatorTries = 50
+	coordinatorPause = 100 * time.Millisecond
+)
+
+// notYet reports whether an error means that the group's coordinator is still starting.
+func notYet(errs ...error) bool {
+	return slices.ContainsFunc(errs, func(err error) bool {
+		return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorLoadInProgress)
+	})
+}
+
+// groupLag returns a group with its offsets. A "dead" group does not exist: Kafka returns this state for any unknown
+// name.
+func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroupLag, error) {
+	l, err := c.lagOf(ctx, name)
+	for try := 0; try < coordinatorTries && notYet(err, l.DescribeErr, l.FetchErr); try++ {
+		if !wait.Sleep(ctx, coordinatorPause) {
+			return kadm.DescribedGroupLag{}, c.failed("look up the group", ctx.Err())
+		}
+		l, err = c.lagOf(ctx, name)
+	}
+	if deniedKind(err) != "" {
+		return kadm.DescribedGroupLag{}, refused("look up", "group "+name, err, "")
+	}
+	if err != nil {
+		return kadm.DescribedGroupLag{}, c.failed("look up the group", err)
+	}
+	if l.DescribeErr == nil && l.FetchErr != nil { // without its offsets, the group would seem to have none
+		return l, refused("read the offsets of", "group "+name, l.FetchErr, "")
+	}
+	if l.DescribeErr != nil && !errors.Is(l.DescribeErr, kerr.GroupIDNotFound) {
+		return l, refused("look up", "group "+name, l.DescribeErr, "")
+	}
+	if l.DescribeErr != nil || l.State == "Dead" && len(l.Lag) == 0 {
+		all, _ := c.GroupNames(ctx) // only for a suggestion
+		return l, missing("group", name, all)
+	}
+	return l, nil
+}
+
+// SeekTo is the position from which a group continues to read.
+type SeekTo struct {
+	Oldest, Newest bool
+	Time           time.Time        // the first record at or after it, if set
+	Offset         *int64           // this offset in every partition
+	By             int64            // records to go back or ahead from the present offset
+	Offsets        klammapi.Offsets // of each partition, as OffsetsBefore returns them; others stay
+	Group          string           // the committed offsets of this group, if set
+}
+
+// SeekStep is the change of a seek for one partition.
+type SeekStep struct {
+	Topic     string `json:"topic" col:"TOPIC"`
+	Partition int32  `json:"partition" col:"PARTITION"`
+	Was       Count  `json:"was" col:"NEXT"`
+	Next      Count  `json:"next" col:"WOULD BE"`
+}
+
+// Effect returns the effect on consumers.
+func (s SeekStep) Effect() string {
+	switch {
+	case s.Next == s.Was:
+		return "stays"
+	case s.Next < 0:
+		return "has no offset again"
+	case s.Was < 0:
+		return "starts there"
+	case s.Next < s.Was:
+		return "reads " + (s.Was - s.Next).String() + " again"
+	case s.Next > s.Was:
+		return "skips " + (s.Next - s.Was).String()
+	}
+	return "stays"
+}
+
+// PlanSeek returns the changes of a seek, for the given topics, or for all topics in which the group has offsets.
+func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to SeekTo) ([]SeekStep, error) {
+	if to.Group != "" {
+		offsets, err := c.committed(ctx, to.Group)
+		if err != nil {
+			return nil, err
+		}
+		to.Offsets = offsets
+	}
+	l, err := c.groupLag(ctx, group)
+	if NotFound.Is(err) && (len(topics) > 0 || to.Offsets != nil) {
+		err = nil // a seek can set the first offsets of a group
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case len(topics) > 0:
+	case to.Offsets != nil:
+		topics = slices.Sorted(maps.Keys(to.Offsets))
+	default:
+		topics = slices.Sorted(maps.Keys(l.Lag))
+	}
+	if len(topics) == 0 {
+		return nil, &Error{Kind: NotFound, Text: "group " + cmp.Or(to.Group, group) + " has no offsets", Next: "Name the topics with --topic."}
+	}
+	starts, err := c.adm.ListStartOffsets(ctx, topics...)
+	if err != nil {
+		return nil, c.failed("list offsets", err)
+	}
+	ends, err := c.adm.ListEndOffsets(ctx, topics...)
+	if err != nil {
+		return nil, c.failed("list offsets", err)
+	}
+	var after kadm.ListedOffsets
+	if !to.Time.IsZero() {
+		if after, err = c.adm.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topics...); err != nil { // without an answer, a partition would move to its end
+			return nil, c.failed("list offsets", err)
+		}
+	}
+	steps := []SeekStep{}
+	for _, topic := range topics {
+		if len(ends[topic]) == 0 {
+			_, err := c.topicDetail(ctx, topic)
+			return nil, cmp.Or(err, error(&Error{Kind: NotFound, Text: "no offsets of topic " + topic}))
+		}
+		for p, end := range ends[topic] {
+			start, _ := starts.Lookup(topic, p)
+			then, _ := after.Lookup(topic, p)
+			if err := cmp.Or(end.Err, start.Err, then.Err); err != nil {
+				return nil, c.suggestTopic(ctx, topic, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, ""))
+			}
+			s := SeekStep{Topic: topic, Partition: p, Was: -1}
+			if lag, ok := l.Lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
+				s.Was = Count(lag.Commit.At)
+			}
+			if to.Offsets != nil && to.target(s, start.Offset, end.Offset, after) == klammapi.NoOffset {
+				s.Next = klammapi.NoOffset
+			} else {
+				s.Next = Count(min(max(to.target(s, start.Offset, end.Offset, after), start.Offset), end.Offset))
+			}
+			steps = append(steps, s)
+		}
+	}
+	slices.SortFunc(steps, func(a, b SeekStep) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return steps, nil
+}
+
+// committed returns the committed offsets of a group.
+func (c *Client) committed(ctx context.Context, group string) (klammapi.Offsets, error) {
+	l, err := c.groupLag(ctx, group)
+	offsets := klammapi.Offsets{}
+	for _, p := range l.Lag.Sorted() {
+		if p.Commit.At >= 0 {
+			offsets.Add(p.Topic, p.Partition, p.Commit.At)
+		}
+	}
+	return offsets, err
+}
+
+func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) int64 {
+	switch {
+	case to.Oldest:
+		return start
+	case to.Newest:
+		return end
+	case to.Offset != nil:
+		return *to.Offset
+	case to.Offsets != nil:
+		if at, ok := to.Offsets[s.Topic][s.Partition]; ok {
+			return at
+		}
+		return int64(s.Was)
+	case !to.Time.IsZero():
+		if o, ok := after.Lookup(s.Topic, s.Partition); ok && o.Err == nil && o.Offset >= 0 {
+			return o.Offset
+		}
+		return end // no record is that new
+	}
+	return max(int64(s.Was), start) + min(to.By, end) // a larger step could overflow
+}
+
+// Seek commits the offsets of a plan. It returns an error while the group has members.
+func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error {
+	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, group)
+	if err != nil && len(described) == 0 {
+		return c.failed("look up the group", err)
+	}
+	if n := len(described[group].Members); n > 0 {
+		return &Error{Kind: TimedOut, Text: fmt.Sprintf("group %s has %s; its offsets can only be changed while it has none", group, Plural(n, "member")),
+			Next: "Stop them and run this again, or add --wait."}
+	}
+	var offsets kadm.Offsets
+	gone := kadm.TopicsSet{}
+	for _, s := range steps {
+		switch {
+		case s.Next >= 0:
+			offsets.AddOffset(s.Topic, s.Partition, int64(s.Next), -1)
+		case s.Was >= 0:
+			gone.Add(s.Topic, s.Partition)
+		}
+	}
+	if len(offsets) > 0 {
+		resp, err := c.adm.CommitOffsets(ctx, group, offsets)
+		if err != nil {
+			return c.failed("commit offsets", err)
+		}
+		if err := resp.Error(); err != nil {
+			return refused("move the offsets of", "group "+group, err, "")
+		}
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	resp, err := c.adm.DeleteOffsets(ctx, group, gone)
+	if err != nil {
+		return c.failed("delete offsets", err)
+	}
+	return refused("delete offsets of", "group "+group, resp.Error(), "")
+}
+
+// OffsetsBefore returns the offsets that a group had before a seek, for SeekTo.Offsets. It includes partitions without
+// an offset: if a seek left an offset there, the group would not begin by its auto.offset.reset after an undo.
+func OffsetsBefore(steps []SeekStep) klammapi.Offsets {
+	out := klammapi.Offsets{}
+	for _, s := range steps {
+		out.Add(s.Topic, s.Partition, int64(s.Was))
+	}
+	return out
+}
+
+// DeleteGroup deletes a group with its offsets, or only its offsets in the given topics.
+func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string) error {
+	if _, err := c.groupLag(ctx, group); err != nil {
+		return err
+	}
+	if len(topics) == 0 {
+		resp, err := c.adm.DeleteGroup(ctx, group)
+		if err != nil && resp.Err == nil {
+			return c.failed("delete the group", err)
+		}
+		return refused("delete", "group "+group, resp.Err, "")
+	}
+	set := kadm.TopicsSet{}
+	for _, topic := range topics {
+		d, err := c.topicDetail(ctx, topic)
+		if err != nil {
+			return err
+		}
+		for p := range d.Partitions {
+			set.Add(topic, p)
+		}
+	}
+	resp, err := c.adm.DeleteOffsets(ctx, group, set)
+	if err != nil {
+		return c.failed("delete offsets", err)
+	}
+	return refused("delete offsets of", "group "+group, resp.Error(), "")
+}
+
+// SeekCommand returns the command that moves a group to a position, such as the text of OffsetsBefore.
+func SeekCommand(group, to string) string { return klammapi.SeekCommand(group, to) }
+
+// ShellWord quotes a text for a shell, if it needs that.
+func ShellWord(s string) string { return klammapi.ShellWord(s) }

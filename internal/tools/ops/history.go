@@ -1,0 +1,134 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Each klamm broker keeps an hour of samples in memory.
+const (
+	SampleEvery  = 10 * time.Second
+	SamplesKept  = 360
+	TopicSamples = 60 // one a minute
+)
+
+// Sample is a broker's traffic in the interval before At.
+type Sample struct {
+	At      int64   `json:"at"` // seconds since 1970
+	Written float32 `json:"written"`
+	Read    float32 `json:"read"`    // both in bytes a second
+	Records float32 `json:"records"` // written, a second
+	AckHalf float32 `json:"ackHalf"`
+	AckMost float32 `json:"ackMost"` // median and 99th percentile of the time that a produce request takes, in milliseconds
+	Behind  int     `json:"behind"`  // partitions led here that miss an in-sync copy
+}
+
+// BrokerHistory is the last hour of a broker.
+type BrokerHistory struct {
+	Samples []Sample                `json:"samples"` // oldest first
+	Topics  map[string]TopicHistory `json:"topics"`
+	// Members are the elections that the broker has seen, and the brokers that joined or left while it was the
+	// controller, oldest first.
+	Members []klammapi.MemberChange `json:"members,omitempty"`
+}
+
+// TopicHistory is the traffic of a topic in bytes a second. It covers the partitions that one broker leads, or all.
+type TopicHistory struct {
+	Written []float32 `json:"written"` // a minute each, oldest first
+	Read    float32   `json:"read"`    // in the last minute
+}
+
+// historyTimeout limits the wait for a broker's samples. The page is shown without late ones.
+const historyTimeout = time.Second
+
+// historyLife is how long an answer is used again. The brokers have new samples every SampleEvery.
+const historyLife = SampleEvery / 2
+
+// Histories returns the last hour of the brokers. It lacks brokers that do not answer, and brokers of Apache Kafka. The
+// caller must not change it.
+func (c *Client) Histories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
+	out, _ := c.histories.get(historyLife, func() (map[int32]BrokerHistory, error) {
+		out := c.askHistories(ctx, brokers)
+		return out, ctx.Err() // an answer for a closed window is not complete
+	})
+	return out
+}
+
+func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]BrokerHistory {
+	out, mu := map[int32]BrokerHistory{}, sync.Mutex{}
+	c.askEach(ctx, brokers, klammapi.Request{Path: "/history"}, func(id int32, answer func(any) error) {
+		var h BrokerHistory
+		if answer(&h) == nil {
+			mu.Lock()
+			out[id] = h
+			mu.Unlock()
+		}
+	})
+	return out
+}
+
+// askEach asks several brokers at once. It calls then for each answer, on a new goroutine.
+func (c *Client) askEach(ctx context.Context, brokers []int32, req klammapi.Request, then func(broker int32, answer func(into any) error)) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, id := range brokers {
+		own := req // sending sets the version
+		all.Go(func() { then(id, func(into any) error { return c.ownRequest(ctx, id, &own, into) }) })
+	}
+	all.Wait()
+}
+
+// AuditTopic is the topic to which brokers write changes with audit.topic.enable.
+const AuditTopic = "__klamm_audit"
+
+// Changes returns at most n changes that clients made in the cluster, or that were refused, the newest first. It reads
+// the lists of the brokers and, if it exists, the audit topic.
+func (c *Client) Changes(ctx context.Context, n int) ([]klammapi.Change, error) {
+	return c.SelectChanges(ctx, klammapi.ChangeQuery{Last: n})
+}
+
+// changesSearched is the least number of records of the audit topic to which a filter is applied.
+const changesSearched = 1000
+
+// SelectChanges is Changes with filters.
+func (c *Client) SelectChanges(ctx context.Context, q klammapi.ChangeQuery) ([]klammapi.Change, error) {
+	n := q.Last
+	if q.Refused || q.Text != "" {
+		n = max(n, changesSearched)
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out, answered, mu := []klammapi.Change{}, 0, sync.Mutex{}
+	c.askEach(ctx, cluster.Brokers, klammapi.Request{Path: q.Path()}, func(_ int32, answer func(any) error) {
+		var some []klammapi.Change
+		if answer(&some) == nil {
+			mu.Lock()
+			answered++
+			out = append(out, some...)
+			mu.Unlock()
+		}
+	})
+	stored, topicErr := c.storedChanges(ctx, n)
+	if answered == 0 && topicErr != nil {
+		return nil, &Error{Kind: Failed, Text: "no broker has a list of changes", Next: "Brokers of Apache Kafka keep none. The user also needs the permission to describe the cluster."}
+	}
+	for _, s := range stored {
+		if !slices.ContainsFunc(out, func(x klammapi.Change) bool { return sameChange(x, s) }) {
+			out = append(out, s)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b klammapi.Change) int { return b.At.Compare(a.At) })
+	out = slices.DeleteFunc(out, func(c klammapi.Change) bool { return !q.Matches(&c) })
+	return out[:min(len(out), q.Last)], nil
+}
+
+func sameChange(a, b klammapi.Change) bool {
+	return a.At.Equal(b.At) && a.What == b.What && a.By == b.By && a.From == b.From
+}

@@ -1,0 +1,123 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
+)
+
+// meterTimeout is the longest time that a read waits for memory. It leaves a page the time to report that.
+const meterTimeout = 3 * time.Second
+
+// Meter counts the memory of one read of the console, which runs in a broker's process. It is like one connection
+// of a client. Release is safe for concurrent use.
+type Meter struct {
+	account *budget.Account
+	budget  *budget.Budget
+	name    string
+	err     error
+}
+
+// CountIn makes the records and lists of a client for the console count in the budget of a broker's clients, under the
+// given name. It does nothing for a nil budget. Call it once, before the client is used concurrently.
+func (c *Client) CountIn(b *budget.Budget, name string) {
+	if b == nil {
+		return
+	}
+	c.memory, c.countedAs, c.answers.prune = b, name, c.pruneMetadata
+	c.answers.pages.meter.Store(c.Meter())
+	c.answers.groups.meter.Store(c.Meter())
+	for _, list := range c.keptLists() {
+		list.countIn(&c.answers.pages)
+	}
+}
+
+// Meter returns a meter for one read. The caller must close it.
+func (c *Client) Meter() *Meter {
+	b := c.memory
+	if b == nil {
+		b = budget.New(math.MaxInt64 / 4)
+	}
+	return &Meter{account: b.Client(c.countedAs), budget: b, name: c.countedAs}
+}
+
+var (
+	errRecordsTooLarge = Error{Text: "the records need more memory than klamm.client.memory.max allows one page", Next: "Read them with klamm consume."}
+	errListsTooLarge   = Error{Text: "the lists of the open pages need more memory than klamm.client.memory.max allows one session",
+		Next: "Close other windows, use the command line, or raise the setting."}
+	errPageTooLarge = Error{Text: "this page needs more memory than klamm.client.memory.max allows", Next: "Use the command line, or raise the setting."}
+)
+
+// Reserve reserves n bytes for records. It waits a few seconds for them.
+func (m *Meter) Reserve(ctx context.Context, n int) error {
+	err := m.reserve(ctx, n, errRecordsTooLarge)
+	if TimedOut.Is(err) {
+		m.err = err
+	}
+	return err
+}
+
+// Cover raises the reservation to n bytes for the text of a page or form. It waits like Reserve.
+func (m *Meter) Cover(ctx context.Context, n int) error {
+	if more := n - int(m.account.Used()); more > 0 {
+		return m.reserve(ctx, more, errPageTooLarge)
+	}
+	return nil
+}
+
+func (m *Meter) reserve(ctx context.Context, n int, tooLarge Error) error {
+	if !m.account.CanHold(m.account.Used() + int64(n)) {
+		tooLarge.Cause = budget.ErrTooMuch
+		return &tooLarge
+	}
+	err := m.account.Wait(ctx, int64(n), meterTimeout)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return &Error{Kind: TimedOut, Text: "other pages and clients use all the memory that klamm.client.memory.max allows", Next: "Try again in a moment.",
+			Cause: errors.Join(budget.ErrFull, err)}
+	}
+	return err
+}
+
+// Spend charges the user for processor time.
+func (m *Meter) Spend(d time.Duration) { m.budget.Work().Charge(m.name, d) }
+
+// AwaitShare waits while the user is ahead of their share of the processors.
+func (c *Client) AwaitShare(ctx context.Context) {
+	if c.memory == nil {
+		return
+	}
+	if d := c.memory.Work().Delay(c.countedAs); d > 0 {
+		wait.Sleep(ctx, d)
+	}
+}
+
+// Err returns the error of an earlier Reserve that has waited in vain, or nil.
+func (m *Meter) Err() error { return m.err }
+
+// Release returns n bytes.
+func (m *Meter) Release(n int) { m.account.Give(int64(n)) }
+
+// change replaces a reservation with one of another size. After an error nothing of it is reserved.
+func (m *Meter) change(ctx context.Context, from, to int) error {
+	if to <= from {
+		m.Release(from - to)
+		return nil
+	}
+	err := m.Reserve(ctx, to-from)
+	if err != nil {
+		m.Release(from)
+	}
+	return err
+}
+
+// share returns n, or a part of the memory for requests if that is less.
+func (m *Meter) share(n int, divisor int64) int {
+	return int(min(int64(n), m.budget.ForRequests()/divisor))
+}
+
+// Close returns all bytes.
+func (m *Meter) Close() { m.account.GiveAllAndClose() }

@@ -1,0 +1,245 @@
+package ops
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
+)
+
+// withOwnRequests lets a client send klamm's own requests, and lets brokers report whether they support them.
+func withOwnRequests() []kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(klammapi.Key, 0)
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(klammapi.Software, klammapi.ToolVersion)}
+}
+
+// Ask reads information from the controller that Kafka's protocol does not have. path is a path of the web API, such as
+// "/deletions".
+func (c *Client) Ask(ctx context.Context, path string, into any) error {
+	return c.ownRequest(ctx, -1, &klammapi.Request{Path: path}, into)
+}
+
+// AskBroker is Ask for one broker.
+func (c *Client) AskBroker(ctx context.Context, broker int32, path string, into any) error {
+	return c.ownRequest(ctx, broker, &klammapi.Request{Path: path}, into)
+}
+
+// errNotKlamm is the cause of the error if a broker does not support klamm's own requests.
+var errNotKlamm = errors.New("the broker does not support klamm's own requests")
+
+// If the controller has just died, the client looks for the new one.
+const (
+	helloTimeout    = 2 * time.Second
+	controllerPause = 200 * time.Millisecond
+	controllerTries = 5
+)
+
+// greetController returns the controller and the requests that it supports. It retries while the cluster still names a
+// controller that does not answer.
+func (c *Client) greetController(ctx context.Context) (id int32, served *kmsg.ApiVersionsResponse, err error) {
+	for try := 0; ; try++ {
+		cluster, failed := c.Cluster(ctx)
+		if failed != nil {
+			return -1, nil, cmp.Or(err, failed) // the first reason is the better one
+		}
+		if cluster.Controller >= 0 {
+			if served, err = c.greet(ctx, cluster.Controller); err == nil {
+				return cluster.Controller, served, nil
+			}
+			err = c.noAnswer(fmt.Sprintf("broker %d, the controller,", cluster.Controller), err)
+			c.cluster.forget()
+		} else {
+			err = &Error{Kind: Failed, Text: "no broker is the controller now", Next: "An election ends within seconds: try again."}
+		}
+		if try+1 == controllerTries || ctx.Err() != nil {
+			return -1, nil, err
+		}
+		wait.Sleep(ctx, controllerPause)
+	}
+}
+
+// greetings has the answers of brokers to greet.
+type greetings struct {
+	sync.Mutex
+	of map[int32]*recent[*kmsg.ApiVersionsResponse]
+}
+
+func (g *greetings) get(broker int32) *recent[*kmsg.ApiVersionsResponse] {
+	g.Lock()
+	defer g.Unlock()
+	if g.of == nil {
+		g.of = map[int32]*recent[*kmsg.ApiVersionsResponse]{}
+	}
+	if g.of[broker] == nil {
+		g.of[broker] = &recent[*kmsg.ApiVersionsResponse]{}
+	}
+	return g.of[broker]
+}
+
+// noAnswer returns the error for a request to one broker. who is the name of the broker in the message.
+func (c *Client) noAnswer(who string, err error) error {
+	if timedOut(err) {
+		return &Error{Kind: TimedOut, Text: who + " does not answer", Next: "If it is stuck, other brokers take over its work within seconds.", Cause: err}
+	}
+	return c.failed("ask "+strings.TrimSuffix(who, ","), err)
+}
+
+// greetingLife is how long the console uses the answer to a greeting. A request without an answer ends it.
+const greetingLife = time.Minute
+
+// greet asks a broker for the requests that it supports.
+func (c *Client) greet(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
+	life := time.Duration(0)
+	if c.forConsole() {
+		life = greetingLife
+	}
+	return c.greeted.get(broker).get(life, func() (*kmsg.ApiVersionsResponse, error) { return c.askVersions(ctx, broker) })
+}
+
+func (c *Client) askVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	served, err := c.conn.Broker(int(broker)).Request(ctx, newHello())
+	if err != nil {
+		return nil, err
+	}
+	return served.(*kmsg.ApiVersionsResponse), nil
+}
+
+// newHello returns the request for the versions that a broker supports.
+func newHello() *kmsg.ApiVersionsRequest {
+	hello := kmsg.NewPtrApiVersionsRequest()
+	hello.ClientSoftwareName, hello.ClientSoftwareVersion = klammapi.Software, klammapi.ToolVersion
+	return hello
+}
+
+// ownRequest sends one of klamm's own requests to a broker, or to the controller if broker is negative.
+func (c *Client) ownRequest(ctx context.Context, broker int32, req *klammapi.Request, into any) error {
+	isRead := len(req.Body) == 0
+	who, answer, lost, err := c.askOnce(ctx, broker, req)
+	// A controller can also die between the greeting and the request. A read may be repeated, a change may not.
+	for try := 1; broker < 0 && isRead && lost && try < controllerTries && ctx.Err() == nil; try++ {
+		who, answer, lost, err = c.askOnce(ctx, broker, req)
+	}
+	if err != nil {
+		return err
+	}
+	return decodeOwn(answer, who, into)
+}
+
+// decodeOwn decodes the answer to one of klamm's own requests. who names the broker in messages.
+func decodeOwn(answer kmsg.Response, who string, into any) error {
+	r := answer.(*klammapi.Response)
+	if r.Status == http.StatusOK {
+		return decodeJSON(r.Body, into)
+	}
+	var refusal struct {
+		Error string `json:"error"`
+	}
+	if json.Unmarshal(r.Body, &refusal) != nil || refusal.Error == "" {
+		refusal.Error = fmt.Sprintf("%s answered with status %d", strings.TrimSuffix(who, ","), r.Status)
+	}
+	kinds := map[int16]Kind{http.StatusNotFound: NotFound, http.StatusForbidden: Denied, http.StatusConflict: TimedOut}
+	return &Error{Kind: kinds[r.Status], Text: refusal.Error}
+}
+
+// decodeJSON is json.Unmarshal with a shortcut for a long text without escapes, which that would scan three times.
+func decodeJSON(body []byte, into any) error {
+	if u, ok := into.(encoding.TextUnmarshaler); ok && len(body) >= 2 && body[0] == '"' && bytes.IndexByte(body, '\\') < 0 {
+		return u.UnmarshalText(body[1 : len(body)-1])
+	}
+	return json.Unmarshal(body, into)
+}
+
+// askSeed sends one of klamm's own requests to the broker that the console belongs to.
+func (c *Client) askSeed(ctx context.Context, req *klammapi.Request, into any) error {
+	answer, err := c.conn.SeedBrokers()[0].Request(ctx, req)
+	if err != nil {
+		return c.noAnswer("the broker of this console", err)
+	}
+	return decodeOwn(answer, "the broker of this console", into)
+}
+
+// Principal returns the client's principal at the first broker that it was opened with, which must run klamm.
+func (c *Client) Principal(ctx context.Context) (string, error) {
+	var me Identity
+	err := c.askSeed(ctx, &klammapi.Request{Path: "/identity"}, &me)
+	return me.Principal, err
+}
+
+// askOnce greets a broker, or the controller if broker is negative, and sends it one request. who names the broker in
+// messages. lost reports that the broker greeted back and then did not answer.
+func (c *Client) askOnce(ctx context.Context, broker int32, req *klammapi.Request) (who string, answer kmsg.Response, lost bool, err error) {
+	who = fmt.Sprintf("broker %d", broker)
+	var served *kmsg.ApiVersionsResponse
+	if broker < 0 {
+		if broker, served, err = c.greetController(ctx); err != nil {
+			return who, nil, false, err
+		}
+		who = fmt.Sprintf("broker %d, the controller,", broker)
+	} else if served, err = c.greet(ctx, broker); err != nil {
+		return who, nil, false, c.noAnswer(who, err)
+	}
+	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == klammapi.Key }) {
+		return who, nil, false, &Error{Kind: Failed, Text: who + " runs Apache Kafka or an older klamm, which does not have this information", Next: "klamm doctor shows what Kafka's protocol reports.", Cause: errNotKlamm}
+	}
+	if answer, err = c.conn.Broker(int(broker)).Request(ctx, req); err != nil {
+		c.greeted.get(broker).forget()
+		c.cluster.forget()
+		return who, nil, true, c.noAnswer(who, err)
+	}
+	return who, answer, false, nil
+}
+
+// isNotKlamm reports whether an error means that the broker does not run klamm.
+func isNotKlamm(err error) bool { return errors.Is(err, errNotKlamm) }
+
+// change asks the controller for a change for which Kafka's protocol has no request. body is sent as JSON; it may be
+// nil.
+func (c *Client) change(ctx context.Context, path string, body any) error {
+	text := []byte("{}")
+	if body != nil {
+		var err error
+		if text, err = json.Marshal(body); err != nil {
+			return err
+		}
+	}
+	var done struct{}
+	return c.ownRequest(ctx, -1, &klammapi.Request{Path: path, Body: text}, &done)
+}
+
+// ConsoleAddress returns the address of a console, of the broker with the lowest id that has one.
+func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, id := range cluster.Brokers {
+		var at struct {
+			Address string `json:"address"`
+		}
+		if err = c.AskBroker(ctx, id, "/console", &at); err == nil && at.Address != "" {
+			return "http://" + at.Address, nil
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return "", &Error{Kind: NotFound, Text: "no broker has a web address", Next: "Set web.listen in a broker's configuration and restart it."}
+}

@@ -1,0 +1,578 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Topic is one line of a list of topics.
+type Topic struct {
+	Name       string    `json:"name" col:"TOPIC,name"`
+	Partitions int       `json:"partitions" col:"PARTITIONS"`
+	Copies     int       `json:"copies" col:"COPIES"`
+	Bytes      Bytes     `json:"bytes" col:"SIZE"` // of the largest copy of each partition; -1 if no broker reports it
+	Written    Rate      `json:"writtenPerSecond,omitempty" col:"WRITTEN,drop=1"`
+	Protected  bool      `json:"protected,omitempty"` // only set by SelectTopics
+	Behind     *Behind   `json:"behind,omitempty" col:"BEHIND,drop=2"`
+	Problems   *Problems `json:"problems,omitempty" col:"PROBLEM,bad,drop=3"`
+	Internal   bool      `json:"internal" col:"INTERNAL,wide"`
+	ID         string    `json:"id,omitempty" col:"ID,wide"`
+}
+
+// Behind is the group with the most records of a topic left to read.
+type Behind struct {
+	Group   string `json:"group"`
+	Records Count  `json:"records"`
+	Age     Age    `json:"ageMs,omitempty"` // of its oldest unread record
+}
+
+// String returns the group, its records and their age.
+func (b *Behind) String() string {
+	if b.Age > 0 {
+		return fmt.Sprintf("%s %s (%s)", b.Group, b.Records, b.Age)
+	}
+	return b.Group + " " + b.Records.String()
+}
+
+// Problems is the number of partitions with problems.
+type Problems struct {
+	NoLeader  int `json:"noLeader,omitempty"`
+	NotInSync int `json:"notInSync,omitempty"` // at least one copy is missing from the ISR
+}
+
+// String lists the problems.
+func (p *Problems) String() string {
+	var all []string
+	if p.NoLeader > 0 {
+		all = append(all, Plural(p.NoLeader, "partition")+" without leader")
+	}
+	if p.NotInSync > 0 {
+		all = append(all, Plural(p.NotInSync, "partition")+" not fully replicated")
+	}
+	return strings.Join(all, ", ")
+}
+
+// TopicFilter selects topics.
+type TopicFilter struct {
+	Pattern  string // a name, or one with * and ?; "" for all
+	Internal bool   // include internal topics of the brokers
+	Lag      bool   // look up which group is furthest behind
+	// Behind, with Lag, ignores groups whose oldest unread record is known to be younger.
+	Behind time.Duration
+	Brief  bool // without sizes, for which all brokers must be asked
+}
+
+func (f TopicFilter) match(name string, internal bool) bool {
+	if f.Pattern == "" {
+		return f.Internal || !internal
+	}
+	return Matches(f.Pattern, name)
+}
+
+// IsPattern reports whether text can match several names.
+func IsPattern(text string) bool { return strings.ContainsAny(text, "*?") }
+
+// Matches reports whether a pattern matches a name: * for any characters, ? for one. Names may have slashes. After a
+// mismatch it only returns to the last *, so that no pattern of a client takes exponential time.
+func Matches(pattern, name string) bool {
+	p, star, retry := 0, -1, 0
+	for n := 0; n < len(name); {
+		switch {
+		case p < len(pattern) && pattern[p] == '*':
+			star, retry = p, n
+			p++
+		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
+			p, n = p+1, n+1
+		case star >= 0:
+			retry++
+			p, n = star+1, retry
+		default:
+			return false
+		}
+	}
+	return strings.Trim(pattern[p:], "*") == ""
+}
+
+// fewTopics is the highest number of topics for which brokers are asked for the sizes of these topics only.
+const fewTopics = 500
+
+// Topics returns the topics that match f, by name.
+func (c *Client) Topics(ctx context.Context, f TopicFilter) ([]Topic, error) {
+	all, err := c.allMetadata(ctx)
+	if err != nil {
+		return nil, c.failed("list topics", err)
+	}
+	topics := make([]Topic, 0, len(all.Topics))
+	for i := range all.Topics {
+		if t := topicOf(&all.Topics[i]); f.match(t.Name, t.Internal) {
+			topics = append(topics, t)
+		}
+	}
+	if len(topics) == 0 {
+		return topics, nil
+	}
+	var behind map[string]*Behind
+	lag := make(chan struct{})
+	go func() { // at the same time as the sizes, because each waits for all brokers
+		defer close(lag)
+		if f.Lag {
+			behind = c.furtherBehind(ctx, f.Behind)
+		}
+	}()
+	if !f.Brief {
+		shown := make([]*Topic, len(topics))
+		for i := range topics {
+			shown[i] = &topics[i]
+		}
+		var both sync.WaitGroup
+		both.Go(func() { c.addRates(ctx, shown) })
+		c.AddSizes(ctx, shown)
+		both.Wait()
+	}
+	<-lag
+	for i := range topics {
+		topics[i].Behind = behind[topics[i].Name]
+	}
+	return topics, nil
+}
+
+// AddSizes sets the sizes of topics that were listed without them.
+func (c *Client) AddSizes(ctx context.Context, topics []*Topic) {
+	sizes := c.sizes(ctx, few(topics))
+	for _, t := range topics {
+		t.Bytes = sizes.total(t.Name)
+	}
+}
+
+// addRates sets how fast topics were written in the last minute, as far as klamm's brokers know it.
+func (c *Client) addRates(ctx context.Context, topics []*Topic) {
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return
+	}
+	for _, h := range c.Histories(ctx, cluster.Brokers) {
+		for _, t := range topics {
+			if written := h.Topics[t.Name].Written; len(written) > 0 {
+				t.Written += Rate(written[len(written)-1])
+			}
+		}
+	}
+}
+
+// few returns the partitions of topics, or nil for many topics: then a report on all logs is cheaper for brokers than a
+// long list.
+func few(topics []*Topic) kadm.TopicsSet {
+	if len(topics) >= fewTopics {
+		return nil
+	}
+	set := kadm.TopicsSet{}
+	for _, t := range topics {
+		for p := range t.Partitions {
+			set.Add(t.Name, int32(p))
+		}
+	}
+	return set
+}
+
+// TopicID returns the id of a topic.
+func (c *Client) TopicID(ctx context.Context, name string) (string, error) {
+	detail, err := c.topicDetail(ctx, name)
+	return idText(detail.ID), err
+}
+
+// PartitionCount returns the number of a topic's partitions, which is at least 1.
+func (c *Client) PartitionCount(ctx context.Context, name string) (int, error) {
+	detail, err := c.topicDetail(ctx, name)
+	return max(len(detail.Partitions), 1), err
+}
+
+// idText returns a topic id as Kafka's tools and the trash show it.
+func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// topicOf returns a topic without its size.
+func topicOf(m *kmsg.MetadataResponseTopic) Topic {
+	t := Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
+	t.Internal = m.IsInternal || t.Name == AuditTopic
+	if m.TopicID != [16]byte{} {
+		t.ID = idText(m.TopicID)
+	}
+	var p Problems
+	for _, part := range m.Partitions {
+		t.Copies = max(t.Copies, len(part.Replicas))
+		if part.Leader < 0 {
+			p.NoLeader++
+		} else if len(part.ISR) < len(part.Replicas) {
+			p.NotInSync++
+		}
+	}
+	if p != (Problems{}) {
+		t.Problems = &p
+	}
+	return t
+}
+
+// FurthestBehind returns, for each topic, the group with the most records left to read. It ignores groups that the user
+// may not describe.
+func (c *Client) FurthestBehind(ctx context.Context) map[string]*Behind {
+	return c.furtherBehind(ctx, 0)
+}
+
+// furtherBehind is FurthestBehind without the groups whose oldest unread record is known to be younger than least.
+func (c *Client) furtherBehind(ctx context.Context, least time.Duration) map[string]*Behind {
+	most := map[string]*Behind{}
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	lags, err := c.allLags(ctx)
+	if err != nil {
+		return most
+	}
+	ages := c.lagAges(ctx, lags)
+	for _, g := range lags {
+		for _, r := range g.readings {
+			age := ages.oldest(r.unread)
+			if age > 0 && int64(age) < least.Milliseconds() {
+				continue
+			}
+			if r.behind > 0 && (most[r.topic] == nil || Count(r.behind) > most[r.topic].Records) {
+				most[r.topic] = &Behind{Group: g.name, Records: Count(r.behind), Age: age}
+			}
+		}
+	}
+	return most
+}
+
+// TopicReport is the output of `topic show`.
+type TopicReport struct {
+	Name       string            `json:"name" col:"TOPIC,name"`
+	ID         string            `json:"id,omitempty"`
+	Bytes      Bytes             `json:"bytes"`
+	Copies     int               `json:"copies"`
+	Settings   map[string]string `json:"settings"`  // set for this topic
+	Protected  bool              `json:"protected"` // the topic cannot be deleted now
+	Keeps      string            `json:"keeps"`     // how long and how much, in readable form
+	Readers    []Reader          `json:"readers"`
+	Partitions []Partition       `json:"partitions"`
+	// Writers are the last clients that have written to the topic since the brokers started, the latest first.
+	Writers []klammapi.Writer `json:"writers,omitempty"`
+	// LacksReaders reports that some groups could not be read.
+	LacksReaders bool `json:"lacksReaders,omitempty"`
+
+	allowed []kadm.ACLOperation // for the user; nil if the broker does not report them
+	detail  kadm.TopicDetail
+	bounds  func() topicBounds // only of an outline; it asks the leaders once
+}
+
+// Allows reports whether the access rules allow the user an operation on the topic, such as "alter-configs".
+func (t *TopicReport) Allows(operation string) bool {
+	return t.allowed == nil || slices.ContainsFunc(t.allowed, func(o kadm.ACLOperation) bool { return klammapi.OperationName(o) == operation })
+}
+
+// Allows is TopicReport.Allows without the rest of the report. It is false if the topic cannot be looked up.
+func (c *Client) Allows(ctx context.Context, topic, operation string) bool {
+	detail, err := c.topicDetail(ctx, topic)
+	return err == nil && (&TopicReport{allowed: detail.AuthorizedOperations}).Allows(operation)
+}
+
+// Reader is a group that has offsets in a topic.
+type Reader struct {
+	Group   string `json:"group"`
+	Members int    `json:"members"`
+	Behind  Count  `json:"behind"`          // records
+	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
+	commits []commit
+}
+
+// HasRead reports whether the group has committed an offset behind a record.
+func (r Reader) HasRead(partition int32, offset int64) bool {
+	next, _ := committedIn(r.commits, partition)
+	return next > offset
+}
+
+// Partition is one partition of a topic.
+type Partition struct {
+	Topic     string  `json:"topic" col:"TOPIC,wide"`
+	Partition int32   `json:"partition" col:"PARTITION"`
+	Leader    int32   `json:"leader" col:"LEADER"` // -1: none
+	Copies    Brokers `json:"copies" col:"COPIES"`
+	InSync    Brokers `json:"inSync" col:"IN SYNC"`
+	First     Count   `json:"first" col:"FIRST"`
+	Next      Count   `json:"next" col:"NEXT"`
+	Bytes     Bytes   `json:"bytes" col:"SIZE,drop=1"`
+}
+
+// Topic reports on one topic.
+func (c *Client) Topic(ctx context.Context, name string) (*TopicReport, error) {
+	outline, err := c.TopicOutline(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.CompleteTopic(ctx, *outline)
+}
+
+// TopicOutline returns the part of a report that each broker knows: the partitions with their leaders and copies.
+// The result can be used until ctx ends.
+func (c *Client) TopicOutline(ctx context.Context, name string) (*TopicReport, error) {
+	detail, err := c.topicDetail(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r := &TopicReport{Name: name, Bytes: -1, Partitions: outlinePartitions(detail), allowed: detail.AuthorizedOperations, detail: detail}
+	r.bounds = sync.OnceValue(func() topicBounds { return c.bounds(ctx, name) })
+	if detail.ID != (kadm.TopicID{}) {
+		r.ID = idText(detail.ID)
+	}
+	for _, p := range r.Partitions {
+		r.Copies = max(r.Copies, len(p.Copies))
+	}
+	return r, nil
+}
+
+// CompleteTopic returns the whole report for a result of TopicOutline.
+func (c *Client) CompleteTopic(ctx context.Context, outline TopicReport) (_ *TopicReport, err error) {
+	r, name := &outline, outline.Name
+	r.Settings = map[string]string{}
+	if r.Partitions, err = c.partitions(ctx, r.detail, r.bounds); err != nil {
+		return nil, err
+	}
+	for _, p := range r.Partitions {
+		if p.Bytes >= 0 {
+			r.Bytes = max(r.Bytes, 0) + p.Bytes
+		}
+	}
+	brief, cancel := c.soon(ctx)
+	defer cancel()
+	settings, err := c.TopicSettings(brief, name)
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !timedOut(err) {
+		return nil, err
+	}
+	all := map[string]string{}
+	for _, s := range settings {
+		all[s.Key] = s.Value
+		if s.Own() {
+			r.Settings[s.Key] = s.Value
+		}
+	}
+	r.Protected = protected(all, time.Now())
+	r.Keeps = keeps(settings)
+	var both sync.WaitGroup
+	both.Go(func() { r.Writers = c.Writers(ctx, name, r.Partitions) })
+	r.Readers, r.LacksReaders = c.readers(ctx, name)
+	both.Wait()
+	return r, nil
+}
+
+func (c *Client) topicDetail(ctx context.Context, name string) (kadm.TopicDetail, error) {
+	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+	asked.Topic, req.IncludeTopicAuthorizedOperations = &name, true
+	req.Topics = append(req.Topics, asked)
+	resp, err := c.askSeeds(ctx, req)
+	if err != nil {
+		return kadm.TopicDetail{}, c.failed("look up the topic", err)
+	}
+	var d kadm.TopicDetail
+	for _, t := range resp.Topics {
+		d = detailOf(t)
+		d.AuthorizedOperations = kadm.DecodeACLOperations(t.AuthorizedOperations)
+	}
+	switch {
+	case errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "":
+		all, _ := c.allTopics(ctx) // only for a suggestion
+		maps.DeleteFunc(all, func(_ string, d kadm.TopicDetail) bool { return d.Err != nil })
+		return d, missing("topic", name, all.Names())
+	case d.Err != nil:
+		return d, refused("look up", "topic "+name, d.Err, "")
+	}
+	return d, nil
+}
+
+// topicBounds has the first offsets and the ends of a topic's partitions, as far as their leaders have answered.
+type topicBounds struct {
+	starts, ends kadm.ListedOffsets
+	err          error // no leader has answered
+	late         bool  // a broker has not answered in time
+}
+
+func (c *Client) bounds(ctx context.Context, topics ...string) (b topicBounds) {
+	brief, cancel := c.soon(ctx)
+	defer cancel()
+	var errs [2]error
+	var first sync.WaitGroup
+	first.Go(func() { b.starts, errs[0] = c.adm.ListStartOffsets(brief, topics...) })
+	b.ends, errs[1] = c.adm.ListEndOffsets(brief, topics...)
+	first.Wait()
+	b.late = ctx.Err() == nil && (brief.Err() != nil || slices.ContainsFunc(errs[:], timedOut))
+	for i, listed := range []kadm.ListedOffsets{b.starts, b.ends} {
+		if errs[i] != nil && len(listed) == 0 {
+			b.err = c.failed("list offsets", errs[i])
+		}
+	}
+	return b
+}
+
+// partitions returns a topic's partitions with offsets and sizes. Values that arrive too late stay unknown.
+func (c *Client) partitions(ctx context.Context, detail kadm.TopicDetail, bounds func() topicBounds) ([]Partition, error) {
+	name := detail.Topic
+	var sizes partitionSizes
+	var sized sync.WaitGroup
+	sized.Go(func() { sizes = c.sizes(ctx, kadm.TopicDetails{name: detail}.TopicsSet()) })
+	b := bounds()
+	if sized.Wait(); b.err != nil && !b.late {
+		return nil, b.err
+	}
+	parts := outlinePartitions(detail)
+	for i, p := range parts {
+		out := &parts[i]
+		if o, ok := b.starts.Lookup(name, p.Partition); ok && o.Err == nil {
+			out.First = Count(o.Offset)
+		}
+		if o, ok := b.ends.Lookup(name, p.Partition); ok && o.Err == nil {
+			out.Next = Count(o.Offset)
+		}
+		out.Bytes = sizes.of(name, p.Partition)
+	}
+	return parts, nil
+}
+
+// outlinePartitions returns a topic's partitions without offsets and sizes.
+func outlinePartitions(detail kadm.TopicDetail) []Partition {
+	parts := make([]Partition, 0, len(detail.Partitions))
+	for _, p := range detail.Partitions.Sorted() {
+		parts = append(parts, Partition{Topic: detail.Topic, Partition: p.Partition, Leader: p.Leader, Copies: p.Replicas, InSync: p.ISR, First: -1, Next: -1, Bytes: -1})
+	}
+	return parts
+}
+
+// readers returns the groups that read a topic, and reports whether some may be missing that the user may see.
+func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, arePartial bool) {
+	isFault := func(err error) bool { return err != nil && deniedKind(err) == "" }
+	lags, err := c.allLags(ctx)
+	if err != nil {
+		return []Reader{}, isFault(err)
+	}
+	readers, ages := []Reader{}, c.lagAges(ctx, lags)
+	for _, g := range lags {
+		arePartial = arePartial || isFault(g.err)
+		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
+			r := g.readings[at]
+			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind), Age: ages.oldest(r.unread), commits: r.commits})
+		}
+	}
+	slices.SortStableFunc(readers, func(a, b Reader) int { return cmp.Compare(b.Behind, a.Behind) })
+	return readers, arePartial
+}
+
+// NewTopic describes a topic to create. Zero values take the brokers' defaults.
+type NewTopic struct {
+	Name       string
+	Partitions int
+	Copies     int
+	Settings   map[string]string
+}
+
+// CreateTopic creates a topic and returns its properties. If dry is set, it only checks the request.
+func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, error) {
+	made, _, err := c.createTopic(ctx, t, dry)
+	return made, err
+}
+
+// createTopic also returns all settings of the topic, if the brokers report them.
+func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, map[string]kadm.Config, error) {
+	if t.Partitions > math.MaxInt32 || t.Copies > math.MaxInt16 {
+		return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d copies and %d partitions", math.MaxInt16, math.MaxInt32)}
+	}
+	settings := map[string]*string{}
+	for k, v := range t.Settings {
+		settings[k] = &v
+	}
+	create := c.adm.CreateTopics
+	if dry {
+		create = c.adm.ValidateCreateTopics
+	}
+	resp, err := create(ctx, int32(cmp.Or(t.Partitions, -1)), int16(cmp.Or(t.Copies, -1)), settings, t.Name)
+	if err != nil {
+		return nil, nil, c.failed("create the topic", err)
+	}
+	r := resp[t.Name]
+	if errors.Is(r.Err, kerr.TopicAlreadyExists) {
+		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name), Next: "See it: klamm topic show " + t.Name, Cause: r.Err}
+	}
+	if r.Err != nil {
+		verb := "create"
+		if t.Settings[restoreKey] != "" && !errors.Is(r.Err, kerr.TopicAuthorizationFailed) { // the permission is called create
+			verb = "restore"
+		}
+		return nil, nil, refused(verb, "topic "+t.Name, r.Err, r.ErrMessage)
+	}
+	made := &Topic{Name: t.Name, Partitions: int(r.NumPartitions), Copies: int(r.ReplicationFactor)}
+	if made.Partitions <= 0 { // brokers before Kafka 2.4 do not report it
+		made.Partitions, made.Copies = t.Partitions, t.Copies
+	}
+	if r.ID != (kadm.TopicID{}) {
+		made.ID = idText(r.ID)
+	}
+	return made, r.Configs, nil
+}
+
+// GrowTopic increases the number of partitions of a topic.
+func (c *Client) GrowTopic(ctx context.Context, name string, partitions int, dry bool) (before int, err error) {
+	detail, err := c.topicDetail(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	before = len(detail.Partitions)
+	if partitions <= before {
+		return before, &Error{Kind: Usage, Text: fmt.Sprintf("topic %s has %d partitions; the number can only rise", name, before)}
+	}
+	update := c.adm.UpdatePartitions
+	if dry {
+		update = c.adm.ValidateUpdatePartitions
+	}
+	resp, err := update(ctx, partitions, name)
+	if err != nil {
+		return before, c.failed("add partitions", err)
+	}
+	return before, refused("add partitions to", "topic "+name, resp[name].Err, resp[name].ErrMessage)
+}
+
+// TruncateTopic removes the records before an offset in each partition; -1 for the end. It returns the first remaining
+// offsets.
+func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int32]int64) (map[int32]int64, error) {
+	if _, err := c.topicDetail(ctx, name); err != nil {
+		return nil, err
+	}
+	var offsets kadm.Offsets
+	for p, at := range before {
+		offsets.AddOffset(name, p, at, -1)
+	}
+	resp, err := c.adm.DeleteRecords(ctx, offsets)
+	if failure := cmp.Or(err, resp.Error()); failure != nil && slices.ContainsFunc(resp.Sorted(), func(r kadm.DeleteRecordsResponse) bool { return r.Err == nil }) {
+		return nil, &Error{Kind: Partial, Text: "only some partitions of " + name + " have confirmed the deletion",
+			Next: "See their leaders and first offsets: klamm topic show " + name, Cause: failure}
+	}
+	if err != nil {
+		return nil, c.failed("delete records", err)
+	}
+	first := map[int32]int64{}
+	for p, r := range resp[name] {
+		if r.Err != nil {
+			return first, refused("delete records of", fmt.Sprintf("partition %d of %s", p, name), r.Err, "")
+		}
+		first[p] = r.LowWatermark
+	}
+	return first, nil
+}

@@ -1,0 +1,111 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/base/spelling"
+)
+
+func TestSettingsAsPeopleWriteThem(t *testing.T) {
+	for _, c := range []struct{ key, text, raw, readable string }{
+		{"retention.ms", "7d", "604800000", "7 days"},
+		{"retention.ms", "forever", "-1", "forever"},
+		{"retention.bytes", "1GiB", "1073741824", "1.1 GB"},
+		{"retention.bytes", "-1", "-1", "no limit"},
+		{"log.retention.hours", "2 days", "48", "2 days"},
+		{"segment.ms", "90m", "5400000", "1 h 30 min"},
+		{"cleanup.policy", "compact", "compact", "compact"},
+		{"min.insync.replicas", "2", "2", "2"},
+	} {
+		raw, err := Raw(c.key, c.text)
+		if err != nil || raw != c.raw {
+			t.Errorf("Raw(%s, %s) = %s, %v, want %s", c.key, c.text, raw, err, c.raw)
+		}
+		if got := Readable(c.key, raw); got != c.readable {
+			t.Errorf("Readable(%s, %s) = %s, want %s", c.key, raw, got, c.readable)
+		}
+	}
+}
+
+func TestAmounts(t *testing.T) {
+	for n, want := range map[Bytes]string{-1: "-", 999: "999 B", 1200: "1.2 kB", 999_999: "1.0 MB", 72_000_000_000: "72 GB"} {
+		if got := n.String(); got != want {
+			t.Errorf("%d bytes are %q, want %q", int64(n), got, want)
+		}
+	}
+	if got := Count(74_821_557).String(); got != "74,821,557" {
+		t.Error(got)
+	}
+	if got := Duration(41*time.Minute + 3*time.Second); got != "41 min" {
+		t.Error(got)
+	}
+}
+
+func TestNearestKnowsTypingMistakes(t *testing.T) {
+	names := []string{"orders", "orders-dlq", "payments"}
+	for typed, want := range map[string]string{"ordres": "orders", "paymnts": "payments", "x": "", "clicks": ""} {
+		if got := spelling.Nearest(typed, names); got != want {
+			t.Errorf("nearest to %q is %q, want %q", typed, got, want)
+		}
+	}
+}
+
+// Rules that deny have priority, and READ implies DESCRIBE.
+func TestCheckDecidesAsTheAuthorizer(t *testing.T) {
+	rules := []Rule{
+		{Principal: "User:a", Operation: "read", Kind: "topic", Name: "ord", Prefix: true, Host: "*"},
+		{Principal: "User:*", Operation: "write", Kind: "topic", Name: "*", Host: "*"},
+		{Principal: "User:a", Operation: "write", Kind: "topic", Name: "orders", Host: "*", Deny: true},
+	}
+	for _, c := range []struct {
+		who, op, topic string
+		want           bool
+	}{
+		{"User:a", "read", "orders", true}, {"User:a", "describe", "orders", true}, {"User:a", "read", "others", false},
+		{"User:a", "write", "orders", false}, {"User:a", "write", "x", true}, {"User:b", "write", "orders", true}, {"User:b", "alter", "orders", false},
+	} {
+		got, err := Check(rules, Rule{Principal: c.who, Operation: c.op, Kind: "topic", Name: c.topic, Host: "*"})
+		if err != nil || got.Allowed != c.want {
+			t.Errorf("%s %s %s: %+v (%v), want %v", c.who, c.op, c.topic, got, err, c.want)
+		}
+	}
+}
+
+// A plan only moves copies that must move, and spreads them over the remaining brokers and racks.
+func TestPlansMoveOnlyNecessaryReplicas(t *testing.T) {
+	p := planner{live: []int32{1, 2, 3}, racks: map[int32]string{1: "a", 2: "b", 3: "a"}, load: map[int32]int{1: 2, 2: 2, 3: 2, 4: 2}, leads: map[int32]int{}}
+	if got := p.place([]int32{1, 2}, 2); got[0] != 1 || got[1] != 2 {
+		t.Errorf("copies on live brokers moved to %v", got)
+	}
+	if got := p.place([]int32{1, 4}, 2); got[0] != 1 || got[1] != 2 {
+		t.Errorf("the copy of broker 4 went to %v, want the other rack", got)
+	}
+}
+
+func TestPatterns(t *testing.T) {
+	for _, c := range []struct {
+		pattern, name string
+		want          bool
+	}{{"*", "a/b", true}, {"ord*", "orders", true}, {"ord*", "words", false}, {"*-dlq", "a-dlq-dlq", true}, {"a?c", "abc", true}, {"a?c", "ac", false}, {"orders", "orders", true}, {"orders", "orders2", false}, {"*a*b*", "xxaxxbxx", true}, {"*a*b", "ab-", false}} {
+		if got := Matches(c.pattern, c.name); got != c.want {
+			t.Errorf("%q for %q: %v", c.pattern, c.name, got)
+		}
+	}
+}
+
+// A client could keep a processor of the broker busy for ever with such a pattern.
+func TestPatternsWithManyStarsEnd(t *testing.T) {
+	if Matches(strings.Repeat("*a", 40)+"b", strings.Repeat("a", 249)) {
+		t.Error("the pattern matches a name without b")
+	}
+}
+
+func TestTypedValuesMeanTheSame(t *testing.T) {
+	for value, want := range map[string]string{"604800000": "7d", "5400000": "90m", "1500": "1500", "-1": "-1", "9223372036854775807": "9223372036854775807"} {
+		if got := Typed("retention.ms", value); got != want {
+			t.Errorf("%s is typed as %s, want %s", value, got, want)
+		}
+	}
+}

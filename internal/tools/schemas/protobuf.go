@@ -1,0 +1,108 @@
+package schemas
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"klamm/internal/base/lazy"
+)
+
+const (
+	maxNesting   = 100 // of messages in a record
+	maxBrackets  = 16  // nested in a schema
+	maxName      = 200
+	maxStatement = 1000 // tokens
+	maxTokens    = 50_000
+)
+
+// protobufToken matches a comment, a string, a name or a sign.
+var protobufToken = lazy.Regexp(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[\w.]+|\S`)
+
+// tooComplex reports whether sources exceed the limits. The compiler has none: it takes hundreds of megabytes for deep
+// nesting.
+func tooComplex(sources []source) bool {
+	left := maxTokens
+	for _, s := range sources {
+		depth, statement := 0, 0
+		for rest := s.text; ; {
+			at := protobufToken().FindStringIndex(rest)
+			if at == nil {
+				break
+			}
+			token := rest[at[0]:at[1]]
+			rest = rest[at[1]:]
+			switch token {
+			case "{", "[", "<":
+				depth++
+			case "}", "]", ">":
+				depth = max(depth-1, 0)
+			case ";":
+				statement = 0
+			}
+			left, statement = left-1, statement+1
+			if left < 0 || depth > maxBrackets || statement > maxStatement || len(token) > maxName && !strings.ContainsAny(token[:1], `/"'`) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// compileProtobuf compiles the last source. The others are its imports.
+func compileProtobuf(ctx context.Context, sources []source) (*schema, error) {
+	if tooComplex(sources) {
+		return nil, errors.New("it is too large, or too deeply nested")
+	}
+	texts := map[string]string{}
+	var names []string
+	for _, s := range sources {
+		texts[s.name], names = s.text, append(names, s.name)
+	}
+	resolver := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)} // never reads files
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}
+	files, err := compiler.Compile(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	messages := files[len(files)-1].Messages()
+	return &schema{format: "Protobuf", growth: valueCost + maxName, toJSON: func(data []byte) ([]byte, error) { return protobufToJSON(messages, data) }}, nil
+}
+
+// protobufToJSON decodes a record, which begins with the position of its message in the schema.
+func protobufToJSON(messages protoreflect.MessageDescriptors, data []byte) ([]byte, error) {
+	position, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
+	if err != nil {
+		return nil, err
+	}
+	var message *dynamicpb.Message
+	for _, i := range position {
+		if i < 0 || i >= messages.Len() {
+			return nil, fmt.Errorf("it has no message at position %v", position)
+		}
+		message, messages = dynamicpb.NewMessage(messages.Get(i)), messages.Get(i).Messages()
+	}
+	// The content of google.protobuf.Any is not resolved, because maxNesting would not hold for it.
+	noTypes := new(protoregistry.Types)
+	if err := (proto.UnmarshalOptions{RecursionLimit: maxNesting, Resolver: noTypes}).Unmarshal(data, message); err != nil {
+		return nil, err
+	}
+	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: noTypes}.Marshal(message)
+	if err != nil {
+		return nil, err
+	}
+	var compact bytes.Buffer // protojson adds random spaces
+	err = json.Compact(&compact, text)
+	return compact.Bytes(), err
+}
