@@ -46,9 +46,10 @@ sim:
 sim-transactions:
 	go test ./internal/broker/txn -count=1 -timeout 0 -txn.first=$(FIRST) -txn.seeds=$(SEEDS) -txn.pairs=0
 
-# The core with one small fault at a time (internal/testkit/sim/mutants): every one must be found by the tests. Writes docs/mutants.md.
+# The core with one small fault at a time (internal/testkit/sim/mutants): every one must be found by the tests. MUTANTS selects them by name.
+MUTANTS = .
 mutants:
-	go test ./internal/testkit/sim -count=1 -timeout 0 -run EveryMutantOfTheCore -sim.mutants
+	go test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'EveryMutantOfTheCore/$(MUTANTS)' -sim.mutants
 
 # The log on a file system that loses what was not synced: a power cut with DISASTERS seeds at every file operation, each operation failing, each derived file
 # missing or damaged. A failing seed prints the flag that repeats it.

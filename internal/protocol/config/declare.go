@@ -13,7 +13,7 @@ import (
 )
 
 // The tags of a field declare its setting. Parsing, validation, DescribeConfigs, `klamm serve --help` and
-// docs/configs.md all use these tags.
+// docs/reference/settings.md all use these tags.
 //
 //	key      the name in server.properties, or of the topic's setting
 //	default  the value as it would stand in the file; without the tag the setting is null unless set

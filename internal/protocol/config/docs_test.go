@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("config.update", false, "write the tables of settings into docs/configs.md")
+var update = flag.Bool("config.update", false, "write the tables of settings into docs/reference/settings.md")
 
 const (
-	docsPage  = "../../../docs/configs.md"
+	docsPage  = "../../../docs/reference/settings.md"
 	docsBegin = "<!-- Settings: written by `go test ./internal/protocol/config -config.update` -->\n"
 	docsEnd   = "<!-- End of the settings -->\n"
 )

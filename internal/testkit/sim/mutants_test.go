@@ -8,16 +8,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-var mutantsFlag = flag.Bool("sim.mutants", false, "build the core with each mutation, demand that the tests find it, and write the table (make mutants; ten minutes)")
+var mutantsFlag = flag.Bool("sim.mutants", false, "build the core with each mutation, demand that the tests find it, and note the test in its patch (make mutants)")
 
 const (
-	mutantsDir   = "mutants"
-	mutantsTable = "../../../docs/mutants.md"
+	mutantsDir = "mutants"
+	killedBy   = "Killed by: "
 )
 
 // coreTests are the packages whose tests look for faults in a core.
@@ -60,9 +59,10 @@ var longForms = map[string][]string{
 }
 
 // mutant is one small fault in the source of a core. It is a file mutants/NAME.patch, whose first line describes the
-// effect.
+// effect. The second line names the test that finds it.
 type mutant struct {
 	name, breaks string
+	killedBy     string
 	pkg, file    string // of internal
 	hunks        []hunk
 }
@@ -70,21 +70,17 @@ type mutant struct {
 // hunk is one piece of a unified diff. Its text must be in the file exactly once. Line numbers are ignored.
 type hunk struct{ from, to string }
 
-// TestEveryMutantApplies checks that the patches, and the table of the tests that find them, match the source.
+// TestEveryMutantApplies checks that the patches match the source, and that a test has found each.
 func TestEveryMutantApplies(t *testing.T) {
 	all := readMutants(t)
 	if len(all) < 30 {
 		t.Errorf("%d mutants", len(all))
 	}
-	table := readTable(t)
 	for _, m := range all {
 		m.mutate(t)
-		if table[m.name] == "" {
-			t.Errorf("%s names nothing that kills %s; run make mutants", mutantsTable, m.name)
+		if m.killedBy == "" {
+			t.Errorf("%s.patch names no test that kills it; run make mutants MUTANTS=%[1]s", m.name)
 		}
-	}
-	if len(table) != len(all) {
-		t.Errorf("%s has %d mutants, there are %d", mutantsTable, len(table), len(all))
 	}
 }
 
@@ -93,12 +89,11 @@ func TestEveryMutantOfTheCoreIsKilled(t *testing.T) {
 	if !*mutantsFlag {
 		return // by default only TestEveryMutantApplies runs
 	}
-	all, table := readMutants(t), readTable(t)
-	for _, m := range all {
+	for _, m := range readMutants(t) {
 		t.Run(m.name, func(t *testing.T) {
-			table[m.name] = m.killer(t, table[m.name])
-			fmt.Printf("%s: %s\n  killed by %s\n", m.name, m.breaks, table[m.name])
-			writeTable(t, all, table)
+			killer := m.killer(t, m.killedBy)
+			fmt.Printf("%s: %s\n  killed by %s\n", m.name, m.breaks, killer)
+			m.noteKiller(t, killer)
 		})
 	}
 }
@@ -222,6 +217,8 @@ func parseMutant(t *testing.T, name, text string) mutant {
 	m.breaks, _, _ = strings.Cut(text, "\n")
 	for line := range strings.Lines(text) {
 		switch {
+		case strings.HasPrefix(line, killedBy):
+			m.killedBy = strings.TrimSpace(strings.TrimPrefix(line, killedBy))
 		case strings.HasPrefix(line, "+++ b/internal/"):
 			name := strings.TrimSpace(strings.TrimPrefix(line, "+++ b/internal/"))
 			m.pkg, m.file = filepath.Dir(name), filepath.Base(name)
@@ -243,40 +240,22 @@ func parseMutant(t *testing.T, name, text string) mutant {
 	return m
 }
 
-// readTable reads which test found each mutant the last time.
-func readTable(t *testing.T) map[string]string {
+// noteKiller writes the test that found the mutant into its patch, so that the next run begins with that test.
+func (m mutant) noteKiller(t *testing.T, killer string) {
 	t.Helper()
-	text, err := os.ReadFile(mutantsTable)
-	if err != nil && !os.IsNotExist(err) {
+	path := filepath.Join(mutantsDir, m.name+".patch")
+	text, err := os.ReadFile(path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	table := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|.*\\| `([^`]+)` \\|$").FindAllStringSubmatch(string(text), -1) {
-		table[row[1]] = row[2]
+	_, rest, _ := strings.Cut(string(text), "\n")
+	if strings.HasPrefix(rest, killedBy) {
+		_, rest, _ = strings.Cut(rest, "\n")
 	}
-	return table
-}
-
-func writeTable(t *testing.T, all []mutant, table map[string]string) {
-	t.Helper()
-	var b strings.Builder
-	b.WriteString(`# Mutants: small faults and the tests that find them
-
-Each mutant is a patch in [internal/testkit/sim/mutants](../internal/testkit/sim/mutants). It adds a fault to one or two lines of the controller, the logs, the
-replicas, the trash, the transactions or the checks of requests.
-"make mutants" applies one at a time, runs the tests and simulators, and writes this table. A mutant that survives
-shows a gap in the tests. The ordinary tests check that every patch still applies.
-
-| mutant | what it breaks | first killed by |
-|---|---|---|
-`)
-	slices.SortFunc(all, func(a, b mutant) int { return strings.Compare(a.name, b.name) })
-	for _, m := range all {
-		if table[m.name] != "" {
-			fmt.Fprintf(&b, "| `%s` | %s | `%s` |\n", m.name, strings.TrimSuffix(m.breaks, "."), table[m.name])
-		}
+	if killer != "" {
+		rest = killedBy + killer + "\n" + rest
 	}
-	if err := os.WriteFile(mutantsTable, []byte(b.String()), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(m.breaks+"\n"+rest), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
