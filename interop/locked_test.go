@@ -14,9 +14,9 @@ import (
 	"klamm/interop/process"
 )
 
-// The commands in docs/security.md that secure a broker work when they are copied.
+// The commands in docs/guide/security.md that secure a broker work when they are copied.
 func TestTheWayFromOpenToLockedWorksByCopying(t *testing.T) {
-	page, err := os.ReadFile("../docs/security.md")
+	page, err := os.ReadFile("../docs/guide/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ describe() {
 	"$1/kafka-features.sh" --bootstrap-server "127.0.0.1:$((port + 10))" describe
 }
 
-# Three steps show the brokers' intended differences (docs/compatibility.md). One of them runs ZooKeeper's own shell. For
+# Three steps show the brokers' intended differences (docs/reference/compatibility.md). One of them runs ZooKeeper's own shell. For
 # the other two, klamm's tools are compared with the originals.
 KLAMM=$klamm KLAMM_ZK=1 bash "$peers/cluster.sh" start cli-golden "$dir/cluster" "$port" >/dev/null
 for _ in $(seq 120); do

@@ -22,7 +22,7 @@ import (
 )
 
 const stateHelp = `Back up and restore the cluster's state: topics, leaders, settings, users, access
-rules. It has no records; these are in log.dirs. docs/backup.md has the steps.
+rules. It has no records; these are in log.dirs. docs/guide/recovery.md has the steps.
 
 Usage: klamm cluster backup  FILE --config server.properties [--dry-run]
        klamm cluster restore FILE --config server.properties [--dry-run]
@@ -199,7 +199,7 @@ func (c stateCommand) restore(ctx context.Context) (err error) {
 	}
 	fmt.Fprintf(c.stdout, "%d nodes written to %s and verified.\n", written, to.Name)
 	if len(c.config.Etcd.Cluster) > 1 {
-		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/backup.md")
+		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/guide/recovery.md")
 	} else {
 		fmt.Fprintln(c.stdout, "Start the brokers now.")
 	}

@@ -26,7 +26,7 @@ import (
 )
 
 const doctorHelp = `Find problems in a cluster, with their effects on users and the next steps. It writes
-nothing. docs/doctor.md lists all findings.
+nothing. docs/reference/findings.md lists all findings.
 
 Usage: klamm doctor [-b HOST:PORT] [options]
        klamm doctor        --zookeeper HOST:PORT[,..][/CHROOT] [options]

@@ -113,7 +113,7 @@ func TestTheComposedBrokersAreThreeOfOneCluster(t *testing.T) {
 	}
 }
 
-// docs/security.md promises that the brokers can only be reached from the containers' network.
+// docs/guide/security.md promises that the brokers can only be reached from the containers' network.
 func TestTheComposedBrokersPublishNoPort(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "compose.yaml"))
 	if err != nil {

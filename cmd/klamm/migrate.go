@@ -19,7 +19,7 @@ import (
 )
 
 const migrateHelp = `Copy the state of a stopped cluster between ZooKeeper and klamm's etcd, and compare
-checksums of both sides. docs/migration.md describes all steps of a migration.
+checksums of both sides. docs/guide/zookeeper.md describes all steps of a migration.
 
 Usage: klamm migrate zookeeper-to-etcd --zookeeper HOST:PORT[/CHROOT] --etcd-data-dir DIR
        klamm migrate etcd-to-zookeeper --zookeeper HOST:PORT[/CHROOT] --etcd-data-dir DIR

@@ -121,7 +121,7 @@ func selfSigned(t *testing.T) transport.TLSInfo {
 	return info
 }
 
-// demandLogin enables users. The user's role is that of docs/migration.md.
+// demandLogin enables users. The user's role is that of docs/guide/zookeeper.md.
 func demandLogin(t *testing.T, server *embed.Etcd, user, password string) {
 	t.Helper()
 	client := v3client.New(server.Server)

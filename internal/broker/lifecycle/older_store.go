@@ -14,7 +14,7 @@ import (
 )
 
 // RestoreHelp is the page about stores that were restored from a backup.
-const RestoreHelp = "docs/backup.md"
+const RestoreHelp = "docs/guide/recovery.md"
 
 // Compare checks whether the coordination store is older than the logs of this broker: a backup was restored, or the
 // configuration names a former store. There are two signs. Controllers write a leader epoch to the store before any

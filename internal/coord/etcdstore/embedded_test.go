@@ -253,7 +253,7 @@ func TestAnEngineThatWasClosedIsStopped(t *testing.T) {
 	}
 }
 
-// The time from start to ready is most of a broker's start. It was 0.07 s in docs/dependencies.md.
+// The time from start to ready is most of a broker's start. It was 0.07 s in docs/internals/dependencies.md.
 func BenchmarkStart(b *testing.B) {
 	dir := b.TempDir()
 	for b.Loop() {

@@ -21,7 +21,7 @@ var (
 // Every file that a page of the documentation links to or names is there, and every test that it names.
 func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
 }
 
 // othersTests is the page that names tests of other people's software.
-var othersTests = filepath.Join("docs", "compatibility.md")
+var othersTests = filepath.Join("docs", "reference", "compatibility.md")
 
 func checkLink(t *testing.T, name, page, link string) {
 	t.Helper()

@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// In the picture of docs/ARCHITECTURE.md each folder has a place, and imports only folders in lower rows.
+// In the picture of docs/internals/architecture.md each folder has a place, and imports only folders in lower rows.
 func TestThePictureOfTheFoldersIsTrue(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "internals", "architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(page), "```text folders\n")
 	picture, _, ended := strings.Cut(rest, "```")
 	if !found || !ended {
-		t.Fatal("docs/ARCHITECTURE.md has no picture of the folders")
+		t.Fatal("docs/internals/architecture.md has no picture of the folders")
 	}
 	rows := map[string]int{}
 	for line := range strings.Lines(picture) {

@@ -22,7 +22,7 @@ var scenarioName = regexp.MustCompile("`scenario: ([^`]+)`")
 // Every test method of Kafka's suites has klamm's test, or the reason why there is nothing to show. Tests and scenarios
 // named there exist.
 func TestReferenceBehavioursHaveATestOrAReason(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "reference-behaviours.md"))
+	page, err := os.ReadFile(filepath.Join("testdata", "reference-behaviours.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

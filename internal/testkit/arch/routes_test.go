@@ -11,9 +11,9 @@ import (
 
 var linkOrName = regexp.MustCompile("\\]\\(([^)]+)\\)|`([A-Za-z.]+)`")
 
-// docs/routes.md names functions. Each is in the file that the page links to before it.
+// docs/internals/routes.md names functions. Each is in the file that the page links to before it.
 func TestTheRoutesThroughTheCodeExist(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "routes.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "internals", "routes.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,16 +26,16 @@ func TestTheRoutesThroughTheCodeExist(t *testing.T) {
 	file, names := "", 0
 	for _, m := range linkOrName.FindAllStringSubmatch(string(page), -1) {
 		if m[1] != "" {
-			file = filepath.Join(root, "docs", filepath.FromSlash(m[1]))
+			file = filepath.Join(root, "docs", "internals", filepath.FromSlash(m[1]))
 			continue
 		}
 		names++
 		if !declared[file][m[2]] {
-			t.Errorf("docs/routes.md names %s, which is not declared in %s", m[2], file)
+			t.Errorf("docs/internals/routes.md names %s, which is not declared in %s", m[2], file)
 		}
 	}
 	if names == 0 {
-		t.Error("docs/routes.md names no functions")
+		t.Error("docs/internals/routes.md names no functions")
 	}
 }
 

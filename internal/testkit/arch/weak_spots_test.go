@@ -12,7 +12,7 @@ import (
 // The table of weak spots has a row for each; every test that it names exists, and says in its comment or its text
 // which weak spot it shows.
 func TestWeakSpotsNameTestsThatNameThem(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join(root, "docs", "weak-spots.md"))
+	doc, err := os.ReadFile(filepath.Join(root, "docs", "internals", "weak-spots.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func (s Severity) rank() int { return slices.Index([]Severity{Info, Warning, Err
 
 // Finding is a problem, or other useful information.
 type Finding struct {
-	// Code names the kind of the finding; docs/doctor.md lists all.
+	// Code names the kind of the finding; docs/reference/findings.md lists all.
 	Code     string   `json:"code"`
 	Severity Severity `json:"severity"`
 	// Subject is the affected thing: "topic t", "broker 3", "controller", or a path. Code and Subject identify a

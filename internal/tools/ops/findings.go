@@ -23,7 +23,7 @@ const (
 
 // Finding is a problem in a cluster.
 type Finding struct {
-	Code     string   `json:"code"` // the kind; docs/doctor.md lists all
+	Code     string   `json:"code"` // the kind; docs/reference/findings.md lists all
 	Severity Severity `json:"severity"`
 	Subject  string   `json:"subject"` // "broker 5", "topic orders", "cluster"
 	What     string   `json:"what"`

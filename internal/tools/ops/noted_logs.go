@@ -54,7 +54,7 @@ func (n NotedLogs) findings() (out []Finding) {
 		out = append(out, Finding{Code: "store-was-older", Severity: SeverityWarning, Subject: subject,
 			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
 			Means: "A backup was restored, or the configuration names a former store. Later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
-			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/backup.md.", Next: "klamm topic list"})
+			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/guide/recovery.md.", Next: "klamm topic list"})
 	}
 	if len(n.Stray.First) > 0 {
 		out = append(out, Finding{Code: "stray-replicas", Severity: SeverityInfo, Subject: subject, Evidence: n.Stray.First,
@@ -66,7 +66,7 @@ func (n NotedLogs) findings() (out []Finding) {
 		out = append(out, Finding{Code: "kept-logs", Severity: SeverityWarning, Subject: subject, Evidence: n.Kept.First,
 			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, Plural(n.Kept.Count, "log")),
 			Means: "The coordination store was older than the disks, or a log was lost during a move. No other replica may have these records.",
-			Ends:  "It ends when you use the logs again as docs/backup.md describes, or stop the broker and remove them.", Next: "klamm log dump " + n.Kept.First[0].Where})
+			Ends:  "It ends when you use the logs again as docs/guide/recovery.md describes, or stop the broker and remove them.", Next: "klamm log dump " + n.Kept.First[0].Where})
 	}
 	if len(n.Cut.First) > 0 {
 		f := Finding{Code: "records-set-aside", Severity: SeverityInfo, Subject: subject, Evidence: n.Cut.First,

@@ -1,6 +1,6 @@
 package metrics
 
-// Finding is a problem in the cluster, by its code in docs/doctor.md.
+// Finding is a problem in the cluster, by its code in docs/reference/findings.md.
 type Finding struct{ Code, Severity string }
 
 // Findings covers those findings of `klamm doctor` that this broker reports.
