@@ -1,7 +1,7 @@
 # klamm: build, image, test, check, interop, bench. Every target works from a clean checkout.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: vulncheck attack authorization fuzz build test race check sim sim-transactions mutants disasters interop mixed cluster chaos chaos-mixed bench image recorded-tools
+.PHONY: vulncheck attack authorization fuzz build test race check sim sim-transactions mutants disasters interop interop-long mixed cluster chaos chaos-mixed bench image recorded-tools
 
 # Without this, go test tries only a sample of the seeds and cases.
 export KLAMM_TESTS = full
@@ -60,6 +60,11 @@ disasters:
 # Real clients, Kafka's own tools and jars; installs what is missing through apt, pip and Maven.
 interop:
 	env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop -count=1 -timeout 60m ./interop/... ./internal/coord/zkstore
+
+# The same with the tests that call testsize.SkipUnlessLong. RUN selects tests by name.
+RUN = .
+interop-long:
+	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_TESTS=long go test -p 1 -tags interop -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
 # The fuzz tests whose names match FUZZ, for FUZZTIME each. They continue from the inputs in internal/testkit/fuzz/corpus, and add to them.
 FUZZTIME = 1m

@@ -1,5 +1,6 @@
 // Package testsize chooses how many cases a test tries. "go test" tries a sample, so that it ends within a minute.
-// "make test" and CI set KLAMM_TESTS=full.
+// "make test" and "make interop" set KLAMM_TESTS=full. "make interop-long" sets KLAMM_TESTS=long, which adds the tests
+// that are too slow for every change.
 package testsize
 
 import (
@@ -16,7 +17,18 @@ func init() {
 }
 
 // IsFull reports whether tests run at full size.
-func IsFull() bool { return os.Getenv("KLAMM_TESTS") == "full" }
+func IsFull() bool { return os.Getenv("KLAMM_TESTS") == "full" || IsLong() }
+
+// IsLong reports whether the tests run that CI has no time for.
+func IsLong() bool { return os.Getenv("KLAMM_TESTS") == "long" }
+
+// SkipUnlessLong skips a test of the interop folder in CI. cost says why the test is slow.
+func SkipUnlessLong(t testing.TB, cost string) {
+	t.Helper()
+	if !IsLong() {
+		t.Skip(cost + ": make interop-long runs it")
+	}
+}
 
 // SkipInSample skips a test unless tests run at full size. cost says why the test is slow.
 func SkipInSample(t testing.TB, cost string) {
