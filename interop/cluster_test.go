@@ -62,9 +62,9 @@ func TestAllThreeStopTogether(t *testing.T) {
 	c.startLoad("m").finish()
 }
 
-// R20: a new topic works through any broker of a cluster. A new client that knows only one broker produces to all
+// A new topic works through any broker of a cluster. A new client that knows only one broker produces to all
 // partitions and reads their end offsets within a second.
-func TestR20ANewTopicWorksThroughAnyBroker(t *testing.T) {
+func TestANewTopicWorksThroughAnyBroker(t *testing.T) {
 	c := startTrio(t)
 	for round := range 5 {
 		for i, b := range c.brokers {

@@ -21,13 +21,13 @@ import (
 func TestDeletionsInThreeProcesses(t *testing.T) {
 	c := startPlane(t)
 	c.play(t,
-		scenario{"R01 a broker is dead", deleteWithADeadBroker},
+		scenario{"a broker is dead", deleteWithADeadBroker},
 		scenario{"a broker is frozen", deleteWithAFrozenBroker},
-		scenario{"R08 the controller is killed", deleteAndKillTheController},
-		scenario{"R15 the same name twice and at once", deleteConcurrently},
+		scenario{"the controller is killed", deleteAndKillTheController},
+		scenario{"the same name twice and at once", deleteConcurrently},
 		scenario{"through a broker that is not the controller", deleteThroughAnyBroker},
 		scenario{"partitions are added meanwhile", addPartitionsMeanwhile},
-		scenario{"R02 deletion is switched off at run time", switchDeletionOff},
+		scenario{"deletion is switched off at run time", switchDeletionOff},
 	)
 	c.brokers[0].t = t
 	if code := c.brokers[0].stop(); code != 0 {
@@ -35,7 +35,7 @@ func TestDeletionsInThreeProcesses(t *testing.T) {
 	}
 }
 
-// R01: the answer comes within its timeout, and the name is free at once. Every live broker lists the replicas that the
+// The answer comes within its timeout, and the name is free at once. Every live broker lists the replicas that the
 // dead one must remove. The dead one removes them by topic id when it returns.
 func deleteWithADeadBroker(c *plane) {
 	c.createOnAll("gone", 4)
@@ -148,7 +148,7 @@ func startWatch(c *plane, i int) (out *lines, stop func() string) {
 	}
 }
 
-// R08: the controller is killed at several moments of a deletion. The next controller completes it without errors, also
+// The controller is killed at several moments of a deletion. The next controller completes it without errors, also
 // during a reassignment of the topic.
 func deleteAndKillTheController(c *plane) {
 	for _, after := range []time.Duration{0, 3 * time.Millisecond, 15 * time.Millisecond, 60 * time.Millisecond} {
@@ -195,7 +195,7 @@ func deleteAndKillTheController(c *plane) {
 	}
 }
 
-// R15: several clients delete the same topic at the same time, and again afterwards. Each gets success or
+// Several clients delete the same topic at the same time, and again afterwards. Each gets success or
 // UNKNOWN_TOPIC_OR_PARTITION. After a success, the answering broker no longer knows the name.
 func deleteConcurrently(c *plane) {
 	controller := c.brokers[c.controller()]
@@ -270,7 +270,7 @@ func addPartitionsMeanwhile(c *plane) {
 	c.awaitForgotten("grown", 0, 1, 2)
 }
 
-// R02: after delete.topic.enable=false is set while the brokers run (KIP-688), deletions are refused at once, with the
+// After delete.topic.enable=false is set while the brokers run (KIP-688), deletions are refused at once, with the
 // error code of each version. The tool fails.
 func switchDeletionOff(c *plane) {
 	c.createOnAll("kept", 1)
@@ -308,10 +308,10 @@ func (c *plane) setForAll(key, value string) {
 	}
 }
 
-// R03: one of two log dirs of a broker fails. Other brokers lead its partitions, and the partitions in the other dir
+// One of two log dirs of a broker fails. Other brokers lead its partitions, and the partitions in the other dir
 // continue. Nothing is created again in the other dir. A deletion completes without the failed replicas and lists them,
 // and the name is free. After a restart with the dir, only the old replicas are removed.
-func TestR03OneOfTwoLogDirsFails(t *testing.T) {
+func TestOneOfTwoLogDirsFails(t *testing.T) {
 	c := startPlane(t)
 	const victim = 2
 	b := c.brokers[victim]
@@ -407,8 +407,8 @@ func (b *broker) partitionsIn(dir, topic string) (out []string) {
 	return out
 }
 
-// R03: a broker whose last log dir has failed stops with an error that names the cause.
-func TestR03ABrokerWithoutALogDirStops(t *testing.T) {
+// A broker whose last log dir has failed stops with an error that names the cause.
+func TestABrokerWithoutALogDirStops(t *testing.T) {
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=6m", "klamm-last", dir).CombinedOutput(); err != nil {
 		t.Fatalf("mount a small file system: %v: %s", err, out)

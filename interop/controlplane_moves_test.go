@@ -20,14 +20,14 @@ import (
 func TestMovesAndElectionsInThreeProcesses(t *testing.T) {
 	c := startPlane(t)
 	c.play(t,
-		scenario{"R13 the target dies and the move is cancelled", cancelAMoveToADeadBroker},
-		scenario{"R13 a move replaces another", replaceAMove},
-		scenario{"R13 a move outlives the controller", moveOverAFailover},
-		scenario{"R08 a topic is deleted while it is moved", deleteWhatIsMoved},
+		scenario{"the target dies and the move is cancelled", cancelAMoveToADeadBroker},
+		scenario{"a move replaces another", replaceAMove},
+		scenario{"a move outlives the controller", moveOverAFailover},
+		scenario{"a topic is deleted while it is moved", deleteWhatIsMoved},
 		scenario{"a topic is moved while it is deleted", moveWhatIsDeleted},
 		scenario{"preferred leaders are elected", electPreferred},
 		scenario{"an unclean leader is elected", electUnclean},
-		scenario{"R14 the id of a live broker is refused", startWithTheIDOfAnother},
+		scenario{"the id of a live broker is refused", startWithTheIDOfAnother},
 	)
 }
 
@@ -97,7 +97,7 @@ func (c *plane) createAt(name string, ids ...int32) {
 	c.write(name, 1, int(ids[0]-1))
 }
 
-// R13: the same request can be sent twice, a reassignment to a dead broker can be cancelled, and no traces of it
+// The same request can be sent twice, a reassignment to a dead broker can be cancelled, and no traces of it
 // remain.
 func cancelAMoveToADeadBroker(c *plane) {
 	controller, other, target := c.cast()
@@ -121,7 +121,7 @@ func cancelAMoveToADeadBroker(c *plane) {
 	c.awaitNoFolders("move", target)
 }
 
-// R13: a new request replaces the old one.
+// A new request replaces the old one.
 func replaceAMove(c *plane) {
 	controller, other, target := c.cast()
 	c.createAt("swap", id(controller), id(other))
@@ -136,7 +136,7 @@ func replaceAMove(c *plane) {
 	c.awaitNoFolders("swap", target)
 }
 
-// R13: a reassignment continues after the controller's death. The old replicas are removed, also on a broker that was
+// A reassignment continues after the controller's death. The old replicas are removed, also on a broker that was
 // dead meanwhile.
 func moveOverAFailover(c *plane) {
 	controller, other, target := c.cast()
@@ -158,7 +158,7 @@ func moveOverAFailover(c *plane) {
 	}
 }
 
-// R08: a deletion ends the reassignment of its topic. The frozen target keeps no files.
+// A deletion ends the reassignment of its topic. The frozen target keeps no files.
 func deleteWhatIsMoved(c *plane) {
 	controller, other, target := c.cast()
 	c.createAt("torn", id(controller), id(other))
@@ -243,7 +243,7 @@ func electUnclean(c *plane) {
 	c.awaitISR("risk", 1, 2)
 }
 
-// R14: a second process with the id of a live broker is refused with both addresses, and the first one stays
+// A second process with the id of a live broker is refused with both addresses, and the first one stays
 // registered.
 func startWithTheIDOfAnother(c *plane) {
 	first := c.brokers[1]

@@ -15,9 +15,9 @@ import (
 func TestStopsInThreeProcesses(t *testing.T) {
 	c := startPlane(t, "controlled.shutdown.retry.backoff.ms=500")
 	c.play(t,
-		scenario{"R12 with nothing to hand over", stopWithNothingToHandOver},
-		scenario{"R11 with the controller dead", stopWithoutController},
-		scenario{"R11 without the coordination service", stopWithoutCoordination},
+		scenario{"with nothing to hand over", stopWithNothingToHandOver},
+		scenario{"with the controller dead", stopWithoutController},
+		scenario{"without the coordination service", stopWithoutCoordination},
 	)
 }
 
@@ -35,7 +35,7 @@ func (c *plane) stopWithin(i int, limit time.Duration) (code int) {
 	return b.Cmd.ProcessState.ExitCode()
 }
 
-// R12: the retries of a controlled shutdown end, and the last replica in sync stays in the ISR. After its restart, the
+// The retries of a controlled shutdown end, and the last replica in sync stays in the ISR. After its restart, the
 // broker is not treated as shutting down.
 func stopWithNothingToHandOver(c *plane) {
 	controller, other, victim := c.cast()
@@ -57,7 +57,7 @@ func stopWithNothingToHandOver(c *plane) {
 	c.awaitPartition(controller, "next", "the broker as leader", hasReplicas(id(victim), id(other)))
 }
 
-// R11: a broker that stops just after the controller's death does not wait for a new one.
+// A broker that stops just after the controller's death does not wait for a new one.
 func stopWithoutController(c *plane) {
 	controller, _, victim := c.cast()
 	c.brokers[controller].kill()
@@ -67,7 +67,7 @@ func stopWithoutController(c *plane) {
 	c.start(controller, victim)
 }
 
-// R11: every broker stops without the coordination service.
+// Every broker stops without the coordination service.
 func stopWithoutCoordination(c *plane) {
 	c.stopEtcd()
 	for i := range c.brokers {

@@ -84,7 +84,6 @@ func (c *trio) verifyEach(topic string, a *acked) {
 	a.verify(c.t, c.brokers[0], topic)
 }
 
-// Regression test for C1.
 func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
@@ -106,7 +105,6 @@ func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
 
 // One broker of a stopped cluster loses its log dir, or a part of each log. This happens to each broker, so also to the
 // last leader.
-// Regression test for D6.
 func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
 	for _, stop := range []struct {
 		name string

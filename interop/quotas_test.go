@@ -21,7 +21,7 @@ import (
 	"klamm/interop/process"
 )
 
-// R24, tested with Kafka's own tool and a producer that supports KIP-219.
+// Quotas are tested with Kafka's own tool and a producer that supports KIP-219.
 func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
 	k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), startBroker(t), false}
 	alter := func(entity string, config ...string) {

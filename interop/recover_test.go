@@ -23,7 +23,6 @@ func (b *broker) state(args ...string) result {
 
 // Two of three machines are lost permanently. The member of the third one becomes the only one, its broker serves all
 // records, and a new machine joins.
-// Regression test for C9.
 func TestAClusterThatLostItsMajorityForGoodIsRecovered(t *testing.T) {
 	c := startTrio(t)
 	c.createTopic("r")

@@ -25,8 +25,8 @@ import (
 	"klamm/interop/process"
 )
 
-// R04: a flush or roll during a deletion's rename must not fail the log dir.
-func TestR04RollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
+// A flush or roll during a deletion's rename must not fail the log dir.
+func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 	b := startBroker(t, "log.segment.delete.delay.ms=100", "log.trash.retention.ms=0", "auto.create.topics.enable=false", "log.flush.interval.messages=10")
 	p := dialProtocol(t, b.addr)
 	p.do(createRequest(7, newTopic("other", 1)))
@@ -59,8 +59,8 @@ func TestR04RollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 	}
 }
 
-// R06: topics are only auto-created if the client requests it and it is allowed. The client is logged and counted.
-func TestR06AutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
+// Topics are only auto-created if the client requests it and it is allowed. The client is logged and counted.
+func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 	b := startBroker(t, "num.partitions=3")
 	p := dialProtocol(t, b.addr)
 	quiet := metadataRequest(12, "phoenix")
@@ -88,8 +88,8 @@ func TestR06AutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 	}
 }
 
-// R07: DescribeConfigs returns the configs of CreateTopics as soon as the call has returned.
-func TestR07ConfigsAreThereWhenCreateReturns(t *testing.T) {
+// DescribeConfigs returns the configs of CreateTopics as soon as the call has returned.
+func TestConfigsAreThereWhenCreateReturns(t *testing.T) {
 	b := startBroker(t)
 	p := dialProtocol(t, b.addr)
 	for i := range 50 {
@@ -129,8 +129,8 @@ func wantAll(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// R14: a refused start names both values and the file.
-func TestR14StartIsRefusedOnForeignData(t *testing.T) {
+// A refused start names both values and the file.
+func TestStartIsRefusedOnForeignData(t *testing.T) {
 	b := startBroker(t)
 	b.topics("--create", "--topic", "x").ok(t)
 	t.Run("while the first one runs on the same dirs", func(t *testing.T) {
@@ -165,9 +165,9 @@ func TestR14StartIsRefusedOnForeignData(t *testing.T) {
 	}
 }
 
-// R15: repeated and concurrent deletions of a topic return success or UNKNOWN_TOPIC_OR_PARTITION. After a success, the
+// Repeated and concurrent deletions of a topic return success or UNKNOWN_TOPIC_OR_PARTITION. After a success, the
 // topic is gone.
-func TestR15DeletionsAreIdempotent(t *testing.T) {
+func TestDeletionsAreIdempotent(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
 	for round := range 20 {
 		p := dialProtocol(t, b.addr)
@@ -210,9 +210,9 @@ func TestR15DeletionsAreIdempotent(t *testing.T) {
 	}
 }
 
-// R16: answers have the name and the id as requested. Fetches of a deleted topic end at once, without waiting for their
+// Answers have the name and the id as requested. Fetches of a deleted topic end at once, without waiting for their
 // long poll.
-func TestR16DeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
+func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
 	p := dialProtocol(t, b.addr)
 	created := p.do(createRequest(7, newTopic("byname", 1), newTopic("byid", 1))).(*kmsg.CreateTopicsResponse)
@@ -277,8 +277,8 @@ func TestR16DeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	}
 }
 
-// R17: ApiVersions works in every version, and for a newer one as in KIP-511. Every advertised version is served.
-func TestR17EveryAdvertisedVersionAnswers(t *testing.T) {
+// ApiVersions works in every version, and for a newer one as in KIP-511. Every advertised version is served.
+func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 	b := startBroker(t)
 	p := dialProtocol(t, b.addr)
 	versions := p.do(at(kmsg.NewPtrApiVersionsRequest(), 0)).(*kmsg.ApiVersionsResponse)
@@ -318,9 +318,9 @@ func TestR17EveryAdvertisedVersionAnswers(t *testing.T) {
 	}
 }
 
-// R18: an empty list in Metadata v0 returns all topics. From v1 on, null returns all topics, and an empty list none.
+// An empty list in Metadata v0 returns all topics. From v1 on, null returns all topics, and an empty list none.
 // Invalid names do not affect the others.
-func TestR18MetadataListsAndErrors(t *testing.T) {
+func TestMetadataListsAndErrors(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
 	p := dialProtocol(t, b.addr)
 	p.do(createRequest(7, newTopic("a", 2), newTopic("b", 1)))
@@ -350,9 +350,9 @@ func TestR18MetadataListsAndErrors(t *testing.T) {
 	}
 }
 
-// R19: each listener returns its own advertised address. Wildcard addresses are not advertised, and [::1] works
+// Each listener returns its own advertised address. Wildcard addresses are not advertised, and [::1] works
 // everywhere.
-func TestR19ListenersAdvertiseTheirOwnAddresses(t *testing.T) {
+func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	one, two := process.ReserveAddress(t), net.JoinHostPort("::1", strconv.Itoa(process.ReservePort(t)))
 	b := startBroker(t, "listeners=PLAINTEXT://"+one+",SIX://"+two,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT", "advertised.listeners=PLAINTEXT://"+one+",SIX://"+two)
@@ -374,8 +374,8 @@ func TestR19ListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	}
 }
 
-// R20: when CreateTopics has returned, produce, fetch and ListOffsets work without a retry.
-func TestR20ANewTopicWorksAtOnce(t *testing.T) {
+// When CreateTopics has returned, produce, fetch and ListOffsets work without a retry.
+func TestANewTopicWorksAtOnce(t *testing.T) {
 	b := startBroker(t)
 	batch := recordBatch(t)
 	p := dialProtocol(t, b.addr)
@@ -418,8 +418,8 @@ func (p *protocol) fetchOne(topic string) kmsg.FetchResponseTopicPartition {
 	return p.do(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }
 
-// R20: producing to a missing topic creates it, with the default behaviour of sarama and kafka-go, on three brokers.
-func TestR20ProducingMakesATopicThatWorksAtOnce(t *testing.T) {
+// Producing to a missing topic creates it, with the default behaviour of sarama and kafka-go, on three brokers.
+func TestProducingMakesATopicThatWorksAtOnce(t *testing.T) {
 	clients := filepath.Join(t.TempDir(), "goclients")
 	build := exec.Command("go", "build", "-o", clients, ".")
 	build.Dir = filepath.Join("testdata", "goclients")
@@ -432,9 +432,9 @@ func TestR20ProducingMakesATopicThatWorksAtOnce(t *testing.T) {
 	}
 }
 
-// R22: an idempotent librdkafka producer was idle until the broker has forgotten it. It continues with its next
+// An idempotent librdkafka producer was idle until the broker has forgotten it. It continues with its next
 // sequence.
-func TestR22AnIdleIdempotentProducerContinues(t *testing.T) {
+func TestAnIdleIdempotentProducerContinues(t *testing.T) {
 	b := startBroker(t, "producer.id.expiration.ms=2000", "producer.id.expiration.check.interval.ms=50", "log.initial.task.delay.ms=50")
 	b.topics("--create", "--topic", "idle").ok(t)
 	adm := kadm.NewClient(client(t, b))
@@ -488,8 +488,8 @@ func TestR22AnIdleIdempotentProducerContinues(t *testing.T) {
 	}
 }
 
-// R25: the results of CreateTopics that are visible to users.
-func TestR25CreateVerdicts(t *testing.T) {
+// The results of CreateTopics that are visible to users.
+func TestCreateVerdicts(t *testing.T) {
 	b := startBroker(t, "num.partitions=3", "default.replication.factor=1")
 	p := dialProtocol(t, b.addr)
 	two := newTopic("two", 1)

@@ -111,7 +111,6 @@ func (p *foreignProducers) finish(cl *kgo.Client) {
 // Idempotent producers of librdkafka, Kafka and franz-go continue while brokers are killed in turn, and when all
 // brokers stop at the same time. A starting broker must not return metadata without brokers and topics, because
 // librdkafka then drops messages.
-// Regression test for D5.
 func TestIdempotentProducersLiveThroughRestartsInTurnAndOfAllBrokers(t *testing.T) {
 	c := startTrio(t)
 	c.createTopic("franz")

@@ -40,8 +40,8 @@ func (b *broker) stopsWithin(t *testing.T, limit time.Duration) {
 	}
 }
 
-// R11: after SIGTERM, the process exits in a limited time without the coordination service, and without the controller.
-func TestR11ABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
+// After SIGTERM, the process exits in a limited time without the coordination service, and without the controller.
+func TestABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
 	t.Run("no majority", func(t *testing.T) {
 		c := startTrio(t)
 		c.createTopic("n")
@@ -70,9 +70,9 @@ func TestR11ABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
 	})
 }
 
-// R12: a controlled shutdown without another broker for the leaderships ends. The in-sync replica set keeps its last
+// A controlled shutdown without another broker for the leaderships ends. The in-sync replica set keeps its last
 // member, and after its restart the broker is not treated as shutting down.
-func TestR12AControlledShutdownWithNobodyToTakeOver(t *testing.T) {
+func TestAControlledShutdownWithNobodyToTakeOver(t *testing.T) {
 	member, remote := startPair(t)
 	all := func() kadm.TopicDetails {
 		cl := kadm.NewClient(client(t, member))

@@ -18,7 +18,6 @@ func (f writerFunc) Write(b []byte) (int, error) { f(); return len(b), nil }
 
 // Brokers that were killed, or stopped together with the etcd, stay registered until their sessions expire. This only
 // happens while the source is open.
-// Regression test for L2.
 func TestAMigrationWaitsForTheSessionsOfStoppedBrokers(t *testing.T) {
 	t.Parallel()
 	s := memstore.New().Client()

@@ -8,7 +8,6 @@ import (
 )
 
 // A machine starts with a clock that is hours ahead and fails to become controller. Then its clock is corrected.
-// Regression test for C6.
 func TestABrokerStandsForElectionAfterItsClockWentBackByHours(t *testing.T) {
 	const ahead, right = 10 * 3600 * 1000, 1000
 	c := controller.New(controller.Config{Broker: 1})

@@ -8,7 +8,6 @@ import (
 )
 
 // If the answer to a write is lost, the content of the node decides whether it was applied. The write is not repeated.
-// Regression test for C7.
 func TestALostAnswerToAnAssignmentIsResolvedByComparing(t *testing.T) {
 	wanted := cluster.ReplicaAssignment{Replicas: ids(2, 3)}
 	for _, c := range []struct {

@@ -370,7 +370,6 @@ func TestConnectionLimitsFollowTheDynamicConfig(t *testing.T) {
 	}
 }
 
-// Regression test for L3.
 func TestABrokerWithDataLeavesAnEmptyStoreEmpty(t *testing.T) {
 	dir := t.TempDir()
 	if err := start(t, configure(t, dir, nil)).stop(); err != nil {

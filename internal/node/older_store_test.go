@@ -162,7 +162,6 @@ func (s *stores) leaderEpoch(topic string) int32 {
 	return topics[topic].Partitions[0].LeaderEpoch
 }
 
-// Regression test for C2.
 func TestALogThatWasMovedHereAfterTheBackupOfTheStoreIsKept(t *testing.T) {
 	t.Parallel()
 	s := newStores(t, 2)

@@ -18,7 +18,6 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// Regression test for S8.
 func TestOtherAccountsCannotReadRecords(t *testing.T) {
 	dir := t.TempDir()
 	r := start(t, configure(t, dir, map[string]string{"auto.create.topics.enable": "true"}))
@@ -128,7 +127,6 @@ func saltOf(ctx context.Context, t *testing.T, addr, user string) string {
 	return string(m[1])
 }
 
-// Regression test for S7.
 func TestAnUnknownUserHasTheSameSaltOnAllListenersAndAfterARestart(t *testing.T) {
 	cfg := configure(t, t.TempDir(), map[string]string{
 		"listeners": "BROKERS://127.0.0.1:0,ONE://127.0.0.1:0,TWO://127.0.0.1:0", "inter.broker.listener.name": "BROKERS",

@@ -95,7 +95,7 @@ func TestAThrottledReassignmentMovesAtItsRateAndNothingElseDoes(t *testing.T) {
 	}
 }
 
-// R24, with a client that implements KIP-219.
+// The client implements KIP-219.
 func TestAQuotaSetAtOneBrokerHoldsAtEveryOne(t *testing.T) {
 	c, stop := runDevCluster(t, t.TempDir(), 2)
 	defer stop()

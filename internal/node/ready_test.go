@@ -48,7 +48,6 @@ func namesOf(ctx context.Context, addr string) (brokers int, topics []string, er
 	return len(resp.(*kmsg.MetadataResponse).Brokers), topics, nil
 }
 
-// Regression test for C11 and L4.
 func TestABrokerThatStartsNamesAllTopicsInItsFirstAnswer(t *testing.T) {
 	dir, addr := t.TempDir(), freePort(t)
 	cfg := configure(t, dir, map[string]string{"listeners": "PLAINTEXT://" + addr})

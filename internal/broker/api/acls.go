@@ -79,7 +79,7 @@ func patternOf(res *kmsg.DescribeACLsResponseResource) acl.Pattern {
 
 // CreateAcls, key 30, versions 0-3. It needs ALTER on the cluster. Each rule has its own result. An existing rule is a
 // success, an illegal one is INVALID_REQUEST. Rules may name resources that do not exist, and stay when the resource is
-// deleted (R26).
+// deleted.
 func (h *Handlers) handleCreateACLs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.CreateACLsRequest)
 	verdicts := make([]cluster.APIError, len(req.Creations))

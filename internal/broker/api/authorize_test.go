@@ -304,7 +304,7 @@ func TestTheControllersRequestsNeedClusterAction(t *testing.T) {
 	})
 }
 
-// R26: a resource that the client may not describe looks the same whether it exists or not.
+// A resource that the client may not describe looks the same whether it exists or not.
 func TestResourcesThatAClientMayNotDescribeAreHidden(t *testing.T) {
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		b.lead("hidden", 1)
@@ -331,7 +331,7 @@ func TestResourcesThatAClientMayNotDescribeAreHidden(t *testing.T) {
 	})
 }
 
-// R26: without an authorizer an unknown topic is error 3.
+// Without an authorizer an unknown topic is error 3.
 func TestWithoutAnAuthorizerAnUnknownTopicIsUnknown(t *testing.T) {
 	inBubble(t, map[string]string{"auto.create.topics.enable": "false"}, func(b *testBroker) {
 		name := "absent"
@@ -343,7 +343,7 @@ func TestWithoutAnAuthorizerAnUnknownTopicIsUnknown(t *testing.T) {
 	})
 }
 
-// R26: a topic id does not reveal the name. A broker of Kafka 3.9.1 gave the same answers.
+// A topic id does not reveal the name. A broker of Kafka 3.9.1 gave the same answers.
 func TestDeletionByIDDoesNotRevealTheName(t *testing.T) {
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		hidden, secret := b.lead("hidden", 1), b.lead("secret", 1)
@@ -365,7 +365,7 @@ func TestDeletionByIDDoesNotRevealTheName(t *testing.T) {
 	})
 }
 
-// R26, KAFKA-2700: rules stay when their topic is deleted, and apply to the next topic of that name.
+// KAFKA-2700: rules stay when their topic is deleted, and apply to the next topic of that name.
 func TestRulesOutliveTheirTopic(t *testing.T) {
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		b.lead("t", 1)

@@ -216,7 +216,7 @@ func (b *testBroker) describe(version int16, kind kmsg.ConfigResourceType, name 
 	return b.do(version, req).(*kmsg.DescribeConfigsResponse).Resources[0]
 }
 
-func TestDescribeConfigsShowsATopicsSettingsOnceItsCreationWasAnswered(t *testing.T) { // R07
+func TestDescribeConfigsShowsATopicsSettingsOnceItsCreationWasAnswered(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		for i := range 50 {
 			name := fmt.Sprintf("t%d", i)

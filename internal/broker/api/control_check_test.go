@@ -40,7 +40,6 @@ func (b *testBroker) recordsOf() int64 {
 	return got.Offset
 }
 
-// Regression test for S9.
 func TestADeletionThatTheStoreDoesNotConfirmKeepsTheRecords(t *testing.T) {
 	for name, claim := range map[string]struct{ controller, epoch int32 }{
 		"a later epoch":                 {0, 99},
@@ -153,7 +152,6 @@ func updateMetadata(epoch int32, brokers ...kmsg.UpdateMetadataRequestLiveBroker
 	return req
 }
 
-// Regression test for S6 and S10.
 func TestMetadataNamesOnlyBrokersThatTheStoreHas(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{0, 1})

@@ -101,7 +101,6 @@ func TestMetadataHasOnlyPartitionsAndLeadersOfTheStore(t *testing.T) {
 	}
 }
 
-// Regression test for S6, with requests that name the brokers.
 func TestForgedAddressesHideNoBroker(t *testing.T) {
 	renamed, secured := liveBroker(1, "b1"), liveBroker(1, "b1")
 	renamed.Endpoints[0].ListenerName, secured.Endpoints[0].SecurityProtocol = "OTHER", 1

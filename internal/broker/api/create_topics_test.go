@@ -89,7 +89,7 @@ func TestCreateTopicsRefusesInKafkasOrderAndWords(t *testing.T) {
 		{"a broker that is not live", newTopic("n", -1, -1, withReplicas(0, 9, 1), withReplicas(1, 2, 8)), cluster.InvalidReplicaAssignment,
 			"Replica assignment names brokers that are not live: 8, 9. Live brokers: 0, 1, 2."},
 		{"no replicas by hand", newTopic("n", -1, -1, withReplicas(0)), cluster.InvalidReplicaAssignment, "Every partition needs at least one replica."},
-		{"an unknown config (R25)", newTopic("n", 1, 1, withConfig("no.such", ptr("1"))), cluster.InvalidConfig, "Unknown topic config name: no.such"},
+		{"an unknown config", newTopic("n", 1, 1, withConfig("no.such", ptr("1"))), cluster.InvalidConfig, "Unknown topic config name: no.such"},
 		{"a bad config value", newTopic("n", 1, 1, withConfig("retention.ms", ptr("abc"))), cluster.InvalidConfig,
 			"Invalid value abc for configuration retention.ms: Not a number of type LONG"},
 		{"KRaft's own topic", newTopic("__cluster_metadata", 1, 1), cluster.InvalidRequest, "Creation of internal topic __cluster_metadata is prohibited."},
@@ -166,7 +166,7 @@ func TestCreateTopicsRefusesANameWhoseDeletionDoesNotEnd(t *testing.T) {
 	}
 }
 
-// R01: while a deletion waits for a broker that has just died, a creation of the same name waits, too. When the
+// While a deletion waits for a broker that has just died, a creation of the same name waits, too. When the
 // deletion is blocked, the creation is refused.
 func TestCreateTopicsWaitsForADeletionThatIsUnderWay(t *testing.T) {
 	for _, ends := range []bool{true, false} {
@@ -229,7 +229,7 @@ func TestCreateTopicsAnswersWhenTheTopicHasLeaders(t *testing.T) {
 		if !topics.HasLeaders(b.cache.Image(), "t", stored.ID, 3) {
 			t.Error("answered before the cache had the leaders")
 		}
-		// R25: the answer has the whole config.
+		// The answer has the whole config.
 		entries := b.config.DescribeTopicWith("t", map[string]string{"cleanup.policy": "compact"}, nil)
 		same(t, createdConfigs(entries), created.Configs)
 	})
@@ -237,7 +237,7 @@ func TestCreateTopicsAnswersWhenTheTopicHasLeaders(t *testing.T) {
 
 func TestCreateTopicsTakesBrokerDefaultsForMinusOne(t *testing.T) {
 	inBubble(t, map[string]string{"num.partitions": "4", "default.replication.factor": "2"}, func(b *testBroker) {
-		for version := int16(0); version <= 7; version++ { // R25: the server does it in every version
+		for version := int16(0); version <= 7; version++ { // the server does it in every version
 			name := fmt.Sprintf("t%d", version)
 			got := b.do(version, createRequest(30_000, newTopic(name, -1, -1))).(*kmsg.CreateTopicsResponse)
 			stored, _ := b.inStore(name)
@@ -386,7 +386,7 @@ func TestCreateTopicsWaitsForItsOwnTopicNotForTheName(t *testing.T) {
 }
 
 // The controller's broker stops while a new topic has no leaders yet: the client gets the answer that the topic exists.
-// R20: after the answer, a client can use new topics and partitions at any broker. So the answer comes when all brokers
+// After the answer, a client can use new topics and partitions at any broker. So the answer comes when all brokers
 // have them, except for brokers that do not answer the controller.
 func TestCreationsAreAnsweredWhenTheBrokersKnowTheTopic(t *testing.T) {
 	for name, tc := range map[string]struct {

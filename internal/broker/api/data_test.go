@@ -29,7 +29,7 @@ func refusedProduce(code cluster.ErrorCode) kmsg.ProduceResponseTopicPartition {
 	return p
 }
 
-func TestProduceAppendsInEveryVersion(t *testing.T) { // R17
+func TestProduceAppendsInEveryVersion(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		id := b.lead("t", 1)
 		for version := int16(0); version <= 13; version++ {
@@ -201,7 +201,7 @@ func (b *testBroker) followerFetch(c *wire.ClientConn, topic string, id cluster.
 	return b.doOn(c, 17, req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }
 
-func TestFetchReadsInEveryVersion(t *testing.T) { // R17
+func TestFetchReadsInEveryVersion(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead("t", 1)
 		sent := batch(t, record.BuilderOptions{}, "one", "two")
@@ -219,7 +219,7 @@ func TestFetchReadsInEveryVersion(t *testing.T) { // R17
 	})
 }
 
-func TestFetchOfMissingPartitionsAndOffsets(t *testing.T) { // R16
+func TestFetchOfMissingPartitionsAndOffsets(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead("t", 1)
 		b.topic("elsewhere", []cluster.BrokerID{1})
@@ -251,7 +251,7 @@ func TestFetchOfMissingPartitionsAndOffsets(t *testing.T) { // R16
 
 // A leader serves a new topic from LeaderAndIsr on, before it gets UpdateMetadata, because other brokers may already
 // have sent clients to it. When the topic's deletion is announced, the topic is unknown, although its log still exists.
-func TestANewTopicIsServedBeforeItIsAnnounced(t *testing.T) { // R20
+func TestANewTopicIsServedBeforeItIsAnnounced(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.ctl.announces.Store(false)
 		id := b.topic("new", []cluster.BrokerID{0})
@@ -293,7 +293,7 @@ func TestANewTopicIsServedBeforeItIsAnnounced(t *testing.T) { // R20
 	})
 }
 
-func TestFetchAnswersAtOnceWhenOneOfItsTopicsIsGone(t *testing.T) { // R16
+func TestFetchAnswersAtOnceWhenOneOfItsTopicsIsGone(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		id := b.lead("t", 1)
 		req := fetchRequest(13, "", id, 0, 0)
@@ -380,7 +380,7 @@ func TestFetchAsAFollowerIsForTheInterBrokerListener(t *testing.T) {
 	})
 }
 
-func TestListOffsetsInEveryVersion(t *testing.T) { // R17
+func TestListOffsetsInEveryVersion(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead("t", 1)
 		b.produce(9, "t", 1, batch(t, record.BuilderOptions{}, "a", "b", "c"))

@@ -107,7 +107,7 @@ func TestDeleteTopicsByID(t *testing.T) {
 		b.ctl.active.Store(false)
 		same(t, deleted(6, deleteTopicResult(nil, id, cluster.NotController)), b.do(6, deleteByID(1000, id)))
 
-		b.ctl.active.Store(true) // R16: by id the answer has the name, too
+		b.ctl.active.Store(true) // by id the answer has the name, too
 		same(t, deleted(6, deleteTopicResult(ptr("t"), id, cluster.None)), b.do(6, deleteByID(1000, id)))
 	})
 }
@@ -129,7 +129,7 @@ func TestDeleteTopicsByIDLeavesANewerTopicOfTheNameAlone(t *testing.T) {
 }
 
 // W14: clients expect this from a success.
-func TestDeleteTopicsNeverAnswersBeforeTheNameLeftTheMetadata(t *testing.T) { // R15
+func TestDeleteTopicsNeverAnswersBeforeTheNameLeftTheMetadata(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		id := b.topic("t", []cluster.BrokerID{0})
 		b.ctl.announces.Store(false)

@@ -19,7 +19,7 @@ func oldMessages(magic byte, values ...string) (set []byte) {
 	return set
 }
 
-func TestFetchByOldConsumersGivesMessageSets(t *testing.T) { // R17
+func TestFetchByOldConsumersGivesMessageSets(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.lead("t", 1)
 		b.produce(9, "t", 1, batch(t, record.BuilderOptions{}, "one", "two"))

@@ -18,7 +18,7 @@ import (
 // are left out. A topic that does not exist is created if auto.create.topics.enable and the request allow it (always
 // before v4), see topics.AutoCreation. An error of one topic does not affect the others, and a topic that is named
 // twice is answered once. Topics that the client may not DESCRIBE are TOPIC_AUTHORIZATION_FAILED whether they exist or
-// not (R26), and left out of "all".
+// not, and left out of "all".
 //
 //	v0   an empty list asks for all topics; REPLICA_NOT_AVAILABLE for partitions with replicas on brokers that are away
 //	v1   null asks for all, empty for none; racks, controller, internal flag

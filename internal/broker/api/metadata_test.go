@@ -51,7 +51,7 @@ func metadataError(name string, code cluster.ErrorCode) kmsg.MetadataResponseTop
 	return t
 }
 
-// TestMetadataOfTopics requests a topic, an unknown and an invalid one in every version (R18: an error does not affect
+// TestMetadataOfTopics requests a topic, an unknown and an invalid one in every version (an error does not affect
 // the others).
 func TestMetadataOfTopics(t *testing.T) {
 	for version := int16(0); version <= 13; version++ {
@@ -72,7 +72,7 @@ func TestMetadataOfTopics(t *testing.T) {
 	}
 }
 
-func TestMetadataOfAllOrNoTopics(t *testing.T) { // R18
+func TestMetadataOfAllOrNoTopics(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("a", []cluster.BrokerID{0})
 		b.topic("b", []cluster.BrokerID{0})
@@ -115,7 +115,7 @@ func TestMetadataByTopicID(t *testing.T) {
 	})
 }
 
-func TestMetadataAnswersWithTheListenersAddresses(t *testing.T) { // R19
+func TestMetadataAnswersWithTheListenersAddresses(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		c := b.dial("b0:9093", "x")
 		defer func() { _ = c.Close() }()
@@ -184,7 +184,7 @@ func TestMetadataReturnsAuthorizedOperationsOnRequest(t *testing.T) {
 	})
 }
 
-func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) { // R06
+func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) {
 	for _, c := range []struct {
 		version     int16
 		enable      string
@@ -197,7 +197,7 @@ func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) { // R06
 		inBubble(t, map[string]string{"auto.create.topics.enable": c.enable}, func(b *testBroker) {
 			got := b.do(c.version, metadataRequest(c.allow, "t", "bad name")).(*kmsg.MetadataResponse)
 			_, exists := b.inStore("t")
-			want := cluster.None // R20: usable at once
+			want := cluster.None // usable at once
 			if !c.want {
 				want = cluster.UnknownTopicOrPartition
 			}
@@ -213,7 +213,7 @@ func TestMetadataCreatesTopicsOnlyWhereAllowed(t *testing.T) { // R06
 	}
 }
 
-func TestMetadataRemembersTheCreatorOfATopic(t *testing.T) { // R06
+func TestMetadataRemembersTheCreatorOfATopic(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.do(1, metadataRequest(true, "t"))
 		same(t, []topics.AutoCreated{{Topic: "t", At: time.Now(), Client: topics.Client{ID: "tester", Remote: "127.0.0.1", Principal: "User:ANONYMOUS"}}}, b.h.AutoCreated())

@@ -47,7 +47,6 @@ func (b *testBroker) behind(requests ...kmsg.Request) func(i int) kmsg.Response 
 	return func(i int) kmsg.Response { return <-answers[i] }
 }
 
-// Regression test for D8.
 func TestAReadSeesTheWriteBeforeItOnItsConnection(t *testing.T) {
 	inBubble(t, map[string]string{"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2"}, func(b *testBroker) {
 		id := b.replicated("t")

@@ -10,7 +10,6 @@ import (
 )
 
 // Each answer is larger than the question, so 1,000 repetitions in 5 KB must not cause 1,000 answers.
-// Regression test for S2.
 func TestARepeatedEntryIsAnsweredOnce(t *testing.T) {
 	const times = 1000
 	inGroupBubble(t, func(b *testBroker) {

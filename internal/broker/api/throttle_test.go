@@ -12,7 +12,7 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// The tests below show R24 and KIP-219: a client over its quota gets its answer and the throttle time at once. The
+// The tests below show KIP-219: a client over its quota gets its answer and the throttle time at once. The
 // broker reads nothing more from its connection until that time is over.
 
 // limit sets a quota for the client id of the test's connections.

@@ -149,7 +149,6 @@ func TestTopicIDs(t *testing.T) {
 	}
 }
 
-// Regression test for C5.
 func TestPartitionsOfAnEarlierIncarnationDoNotSurviveAMissedDeletion(t *testing.T) {
 	c := New(quiet())
 	c.Apply(request(topicState("a", 1, entry(0, 1, 1), entry(1, 1, 1), entry(2, 1, 1)), topicState("b", 2, entry(0, 1, 1))))

@@ -15,7 +15,7 @@ import (
 
 var ignoreTags = cmpopts.IgnoreTypes(kmsg.Tags{})
 
-// R10: the broker accepts controllers whose epoch is not below the highest known one.
+// The broker accepts controllers whose epoch is not below the highest known one.
 func TestControlRequestsPassTheEpochGates(t *testing.T) {
 	const own = 50
 	for _, tc := range []struct {

@@ -33,7 +33,6 @@ func (c *testCluster) deleteRecords(before int64) {
 }
 
 // After kill -9 or a power cut of all brokers, consumers used to read deleted records.
-// Regression test for D10.
 func TestDeletedRecordsStayDeletedOnceThatIsAnswered(t *testing.T) {
 	for _, how := range []string{"kill", "power"} {
 		for seed := range uint64(5) {
@@ -64,7 +63,6 @@ func TestDeletedRecordsStayDeletedOnceThatIsAnswered(t *testing.T) {
 }
 
 // A follower with a new disk became the leader at offset 0 after the next restart, and groups skipped new records.
-// Regression test for D1.
 func TestAnEmptyPartitionKeepsItsOffsetsOnANewDisk(t *testing.T) {
 	withCluster(t, 2, nil, func(t *testing.T, c *testCluster) {
 		c.create(tpT, 1, 2)

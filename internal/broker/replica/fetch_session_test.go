@@ -295,7 +295,6 @@ func TestFollowerSessionAgreesWithTheLeaders(t *testing.T) {
 	}
 }
 
-// Regression test for S5.
 func TestSessionsDoNotKeepUnusablePartitions(t *testing.T) {
 	c := NewFetchSessionCache(10, time.Minute)
 	var claimed []FetchPartition

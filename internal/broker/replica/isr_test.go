@@ -143,7 +143,7 @@ func TestISRExpandsAndShrinks(t *testing.T) {
 	})
 }
 
-// R10: an outdated controller that fences a leader does not freeze the ISR, because the leader asks again.
+// An outdated controller that fences a leader does not freeze the ISR, because the leader asks again.
 func TestControllersAnswerToAnISRChange(t *testing.T) {
 	for _, tc := range []struct {
 		code     cluster.ErrorCode

@@ -73,7 +73,7 @@ func TestLeftoversThatMayLieInAFailedDirAreAskedForAgain(t *testing.T) {
 	}
 }
 
-// R03: while a log dir is offline, a later topic of the same name gets its replica in another dir. That is not mistaken
+// While a log dir is offline, a later topic of the same name gets its replica in another dir. That is not mistaken
 // for the earlier one's, and the record of the leftover stays until the dir is back. Kafka refuses the later topic's
 // replica until a restart.
 func TestAFailedDirDoesNotDelayALaterTopic(t *testing.T) {

@@ -233,7 +233,7 @@ func TestAMoveBetweenLogDirsContinuesAfterARestart(t *testing.T) {
 	})
 }
 
-// R09: a deletion also ends while the replica is moving.
+// A deletion also ends while the replica is moving.
 func TestAReplicaThatMovesBetweenLogDirsIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newTestBroker(t, brokerOptions{disk2: vfs.NewMem(), plainDisk: true, moveRate: func() int64 { return 1000 }})

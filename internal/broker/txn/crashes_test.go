@@ -148,26 +148,26 @@ func TestTransactionsSurviveAFaultAtEveryStep(t *testing.T) {
 // The test above proves nothing about a moment that its scenario does not reach.
 func TestTheScenarioReachesEveryCrashPoint(t *testing.T) {
 	possible := play(t, setups[0])
-	for point, faults := range map[string][]string{
-		"C1":  {"coordinator dies after Append of Empty", "coordinator dies at Appended", "coordinator dies after Reply"},
-		"C2":  {"coordinator dies at ProducerIDTaken"},
-		"C3":  {"coordinator dies after Append of Ongoing", "coordinator dies with its last record after Append of Ongoing"},
-		"C4":  {"leader dies after it asked for verification", "leader dies before it appends a batch", "leader dies after it replicated a batch"},
-		"C5":  {"coordinator dies after Append of PrepareCommit", "coordinator dies after Append of PrepareAbort"},
-		"C6":  {"leader dies after it replicated a marker", "network loses the answer to a marker"},
-		"C7":  {"coordinator dies after SendMarker", "coordinator dies at MarkerDone", "coordinator dies after Append of CompleteCommit"},
-		"C8":  {"group coordinator dies after it appended a batch", "group coordinator dies after it appended a marker", "group coordinator dies after it applied a marker"},
-		"C9":  {"producer gets a second instance after a write"}, // the second fault of a pair interrupts the abort
-		"C10": {"coordinator dies after Append of a tombstone", "coordinator dies with its last record at InitProducer"},
-		"C11": {"coordinator dies while it loads", "coordinator dies at Loaded"},
-		"C12": {"coordinator is deposed at End", "coordinator is deposed after SendMarker"},
-		"C13": {"controller creates a topic again and dies before it tells the coordinator after a write", "controller creates a topic again and dies before it tells the leaders after EndTxn"},
-		"C14": {"leader dies after it appended a marker", "leader dies with its last batch after it appended a marker"},
-		"C15": {"producer dies after InitProducerId", "producer dies after AddPartitionsToTxn", "producer dies after a write", "producer dies after EndTxn"},
+	for _, faults := range [][]string{
+		{"coordinator dies after Append of Empty", "coordinator dies at Appended", "coordinator dies after Reply"},
+		{"coordinator dies at ProducerIDTaken"},
+		{"coordinator dies after Append of Ongoing", "coordinator dies with its last record after Append of Ongoing"},
+		{"leader dies after it asked for verification", "leader dies before it appends a batch", "leader dies after it replicated a batch"},
+		{"coordinator dies after Append of PrepareCommit", "coordinator dies after Append of PrepareAbort"},
+		{"leader dies after it replicated a marker", "network loses the answer to a marker"},
+		{"coordinator dies after SendMarker", "coordinator dies at MarkerDone", "coordinator dies after Append of CompleteCommit"},
+		{"group coordinator dies after it appended a batch", "group coordinator dies after it appended a marker", "group coordinator dies after it applied a marker"},
+		{"producer gets a second instance after a write"}, // the second fault of a pair interrupts the abort
+		{"coordinator dies after Append of a tombstone", "coordinator dies with its last record at InitProducer"},
+		{"coordinator dies while it loads", "coordinator dies at Loaded"},
+		{"coordinator is deposed at End", "coordinator is deposed after SendMarker"},
+		{"controller creates a topic again and dies before it tells the coordinator after a write", "controller creates a topic again and dies before it tells the leaders after EndTxn"},
+		{"leader dies after it appended a marker", "leader dies with its last batch after it appended a marker"},
+		{"producer dies after InitProducerId", "producer dies after AddPartitionsToTxn", "producer dies after a write", "producer dies after EndTxn"},
 	} {
 		for _, want := range faults {
 			if !slices.ContainsFunc(possible, func(f fault) bool { return f.String() == want }) {
-				t.Errorf("%s is not reached: %s", point, want)
+				t.Errorf("the scenario does not reach this fault: %s", want)
 			}
 		}
 	}

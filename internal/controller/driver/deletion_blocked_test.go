@@ -7,7 +7,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// R01: a deletion is blocked only while it waits for an absent broker. A deletion that has ended, or never existed,
+// A deletion is blocked only while it waits for an absent broker. A deletion that has ended, or never existed,
 // does not block a creation.
 func TestADeletionIsBlockedWhileItWaitsForABrokerThatIsGone(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {

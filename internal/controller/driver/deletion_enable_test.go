@@ -9,7 +9,7 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// R02, W28: if delete.topic.enable is switched off at run time, new deletions are refused and started ones continue,
+// W28: if delete.topic.enable is switched off at run time, new deletions are refused and started ones continue,
 // even after a failover.
 func TestStartedDeletionsContinueWhenDeletionIsSwitchedOff(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {

@@ -77,7 +77,7 @@ type frozenSession struct {
 
 func (s *frozenSession) Done() <-chan struct{} { return s.done }
 
-// R09: a controller that was suspended until after its session ended writes nothing more, and its successor keeps
+// A controller that was suspended until after its session ended writes nothing more, and its successor keeps
 // /controller.
 func TestAWriteOfAFormerControllerIsFenced(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
@@ -392,7 +392,6 @@ func TestOnlyABrokerThatMayBeTheControllerReadsTheNodeWhenItStops(t *testing.T) 
 }
 
 // An operator, or a tool, has removed the permission to write the nodes of one topic.
-// Regression test for C3.
 func TestATopicWhoseNodesCannotBeDeletedDelaysNoOther(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)
@@ -507,7 +506,6 @@ func TestAControllerWithoutReadPermissionResigns(t *testing.T) {
 }
 
 // A broker with a wrong port in advertised.listeners is registered, and the controller cannot reach it.
-// Regression test for C4.
 func TestABrokerThatCannotBeReachedDoesNotBlockTheDeletionsOfOthers(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)

@@ -41,7 +41,7 @@ func (b *testBroker) growISR(topic string, isr ...cluster.BrokerID) {
 	synctest.Wait()
 }
 
-// R13: a reassignment continues after a failover, and is no longer listed when it has ended.
+// A reassignment continues after a failover, and is no longer listed when it has ended.
 func TestAPartitionIsReassignedOverAFailover(t *testing.T) {
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)

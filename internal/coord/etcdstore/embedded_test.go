@@ -114,7 +114,6 @@ func TestAForeignDirectoryIsRefused(t *testing.T) {
 	wantRefusal(t, other, other, "another version of klamm")
 }
 
-// Regression test for L5.
 func TestTheDirectoryOfAClusterMemberNamesTheOptionForIt(t *testing.T) {
 	dir := t.TempDir()
 	if err := (&dataDir{path: dir}).mark(clusterKind); err != nil {

@@ -53,7 +53,6 @@ func TestAMemberWithANearlyFullDiskRefusesChangesAndServesReads(t *testing.T) {
 	}
 }
 
-// Regression test for C8.
 func TestAFullDiskIsNotTakenForDamagedData(t *testing.T) {
 	failed := errors.New("failed to read WAL, cannot be repaired")
 	for free, want := range map[uint64]string{1 << 20: "no space left", 1 << 30: "may be corrupt"} {

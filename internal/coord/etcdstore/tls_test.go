@@ -235,7 +235,6 @@ func TestAnExternalEtcdIsReachedOverTLS(t *testing.T) {
 }
 
 // The members' certificate authority may also issue certificates to Kafka's clients. These must not connect to etcd.
-// Regression test for S1.
 func TestOnlyCertificatesOfMembersAndNamedOnesMayEnter(t *testing.T) {
 	t.Parallel()
 	authority, err := certs.OpenAuthority(t.TempDir())

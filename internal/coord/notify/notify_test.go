@@ -208,7 +208,6 @@ func TestAConsumerThatWasCutOffForLongAppliesTheCurrentState(t *testing.T) {
 	})
 }
 
-// Regression test for C10.
 func TestAnUnreadableChangeIsRetriedUntilItIsApplied(t *testing.T) {
 	for _, reason := range []error{coord.ErrUnavailable, coord.ErrNoPermission} {
 		synctest.Test(t, func(t *testing.T) {

@@ -92,7 +92,6 @@ func TestTheCheckOfAUsualBatchDoesNotWait(t *testing.T) {
 }
 
 // Checking ten batches of a few kilobytes that decompress to 60 MB each used to take 1.6 GB.
-// Regression test for D7.
 func TestCheckingLargeBatchesTakesLittleMemory(t *testing.T) {
 	for _, c := range testsize.Pick([]Codec{Zstd}, []Codec{Gzip, LZ4, Zstd}) {
 		raw := largeBatch(t, c, 60, 1<<20)

@@ -45,7 +45,7 @@ func smallTable(cfg *ServerConfig) {
 	cfg.API.Serve(0, 3, 9, AllListeners)
 }
 
-// R17: old and new clients can start, each with the version of ApiVersions that it knows.
+// Old and new clients can start, each with the version of ApiVersions that it knows.
 func TestApiVersionsListsTheRequestsInEveryVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, func(cfg *ServerConfig, n *wiretest.Net) {
@@ -81,7 +81,7 @@ func TestApiVersionsListsTheRequestsInEveryVersion(t *testing.T) {
 	})
 }
 
-// R17, KIP-511.
+// A newer version of ApiVersions than the broker has is answered as KIP-511 demands.
 func TestAnUnsupportedApiVersionsVersionGetsVersionZeroWithError35(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow)

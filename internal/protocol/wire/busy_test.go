@@ -18,7 +18,7 @@ func withQuota(active *atomic.Bool, charge func(r *Request, busy time.Duration) 
 	}
 }
 
-// R24, KIP-124: the processing time is charged once, waiting is not charged, and the response is sent at once.
+// KIP-124: the processing time is charged once, waiting is not charged, and the response is sent at once.
 func TestTheTimeOfARequestIsChargedWithoutItsWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var charged []time.Duration
@@ -72,7 +72,6 @@ func TestTheTimeOfARequestIsChargedWithoutItsWaiting(t *testing.T) {
 	})
 }
 
-// R24.
 func TestAClientOverItsRequestQuotaIsAnsweredAtOnceAndMuted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var active atomic.Bool
@@ -97,7 +96,7 @@ func TestAClientOverItsRequestQuotaIsAnsweredAtOnceAndMuted(t *testing.T) {
 	})
 }
 
-// R24: requests without a response are throttled, too.
+// Requests without a response are throttled, too.
 func TestARequestWithoutAnAnswerMutesTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, func(_ context.Context, r *Request) {

@@ -26,7 +26,6 @@ func describeGroupsFrame(names int) []byte {
 	return AppendRequest(nil, req, 1, &testClientID)
 }
 
-// Regression test for S3.
 func TestMillionsOfEmptyNamesAreRefusedBeforeTheyAreDecoded(t *testing.T) {
 	frame := describeGroupsFrame(7_900_000)
 	synctest.Test(t, func(t *testing.T) {

@@ -84,7 +84,7 @@ func wantSASL(t *testing.T, what string, code int16, want cluster.ErrorCode) {
 	}
 }
 
-// R23: the client is identified after each of the four kinds of authentication.
+// The client is identified after each of the four kinds of authentication.
 func TestClientsAuthenticateByRequestsAndByRawTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var who []string
@@ -117,7 +117,6 @@ func TestClientsAuthenticateByRequestsAndByRawTokens(t *testing.T) {
 	})
 }
 
-// R23
 func TestAnUnknownMechanismIsAnsweredWithTheOnesThereAre(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, withSASL)
@@ -133,7 +132,7 @@ func TestAnUnknownMechanismIsAnsweredWithTheOnesThereAre(t *testing.T) {
 	})
 }
 
-// R23: the error has a message. It is sent after the delay, and then the connection is closed.
+// The error has a message. It is sent after the delay, and then the connection is closed.
 func TestARefusalIsSentAfterTheDelayAndEndsTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, withSASL)
@@ -163,7 +162,7 @@ func TestARefusalIsSentAfterTheDelayAndEndsTheConnection(t *testing.T) {
 	})
 }
 
-// R23: ApiVersions works before authentication. All other requests close the connection.
+// ApiVersions works before authentication. All other requests close the connection.
 func TestBeforeAuthenticationOnlyVersionsMayBeAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, func(context.Context, *Request) { t.Error("a request got through") }, withSASL)
@@ -207,7 +206,6 @@ func TestAFloodOfRequestsBeforeAuthenticationEndsTheConnection(t *testing.T) {
 	})
 }
 
-// R23
 func TestSASLWhereThereIsNoneIsAnIllegalState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow)

@@ -13,7 +13,6 @@ import (
 	"klamm/internal/protocol/wire/wiretest"
 )
 
-// Regression test for S4.
 func TestAClientThatDoesNotLogInIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, func(cfg *ServerConfig, n *wiretest.Net) {

@@ -69,7 +69,6 @@ func compactedWithoutFlush(t *testing.T) (*broker, []int64) {
 }
 
 // A single missing index of such a topic made recovery cut the log at the first gap: 86 of 778 records were left.
-// Regression test for D2.
 func TestAMissingIndexCostsNoRecordOfALogWithGaps(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		b, kept := compactedOnce(t)
@@ -90,7 +89,6 @@ func TestAMissingIndexCostsNoRecordOfALogWithGaps(t *testing.T) {
 }
 
 // A follower without a stored recovery point had the same loss after kill -9 and after a power cut.
-// Regression test for D3.
 func TestACopyOfALogWithGapsIsWholeAfterACrash(t *testing.T) {
 	leader, kept := compactedOnce(t)
 	source := leader.log("t", 0)
@@ -133,7 +131,6 @@ func TestACopyOfALogWithGapsIsWholeAfterACrash(t *testing.T) {
 }
 
 // A missing index and one flipped bit in another segment used to delete all records after the bit.
-// Regression test for D4.
 func TestAMissingIndexDoesNotHaveDamageElsewhereCutTheLog(t *testing.T) {
 	b := newBroker(t)
 	b.opts.Log = quiet
@@ -275,7 +272,6 @@ func TestADamagedCheckpointOfLogStartsCostsNoRecord(t *testing.T) {
 }
 
 // An unreadable topic id used to stop the start of the whole broker.
-// Regression test for D11.
 func TestADamagedPartitionMetadataConcernsNoOtherPartition(t *testing.T) {
 	for name, hurt := range map[string]func(fsys vfs.FS, name string) error{
 		"damaged": func(fsys vfs.FS, name string) error {

@@ -21,8 +21,8 @@ import (
 	"klamm/internal/testkit/testsize"
 )
 
-// TestR14StartRefusesForeignDirs checks requirement R14: one message names both values and the file.
-func TestR14StartRefusesForeignDirs(t *testing.T) {
+// One message names both values and the file.
+func TestStartRefusesForeignDirs(t *testing.T) {
 	const meta = "#\n#Sun Nov 29 21:03:00 UTC 2026\nbroker.id=%s\nversion=%s\ncluster.id=%s\n"
 	tests := map[string]struct{ broker, version, cluster, want string }{
 		"other cluster":      {"1", "0", "abc", `/mem/meta.properties: stored cluster.id "abc" does not match the configured "test-cluster"`},
@@ -162,9 +162,9 @@ func TestLongNamesAreCutTo255Bytes(t *testing.T) {
 	}
 }
 
-// TestR05FailingRemovalIsRetriedAndStopsNothing checks requirement R05: an error while deleting one partition is logged
+// An error while deleting one partition is logged
 // with path and errno and retried, and the broker continues. W27: Kafka only retries at the next start.
-func TestR05FailingRemovalIsRetriedAndStopsNothing(t *testing.T) {
+func TestFailingRemovalIsRetriedAndStopsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var logged strings.Builder
@@ -300,9 +300,9 @@ func TestADirThatCannotBeOpenedIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestR04DeletingUnderLoadFailsNoDir checks requirement R04: a flush or roll during the rename of a deletion fails no
+// A flush or roll during the rename of a deletion fails no
 // dir, and other topics lose nothing.
-func TestR04DeletingUnderLoadFailsNoDir(t *testing.T) {
+func TestDeletingUnderLoadFailsNoDir(t *testing.T) {
 	b := osBroker(t)
 	b.cfg.SegmentBytes, b.cfg.FlushMessages = 64<<10, 200
 	b.opts.InitialTaskDelay, b.opts.RetentionInterval, b.opts.CheckpointInterval = time.Millisecond, time.Millisecond, time.Millisecond
@@ -373,7 +373,7 @@ func TestConfigChangesReachTheLogs(t *testing.T) {
 	}
 }
 
-// R03: a dir returns that was offline while its topic was deleted, and another dir has the log of the next topic of the
+// A dir returns that was offline while its topic was deleted, and another dir has the log of the next topic of the
 // same name. Kafka refuses to start.
 func TestALogOfADeletedTopicGivesWayToTheOneInAnotherDir(t *testing.T) {
 	both := []vfs.FS{vfs.NewMem(), vfs.NewMem()}

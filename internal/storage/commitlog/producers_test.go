@@ -164,10 +164,10 @@ func TestTransactionsHoldTheLastStableOffsetAndAbortsAreListed(t *testing.T) {
 	}
 }
 
-// TestR22AProducerContinuesAfterItsExpiry checks requirement R22: the state of a producer that was idle for longer than
+// The state of a producer that was idle for longer than
 // producer.id.expiration.ms is removed, and the producer continues with its next sequence number, whatever that is. The
 // state of a producer with an open transaction is kept.
-func TestR22AProducerContinuesAfterItsExpiry(t *testing.T) {
+func TestAProducerContinuesAfterItsExpiry(t *testing.T) {
 	b := newBroker(t).open()
 	l := b.log("t", 0)
 	for seq := range int32(3) {

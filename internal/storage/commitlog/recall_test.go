@@ -9,7 +9,6 @@ import (
 
 // After a clean shutdown of all brokers, a producer with several batches in flight was refused permanently, because the
 // brokers only knew its last batch.
-// Regression test for L1.
 func TestTheLastFiveBatchesOfAProducerAreKnownAgain(t *testing.T) {
 	for _, how := range []string{"stopped in order", "killed", "truncated"} {
 		for _, others := range []int{0, 3, 300} {

@@ -33,7 +33,6 @@ func (b *broker) again(topic string, p int32) (*Log, error) {
 }
 
 // A broken log dir used to take all replicas without records offline, not only its own.
-// Regression test for D9.
 func TestAFailedLogDirConcernsOnlyItsOwnReplicasWithoutRecords(t *testing.T) {
 	broken := false
 	second := vfs.NewFault(vfs.NewMem(), func(vfs.Op) error {
