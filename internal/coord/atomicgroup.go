@@ -9,10 +9,8 @@ import (
 )
 
 const (
-	// groupBytesMax and groupOpsMax limit one transaction. They are below ZooKeeper's packet limit of 1 MiB and etcd's
-	// limit on operations.
+	// groupBytesMax limits one transaction. It is below the default limits of ZooKeeper (1 MiB) and etcd (1.5 MiB).
 	groupBytesMax = 512 << 10
-	groupOpsMax   = 512
 
 	// ConflictTriesMax is the number of attempts of a read-modify-write that conflicts with another writer each time.
 	ConflictTriesMax = 16
@@ -38,9 +36,9 @@ func (g *AtomicGroup) size() int {
 // other groups of the transaction without it. Each failure costs a transaction, so callers should first read the nodes
 // to find foreseeable ones.
 func WriteGroups(ctx context.Context, s Store, groups []*AtomicGroup) {
-	for len(groups) > 0 {
+	for opsMax := s.MultiOpsMax(); len(groups) > 0; {
 		n, bytes, ops := 0, 0, 0
-		for n < len(groups) && (n == 0 || bytes+groups[n].size() <= groupBytesMax && ops+len(groups[n].Ops) <= groupOpsMax) {
+		for n < len(groups) && (n == 0 || bytes+groups[n].size() <= groupBytesMax && ops+len(groups[n].Ops) <= opsMax) {
 			bytes += groups[n].size()
 			ops += len(groups[n].Ops)
 			n++

@@ -42,6 +42,12 @@ var (
 // AnyVersion makes Set, Delete and Check accept every data version.
 const AnyVersion int32 = -1
 
+// Results of Store.MultiOpsMax.
+const (
+	LeastMultiOps = 32  // an etcd with default options
+	UsualMultiOps = 512 // engines that limit only the bytes of a request, or whose limits klamm sets
+)
+
 // Stat describes a node. Czxid and Mzxid are the ids of the changes that created the node and last wrote it. The ids of
 // an engine's changes grow. Version counts the data writes since the creation, from 0.
 type Stat struct {
@@ -171,6 +177,9 @@ type Store interface {
 	// created after it was deleted in the same Multi. An engine may count several writes of a path in one Multi as one
 	// in its data version. All ephemeral nodes of a Multi belong to the same session.
 	Multi(ctx context.Context, ops ...Op) ([]OpResult, error)
+	// MultiOpsMax returns the number of operations of any kinds that the engine accepts in one Multi. It is at least
+	// LeastMultiOps. Callers whose number of operations depends on their input split by it, as WriteGroups does.
+	MultiOpsMax() int
 	// Batch applies operations that are independent of each other. Each succeeds or fails alone, and is applied only
 	// while the guard holds, if there is one. Operations on a child may follow the creation of its parent in the same
 	// batch.

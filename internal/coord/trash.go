@@ -312,14 +312,12 @@ func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, dam
 	return topics, damaged, nil
 }
 
-// purgedAtOnce keeps a write below the default limit of etcd. A deleted topic has a node for each transaction that
-// was open in it.
-const purgedAtOnce = 100
-
 // PurgeTrash removes a deleted topic permanently, and reports whether it did. If the node has changed since it was
 // read, the topic stays.
 func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err error) {
 	path := TrashedTopicPath(t.TopicID)
+	// A deleted topic has a node for each group that read it and each transaction that was open in it.
+	purgedAtOnce := s.MultiOpsMax() - 2
 	for begun := false; ; {
 		reports, err := s.Children(ctx, path)
 		var ops []Op

@@ -2,6 +2,7 @@ package coordtest
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,38 @@ var procedureTests = map[string]func(*testing.T, *fixture){
 	"a registration of a dead session is waited for":           registrationWaits,
 	"the registration of the own previous session is replaced": registrationReplaces,
 	"a leader writes partition states and announces them":      leaderWritesStates,
+	"hundreds of groups are written in one call":               manyGroups,
+	"a deleted topic with hundreds of nodes is purged":         largePurge,
+}
+
+func manyGroups(t *testing.T, f *fixture) {
+	f.create("/topics", "/changes")
+	var groups []*coord.AtomicGroup
+	for i := range 200 {
+		ops := []coord.Op{coord.Create(fmt.Sprintf("/topics/t%d", i), nil), coord.CreateSequential("/changes/c", nil)}
+		groups = append(groups, &coord.AtomicGroup{Ops: ops})
+	}
+	coord.WriteGroups(f.ctx, f.s, groups)
+	for i, g := range groups {
+		if g.Err != nil {
+			t.Fatalf("group %d: %v", i, g.Err)
+		}
+	}
+}
+
+func largePurge(t *testing.T, f *fixture) {
+	topic := coord.TrashedTopic{Topic: "orders", TopicID: cluster.NewTopicID()}
+	path := coord.TrashedTopicPath(topic.TopicID)
+	f.create(coord.ParentPath(coord.TrashPath), coord.TrashPath, path)
+	var ops []coord.Op
+	for i := range 200 {
+		ops = append(ops, coord.Create(fmt.Sprintf("%s/%d", path, i), nil))
+	}
+	f.batch(nil, ops...)
+	if purged, err := coord.PurgeTrash(f.ctx, f.s, coord.TrashNode{TrashedTopic: topic}); !purged || err != nil {
+		t.Errorf("purged %v, error %v", purged, err)
+	}
+	f.wantAbsent(path)
 }
 
 func ensurePaths(t *testing.T, f *fixture) {

@@ -17,6 +17,7 @@ var multiTests = map[string]func(*testing.T, *fixture){
 	"checks guard without writing":                   multiChecks,
 	"nothing to do is fine":                          multiEmpty,
 	"several paths of one transaction share a czxid": multiSharesChangeID,
+	"as many operations as the engine names fit":     multiAtLimit,
 }
 
 var batchTests = map[string]func(*testing.T, *fixture){
@@ -28,6 +29,21 @@ var batchTests = map[string]func(*testing.T, *fixture){
 	"a lost guard protects a tree":                        deleteTreeFenced,
 	"a deep topic of many partitions is deleted at once":  deleteTopicTree,
 	"a transaction reports its first failing operation":   firstFailure,
+}
+
+// multiAtLimit uses the operations that are most costly for etcd: sequential nodes below different parents.
+func multiAtLimit(t *testing.T, f *fixture) {
+	n := f.s.MultiOpsMax()
+	if n < coord.LeastMultiOps {
+		t.Fatalf("the limit is %d operations", n)
+	}
+	var parents, children []coord.Op
+	for i := range n {
+		parents = append(parents, coord.Create(fmt.Sprintf("/p%d", i), nil))
+		children = append(children, coord.CreateSequential(fmt.Sprintf("/p%d/n", i), nil))
+	}
+	f.multi(parents...)
+	f.multi(children...)
 }
 
 func multiIsAtomic(t *testing.T, f *fixture) {

@@ -31,6 +31,10 @@ type plan struct {
 	readOf   []func(*snapshot, *etcdserverpb.RangeResponse)
 }
 
+// comparesPerOp is the largest number of compares that an operation adds to a plan: a sequential node has two for its
+// parent, one for itself and one for the counter. A plan has fewer reads and writes than that.
+const comparesPerOp = 4
+
 // pathPlan is the state of one path in a plan: the condition before the transaction, and the effect of the operations
 // so far.
 type pathPlan struct {

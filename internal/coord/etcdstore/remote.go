@@ -34,7 +34,7 @@ type ClientConfig struct {
 
 // Limits of an etcd with default options, and the timeouts of clients.
 const (
-	foreignReadsMax   = 128
+	foreignTxnOps     = 128 // --max-txn-ops, for each of the compares, the writes and the reads of a transaction
 	foreignOpsMax     = 100 // including the operations inside an operation
 	remoteTryTimeout  = 3 * time.Second
 	remoteDialTimeout = 2 * time.Second
@@ -57,7 +57,7 @@ func Dial(ctx context.Context, c ClientConfig) (*Client, error) {
 	}
 	o := options{tryTimeout: remoteTryTimeout, retryFor: groupRetryFor, log: c.Log}
 	if !c.Own {
-		o.opsMax, o.readsMax = foreignOpsMax, foreignReadsMax
+		o.opsMax, o.readsMax, o.multiOpsMax = foreignOpsMax, foreignTxnOps, foreignTxnOps/comparesPerOp
 	}
 	d := &Client{client: client, options: o}
 	if err := d.await(ctx, c); err != nil {

@@ -45,15 +45,19 @@ type options struct {
 	tryTimeout time.Duration
 	// retryFor is the time for which reads and rejected writes are retried. Members reject everything while they elect
 	// a leader. With 0 there is only one attempt.
-	retryFor time.Duration
-	opsMax   int // operations in a transaction; 0 for chunkOpsMax
-	readsMax int // paths in a read transaction; 0 for readsMax
-	log      *slog.Logger
+	retryFor    time.Duration
+	opsMax      int // operations in a transaction of a Batch; 0 for chunkOpsMax
+	multiOpsMax int // operations in a Multi; 0 for coord.UsualMultiOps
+	readsMax    int // paths in a read transaction; 0 for readsMax
+	log         *slog.Logger
 }
 
 func (o options) withDefaults() options {
 	if o.opsMax == 0 {
 		o.opsMax = chunkOpsMax
+	}
+	if o.multiOpsMax == 0 {
+		o.multiOpsMax = coord.UsualMultiOps
 	}
 	if o.readsMax == 0 {
 		o.readsMax = readsMax

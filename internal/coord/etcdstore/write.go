@@ -20,6 +20,9 @@ func (s *Store) Multi(ctx context.Context, ops ...coord.Op) ([]coord.OpResult, e
 	return s.multi(ctx, nil, ops)
 }
 
+// MultiOpsMax implements coord.Store.
+func (s *Store) MultiOpsMax() int { return s.options.multiOpsMax }
+
 func (s *Store) multi(ctx context.Context, guard *coord.Guard, ops []coord.Op) ([]coord.OpResult, error) {
 	for i, op := range ops {
 		if err := validate(op, false); err != nil {

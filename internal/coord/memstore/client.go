@@ -302,6 +302,9 @@ func (e *Engine) holdsLocked(guard *coord.Guard) bool {
 	return n != nil && n.stat.Version == guard.Version
 }
 
+// MultiOpsMax implements coord.Store. It returns the lowest limit of all engines, so that tests split their writes.
+func (c *Client) MultiOpsMax() int { return coord.LeastMultiOps }
+
 // DeleteTree implements coord.Store.
 func (c *Client) DeleteTree(ctx context.Context, guard *coord.Guard, path string) error {
 	f, err := c.begin(ctx, Call{Method: "DeleteTree", Paths: []string{path}, Guard: guard})

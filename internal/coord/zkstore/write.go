@@ -240,6 +240,9 @@ func guardError(code int32) error {
 	return codeError(code)
 }
 
+// MultiOpsMax implements coord.Store.
+func (s *Store) MultiOpsMax() int { return coord.UsualMultiOps }
+
 // DeleteTree implements coord.Store. It lists the tree level by level, and then deletes the nodes in one pipeline,
 // children first.
 func (s *Store) DeleteTree(ctx context.Context, guard *coord.Guard, path string) error {
