@@ -17,6 +17,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
@@ -95,7 +96,7 @@ func ownNames(b Broker) (names []string) {
 
 // Run serves requests until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	srv := &http.Server{Handler: s.routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	srv := &http.Server{Handler: s.recovering(s.routes()), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(connlimit.New(s.o.Listener, connectionsMax, perAddressMax)) }()
 	select {
@@ -149,6 +150,23 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	return timed(secured(s.access.forHosts(mux)))
+}
+
+// recovering logs the panic of a handler in the broker's log, and closes its connection.
+func (s *Server) recovering(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		defer func() {
+			p := recover()
+			if p == nil {
+				return
+			}
+			if p != http.ErrAbortHandler {
+				s.o.Log.Error("a page caused a panic. Please report this bug", "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", panics.Recovered(p))
+			}
+			panic(http.ErrAbortHandler)
+		}()
+		next.ServeHTTP(rw, r)
+	})
 }
 
 // secured adds headers that keep other pages in a browser from using this address.

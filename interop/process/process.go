@@ -14,13 +14,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/base/panics"
 )
 
 // Main runs the tests of a package. Before that, it builds klamm from the folder with its source and sets binary to the
 // path, unless KLAMM_INTEROP_BINARY names a binary. It does not return.
 func Main(m *testing.M, source string, binary *string) {
 	if *binary = os.Getenv("KLAMM_INTEROP_BINARY"); *binary != "" {
-		os.Exit(m.Run())
+		os.Exit(run(m))
 	}
 	dir, err := os.MkdirTemp("", "klamm-interop")
 	if err != nil {
@@ -33,9 +35,29 @@ func Main(m *testing.M, source string, binary *string) {
 		fmt.Fprintln(os.Stderr, "build klamm:", err)
 		os.Exit(1)
 	}
-	code := m.Run()
+	code := run(m)
 	_ = os.RemoveAll(dir)
 	os.Exit(code)
+}
+
+// run runs the tests. It fails if a broker has recovered a panic, even if no test has noticed.
+func run(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "klamm-panics")
+	if err == nil {
+		err = os.Setenv(panics.ReportsVariable, dir)
+	}
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	code := m.Run()
+	reports, _ := filepath.Glob(filepath.Join(dir, "*"))
+	for _, file := range reports {
+		text, _ := os.ReadFile(file)
+		fmt.Fprintf(os.Stderr, "FAIL: a broker has panicked:\n%s\n", text)
+		code = 1
+	}
+	return code
 }
 
 // Env returns the environment without the variables that configure a broker.

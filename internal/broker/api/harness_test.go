@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -96,7 +95,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(panicWatch{slog.DiscardHandler, t})
+	log := slog.New(slog.DiscardHandler)
 	b := &testBroker{t: t, ctx: ctx, engine: memstore.New(), cache: metadata.New(log), config: config.NewDynamic(static), users: users.New(), net: wiretest.NewNet()}
 	b.memory = budget.New(1 << 30)
 	b.store = b.engine.Client()
@@ -280,22 +279,6 @@ func (b *testBroker) storedConfig(kind, name string) map[string]string {
 }
 
 const second = time.Second
-
-// panicWatch fails the test if wire or lanes logs a handler's panic.
-type panicWatch struct {
-	slog.Handler
-	t *testing.T
-}
-
-func (p panicWatch) Enabled(context.Context, slog.Level) bool { return true }
-func (p panicWatch) WithAttrs([]slog.Attr) slog.Handler       { return p }
-func (p panicWatch) WithGroup(string) slog.Handler            { return p }
-func (p panicWatch) Handle(_ context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, "panic") {
-		r.Attrs(func(a slog.Attr) bool { p.t.Errorf("%s: %s=%v", r.Message, a.Key, a.Value); return true })
-	}
-	return nil
-}
 
 // same compares whole answers. It treats empty and absent lists as equal, like the codec.
 func same(t *testing.T, want, got any) {

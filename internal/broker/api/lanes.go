@@ -3,9 +3,9 @@ package api
 import (
 	"context"
 	"log/slog"
-	"runtime/debug"
 	"sync"
 
+	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/wire"
 )
@@ -145,7 +145,7 @@ func (l *lanes) runJob(ctx context.Context, j laneJob) {
 	defer func() {
 		if p := recover(); p != nil {
 			l.log.Error("handler panicked", "api", j.request.Key, "version", j.request.Version, "client", j.request.ClientID,
-				"err", p, "stack", string(debug.Stack()))
+				"err", p, "stack", panics.Recovered(p))
 			j.request.Close("internal error", nil)
 		}
 	}()

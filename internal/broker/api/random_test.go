@@ -13,12 +13,11 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
-
 	_ "klamm/internal/testkit/testsize" // fewer garbage collections
 )
 
 // TestRandomRequestsAreAnsweredOrRefused sends requests with random fields of every API and version. Each must be
-// answered, or its connection closed, and no handler may panic (see panicWatch).
+// answered, or its connection closed, and no handler may panic.
 func TestRandomRequestsAreAnsweredOrRefused(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		b.topic("t", []cluster.BrokerID{0, 1}, []cluster.BrokerID{1, 2})

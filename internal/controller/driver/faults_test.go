@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/panics"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
@@ -205,6 +206,7 @@ func TestASettingThatChangesAsTheSessionEndsHoldsForTheNextTerm(t *testing.T) {
 type unknownEvent struct{ controller.Event }
 
 func TestABrokenCoreResignsAndStartsAgainAfterAPause(t *testing.T) {
+	panics.Expect("unknownEvent")
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)
 		defer one.stop()

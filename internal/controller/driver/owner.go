@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
+	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/storeops"
@@ -149,7 +149,7 @@ func (d *Driver) handle(it *item) {
 	defer func() {
 		if p := recover(); p != nil {
 			d.status.panics.Add(1)
-			stack := string(debug.Stack())
+			stack := panics.Recovered(p)
 			if broken, ok := p.(*controller.BrokenInvariant); ok {
 				stack = broken.Stack
 			}

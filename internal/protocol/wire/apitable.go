@@ -55,10 +55,10 @@ type Features struct {
 // the broker never advertises an API that does not work. It is filled before the server starts, and only read
 // afterwards.
 type APITable struct {
-	served [kmsg.MaxKey + 1]bool
-	apis   [kmsg.MaxKey + 1]API
+	served [KeyCount]bool
+	apis   [KeyCount]API
 	// offered holds the highest versions in ApiVersions responses.
-	offered [kmsg.MaxKey + 1]int16
+	offered [KeyCount]int16
 	own     bool // klamm's own requests are supported
 	sealed  atomic.Bool
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire/wiretest"
 )
 
@@ -147,5 +148,21 @@ func TestAConnectionTooManyIsHeldAndClosed(t *testing.T) {
 		if took := time.Since(began); took != time.Second {
 			t.Errorf("stopped after %v", took-time.Second)
 		}
+	})
+}
+
+func TestKlammsOwnRequestsAreChargedLikeKafkas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var active atomic.Bool
+		active.Store(true)
+		var charged atomic.Int32
+		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.API.ServeOwn() },
+			withQuota(&active, func(*Request, time.Duration) time.Duration { charged.Add(1); return 0 }))
+		p := h.dial()
+		p.send(AppendRequest(nil, &klammapi.Request{Path: "/trash"}, 7, &testClientID))
+		if got := p.correlations(1); got[0] != 7 || charged.Load() != 1 {
+			t.Errorf("answer %d, charged %d times", got[0], charged.Load())
+		}
+		h.end()
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,6 +14,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 )
 
@@ -353,5 +353,5 @@ func (c *Conn) logPanic(p any, r *Request) {
 	if r != nil {
 		args = append(args, "api", APIName(r.Key), "version", r.Version, "client", r.ClientID)
 	}
-	c.srv.log.Error("a request caused a panic, closing its connection. Please report this bug", append(args, "stack", string(debug.Stack()))...)
+	c.srv.log.Error("a request caused a panic, closing its connection. Please report this bug", append(args, "stack", panics.Recovered(p))...)
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"klamm/internal/base/panics"
 )
 
 // waitingFetches is a TCP connection with fetches that the test responds to.
@@ -128,6 +130,7 @@ func TestAConnectionThatEndsIsClosedAfterItsLastDirectResponse(t *testing.T) {
 }
 
 func TestAPanicInADirectResponseDoesNotReachTheCaller(t *testing.T) {
+	panics.Expect("broken")
 	w := newWaitingFetches(t, 2)
 	source := &trackedSource{data: []byte("a")}
 	w.requests[0].Respond(directAnswer(hookedSource{source, func() { panic("broken") }}), 0)

@@ -253,7 +253,7 @@ func newRequest(h header, body []byte, msg kmsg.Request, frame *buffer) (*Reques
 }
 
 // hasByteFields reports whether a request contains byte slices, which alias the decoded bytes in kmsg.
-var hasByteFields = func() (has [kmsg.MaxKey + 1]bool) {
+var hasByteFields = func() (has [KeyCount]bool) {
 	for key := range has {
 		if req := kmsg.RequestForKey(int16(key)); req != nil {
 			has[key] = holdsBytes(reflect.TypeOf(req).Elem())

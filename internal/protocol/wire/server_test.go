@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/panics"
 	"klamm/internal/protocol/wire/wiretest"
 )
 
@@ -235,6 +236,7 @@ func TestAClientThatTakesNothingIsClosed(t *testing.T) {
 }
 
 func TestAPanicInAHandlerClosesItsConnectionOnly(t *testing.T) {
+	panics.Expect("unlucky")
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, func(_ context.Context, r *Request) {
 			if r.CorrelationID == 13 {
@@ -273,6 +275,7 @@ func TestASecondAnswerClosesTheConnection(t *testing.T) {
 }
 
 func TestAnAnswerOfAnotherKindClosesTheConnection(t *testing.T) {
+	panics.Expect("answer of Produce to Metadata")
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, func(_ context.Context, r *Request) { r.Respond(kmsg.NewPtrProduceResponse(), 0) })
 		p := h.dial()

@@ -26,6 +26,7 @@ var allowedImports = map[string][]string{
 	"base/clock":                 {},
 	"base/wait":                  {},
 	"base/chunk":                 {},
+	"base/panics":                {},
 	"base/lazy":                  {},
 	"base/spelling":              {},
 	"base/textfile":              {},
@@ -222,7 +223,7 @@ func TestImportsOnlyPointDown(t *testing.T) {
 					t.Errorf("%s imports %q, which internal/%s must not", path, name, pkg)
 				}
 				inner, isOurs := strings.CutPrefix(name, module+"/internal/")
-				if inner == "base/lazy" || (inner == "base/clock" || inner == "base/wait") && !slices.Contains(forbiddenImports[pkg], "time") {
+				if inner == "base/lazy" || (inner == "base/panics" || inner == "base/clock" || inner == "base/wait") && !slices.Contains(forbiddenImports[pkg], "time") {
 					continue // they stand beside the standard library's time
 				}
 				if isOurs && !slices.Contains(allowed, inner) && !slices.Contains(allowed, "*") {
