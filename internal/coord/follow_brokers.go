@@ -46,14 +46,14 @@ func FollowBrokers(ctx context.Context, s Store, use func(Registrations) (again 
 				report(err)
 			}
 		}
-		if err := awaitChange(ctx, w, again); err != nil {
+		if err := AwaitChange(ctx, w, again); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitChange waits for an event, the end of ctx, or a timeout above zero. It only returns errors of the watcher.
-func awaitChange(ctx context.Context, w Watcher, timeout time.Duration) error {
+// AwaitChange waits for an event, the end of ctx, or a timeout above zero. It only returns errors of the watcher.
+func AwaitChange(ctx context.Context, w Watcher, timeout time.Duration) error {
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)

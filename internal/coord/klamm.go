@@ -16,13 +16,14 @@ import (
 //
 //	/klamm/brokers/N               exists if a broker with id N has run klamm (see OwnPaths); names of the last
 //	                               starts of its log dirs (KlammBroker):
-//	                               {"version":1,"log_dirs":[s]}
+//	                               {"version":1,"log_dirs":[s],"supports":i,"forgotten":b}
 //	/klamm/leftovers/N/<topic id>  replicas that broker N must remove, of a topic whose deletion ended without it:
 //	                               {"version":1,"topic":s,"topic_id":"<22-char base64url>","partitions":[i],"timestamp":"ms"}
 //	/klamm/config/topics/T         settings of a topic that only klamm knows, see TopicSettings
 //	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it the reports of
 //	                               brokers, the offsets of groups and the markers of transactions
 //	/klamm/secret                  see SecretPath
+//	/klamm/version                 see ClusterVersionPath
 //
 // A broker creates its node below /klamm/brokers before it registers. The controller writes the leftovers under its
 // epoch, and the broker deletes them when it has removed the replicas.
@@ -87,14 +88,16 @@ func LeftoverPath(id cluster.BrokerID, topic cluster.TopicID) string {
 	return LeftoversOfPath(id) + "/" + topic.String()
 }
 
-// KlammVersion is the version of the agreements between klamm brokers in this release; see KlammRegistration.
-const KlammVersion = 3
+// KlammVersion is the version of the agreements between klamm brokers in this release. A release that adds
+// a format or a request which older ones would misread raises it; see ClusterVersionPath.
+const KlammVersion = VersionStored
 
 // KlammRegistration is the part that a klamm broker adds to its registration. Kafka ignores it.
 type KlammRegistration struct {
 	// Version is the version of the agreements between klamm brokers. Since version 1 a broker removes the replicas
 	// that are listed for it below LeftoversPath. Since version 2 it supports transaction.version 2.
-	// Since version 3 its connections to other brokers begin with a proof; see Proves.
+	// Since version 3 its connections to other brokers begin with a proof; see Proves. Since version 4 it refuses
+	// a cluster of a later version.
 	Version int32
 	// Web is the host:port of the web address. It is empty if there is none.
 	Web string
@@ -102,7 +105,7 @@ type KlammRegistration struct {
 
 // Proves reports whether the broker's connections to other brokers begin with a proof that it can read this store. Then
 // other connections are not from this broker. Kafka's brokers send no proof.
-func (n *BrokerNode) Proves() bool { return n.Klamm != nil && n.Klamm.Version >= 3 }
+func (n *BrokerNode) Proves() bool { return n.Klamm != nil && n.Klamm.Version >= VersionTrash }
 
 // Leftover lists the replicas that a broker must remove, of a topic whose deletion ended without it. TopicID identifies
 // the topic.

@@ -14,6 +14,11 @@ type KlammBroker struct {
 	// its start the broker compares them with the names in the dirs. So it notices a dir that is missing, empty or
 	// replaced by an older copy. The names are a commitlog.Witness.
 	LogDirs []string
+	// Supports is the KlammVersion of the broker's last start. WriteKlammBroker sets it.
+	Supports int32
+	// Forgotten reports that the operator has given the broker up, so that the cluster's version does not wait for it.
+	// It ends with the broker's next start.
+	Forgotten bool
 }
 
 // EncodeKlammBroker returns the data of a broker's node.
@@ -25,7 +30,14 @@ func EncodeKlammBroker(b KlammBroker) []byte {
 		}
 		out = appendString(out, d)
 	}
-	return append(out, `]}`...)
+	out = append(out, ']')
+	if b.Supports > 0 {
+		out = appendInt(append(out, `,"supports":`...), b.Supports)
+	}
+	if b.Forgotten {
+		out = append(out, `,"forgotten":true`...)
+	}
+	return append(out, '}')
 }
 
 // DecodeKlammBroker decodes a broker's node. Earlier versions of klamm left it empty.
@@ -34,13 +46,18 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 		return KlammBroker{}, nil
 	}
 	var j struct {
-		Version int32    `json:"version"`
-		LogDirs []string `json:"log_dirs"`
+		Version   int32    `json:"version"`
+		LogDirs   []string `json:"log_dirs"`
+		Supports  int32    `json:"supports"`
+		Forgotten bool     `json:"forgotten"`
 	}
 	if err := decodeJSON("klamm broker", data, &j); err != nil {
 		return KlammBroker{}, err
 	}
-	return KlammBroker{LogDirs: j.LogDirs}, nil
+	if j.Supports == 0 {
+		j.Supports = VersionTrash // the only version that wrote the node without the field
+	}
+	return KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten}, nil
 }
 
 // ReadKlammBroker reads a broker's node. It returns an empty KlammBroker if the node does not exist.
@@ -55,8 +72,9 @@ func ReadKlammBroker(ctx context.Context, s Store, id cluster.BrokerID) (KlammBr
 	return DecodeKlammBroker(node.Data)
 }
 
-// WriteKlammBroker replaces a broker's node. It is safe to repeat.
+// WriteKlammBroker replaces the node of this process's broker. It is safe to repeat.
 func WriteKlammBroker(ctx context.Context, s Store, id cluster.BrokerID, b KlammBroker) error {
+	b.Supports, b.Forgotten = KlammVersion, false
 	path, data := KlammBrokerPath(id), EncodeKlammBroker(b)
 	_, err := s.Multi(ctx, Set(path, data, AnyVersion))
 	if errors.Is(err, ErrNoNode) {
@@ -64,6 +82,21 @@ func WriteKlammBroker(ctx context.Context, s Store, id cluster.BrokerID, b Klamm
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// ForgetKlammBroker marks a broker as given up. It keeps the names of its log dirs, in case it returns all the same.
+func ForgetKlammBroker(ctx context.Context, s Store, id cluster.BrokerID) error {
+	var reads Reads
+	b := Read(&reads, KlammBrokerPath(id), DecodeKlammBroker)
+	err := reads.Do(ctx, s)
+	if err == nil && b.WasRead() {
+		b.Value.Supports, b.Value.Forgotten = max(1, b.Value.Supports), true
+		_, err = s.Multi(ctx, Set(b.Path, EncodeKlammBroker(b.Value), b.Stat.Version))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", b.Path, err)
 	}
 	return nil
 }

@@ -76,13 +76,20 @@ func (b *broker) openCoordination(ctx context.Context) error {
 			}
 		})
 	}
+	if err := coord.Retry(ctx, func() error { return coord.CheckClusterVersion(ctx, b.store) }); err != nil {
+		return fmt.Errorf("refusing to start: %w", err)
+	}
 	if err := b.refuseEmptyStore(ctx); err != nil {
 		return err
 	}
 	if err := coord.Retry(ctx, func() error { return coord.EnsurePersistentPaths(ctx, b.store) }); err != nil {
 		return fmt.Errorf("create the coordination tree: %w", err)
 	}
-	return b.checkClusterID(ctx)
+	if err := b.checkClusterID(ctx); err != nil {
+		return err
+	}
+	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.log)
+	return err
 }
 
 // openConfigured opens the engine that the configuration names.

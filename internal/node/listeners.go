@@ -153,12 +153,12 @@ func (b *broker) wireFeatures() wire.Features {
 const transactionVersionFeature = "transaction.version"
 
 // transactionVersion returns the level of transaction.version. With ZooKeeper, Kafka brokers without that feature may
-// join.
+// join. With etcd, only a release of klamm that is being upgraded can lack it.
 func (b *broker) transactionVersion() version.State {
 	if b.txnVersion != nil {
 		return b.txnVersion.Now()
 	}
-	return version.State{Level: 2}
+	return version.OfCluster(b.version.Now().Usable())
 }
 
 type dialFunc func(ctx context.Context, addr string) (*wire.ClientConn, error)

@@ -114,6 +114,7 @@ type state struct {
 	store        coord.Store
 	clientStore  *lifecycle.MigrationGuard // of store
 	clusterID    string
+	version      *lifecycle.ClusterVersion
 	dynamic      *config.Dynamic
 	quotas       quotas
 	settings     *settings.Follower // applies the settings in the store
@@ -463,6 +464,7 @@ func (b *broker) serve(context.Context) error {
 	if b.txnVersion != nil {
 		b.parts.start("transaction version", b.txnVersion.Run)
 	}
+	b.parts.start("cluster version", func(ctx context.Context) error { return b.version.Run(ctx, b.changeClusterVersion) })
 	b.countProducers()
 	b.parts.start("request server", server.Run)
 	b.limits = &clientLimits{listsPercent: int64(b.cfg.ClientListsCPUPercent), server: server, memory: b.memory, logs: b.logs, partitions: b.handlers.PartitionUsage, log: b.log}

@@ -74,6 +74,9 @@ func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun boo
 	}
 	defer func() { err = errors.Join(err, engine.Close()) }()
 	store := engine.Store()
+	if err := coord.CheckClusterVersion(ctx, store); err != nil {
+		return r, nil, err
+	}
 	if !dryRun {
 		note := coord.Restored{TimestampMs: time.Now().UnixMilli(), Broker: c.ID, Reason: "the etcd cluster lost its majority and was recovered from this broker's member"}
 		lost := make([]cluster.BrokerID, len(r.Lost))

@@ -11,3 +11,10 @@ func (b *broker) changeTransactionVersion(before, now version.State) {
 		b.server.ReconnectProducers()
 	}
 }
+
+// changeClusterVersion applies a new version of the cluster.
+func (b *broker) changeClusterVersion(before, now int32) {
+	if b.txnVersion == nil {
+		b.changeTransactionVersion(version.OfCluster(before), version.OfCluster(now))
+	}
+}

@@ -25,6 +25,14 @@ type Alteration struct {
 // Alter checks the changes and writes those that pass, unless validateOnly is set. Items that already have an error are
 // skipped (Kafka: ZkAdminManager.alterConfigs).
 func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly bool) {
+	gate := coord.VersionGate{Store: m.Store}
+	for _, a := range items {
+		for _, c := range a.Changes {
+			if !a.Err.Failed() && c.Value != nil {
+				a.Err = topics.RequireSetting(ctx, &gate, c.Name)
+			}
+		}
+	}
 	pending := items
 	for try := 0; len(pending) > 0; try++ {
 		nodes, err := m.readNodes(ctx, pending)

@@ -77,6 +77,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 	v := creationValidator{manager: m, room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
+	gate := coord.VersionGate{Store: m.Store}
 	for _, c := range items {
 		if c.Err.Failed() {
 			continue
@@ -86,6 +87,11 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 			ops = m.restore(ctx, &v, c, wanted)
 		} else {
 			c.Err = v.validate(ctx, c)
+			for key := range c.Own {
+				if !c.Err.Failed() {
+					c.Err = RequireSetting(ctx, &gate, key)
+				}
+			}
 		}
 		if !c.Err.Failed() {
 			c.Err = room.admit(len(c.Replicas), c.priority())
@@ -111,6 +117,15 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 	}
 	coord.WriteGroups(ctx, m.Store, groups)
 	m.settleCreations(ctx, writing, groups)
+}
+
+// RequireSetting returns an error if a running broker would ignore a setting about deletions. As the controller, it
+// would delete a protected topic for good.
+func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cluster.APIError {
+	if !config.IsOwnTopicKey(key) && key != config.ProtectedTopicsKey {
+		return cluster.APIError{}
+	}
+	return gate.Require(ctx, coord.VersionTrash, key)
 }
 
 // collisionCandidates returns all topics by the name that they have in metrics, if that of a new topic could collide

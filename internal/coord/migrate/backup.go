@@ -143,6 +143,9 @@ func ReadBackup(r io.Reader) (Backup, error) {
 // Restorable returns the state to write to a store. Its leader epochs, controller epoch and producer ids are higher
 // than any that the cluster can have used since the backup.
 func (b Backup) Restorable() (Tree, error) {
+	if err := coord.CheckClusterVersionOf(b.Tree.Nodes); err != nil {
+		return Tree{}, err
+	}
 	t := Tree{Bytes: b.Tree.Bytes}
 	for _, n := range b.Tree.Nodes {
 		if n.Path == coord.RestoredPath {

@@ -61,6 +61,9 @@ func Read(ctx context.Context, s coord.Store, progress func(nodes int)) (Tree, e
 	if err != nil {
 		return Tree{}, err
 	}
+	if err := coord.CheckClusterVersionOf(nodes); err != nil {
+		return Tree{}, err
+	}
 	return choose(nodes, true)
 }
 

@@ -19,13 +19,9 @@ import (
 	"klamm/internal/coord"
 )
 
-const (
-	// quietTime is the time without any of Kafka's brokers before version 2 is offered. During a broker-by-broker
-	// migration to klamm, they may leave and return.
-	quietTime = time.Minute
-	// since is the klamm.version in the registration from which on a broker supports version 2.
-	since = 2
-)
+// quietTime is the time without any of Kafka's brokers before version 2 is offered. During a broker-by-broker migration
+// to klamm, they may leave and return.
+const quietTime = time.Minute
 
 // State is the transaction.version and the features epoch that belongs to it. The epoch is -1 until the version is
 // known.
@@ -37,6 +33,14 @@ type State struct {
 	// learned of version 2 must be able to use it with every broker. If one of them only accepted the older EndTxn, that
 	// would not end the epoch, and the client's next transaction would join the last one.
 	Mixed bool
+}
+
+// OfCluster returns the state of a cluster that Kafka's brokers cannot join, from the version of that cluster.
+func OfCluster(version int32) State {
+	if version < coord.VersionTransactions {
+		return State{Epoch: -1, Mixed: true}
+	}
+	return State{Level: 2}
 }
 
 // Finder determines the version from the registered brokers. It is safe for concurrent use.
@@ -126,7 +130,7 @@ func summarise(brokers coord.Registrations) (registrations, error) {
 			return out, fmt.Errorf("read %s: %w", b.Path, b.Err)
 		}
 		out.newest = max(out.newest, b.Stat.Czxid)
-		if b.Malformed || b.Value.Klamm == nil || b.Value.Klamm.Version < since {
+		if b.Malformed || b.Value.Klamm == nil || b.Value.Klamm.Version < coord.VersionTransactions {
 			out.others = strconv.Itoa(int(id))
 		}
 	}

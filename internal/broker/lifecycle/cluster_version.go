@@ -1,0 +1,87 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/coord"
+)
+
+// versionPause is the time between two reads of the versions after an error, and while the cluster's version is behind
+// this release. No watch reports that an absent broker was forgotten.
+const versionPause = 2 * time.Second
+
+// ClusterVersion follows the version of the cluster, and raises it when all brokers support a higher one. It is safe
+// for concurrent use.
+type ClusterVersion struct {
+	store coord.Store
+	limit int32
+	log   *slog.Logger
+	now   atomic.Pointer[coord.Versions]
+}
+
+// OpenClusterVersion reads the cluster's version, and writes it if the store has none. It must run before the broker
+// registers, so that it can tell a new cluster from an upgraded one. This broker raises the version at most to limit;
+// 0 is no limit.
+func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, log *slog.Logger) (*ClusterVersion, error) {
+	if limit == 0 {
+		limit = coord.KlammVersion
+	}
+	c := &ClusterVersion{store: store, limit: limit, log: log}
+	return c, coord.Retry(ctx, func() error { return c.read(ctx) })
+}
+
+// Now returns the versions as they were last read. The caller must not change them.
+func (c *ClusterVersion) Now() coord.Versions { return *c.now.Load() }
+
+// Run follows the version until ctx ends, and calls changed when the usable version has changed. It returns an error
+// if the cluster gets a version that this release does not support, because the broker must not serve then.
+func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32)) error {
+	w := c.store.NewWatcher()
+	defer w.Close()
+	w.Add(coord.ClusterVersionPath, coord.WatchNode)
+	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
+	for failed := false; ; {
+		before := c.Now().Usable()
+		err := c.read(ctx)
+		var later *coord.LaterVersionError
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.As(err, &later), errors.Is(err, coord.ErrClosed):
+			return err
+		case err != nil && !failed:
+			c.log.Warn("cannot read the cluster's version, retrying", "err", err)
+		}
+		failed = err != nil
+		if now := c.Now().Usable(); now != before {
+			changed(before, now)
+		}
+		var again time.Duration
+		if failed || c.Now().Stored.Version < min(c.limit, coord.KlammVersion) {
+			again = versionPause
+		}
+		if err := coord.AwaitChange(ctx, w, again); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *ClusterVersion) read(ctx context.Context) error {
+	v, err := coord.RaiseClusterVersion(ctx, c.store, c.limit)
+	if err != nil {
+		return err
+	}
+	before := c.now.Swap(&v)
+	switch {
+	case v.Usable() < v.Stored.Version && (before == nil || before.Usable() > v.Usable()):
+		c.log.Warn("brokers run a release that is older than the cluster's version; upgrade them", "brokers", v.Below(v.Stored.Version),
+			"version", v.Stored.Version, "release", v.Stored.Release)
+	case before != nil && before.Stored.Version < v.Stored.Version:
+		c.log.Info("the cluster's version has risen, because all brokers support it", "version", v.Stored.Version, "release", v.Stored.Release)
+	}
+	return nil
+}
