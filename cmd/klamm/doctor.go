@@ -20,6 +20,7 @@ import (
 
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/doctor"
@@ -252,11 +253,11 @@ func show(report doctor.Report, o doctorOptions, env cli.Env) (int, error) {
 	if err := write(env.Stdout); err != nil {
 		return exitUnavailable, err
 	}
-	return map[doctor.Severity]int{doctor.Warning: 1, doctor.Error: 2}[doctor.Worst(report.Findings)], nil
+	return map[finding.Severity]int{finding.Warning: 1, finding.Error: 2}[finding.Worst(report.Findings)], nil
 }
 
 // writeNames writes the code and the subject of each finding, which together identify it.
-func writeNames(w io.Writer, findings []doctor.Finding) error {
+func writeNames(w io.Writer, findings []finding.Finding) error {
 	for _, f := range findings {
 		if _, err := fmt.Fprintln(w, f.Code, f.Subject); err != nil {
 			return err

@@ -3,11 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/ops"
@@ -35,7 +36,7 @@ func doctorByBrokers(ctx context.Context, o doctorOptions, env cli.Env) (int, er
 
 // examineByBrokers asks the brokers for problems.
 func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) (doctor.Report, error) {
-	state, found, err := confirmed(ctx, o.pause, func() (ops.State, error) { return lookAt(ctx, client, o.timeout) })
+	state, found, err := confirmed(ctx, o.pause, func() (finding.State, error) { return lookAt(ctx, client, o.timeout) })
 	if err != nil {
 		return doctor.Report{}, err
 	}
@@ -47,15 +48,15 @@ const checksMax = 4
 
 // confirmed returns the findings that two checks in a row have, so that a leader that is just changing is not reported.
 // A new finding leads to another check: a fault can change its form, as when a silent broker is removed.
-func confirmed(ctx context.Context, pause time.Duration, check func() (ops.State, error)) (ops.State, []ops.Finding, error) {
-	var before []ops.Finding
+func confirmed(ctx context.Context, pause time.Duration, check func() (finding.State, error)) (finding.State, []finding.Finding, error) {
+	var before []finding.Finding
 	for n := 1; ; n++ {
 		state, err := check()
 		if err != nil {
 			return state, nil, err
 		}
 		now := state.FindingsWithInfo()
-		if found := lasting(before, slices.Clone(now)); len(found) == len(now) || n == checksMax {
+		if found := finding.Lasting(before, now); len(found) == len(now) || n == checksMax {
 			return state, found, nil
 		}
 		if before = now; !wait.Sleep(ctx, pause) {
@@ -64,37 +65,23 @@ func confirmed(ctx context.Context, pause time.Duration, check func() (ops.State
 	}
 }
 
-func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (ops.State, error) {
+func lookAt(ctx context.Context, client *ops.Client, timeout time.Duration) (finding.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return client.Examine(ctx)
 }
 
-// lasting returns the findings of the second check that were also in the first.
-func lasting(first, second []ops.Finding) []ops.Finding {
-	return slices.DeleteFunc(second, func(f ops.Finding) bool {
-		return !slices.ContainsFunc(first, func(x ops.Finding) bool { return x.Code == f.Code && x.Subject == f.Subject })
-	})
-}
-
 // reportOf returns the brokers' findings as a report.
-func reportOf(source string, s ops.State, found []ops.Finding) doctor.Report {
-	r := doctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: []doctor.Finding{}}
+func reportOf(source string, s finding.State, found []finding.Finding) doctor.Report {
+	r := doctor.Report{Version: 1, Source: source, TakenAt: time.Now().UTC(), Asked: true, Brokers: []int32{}, Controller: "none", Findings: found}
 	r.Topics = s.Partitions.Topics + s.Partitions.Internal
 	for _, b := range s.Brokers {
-		if b.Address != ops.AwayAddress {
+		if b.Address != klammapi.AwayAddress {
 			r.Brokers = append(r.Brokers, b.ID)
 		}
 		if b.Controller {
 			r.Controller = fmt.Sprintf("broker %d", b.ID)
 		}
-	}
-	for _, f := range found {
-		one := doctor.Finding{Code: f.Code, Severity: doctor.Severity(f.Severity), Subject: f.Subject, What: f.What, Why: f.Means + " " + f.Ends, Next: f.Next}
-		for _, e := range f.Evidence {
-			one.Evidence = append(one.Evidence, doctor.Evidence(e))
-		}
-		r.Findings = append(r.Findings, one)
 	}
 	return r
 }

@@ -7,14 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/ops"
 )
 
 func TestTheReportOfTheBrokersReadsBack(t *testing.T) {
-	report := reportOf("a:1", ops.State{Partitions: &ops.PartitionCounts{}, Brokers: []ops.Broker{{ID: 1, Controller: true}}},
-		[]ops.Finding{{Code: "broker-down", Severity: ops.SeverityWarning, Subject: "broker 5", What: "<5> is away.", Next: "klamm broker show 5"}})
+	report := reportOf("a:1", finding.State{Partitions: &ops.PartitionCounts{}, Brokers: []ops.Broker{{ID: 1, Controller: true}}},
+		[]finding.Finding{{Code: "broker-down", Severity: finding.Warning, Subject: "broker 5", What: "<5> is away.", Next: "klamm broker show 5"}})
 	var out strings.Builder
 	if code, err := show(report, doctorOptions{output: "json"}, cli.Env{Stdout: &out}); code != 1 || err != nil {
 		t.Fatal(code, err)
@@ -58,20 +59,22 @@ func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 }
 
 func TestTheDoctorReportsAFaultThatChangesItsForm(t *testing.T) {
-	with := func(b ops.Broker) ops.State { return ops.State{Brokers: []ops.Broker{{ID: 1, Controller: true}, b}} }
+	with := func(b ops.Broker) finding.State {
+		return finding.State{Brokers: []ops.Broker{{ID: 1, Controller: true}, b}}
+	}
 	well, silent, failed := with(ops.Broker{ID: 2}), with(ops.Broker{ID: 2, Silent: true}), with(ops.Broker{ID: 2, Dirs: "/disk"})
 	for name, c := range map[string]struct {
-		checks []ops.State
+		checks []finding.State
 		want   string
 	}{
-		"no fault":             {[]ops.State{well}, ""},
-		"it lasts":             {[]ops.State{silent, silent}, "broker-silent"},
-		"it passes":            {[]ops.State{silent, well}, ""},
-		"it changes":           {[]ops.State{silent, failed, failed}, "log-dir-failed"},
-		"it keeps on changing": {[]ops.State{silent, failed, silent, failed}, ""},
+		"no fault":             {[]finding.State{well}, ""},
+		"it lasts":             {[]finding.State{silent, silent}, "broker-silent"},
+		"it passes":            {[]finding.State{silent, well}, ""},
+		"it changes":           {[]finding.State{silent, failed, failed}, "log-dir-failed"},
+		"it keeps on changing": {[]finding.State{silent, failed, silent, failed}, ""},
 	} {
 		made := 0
-		_, found, err := confirmed(t.Context(), 0, func() (ops.State, error) { made++; return c.checks[min(made, len(c.checks))-1], nil })
+		_, found, err := confirmed(t.Context(), 0, func() (finding.State, error) { made++; return c.checks[min(made, len(c.checks))-1], nil })
 		got := ""
 		for _, f := range found {
 			got += f.Code

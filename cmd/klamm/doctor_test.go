@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"klamm/internal/node"
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/doctor"
 )
@@ -59,7 +60,7 @@ func TestToolsExplainUsageErrors(t *testing.T) {
 }
 
 func TestRepairOnlyAsksOnATerminal(t *testing.T) {
-	report := doctor.Report{Findings: []doctor.Finding{{Repair: []doctor.Repair{{Path: "/admin/delete_topics/never"}}}}}
+	report := doctor.Report{Findings: []finding.Finding{{Repair: []finding.Repair{{Path: "/admin/delete_topics/never"}}}}}
 	for answer, interactive := range map[string]bool{"y\n": false, "n\n": true} {
 		var out strings.Builder
 		env := cli.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Interactive: interactive}

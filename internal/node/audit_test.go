@@ -24,13 +24,13 @@ func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
 	}
 	defer c.Close()
 	if !within(30*time.Second, func() bool {
-		topics, err := adm.ListTopics(t.Context(), ops.AuditTopic)
-		return err == nil && topics[ops.AuditTopic].Err == nil
+		topics, err := adm.ListTopics(t.Context(), klammapi.AuditTopic)
+		return err == nil && topics[klammapi.AuditTopic].Err == nil
 	}) {
 		t.Fatal("there is no audit topic")
 	}
 	var got klammapi.Change
-	err = c.Consume(t.Context(), ops.Read{Topic: ops.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *ops.Record) bool {
+	err = c.Consume(t.Context(), ops.Read{Topic: klammapi.AuditTopic, Partition: -1, Offset: -1, Follow: true}, func(rec *ops.Record) bool {
 		if err := json.Unmarshal(rec.Value, &got); err != nil {
 			t.Error(err)
 		}

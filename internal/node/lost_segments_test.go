@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/tools/doctor"
-	"klamm/internal/tools/ops"
-
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/finding"
+	"klamm/internal/tools/doctor"
 )
 
 // newSegmented returns a stopped cluster whose topic t has 100 records in several segments on each broker.
@@ -66,7 +66,7 @@ func TestTheOnlyReplicaLeadsWithoutALostSegment(t *testing.T) {
 	if _, body := (&running{web: s.c.Web}).get(t, "/readyz"); !strings.Contains(body, "segment files were missing, most recently in t-0") {
 		t.Errorf("/readyz does not report the loss:\n%s", body)
 	}
-	s.wantFinding("records-lost", ops.SeverityError, "broker-1/t-0/lost-*")
+	s.wantFinding("records-lost", finding.Error, "broker-1/t-0/lost-*")
 	for _, e := range doctor.ReadLogDirs([]string{filepath.Join(s.dir, "broker-1")})[0].Entries {
 		if want := e.Name == "t-0"; (len(e.Lost) == 1) != want {
 			t.Errorf("the doctor reads the losses %v in %s", e.Lost, e.Name)

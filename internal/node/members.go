@@ -8,7 +8,7 @@ import (
 
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/config"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 func etcdTLS(e config.Etcd) etcdstore.TLS {
@@ -35,8 +35,8 @@ func MemberOf(m config.EtcdMember) etcdstore.Peer {
 }
 
 // DescribeMember converts a member to the form that people see.
-func DescribeMember(i etcdstore.MemberInfo) ops.EtcdMember {
-	m := ops.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: ops.Bytes(i.Bytes), Version: i.Version}
+func DescribeMember(i etcdstore.MemberInfo) klammapi.EtcdMember {
+	m := klammapi.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: klammapi.Bytes(i.Bytes), Version: i.Version}
 	switch {
 	case i.Leader:
 		m.Role = "leader"
@@ -56,8 +56,8 @@ func DescribeMember(i etcdstore.MemberInfo) ops.EtcdMember {
 const membersTimeout = 3500 * time.Millisecond
 
 // listMembers asks the members of etcd.cluster for their state. It returns none if that setting is empty.
-func listMembers(ctx context.Context, e config.Etcd) ([]ops.EtcdMember, error) {
-	out := []ops.EtcdMember{}
+func listMembers(ctx context.Context, e config.Etcd) ([]klammapi.EtcdMember, error) {
+	out := []klammapi.EtcdMember{}
 	if len(e.Cluster) == 0 {
 		return out, nil
 	}

@@ -46,7 +46,6 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 	"klamm/internal/web"
 )
 
@@ -373,7 +372,9 @@ func (b *broker) buildHandlers(context.Context) error {
 		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.heldTopics}
 	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Notes: notes,
-		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)} }}
+		TrashRules: func() klammapi.TrashRules {
+			return klammapi.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)}
+		}}
 	b.table = wire.NewAPITable()
 	b.handlers = api.New(api.Deps{
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,

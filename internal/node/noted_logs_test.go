@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"klamm/internal/broker/api"
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
 
 // wantFinding checks that klamm doctor reports one directory of a broker with this code, on etcd and from any machine.
-func (s *stores) wantFinding(code string, severity ops.Severity, pattern string) ops.State {
+func (s *stores) wantFinding(code string, severity finding.Severity, pattern string) finding.State {
 	s.t.Helper()
 	client, err := ops.Open(s.t.Context(), s.c.Bootstrap)
 	if err != nil {
@@ -25,7 +26,7 @@ func (s *stores) wantFinding(code string, severity ops.Severity, pattern string)
 	}
 	dirs, _ := filepath.Glob(filepath.Join(s.dir, pattern))
 	all := state.FindingsWithInfo()
-	if len(dirs) != 1 || !slices.ContainsFunc(all, func(f ops.Finding) bool {
+	if len(dirs) != 1 || !slices.ContainsFunc(all, func(f finding.Finding) bool {
 		return f.Code == code && f.Severity == severity && len(f.Evidence) == 1 && f.Evidence[0].Where == dirs[0]
 	}) {
 		s.t.Errorf("no %s %s names %v: %+v", severity, code, dirs, all)
@@ -33,13 +34,13 @@ func (s *stores) wantFinding(code string, severity ops.Severity, pattern string)
 	return state
 }
 
-func hasFinding(s ops.State, code string) bool {
-	return slices.ContainsFunc(s.Findings(), func(f ops.Finding) bool { return f.Code == code })
+func hasFinding(s finding.State, code string) bool {
+	return slices.ContainsFunc(s.Findings(), func(f finding.Finding) bool { return f.Code == code })
 }
 
 func TestRecordsThatWereCutOffNeedAnOperatorOnlyWithoutAnotherReplica(t *testing.T) {
 	t.Parallel()
-	for brokers, severity := range map[int]ops.Severity{1: ops.SeverityWarning, 2: ops.SeverityInfo} {
+	for brokers, severity := range map[int]finding.Severity{1: finding.Warning, 2: finding.Info} {
 		s := newSegmented(t, brokers)
 		segments, _ := filepath.Glob(filepath.Join(s.dir, "broker-1", "t-0", "*.log"))
 		last := segments[len(segments)-1]

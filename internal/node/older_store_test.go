@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/doctor"
-	"klamm/internal/tools/ops"
 )
 
 // stores is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.
@@ -183,7 +183,7 @@ func TestALogThatWasMovedHereAfterTheBackupOfTheStoreIsKept(t *testing.T) {
 		t.Errorf("the doctor does not see that the log is kept: %+v", dirs[0].Entries)
 	}
 	s.start() // and it stays so when the store has caught up
-	if state := s.wantFinding("kept-logs", ops.SeverityWarning, "broker-2/t-0"); hasFinding(state, "store-was-older") {
+	if state := s.wantFinding("kept-logs", finding.Warning, "broker-2/t-0"); hasFinding(state, "store-was-older") {
 		t.Errorf("the doctor reports an older store after a restart: %+v", state.Findings())
 	}
 	s.stop()
@@ -218,7 +218,7 @@ func TestTheLogOfATopicThatTheStoreDoesNotKnowYetIsSetAside(t *testing.T) {
 	s.start()
 	s.restore()
 	s.produce("t", 1) // the topic of the backup serves
-	if state := s.wantFinding("kept-logs", ops.SeverityWarning, "broker-1/t-0.*-stray"); !hasFinding(state, "store-was-older") {
+	if state := s.wantFinding("kept-logs", finding.Warning, "broker-1/t-0.*-stray"); !hasFinding(state, "store-was-older") {
 		t.Errorf("the doctor does not report the older store: %+v", state.Findings())
 	}
 	s.stop()

@@ -23,7 +23,6 @@ import (
 	"klamm/internal/security/acl"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 	"klamm/internal/web"
 )
 
@@ -92,7 +91,7 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	case r.Path == "/noted-logs":
 		return klammapi.Answer(o.notes.Report(r.Sees), nil)
 	case r.Path == "/identity":
-		return klammapi.Answer(ops.Identity{Principal: r.Principal, Host: r.Client}, nil)
+		return klammapi.Answer(klammapi.Identity{Principal: r.Principal, Host: r.Client}, nil)
 	case r.Path == "/console":
 		return klammapi.Answer(map[string]string{"address": o.webAddress}, nil)
 	case r.Path == "/controller":
@@ -113,22 +112,22 @@ func (o *ownRequests) answer(ctx context.Context, r api.OwnRequest) (status int,
 	return o.resources.Answer(ctx, r.Path, r.Sees)
 }
 
-func (o *ownRequests) status() ops.BrokerStatus {
+func (o *ownRequests) status() klammapi.BrokerStatus {
 	status := web.Status(o.logs)
 	release, _, _ := strings.Cut(o.resources.Version, " ")
-	status.Throttle, status.Runs, status.Started = ops.Bytes(o.throttle()), "klamm "+release, o.started
+	status.Throttle, status.Runs, status.Started = klammapi.Bytes(o.throttle()), "klamm "+release, o.started
 	status.In, status.Out = o.history.Rates()
 	return status
 }
 
-func (o *ownRequests) ruleUses(body []byte) (ops.RuleUses, error) {
+func (o *ownRequests) ruleUses(body []byte) (klammapi.RuleUses, error) {
 	var rule acl.Binding
 	err := json.Unmarshal(body, &rule)
-	return ops.RuleUses{Ago: o.rules.Uses(rule), Known: time.Since(o.started)}, err
+	return klammapi.RuleUses{Ago: o.rules.Uses(rule), Known: time.Since(o.started)}, err
 }
 
-func (o *ownRequests) groupTrends(r api.OwnRequest) (map[string]ops.GroupTrend, error) {
-	var q ops.TrendQuery
+func (o *ownRequests) groupTrends(r api.OwnRequest) (map[string]klammapi.GroupTrend, error) {
+	var q klammapi.TrendQuery
 	if err := json.Unmarshal(r.Body, &q); err != nil {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field groups"}
 	}
@@ -136,10 +135,10 @@ func (o *ownRequests) groupTrends(r api.OwnRequest) (map[string]ops.GroupTrend, 
 }
 
 // heldTopics returns the topics that keep all their records and pass sees.
-func (o *ownRequests) heldTopics(sees func(topic string) bool) ops.HeldTopics {
+func (o *ownRequests) heldTopics(sees func(topic string) bool) klammapi.HeldTopics {
 	unknown, earlier := o.held()
 	hidden := func(topic string) bool { return !sees(topic) }
-	return ops.HeldTopics{Unknown: slices.DeleteFunc(unknown, hidden), Earlier: slices.DeleteFunc(earlier, hidden)}
+	return klammapi.HeldTopics{Unknown: slices.DeleteFunc(unknown, hidden), Earlier: slices.DeleteFunc(earlier, hidden)}
 }
 
 // Limits of the clients in an answer, and of the names that they give their software.
@@ -149,18 +148,18 @@ const (
 )
 
 // clients counts the open connections by client.
-func (o *ownRequests) clients() []ops.Connections {
-	counts := map[ops.Connections]int{}
+func (o *ownRequests) clients() []klammapi.Connections {
+	counts := map[klammapi.Connections]int{}
 	for _, c := range o.connections() {
 		name, version := c.ClientSoftware()
-		counts[ops.Connections{Principal: c.Principal(), Host: c.RemoteHost(), Software: loglevel.Clip(strings.TrimSpace(name+" "+version), softwareMax)}]++
+		counts[klammapi.Connections{Principal: c.Principal(), Host: c.RemoteHost(), Software: loglevel.Clip(strings.TrimSpace(name+" "+version), softwareMax)}]++
 	}
-	out := []ops.Connections{}
+	out := []klammapi.Connections{}
 	for c, n := range counts {
 		c.Count = n
 		out = append(out, c)
 	}
-	ops.SortConnections(out)
+	klammapi.SortConnections(out)
 	return out[:min(len(out), clientsMax)]
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )
@@ -137,11 +137,11 @@ func lossNotes(aside []*commitlog.SetAside) []web.Note {
 // heldNotes names the topics that keep all their records because their settings are in doubt, see settings.Held.
 func heldNotes(unknown, earlier []string) (out []web.Note) {
 	if len(unknown) > 0 {
-		text := ops.Plural(len(unknown), "topic") + " without deletion and compaction of records, because the settings cannot be read"
+		text := klammapi.Plural(len(unknown), "topic") + " without deletion and compaction of records, because the settings cannot be read"
 		out = append(out, web.Note{Text: fmt.Sprintf("%s, for example %s: see the broker's log", text, unknown[0]), WithoutNames: text + ": see the broker's log"})
 	}
 	if len(earlier) > 0 {
-		text := ops.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the coordination store has an earlier retention than before"
+		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the coordination store has an earlier retention than before"
 		next := ": set it again with klamm topic set "
 		out = append(out, web.Note{Text: text + ", for example " + earlier[0] + next + earlier[0] + " retention.ms=...", WithoutNames: text + next + "TOPIC retention.ms=..."})
 	}

@@ -9,17 +9,16 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 )
 
-// Ages answers a list of ops.Position in JSON with the age of each record. The age is 0 if this broker does not lead
+// Ages answers a list of klammapi.Position in JSON with the age of each record. The age is 0 if this broker does not lead
 // the partition, or if the topic does not pass sees.
-func (s *Resources) Ages(logs *commitlog.Manager, query []byte, sees func(topic string) bool) ([]ops.Age, error) {
-	var positions []ops.Position
-	if err := json.Unmarshal(query, &positions); err != nil || len(positions) > ops.PositionsMax {
-		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("want a list of at most %d positions", ops.PositionsMax)}
+func (s *Resources) Ages(logs *commitlog.Manager, query []byte, sees func(topic string) bool) ([]klammapi.Age, error) {
+	var positions []klammapi.Position
+	if err := json.Unmarshal(query, &positions); err != nil || len(positions) > klammapi.PositionsMax {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("want a list of at most %d positions", klammapi.PositionsMax)}
 	}
-	ages, image, now := make([]ops.Age, len(positions)), s.Topics.Image(), time.Now().UnixMilli()
+	ages, image, now := make([]klammapi.Age, len(positions)), s.Topics.Image(), time.Now().UnixMilli()
 	for i, at := range positions {
 		tp := cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition}
 		log, here := logs.Get(tp)
@@ -27,7 +26,7 @@ func (s *Resources) Ages(logs *commitlog.Manager, query []byte, sees func(topic 
 			continue
 		}
 		if written, ok := log.TimestampAt(at.Offset); ok {
-			ages[i] = ops.Age(max(now-written, 1))
+			ages[i] = klammapi.Age(max(now-written, 1))
 		}
 	}
 	return ages, nil

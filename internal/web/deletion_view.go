@@ -5,13 +5,13 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // deletionView returns a deletion as the web API, the console and the command line show it.
-func deletionView(d controller.DeletionExplanation) ops.Deletion {
-	v := ops.Deletion{Topic: d.Name, Phase: string(d.Phase), QueuedAt: wallClock(d.QueuedAt), Attempts: d.Attempts, LastError: d.LastError,
-		RetryAt: moment(d.RetryAt), Reasons: []ops.DeletionReason{}, Replicas: []ops.ReplicaDeletion{}}
+func deletionView(d controller.DeletionExplanation) klammapi.Deletion {
+	v := klammapi.Deletion{Topic: d.Name, Phase: string(d.Phase), QueuedAt: wallClock(d.QueuedAt), Attempts: d.Attempts, LastError: d.LastError,
+		RetryAt: moment(d.RetryAt), Reasons: []klammapi.DeletionReason{}, Replicas: []klammapi.ReplicaDeletion{}}
 	if !d.ID.IsZero() {
 		v.TopicID = d.ID.String()
 	}
@@ -19,7 +19,7 @@ func deletionView(d controller.DeletionExplanation) ops.Deletion {
 		v.Reasons = append(v.Reasons, reasonView(r))
 	}
 	for _, r := range d.Replicas {
-		rv := ops.ReplicaDeletion{Partition: r.Partition, Broker: int32(r.Replica), State: r.State.String(), Since: wallClock(r.Since), Attempts: r.Attempts}
+		rv := klammapi.ReplicaDeletion{Partition: r.Partition, Broker: int32(r.Replica), State: r.State.String(), Since: wallClock(r.Since), Attempts: r.Attempts}
 		if r.LastError != cluster.None {
 			rv.LastError = r.LastError.String()
 		}
@@ -32,8 +32,8 @@ func deletionView(d controller.DeletionExplanation) ops.Deletion {
 	return v
 }
 
-func reasonView(r controller.DeletionReason) ops.DeletionReason {
-	v := ops.DeletionReason{WaitsFor: string(r.Kind), LiftedBy: r.LiftedBy, RetryAt: moment(r.RetryAt), Detail: r.Detail}
+func reasonView(r controller.DeletionReason) klammapi.DeletionReason {
+	v := klammapi.DeletionReason{WaitsFor: string(r.Kind), LiftedBy: r.LiftedBy, RetryAt: moment(r.RetryAt), Detail: r.Detail}
 	if r.Broker != cluster.NoBroker {
 		id := int32(r.Broker)
 		v.Broker = &id

@@ -13,7 +13,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 const (
@@ -26,12 +25,12 @@ const (
 
 // Deletions returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
 // Other brokers forward the question to its web address, unless the question was forwarded to them.
-func (s *Resources) Deletions(ctx context.Context, forwarded bool, sees func(topic string) bool) ([]ops.Deletion, error) {
+func (s *Resources) Deletions(ctx context.Context, forwarded bool, sees func(topic string) bool) ([]klammapi.Deletion, error) {
 	all, err := s.allDeletions(ctx, forwarded)
-	return slices.DeleteFunc(all, func(d ops.Deletion) bool { return !sees(d.Topic) }), err
+	return slices.DeleteFunc(all, func(d klammapi.Deletion) bool { return !sees(d.Topic) }), err
 }
 
-func (s *Resources) allDeletions(ctx context.Context, forwarded bool) ([]ops.Deletion, error) {
+func (s *Resources) allDeletions(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
 	ds, err := s.Controller.Deletions(ctx)
 	if errors.Is(err, driver.ErrNotController) {
 		return s.askController(ctx, forwarded)
@@ -39,7 +38,7 @@ func (s *Resources) allDeletions(ctx context.Context, forwarded bool) ([]ops.Del
 	if err != nil {
 		return nil, err
 	}
-	out := make([]ops.Deletion, 0, len(ds))
+	out := make([]klammapi.Deletion, 0, len(ds))
 	for _, d := range ds {
 		v := deletionView(d)
 		_, v.By = s.Controller.DeletionAsked(d.Name)
@@ -63,13 +62,13 @@ func (s *Resources) deletion(ctx context.Context, topic string, forwarded bool, 
 			e.Began = e.Ended
 		}
 		ended := e.Ended.UTC()
-		return ops.Deletion{Topic: topic, Phase: "ended", QueuedAt: e.Began.UTC(), EndedAt: &ended, By: e.By, Reasons: []ops.DeletionReason{}, Replicas: []ops.ReplicaDeletion{}}, nil
+		return klammapi.Deletion{Topic: topic, Phase: "ended", QueuedAt: e.Began.UTC(), EndedAt: &ended, By: e.By, Reasons: []klammapi.DeletionReason{}, Replicas: []klammapi.ReplicaDeletion{}}, nil
 	}
 	return nil, &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("topic %q is not being deleted", topic)}
 }
 
 // askController forwards a request for deletions to the controller.
-func (s *Resources) askController(ctx context.Context, forwarded bool) ([]ops.Deletion, error) {
+func (s *Resources) askController(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
 	id := s.Controller.ActiveControllerID()
 	if id == cluster.NoBroker || forwarded {
 		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is not the controller, and does not know the controller at the moment; try again", s.Broker)}
@@ -103,7 +102,7 @@ func (s *Resources) webAddressOf(ctx context.Context, id cluster.BrokerID) (stri
 	return reg.Klamm.Web, nil
 }
 
-func fetchDeletions(ctx context.Context, addr string) ([]ops.Deletion, error) {
+func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/api/v1/deletions", http.NoBody)
 	if err != nil {
 		return nil, err
@@ -117,7 +116,7 @@ func fetchDeletions(ctx context.Context, addr string) ([]ops.Deletion, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("status %s", resp.Status)
 	}
-	out := []ops.Deletion{}
+	out := []klammapi.Deletion{}
 	err = json.NewDecoder(http.MaxBytesReader(nil, resp.Body, deletionsBytesMax)).Decode(&out)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return nil, fmt.Errorf("its list of deletions has more than %d MiB", deletionsBytesMax>>20)

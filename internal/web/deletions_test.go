@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // A broker that is not the controller shows the controller's deletions. The controller must not forward its request
@@ -26,7 +26,7 @@ func TestDeletionsAreReadFromTheControllersWebAddress(t *testing.T) {
 			http.Error(w, "unexpected", http.StatusTeapot)
 			return
 		}
-		_ = json.NewEncoder(w).Encode([]ops.Deletion{want})
+		_ = json.NewEncoder(w).Encode([]klammapi.Deletion{want})
 	}))
 	defer srv.Close()
 	got, err := fetchDeletions(t.Context(), strings.TrimPrefix(srv.URL, "http://"))
@@ -34,7 +34,7 @@ func TestDeletionsAreReadFromTheControllersWebAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, _ := json.Marshal(got)
-	b, _ := json.Marshal([]ops.Deletion{want})
+	b, _ := json.Marshal([]klammapi.Deletion{want})
 	if string(a) != string(b) {
 		t.Errorf("got %s, want %s", a, b)
 	}

@@ -11,21 +11,22 @@ import (
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
-	"klamm/internal/tools/ops"
 )
 
 // findingsTimeout limits the time to ask the controller and the store. If they are busy, their findings come later.
 const findingsTimeout = time.Second
 
-// Examiner collects the state from which ops.State derives the findings of `klamm doctor`. It does so within the
+// Examiner collects the state from which finding.State derives the findings of `klamm doctor`. It does so within the
 // broker, because a scrape must be cheap and has no login.
 type Examiner struct {
 	Resources  *Resources
-	Status     func() ops.BrokerStatus // of this broker: its disks and its throttle
-	TrashRules func() ops.TrashRules
-	Groups     func(seesGroup, seesTopic func(string) bool) []ops.Group // that are coordinated here
-	Held       func(sees func(topic string) bool) ops.HeldTopics
+	Status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
+	TrashRules func() klammapi.TrashRules
+	Groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
+	Held       func(sees func(topic string) bool) klammapi.HeldTopics
 	Notes      LogNotes
 }
 
@@ -41,7 +42,7 @@ type scope struct {
 
 // Findings returns the findings that this broker reports in its metrics. Each finding is reported by one broker: the
 // controller reports partitions, deletions and throttles, a coordinator its groups, and every broker its own disks.
-func (x *Examiner) Findings() []ops.Finding {
+func (x *Examiner) Findings() []finding.Finding {
 	s, all := x.Resources, func(string) bool { return true }
 	image, controls := s.Topics.Image(), s.Controller.IsActive()
 	held := func(topic string) bool { return reporterOf(image, topic) == s.Broker }
@@ -62,22 +63,22 @@ func (s *Server) findings(r *http.Request) (any, error) {
 	topics, seesCluster := s.access.topicsFor(r), s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
 	found := s.o.Examiner.examine(r.Context(), scope{whole: true, throttle: seesCluster, files: seesCluster,
 		topic: topics, held: topics, group: func(name string) bool { return s.access.mayDescribe(r, acl.Group, name) }})
-	return append([]ops.Finding{}, found...), nil
+	return append([]finding.Finding{}, found...), nil
 }
 
-func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
+func (x *Examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	s := x.Resources
 	image, status := s.Topics.Image(), x.Status()
-	own := ops.Broker{ID: int32(s.Broker), Address: "here", Controller: image.Controller() != cluster.NoBroker}
+	own := klammapi.Broker{ID: int32(s.Broker), Address: "here", Controller: image.Controller() != cluster.NoBroker}
 	own.SetStatus(status)
-	state := ops.State{Brokers: []ops.Broker{own}, Rules: x.TrashRules(), Groups: x.Groups(in.group, in.topic), Held: x.Held(in.held)}
+	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.TrashRules(), Groups: x.Groups(in.group, in.topic), Held: x.Held(in.held)}
 	if in.files {
-		state.Noted = []ops.NotedLogs{x.Notes.Report(in.topic)}
+		state.Noted = []klammapi.NotedLogs{x.Notes.Report(in.topic)}
 	}
 	if in.whole {
 		for _, b := range image.Brokers() {
 			if b.ID != s.Broker {
-				state.Brokers = append(state.Brokers, ops.Broker{ID: int32(b.ID), Address: "there", Bytes: -1, Free: -1})
+				state.Brokers = append(state.Brokers, klammapi.Broker{ID: int32(b.ID), Address: "there", Bytes: -1, Free: -1})
 			}
 		}
 		state.Partitions = s.counts(in.topic)
@@ -93,7 +94,7 @@ func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
 	if in.throttle && s.Controller.IsActive() {
 		state.LeftThrottle = s.leftThrottle(ctx, slices.Clone(state.Brokers))
 	}
-	if state.Rules.Threatens(own) { // only then, because it reads the store
+	if finding.TrashThreatened(state.Rules, own) { // only then, because it reads the store
 		state.Trash, _ = s.Trash(ctx, in.topic)
 	}
 	if in.whole {
@@ -104,7 +105,7 @@ func (x *Examiner) examine(ctx context.Context, in scope) []ops.Finding {
 
 // leftThrottle returns the lowest throttle of the brokers if no partition is being moved, or 0. It needs the active
 // controller. It fills in the throttles of other brokers from their settings in the store.
-func (s *Resources) leftThrottle(ctx context.Context, brokers []ops.Broker) ops.Bytes {
+func (s *Resources) leftThrottle(ctx context.Context, brokers []klammapi.Broker) klammapi.Bytes {
 	var reads coord.Reads
 	settings := make([]*coord.Found[map[string]string], len(brokers))
 	for i, b := range brokers {
@@ -117,10 +118,10 @@ func (s *Resources) leftThrottle(ctx context.Context, brokers []ops.Broker) ops.
 	}
 	for i, found := range settings {
 		if found != nil && found.Err == nil {
-			brokers[i].Throttle = ops.ThrottleIn(found.Value)
+			brokers[i].Throttle = klammapi.ThrottleIn(found.Value)
 		}
 	}
-	if rate := ops.ThrottleOf(brokers); rate > 0 && s.nothingMoves(ctx) {
+	if rate := klammapi.ThrottleOf(brokers); rate > 0 && s.nothingMoves(ctx) {
 		return rate
 	}
 	return 0
@@ -140,14 +141,14 @@ func (s *Resources) nothingMoves(ctx context.Context) bool {
 }
 
 // addAbsent adds the brokers that have replicas but are not registered.
-func addAbsent(s *ops.State) {
+func addAbsent(s *finding.State) {
 	known := map[int32]bool{}
 	for _, b := range s.Brokers {
 		known[b.ID] = true
 	}
 	for id := range s.Partitions.Brokers {
 		if !known[id] {
-			s.Brokers = append(s.Brokers, ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1})
+			s.Brokers = append(s.Brokers, klammapi.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1})
 		}
 	}
 }

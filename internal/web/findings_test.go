@@ -12,7 +12,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // twoTopics returns a cache in which broker 1 is the controller, broker 2 leads "led", and "offline" has no leader.
@@ -47,20 +47,20 @@ func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T
 	}
 	reads := 0
 	store.SetHook(func(memstore.Call) memstore.Fault { reads++; return memstore.Fault{} })
-	var free ops.Bytes
+	var free klammapi.Bytes
 	x := &Examiner{
 		Resources:  &Resources{Broker: 2, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()},
-		Status:     func() ops.BrokerStatus { return ops.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
-		TrashRules: func() ops.TrashRules { return ops.TrashRules{Percent: 85} },
-		Groups: func(seesGroup, _ func(string) bool) []ops.Group {
-			return slices.DeleteFunc([]ops.Group{{Name: "g", Behind: 20_000}}, func(g ops.Group) bool { return !seesGroup(g.Name) })
+		Status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
+		TrashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
+		Groups: func(seesGroup, _ func(string) bool) []klammapi.Group {
+			return slices.DeleteFunc([]klammapi.Group{{Name: "g", Behind: 20_000}}, func(g klammapi.Group) bool { return !seesGroup(g.Name) })
 		},
-		Held: func(sees func(string) bool) ops.HeldTopics {
-			return ops.HeldTopics{Unknown: slices.DeleteFunc([]string{"led"}, func(topic string) bool { return !sees(topic) })}
+		Held: func(sees func(string) bool) klammapi.HeldTopics {
+			return klammapi.HeldTopics{Unknown: slices.DeleteFunc([]string{"led"}, func(topic string) bool { return !sees(topic) })}
 		},
 	}
 	for _, c := range []struct {
-		free ops.Bytes
+		free klammapi.Bytes
 		sees bool
 		want []string
 	}{

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/replica"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/tools/ops"
 )
 
 const (
 	historyTopics   = 200 // the busiest topics, which have a history of their own
-	samplesPerTopic = int(time.Minute / ops.SampleEvery)
+	samplesPerTopic = int(time.Minute / klammapi.SampleEvery)
 )
 
 // History keeps the broker's figures of the last hour in memory, so that the console has charts without Prometheus. It
@@ -25,7 +25,7 @@ type History struct {
 	requests func() *wire.Stats
 	mu       struct {
 		sync.Mutex
-		samples []ops.Sample // oldest first
+		samples []klammapi.Sample // oldest first
 		topics  map[string]*topicHistory
 	}
 	before traffic // at the last sample
@@ -40,7 +40,7 @@ type traffic struct {
 
 type topicHistory struct {
 	in, out int64 // counters
-	ops.TopicHistory
+	klammapi.TopicHistory
 }
 
 // NewHistory returns an empty History. requests returns the measures of the request server.
@@ -52,7 +52,7 @@ func NewHistory(replicas *replica.Manager, requests func() *wire.Stats) *History
 
 // Run takes samples until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	tick := time.NewTicker(ops.SampleEvery)
+	tick := time.NewTicker(klammapi.SampleEvery)
 	defer tick.Stop()
 	for {
 		h.take()
@@ -80,7 +80,7 @@ func (h *History) take() {
 		return
 	}
 	passed := now.at.Sub(was.at)
-	s := ops.Sample{At: now.at.Unix(), Written: perSecond(now.in, was.in, passed), Read: perSecond(now.out, was.out, passed),
+	s := klammapi.Sample{At: now.at.Unix(), Written: perSecond(now.in, was.in, passed), Read: perSecond(now.out, was.out, passed),
 		Records: perSecond(now.records, was.records, passed), Behind: m.UnderReplicated}
 	if times := h.requests().Key(int16(kmsg.Produce)).Times(); times != nil {
 		q := times.Total.Quantiles(0.5, 0.99)
@@ -88,7 +88,7 @@ func (h *History) take() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mu.samples = lastOf(append(h.mu.samples, s), ops.SamplesKept)
+	h.mu.samples = lastOf(append(h.mu.samples, s), klammapi.SamplesKept)
 }
 
 func lastOf[T any](list []T, n int) []T { return slices.Delete(list, 0, max(len(list)-n, 0)) }
@@ -106,7 +106,7 @@ func (h *History) takeTopics() {
 		if one == nil || t.BytesIn < one.in { // new, or another topic with the same name
 			one = &topicHistory{in: t.BytesIn, out: t.BytesOut}
 		} else {
-			one.Written = lastOf(append(one.Written, perSecond(t.BytesIn, one.in, time.Minute)), ops.TopicSamples)
+			one.Written = lastOf(append(one.Written, perSecond(t.BytesIn, one.in, time.Minute)), klammapi.TopicSamples)
 			one.Read = perSecond(t.BytesOut, one.out, time.Minute)
 			one.in, one.out = t.BytesIn, t.BytesOut
 		}
@@ -116,24 +116,24 @@ func (h *History) takeTopics() {
 }
 
 // Report returns the last hour, with the topics for which sees returns true.
-func (h *History) Report(sees func(topic string) bool) ops.BrokerHistory {
+func (h *History) Report(sees func(topic string) bool) klammapi.BrokerHistory {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	out := ops.BrokerHistory{Samples: slices.Clone(h.mu.samples), Topics: map[string]ops.TopicHistory{}}
+	out := klammapi.BrokerHistory{Samples: slices.Clone(h.mu.samples), Topics: map[string]klammapi.TopicHistory{}}
 	for name, t := range h.mu.topics {
 		if len(t.Written) > 0 && sees(name) {
-			out.Topics[name] = ops.TopicHistory{Written: slices.Clone(t.Written), Read: t.Read}
+			out.Topics[name] = klammapi.TopicHistory{Written: slices.Clone(t.Written), Read: t.Read}
 		}
 	}
 	return out
 }
 
 // Rates returns the bytes a second that clients have written and read in the last sample.
-func (h *History) Rates() (in, out ops.Rate) {
+func (h *History) Rates() (in, out klammapi.Rate) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if n := len(h.mu.samples); n > 0 {
-		return ops.Rate(h.mu.samples[n-1].Written), ops.Rate(h.mu.samples[n-1].Read)
+		return klammapi.Rate(h.mu.samples[n-1].Written), klammapi.Rate(h.mu.samples[n-1].Read)
 	}
 	return 0, 0
 }

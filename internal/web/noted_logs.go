@@ -8,8 +8,8 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 )
 
 // LogNotes collects the facts about this broker's logs that an operator should know.
@@ -25,15 +25,15 @@ type LogNotes struct {
 
 // Report returns the notes about the topics that pass sees. Records that were set aside or lost come in the order of
 // their age, the newest first.
-func (n LogNotes) Report(sees func(topic string) bool) ops.NotedLogs {
-	out, image := ops.NotedLogs{Broker: int32(n.Broker)}, n.Topics.Image()
+func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
+	out, image := klammapi.NotedLogs{Broker: int32(n.Broker)}, n.Topics.Image()
 	for _, a := range slices.Backward(n.Logs.SetAside()) {
 		switch tp := a.TopicPartition(); {
 		case !sees(tp.Topic):
 		case a.Lost():
 			out.Lost.Add(a.Path(), fmt.Sprintf("from offset %d", a.Offset))
 		default:
-			out.Cut.Add(a.Path(), fmt.Sprintf("%s from offset %d", ops.Plural(a.Records, "record"), a.Offset))
+			out.Cut.Add(a.Path(), fmt.Sprintf("%s from offset %d", klammapi.Plural(a.Records, "record"), a.Offset))
 			p, _ := image.Partition(tp)
 			out.OnlyCopy = out.OnlyCopy || len(p.Replicas) == 1
 		}

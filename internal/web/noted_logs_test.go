@@ -11,9 +11,10 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 )
 
 func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
@@ -35,14 +36,14 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	_, err = l.AppendAsLeader(batch, commitlog.AppendOptions{})
 	check(err)
 	check(l.Keep())
-	x := &Examiner{Resources: &Resources{Broker: 2, Topics: twoTopics()}, Status: ops.UnknownStatus,
+	x := &Examiner{Resources: &Resources{Broker: 2, Topics: twoTopics()}, Status: klammapi.UnknownStatus,
 		Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 			Strays: func() []replica.StrayReplica {
 				return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
 			}},
-		TrashRules: func() ops.TrashRules { return ops.TrashRules{} },
-		Groups:     func(_, _ func(string) bool) []ops.Group { return nil },
-		Held:       func(func(string) bool) ops.HeldTopics { return ops.HeldTopics{} },
+		TrashRules: func() klammapi.TrashRules { return klammapi.TrashRules{} },
+		Groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
+		Held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
 	}
 	for _, c := range []struct {
 		topic, cluster bool
@@ -57,7 +58,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 			t.Errorf("%+v: %+v", c, found)
 		}
 	}
-	for sees, want := range map[bool][]ops.Evidence{true: {{Where: "d/secret-1"}}, false: nil} {
+	for sees, want := range map[bool][]finding.Evidence{true: {{Where: "d/secret-1"}}, false: nil} {
 		if got := x.Notes.Report(func(string) bool { return sees }).Stray.First; !slices.Equal(got, want) {
 			t.Errorf("the strays are %v, want %v: the other log is kept", got, want)
 		}

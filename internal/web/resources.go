@@ -19,7 +19,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/tools/ops"
 )
 
 // Resources answers questions about deleted topics. The web API, the console and klamm's own requests over Kafka's
@@ -52,7 +51,7 @@ func (s *Resources) read(ctx context.Context, path string, sees func(topic strin
 	topic, isDeletion := strings.CutSuffix(topic, "/deletion")
 	switch {
 	case path == "/broker":
-		return ops.Software{Version: s.Version}, nil
+		return klammapi.Release{Version: s.Version}, nil
 	case path == "/partitions":
 		return s.counts(sees), nil
 	case strings.HasPrefix(path, "/waiting/"):
@@ -79,28 +78,28 @@ func (s *Resources) read(ctx context.Context, path string, sees func(topic strin
 
 // recoveries returns the partitions that wait for a more complete replica, of the topics that pass sees. Only the
 // controller knows them.
-func (s *Resources) recoveries(ctx context.Context, sees func(topic string) bool) ([]ops.Recovery, error) {
+func (s *Resources) recoveries(ctx context.Context, sees func(topic string) bool) ([]klammapi.Recovery, error) {
 	waiting, err := s.Controller.WaitingPartitions(ctx)
 	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(waiting, func(a, b controller.WaitingPartition) int { return a.Compare(b.TopicPartition) })
-	out := []ops.Recovery{}
+	out := []klammapi.Recovery{}
 	for _, p := range waiting {
 		if sees(p.Topic) {
-			out = append(out, ops.Recovery{Topic: p.Topic, Partition: p.Partition, Reason: p.Detail})
+			out = append(out, klammapi.Recovery{Topic: p.Topic, Partition: p.Partition, Reason: p.Detail})
 		}
 	}
 	return out, nil
 }
 
 // klammBrokers returns the brokers that run klamm, or have run it when they were last up.
-func (s *Resources) klammBrokers(ctx context.Context) (ops.KlammBrokers, error) {
+func (s *Resources) klammBrokers(ctx context.Context) (klammapi.KlammBrokers, error) {
 	names, err := coord.List(ctx, s.Store, coord.KlammBrokersPath)
 	if err != nil {
-		return ops.KlammBrokers{}, fmt.Errorf("list the brokers that run klamm: %w", err)
+		return klammapi.KlammBrokers{}, fmt.Errorf("list the brokers that run klamm: %w", err)
 	}
-	out := ops.KlammBrokers{IDs: []int32{}}
+	out := klammapi.KlammBrokers{IDs: []int32{}}
 	for _, name := range names {
 		if id, ok := coord.ParseBrokerName(name); ok {
 			out.IDs = append(out.IDs, int32(id))
@@ -110,8 +109,8 @@ func (s *Resources) klammBrokers(ctx context.Context) (ops.KlammBrokers, error) 
 }
 
 // Leftovers returns the replicas that absent brokers have to remove when they return, of the topics that pass sees.
-func (s *Resources) Leftovers(ctx context.Context, sees func(topic string) bool) ([]ops.Leftover, error) {
-	out := []ops.Leftover{}
+func (s *Resources) Leftovers(ctx context.Context, sees func(topic string) bool) ([]klammapi.Leftover, error) {
+	out := []klammapi.Leftover{}
 	brokers, err := coord.List(ctx, s.Store, coord.LeftoversPath)
 	if err != nil {
 		return nil, fmt.Errorf("list leftovers: %w", err)
@@ -126,18 +125,18 @@ func (s *Resources) Leftovers(ctx context.Context, sees func(topic string) bool)
 			return nil, err
 		}
 		for _, l := range records {
-			out = append(out, ops.Leftover{Broker: int32(id), Topic: l.Topic, TopicID: l.TopicID.String(), Partitions: l.Partitions,
+			out = append(out, klammapi.Leftover{Broker: int32(id), Topic: l.Topic, TopicID: l.TopicID.String(), Partitions: l.Partitions,
 				Since: time.UnixMilli(l.TimestampMs).UTC()})
 		}
 	}
-	return slices.DeleteFunc(out, func(l ops.Leftover) bool { return !sees(l.Topic) }), nil
+	return slices.DeleteFunc(out, func(l klammapi.Leftover) bool { return !sees(l.Topic) }), nil
 }
 
 // deletedTopicCost is the memory for a topic in the list of the trash, with its JSON.
 const deletedTopicCost = 2 << 10
 
 // Trash returns the deleted topics that can be restored and pass sees, the latest first. One list is made at a time.
-func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]ops.DeletedTopic, error) {
+func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]klammapi.DeletedTopic, error) {
 	s.trashOnce.Do(func() { s.trashTurn = wait.NewTurns(1) })
 	if !s.trashTurn.Take(ctx, "") {
 		return nil, fmt.Errorf("wait for other lists of deleted topics: %w", ctx.Err())
@@ -145,7 +144,7 @@ func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]
 	defer s.trashTurn.Give()
 	memory := s.Memory.Client("list of the trash")
 	defer memory.GiveAllAndClose()
-	out := []ops.DeletedTopic{}
+	out := []klammapi.DeletedTopic{}
 	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
 		topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
 		memory.AddEstimate(int64(deletedTopicCost * len(topics)))
@@ -158,12 +157,12 @@ func (s *Resources) Trash(ctx context.Context, sees func(topic string) bool) ([]
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(out, func(a, b ops.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
+	slices.SortFunc(out, func(a, b klammapi.DeletedTopic) int { return b.DeletedAt.Compare(a.DeletedAt) })
 	return out, nil
 }
 
-func (s *Resources) deletedTopic(t coord.TrashNode, sizes map[int32]ops.Bytes) ops.DeletedTopic {
-	out := ops.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy, On: sizes,
+func (s *Resources) deletedTopic(t coord.TrashNode, sizes map[int32]klammapi.Bytes) klammapi.DeletedTopic {
+	out := klammapi.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy, On: sizes,
 		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC()}
 	_, out.NameTaken = s.Topics.Image().Topic(t.Topic)
 	for _, n := range sizes {
@@ -173,7 +172,7 @@ func (s *Resources) deletedTopic(t coord.TrashNode, sizes map[int32]ops.Bytes) o
 }
 
 // trashSizes returns the size of the data that each broker has of deleted topics.
-func (s *Resources) trashSizes(ctx context.Context, topics []coord.TrashNode) (map[cluster.TopicID]map[int32]ops.Bytes, error) {
+func (s *Resources) trashSizes(ctx context.Context, topics []coord.TrashNode) (map[cluster.TopicID]map[int32]klammapi.Bytes, error) {
 	type report struct {
 		topic  cluster.TopicID
 		broker cluster.BrokerID
@@ -192,7 +191,7 @@ func (s *Resources) trashSizes(ctx context.Context, topics []coord.TrashNode) (m
 			}
 		}
 	}
-	sizes := map[cluster.TopicID]map[int32]ops.Bytes{}
+	sizes := map[cluster.TopicID]map[int32]klammapi.Bytes{}
 	if err := reads.Do(ctx, s.Store); err != nil {
 		return nil, err
 	}
@@ -201,9 +200,9 @@ func (s *Resources) trashSizes(ctx context.Context, topics []coord.TrashNode) (m
 			continue
 		}
 		if sizes[r.topic] == nil {
-			sizes[r.topic] = map[int32]ops.Bytes{}
+			sizes[r.topic] = map[int32]klammapi.Bytes{}
 		}
-		sizes[r.topic][int32(r.broker)] = ops.Bytes(r.Value.Bytes)
+		sizes[r.topic][int32(r.broker)] = klammapi.Bytes(r.Value.Bytes)
 	}
 	return sizes, nil
 }

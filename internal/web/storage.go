@@ -6,17 +6,17 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 )
 
 // Storage returns a summary of this broker's partitions. It only names topics that pass sees.
-func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) bool) (out ops.Storage) {
+func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) bool) (out klammapi.Storage) {
 	dirs := logs.Dirs()
 	for _, d := range dirs {
-		out.Dirs = append(out.Dirs, ops.LogDir{Broker: int32(s.Broker), Dir: d.Path, Partitions: d.Logs, Free: ops.Bytes(d.Usage.Usable)})
+		out.Dirs = append(out.Dirs, klammapi.LogDir{Broker: int32(s.Broker), Dir: d.Path, Partitions: d.Logs, Free: klammapi.Bytes(d.Usage.Usable)})
 	}
-	dirOf := func(log *commitlog.Log) *ops.LogDir {
+	dirOf := func(log *commitlog.Log) *klammapi.LogDir {
 		at := 0
 		for out.Dirs[at].Dir != log.Dir() {
 			at++
@@ -24,31 +24,31 @@ func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) boo
 		return &out.Dirs[at]
 	}
 	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
-		tp, size := log.TopicPartition(), ops.Bytes(log.Size())
+		tp, size := log.TopicPartition(), klammapi.Bytes(log.Size())
 		if dirOf(log).Bytes += size; visible {
-			out.Add(ops.StoredPartition{Topic: tp.Topic, Partition: tp.Partition, Bytes: size}, leads)
+			out.Add(klammapi.StoredPartition{Topic: tp.Topic, Partition: tp.Partition, Bytes: size}, leads)
 		}
 	})
 	out.Finish()
 	for _, log := range logs.Futures() {
 		dirOf(log).Arriving++
-		dirOf(log).Bytes += ops.Bytes(log.Size())
+		dirOf(log).Bytes += klammapi.Bytes(log.Size())
 	}
 	for i, d := range dirs {
 		if d.Err != nil {
 			out.Dirs[i].Error, out.Dirs[i].Bytes = d.Err.Error(), -1
 		}
 	}
-	slices.SortFunc(out.Dirs, func(a, b ops.LogDir) int { return strings.Compare(a.Dir, b.Dir) })
+	slices.SortFunc(out.Dirs, func(a, b klammapi.LogDir) int { return strings.Compare(a.Dir, b.Dir) })
 	return out
 }
 
 // LedSizes returns the bytes in the partitions that this broker leads, for the topics with records that pass sees.
-func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) ops.TopicSizes {
-	sizes := make(ops.TopicSizes, 0, s.Topics.Image().TopicCount())
+func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) klammapi.TopicSizes {
+	sizes := make(klammapi.TopicSizes, 0, s.Topics.Image().TopicCount())
 	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
 		if size := log.Size(); size > 0 && leads && visible {
-			sizes = sizes.Add(log.TopicPartition().Topic, ops.Bytes(size))
+			sizes = sizes.Add(log.TopicPartition().Topic, klammapi.Bytes(size))
 		}
 	})
 	return sizes
@@ -69,7 +69,7 @@ func (s *Resources) eachLog(logs *commitlog.Manager, sees func(topic string) boo
 }
 
 // waitingFor returns the partitions that wait for a broker, of the topics that pass sees.
-func waitingFor(image *metadata.Image, broker cluster.BrokerID, sees func(topic string) bool) (w ops.Waiting) {
+func waitingFor(image *metadata.Image, broker cluster.BrokerID, sees func(topic string) bool) (w klammapi.Waiting) {
 	for t := range image.Topics() {
 		if !sees(t.Name) {
 			continue

@@ -11,7 +11,6 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/tools/ops"
 )
 
 // Limits of one query, which is compared with every topic.
@@ -20,9 +19,9 @@ const (
 	patternsBytesMax = 4 << 10
 )
 
-// SelectTopics answers an ops.TopicQuery in JSON with the topics that pass sees.
-func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(topic string) bool) (*ops.TopicSelection, error) {
-	var q ops.TopicQuery
+// SelectTopics answers an klammapi.TopicQuery in JSON with the topics that pass sees.
+func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(topic string) bool) (*klammapi.TopicSelection, error) {
+	var q klammapi.TopicQuery
 	if err := json.Unmarshal(query, &q); err != nil || q.Limit < 0 || len(q.Text)+len(strings.Join(q.Patterns, ",")) > patternsBytesMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
@@ -38,9 +37,9 @@ func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(to
 	return out, nil
 }
 
-func (s *Resources) selectTopics(image *metadata.Image, q ops.TopicQuery, sees func(topic string) bool) *ops.TopicSelection {
+func (s *Resources) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees func(topic string) bool) *klammapi.TopicSelection {
 	limit := min(q.Limit, selectedMax, image.TopicCount())
-	out := &ops.TopicSelection{Topics: make([]ops.Topic, 0, limit)}
+	out := &klammapi.TopicSelection{Topics: make([]klammapi.Topic, 0, limit)}
 	add := func(t *metadata.Topic) {
 		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil {
 			return
@@ -75,12 +74,12 @@ func (s *Resources) selectTopics(image *metadata.Image, q ops.TopicQuery, sees f
 	return out
 }
 
-func isInternal(t *metadata.Topic) bool { return t.Internal || t.Name == ops.AuditTopic }
+func isInternal(t *metadata.Topic) bool { return t.Internal || t.Name == klammapi.AuditTopic }
 
 // topicRow returns a topic without its size.
-func topicRow(t *metadata.Topic) ops.Topic {
-	row := ops.Topic{Name: t.Name, Partitions: len(t.Partitions), Bytes: -1, Internal: isInternal(t)}
-	var p ops.Problems
+func topicRow(t *metadata.Topic) klammapi.Topic {
+	row := klammapi.Topic{Name: t.Name, Partitions: len(t.Partitions), Bytes: -1, Internal: isInternal(t)}
+	var p klammapi.Problems
 	for _, part := range t.Partitions {
 		row.Copies = max(row.Copies, len(part.Replicas))
 		if part.Leader == cluster.NoBroker {
@@ -89,7 +88,7 @@ func topicRow(t *metadata.Topic) ops.Topic {
 			p.NotInSync++
 		}
 	}
-	if p != (ops.Problems{}) {
+	if p != (klammapi.Problems{}) {
 		row.Problems = &p
 	}
 	return row
@@ -98,15 +97,15 @@ func topicRow(t *metadata.Topic) ops.Topic {
 // countedImage has the numbers of all partitions of an image.
 type countedImage struct {
 	image  weak.Pointer[metadata.Image]
-	counts *ops.PartitionCounts
+	counts *klammapi.PartitionCounts
 }
 
 // counts is countPartitions with a cache for users who see all topics. Every page of the console needs the result.
-func (s *Resources) counts(sees func(topic string) bool) *ops.PartitionCounts {
+func (s *Resources) counts(sees func(topic string) bool) *klammapi.PartitionCounts {
 	return s.countsOf(s.Topics.Image(), sees)
 }
 
-func (s *Resources) countsOf(image *metadata.Image, sees func(topic string) bool) *ops.PartitionCounts {
+func (s *Resources) countsOf(image *metadata.Image, sees func(topic string) bool) *klammapi.PartitionCounts {
 	for _, name := range image.TopicNames() {
 		if !sees(name) {
 			return countPartitions(image, sees)
@@ -121,32 +120,32 @@ func (s *Resources) countsOf(image *metadata.Image, sees func(topic string) bool
 }
 
 // countPartitions counts the partitions of the topics that pass sees.
-func countPartitions(image *metadata.Image, sees func(topic string) bool) *ops.PartitionCounts {
-	n := &ops.PartitionCounts{}
+func countPartitions(image *metadata.Image, sees func(topic string) bool) *klammapi.PartitionCounts {
+	n := &klammapi.PartitionCounts{}
 	for t := range image.Topics() {
 		if !sees(t.Name) {
 			continue
 		}
 		n.AddTopic(isInternal(t))
 		for _, p := range t.Partitions {
-			ops.AddPartition(n, p.Leader, p.Replicas, p.ISR)
+			klammapi.AddPartition(n, p.Leader, p.Replicas, p.ISR)
 		}
 	}
 	return n
 }
 
 // Status returns the state of this broker's log dirs.
-func Status(logs *commitlog.Manager) ops.BrokerStatus {
-	s := ops.UnknownStatus()
+func Status(logs *commitlog.Manager) klammapi.BrokerStatus {
+	s := klammapi.UnknownStatus()
 	for _, dir := range logs.Dirs() {
 		if !dir.Online {
 			s.FailedDirs = append(s.FailedDirs, dir.Path)
 			continue
 		}
-		s.AddDir(0, ops.Bytes(dir.Usage.Usable), ops.Bytes(dir.Usage.Capacity()))
+		s.AddDir(0, klammapi.Bytes(dir.Usage.Usable), klammapi.Bytes(dir.Usage.Capacity()))
 	}
 	if s.Bytes >= 0 {
-		s.Bytes = ops.Bytes(logs.Size())
+		s.Bytes = klammapi.Bytes(logs.Size())
 	}
 	return s
 }

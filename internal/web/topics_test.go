@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/metadata"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // A page has the wanted topics first. Topics that the user may not see are neither shown nor counted.
@@ -23,15 +23,15 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 	cache.Apply(update)
 	sees := func(topic string) bool { return topic != "secret-orders" }
 	for _, c := range []struct {
-		query        ops.TopicQuery
+		query        klammapi.TopicQuery
 		want         string
 		all, matches int
 	}{
-		{ops.TopicQuery{Limit: 10}, "Orders-us orders-eu payments", 3, 3},
-		{ops.TopicQuery{Limit: 2, First: []string{"payments", "secret-orders", "gone"}}, "payments Orders-us", 3, 3},
-		{ops.TopicQuery{Limit: 1, Skip: 1, Internal: true}, "__consumer_offsets", 4, 4},
-		{ops.TopicQuery{Limit: 10, Text: "ORDERS", Internal: true}, "Orders-us orders-eu", 4, 2},
-		{ops.TopicQuery{Limit: 1, Patterns: []string{"orders*", "pay*"}}, "orders-eu", 3, 2},
+		{klammapi.TopicQuery{Limit: 10}, "Orders-us orders-eu payments", 3, 3},
+		{klammapi.TopicQuery{Limit: 2, First: []string{"payments", "secret-orders", "gone"}}, "payments Orders-us", 3, 3},
+		{klammapi.TopicQuery{Limit: 1, Skip: 1, Internal: true}, "__consumer_offsets", 4, 4},
+		{klammapi.TopicQuery{Limit: 10, Text: "ORDERS", Internal: true}, "Orders-us orders-eu", 4, 2},
+		{klammapi.TopicQuery{Limit: 1, Patterns: []string{"orders*", "pay*"}}, "orders-eu", 3, 2},
 	} {
 		got := new(Resources).selectTopics(cache.Image(), c.query, sees)
 		if names := strings.Join(got.Names(), " "); names != c.want || got.All != c.all || got.Matches != c.matches {

@@ -22,7 +22,6 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/tools/ops"
 )
 
 const (
@@ -174,7 +173,7 @@ func (a *Audit) Run(ctx context.Context) error {
 			a.mu.lost = 0
 			a.mu.Unlock()
 			if lost > 0 {
-				a.o.Log.Warn("changes are missing in the audit topic, because the broker could not write them in time", "topic", ops.AuditTopic, "changes", lost)
+				a.o.Log.Warn("changes are missing in the audit topic, because the broker could not write them in time", "topic", klammapi.AuditTopic, "changes", lost)
 			}
 			if len(batch) == 0 {
 				break
@@ -191,7 +190,7 @@ func (a *Audit) Run(ctx context.Context) error {
 				continue
 			}
 			if !failing && ctx.Err() == nil {
-				a.o.Log.Warn("cannot write to the audit topic, retrying", "topic", ops.AuditTopic, "err", err, "wait", retryPause)
+				a.o.Log.Warn("cannot write to the audit topic, retrying", "topic", klammapi.AuditTopic, "err", err, "wait", retryPause)
 			}
 			failing = true
 			if !wait.Sleep(ctx, retryPause) {
@@ -215,7 +214,7 @@ func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	image := a.o.Topics.Image()
-	topic, ok := image.Topic(ops.AuditTopic)
+	topic, ok := image.Topic(klammapi.AuditTopic)
 	if !ok {
 		if err := a.o.CreateTopic(ctx, topicSettings(len(image.Brokers()))); err != nil {
 			return err
@@ -251,7 +250,7 @@ func produceTo(ctx context.Context, conn interface {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(writeTimeout.Milliseconds())
 	t, p := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	t.Topic, p.Records = ops.AuditTopic, records
+	t.Topic, p.Records = klammapi.AuditTopic, records
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	resp, err := conn.Request(ctx, req)
@@ -270,7 +269,7 @@ func produceTo(ctx context.Context, conn interface {
 
 // topicSettings returns a topic that keeps changes for 90 days, up to 256 MB.
 func topicSettings(brokers int) topics.NewTopic {
-	t := topics.NewTopic{Name: ops.AuditTopic, Partitions: 1, ReplicationFactor: int16(min(brokers, 3))}
+	t := topics.NewTopic{Name: klammapi.AuditTopic, Partitions: 1, ReplicationFactor: int16(min(brokers, 3))}
 	for key, value := range map[string]string{"retention.ms": "7776000000", "retention.bytes": "268435456", "segment.bytes": "16777216"} {
 		t.Settings = append(t.Settings, topics.Setting{Name: key, Value: &value})
 	}

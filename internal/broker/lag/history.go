@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Limits of a History. Groups beyond them have none.
@@ -37,7 +37,7 @@ func NewHistory(r Reader) *History {
 
 // Run takes samples until ctx ends.
 func (h *History) Run(ctx context.Context) error {
-	wait.Every(ctx, ops.TrendEvery, func(time.Time) { h.add(h.read(ctx)) })
+	wait.Every(ctx, klammapi.TrendEvery, func(time.Time) { h.add(h.read(ctx)) })
 	return nil
 }
 
@@ -66,9 +66,9 @@ func (h *History) add(groups []Group, complete bool) {
 
 // Trends returns the groups of a query, and all groups that fall behind. The figures add up all topics of a group, so
 // the client must see the group and each of them.
-func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]ops.GroupTrend {
+func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string) bool) map[string]klammapi.GroupTrend {
 	slices.Sort(q.Groups)
-	out := map[string]ops.GroupTrend{}
+	out := map[string]klammapi.GroupTrend{}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, p := range h.mu.groups {
@@ -76,7 +76,7 @@ func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) boo
 		if !asked && p.falling == nil || !seesGroup(name) || !p.seenBy(seesTopic) {
 			continue
 		}
-		t := ops.GroupTrend{Falling: p.falling}
+		t := klammapi.GroupTrend{Falling: p.falling}
 		if asked {
 			t.Behind, t.Read, t.Arrive = p.series(q.Rates)
 		}
@@ -87,19 +87,21 @@ func (h *History) Trends(q ops.TrendQuery, seesGroup, seesTopic func(string) boo
 
 // Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
 // permissions as Trends.
-func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []ops.Group) {
+func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi.Group) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, p := range h.mu.groups {
 		if p.last.behind == 0 || !seesGroup(name) || !p.seenBy(seesTopic) {
 			continue
 		}
-		g := ops.Group{Name: name, Members: p.members, Topics: p.topics, Behind: ops.Count(p.last.behind)}
+		g := klammapi.Group{Name: name, Members: p.members, Topics: p.topics, Behind: klammapi.Count(p.last.behind)}
 		if g.Members > 0 {
 			g.Falling = p.falling
 		}
 		out = append(out, g)
 	}
-	slices.SortFunc(out, func(a, b ops.Group) int { return cmp.Or(cmp.Compare(b.Behind, a.Behind), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(out, func(a, b klammapi.Group) int {
+		return cmp.Or(cmp.Compare(b.Behind, a.Behind), cmp.Compare(a.Name, b.Name))
+	})
 	return out
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 )
 
 func at(topic string, partition int32, next, end int) Offset {
@@ -24,7 +25,7 @@ func TestAGroupFallsBehindIfItReadsTooLittleForFiveMinutes(t *testing.T) {
 		samples    int
 		offsets    func(i int) (next, end int)
 		rebalances bool
-		want       *ops.Falling
+		want       *klammapi.Falling
 	}{
 		"it keeps up":             {30, func(i int) (int, int) { return 300*i - 20, 300 * i }, false, nil},
 		"it commits every 90 s":   {30, func(i int) (int, int) { return 900 * (i / 3), 300 * i }, false, nil},
@@ -32,9 +33,9 @@ func TestAGroupFallsBehindIfItReadsTooLittleForFiveMinutes(t *testing.T) {
 		"a burst has just come":   {30, func(i int) (int, int) { return 99, 100 + 5000*(i/29) }, false, nil},
 		"only a marker is unread": {30, func(int) (int, int) { return 99, 100 }, false, nil},
 		"it is too early to know": {10, func(i int) (int, int) { return 0, 300 * i }, false, nil},
-		"it is slow":              {11, func(i int) (int, int) { return 60 * i, 300 * i }, false, &ops.Falling{For: 300_000, Read: 2, Arrive: 10}},
-		"it has stopped":          {35, func(i int) (int, int) { return 300 * min(i, 20), 300 * i }, false, &ops.Falling{For: 420_000, Arrive: 10}},
-		"it keeps rebalancing":    {11, func(i int) (int, int) { return 0, 300 * i }, true, &ops.Falling{For: 300_000, Arrive: 10, Rebalances: 10}},
+		"it is slow":              {11, func(i int) (int, int) { return 60 * i, 300 * i }, false, &klammapi.Falling{For: 300_000, Read: 2, Arrive: 10}},
+		"it has stopped":          {35, func(i int) (int, int) { return 300 * min(i, 20), 300 * i }, false, &klammapi.Falling{For: 420_000, Arrive: 10}},
+		"it keeps rebalancing":    {11, func(i int) (int, int) { return 0, 300 * i }, true, &klammapi.Falling{For: 300_000, Arrive: 10, Rebalances: 10}},
 	} {
 		h := &History{}
 		for i := range c.samples {
@@ -45,7 +46,7 @@ func TestAGroupFallsBehindIfItReadsTooLittleForFiveMinutes(t *testing.T) {
 			}
 			h.add([]Group{g}, true)
 		}
-		if diff := cmp.Diff(c.want, h.Trends(ops.TrendQuery{}, all, all)["g"].Falling); diff != "" {
+		if diff := cmp.Diff(c.want, h.Trends(klammapi.TrendQuery{}, all, all)["g"].Falling); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}
@@ -56,14 +57,14 @@ func TestRatesDoNotJumpWhenThePartitionsChange(t *testing.T) {
 	for i, other := range [][]Offset{nil, nil, {at("t", 1, 9000, 9000)}, {at("t", 1, 9000, -1)}, {at("t", 1, 9000, 9000)}} {
 		h.add([]Group{{Name: "g", Offsets: append(other, at("t", 0, 30*i, 60*i))}}, true)
 	}
-	want := ops.GroupTrend{Behind: []float64{0, 30, 60, 90, 120}, Read: []float64{1, 1, 1, 1}, Arrive: []float64{2, 2, 2, 2}}
-	if diff := cmp.Diff(want, h.Trends(ops.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"]); diff != "" {
+	want := klammapi.GroupTrend{Behind: []float64{0, 30, 60, 90, 120}, Read: []float64{1, 1, 1, 1}, Arrive: []float64{2, 2, 2, 2}}
+	if diff := cmp.Diff(want, h.Trends(klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}, all, all)["g"]); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestATrendNeedsThePermissionsForTheGroupAndAllItsTopics(t *testing.T) {
-	h, q := &History{}, ops.TrendQuery{Groups: []string{"g"}}
+	h, q := &History{}, klammapi.TrendQuery{Groups: []string{"g"}}
 	but := func(hidden string) func(string) bool { return func(name string) bool { return name != hidden } }
 	h.add([]Group{{Name: "g", Offsets: []Offset{at("open", 0, 0, 1), at("secret", 0, 0, 500)}}}, true)
 	if len(h.Trends(q, all, all)) != 1 || len(h.Trends(q, but("g"), all)) != 0 || len(h.Trends(q, all, but("secret"))) != 0 {
@@ -87,7 +88,7 @@ func TestTheHistoryHasTheLastHourOfThePresentGroups(t *testing.T) {
 		go func() { _ = h.Run(t.Context()) }()
 		time.Sleep(2*time.Hour + time.Second) // fake time
 		for rates, values := range map[bool]int{true: 120, false: 30} {
-			got := h.Trends(ops.TrendQuery{Groups: []string{"moved", "g"}, Rates: rates}, all, all)
+			got := h.Trends(klammapi.TrendQuery{Groups: []string{"moved", "g"}, Rates: rates}, all, all)
 			if behind := got["g"].Behind; len(got) != 1 || len(behind) != values || behind[values-1] != 240 {
 				t.Errorf("rates %t: %v", rates, got)
 			}
@@ -96,12 +97,12 @@ func TestTheHistoryHasTheLastHourOfThePresentGroups(t *testing.T) {
 }
 
 func TestAGroupKeepsItsHistoryOverAFewIncompleteSamples(t *testing.T) {
-	h, q := &History{}, ops.TrendQuery{Groups: []string{"g"}, Rates: true}
+	h, q := &History{}, klammapi.TrendQuery{Groups: []string{"g"}, Rates: true}
 	h.add([]Group{{Name: "g", Offsets: []Offset{at("t", 0, 0, 0)}}}, true)
 	h.add(nil, false)
 	h.add(nil, false)
 	h.add([]Group{{Name: "g", Offsets: []Offset{at("t", 0, 90, 180)}}}, true)
-	want := ops.GroupTrend{Behind: []float64{0, 90, 90, 90}, Read: []float64{1, 1, 1}, Arrive: []float64{2, 2, 2}}
+	want := klammapi.GroupTrend{Behind: []float64{0, 90, 90, 90}, Read: []float64{1, 1, 1}, Arrive: []float64{2, 2, 2}}
 	if diff := cmp.Diff(want, h.Trends(q, all, all)["g"]); diff != "" {
 		t.Error(diff)
 	}
@@ -126,7 +127,7 @@ func TestTheLastSampleYieldsTheFindingsAboutGroups(t *testing.T) {
 	} {
 		sees := func(name string) bool { return name != hidden }
 		var got []string
-		for _, f := range (ops.State{Brokers: []ops.Broker{{Controller: true}}, Groups: h.Behind(sees, sees)}).Findings() {
+		for _, f := range (finding.State{Brokers: []klammapi.Broker{{Controller: true}}, Groups: h.Behind(sees, sees)}).Findings() {
 			got = append(got, f.Code+" "+f.Subject)
 		}
 		if !cmp.Equal(got, want) {

@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Numbers of samples.
 const (
-	samplesKept = int(time.Hour / ops.TrendEvery)
-	fallsAfter  = int(5 * time.Minute / ops.TrendEvery)
-	commitsLate = int(2 * time.Minute / ops.TrendEvery) // consumers that keep up may commit this much later
-	unstableFor = int(10 * time.Minute / ops.TrendEvery)
+	samplesKept = int(time.Hour / klammapi.TrendEvery)
+	fallsAfter  = int(5 * time.Minute / klammapi.TrendEvery)
+	commitsLate = int(2 * time.Minute / klammapi.TrendEvery) // consumers that keep up may commit this much later
+	unstableFor = int(10 * time.Minute / klammapi.TrendEvery)
 	outlineStep = 4 // between the values of a small chart
 )
 
@@ -26,8 +26,8 @@ type progress struct {
 	samples []sample // oldest first
 	last    totals
 	members int
-	missed  int          // samples since last
-	falling *ops.Falling // nil if it keeps up
+	missed  int               // samples since last
+	falling *klammapi.Falling // nil if it keeps up
 }
 
 // totals are sums over the partitions whose end is known.
@@ -80,7 +80,7 @@ func sums(samples []sample) (read, arrive float64) {
 }
 
 // judge returns nil unless the group has read too little for five minutes, and is more than two minutes behind.
-func (p *progress) judge() *ops.Falling {
+func (p *progress) judge() *klammapi.Falling {
 	if len(p.samples) <= fallsAfter {
 		return nil
 	}
@@ -90,9 +90,9 @@ func (p *progress) judge() *ops.Falling {
 	if read >= keepsUp*arrive || float64(p.last.behind) <= recent+markers {
 		return nil
 	}
-	seconds := float64(fallsAfter) * ops.TrendEvery.Seconds()
-	return &ops.Falling{
-		Read: read / seconds, Arrive: arrive / seconds, For: ops.Age((time.Duration(p.risingFor()) * ops.TrendEvery).Milliseconds()),
+	seconds := float64(fallsAfter) * klammapi.TrendEvery.Seconds()
+	return &klammapi.Falling{
+		Read: read / seconds, Arrive: arrive / seconds, For: klammapi.Age((time.Duration(p.risingFor()) * klammapi.TrendEvery).Milliseconds()),
 		Rebalances: int(max(p.samples[len(p.samples)-1].generation-lastOf(p.samples, unstableFor+1)[0].generation, 0)),
 	}
 }
@@ -112,7 +112,7 @@ func (p *progress) risingFor() (n int) {
 
 // series returns the values for charts. Without rates it returns only an outline of the lag.
 func (p *progress) series(rates bool) (behind, read, arrive []float64) {
-	perSecond := func(n float32) float64 { return math.Round(float64(n)/ops.TrendEvery.Seconds()*100) / 100 }
+	perSecond := func(n float32) float64 { return math.Round(float64(n)/klammapi.TrendEvery.Seconds()*100) / 100 }
 	step := 1
 	if !rates && len(p.samples) > samplesKept/outlineStep {
 		step = outlineStep

@@ -79,3 +79,6 @@ func ParseChangeQuery(path string) ChangeQuery {
 	text := values.Get("text")
 	return ChangeQuery{Last: last, Refused: values.Has("refused"), Text: text[:min(len(text), textMax)]}
 }
+
+// AuditTopic is the topic to which brokers write changes with audit.topic.enable.
+const AuditTopic = "__klamm_audit"

@@ -143,7 +143,7 @@ func finishDeletion(in *input) (*result, error) {
 	if d.EndedAt != nil {
 		return in.ended(d), nil
 	}
-	effect, err := d.FinishEffect(without)
+	effect, err := ops.FinishEffect(d, without)
 	if err != nil || in.dryRun {
 		return done(said(d, "%s Nothing has changed.", effect), err)
 	}

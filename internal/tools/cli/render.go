@@ -14,6 +14,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -339,7 +340,7 @@ func (t *table) write(w io.Writer, width int) {
 func (t *table) writeRow(w io.Writer, cells []string, widths []int, colour bool) {
 	var line strings.Builder
 	for i, c := range cells {
-		if colour && (t.columns[i].bad && c != "-" || c == ops.AwayAddress) {
+		if colour && (t.columns[i].bad && c != "-" || c == klammapi.AwayAddress) {
 			line.WriteString(amber + c + plain)
 		} else {
 			line.WriteString(c)

@@ -160,7 +160,7 @@ func (a *answer) match(r *request) {
 		a.Matches, a.Count = found.Names(), found.Matches
 	case "group":
 		all, _ := r.client.GroupNames(r.part)
-		a.Matches = slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(name string) bool { return !ops.Matches(pattern, name) })
+		a.Matches = slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(name string) bool { return !klammapi.Matches(pattern, name) })
 		a.Count = len(a.Matches)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -86,7 +87,7 @@ func broker(r *request) builder {
 		}
 		p := answers.value()
 		runs := p.Runs
-		p.brokerCard = brokerCard{Broker: ops.Broker{ID: id, Address: ops.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
+		p.brokerCard = brokerCard{Broker: ops.Broker{ID: id, Address: klammapi.AwayAddress, Bytes: -1, Free: -1, Total: -1}}
 		if len(one.known) > 0 {
 			p.brokerCard = one.cards(t.value(), nil)[0]
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -40,7 +41,7 @@ func TestTheWorkThatWaitsForAnAbsentBrokerIsShown(t *testing.T) {
 	if len(waits) != 4 || !waits[0].Bad || waits[1].Bad {
 		t.Fatalf("waits: %+v", waits)
 	}
-	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 3, Address: ops.AwayAddress, Copies: 2}}, Waits: waits}, false)
+	page := rendered(t, "broker", brokerPage{brokerCard: brokerCard{Broker: ops.Broker{ID: 3, Address: klammapi.AwayAddress, Copies: 2}}, Waits: waits}, false)
 	wantText(t, page, "only-here-0.", "orders-7.", "going.", "left.", "klamm broker forget 3")
 	for _, no := range []string{"not-for-this-one", "Log dirs"} {
 		if strings.Contains(page, no) {

@@ -37,7 +37,7 @@ var functions = template.FuncMap{
 	"topicLink": topicAddress, "groupLink": groupAddress, "undo": undoAddress, "typed": ops.Typed, "latest": latest, "figure": figure, "perSecond": func(v any) string { return ops.Bytes(number(v)).String() + "/s" },
 	"count":  func(n any) string { return ops.Count(number(n)).String() },
 	"plural": func(n any, noun string) string { return ops.Plural(int(number(n)), noun) },
-	"rate":   ops.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
+	"rate":   klammapi.Decimal, "join": func(s []string) string { return strings.Join(s, ", ") },
 	"clock": func(t time.Time) string { return t.Local().Format("15:04:05") }, "millis": func(t time.Time) string { return t.Local().Format("15:04:05.000") },
 	"when":  when,
 	"ago":   func(now, t time.Time) string { return ops.Duration(max(now.Sub(t), 0).Truncate(time.Second)) },
@@ -52,7 +52,7 @@ var functions = template.FuncMap{
 	"duration": short,
 	"sub":      func(a, b any) int64 { return int64(number(a)) - int64(number(b)) },
 	"has":      func(list ops.Brokers, id int32) bool { return slices.Contains(list, id) },
-	"away":     func(b ops.Broker) bool { return b.Address == ops.AwayAddress },
+	"away":     func(b ops.Broker) bool { return b.Address == klammapi.AwayAddress },
 	"used": func(b ops.Broker) float64 {
 		if b.Total <= 0 {
 			return 0
@@ -214,7 +214,7 @@ func unitOf(v float64, unit string) string {
 	if unit == "B/s" {
 		return ops.Bytes(v).String() + "/s"
 	}
-	return strings.TrimSpace(strings.TrimSuffix(ops.Decimal(v), ".0") + " " + unit)
+	return strings.TrimSpace(strings.TrimSuffix(klammapi.Decimal(v), ".0") + " " + unit)
 }
 
 // frameOf adds the scale above a chart and the times below it.

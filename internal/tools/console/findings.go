@@ -6,25 +6,26 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
 // Finding is a problem with a link to its page.
 type Finding struct {
-	ops.Finding
+	finding.Finding
 	Link, Act string
 	Since     time.Time // zero if it is not known
 }
 
 // Bad reports whether data cannot be read or written. Other findings are less urgent.
-func (f Finding) Bad() bool { return f.Severity == ops.SeverityError }
+func (f Finding) Bad() bool { return f.Severity == finding.Error }
 
 // findingsOfAKind limits the findings with the same code on the overview. A client can cause one for each of its
 // groups, and these must not hide the others.
 const findingsOfAKind = 10
 
-func firstOfEachKind(all []ops.Finding) (first []ops.Finding) {
+func firstOfEachKind(all []finding.Finding) (first []finding.Finding) {
 	seen := map[string]int{}
 	for _, f := range all {
 		if seen[f.Code]++; seen[f.Code] <= findingsOfAKind {
@@ -35,7 +36,7 @@ func firstOfEachKind(all []ops.Finding) (first []ops.Finding) {
 }
 
 // linked adds the links to findings.
-func linked(all []ops.Finding) []Finding {
+func linked(all []finding.Finding) []Finding {
 	out := make([]Finding, len(all))
 	for i, f := range all {
 		out[i] = Finding{Finding: f, Link: "/topics", Act: "Topics"}
@@ -57,7 +58,7 @@ func linked(all []ops.Finding) []Finding {
 }
 
 // addTimes sets when the problems began, as far as the brokers remember it.
-func addTimes(all []Finding, members []klammapi.MemberChange, s ops.State, now time.Time) {
+func addTimes(all []Finding, members []klammapi.MemberChange, s finding.State, now time.Time) {
 	for i, f := range all {
 		for _, m := range members { // the oldest first
 			if f.Code == "broker-down" && m.Kind == klammapi.Left && f.Subject == fmt.Sprint("broker ", m.Broker) {
@@ -91,7 +92,7 @@ func counted(n int, one, several string) string {
 }
 
 // headline returns the first sentence of the overview.
-func headline(all []ops.Finding) string {
+func headline(all []finding.Finding) string {
 	if len(all) == 0 {
 		return "All is well"
 	}

@@ -75,7 +75,7 @@ func (r *request) groupsWith(name string) builder {
 	return func() (any, error) {
 		p, now := list.or(asked), r.o.Now()
 		if open, err := report.get(); err == nil {
-			p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * ops.TrendEvery),
+			p.Group = &groupDetail{GroupReport: open, Since: now.Add(-time.Duration(len(open.Trend.Read)) * klammapi.TrendEvery),
 				Most: open.Furthest().Behind, Spread: spread(open), Moves: offsetMoves(changes.value(), name, now)}
 		}
 		return p, cmp.Or(report.failure(), list.failure())

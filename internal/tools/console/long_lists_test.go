@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
 
@@ -26,7 +27,7 @@ func TestThePagesOfATopicShowAPartOfManyReaders(t *testing.T) {
 }
 
 func TestFindingsAboutManyGroupsDoNotFillTheOverview(t *testing.T) {
-	state := ops.State{Partitions: &ops.PartitionCounts{All: 1}, Brokers: []ops.Broker{{ID: 1, Controller: true}}}
+	state := finding.State{Partitions: &ops.PartitionCounts{All: 1}, Brokers: []ops.Broker{{ID: 1, Controller: true}}}
 	for i := range 500 {
 		state.Groups = append(state.Groups, ops.Group{Name: fmt.Sprint("idle-", i), Behind: 1e6})
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -31,7 +32,7 @@ type hiddenFields []string
 // hiddenFields returns the fields of a topic that the user of a session must not see.
 func (s *Server) hiddenFields(ctx context.Context, se *session, topic string) (fields hiddenFields) {
 	for _, m := range s.masks {
-		if ops.Matches(m.topic, topic) {
+		if klammapi.Matches(m.topic, topic) {
 			fields = append(fields, m.field)
 		}
 	}
@@ -69,7 +70,7 @@ func (h hiddenFields) apply(rec *ops.Record) {
 }
 
 func (h hiddenFields) hide(value any, path string, depth int) any {
-	if depth > hiddenDepth || path != "" && slices.ContainsFunc(h, func(pattern string) bool { return ops.Matches(pattern, path[1:]) }) {
+	if depth > hiddenDepth || path != "" && slices.ContainsFunc(h, func(pattern string) bool { return klammapi.Matches(pattern, path[1:]) }) {
 		return ops.HiddenValue
 	}
 	switch v := value.(type) {

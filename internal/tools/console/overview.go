@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -62,7 +63,7 @@ func overview(r *request) builder {
 			p.Traffic.Behind = append(p.Traffic.Behind[:n-1:n-1], float64(counts.NotInSync))
 		}
 		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
-		p.judge(r, ops.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
+		p.judge(r, finding.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value()})
 		return p, nil
 	}
@@ -72,7 +73,7 @@ func overview(r *request) builder {
 func (p overviewPage) BusiestRows() int { return 1 + min(p.Partitions.Topics, busiestShown) }
 
 // judge adds the findings and the first sentences.
-func (p *overviewPage) judge(r *request, state ops.State) {
+func (p *overviewPage) judge(r *request, state finding.State) {
 	all := state.Findings()
 	p.Findings = linked(firstOfEachKind(all))
 	p.MoreFindings = len(all) - len(p.Findings)

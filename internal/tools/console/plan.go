@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -252,7 +253,7 @@ func throttleMoves(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
-	was := ops.ThrottleOf(before)
+	was := klammapi.ThrottleOf(before)
 	if was > 0 && r.client.LeftThrottle(r, before) == 0 { // moves are running
 		r.undo = note{Undo: "/moves/throttle", Fields: map[string]string{"rate": strconv.FormatInt(int64(was), 10)}}
 	}

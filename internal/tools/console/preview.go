@@ -193,7 +193,7 @@ func previewFinish(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	effect, err := d.FinishEffect(without)
+	effect, err := ops.FinishEffect(d, without)
 	return preview{Title: fmt.Sprintf("Finish the deletion of %s without broker %d?", d.Topic, without), Lead: effect,
 		Command: fmt.Sprintf("klamm deletion finish %s --without %d", d.Topic, without), Back: "/deletions", Button: "Finish", Action: r.url.Path}, err
 }

@@ -24,7 +24,7 @@ type traffic struct {
 	members                []klammapi.MemberChange
 }
 
-const sampleSeconds = int64(ops.SampleEvery / time.Second)
+const sampleSeconds = int64(klammapi.SampleEvery / time.Second)
 
 // sumTraffic adds the samples of the brokers for each interval.
 func sumTraffic(all map[int32]ops.BrokerHistory, now time.Time) traffic {
@@ -36,7 +36,7 @@ func sumTraffic(all map[int32]ops.BrokerHistory, now time.Time) traffic {
 			first = min(first, h.Samples[0].At/sampleSeconds)
 		}
 	}
-	first = max(first, last-ops.SamplesKept)
+	first = max(first, last-klammapi.SamplesKept)
 	n := int(last - first) // without the present interval, which some brokers have not reported yet
 	if n <= 0 {
 		return t

@@ -351,7 +351,7 @@ func moves(r *request) builder {
 			return nil, err
 		}
 		p := running.value()
-		p.Unled, p.Throttle = counts.ToElect, ops.ThrottleOf(brokers.list())
+		p.Unled, p.Throttle = counts.ToElect, klammapi.ThrottleOf(brokers.list())
 		return p, nil
 	}
 }

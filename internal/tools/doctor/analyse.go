@@ -10,6 +10,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"klamm/internal/protocol/finding"
 )
 
 // Observation is the input of the analysis.
@@ -31,20 +33,18 @@ type Observation struct {
 const DefaultDeletionGrace = time.Minute
 
 // Analyse returns the findings, the worst first.
-func Analyse(o Observation) []Finding {
+func Analyse(o Observation) []finding.Finding {
 	v := o.view(o.First)
 	findings := append(v.examine(), v.disks(o.LogDirs)...)
 	if o.Second != nil {
-		before := map[string]bool{}
-		for _, f := range findings {
-			before[f.key()] = true
-		}
 		earlier := v
 		v = o.view(o.Second)
-		findings = slices.DeleteFunc(append(v.examine(), v.disks(o.LogDirs)...), func(f Finding) bool { return !before[f.key()] })
+		findings = finding.Lasting(findings, append(v.examine(), v.disks(o.LogDirs)...))
 		findings = withMoves(findings, v.controllerMoves(earlier))
 	}
-	sortFindings(findings)
+	slices.SortStableFunc(findings, func(a, b finding.Finding) int {
+		return cmp.Or(a.Severity.Compare(b.Severity), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject))
+	})
 	return findings
 }
 
@@ -57,9 +57,9 @@ func (o Observation) view(s *Snapshot) *view {
 
 // withMoves adds the findings about elections between the two snapshots. With several elections, /controller and its
 // epoch in one snapshot can be of different terms, so the other findings about the controller are dropped.
-func withMoves(findings, moves []Finding) []Finding {
+func withMoves(findings, moves []finding.Finding) []finding.Finding {
 	if len(moves) > 0 {
-		findings = slices.DeleteFunc(findings, func(f Finding) bool {
+		findings = slices.DeleteFunc(findings, func(f finding.Finding) bool {
 			return f.Subject == "controller" && f.Code != "epoch-from-the-future" && f.Code != "kraft-migration"
 		})
 	}
@@ -67,7 +67,7 @@ func withMoves(findings, moves []Finding) []Finding {
 }
 
 // examine returns the findings of one snapshot.
-func (v *view) examine() []Finding {
+func (v *view) examine() []finding.Finding {
 	out := slices.Clone(v.broken)
 	out = append(out, v.controller()...)
 	out = append(out, v.registrations()...)
@@ -84,7 +84,7 @@ func (v *view) examine() []Finding {
 }
 
 // examineTopic checks one name.
-func (v *view) examineTopic(t *topic) []Finding {
+func (v *view) examineTopic(t *topic) []finding.Finding {
 	switch {
 	case t.node == nil && t.marker != nil:
 		return v.orphanMarker(t)
@@ -95,7 +95,7 @@ func (v *view) examineTopic(t *topic) []Finding {
 	case t.marker != nil:
 		return v.deletion(t)
 	}
-	var out []Finding
+	var out []finding.Finding
 	out = append(out, v.initialisation(t)...)
 	out = append(out, v.leadership(t)...)
 	out = append(out, v.consistency(t)...)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // Answers are the brokers' answers about themselves and the cluster, by id.
@@ -209,29 +210,29 @@ func (a *Answers) of(id cluster.BrokerID) *BrokerAnswer {
 }
 
 // failedDirs returns the log dirs of the broker that failed.
-func (b *BrokerAnswer) failedDirs() []Evidence {
+func (b *BrokerAnswer) failedDirs() []finding.Evidence {
 	if b == nil {
 		return nil
 	}
-	var out []Evidence
+	var out []finding.Evidence
 	for _, d := range b.Dirs {
 		if d.Err != cluster.None {
-			out = append(out, Evidence{brokerName(b.ID) + " " + d.Path, d.Err.String()})
+			out = append(out, finding.Evidence{Where: brokerName(b.ID) + " " + d.Path, Value: d.Err.String()})
 		}
 	}
 	return out
 }
 
 // replicasOf returns the directories that the broker has of a topic.
-func (b *BrokerAnswer) replicasOf(topic string) []Evidence {
+func (b *BrokerAnswer) replicasOf(topic string) []finding.Evidence {
 	if b == nil {
 		return nil
 	}
-	var out []Evidence
+	var out []finding.Evidence
 	for _, d := range b.Dirs {
 		for _, r := range d.Replicas {
 			if r.Topic == topic {
-				out = append(out, Evidence{brokerName(b.ID) + " " + d.Path + "/" + r.String(), fmt.Sprintf("%d bytes", r.Bytes)})
+				out = append(out, finding.Evidence{Where: brokerName(b.ID) + " " + d.Path + "/" + r.String(), Value: fmt.Sprintf("%d bytes", r.Bytes)})
 			}
 		}
 	}
@@ -239,7 +240,7 @@ func (b *BrokerAnswer) replicasOf(topic string) []Evidence {
 }
 
 // withFailedDirs returns the brokers in among that have a failed log dir, and these dirs.
-func (a *Answers) withFailedDirs(among []cluster.BrokerID) (ids []cluster.BrokerID, dirs []Evidence) {
+func (a *Answers) withFailedDirs(among []cluster.BrokerID) (ids []cluster.BrokerID, dirs []finding.Evidence) {
 	for _, id := range among {
 		if failed := a.of(id).failedDirs(); failed != nil {
 			ids, dirs = append(ids, id), append(dirs, failed...)
@@ -249,7 +250,7 @@ func (a *Answers) withFailedDirs(among []cluster.BrokerID) (ids []cluster.Broker
 }
 
 // withReplicas returns the brokers in among that have directories of a topic, and these directories.
-func (a *Answers) withReplicas(among []cluster.BrokerID, topic string) (ids []cluster.BrokerID, dirs []Evidence) {
+func (a *Answers) withReplicas(among []cluster.BrokerID, topic string) (ids []cluster.BrokerID, dirs []finding.Evidence) {
 	for _, id := range among {
 		if there := a.of(id).replicasOf(topic); there != nil {
 			ids, dirs = append(ids, id), append(dirs, there...)

@@ -7,14 +7,15 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // compare compares the brokers' answers with the store.
-func (v *view) compare() []Finding {
+func (v *view) compare() []finding.Finding {
 	if f, other := v.otherCluster(); other {
-		return []Finding{f}
+		return []finding.Finding{f}
 	}
-	var out []Finding
+	var out []finding.Finding
 	for _, id := range v.live {
 		if v.answers.of(id) == nil {
 			out = append(out, v.silent(id))
@@ -44,29 +45,29 @@ func (v *view) compare() []Finding {
 }
 
 // otherCluster reports whether the brokers belong to another cluster than the store.
-func (v *view) otherCluster() (Finding, bool) {
+func (v *view) otherCluster() (finding.Finding, bool) {
 	n := v.node(coord.ClusterIDPath)
 	if n == nil {
-		return Finding{}, false
+		return finding.Finding{}, false
 	}
 	id, err := coord.DecodeClusterID(n.Data)
 	if err != nil {
-		return Finding{}, false
+		return finding.Finding{}, false
 	}
-	seen := []Evidence{v.see(n.Path)}
+	seen := []finding.Evidence{v.see(n.Path)}
 	for _, b := range v.answers.Brokers {
 		if b.ClusterID != "" && b.ClusterID != id {
-			seen = append(seen, Evidence{brokerName(b.ID) + " at " + b.Addr, "cluster id " + b.ClusterID})
+			seen = append(seen, finding.Evidence{Where: brokerName(b.ID) + " at " + b.Addr, Value: "cluster id " + b.ClusterID})
 		}
 	}
 	if len(seen) == 1 {
-		return Finding{}, false
+		return finding.Finding{}, false
 	}
-	return Finding{
-		Code: "brokers-of-another-cluster", Severity: Error, Subject: "examination",
+	return finding.Finding{
+		Code: "brokers-of-another-cluster", Severity: finding.Error, Subject: "examination",
 		What:     fmt.Sprintf("%s another cluster than the store.", either(len(seen)-1, "A broker that was asked belongs to", count(len(seen)-1, "broker")+" that were asked belong to")),
 		Evidence: seen,
-		Why:      "Their answers do not concern this cluster. This report does not use them.",
+		Means:    "Their answers do not concern this cluster. This report does not use them.",
 		Next:     "Compare --bootstrap-server with --zookeeper and its chroot.",
 	}, true
 }
@@ -89,17 +90,17 @@ func (v *view) controllerID() cluster.BrokerID {
 	return cluster.NoBroker
 }
 
-func (v *view) silent(id cluster.BrokerID) Finding {
-	f := Finding{
-		Code: "broker-silent", Severity: Error, Subject: brokerName(id),
+func (v *view) silent(id cluster.BrokerID) finding.Finding {
+	f := finding.Finding{
+		Code: "broker-silent", Severity: finding.Error, Subject: brokerName(id),
 		What:     fmt.Sprintf("Broker %d is registered and does not answer.", id),
 		Evidence: v.seeAll(coord.BrokerPath(id)),
-		Why:      "The cluster treats it as alive, so it keeps its leaderships. But it cannot be reached at its advertised address, at least from here, or it is missing in the metadata of the bootstrap servers.",
+		Means:    "The cluster treats it as alive, so it keeps its leaderships. But it cannot be reached at its advertised address, at least from here, or it is missing in the metadata of the bootstrap servers.",
 		Next:     "Check its advertised address from a client's machine, and its server.log.",
 	}
 	for _, b := range v.answers.Brokers {
 		if b.ID == id {
-			f.Evidence = append(f.Evidence, Evidence{brokerName(id) + " at " + b.Addr, b.Err})
+			f.Evidence = append(f.Evidence, finding.Evidence{Where: brokerName(id) + " at " + b.Addr, Value: b.Err})
 		}
 	}
 	if id != v.controllerID() {
@@ -108,13 +109,13 @@ func (v *view) silent(id cluster.BrokerID) Finding {
 	f.Code, f.Subject = "controller-silent", "controller"
 	f.What = fmt.Sprintf("Broker %d is the controller and does not answer.", id)
 	f.Evidence = append(v.seeAll(coord.ControllerPath), f.Evidence...)
-	f.Why = "If it hangs (a stopped process, a long garbage collection, a disk that does not respond), no leader is elected and no topic is created or deleted until its session expires. It may also be unreachable only from here."
+	f.Means = "If it hangs (a stopped process, a long garbage collection, a disk that does not respond), no leader is elected and no topic is created or deleted until its session expires. It may also be unreachable only from here."
 	f.Next = fmt.Sprintf("Check the process of broker %d and the network to it. If it hangs, kill it: another broker takes over when its session has expired. If it continues after that, its writes are fenced.", id)
 	return f
 }
 
 // cutOff returns the finding about a broker that serves clients but is not registered.
-func (v *view) cutOff(b BrokerAnswer) Finding {
+func (v *view) cutOff(b BrokerAnswer) finding.Finding {
 	led := 0
 	for _, t := range b.Topics {
 		for _, leader := range t.Leaders {
@@ -123,13 +124,13 @@ func (v *view) cutOff(b BrokerAnswer) Finding {
 			}
 		}
 	}
-	f := Finding{
-		Code: "broker-cut-off", Severity: Error, Subject: brokerName(b.ID),
+	f := finding.Finding{
+		Code: "broker-cut-off", Severity: finding.Error, Subject: brokerName(b.ID),
 		What: fmt.Sprintf("Broker %d answers clients and is not registered.", b.ID),
 		Evidence: append(v.seeAll(coord.BrokerPath(b.ID), coord.ControllerPath),
-			Evidence{brokerName(b.ID) + " at " + b.Addr, fmt.Sprintf("reports controller %d, and itself as the leader of %s", b.Controller, count(led, "partition"))}),
-		Why:  "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 are lost when it returns.",
-		Next: fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
+			finding.Evidence{Where: brokerName(b.ID) + " at " + b.Addr, Value: fmt.Sprintf("reports controller %d, and itself as the leader of %s", b.Controller, count(led, "partition"))}),
+		Means: "Its session with the store has expired, and it has not noticed, or cannot reach the store to register again. The other brokers treat it as dead, but it continues with its old state. Records that it accepts as a former leader with acks=0 or 1 are lost when it returns.",
+		Next:  fmt.Sprintf("Check the server.log of broker %d, and its connection to ZooKeeper (zookeeper.connect, the network). It registers by itself when it reaches ZooKeeper. If that takes longer, stop it, so that clients use other brokers.", b.ID),
 	}
 	if b.Controller == b.ID {
 		f.Code = "controller-zombie"
@@ -137,13 +138,13 @@ func (v *view) cutOff(b BrokerAnswer) Finding {
 		if now := v.controllerID(); now != cluster.NoBroker {
 			f.What += fmt.Sprintf(" The controller is broker %d.", now)
 		}
-		f.Why += " Its writes as a controller are fenced, but it still answers clients that request topic changes."
+		f.Means += " Its writes as a controller are fenced, but it still answers clients that request topic changes."
 	}
 	return f
 }
 
 // compareControllers finds brokers that name another controller than the store.
-func (v *view) compareControllers(answered []BrokerAnswer) []Finding {
+func (v *view) compareControllers(answered []BrokerAnswer) []finding.Finding {
 	id := v.controllerID()
 	if id == cluster.NoBroker {
 		return nil
@@ -151,29 +152,29 @@ func (v *view) compareControllers(answered []BrokerAnswer) []Finding {
 	seen := v.seeAll(coord.ControllerPath)
 	for _, b := range answered {
 		if b.Controller != id {
-			seen = append(seen, Evidence{brokerName(b.ID), fmt.Sprintf("reports controller %d", b.Controller)})
+			seen = append(seen, finding.Evidence{Where: brokerName(b.ID), Value: fmt.Sprintf("reports controller %d", b.Controller)})
 		}
 	}
 	if len(seen) == 1 {
 		return nil
 	}
-	return []Finding{{
-		Code: "controllers-differ", Severity: Warning, Subject: "controller",
+	return []finding.Finding{{
+		Code: "controllers-differ", Severity: finding.Warning, Subject: "controller",
 		What:     fmt.Sprintf("Broker %d is the controller, and %s.", id, either(len(seen)-1, "one broker reports another", count(len(seen)-1, "broker")+" report another")),
 		Evidence: seen,
-		Why:      "The controller has not informed them: it cannot reach them, or is blocked at the start of its term. Clients send topic changes to the wrong broker.",
+		Means:    "The controller has not informed them: it cannot reach them, or is blocked at the start of its term. Clients send topic changes to the wrong broker.",
 		Next:     "Check again in a minute. If it remains, see controller.log of the controller, and check the network between it and these brokers.",
 	}}
 }
 
 // compareTopic finds leaders and topic ids that differ between the brokers and the store.
-func (v *view) compareTopic(t *topic, answered []BrokerAnswer) []Finding {
-	var ids, differ []Evidence
+func (v *view) compareTopic(t *topic, answered []BrokerAnswer) []finding.Finding {
+	var ids, differ []finding.Evidence
 	var unheard []*partition
 	for _, b := range answered {
 		known, ok := b.Topics[t.name]
 		if ok && !known.ID.IsZero() && !t.id.IsZero() && known.ID != t.id {
-			ids = append(ids, Evidence{brokerName(b.ID), "topic id " + known.ID.String()})
+			ids = append(ids, finding.Evidence{Where: brokerName(b.ID), Value: "topic id " + known.ID.String()})
 		}
 	}
 	for _, p := range t.sorted() {
@@ -181,15 +182,15 @@ func (v *view) compareTopic(t *topic, answered []BrokerAnswer) []Finding {
 			continue
 		}
 		aware := 0
-		var other []Evidence
+		var other []finding.Evidence
 		for _, b := range answered {
 			leader, ok := b.Topics[t.name].Leaders[p.tp.Partition]
 			switch {
 			case !ok:
-				other = append(other, Evidence{brokerName(b.ID), fmt.Sprintf("does not know partition %d", p.tp.Partition)})
+				other = append(other, finding.Evidence{Where: brokerName(b.ID), Value: fmt.Sprintf("does not know partition %d", p.tp.Partition)})
 			case leader != p.state.Leader:
 				aware++
-				other = append(other, Evidence{brokerName(b.ID), fmt.Sprintf("reports leader %d of partition %d", leader, p.tp.Partition)})
+				other = append(other, finding.Evidence{Where: brokerName(b.ID), Value: fmt.Sprintf("reports leader %d of partition %d", leader, p.tp.Partition)})
 			default:
 				aware++
 			}
@@ -203,33 +204,33 @@ func (v *view) compareTopic(t *topic, answered []BrokerAnswer) []Finding {
 	return v.topicDifferences(t, ids, differ, unheard)
 }
 
-func (v *view) topicDifferences(t *topic, ids, differ []Evidence, unheard []*partition) []Finding {
-	var out []Finding
+func (v *view) topicDifferences(t *topic, ids, differ []finding.Evidence, unheard []*partition) []finding.Finding {
+	var out []finding.Finding
 	change := "Restart the broker that is the controller: the next controller reads all states and informs all brokers."
 	if len(ids) > 0 {
-		out = append(out, Finding{
-			Code: "topic-id-differs", Severity: Error, Subject: "topic " + t.name,
+		out = append(out, finding.Finding{
+			Code: "topic-id-differs", Severity: finding.Error, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s: brokers have another topic id than the store.", t.name),
-			Evidence: append([]Evidence{{t.node.Path, "topic id " + t.id.String()}}, ids...),
-			Why:      "The topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
+			Evidence: append([]finding.Evidence{{Where: t.node.Path, Value: "topic id " + t.id.String()}}, ids...),
+			Means:    "The topic was removed and created again by hand. Brokers still serve the old one and refuse the new one (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
 			Next:     "If you need the data of the old topic, save it. Restart the broker that is the controller, then delete the topic with kafka-topics: that removes both.",
 		})
 	}
 	if len(unheard) > 0 {
-		out = append(out, Finding{
-			Code: "leadership-not-announced", Severity: Error, Subject: "topic " + t.name,
+		out = append(out, finding.Finding{
+			Code: "leadership-not-announced", Severity: finding.Error, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s: %s a leader in the store, but no broker knows it.", t.name, partitionsText(unheard)+" "+either(len(unheard), "has", "have")),
 			Evidence: v.states(unheard),
-			Why:      "The controller does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
+			Means:    "The controller does not know the leadership: the state existed when it created the partition, or its answer was lost. It treats the partition as new for its whole term.",
 			Next:     change,
 		})
 	}
 	if len(differ) > 0 {
-		out = append(out, Finding{
-			Code: "metadata-differs", Severity: Warning, Subject: "topic " + t.name,
+		out = append(out, finding.Finding{
+			Code: "metadata-differs", Severity: finding.Warning, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s: brokers name other leaders than the store.", t.name),
 			Evidence: differ,
-			Why:      "Clients that ask these brokers are sent to the wrong leader. This is normal for a moment while leaders change.",
+			Means:    "Clients that ask these brokers are sent to the wrong leader. This is normal for a moment while leaders change.",
 			Next:     "Check again in a minute. If it remains, see controller.log, and check the network from the controller to these brokers. " + change,
 		})
 	}
@@ -237,36 +238,36 @@ func (v *view) topicDifferences(t *topic, ids, differ []Evidence, unheard []*par
 }
 
 // forgotten finds topics that a broker has, but the store does not.
-func (v *view) forgotten(b BrokerAnswer) []Finding {
-	var names []Evidence
+func (v *view) forgotten(b BrokerAnswer) []finding.Finding {
+	var names []finding.Evidence
 	for _, name := range slices.Sorted(maps.Keys(b.Topics)) {
 		if t := v.topics[name]; t == nil || t.node == nil {
-			names = append(names, Evidence{coord.TopicPath(name), "absent"})
+			names = append(names, finding.Evidence{Where: coord.TopicPath(name), Value: "absent"})
 		}
 	}
 	if names == nil {
 		return nil
 	}
-	return []Finding{{
-		Code: "topic-only-at-broker", Severity: Error, Subject: brokerName(b.ID),
+	return []finding.Finding{{
+		Code: "topic-only-at-broker", Severity: finding.Error, Subject: brokerName(b.ID),
 		What:     fmt.Sprintf("Broker %d shows %s that the store does not have.", b.ID, count(len(names), "topic")),
 		Evidence: names,
-		Why:      "Either they were deleted while this broker was frozen or cut off: if it registers again without a restart, the controller does not inform it of deleted topics. Or they were removed from the store by hand: then all brokers continue to serve them, and a new topic of the same name would not work.",
+		Means:    "Either they were deleted while this broker was frozen or cut off: if it registers again without a restart, the controller does not inform it of deleted topics. Or they were removed from the store by hand: then all brokers continue to serve them, and a new topic of the same name would not work.",
 		Next:     "Restart the broker: it then only gets the present topics. If several brokers show them, restart one after the other, the controller last. --bootstrap-server reports remaining directories as stray replicas.",
 	}}
 }
 
 // logDirs finds failed dirs, and replicas that do not belong to the broker.
-func (v *view) logDirs(b BrokerAnswer) []Finding {
-	var out []Finding
+func (v *view) logDirs(b BrokerAnswer) []finding.Finding {
+	var out []finding.Finding
 	failed := b.failedDirs()
-	var strays []Evidence
+	var strays []finding.Evidence
 	if b.DirsErr != "" {
-		out = append(out, Finding{
-			Code: "log-dirs-unknown", Severity: Info, Subject: brokerName(b.ID),
+		out = append(out, finding.Finding{
+			Code: "log-dirs-unknown", Severity: finding.Info, Subject: brokerName(b.ID),
 			What:     fmt.Sprintf("Broker %d does not report its log dirs.", b.ID),
-			Evidence: []Evidence{{brokerName(b.ID), b.DirsErr}},
-			Why:      "This needs DESCRIBE on the cluster. Without it, failed dirs and stray replicas cannot be found.",
+			Evidence: []finding.Evidence{{Where: brokerName(b.ID), Value: b.DirsErr}},
+			Means:    "This needs DESCRIBE on the cluster. Without it, failed dirs and stray replicas cannot be found.",
 			Next:     "Give the user of this examination that permission.",
 		})
 	}
@@ -277,24 +278,24 @@ func (v *view) logDirs(b BrokerAnswer) []Finding {
 				continue
 			}
 			bytes += r.Bytes
-			strays = append(strays, Evidence{d.Path + "/" + r.String(), fmt.Sprintf("%d bytes", r.Bytes)})
+			strays = append(strays, finding.Evidence{Where: d.Path + "/" + r.String(), Value: fmt.Sprintf("%d bytes", r.Bytes)})
 		}
 	}
 	if failed != nil {
-		out = append(out, Finding{
-			Code: "log-dir-failed", Severity: Error, Subject: brokerName(b.ID),
+		out = append(out, finding.Finding{
+			Code: "log-dir-failed", Severity: finding.Error, Subject: brokerName(b.ID),
 			What:     fmt.Sprintf("%s of broker %d failed.", either(len(failed), "A log dir", count(len(failed), "log dir")), b.ID),
 			Evidence: failed,
-			Why:      "Its replicas are offline, and deletions of topics with replicas there wait. A dir does not come back while the broker runs.",
+			Means:    "Its replicas are offline, and deletions of topics with replicas there wait. A dir does not come back while the broker runs.",
 			Next:     fmt.Sprintf("Repair the disk, or remove the dir from log.dirs. Then restart broker %d.", b.ID),
 		})
 	}
 	if strays != nil {
-		out = append(out, Finding{
-			Code: "stray-replicas", Severity: Warning, Subject: brokerName(b.ID),
+		out = append(out, finding.Finding{
+			Code: "stray-replicas", Severity: finding.Warning, Subject: brokerName(b.ID),
 			What:     fmt.Sprintf("Broker %d has %s without an assignment, %d bytes.", b.ID, count(len(strays), "replica"), bytes),
 			Evidence: strays,
-			Why:      "They use disk space. A reassignment or deletion left them while the broker was down, or the topics' nodes were removed by hand.",
+			Means:    "They use disk space. A reassignment or deletion left them while the broker was down, or the topics' nodes were removed by hand.",
 			Next:     fmt.Sprintf("Make sure that the data is not needed. Then stop broker %d, move these directories away, and start it.", b.ID),
 		})
 	}

@@ -7,35 +7,36 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // obstacle is a reason why a deletion does not complete.
 type obstacle struct {
 	what, next string
-	seen       []Evidence
+	seen       []finding.Evidence
 }
 
 // deletion checks a topic that is marked for deletion.
-func (v *view) deletion(t *topic) []Finding {
+func (v *view) deletion(t *topic) []finding.Finding {
 	hosts := t.hosts()
 	obstacles := v.obstacles(t, hosts)
 	age := v.age(t.marker)
 	if len(obstacles) == 0 && age > 0 && age < v.grace {
-		return []Finding{{
-			Code: "deletion-running", Severity: Info, Subject: "topic " + t.name,
+		return []finding.Finding{{
+			Code: "deletion-running", Severity: finding.Info, Subject: "topic " + t.name,
 			What:     fmt.Sprintf("Topic %s has been in deletion for %v.", t.name, age),
 			Evidence: v.seeAll(t.marker.Path),
-			Why:      "Large topics and slow disks take a while.",
+			Means:    "Large topics and slow disks take a while.",
 			Next:     "Check again in a minute.",
 		}}
 	}
 	if len(obstacles) == 0 {
 		obstacles = append(obstacles, v.invisibleObstacle(t, hosts))
 	}
-	f := Finding{
-		Code: "deletion-stuck", Severity: Error, Subject: "topic " + t.name,
+	f := finding.Finding{
+		Code: "deletion-stuck", Severity: finding.Error, Subject: "topic " + t.name,
 		Evidence: v.seeAll(t.marker.Path, t.node.Path),
-		Why:      "Clients no longer see the topic, but its name cannot be used again (TOPIC_ALREADY_EXISTS, \"marked for deletion\"). The data of the remaining replicas stays on disk, and Kafka's tools do not show it.",
+		Means:    "Clients no longer see the topic, but its name cannot be used again (TOPIC_ALREADY_EXISTS, \"marked for deletion\"). The data of the remaining replicas stays on disk, and Kafka's tools do not show it.",
 	}
 	var whats, nexts []string
 	for _, o := range obstacles {
@@ -53,7 +54,7 @@ func (v *view) deletion(t *topic) []Finding {
 	f.Evidence = append(f.Evidence, v.states(t.sorted())...)
 	_, there := v.answers.withReplicas(hosts, t.name)
 	f.Evidence = append(f.Evidence, there...)
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // hosts returns the brokers to which replicas of the topic are assigned, in order.
@@ -156,36 +157,36 @@ func (v *view) unremoved(t *topic, hosts []cluster.BrokerID, change string) obst
 }
 
 // orphanMarker returns the finding about a marker without a topic.
-func (v *view) orphanMarker(t *topic) []Finding {
-	f := Finding{
-		Code: "orphan-marker", Severity: Warning, Subject: "topic " + t.name,
+func (v *view) orphanMarker(t *topic) []finding.Finding {
+	f := finding.Finding{
+		Code: "orphan-marker", Severity: finding.Warning, Subject: "topic " + t.name,
 		What:     fmt.Sprintf("Topic %s is marked for deletion, but does not exist.", t.name),
 		Evidence: v.seeAll(t.marker.Path, coord.TopicPath(t.name)),
-		Why:      "While the marker exists, no topic of that name can be created (TOPIC_ALREADY_EXISTS, \"marked for deletion\"). Controllers normally remove such markers.",
+		Means:    "While the marker exists, no topic of that name can be created (TOPIC_ALREADY_EXISTS, \"marked for deletion\"). Controllers normally remove such markers.",
 		Next:     "Run `klamm doctor repair`, or restart the broker that is the controller: the next controller removes it.",
 	}
 	if t.config != nil {
 		f.Code, f.What = "half-removed-topic", fmt.Sprintf("Topic %s is only partly removed: its node is gone, but its configs and its marker remain.", t.name)
 		f.Evidence = append(f.Evidence, v.see(t.config.Path))
-		f.Why += " A new topic of that name would get the old configs."
+		f.Means += " A new topic of that name would get the old configs."
 		f.Next = "Run `klamm doctor repair`, or restart the broker that is the controller: the next controller removes both."
 		f.Repair = append(f.Repair, v.remove(t.config.Path, coord.TopicPath(t.name)))
 	}
 	f.Repair = append(f.Repair, v.remove(t.marker.Path, coord.TopicPath(t.name)))
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // orphanConfig returns the finding about a config node without a topic.
-func (v *view) orphanConfig(t *topic) []Finding {
+func (v *view) orphanConfig(t *topic) []finding.Finding {
 	if t.config == nil {
 		return nil
 	}
-	return []Finding{{
-		Code: "config-without-topic", Severity: Warning, Subject: "topic " + t.name,
+	return []finding.Finding{{
+		Code: "config-without-topic", Severity: finding.Warning, Subject: "topic " + t.name,
 		What:     fmt.Sprintf("There are configs for topic %s, which does not exist.", t.name),
 		Evidence: v.seeAll(t.config.Path, coord.TopicPath(t.name)),
-		Why:      "A new topic of that name would get them if it is created without configs. They remain if a topic's nodes were removed by hand, or if its creation was interrupted.",
+		Means:    "A new topic of that name would get them if it is created without configs. They remain if a topic's nodes were removed by hand, or if its creation was interrupted.",
 		Next:     "If they are not needed, remove them with `klamm doctor repair`.",
-		Repair:   []Repair{v.remove(t.config.Path, coord.TopicPath(t.name))},
+		Repair:   []finding.Repair{v.remove(t.config.Path, coord.TopicPath(t.name))},
 	}}
 }

@@ -7,40 +7,41 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // removalGrace is how long a directory may wait for its removal: log.segment.delete.delay.ms is a minute by default.
 const removalGrace = 10 * time.Minute
 
 // disks compares the contents of log dirs with the store.
-func (v *view) disks(dirs []LogDir) []Finding {
-	var out []Finding
+func (v *view) disks(dirs []LogDir) []finding.Finding {
+	var out []finding.Finding
 	for i := range dirs {
 		out = append(out, v.disk(&dirs[i])...)
 	}
 	return out
 }
 
-func (v *view) disk(d *LogDir) []Finding {
+func (v *view) disk(d *LogDir) []finding.Finding {
 	if d.Err != "" {
-		return []Finding{{
-			Code: "log-dir-unreadable", Severity: Error, Subject: d.Path,
+		return []finding.Finding{{
+			Code: "log-dir-unreadable", Severity: finding.Error, Subject: d.Path,
 			What:     fmt.Sprintf("Log dir %s cannot be read.", d.Path),
-			Evidence: []Evidence{{d.Path, d.Err}},
-			Why:      "Its disk may have failed, it may not exist, or this user may not read it.",
+			Evidence: []finding.Evidence{{Where: d.Path, Value: d.Err}},
+			Means:    "Its disk may have failed, it may not exist, or this user may not read it.",
 			Next:     "Run the examination on the broker's machine as the broker's user. Check the system's log for disk errors.",
 		}}
 	}
 	if f, foreign := v.foreign(d); foreign {
-		return []Finding{f}
+		return []finding.Finding{f}
 	}
 	out := append(lostRecords(d), cutRecords(d)...)
 	if d.Broker == cluster.NoBroker {
-		return append(out, Finding{
-			Code: "log-dir-without-owner", Severity: Info, Subject: d.Path,
+		return append(out, finding.Finding{
+			Code: "log-dir-without-owner", Severity: finding.Info, Subject: d.Path,
 			What:     fmt.Sprintf("Log dir %s has no meta.properties, so its broker is unknown and its replicas are not checked.", d.Path),
-			Evidence: []Evidence{{d.Path, count(len(d.Entries), "folder")}},
-			Why:      "A broker writes the file at its first start.",
+			Evidence: []finding.Evidence{{Where: d.Path, Value: count(len(d.Entries), "folder")}},
+			Means:    "A broker writes the file at its first start.",
 			Next:     "If a broker has used it, find out why the file is missing.",
 		})
 	}
@@ -48,74 +49,74 @@ func (v *view) disk(d *LogDir) []Finding {
 }
 
 // foreign reports whether a dir belongs to another cluster.
-func (v *view) foreign(d *LogDir) (Finding, bool) {
+func (v *view) foreign(d *LogDir) (finding.Finding, bool) {
 	n := v.node(coord.ClusterIDPath)
 	if n == nil || d.ClusterID == "" {
-		return Finding{}, false
+		return finding.Finding{}, false
 	}
 	id, err := coord.DecodeClusterID(n.Data)
 	if err != nil || id == d.ClusterID {
-		return Finding{}, false
+		return finding.Finding{}, false
 	}
-	return Finding{
-		Code: "log-dir-of-another-cluster", Severity: Error, Subject: d.Path,
+	return finding.Finding{
+		Code: "log-dir-of-another-cluster", Severity: finding.Error, Subject: d.Path,
 		What:     fmt.Sprintf("Log dir %s belongs to another cluster.", d.Path),
-		Evidence: []Evidence{v.see(coord.ClusterIDPath), {d.Path + "/meta.properties", "cluster.id=" + d.ClusterID}},
-		Why:      "A broker does not start with it. Either this is not the ZooKeeper of the broker's cluster, or the chroot is different, or ZooKeeper's data was lost and created again.",
+		Evidence: []finding.Evidence{v.see(coord.ClusterIDPath), {Where: d.Path + "/meta.properties", Value: "cluster.id=" + d.ClusterID}},
+		Means:    "A broker does not start with it. Either this is not the ZooKeeper of the broker's cluster, or the chroot is different, or ZooKeeper's data was lost and created again.",
 		Next:     "Compare zookeeper.connect of the broker with --zookeeper. Do not change meta.properties unless you know that the cluster's state was lost.",
 	}, true
 }
 
 // notes returns one kind of notes about the records in a log dir.
-func notes(d *LogDir, kind func(LogDirEntry) []NotedRecords) (seen []Evidence) {
+func notes(d *LogDir, kind func(LogDirEntry) []NotedRecords) (seen []finding.Evidence) {
 	for _, e := range d.Entries {
 		for _, n := range kind(e) {
-			seen = append(seen, Evidence{d.Path + "/" + e.Name + "/" + n.Name, n.About})
+			seen = append(seen, finding.Evidence{Where: d.Path + "/" + e.Name + "/" + n.Name, Value: n.About})
 		}
 	}
 	return seen
 }
 
 // lostRecords finds logs that lead without some of their segments.
-func lostRecords(d *LogDir) []Finding {
+func lostRecords(d *LogDir) []finding.Finding {
 	seen := notes(d, func(e LogDirEntry) []NotedRecords { return e.Lost })
 	if seen == nil {
 		return nil
 	}
-	return []Finding{{
-		Code: "records-lost", Severity: Error, Subject: d.Path,
+	return []finding.Finding{{
+		Code: "records-lost", Severity: finding.Error, Subject: d.Path,
 		What:     fmt.Sprintf("Records are missing in the middle or at the start of %s in log dir %s.", either(len(seen), "a log", "logs"), d.Path),
 		Evidence: seen,
-		Why:      "Segment files were missing or too short when the broker started, and no complete replica could lead. Readers skip these records.",
+		Means:    "Segment files were missing or too short when the broker started, and no complete replica could lead. Readers skip these records.",
 		Next: "Check the disk, and find out whether somebody deleted the files. If you have a backup, stop the broker and put them back. " +
 			"This finding ends after 7 days, or when you remove the directories above.",
 	}}
 }
 
 // cutRecords finds records that recovery cut off logs and keeps.
-func cutRecords(d *LogDir) []Finding {
+func cutRecords(d *LogDir) []finding.Finding {
 	seen := notes(d, func(e LogDirEntry) []NotedRecords { return e.Cut })
 	if seen == nil {
 		return nil
 	}
-	return []Finding{{
-		Code: "records-set-aside", Severity: Warning, Subject: d.Path,
+	return []finding.Finding{{
+		Code: "records-set-aside", Severity: finding.Warning, Subject: d.Path,
 		What:     fmt.Sprintf("Log dir %s keeps records that recovery cut off %s.", d.Path, either(len(seen), "a log", "logs, "+strconv.Itoa(len(seen))+" times")),
 		Evidence: seen,
-		Why: "After a crash or damage, a log ends at its first invalid batch. Later records were copied again if another replica had them. With a single replica they are " +
+		Means: "After a crash or damage, a log ends at its first invalid batch. Later records were copied again if another replica had them. With a single replica they are " +
 			"only here, and are removed after 7 days.",
 		Next: "Show the records with klamm log dump DIRECTORY. If the topic lacks them, produce them again, or copy the directory to a safe place.",
 	}}
 }
 
 // directories checks the replicas in a dir, and the remains of others.
-func (v *view) directories(d *LogDir) []Finding {
-	var deleted, strays, former, moving, kept, younger []Evidence
+func (v *view) directories(d *LogDir) []finding.Finding {
+	var deleted, strays, former, moving, kept, younger []finding.Evidence
 	var old time.Duration
 	var deletedBytes, strayBytes int64
 	for _, e := range d.Entries {
 		tp, kind, ok := kindOf(e.Name)
-		seen := Evidence{d.Path + "/" + e.Name, fmt.Sprintf("%d bytes", e.Bytes)}
+		seen := finding.Evidence{Where: d.Path + "/" + e.Name, Value: fmt.Sprintf("%d bytes", e.Bytes)}
 		t := v.topics[tp.Topic]
 		switch {
 		case !ok:
@@ -127,77 +128,77 @@ func (v *view) directories(d *LogDir) []Finding {
 		case kind == "stray", !v.belongs(tp, d.Broker):
 			strays, strayBytes = append(strays, seen), strayBytes+e.Bytes
 		case t.decoded && !t.id.IsZero() && !e.TopicID.IsZero() && e.TopicID != t.id:
-			former = append(former, Evidence{seen.Where, "topic id " + e.TopicID.String()}, Evidence{t.node.Path, "topic id " + t.id.String()})
+			former = append(former, finding.Evidence{Where: seen.Where, Value: "topic id " + e.TopicID.String()}, finding.Evidence{Where: t.node.Path, Value: "topic id " + t.id.String()})
 		case kind == "" && v.olderThan(tp, e):
-			younger = append(younger, Evidence{seen.Where, fmt.Sprintf("leader epoch %d", e.Epoch)}, v.see(coord.PartitionStatePath(tp)))
+			younger = append(younger, finding.Evidence{Where: seen.Where, Value: fmt.Sprintf("leader epoch %d", e.Epoch)}, v.see(coord.PartitionStatePath(tp)))
 		case kind == "future":
 			moving = append(moving, seen)
 		}
 	}
-	var out []Finding
+	var out []finding.Finding
 	if deleted != nil {
 		out = append(out, v.deletedDirectories(d, deleted, deletedBytes, old))
 	}
 	if strays != nil {
-		out = append(out, Finding{
-			Code: "stray-directories", Severity: Warning, Subject: d.Path,
+		out = append(out, finding.Finding{
+			Code: "stray-directories", Severity: finding.Warning, Subject: d.Path,
 			What:     fmt.Sprintf("Log dir %s of broker %d has %s without an assignment, %d bytes.", d.Path, d.Broker, count(len(strays), "replica"), strayBytes),
 			Evidence: strays,
-			Why:      "They use disk space. A reassignment or deletion left them while the broker was down, or the topics' nodes were removed by hand.",
+			Means:    "They use disk space. A reassignment or deletion left them while the broker was down, or the topics' nodes were removed by hand.",
 			Next:     fmt.Sprintf("Make sure that the data is not needed. Then stop broker %d, move these directories away, and start it.", d.Broker),
 		})
 	}
 	if kept != nil {
-		out = append(out, Finding{
-			Code: "kept-logs", Severity: Warning, Subject: d.Path,
+		out = append(out, finding.Finding{
+			Code: "kept-logs", Severity: finding.Warning, Subject: d.Path,
 			What:     fmt.Sprintf("Log dir %s of broker %d has %s that the broker keeps, although the store does not assign them to it.", d.Path, d.Broker, count(len(kept), "log")),
 			Evidence: kept,
-			Why:      "When the broker started, the store was older than these logs or did not know their topics. They may hold records that no other replica has.",
+			Means:    "When the broker started, the store was older than these logs or did not know their topics. They may hold records that no other replica has.",
 			Next:     "docs/guide/recovery.md describes how to use such a log again. If the data is not needed, stop the broker and remove the directories.",
 		})
 	}
 	if younger != nil {
-		out = append(out, Finding{
-			Code: "store-older-than-logs", Severity: Error, Subject: d.Path,
+		out = append(out, finding.Finding{
+			Code: "store-older-than-logs", Severity: finding.Error, Subject: d.Path,
 			What:     fmt.Sprintf("The store is older than %s in log dir %s of broker %d.", count(len(younger)/2, "log"), d.Path, d.Broker),
 			Evidence: younger,
-			Why:      "A controller writes a leader epoch to the store before it informs brokers. So a backup of the store was restored, or the cluster no longer uses this store.",
+			Means:    "A controller writes a leader epoch to the store before it informs brokers. So a backup of the store was restored, or the cluster no longer uses this store.",
 			Next:     "Make sure that the cluster should use this store. Then klamm's brokers raise the epochs at their next start. See docs/guide/recovery.md.",
 		})
 	}
 	if former != nil {
-		out = append(out, Finding{
-			Code: "directories-of-former-topics", Severity: Error, Subject: d.Path,
+		out = append(out, finding.Finding{
+			Code: "directories-of-former-topics", Severity: finding.Error, Subject: d.Path,
 			What:     fmt.Sprintf("Log dir %s of broker %d has replicas of former topics whose names are used again.", d.Path, d.Broker),
 			Evidence: former,
-			Why:      "While they exist, the broker refuses its replica of the new topic (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
+			Means:    "While they exist, the broker refuses its replica of the new topic (INCONSISTENT_TOPIC_ID), and Kafka's controller ignores this.",
 			Next:     fmt.Sprintf("Make sure that the data is not needed. Then stop broker %d, move these directories away, and start it.", d.Broker),
 		})
 	}
 	if moving != nil {
-		out = append(out, Finding{
-			Code: "replicas-moving", Severity: Info, Subject: d.Path,
+		out = append(out, finding.Finding{
+			Code: "replicas-moving", Severity: finding.Info, Subject: d.Path,
 			What:     fmt.Sprintf("%s being moved to log dir %s of broker %d.", either(len(moving), "A replica is", count(len(moving), "replica")+" are"), d.Path, d.Broker),
 			Evidence: moving,
-			Why:      "kafka-reassign-partitions moves replicas between log dirs.",
+			Means:    "kafka-reassign-partitions moves replicas between log dirs.",
 			Next:     "While the broker runs, kafka-log-dirs shows the progress (isFuture, offsetLag).",
 		})
 	}
 	return out
 }
 
-func (v *view) deletedDirectories(d *LogDir, seen []Evidence, bytes int64, old time.Duration) Finding {
-	f := Finding{
-		Code: "deleted-directories", Severity: Info, Subject: d.Path,
+func (v *view) deletedDirectories(d *LogDir, seen []finding.Evidence, bytes int64, old time.Duration) finding.Finding {
+	f := finding.Finding{
+		Code: "deleted-directories", Severity: finding.Info, Subject: d.Path,
 		What:     fmt.Sprintf("Log dir %s of broker %d has %s to remove, %d bytes.", d.Path, d.Broker, either(len(seen), "a directory", strconv.Itoa(len(seen))+" directories"), bytes),
 		Evidence: seen,
-		Why:      "The broker removes the files of deleted replicas after log.segment.delete.delay.ms.",
+		Means:    "The broker removes the files of deleted replicas after log.segment.delete.delay.ms.",
 		Next:     "Check again in a minute.",
 	}
 	if old > removalGrace {
-		f.Severity = Warning
+		f.Severity = finding.Warning
 		f.What = fmt.Sprintf("Log dir %s of broker %d has %s that should have been removed, the oldest %v ago, %d bytes.", d.Path, d.Broker, either(len(seen), "a directory", strconv.Itoa(len(seen))+" directories"), old.Round(time.Minute), bytes)
-		f.Why = "Their replicas were deleted. A broker that is down removes them after its start; After an error, Kafka's brokers only retry at their next start."
+		f.Means = "Their replicas were deleted. A broker that is down removes them after its start; After an error, Kafka's brokers only retry at their next start."
 		f.Next = fmt.Sprintf("Make sure that broker %d runs, and check its log for a failed removal. Correct the cause (permissions, a mount) and restart it. You can also remove these directories by hand, because they are no longer used.", d.Broker)
 	}
 	return f

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/protocol/finding"
 )
 
 // Read takes a snapshot of the tree, without ZooKeeper's own nodes and the offsets of consumers before Kafka 0.9.
@@ -16,7 +17,9 @@ func Read(ctx context.Context, s coord.Store, progress func(nodes int)) (*Snapsh
 			return path == "/zookeeper" || strings.HasPrefix(path, coord.ConsumersPath+"/")
 		},
 		Progress: progress,
-		Refused:  func(path string, err error) { out.Refused = append(out.Refused, Evidence{path, err.Error()}) },
+		Refused: func(path string, err error) {
+			out.Refused = append(out.Refused, finding.Evidence{Where: path, Value: err.Error()})
+		},
 	})
 	if err != nil {
 		return nil, err

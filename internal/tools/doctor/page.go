@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"klamm/internal/protocol/finding"
 )
 
 const (
@@ -18,7 +20,7 @@ type page struct {
 	columns int // of the terminal; 0 for a pipe
 }
 
-func (p *page) heading(s Severity, text string) {
+func (p *page) heading(s finding.Severity, text string) {
 	p.WriteByte('\n')
 	p.line(fmt.Sprintf("%-8s ", strings.ToUpper(string(s))), text)
 }

@@ -8,34 +8,18 @@ import (
 	"log/slog"
 
 	"klamm/internal/coord"
+	"klamm/internal/protocol/finding"
 )
 
-// Repair is one write that corrects a problem. It is only made while the node is unchanged.
-type Repair struct {
-	// Path is the node to remove, or to replace by Data.
-	Path string `json:"path"`
-	// Version is the node's data version in the snapshot, and Czxid its creation.
-	Version int32 `json:"version"`
-	Czxid   int64 `json:"czxid"`
-	// Absent is a node that must not exist; "" for none.
-	Absent string `json:"absent,omitempty"`
-	// Data replaces the node's data; nil removes the node.
-	Data []byte `json:"data,omitempty"`
-	// What describes the change.
-	What string `json:"what"`
-	// Was is the node's old data, to revert the change.
-	Was []byte `json:"was"`
-}
-
 // remove plans the removal of a node that is useless while another is absent.
-func (v *view) remove(path, absent string) Repair {
+func (v *view) remove(path, absent string) finding.Repair {
 	n := v.nodes[path]
-	return Repair{Path: path, Version: n.Stat.Version, Czxid: n.Stat.Czxid, Absent: absent, Was: n.Data, What: "remove " + path}
+	return finding.Repair{Path: path, Version: n.Stat.Version, Czxid: n.Stat.Czxid, Absent: absent, Was: n.Data, What: "remove " + path}
 }
 
 // reduce plans the removal of entries from a request, or of the whole request if none remains.
-func (v *view) reduce(n *coord.Node, some bool, rest []byte, how string) Repair {
-	r := Repair{Path: n.Path, Version: n.Stat.Version, Czxid: n.Stat.Czxid, Was: n.Data, What: "remove " + n.Path}
+func (v *view) reduce(n *coord.Node, some bool, rest []byte, how string) finding.Repair {
+	r := finding.Repair{Path: n.Path, Version: n.Stat.Version, Czxid: n.Stat.Czxid, Was: n.Data, What: "remove " + n.Path}
 	if some {
 		r.Data, r.What = rest, "rewrite "+n.Path+" "+how
 	}
@@ -46,8 +30,8 @@ func (v *view) reduce(n *coord.Node, some bool, rest []byte, how string) Repair 
 var ErrNotGuarded = errors.New("/controller_epoch is absent, so writes cannot be checked against it")
 
 // Plan collects the repairs of findings.
-func Plan(findings []Finding) []Repair {
-	var out []Repair
+func Plan(findings []finding.Finding) []finding.Repair {
+	var out []finding.Repair
 	for _, f := range findings {
 		out = append(out, f.Repair...)
 	}
@@ -60,9 +44,9 @@ const guardTries = 50
 
 // Apply makes the writes of a plan in order and logs each. It only makes a write if the node is unchanged and no
 // controller was elected since it was checked. It skips repairs that no longer apply.
-func Apply(ctx context.Context, s coord.Store, plan []Repair, log *slog.Logger) (done int, err error) {
+func Apply(ctx context.Context, s coord.Store, plan []finding.Repair, log *slog.Logger) (done int, err error) {
 	for _, r := range plan {
-		reason, err := r.apply(ctx, s)
+		reason, err := apply(ctx, s, r)
 		switch {
 		case err != nil:
 			return done, fmt.Errorf("%s: %w", r.What, err)
@@ -77,7 +61,7 @@ func Apply(ctx context.Context, s coord.Store, plan []Repair, log *slog.Logger) 
 }
 
 // apply returns the reason why the repair was skipped, or "" if it was made.
-func (r Repair) apply(ctx context.Context, s coord.Store) (reason string, err error) {
+func apply(ctx context.Context, s coord.Store, r finding.Repair) (reason string, err error) {
 	for range guardTries {
 		epoch, err := s.Get(ctx, coord.ControllerEpochPath)
 		if errors.Is(err, coord.ErrNoNode) {
@@ -86,11 +70,11 @@ func (r Repair) apply(ctx context.Context, s coord.Store) (reason string, err er
 		if err != nil {
 			return "", err
 		}
-		reason, err := r.passed(ctx, s)
+		reason, err := passed(ctx, s, r)
 		if err != nil || reason != "" {
 			return reason, err
 		}
-		reason, err = r.write(ctx, s, coord.Guard{Path: epoch.Path, Version: epoch.Stat.Version})
+		reason, err = writeRepair(ctx, s, r, coord.Guard{Path: epoch.Path, Version: epoch.Stat.Version})
 		if !errors.Is(err, coord.ErrFenced) {
 			return reason, err
 		}
@@ -99,7 +83,7 @@ func (r Repair) apply(ctx context.Context, s coord.Store) (reason string, err er
 }
 
 // passed returns the reason why a repair no longer applies, or "" if it does.
-func (r Repair) passed(ctx context.Context, s coord.Store) (string, error) {
+func passed(ctx context.Context, s coord.Store, r finding.Repair) (string, error) {
 	if r.Absent != "" {
 		_, err := s.Get(ctx, r.Absent)
 		switch {
@@ -121,7 +105,7 @@ func (r Repair) passed(ctx context.Context, s coord.Store) (string, error) {
 	return "", nil
 }
 
-func (r Repair) write(ctx context.Context, s coord.Store, guard coord.Guard) (string, error) {
+func writeRepair(ctx context.Context, s coord.Store, r finding.Repair, guard coord.Guard) (string, error) {
 	op := coord.Delete(r.Path, r.Version)
 	if r.Data != nil {
 		op = coord.Set(r.Path, r.Data, r.Version)

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/finding"
 	"klamm/internal/testkit/fuzz"
 )
 
@@ -57,7 +58,7 @@ func write(t *testing.T, s coord.Store, ops ...coord.Op) {
 	}
 }
 
-func examine(t *testing.T, s coord.Store) []Finding {
+func examine(t *testing.T, s coord.Store) []finding.Finding {
 	t.Helper()
 	o, err := Observe(t.Context(), s, 0, nil, nil)
 	if err != nil {
@@ -197,7 +198,7 @@ func TestNodesThatTheStoreDoesNotShowAreReported(t *testing.T) {
 	refused := refusing{s, coord.ConfigTypePath(coord.UserConfigs), refusal}
 	for _, f := range examine(t, refused) {
 		if f.Code == "not-permitted" {
-			want := []Evidence{{coord.ConfigTypePath(coord.UserConfigs), refusal.Error()}}
+			want := []finding.Evidence{{Where: coord.ConfigTypePath(coord.UserConfigs), Value: refusal.Error()}}
 			if d := cmp.Diff(want, f.Evidence); d != "" {
 				t.Error(d)
 			}

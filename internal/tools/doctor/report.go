@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,19 +11,20 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // Report is an examination and its result.
 type Report struct {
-	Version    int       `json:"version"` // of this layout: 1
-	Source     string    `json:"source"`
-	TakenAt    time.Time `json:"takenAt"`
-	Nodes      int       `json:"nodes"`
-	Topics     int       `json:"topics"`
-	Brokers    []int32   `json:"brokers"`
-	Controller string    `json:"controller"`
-	Asked      bool      `json:"brokersAsked"`
-	Findings   []Finding `json:"findings"`
+	Version    int               `json:"version"` // of this layout: 1
+	Source     string            `json:"source"`
+	TakenAt    time.Time         `json:"takenAt"`
+	Nodes      int               `json:"nodes"`
+	Topics     int               `json:"topics"`
+	Brokers    []int32           `json:"brokers"`
+	Controller string            `json:"controller"`
+	Asked      bool              `json:"brokersAsked"`
+	Findings   []finding.Finding `json:"findings"`
 }
 
 // NewReport analyses an observation.
@@ -37,7 +39,7 @@ func NewReport(source string, o Observation) Report {
 		Brokers: []int32{}, Findings: Analyse(o), Topics: len(v.names[coord.TopicsPath]), Controller: "none",
 	}
 	if r.Findings == nil {
-		r.Findings = []Finding{}
+		r.Findings = []finding.Finding{}
 	}
 	for _, id := range v.live {
 		r.Brokers = append(r.Brokers, int32(id))
@@ -49,6 +51,33 @@ func NewReport(source string, o Observation) Report {
 		r.Controller += fmt.Sprintf(", epoch %d", e)
 	}
 	return r
+}
+
+// MarshalJSON implements json.Marshaler. A report has the effect and the end of a finding in one field, "why".
+func (r Report) MarshalJSON() ([]byte, error) {
+	type reported struct {
+		Code     string             `json:"code"`
+		Severity finding.Severity   `json:"severity"`
+		Subject  string             `json:"subject"`
+		What     string             `json:"what"`
+		Evidence []finding.Evidence `json:"evidence,omitempty"`
+		Why      string             `json:"why"`
+		Next     string             `json:"next"`
+		Repair   []finding.Repair   `json:"repair,omitempty"`
+	}
+	type plain Report
+	out := struct {
+		plain
+		Findings []reported `json:"findings"`
+	}{plain(r), []reported{}}
+	for _, f := range r.Findings {
+		out.Findings = append(out.Findings, reported{f.Code, f.Severity, f.Subject, f.What, f.Evidence, f.Why(), f.Next, f.Repair})
+	}
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // the caller's encoder decides
+	err := e.Encode(out)
+	return text.Bytes(), err
 }
 
 // WriteJSON writes the report as one JSON object.
@@ -69,11 +98,11 @@ const (
 func (r Report) WriteText(w io.Writer, columns int) error {
 	p := &page{columns: columns}
 	p.line("", fmt.Sprintf("%s: %s, %s registered, controller: %s", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller))
-	counts, kinds := map[Severity]int{}, map[string]int{}
+	counts, kinds := map[finding.Severity]int{}, map[string]int{}
 	for i, f := range r.Findings {
 		counts[f.Severity]++
 		if kinds[f.Code]++; kinds[f.Code] <= sameKindMax {
-			f.writeText(p, i > 0 && r.Findings[i-1].Code == f.Code && r.Findings[i-1].Why == f.Why)
+			writeFinding(p, f, i > 0 && r.Findings[i-1].Code == f.Code && r.Findings[i-1].Why() == f.Why())
 		}
 		if last := i+1 == len(r.Findings) || r.Findings[i+1].Code != f.Code; last && kinds[f.Code] > sameKindMax {
 			p.heading(f.Severity, fmt.Sprintf("%s: %d more; -o json lists all", f.Code, kinds[f.Code]-sameKindMax))
@@ -82,14 +111,14 @@ func (r Report) WriteText(w io.Writer, columns int) error {
 	if len(r.Findings) == 0 {
 		p.WriteString("\nNothing found.\n")
 	} else {
-		fmt.Fprintf(p, "\n%s, %s, %d for information\n", count(counts[Error], "error"), count(counts[Warning], "warning"), counts[Info])
+		fmt.Fprintf(p, "\n%s, %s, %d for information\n", count(counts[finding.Error], "error"), count(counts[finding.Warning], "warning"), counts[finding.Info])
 	}
 	_, err := io.WriteString(w, p.String())
 	return err
 }
 
-// writeText writes a finding. It leaves out the reason if the previous finding has the same.
-func (f Finding) writeText(p *page, sameWhy bool) {
+// writeFinding writes a finding. It leaves out the reason if the previous finding has the same.
+func writeFinding(p *page, f finding.Finding, sameWhy bool) {
 	p.heading(f.Severity, fmt.Sprintf("%s [%s]", f.Code, f.Subject))
 	p.paragraph(indent, f.What)
 	for i, e := range f.Evidence {
@@ -100,7 +129,7 @@ func (f Finding) writeText(p *page, sameWhy bool) {
 		p.line(indent+"| ", e.Where+": "+loglevel.Clip(printable(e.Value), valueWidthMax))
 	}
 	if !sameWhy {
-		p.paragraph(indent+"why:  ", f.Why)
+		p.paragraph(indent+"why:  ", f.Why())
 	}
 	p.paragraph(indent+"next: ", f.Next)
 }
@@ -116,7 +145,7 @@ func printable(s string) string {
 }
 
 // WritePlan writes repairs in readable form, each with the old content.
-func WritePlan(w io.Writer, plan []Repair) {
+func WritePlan(w io.Writer, plan []finding.Repair) {
 	for i, r := range plan {
 		fmt.Fprintf(w, "%3d. %s\n", i+1, printable(r.What))
 		if was := printable(string(r.Was)); was != "" {

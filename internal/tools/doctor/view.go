@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/finding"
 )
 
 // Snapshot is the tree at one moment, with nodes sorted by path.
@@ -17,7 +18,7 @@ type Snapshot struct {
 	Taken time.Time
 	Nodes []coord.Node
 	// Refused has the nodes that the store did not return, with the reasons.
-	Refused []Evidence
+	Refused []finding.Evidence
 }
 
 // view is a decoded snapshot.
@@ -32,7 +33,7 @@ type view struct {
 	topics   map[string]*topic  // every name that has a topic node, a marker or a config node
 	order    []string           // names of topics, sorted
 	assigned map[cluster.BrokerID][]cluster.TopicPartition
-	broken   []Finding // nodes that cannot be decoded
+	broken   []finding.Finding // nodes that cannot be decoded
 }
 
 // topic has all information of the tree about a name.
@@ -75,11 +76,11 @@ func newView(s *Snapshot) *view {
 		v.names[parent] = append(v.names[parent], coord.BaseName(n.Path))
 	}
 	if len(s.Refused) > 0 {
-		v.broken = append(v.broken, Finding{
-			Code: "not-permitted", Severity: Warning, Subject: "examination",
+		v.broken = append(v.broken, finding.Finding{
+			Code: "not-permitted", Severity: finding.Warning, Subject: "examination",
 			What:     fmt.Sprintf("The store does not show %s to this examination.", count(len(s.Refused), "node")),
 			Evidence: s.Refused,
-			Why:      "This report treats them, and all nodes below them, as absent: other findings may be wrong because of that.",
+			Means:    "This report treats them, and all nodes below them, as absent: other findings may be wrong because of that.",
 			Next:     "Run the examination as a user who may read them: --config with a broker's zookeeper.sasl.* or zookeeper.ssl.*.",
 		})
 	}
@@ -232,30 +233,30 @@ func (v *view) readOthers() {
 }
 
 // unreadable returns the finding about a node that cannot be decoded.
-func (v *view) unreadable(path string, err error) Finding {
-	return Finding{
-		Code: "unreadable-node", Severity: Error, Subject: path,
+func (v *view) unreadable(path string, err error) finding.Finding {
+	return finding.Finding{
+		Code: "unreadable-node", Severity: finding.Error, Subject: path,
 		What:     fmt.Sprintf("%s has unexpected content: %v.", path, err),
-		Evidence: []Evidence{v.see(path)},
-		Why:      "Brokers skip such a node or fail on it. A controller that reads it at its start may not be able to start.",
+		Evidence: []finding.Evidence{v.see(path)},
+		Means:    "Brokers skip such a node or fail on it. A controller that reads it at its start may not be able to start.",
 		Next:     "Find out what wrote it. Compare it with similar nodes or with a backup, and restore it with the tool that owns it (kafka-configs, kafka-acls, kafka-topics), not by hand.",
 	}
 }
 
 // see returns a node as evidence.
-func (v *view) see(path string) Evidence {
+func (v *view) see(path string) finding.Evidence {
 	n := v.node(path)
 	if n == nil {
-		return Evidence{path, "absent"}
+		return finding.Evidence{Where: path, Value: "absent"}
 	}
 	if len(n.Data) == 0 {
-		return Evidence{path, "exists, empty"}
+		return finding.Evidence{Where: path, Value: "exists, empty"}
 	}
-	return Evidence{path, string(n.Data)}
+	return finding.Evidence{Where: path, Value: string(n.Data)}
 }
 
-func (v *view) seeAll(paths ...string) []Evidence {
-	out := make([]Evidence, len(paths))
+func (v *view) seeAll(paths ...string) []finding.Evidence {
+	out := make([]finding.Evidence, len(paths))
 	for i, p := range paths {
 		out[i] = v.see(p)
 	}

@@ -6,49 +6,18 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/klammapi"
 )
 
-// Age is the time since a record was written, in milliseconds. It is 0 if it is unknown.
-type Age int64
-
-// Duration returns the age, in whole seconds from one second on.
-func (a Age) Duration() time.Duration {
-	d := time.Duration(a) * time.Millisecond
-	if d >= time.Second {
-		d = d.Truncate(time.Second)
-	}
-	return d
-}
-
-// String returns the age in readable form, or - if it is unknown.
-func (a Age) String() string {
-	if a <= 0 {
-		return "-"
-	}
-	return Duration(a.Duration())
-}
-
-// Position is the place of a record.
-type Position struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
-}
-
-// PositionsMax limits the positions whose ages a broker looks up for one request. Each can be a read from its disk.
-const PositionsMax = 1000
-
 // ages has the ages of records.
 type ages map[Position]Age
 
 // nextOf returns the first record that a group has not read in a partition.
 func nextOf(p kadm.GroupMemberLag) Position {
-	return Position{p.Topic, p.Partition, max(p.Commit.At, 0)}
+	return Position{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Commit.At, 0)}
 }
 
 // oldest returns the age of the oldest of some records.
@@ -72,7 +41,7 @@ func unread(g kadm.DescribedGroupLag) (all []Position) {
 			all, seen[p.Topic] = append(all, nextOf(p)), true
 		}
 	}
-	return append(all, rest...)[:min(len(lags), PositionsMax)]
+	return append(all, rest...)[:min(len(lags), klammapi.PositionsMax)]
 }
 
 // unreadOfAll is like unread for a list of groups.
@@ -80,13 +49,13 @@ func unreadOfAll(groups []listedGroup) []Position {
 	var first, rest []Position
 	for _, g := range groups {
 		for _, r := range g.readings {
-			if len(r.unread) > 0 && len(first) < PositionsMax {
+			if len(r.unread) > 0 && len(first) < klammapi.PositionsMax {
 				first, rest = append(first, r.unread[0]), append(rest, r.unread[1:]...)
 			}
 		}
 	}
 	all := append(first, rest...)
-	return all[:min(len(all), PositionsMax)]
+	return all[:min(len(all), klammapi.PositionsMax)]
 }
 
 // agesOf asks the leaders for the ages of records. Brokers of Apache Kafka do not report them.

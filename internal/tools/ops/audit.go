@@ -12,14 +12,14 @@ import (
 
 // storedChanges reads the newest changes from the audit topic. It returns none if the topic does not exist.
 func (c *Client) storedChanges(ctx context.Context, n int) ([]klammapi.Change, error) {
-	details, err := c.adm.ListTopicsWithInternal(ctx, AuditTopic)
-	if d := details[AuditTopic]; d.Topic == "" || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
+	details, err := c.adm.ListTopicsWithInternal(ctx, klammapi.AuditTopic)
+	if d := details[klammapi.AuditTopic]; d.Topic == "" || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 		return nil, err
 	} else if d.Err != nil {
-		return nil, refused("read", "topic "+AuditTopic, d.Err, "")
+		return nil, refused("read", "topic "+klammapi.AuditTopic, d.Err, "")
 	}
 	var out []klammapi.Change
-	err = c.Consume(ctx, Read{Topic: AuditTopic, Partition: -1, Last: n, Offset: -1}, func(r *Record) bool {
+	err = c.Consume(ctx, Read{Topic: klammapi.AuditTopic, Partition: -1, Last: n, Offset: -1}, func(r *Record) bool {
 		var change klammapi.Change
 		if json.Unmarshal(r.Value, &change) == nil && change.What != "" {
 			out = append(out, change)

@@ -20,9 +20,6 @@ type BrokerReport struct {
 	LogDirs []LogDir `json:"logDirs"`
 }
 
-// Away reports whether the broker has copies, but is down.
-func (b Broker) Away() bool { return b.Address == AwayAddress }
-
 // BrokerReport reports on one broker.
 func (c *Client) BrokerReport(ctx context.Context, id int32) (*BrokerReport, error) {
 	all, err := c.BrokerList(ctx)
@@ -76,7 +73,7 @@ func (c *Client) notRunning(ctx context.Context, id int32) error {
 // Runs returns the release of a broker, such as "klamm 1.0" or "Kafka 3.9", or "" if the broker does not answer. For
 // Kafka it is a guess from the requests that the broker supports.
 func (c *Client) Runs(ctx context.Context, id int32) string {
-	var own Software
+	var own Release
 	if c.AskBroker(ctx, id, "/broker", &own) == nil {
 		return strings.TrimSpace("klamm " + own.Version)
 	}
@@ -86,11 +83,6 @@ func (c *Client) Runs(ctx context.Context, id int32) string {
 		return "Kafka " + guess
 	}
 	return ""
-}
-
-// Software is the version of a klamm broker.
-type Software struct {
-	Version string `json:"version"`
 }
 
 // Logger is a part of a broker's log with its level.

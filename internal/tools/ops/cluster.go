@@ -106,29 +106,6 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	return o, nil
 }
 
-// Broker is one line of a list of brokers.
-type Broker struct {
-	ID         int32     `json:"id" col:"BROKER,name"`
-	Controller bool      `json:"controller" col:"CONTROLLER"`
-	Address    string    `json:"address" col:"ADDRESS"`
-	Runs       string    `json:"runs,omitempty" col:"RUNS,drop=4"` // "klamm 1.0" or "Kafka"; "" if it is not known
-	Rack       string    `json:"rack,omitempty" col:"RACK,drop=1"`
-	Leads      int       `json:"leads" col:"LEADS"`
-	Copies     int       `json:"copies" col:"COPIES"`
-	Bytes      Bytes     `json:"bytes" col:"SIZE"`
-	Free       Bytes     `json:"free" col:"FREE,drop=2"`
-	Total      Bytes     `json:"total" col:"DISKS,wide"`
-	In         Rate      `json:"inPerSecond,omitempty" col:"IN,drop=3"`
-	Out        Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
-	Started    time.Time `json:"started,omitzero"`
-	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
-	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer in time
-	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
-	Throttle Bytes `json:"throttle,omitempty"`
-
-	fullest float64 // see BrokerStatus.Fullest
-}
-
 // PartitionState is a partition with its leader and copies.
 type PartitionState struct {
 	Name      string  `json:"-" col:",name,wide"`

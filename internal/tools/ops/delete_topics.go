@@ -21,7 +21,7 @@ const deletionPause = 500 * time.Millisecond
 // Partial if others were deleted. Its kind is TimedOut if a deletion has begun and waits.
 func (c *Client) DeleteTopics(ctx context.Context, names []string) (gone []string, err error) {
 	adm := kadm.NewClient(c.conn)
-	isKlamm := c.Ask(ctx, "/broker", &Software{}) == nil
+	isKlamm := c.Ask(ctx, "/broker", &Release{}) == nil
 	if isKlamm {
 		adm.SetTimeoutMillis(int32(deletionPause.Milliseconds()))
 	}
@@ -68,8 +68,8 @@ func (c *Client) awaitDeletions(ctx context.Context, topics []string) (begun []s
 			if err == nil && d.EndedAt != nil || errors.As(err, &e) && e.Asked != "" { // the controller only remembers the last ones
 				break
 			}
-			if err == nil && d.isBlocked() {
-				return topics, d.blockedError()
+			if err == nil && isBlocked(d) {
+				return topics, blockedError(d)
 			}
 			if isNotKlamm(err) || !wait.Sleep(ctx, deletionPause/5) {
 				return topics[:i], &Error{Kind: TimedOut, Text: "the deletion of " + topic + " has not ended in time, and may continue", Next: "See why: klamm deletion why " + topic}
@@ -92,23 +92,23 @@ func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
 		}
 		at := slices.IndexFunc(all, func(d Deletion) bool {
 			_, named := slices.BinarySearch(sorted, d.Topic)
-			return named && d.EndedAt == nil && d.isBlocked()
+			return named && d.EndedAt == nil && isBlocked(&d)
 		})
 		if at < 0 {
 			return nil
 		}
-		if blocked = all[at].blockedError(); !wait.Sleep(ctx, deletionPause/10) {
+		if blocked = blockedError(&all[at]); !wait.Sleep(ctx, deletionPause/10) {
 			return blocked
 		}
 	}
 }
 
 // isBlocked reports whether a broker is away, or has failed to remove its replicas.
-func (d *Deletion) isBlocked() bool {
+func isBlocked(d *Deletion) bool {
 	return (len(d.Absent()) > 0 || d.Attempts > 0) && len(d.Reasons) > 0
 }
 
-func (d *Deletion) blockedError() error {
+func blockedError(d *Deletion) error {
 	return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s is gone for clients, but its name is not free yet: %s", d.Topic, d.Waits()),
 		Next: "See why: klamm deletion why " + d.Topic}
 }

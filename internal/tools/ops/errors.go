@@ -8,9 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"klamm/internal/base/spelling"
-
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/base/spelling"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Kind is the outcome of an operation that failed. The command line converts it to an exit code, the web API to a
@@ -143,7 +144,7 @@ func loginRefusal(code *kerr.Error, err error) string {
 func missing(noun, name string, existing []string) error {
 	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name), Asked: name}
 	e.Longer = slices.DeleteFunc(slices.Sorted(slices.Values(existing)), func(s string) bool { return !strings.HasPrefix(s, name) })
-	if n := len(e.Longer); n > 0 && n <= someNames {
+	if n := len(e.Longer); n > 0 && n <= klammapi.SomeNames {
 		e.Next = fmt.Sprintf("Did you mean %s?", strings.Join(e.Longer, " or "))
 	} else if near := spelling.Nearest(name, existing); near != "" {
 		e.Next = fmt.Sprintf("Did you mean %s?", near)

@@ -3,63 +3,12 @@ package ops
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sync"
-	"time"
 
 	"klamm/internal/protocol/klammapi"
 )
-
-// TrendEvery is the interval at which klamm's coordinators record the progress of their groups.
-const TrendEvery = 30 * time.Second
-
-// TrendQuery selects the groups whose charts are wanted.
-type TrendQuery struct {
-	Groups []string `json:"groups"`
-	Rates  bool     `json:"rates"` // all values, instead of an outline of Behind
-}
-
-// GroupTrend is the last hour of a group, oldest first.
-type GroupTrend struct {
-	Behind  []float64 `json:"behind,omitempty"` // records
-	Read    []float64 `json:"read,omitempty"`   // records a second, like Arrive
-	Arrive  []float64 `json:"arrive,omitempty"`
-	Falling *Falling  `json:"falling,omitempty"` // nil if it keeps up
-}
-
-// Falling describes a group that has read less than was written for some minutes.
-type Falling struct {
-	For        Age     `json:"forMs"`
-	Read       float64 `json:"read"` // records a second in the last five minutes, like Arrive
-	Arrive     float64 `json:"arrive"`
-	Rebalances int     `json:"rebalances"` // in the last ten minutes
-}
-
-// manyRebalances is the number of rebalances in ten minutes above which they are the likely reason for a lag.
-const manyRebalances = 3
-
-// Why returns the likely reason, for a group with members.
-func (f *Falling) Why(members int) string {
-	switch {
-	case f.Rebalances > manyRebalances:
-		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may restart, or take longer than max.poll.interval.ms for their records.", f.Rebalances)
-	case f.Read == 0:
-		return fmt.Sprintf("Its members have committed nothing for five minutes, while %s records a second arrive. They may be unable to process one record.", Decimal(f.Arrive))
-	}
-	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %s to keep up.", Decimal(f.Read), Decimal(f.Arrive),
-		Plural(int(math.Ceil(float64(members)*f.Arrive/f.Read)), "member"))
-}
-
-// Decimal returns a number with one decimal below ten, and without decimals from there on.
-func Decimal(v float64) string {
-	if v > 0 && v < 10 {
-		return fmt.Sprintf("%.1f", max(v, 0.1))
-	}
-	return Count(v).String()
-}
 
 // Trends returns the last hour of groups by name, and which of them fall behind. It lacks the groups whose coordinators
 // do not answer or run Apache Kafka.

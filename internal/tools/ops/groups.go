@@ -17,25 +17,6 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// Group is one line of a list of groups.
-type Group struct {
-	Name    string   `json:"name" col:"GROUP,name"`
-	State   string   `json:"state" col:"STATE"` // in lower case: stable, empty, preparingrebalance, ...
-	Members int      `json:"members" col:"MEMBERS"`
-	Topics  []string `json:"topics" col:"READS,drop=1"`
-	Behind  Count    `json:"behind" col:"BEHIND"`               // records; -1 if not known
-	Age     Age      `json:"ageMs,omitempty" col:"TIME,drop=2"` // of the oldest unread record
-	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
-	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
-	Next Count `json:"next"`
-	End  Count `json:"end"`
-	// Falling is nil unless the group has members that fall behind.
-	Falling *Falling `json:"falling,omitempty"`
-}
-
-// SomeTopics returns the first topics of the group, and the number of the others.
-func (g Group) SomeTopics() string { return some(g.Topics) }
-
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
 func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	lags, err := c.allLags(ctx)
@@ -47,7 +28,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	}
 	groups, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
 	for _, l := range lags {
-		if !Matches(cmp.Or(pattern, "*"), l.name) {
+		if !klammapi.Matches(cmp.Or(pattern, "*"), l.name) {
 			continue
 		}
 		g := Group{Name: l.name, State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}

@@ -9,44 +9,11 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// Each klamm broker keeps an hour of samples in memory.
-const (
-	SampleEvery  = 10 * time.Second
-	SamplesKept  = 360
-	TopicSamples = 60 // one a minute
-)
-
-// Sample is a broker's traffic in the interval before At.
-type Sample struct {
-	At      int64   `json:"at"` // seconds since 1970
-	Written float32 `json:"written"`
-	Read    float32 `json:"read"`    // both in bytes a second
-	Records float32 `json:"records"` // written, a second
-	AckHalf float32 `json:"ackHalf"`
-	AckMost float32 `json:"ackMost"` // median and 99th percentile of the time that a produce request takes, in milliseconds
-	Behind  int     `json:"behind"`  // partitions led here that miss an in-sync copy
-}
-
-// BrokerHistory is the last hour of a broker.
-type BrokerHistory struct {
-	Samples []Sample                `json:"samples"` // oldest first
-	Topics  map[string]TopicHistory `json:"topics"`
-	// Members are the elections that the broker has seen, and the brokers that joined or left while it was the
-	// controller, oldest first.
-	Members []klammapi.MemberChange `json:"members,omitempty"`
-}
-
-// TopicHistory is the traffic of a topic in bytes a second. It covers the partitions that one broker leads, or all.
-type TopicHistory struct {
-	Written []float32 `json:"written"` // a minute each, oldest first
-	Read    float32   `json:"read"`    // in the last minute
-}
-
 // historyTimeout limits the wait for a broker's samples. The page is shown without late ones.
 const historyTimeout = time.Second
 
 // historyLife is how long an answer is used again. The brokers have new samples every SampleEvery.
-const historyLife = SampleEvery / 2
+const historyLife = klammapi.SampleEvery / 2
 
 // Histories returns the last hour of the brokers. It lacks brokers that do not answer, and brokers of Apache Kafka. The
 // caller must not change it.
@@ -82,9 +49,6 @@ func (c *Client) askEach(ctx context.Context, brokers []int32, req klammapi.Requ
 	}
 	all.Wait()
 }
-
-// AuditTopic is the topic to which brokers write changes with audit.topic.enable.
-const AuditTopic = "__klamm_audit"
 
 // Changes returns at most n changes that clients made in the cluster, or that were refused, the newest first. It reads
 // the lists of the brokers and, if it exists, the audit topic.

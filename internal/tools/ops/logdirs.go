@@ -10,17 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// LogDir is a directory in which a broker keeps partitions.
-type LogDir struct {
-	Broker     int32  `json:"broker" col:"BROKER"`
-	Dir        string `json:"dir" col:"DIRECTORY,name"`
-	Partitions int    `json:"partitions" col:"PARTITIONS"`
-	Bytes      Bytes  `json:"bytes" col:"SIZE"`
-	Free       Bytes  `json:"free" col:"FREE"`                // -1 if the broker does not report it
-	Arriving   int    `json:"arriving" col:"ARRIVING,drop=2"` // partitions that are being moved here from another directory of the broker
-	Error      string `json:"error,omitempty" col:"ERROR,drop=1"`
-}
-
 // LogDirs returns the log dirs of one broker, or of all brokers if broker is negative.
 func (c *Client) LogDirs(ctx context.Context, broker int32) ([]LogDir, error) {
 	all, err := c.adm.DescribeAllLogDirs(ctx, nil)

@@ -87,12 +87,6 @@ func missingPermission(needed *Rule, user string) (reason, grant string) {
 	return fmt.Sprintf("this needs the permission %s on %s", needed.Operation, on), fmt.Sprintf("klamm acl allow %s %s %s", ShellWord(user), needed.Operation, words)
 }
 
-// Identity is a client as a broker sees it.
-type Identity struct {
-	Principal string `json:"principal"`
-	Host      string `json:"host"`
-}
-
 // ExplainRefusal adds the rule that denies an action to the error about a missing permission. It returns other errors
 // unchanged, and also this one if the user may not list the rules or the controller does not run klamm.
 func (c *Client) ExplainRefusal(ctx context.Context, err error) error {

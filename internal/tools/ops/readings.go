@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // A group is also behind in the partitions of its topics in which it has no commit. kadm has an entry for each of them,
@@ -102,7 +104,7 @@ func (r *reading) measure(e *extent, positions int) {
 	}
 	slices.SortFunc(lags, longestFirst)
 	for _, p := range lags[:min(len(lags), positions)] {
-		r.unread = append(r.unread, Position{r.topic, p.partition, p.offset})
+		r.unread = append(r.unread, Position{Topic: r.topic, Partition: p.partition, Offset: p.offset})
 	}
 }
 
@@ -153,7 +155,7 @@ func (c *Client) askLags(ctx context.Context) ([]listedGroup, error) {
 
 // measureAll gives each reading one position, and all of them together PositionsMax more.
 func measureAll(groups []listedGroup, b readBounds) {
-	extents, more := map[string]*extent{}, PositionsMax
+	extents, more := map[string]*extent{}, klammapi.PositionsMax
 	for _, g := range groups {
 		for i := range g.readings {
 			r := &g.readings[i]

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // randomReading returns the same commits in both forms. Some leaders do not answer, and some partitions do not exist.
@@ -65,7 +67,7 @@ func TestGroupsHaveNoEntriesForPartitionsWithoutACommit(t *testing.T) {
 			t.Fatalf("a group is %d records behind", g.behind())
 		}
 	}
-	if positions != n+PositionsMax {
+	if positions != n+klammapi.PositionsMax {
 		t.Errorf("the groups have %d positions", positions)
 	}
 }

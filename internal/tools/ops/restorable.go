@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // Restorable describes whether topics can be restored after a deletion.
@@ -30,11 +32,6 @@ type Restorable struct {
 
 // AtRisk reports whether records may be lost although the topics go to the trash.
 func (r Restorable) AtRisk() bool { return len(r.Lost) > 0 || len(r.Full) > 0 }
-
-// KlammBrokers is the controller's answer to the question which brokers run klamm.
-type KlammBrokers struct {
-	IDs []int32 `json:"ids"`
-}
 
 // Restorable returns whether topics could be restored if they were deleted now.
 func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
@@ -98,7 +95,7 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 	}
 	c.addStatus(ctx, brokers)
 	for _, b := range brokers {
-		if b.fullestDisk() >= limit {
+		if b.FullestDisk() >= limit {
 			full = append(full, b.ID)
 		}
 	}
@@ -137,24 +134,13 @@ func (r Restorable) Text(them string) string {
 	}
 	text := fmt.Sprintf("You can restore %s for %s", them, Duration(r.For))
 	if len(r.Final) > 0 {
-		text += ", but not " + some(r.Final) + " (trash.retention.ms=0)"
+		text += ", but not " + klammapi.Some(r.Final) + " (trash.retention.ms=0)"
 	}
 	if len(r.Lost) > 0 {
-		text += fmt.Sprintf(". The records of %s are lost: no klamm broker is in sync there, and brokers of Apache Kafka keep no deleted topics", some(r.Lost))
+		text += fmt.Sprintf(". The records of %s are lost: no klamm broker is in sync there, and brokers of Apache Kafka keep no deleted topics", klammapi.Some(r.Lost))
 	}
 	if len(r.Full) > 0 {
 		text += fmt.Sprintf(". But the records may be removed for good at once: a disk is fuller than log.trash.disk.percent allows (broker %s)", r.Full)
 	}
 	return text + "."
-}
-
-// someNames limits the names in a sentence.
-const someNames = 5
-
-// some returns the first names, and the number of the others.
-func some(names []string) string {
-	if len(names) <= someNames {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:someNames], ", "), len(names)-someNames)
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // retentionKeys are the settings of a topic that decide which records it keeps. Brokers have their defaults under the
@@ -143,7 +145,7 @@ func (c *Client) describeLoss(ctx context.Context, changed map[string]retentionC
 			return "", err
 		}
 		if records > 0 {
-			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", Plural(int(records), "record"), some(topics), Duration(time.Duration(ms)*time.Millisecond)))
+			losses = append(losses, fmt.Sprintf("up to %s of %s, older than %s", Plural(int(records), "record"), klammapi.Some(topics), Duration(time.Duration(ms)*time.Millisecond)))
 		}
 	}
 	bytes, topics, err := c.bytesAbove(ctx, sized, changed)
@@ -151,11 +153,11 @@ func (c *Client) describeLoss(ctx context.Context, changed map[string]retentionC
 		return "", err
 	}
 	if bytes > 0 {
-		losses = append(losses, fmt.Sprintf("up to %s of the oldest records of %s", bytes, some(topics)))
+		losses = append(losses, fmt.Sprintf("up to %s of the oldest records of %s", bytes, klammapi.Some(topics)))
 	}
 	records, topics, err := c.recordsBefore(ctx, compacted, latestTimestamp)
 	if records > 0 {
-		losses = append(losses, "all records of "+some(topics)+" except the newest one of each key")
+		losses = append(losses, "all records of "+klammapi.Some(topics)+" except the newest one of each key")
 	}
 	if err != nil || len(losses) == 0 {
 		return "", err

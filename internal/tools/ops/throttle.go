@@ -4,12 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // Kafka's settings for throttled replicas (KIP-73): the rates of a broker, and the replicas of a topic to which they
@@ -152,30 +153,9 @@ func (c *Client) EndThrottle(ctx context.Context) error {
 	return c.altered(resp, err, "the brokers")
 }
 
-// ThrottleOf returns the lowest throttle of the brokers in bytes a second, or 0 for none.
-func ThrottleOf(brokers []Broker) (lowest Bytes) {
-	for _, b := range brokers {
-		if b.Throttle > 0 && (lowest == 0 || b.Throttle < lowest) {
-			lowest = b.Throttle
-		}
-	}
-	return lowest
-}
-
-// ThrottleIn returns the lowest throttle in the settings of a broker in bytes a second, or 0 for none.
-func ThrottleIn(settings map[string]string) Bytes {
-	var rates []Broker
-	for _, key := range []string{leaderRateKey, followerRateKey} {
-		if rate, err := strconv.ParseInt(settings[key], 10, 64); err == nil && rate < math.MaxInt64 { // the default is no limit
-			rates = append(rates, Broker{Throttle: Bytes(rate)})
-		}
-	}
-	return ThrottleOf(rates)
-}
-
 // LeftThrottle returns the throttle of the brokers if no partition is being moved, or 0.
 func (c *Client) LeftThrottle(ctx context.Context, brokers []Broker) Bytes {
-	rate := ThrottleOf(brokers)
+	rate := klammapi.ThrottleOf(brokers)
 	if rate == 0 {
 		return 0
 	}

@@ -20,53 +20,6 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// Topic is one line of a list of topics.
-type Topic struct {
-	Name       string    `json:"name" col:"TOPIC,name"`
-	Partitions int       `json:"partitions" col:"PARTITIONS"`
-	Copies     int       `json:"copies" col:"COPIES"`
-	Bytes      Bytes     `json:"bytes" col:"SIZE"` // of the largest copy of each partition; -1 if no broker reports it
-	Written    Rate      `json:"writtenPerSecond,omitempty" col:"WRITTEN,drop=1"`
-	Protected  bool      `json:"protected,omitempty"` // only set by SelectTopics
-	Behind     *Behind   `json:"behind,omitempty" col:"BEHIND,drop=2"`
-	Problems   *Problems `json:"problems,omitempty" col:"PROBLEM,bad,drop=3"`
-	Internal   bool      `json:"internal" col:"INTERNAL,wide"`
-	ID         string    `json:"id,omitempty" col:"ID,wide"`
-}
-
-// Behind is the group with the most records of a topic left to read.
-type Behind struct {
-	Group   string `json:"group"`
-	Records Count  `json:"records"`
-	Age     Age    `json:"ageMs,omitempty"` // of its oldest unread record
-}
-
-// String returns the group, its records and their age.
-func (b *Behind) String() string {
-	if b.Age > 0 {
-		return fmt.Sprintf("%s %s (%s)", b.Group, b.Records, b.Age)
-	}
-	return b.Group + " " + b.Records.String()
-}
-
-// Problems is the number of partitions with problems.
-type Problems struct {
-	NoLeader  int `json:"noLeader,omitempty"`
-	NotInSync int `json:"notInSync,omitempty"` // at least one copy is missing from the ISR
-}
-
-// String lists the problems.
-func (p *Problems) String() string {
-	var all []string
-	if p.NoLeader > 0 {
-		all = append(all, Plural(p.NoLeader, "partition")+" without leader")
-	}
-	if p.NotInSync > 0 {
-		all = append(all, Plural(p.NotInSync, "partition")+" not fully replicated")
-	}
-	return strings.Join(all, ", ")
-}
-
 // TopicFilter selects topics.
 type TopicFilter struct {
 	Pattern  string // a name, or one with * and ?; "" for all
@@ -81,32 +34,11 @@ func (f TopicFilter) match(name string, internal bool) bool {
 	if f.Pattern == "" {
 		return f.Internal || !internal
 	}
-	return Matches(f.Pattern, name)
+	return klammapi.Matches(f.Pattern, name)
 }
 
 // IsPattern reports whether text can match several names.
 func IsPattern(text string) bool { return strings.ContainsAny(text, "*?") }
-
-// Matches reports whether a pattern matches a name: * for any characters, ? for one. Names may have slashes. After a
-// mismatch it only returns to the last *, so that no pattern of a client takes exponential time.
-func Matches(pattern, name string) bool {
-	p, star, retry := 0, -1, 0
-	for n := 0; n < len(name); {
-		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, retry = p, n
-			p++
-		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
-			p, n = p+1, n+1
-		case star >= 0:
-			retry++
-			p, n = star+1, retry
-		default:
-			return false
-		}
-	}
-	return strings.Trim(pattern[p:], "*") == ""
-}
 
 // fewTopics is the highest number of topics for which brokers are asked for the sizes of these topics only.
 const fewTopics = 500
@@ -207,7 +139,7 @@ func idText(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id
 // topicOf returns a topic without its size.
 func topicOf(m *kmsg.MetadataResponseTopic) Topic {
 	t := Topic{Name: deref(m.Topic), Partitions: len(m.Partitions), Bytes: -1}
-	t.Internal = m.IsInternal || t.Name == AuditTopic
+	t.Internal = m.IsInternal || t.Name == klammapi.AuditTopic
 	if m.TopicID != [16]byte{} {
 		t.ID = idText(m.TopicID)
 	}

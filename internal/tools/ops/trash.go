@@ -19,21 +19,6 @@ import (
 	"klamm/internal/base/wait"
 )
 
-// DeletedTopic is a topic that can be restored.
-type DeletedTopic struct {
-	Topic      string    `json:"topic" col:"TOPIC,name"`
-	Partitions int       `json:"partitions" col:"PARTITIONS,drop=2"`
-	DeletedAt  time.Time `json:"deletedAt" col:"DELETED"`
-	DeletedBy  string    `json:"deletedBy,omitempty" col:"BY,drop=1"`
-	Until      time.Time `json:"until" col:"KEPT UNTIL"`
-	Bytes      Bytes     `json:"bytes" col:"SIZE"` // on all disks together
-	// NameTaken: another topic has the name now.
-	NameTaken bool `json:"nameTaken" col:"NAME TAKEN,drop=3"`
-	// On is Bytes by broker.
-	On      map[int32]Bytes `json:"on,omitempty"`
-	TopicID string          `json:"topicId" col:"ID"`
-}
-
 // restoreKey is the setting of CreateTopics that restores a topic, and swapKey validates that as if the name were free.
 // The others are the retention of deleted topics, of the brokers and of one topic.
 const (
@@ -75,15 +60,6 @@ func Milliseconds(value string) time.Duration {
 // TrashRetention returns how long a topic that is deleted now can be restored. It is 0 if the brokers do not report it.
 func (c *Client) TrashRetention(ctx context.Context) time.Duration {
 	return c.TrashRules(ctx).Retention
-}
-
-// TrashRules are the brokers' settings about deletions.
-type TrashRules struct {
-	Known     bool          // the controller has reported them
-	Retention time.Duration // how long a deleted topic can be restored
-	Percent   float64       // the used share of a disk from which deleted topics are removed; 0 if unknown
-	Locked    bool          // no user can remove a deleted topic early
-	Protected []string      // names and patterns of topics that cannot be deleted
 }
 
 // TrashRules returns the settings about deletions, as the controller has them.
@@ -136,7 +112,7 @@ const expiryNoticed = time.Minute
 
 // expiry returns the warning for a topic with this retention. The age of its records is not known. But the topic held
 // the records of one retention at most, so the time in the trash limits the loss.
-func (d *DeletedTopic) expiry(retention time.Duration, now time.Time) string {
+func expiry(d *DeletedTopic, retention time.Duration, now time.Time) string {
 	switch away := now.Sub(d.DeletedAt); {
 	case retention < 0 || d.Bytes == 0 && len(d.On) > 0: // without reports the size is not known
 		return ""
@@ -181,7 +157,7 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 		t, err = c.swap(ctx, request, dry)
 	}
 	if err == nil && d != nil {
-		t.Expiry = d.expiry(t.retention, time.Now())
+		t.Expiry = expiry(d, t.retention, time.Now())
 	}
 	if d != nil && d.Topic != name && !r.Swap && len(r.Settings) == 0 && errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, &Error{Kind: Denied, Text: fmt.Sprintf("could not restore %s as %s: this needs the permissions create and write on topic %[2]s, and read and delete on topic %[1]s", d.Topic, name),

@@ -20,7 +20,7 @@ func TestARestorationWarnsOfRecordsThatExpiredInTheTrash(t *testing.T) {
 		{3 * time.Hour, time.Hour, 0, ""},
 	} {
 		d := DeletedTopic{DeletedAt: now.Add(-c.away), Bytes: c.bytes, On: map[int32]Bytes{1: c.bytes}}
-		if got := d.expiry(c.retention, now); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+		if got := expiry(&d, c.retention, now); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package ops
+package klammapi
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package ops
+package klammapi
 
 import (
 	"testing"
@@ -8,7 +8,10 @@ import (
 
 func TestPartitionsAreCountedByTheirState(t *testing.T) {
 	var n PartitionCounts
-	for _, p := range []PartitionState{
+	for _, p := range []struct {
+		Leader         int32
+		Copies, InSync Brokers
+	}{
 		{Leader: 1, Copies: Brokers{1, 2}, InSync: Brokers{1, 2}},
 		{Leader: 2, Copies: Brokers{1, 2}, InSync: Brokers{1, 2}}, // an election would move it
 		{Leader: 2, Copies: Brokers{1, 2}, InSync: Brokers{2}},

@@ -1,4 +1,4 @@
-package ops
+package klammapi
 
 import (
 	"fmt"
@@ -115,3 +115,42 @@ func Duration(d time.Duration) string {
 	}
 	return "0 s"
 }
+
+// Age is the time since a record was written, in milliseconds. It is 0 if it is unknown.
+type Age int64
+
+// Duration returns the age, in whole seconds from one second on.
+func (a Age) Duration() time.Duration {
+	d := time.Duration(a) * time.Millisecond
+	if d >= time.Second {
+		d = d.Truncate(time.Second)
+	}
+	return d
+}
+
+// String returns the age in readable form, or - if it is unknown.
+func (a Age) String() string {
+	if a <= 0 {
+		return "-"
+	}
+	return Duration(a.Duration())
+}
+
+// Decimal returns a number with one decimal below ten, and without decimals from there on.
+func Decimal(v float64) string {
+	if v > 0 && v < 10 {
+		return fmt.Sprintf("%.1f", max(v, 0.1))
+	}
+	return Count(v).String()
+}
+
+// Some returns the first names, and the number of the others.
+func Some(names []string) string {
+	if len(names) <= SomeNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:SomeNames], ", "), len(names)-SomeNames)
+}
+
+// SomeNames limits the names in a sentence.
+const SomeNames = 5

@@ -1,0 +1,153 @@
+package finding
+
+import (
+	"fmt"
+	"strings"
+)
+
+// source is the input in which rules look for problems.
+type source int
+
+const (
+	brokers        source = iota // the brokers' answers: State.Findings
+	tree                         // the tree in ZooKeeper: package doctor, like the following ones
+	treeAndBrokers               // the tree, compared with the brokers' answers
+	logDirs                      // log dirs on this machine, compared with the tree
+)
+
+// from has the severities that a kind of finding can have, for each source in which it is found.
+type from map[source][]Severity
+
+// kind is a row of the catalogue.
+type kind struct {
+	code    string
+	from    from
+	meaning string // in Markdown, for docs/reference/findings.md
+}
+
+// otherSpellings are the codes under which package doctor prints a kind. Scripts and alerts use both.
+var otherSpellings = map[string]string{"store-was-older": "store-older-than-logs"}
+
+// spelling returns the code of a kind in the findings from a source.
+func (k kind) spelling(s source) string {
+	if other := otherSpellings[k.code]; other != "" && s != brokers {
+		return other
+	}
+	return k.code
+}
+
+// catalogue has every kind of finding. Its tests compare it with the rules and write the reference page.
+func catalogue() []kind {
+	return []kind{
+		{"no-controller", from{brokers: {Error}, tree: {Error}}, "no broker is the controller"},
+		{"no-leader", from{brokers: {Error}, tree: {Error}}, "partitions that cannot be read or written, and the brokers that they wait for"},
+		{"log-dir-failed", from{brokers: {Error}, treeAndBrokers: {Error}}, "a log dir of a broker has failed"},
+		{"records-lost", from{brokers: {Error}, logDirs: {Error}},
+			"logs that [lead without some of their segments](../internals/durability.md), for 7 days"},
+		{"store-was-older", from{brokers: {Warning}, logDirs: {Error}},
+			"logs are newer than [the store](../guide/recovery.md): a backup was restored, or the cluster no longer uses this store. A running broker reports it for a day"},
+		{"stray-replicas", from{brokers: {Info}, treeAndBrokers: {Warning}},
+			"logs without an assignment, which a deletion or a move has left. Kafka does not report directories that already end in `-delete`; `--log-dirs` finds them"},
+		{"kept-logs", from{brokers: {Warning}, logDirs: {Warning}},
+			"logs that a broker keeps, because [the store was older](../guide/recovery.md) and did not know them"},
+		{"records-set-aside", from{brokers: {Info, Warning}, logDirs: {Warning}},
+			"records that recovery cut off a log and keeps for 7 days. `klamm log dump DIRECTORY` shows them. Brokers report them as information if their partitions have other replicas"},
+		{"broker-down", from{brokers: {Warning}, tree: {Warning}}, "a broker with copies is down"},
+		{"broker-silent", from{brokers: {Warning}, treeAndBrokers: {Error}},
+			"a registered broker does not answer. The metrics do not have this finding"},
+		{"replicas-behind", from{brokers: {Warning}, tree: {Warning}}, "a broker's copies are not in sync"},
+		{"one-copy-left", from{brokers: {Warning}}, "partitions with several copies, of which only one is complete"},
+		{"disk-nearly-full", from{brokers: {Warning}}, "records take more than 85 % of a broker's space"},
+		{"trash-gives-way", from{brokers: {Warning}}, "a disk is almost so full that [deleted topics](../guide/topics.md) are removed from it"},
+		{"settings-unknown", from{brokers: {Warning}}, "topics whose settings cannot be read. Brokers neither delete nor compact their records"},
+		{"retention-in-doubt", from{brokers: {Warning}},
+			"topics whose retention in the store is an earlier one than before, as in a restored backup. Brokers neither delete nor compact their records until you set it again"},
+		{"group-without-members", from{brokers: {Warning}}, "more than 10,000 records wait for a group without members"},
+		{"group-falls-behind", from{brokers: {Warning}},
+			"for five minutes, a group with members has committed less than 90 % of the new records, and it is more than two minutes behind. Needs a klamm broker as its coordinator"},
+		{"throttle-left", from{brokers: {Warning}}, "copies between brokers are still throttled, although no partition is being moved"},
+		{"deletion-waits", from{brokers: {Warning}}, "the deletion of a topic waits, with the reason. Needs a klamm broker as controller"},
+		{"deletion-stuck", from{tree: {Error}}, "the deletion of a topic waits; [the reasons](#why-a-deletion-is-stuck)"},
+		{"deletion-running", from{tree: {Info}}, "a deletion younger than a minute (`--deletion-grace`) that nothing blocks"},
+		{"orphan-marker", from{tree: {Warning}}, "a deletion marker without a topic. Repairable"},
+		{"half-removed-topic", from{tree: {Warning}}, "a deletion marker without a topic, but with configs. Repairable"},
+		{"config-without-topic", from{tree: {Warning}}, "configs of a topic that does not exist. Repairable"},
+		{"ghost-topic", from{tree: {Error}},
+			"all replicas of a topic are on brokers that are not registered, and its partitions never had a leader. Kafka's tools do not show it, and can neither delete nor create it"},
+		{"ghost-partitions", from{tree: {Error}}, "like `ghost-topic`, for some partitions of a topic"},
+		{"never-initialised", from{tree: {Error}},
+			"partitions without state although some of their brokers are registered: the topic was removed and created again by hand"},
+		{"leader-not-registered", from{tree: {Error}}, "the leader in the state is not registered, and no controller has noticed"},
+		{"isr-not-assigned", from{tree: {Error}}, "the state of a partition names a replica that its assignment lacks"},
+		{"partition-not-assigned", from{tree: {Error}}, "a partition has a state, but no assignment"},
+		{"broker-unknown", from{tree: {Warning}}, "a broker with replicas is not registered, and there is no sign that it ever existed"},
+		{"reassignment-running", from{tree: {Info}}, "replicas are being moved"},
+		{"reassignment-pending", from{tree: {Info}}, "a request to move replicas that no controller has answered yet"},
+		{"reassignment-stuck", from{tree: {Warning}}, "a reassignment waits for a broker that is not registered"},
+		{"reassignment-of-unknown", from{tree: {Warning}},
+			"a request to move replicas names partitions that do not exist or are being deleted. Repairable"},
+		{"election-of-unknown", from{tree: {Warning}}, "an election request names partitions that do not exist or are being deleted. Repairable"},
+		{"election-crash-loop", from{tree: {Error}},
+			"an election request names partitions that never had a leader. Every Kafka controller fails on it when it starts. Repairable"},
+		{"election-pending", from{tree: {Info}}, "an election request that no controller has answered yet"},
+		{"no-brokers", from{tree: {Error}}, "no broker is registered"},
+		{"no-controller-epoch", from{tree: {Error}}, "there is no controller epoch"},
+		{"controller-flapping", from{tree: {Error}},
+			"several elections between the two checks. If they are seconds apart, each controller fails when it starts; if they are slower, sessions expire. `--pause 2m` counts over two minutes"},
+		{"controller-moved", from{tree: {Info}}, "one election between the two checks"},
+		{"controller-fenced", from{tree: {Error}}, "`/controller_epoch` was written after the election, so every write of the controller fails"},
+		{"controller-not-registered", from{tree: {Error}}, "`/controller` names a broker that is not registered"},
+		{"controller-not-ephemeral", from{tree: {Error}}, "`/controller` exists without its process"},
+		{"registration-not-ephemeral", from{tree: {Error}}, "a registration exists without its process"},
+		{"controller-other-session", from{tree: {Warning}}, "`/controller` and the registration of its broker belong to two sessions"},
+		{"controller-epoch-fell", from{tree: {Error}}, "the controller epoch fell between the two checks: it was restored or written by hand"},
+		{"epoch-from-the-future", from{tree: {Error}}, "states have a higher epoch than the controller, which therefore does not change them"},
+		{"address-twice", from{tree: {Error}}, "two brokers advertise one address"},
+		{"log-dir-event-unread", from{tree: {Warning}}, "notifications of failed log dirs that no controller has read"},
+		{"isr-change-unread", from{tree: {Warning}}, "notifications of ISR changes that no controller has read"},
+		{"leftovers", from{tree: {Info, Warning}},
+			"replicas that an absent broker must remove after a deletion, as noted by klamm's controller. A warning if the broker is back"},
+		{"unreadable-node", from{tree: {Error}}, "a node with unexpected content"},
+		{"not-permitted", from{tree: {Warning}}, "nodes that this user may not read"},
+		{"kraft-migration", from{tree: {Warning}}, "the cluster migrates to KRaft"},
+		{"controller-silent", from{treeAndBrokers: {Error}}, "the controller does not answer within 5 s"},
+		{"broker-cut-off", from{treeAndBrokers: {Error}}, "a bootstrap server answers clients but is not registered"},
+		{"controller-zombie", from{treeAndBrokers: {Error}},
+			"like `broker-cut-off`, and it believes that it is the controller. The other brokers no longer know it, so name all brokers in `--bootstrap-server` to find it"},
+		{"brokers-of-another-cluster", from{treeAndBrokers: {Error}},
+			"brokers and store have different cluster ids. No other answer of these brokers is used"},
+		{"controllers-differ", from{treeAndBrokers: {Warning}}, "brokers that name another controller than the store"},
+		{"leadership-not-announced", from{treeAndBrokers: {Error}}, "a leader in the store that no broker knows"},
+		{"topic-id-differs", from{treeAndBrokers: {Error}}, "brokers serve a topic with another id than the store has"},
+		{"topic-only-at-broker", from{treeAndBrokers: {Error}}, "brokers serve a topic that was removed from the store"},
+		{"metadata-differs", from{treeAndBrokers: {Warning}}, "brokers name other leaders than the store"},
+		{"log-dirs-unknown", from{treeAndBrokers: {Info}}, "no permission to read the log dirs"},
+		{"deleted-directories", from{logDirs: {Info, Warning}},
+			"directories ending in `-delete`. A warning if one should have been removed more than ten minutes ago, which no broker reports"},
+		{"stray-directories", from{logDirs: {Warning}}, "replicas without an assignment, and those that were set aside as `-stray`"},
+		{"directories-of-former-topics", from{logDirs: {Error}},
+			"replicas with the topic id of an earlier topic of that name. The broker refuses the replica of the new topic"},
+		{"replicas-moving", from{logDirs: {Info}}, "copies that are being moved from another log dir (`-future`)"},
+		{"log-dir-of-another-cluster", from{logDirs: {Error}}, "`meta.properties` names another cluster than the store"},
+		{"log-dir-unreadable", from{logDirs: {Error}}, "the log dir cannot be read"},
+		{"log-dir-without-owner", from{logDirs: {Info}}, "there is no `meta.properties`"},
+	}
+}
+
+// Reference returns the catalogue as tables in Markdown, one for each source.
+func Reference() string {
+	var b strings.Builder
+	for s, title := range []string{"From the brokers", "From ZooKeeper", "From ZooKeeper with `--bootstrap-server`", "From ZooKeeper with `--log-dirs`"} {
+		fmt.Fprintf(&b, "\n## %s\n\n| code | severity | meaning |\n|---|---|---|\n", title)
+		for _, k := range catalogue() {
+			var severities []string
+			for _, severity := range k.from[source(s)] {
+				severities = append(severities, string(severity))
+			}
+			if severities != nil {
+				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", k.spelling(source(s)), strings.Join(severities, " or "), k.meaning)
+			}
+		}
+	}
+	return b.String() + "\n"
+}

@@ -1,0 +1,57 @@
+package finding
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+func (s State) controllerFindings() []Finding {
+	if slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.Controller }) {
+		return nil
+	}
+	return []Finding{{Code: "no-controller", Severity: Error, Subject: "cluster", What: "No broker is the controller.",
+		Means: "Topics cannot be created or deleted, and partitions of a broker that fails get no new leader.",
+		Ends:  "An election normally ends this within seconds. If it lasts, the brokers cannot reach the coordination store. Their logs have the reason.", Next: "klamm broker list"}}
+}
+
+func (s State) partitionFindings() []Finding {
+	if s.Partitions == nil {
+		return nil
+	}
+	var out []Finding
+	others := " Clients use the copies on other brokers."
+	if n := s.Partitions.Leaderless; n > 0 {
+		others = ""
+		out = append(out, s.leaderlessFinding(n))
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Partitions.Brokers)) {
+		missing, subject := s.Partitions.Brokers[id].Behind, fmt.Sprintf("broker %d", id)
+		switch {
+		case missing == 0:
+		case slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Address == klammapi.AwayAddress }):
+			out = append(out, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is away.", id),
+				Means: "It has copies of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
+		default:
+			out = append(out, Finding{Code: "replicas-behind", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is behind with %s.", id, klammapi.Plural(missing, "partition")),
+				Means: "These partitions lack one complete copy.", Ends: "It normally ends by itself. If it does not, the broker's disk or network is too slow.", Next: "klamm partition list --behind"})
+		}
+	}
+	if n := s.Partitions.LastCopy; n > 0 {
+		out = append(out, Finding{Code: "one-copy-left", Severity: Warning, Subject: "cluster", What: "Only one complete copy is left of " + klammapi.Plural(n, "partition") + ".",
+			Means: "If its broker failed now, they could not be written until it returned.", Ends: "It ends by itself when the other copies have caught up.", Next: "klamm partition list --behind"})
+	}
+	return out
+}
+
+func (s State) leaderlessFinding(partitions int) Finding {
+	f := Finding{Code: "no-leader", Severity: Error, Subject: "cluster", What: klammapi.Plural(partitions, "partition") + " cannot be read or written.",
+		Means: "No broker that is here is known to have all records.", Next: "klamm partition list --leaderless",
+		Ends: "It ends by itself when the other brokers with copies return. If they are lost, accept the loss with klamm partition elect --unclean."}
+	if len(s.Recoveries) > 0 {
+		f.Means, f.Ends = s.Recoveries[0].String(), "It ends by itself when these brokers return. The command for the election is klamm partition elect --unclean."
+	}
+	return f
+}

@@ -1,0 +1,51 @@
+package finding
+
+import (
+	"fmt"
+	"slices"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// State is the state of a cluster, from which Findings finds problems.
+type State struct {
+	Brokers    []klammapi.Broker
+	Partitions *klammapi.PartitionCounts // nil if unknown
+	Deletions  []klammapi.Deletion       // nil if unknown
+	Recoveries []klammapi.Recovery
+	Groups     []klammapi.Group
+	Trash      []klammapi.DeletedTopic
+	Rules      klammapi.TrashRules
+	Held       klammapi.HeldTopics
+	Noted      []klammapi.NotedLogs
+	// LeftThrottle is the rate in bytes a second to which brokers limit copies although no partition is being moved; 0 for
+	// none.
+	LeftThrottle klammapi.Bytes
+}
+
+// Findings returns the problems, the worst first. It is pure.
+func (s State) Findings() []Finding {
+	return slices.DeleteFunc(s.FindingsWithInfo(), func(f Finding) bool { return f.Severity == Info })
+}
+
+// FindingsWithInfo is like Findings, but also returns those that need no action.
+func (s State) FindingsWithInfo() []Finding {
+	out := slices.Concat(s.controllerFindings(), s.partitionFindings(), s.diskFindings(), s.trashFindings(), heldFindings(s.Held))
+	if s.LeftThrottle > 0 {
+		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from moves that have ended.", s.LeftThrottle),
+			Means: "Copies that fall behind take longer to catch up.", Ends: "It does not end by itself.", Next: "klamm reassign throttle off"})
+	}
+	for _, d := range s.Deletions {
+		if len(d.Reasons) > 0 {
+			waits, ends := d.Reasons[0].Sentences()
+			out = append(out, Finding{Code: "deletion-waits", Severity: Warning, Subject: "topic " + d.Topic, What: fmt.Sprintf("The deletion of %s waits.", d.Topic),
+				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends, Next: "klamm deletion why " + d.Topic})
+		}
+	}
+	out = append(out, s.groupFindings()...)
+	for _, n := range s.Noted {
+		out = append(out, notedFindings(n)...)
+	}
+	slices.SortStableFunc(out, func(a, b Finding) int { return a.Severity.Compare(b.Severity) })
+	return out
+}

@@ -1,0 +1,125 @@
+package klammapi
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// AwayAddress is the address of a broker that has copies but is down.
+const AwayAddress = "away"
+
+// Broker is one line of a list of brokers.
+type Broker struct {
+	ID         int32     `json:"id" col:"BROKER,name"`
+	Controller bool      `json:"controller" col:"CONTROLLER"`
+	Address    string    `json:"address" col:"ADDRESS"`
+	Runs       string    `json:"runs,omitempty" col:"RUNS,drop=4"` // "klamm 1.0" or "Kafka"; "" if it is not known
+	Rack       string    `json:"rack,omitempty" col:"RACK,drop=1"`
+	Leads      int       `json:"leads" col:"LEADS"`
+	Copies     int       `json:"copies" col:"COPIES"`
+	Bytes      Bytes     `json:"bytes" col:"SIZE"`
+	Free       Bytes     `json:"free" col:"FREE,drop=2"`
+	Total      Bytes     `json:"total" col:"DISKS,wide"`
+	In         Rate      `json:"inPerSecond,omitempty" col:"IN,drop=3"`
+	Out        Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
+	Started    time.Time `json:"started,omitzero"`
+	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
+	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer in time
+	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
+	Throttle Bytes `json:"throttle,omitempty"`
+
+	fullest float64 // see BrokerStatus.Fullest
+}
+
+// Away reports whether the broker has copies, but is down.
+func (b Broker) Away() bool { return b.Address == AwayAddress }
+
+// FullestDisk returns the used share of the broker's fullest disk in percent, or 0 if it is unknown. Older brokers only
+// report the sum of their disks.
+func (b Broker) FullestDisk() float64 { return max(b.fullest, usedPercent(b.Free, b.Total)) }
+
+// SetStatus copies the figures that a broker has reported.
+func (b *Broker) SetStatus(s BrokerStatus) {
+	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
+	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
+	b.Dirs, b.fullest = strings.Join(s.FailedDirs, ", "), s.Fullest
+}
+
+// BrokerStatus is the answer of a klamm broker about itself. Negative sizes are unknown.
+type BrokerStatus struct {
+	Bytes      Bytes     `json:"bytes"` // of all logs
+	Free       Bytes     `json:"free"`
+	Total      Bytes     `json:"total"`
+	Runs       string    `json:"runs,omitempty"`
+	Started    time.Time `json:"started,omitzero"`
+	In         Rate      `json:"in,omitempty"`
+	Out        Rate      `json:"out,omitempty"`
+	FailedDirs []string  `json:"failedDirs,omitempty"`
+	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
+	Throttle Bytes `json:"throttle,omitempty"`
+	// Fullest is the used share of the fullest disk, in percent.
+	Fullest float64 `json:"fullest,omitempty"`
+}
+
+// AddDir counts a log dir. free and total are negative if they are unknown.
+func (s *BrokerStatus) AddDir(bytes, free, total Bytes) {
+	s.Bytes = max(s.Bytes, 0) + bytes
+	if free >= 0 {
+		s.Free, s.Total = max(s.Free, 0)+free, max(s.Total, 0)+total
+		s.Fullest = max(s.Fullest, usedPercent(free, total))
+	}
+}
+
+// UnknownStatus returns a BrokerStatus without any information.
+func UnknownStatus() BrokerStatus { return BrokerStatus{Bytes: -1, Free: -1, Total: -1} }
+
+// usedPercent returns the used share of a disk, or 0 if its size is unknown.
+func usedPercent(free, total Bytes) float64 {
+	if total <= 0 {
+		return 0
+	}
+	return 100 * (1 - float64(free)/float64(total))
+}
+
+// ThrottleOf returns the lowest throttle of the brokers in bytes a second, or 0 for none.
+func ThrottleOf(brokers []Broker) (lowest Bytes) {
+	for _, b := range brokers {
+		if b.Throttle > 0 && (lowest == 0 || b.Throttle < lowest) {
+			lowest = b.Throttle
+		}
+	}
+	return lowest
+}
+
+// ThrottleIn returns the lowest throttle in the settings of a broker in bytes a second, or 0 for none.
+func ThrottleIn(settings map[string]string) Bytes {
+	var rates []Broker
+	for _, key := range []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"} {
+		if rate, err := strconv.ParseInt(settings[key], 10, 64); err == nil && rate < math.MaxInt64 { // the default is no limit
+			rates = append(rates, Broker{Throttle: Bytes(rate)})
+		}
+	}
+	return ThrottleOf(rates)
+}
+
+// Release is the version of a klamm broker.
+type Release struct {
+	Version string `json:"version"`
+}
+
+// KlammBrokers is the controller's answer to the question which brokers run klamm.
+type KlammBrokers struct {
+	IDs []int32 `json:"ids"`
+}
+
+// EtcdMember is a member of the etcd that the brokers run.
+type EtcdMember struct {
+	Broker  string `json:"broker" col:"BROKER,name"` // "?" until the member has started for the first time
+	Address string `json:"address" col:"ADDRESS"`
+	Role    string `json:"role" col:"ROLE"`             // leader, voter or learner
+	State   string `json:"state" col:"STATE"`           // "runs", or the fault
+	Bytes   Bytes  `json:"bytes" col:"DATABASE,drop=2"` // -1 if the member does not answer
+	Version string `json:"version,omitempty" col:"ETCD,drop=1"`
+}

@@ -1,0 +1,91 @@
+package klammapi
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+// Group is one line of a list of groups.
+type Group struct {
+	Name    string   `json:"name" col:"GROUP,name"`
+	State   string   `json:"state" col:"STATE"` // in lower case: stable, empty, preparingrebalance, ...
+	Members int      `json:"members" col:"MEMBERS"`
+	Topics  []string `json:"topics" col:"READS,drop=1"`
+	Behind  Count    `json:"behind" col:"BEHIND"`               // records; -1 if not known
+	Age     Age      `json:"ageMs,omitempty" col:"TIME,drop=2"` // of the oldest unread record
+	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
+	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
+	Next Count `json:"next"`
+	End  Count `json:"end"`
+	// Falling is nil unless the group has members that fall behind.
+	Falling *Falling `json:"falling,omitempty"`
+}
+
+// SomeTopics returns the first topics of the group, and the number of the others.
+func (g Group) SomeTopics() string { return Some(g.Topics) }
+
+// TrendEvery is the interval at which klamm's coordinators record the progress of their groups.
+const TrendEvery = 30 * time.Second
+
+// TrendQuery selects the groups whose charts are wanted.
+type TrendQuery struct {
+	Groups []string `json:"groups"`
+	Rates  bool     `json:"rates"` // all values, instead of an outline of Behind
+}
+
+// GroupTrend is the last hour of a group, oldest first.
+type GroupTrend struct {
+	Behind  []float64 `json:"behind,omitempty"` // records
+	Read    []float64 `json:"read,omitempty"`   // records a second, like Arrive
+	Arrive  []float64 `json:"arrive,omitempty"`
+	Falling *Falling  `json:"falling,omitempty"` // nil if it keeps up
+}
+
+// Falling describes a group that has read less than was written for some minutes.
+type Falling struct {
+	For        Age     `json:"forMs"`
+	Read       float64 `json:"read"` // records a second in the last five minutes, like Arrive
+	Arrive     float64 `json:"arrive"`
+	Rebalances int     `json:"rebalances"` // in the last ten minutes
+}
+
+// Why returns the likely reason, for a group with members.
+func (f *Falling) Why(members int) string {
+	switch {
+	case f.Rebalances > manyRebalances:
+		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may restart, or take longer than max.poll.interval.ms for their records.", f.Rebalances)
+	case f.Read == 0:
+		return fmt.Sprintf("Its members have committed nothing for five minutes, while %s records a second arrive. They may be unable to process one record.", Decimal(f.Arrive))
+	}
+	return fmt.Sprintf("Its members read %s records a second; %s arrive. At their pace it takes %s to keep up.", Decimal(f.Read), Decimal(f.Arrive),
+		Plural(int(math.Ceil(float64(members)*f.Arrive/f.Read)), "member"))
+}
+
+// manyRebalances is the number of rebalances in ten minutes above which they are the likely reason for a lag.
+const manyRebalances = 3
+
+// Behind is the group with the most records of a topic left to read.
+type Behind struct {
+	Group   string `json:"group"`
+	Records Count  `json:"records"`
+	Age     Age    `json:"ageMs,omitempty"` // of its oldest unread record
+}
+
+// String returns the group, its records and their age.
+func (b *Behind) String() string {
+	if b.Age > 0 {
+		return fmt.Sprintf("%s %s (%s)", b.Group, b.Records, b.Age)
+	}
+	return b.Group + " " + b.Records.String()
+}
+
+// Position is the place of a record.
+type Position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// PositionsMax limits the positions whose ages a broker looks up for one request. Each can be a read from its disk.
+const PositionsMax = 1000

@@ -1,0 +1,35 @@
+package klammapi
+
+// NotedLogs are the facts about a broker's logs that an operator should know.
+type NotedLogs struct {
+	Broker int32     `json:"broker"`
+	Lost   NotedDirs `json:"lost"`  // notes about segments that a leader has given up
+	Cut    NotedDirs `json:"cut"`   // records that recovery cut off logs
+	Kept   NotedDirs `json:"kept"`  // logs that the coordination store did not know
+	Stray  NotedDirs `json:"stray"` // other logs without an assignment
+	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
+	OlderStore string `json:"olderStore,omitempty"`
+	// OnlyCopy is set if some of the cut records belong to a partition without another replica.
+	OnlyCopy bool `json:"onlyCopy"`
+}
+
+// NotedDirs are directories of one kind.
+type NotedDirs struct {
+	Count int        `json:"count"`
+	First []Evidence `json:"first"` // at most notedMax
+}
+
+// Add counts a directory.
+func (d *NotedDirs) Add(path, about string) {
+	if d.Count++; len(d.First) < notedMax {
+		d.First = append(d.First, Evidence{Where: path, Value: about})
+	}
+}
+
+const notedMax = 100
+
+// Evidence is a place with a description of its content.
+type Evidence struct {
+	Where string `json:"where"`
+	Value string `json:"value"`
+}

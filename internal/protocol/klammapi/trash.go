@@ -1,0 +1,27 @@
+package klammapi
+
+import "time"
+
+// DeletedTopic is a topic that can be restored.
+type DeletedTopic struct {
+	Topic      string    `json:"topic" col:"TOPIC,name"`
+	Partitions int       `json:"partitions" col:"PARTITIONS,drop=2"`
+	DeletedAt  time.Time `json:"deletedAt" col:"DELETED"`
+	DeletedBy  string    `json:"deletedBy,omitempty" col:"BY,drop=1"`
+	Until      time.Time `json:"until" col:"KEPT UNTIL"`
+	Bytes      Bytes     `json:"bytes" col:"SIZE"` // on all disks together
+	// NameTaken: another topic has the name now.
+	NameTaken bool `json:"nameTaken" col:"NAME TAKEN,drop=3"`
+	// On is Bytes by broker.
+	On      map[int32]Bytes `json:"on,omitempty"`
+	TopicID string          `json:"topicId" col:"ID"`
+}
+
+// TrashRules are the brokers' settings about deletions.
+type TrashRules struct {
+	Known     bool          // the controller has reported them
+	Retention time.Duration // how long a deleted topic can be restored
+	Percent   float64       // the used share of a disk from which deleted topics are removed; 0 if unknown
+	Locked    bool          // no user can remove a deleted topic early
+	Protected []string      // names and patterns of topics that cannot be deleted
+}

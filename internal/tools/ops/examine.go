@@ -1,0 +1,69 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+)
+
+// askAnswering asks the brokers that are neither away nor silent for a resource. It leaves out those that fail, such as
+// those of Apache Kafka.
+func askAnswering[T any](ctx context.Context, c *Client, of []Broker, path string) (answers []T) {
+	var ids []int32
+	for _, b := range of {
+		if b.Address != klammapi.AwayAddress && !b.Silent {
+			ids = append(ids, b.ID)
+		}
+	}
+	var mu sync.Mutex
+	c.askEach(ctx, ids, klammapi.Request{Path: path}, func(_ int32, answer func(any) error) {
+		var one T
+		if answer(&one) == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			answers = append(answers, one)
+		}
+	})
+	return answers
+}
+
+// heldTopics merges the brokers' answers.
+func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
+	for _, some := range askAnswering[HeldTopics](ctx, c, of, "/held") {
+		out.Unknown, out.Earlier = append(out.Unknown, some.Unknown...), append(out.Earlier, some.Earlier...)
+	}
+	for _, topics := range []*[]string{&out.Unknown, &out.Earlier} {
+		slices.Sort(*topics)
+		*topics = slices.Compact(*topics)
+	}
+	return out
+}
+
+// Examine asks the brokers for the state of the cluster. Only a klamm controller reports deletions; the rest works with
+// Kafka's brokers, too.
+func (c *Client) Examine(ctx context.Context) (finding.State, error) {
+	var s finding.State
+	var err error
+	if s.Brokers, err = c.BrokerList(ctx); err != nil {
+		return s, err
+	}
+	if s.Partitions, err = c.Counts(ctx); err != nil {
+		return s, err
+	}
+	if s.Partitions.Leaderless > 0 {
+		s.Recoveries = c.Recoveries(ctx)
+	}
+	if c.Ask(ctx, "/deletions", &s.Deletions) != nil {
+		s.Deletions = nil
+	}
+	s.Trash, _ = c.DeletedTopics(ctx) // Kafka's brokers have no trash
+	s.Rules = c.TrashRules(ctx)
+	s.Held = c.heldTopics(ctx, s.Brokers)
+	s.Noted = c.notedLogs(ctx, s.Brokers)
+	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
+	s.Groups, _ = c.Groups(ctx, "") // users without permission on groups still get the rest
+	return s, nil
+}
