@@ -49,6 +49,7 @@ type Follower struct {
 	refused map[Entity]bool        // entities that the store refused to return at the last read
 	doubted Retentions             // see Doubt
 	brokers map[Entity]bool        // whether the settings of this broker, and of all brokers, were ever applied
+	named   []string               // see nameShortfallsLocked
 }
 
 // appliedNode is the last applied state of a node.
@@ -312,11 +313,25 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 			warnings = append(warnings, config.Warning{Message: err.Error()})
 		}
 	}
+	if e.Kind == coord.TopicConfigs || e.Kind == coord.BrokerConfigs {
+		f.nameShortfallsLocked(e, settings)
+	}
 	if e.Kind == coord.BrokerConfigs {
 		f.noteBrokerLocked(e, config.WasApplied(warnings))
 	}
 	for _, w := range warnings {
 		f.o.Log.Warn("ignoring an invalid setting in the coordination store", "entity", e.String(), "key", w.Key, "err", w.Message)
+	}
+}
+
+// nameShortfallsLocked logs the settings that do less than in Kafka. It names each key once, because thousands of topics
+// may have it.
+func (f *Follower) nameShortfallsLocked(e Entity, settings map[string]string) {
+	for key := range settings {
+		if less := config.Shortfall(key); less != "" && !slices.Contains(f.named, key) {
+			f.named = append(f.named, key)
+			f.o.Log.Warn("a stored setting "+less, "entity", e.String(), "key", key)
+		}
 	}
 }
 

@@ -223,7 +223,7 @@ func init() {
 	}
 	for _, d := range topicDefinitions {
 		for _, key := range d.brokerKeys {
-			hasEffect[key] = true
+			hasEffect[key] = withoutEffect[d.Name] == ""
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -43,7 +44,7 @@ func settingsTables() string {
 	var b strings.Builder
 	b.WriteString("\n### Settings of topics\n\n| setting | default | meaning |\n|---|---|---|\n")
 	for _, d := range topicDefinitions {
-		if !d.Internal && !strings.HasPrefix(d.Name, "remote.") && !strings.HasPrefix(d.Name, "local.") {
+		if !d.Internal && withoutEffect[d.Name] == "" {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, defaultCell(d), cell(d.Doc))
 		}
 	}
@@ -51,7 +52,7 @@ func settingsTables() string {
 	b.WriteString("| setting | default | changes | meaning |\n|---|---|---|---|\n")
 	for _, list := range [][]*Definition{brokerDefinitions, throttleKeys} {
 		for _, d := range list {
-			if hasEffect[d.Name] && !d.Internal && !strings.HasPrefix(d.Name, "log.local.") {
+			if hasEffect[d.Name] && !d.Internal {
 				change := d.Update.String()
 				if d.Update == ReadOnly || isFixed(d.Name, d) {
 					change = ""
@@ -60,7 +61,20 @@ func settingsTables() string {
 			}
 		}
 	}
-	b.WriteString("\n")
+	b.WriteString("\n### Settings that do less than in Kafka\n\nA broker names these in its log when its file or the cluster's state sets them.\n\n")
+	b.WriteString("| setting of topics, and its default on brokers | difference |\n|---|---|\n")
+	for _, d := range topicDefinitions {
+		if less := Shortfall(d.Name); less != "" {
+			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.Join(slices.Compact(append([]string{d.Name}, d.brokerKeys...)), "`, `"), less)
+		}
+	}
+	b.WriteString("\nThese settings of brokers have no effect, nor do those of KRaft, tiered storage and the new kinds of groups:\n")
+	for _, d := range brokerDefinitions {
+		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && !strings.HasPrefix(d.Name, "group.") {
+			fmt.Fprintf(&b, " `%s`", d.Name)
+		}
+	}
+	b.WriteString("\n\n")
 	return b.String()
 }
 

@@ -273,6 +273,8 @@ func (c *checker) warnings(listIdle bool) []Warning {
 		}
 		_, known := brokerIndex[base]
 		switch {
+		case listIdle && partialEffect[topicKeyOf[k]] != "":
+			out = append(out, Warning{k, k + " " + Shortfall(k)})
 		case hasEffect[k] || c.used[k]:
 		case known || slices.Contains(pluginKeys, k) || base != k:
 			idle = append(idle, k)

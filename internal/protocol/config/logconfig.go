@@ -28,14 +28,14 @@ type LogConfig struct {
 	FileDeleteDelay                      time.Duration        `key:"file.delete.delay.ms" default:"60000" min:"0" is:"long" broker:"log.segment.delete.delay.ms" broker-is:"high" doc:"Delay between the removal of a segment from the log and the deletion of its files."`
 	DeleteRetention                      time.Duration        `key:"delete.retention.ms" default:"86400000" min:"0" is:"long" broker:"log.cleaner.delete.retention.ms" doc:"How long a compacted topic keeps tombstones, so that slow consumers still see them."`
 	MinCompactionLag                     time.Duration        `key:"min.compaction.lag.ms" default:"0" min:"0" is:"long" broker:"log.cleaner.min.compaction.lag.ms" doc:"Minimum time before a record is eligible for compaction."`
-	MaxCompactionLag                     time.Duration        `key:"max.compaction.lag.ms" default:"9223372036854775807" min:"1" is:"long" broker:"log.cleaner.max.compaction.lag.ms" doc:"Maximum time before a record of a compacted topic is eligible for compaction."`
+	MaxCompactionLag                     time.Duration        `key:"max.compaction.lag.ms" default:"9223372036854775807" min:"1" is:"long" broker:"log.cleaner.max.compaction.lag.ms" doc:"Maximum time before a record of a compacted topic is eligible for compaction. As in Kafka, the newest segment is only closed for that by the next write."`
 	MinCleanableDirtyRatio               float64              `key:"min.cleanable.dirty.ratio" default:"0.5" min:"0" max:"1" broker:"log.cleaner.min.cleanable.ratio" doc:"Share of uncompacted bytes in a log at which compaction starts."`
 	Delete                               bool                 `key:"cleanup.policy" default:"delete" oneof:"compact,delete" true:"delete" is:"list" broker:"log.cleanup.policy" doc:"What happens to old segments: delete removes them by age and size, compact keeps the newest record of each key. Both can be set."`
 	Compact                              bool                 `key:"cleanup.policy" true:"compact"`
 	MaxMessageBytes                      int                  `key:"max.message.bytes" default:"1048588" min:"0" broker:"message.max.bytes" broker-is:"high" doc:"Maximum size of a record batch, after compression."`
 	MinInSyncReplicas                    int                  `key:"min.insync.replicas" default:"1" min:"1" broker:"min.insync.replicas" broker-is:"high" doc:"Minimum number of in-sync replicas for a produce with acks=all."`
 	UncleanLeaderElectionEnable          bool                 `key:"unclean.leader.election.enable" default:"false" broker:"unclean.leader.election.enable" broker-is:"high" doc:"Whether a replica outside the ISR can become leader if no other is available. Records may be lost."`
-	Preallocate                          bool                 `key:"preallocate" default:"false" broker:"log.preallocate" doc:"Whether the disk space of a new segment is allocated when it is created."`
+	Preallocate                          bool                 `key:"preallocate" default:"false" broker:"log.preallocate" doc:"Whether Kafka gives a new segment its full size when it creates it."`
 	CompressionType                      string               `key:"compression.type" default:"producer" oneof:"uncompressed,zstd,lz4,snappy,gzip,producer" broker:"compression.type" broker-is:"high" doc:"Compression of stored batches; producer keeps the compression that each batch was sent with."`
 	MessageTimestampType                 record.TimestampType `key:"message.timestamp.type" default:"CreateTime" oneof:"CreateTime,LogAppendTime" broker:"log.message.timestamp.type" doc:"Whether records have the timestamp of the producer (CreateTime) or of the broker (LogAppendTime)."`
 	TimestampBeforeMaxMs                 int64                `key:"message.timestamp.before.max.ms" default:"9223372036854775807" min:"0" broker:"log.message.timestamp.before.max.ms" doc:"How far in the past the timestamp of a record may be."`
@@ -73,6 +73,15 @@ func (c *LogConfig) TargetCompression(source record.Codec) (record.Compression, 
 		target, _ = record.ParseCodec(c.CompressionType)
 	}
 	return record.Compression{Codec: target, Level: c.CompressionLevel}, target != source
+}
+
+// SegmentAge returns the age at which a write starts a new segment. The active segment is never compacted, so it must
+// not outlast max.compaction.lag.ms (Kafka: LogConfig.maxSegmentMs).
+func (c *LogConfig) SegmentAge() time.Duration {
+	if c.Compact {
+		return min(c.SegmentMs, c.MaxCompactionLag)
+	}
+	return c.SegmentMs
 }
 
 // RandomSegmentJitter is the part of segment.jitter.ms, picked by r, that a segment's age limit is shortened by.

@@ -388,3 +388,20 @@ func TestADiskErrorAnywhereInACompactionLosesNothing(t *testing.T) {
 		t.Errorf("only %d errors were met", failures)
 	}
 }
+
+// People promise deadlines for erasure with max.compaction.lag.ms, however slowly a segment fills.
+func TestAWriteAfterTheCompactionLagLetsOldValuesBeRemoved(t *testing.T) {
+	b := compactedBroker(t, vfs.NewMem())
+	b.cfg.MaxCompactionLag, b.cfg.SegmentMs = time.Second, 7*24*time.Hour
+	l, now := b.open().log("t", 0), time.Now().UnixMilli()
+	for i, ts := range []int64{now - 6000, now - 6000, now - 6000, now} {
+		if _, err := l.AppendAsLeader(keyed(ts, []string{fmt.Sprint("k", i/3), fmt.Sprint("v", i)}), AppendOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.MaybeIncrementHighWatermark(l.LogEndOffset())
+	size := l.Size()
+	if !cleanOnce(t, b) || l.Size() != size/2 {
+		t.Errorf("%d of %d bytes remain, want two of four records", l.Size(), size)
+	}
+}

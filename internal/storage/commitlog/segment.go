@@ -327,7 +327,7 @@ func (s *segment) shouldRoll(n int, lastOffset, maxTimestamp, nowMs int64, cfg *
 	if s.firstTimestamp >= 0 {
 		waited = maxTimestamp - s.firstTimestamp
 	}
-	return waited > max(cfg.SegmentMs.Milliseconds(), 0)-s.jitterMs, nil
+	return waited > max(cfg.SegmentAge().Milliseconds(), 0)-s.jitterMs, nil
 }
 
 // loadFirstTimestamp reads the largest timestamp of the first batch, if it is not known yet.
