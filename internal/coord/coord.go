@@ -10,6 +10,7 @@ package coord
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -30,7 +31,9 @@ var (
 	ErrUnknownOutcome = errors.New("outcome unknown: the write may have been applied")
 	// ErrUnavailable reports that the engine cannot be reached or has no quorum. Nothing was applied.
 	ErrUnavailable = errors.New("coordination store unavailable")
-	ErrClosed      = errors.New("store closed")
+	// ErrFull is an ErrUnavailable: the engine rejects writes until it gets more space.
+	ErrFull   = fmt.Errorf("%w: it is full", ErrUnavailable)
+	ErrClosed = errors.New("store closed")
 	// ErrNoPermission reports that this user of the engine may not read or write a node.
 	ErrNoPermission = errors.New("no permission")
 	// ErrInvalidPath reports a path that is not absolute or has an empty element, or an attempt to write the root.

@@ -27,8 +27,7 @@ type Coordination struct {
 	// other engines.
 	Stopped <-chan struct{}
 	Reason  func() error
-	// Full reports whether an engine in this process rejects changes because its disk is almost full. It is nil for
-	// other engines.
+	// Full reports whether etcd rejects changes because it has no space. It is nil for ZooKeeper.
 	Full func() bool
 	// SteppedAside reports whether this broker's etcd member has stopped because of its full disk, and the broker uses
 	// the other members. It is nil for other engines.
@@ -98,7 +97,11 @@ func (b *broker) openConfigured(ctx context.Context) (*Coordination, error) {
 		return openZooKeeper(ctx, b.cfg.ZooKeeper, b.log)
 	}
 	if elsewhere, ok := b.etcdElsewhere(); ok {
-		return dialEtcd(ctx, elsewhere)
+		c, client, err := dialEtcd(ctx, elsewhere)
+		if err == nil {
+			c.Full = client.WatchSpace()
+		}
+		return c, err
 	}
 	if self, ok := b.cfg.Etcd.Member(b.cfg.ID); ok {
 		return b.openMember(ctx, self)
@@ -149,11 +152,11 @@ func (b *broker) openMember(ctx context.Context, self config.EtcdMember) (*Coord
 	return ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), b.cfg.EtcdDataDir)), nil
 }
 
-func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Coordination, error) {
+func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Coordination, *etcdstore.Client, error) {
 	etcdstore.WarnPlain(c.Log, c.Endpoints)
 	client, err := etcdstore.Dial(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return &Coordination{Store: client.Store(), Name: "etcd at " + strings.Join(c.Endpoints, " "), Close: client.Close}, nil
+	return &Coordination{Store: client.Store(), Name: "etcd at " + strings.Join(c.Endpoints, " "), Close: client.Close}, client, nil
 }

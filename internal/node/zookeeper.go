@@ -81,7 +81,8 @@ func OpenEtcd(ctx context.Context, c *config.Broker, wait time.Duration, log *sl
 	if elsewhere, ok := b.etcdElsewhere(); ok {
 		ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
 		defer cancel()
-		return dialEtcd(ctx, elsewhere)
+		c, _, err := dialEtcd(ctx, elsewhere)
+		return c, err
 	}
 	return b.openConfigured(ctx)
 }

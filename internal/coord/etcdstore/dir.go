@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -100,6 +101,10 @@ func User(dir string) string {
 	return ""
 }
 
+// inEmptyDir are the entries that an unused directory may have: klamm's own, and those that the root of a new volume
+// has with ext4, NetApp and ZFS.
+var inEmptyDir = []string{lockName, socketName, markerName + ".tmp", "lost+found", ".snapshot", ".zfs"}
+
 // readMarker sets the kind of the directory. It returns an error if the directory does not belong to klamm.
 func (d *dataDir) readMarker() error {
 	marker := filepath.Join(d.path, markerName)
@@ -118,7 +123,7 @@ func (d *dataDir) readMarker() error {
 		return fmt.Errorf("coordination data dir: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != lockName && e.Name() != socketName && e.Name() != markerName+".tmp" {
+		if !slices.Contains(inEmptyDir, e.Name()) {
 			return fmt.Errorf("coordination data dir %s contains %q but no %s, so it does not belong to klamm; configure an empty directory", d.path, e.Name(), markerName)
 		}
 	}

@@ -114,6 +114,18 @@ func TestAForeignDirectoryIsRefused(t *testing.T) {
 	wantRefusal(t, other, other, "another version of klamm")
 }
 
+func TestTheRootOfANewVolumeIsEmpty(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"lost+found", ".snapshot"} {
+		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := embeddedError(dir); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestTheDirectoryOfAClusterMemberNamesTheOptionForIt(t *testing.T) {
 	dir := t.TempDir()
 	if err := (&dataDir{path: dir}).mark(clusterKind); err != nil {

@@ -142,7 +142,7 @@ func TestErrorsOfEtcdAreDistinguished(t *testing.T) {
 		"lease is gone":       {rpctypes.ErrLeaseNotFound, coord.ErrSessionExpired},
 		"too many in flight":  {rpctypes.ErrTooManyRequests, coord.ErrUnavailable},
 		"no leader":           {rpctypes.ErrNoLeader, coord.ErrUnavailable},
-		"disk quota":          {rpctypes.ErrNoSpace, coord.ErrUnavailable},
+		"disk quota":          {rpctypes.ErrNoSpace, coord.ErrFull},
 		"leader changed":      {rpctypes.ErrLeaderChanged, coord.ErrUnknownOutcome},
 		"timed out":           {rpctypes.ErrTimeout, coord.ErrUnknownOutcome},
 		"timed out by leader": {rpctypes.ErrTimeoutDueToLeaderFail, coord.ErrUnknownOutcome},

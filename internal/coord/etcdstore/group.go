@@ -167,7 +167,7 @@ func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.
 		server.Cleanup()
 		return nil, err
 	}
-	if err := boundStreams(server); err != nil {
+	if err := replaceTransports(server, e.group.config.TLS); err != nil {
 		server.Cleanup()
 		return nil, err
 	}

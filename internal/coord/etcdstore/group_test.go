@@ -194,6 +194,12 @@ func TestThreeMembersConform(t *testing.T) {
 // startForeignEtcd runs an etcd as an operator starts it, with etcd's own limits, and returns its endpoint.
 func startForeignEtcd(t *testing.T, tls transport.TLSInfo) string {
 	t.Helper()
+	_, endpoint := startForeignServer(t, tls, func(*embed.Config) {})
+	return endpoint
+}
+
+func startForeignServer(t *testing.T, tls transport.TLSInfo, change func(*embed.Config)) (*embed.Etcd, string) {
+	t.Helper()
 	c := embed.NewConfig()
 	c.Dir, c.LogLevel, c.LogOutputs = t.TempDir(), "fatal", []string{filepath.Join(t.TempDir(), "log")}
 	c.TickMs, c.ElectionMs = 20, 100
@@ -205,13 +211,14 @@ func startForeignEtcd(t *testing.T, tls transport.TLSInfo) string {
 	c.ListenClientUrls, c.ListenPeerUrls = address(scheme), address("http")
 	c.AdvertiseClientUrls, c.AdvertisePeerUrls = address(scheme), address("http")
 	c.InitialCluster = c.Name + "=http://127.0.0.1:0"
+	change(c)
 	e, err := embed.StartEtcd(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(e.Close)
 	<-e.Server.ReadyNotify()
-	return scheme + "://" + e.Clients[0].Addr().String()
+	return e, scheme + "://" + e.Clients[0].Addr().String()
 }
 
 func TestAnExternalEtcdConforms(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
 // links send requests to other members, even before this member is part of their cluster.
@@ -24,9 +23,9 @@ type links struct {
 const answerBytesMax = 1 << 20
 
 func newLinks(c MemberConfig) (*links, error) {
-	rt, err := rafthttp.NewRoundTripper(c.TLS.info(), peerProbeTimeout)
+	rt, err := c.TLS.peerTransport(peerProbeTimeout, 0)
 	if err != nil {
-		return nil, fmt.Errorf("etcd.tls.*: %w", err)
+		return nil, err
 	}
 	return &links{tls: c.TLS, client: &http.Client{Transport: rt, Timeout: peerProbeTimeout}}, nil
 }

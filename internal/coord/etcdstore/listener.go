@@ -50,7 +50,8 @@ const (
 
 // listenMember opens the listener before any data is touched. Connections wait until servePeers and serveClients.
 func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) {
-	config, err := c.TLS.server()
+	names := newCertificateNames(c)
+	config, err := c.TLS.server(names.verify)
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +67,7 @@ func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) 
 	}
 	warnOfAddress(c, l.Addr())
 	l = connlimit.New(l, connectionsMax, perAddressMax)
-	names := newCertificateNames(c)
 	if config != nil {
-		config.VerifyConnection = names.verify
 		l = tls.NewListener(l, config)
 	}
 	open := &openConns{Listener: l}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -15,6 +16,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
@@ -69,16 +73,30 @@ func Dial(ctx context.Context, c ClientConfig) (*Client, error) {
 	return d, nil
 }
 
-// newClient returns a client. With a user it logs in, and waits for etcd if necessary.
-func newClient(ctx context.Context, c ClientConfig) (*clientv3.Client, error) {
+func (c ClientConfig) ofClient() (clientv3.Config, error) {
 	secured, err := c.TLS.client()
 	if err != nil {
-		return nil, err
+		return clientv3.Config{}, err
 	}
 	config := clientv3.Config{
 		Endpoints: c.Endpoints, TLS: secured, Username: c.User, Password: c.Password,
 		DialTimeout: remoteDialTimeout, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
 		MaxCallSendMsgSize: remoteSendMax, Logger: newZapLogger(c.Log).logger(),
+		DialOptions: []grpc.DialOption{
+			grpc.WithNoProxy(), grpc.WithConnectParams(reconnecting), grpc.WithStreamInterceptor(withLastLogin),
+		},
+	}
+	if secured != nil && len(c.Endpoints) > 0 && strings.HasPrefix(c.Endpoints[0], "https://") { // clientv3 decides by the first, too
+		config.DialOptions = append(config.DialOptions, grpc.WithTransportCredentials(renewing{credentials.NewTLS(secured), c.TLS}))
+	}
+	return config, nil
+}
+
+// newClient returns a client. With a user it logs in, and waits for etcd if necessary.
+func newClient(ctx context.Context, c ClientConfig) (*clientv3.Client, error) {
+	config, err := c.ofClient()
+	if err != nil {
+		return nil, err
 	}
 	for notice := time.Duration(0); ; notice += remoteDialTimeout {
 		client, err := clientv3.New(config)
@@ -95,6 +113,20 @@ func newClient(ctx context.Context, c ClientConfig) (*clientv3.Client, error) {
 			return nil, c.unanswered(ctx, err)
 		}
 	}
+}
+
+// reconnecting tries a member that is down every second. gRPC's default pause grows to two minutes, and a broker would
+// return that much later than etcd.
+var reconnecting = grpc.ConnectParams{
+	Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+	MinConnectTimeout: 5 * time.Second,
+}
+
+// withLastLogin opens a stream with the token of the last login. It replaces clientv3's interceptor, which logs in for
+// each stream. A login costs etcd a check of the password with bcrypt and an entry in its log, and each renewal of a
+// session is a stream. See remote.renewLogin for tokens that have expired.
+func withLastLogin(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return open(ctx, desc, conn, method, opts...)
 }
 
 // isPermanent reports whether an error is permanent.
@@ -184,7 +216,6 @@ func (c ClientConfig) reach(ctx context.Context, endpoint string) error {
 	if config == nil { // https without etcd.tls.* uses the system's certificate authorities
 		config = &tls.Config{}
 	}
-	config = config.Clone()
 	config.NextProtos = []string{"h2"}
 	if config.ServerName, _, err = net.SplitHostPort(addrOfURL(endpoint)); err != nil {
 		return err
@@ -231,24 +262,45 @@ func (r remote) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.Leas
 	return r.Client.Revoke(clientv3.WithRequireLeader(ctx), id)
 }
 
+// renewLogin logs in again if etcd no longer accepts the token of the last login. clientv3 does that for every request
+// that is not a stream.
+func (r remote) renewLogin(ctx context.Context) error {
+	if r.Username == "" {
+		return nil
+	}
+	_, err := r.Do(ctx, clientv3.OpGet(probeKey, clientv3.WithSerializable()))
+	return err
+}
+
 // KeepAliveOnce sends one request to one member. While members reject the request, the client's own method repeats it
 // without a pause until ctx ends.
 func (r remote) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
+	resp, err := r.renew(ctx, id)
+	if isPermanent(err) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
+		if err = r.renewLogin(ctx); err == nil {
+			resp, err = r.renew(ctx, id)
+		}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.TTL <= 0:
+		return nil, rpctypes.ErrLeaseNotFound
+	}
+	return &clientv3.LeaseKeepAliveResponse{ResponseHeader: resp.GetHeader(), ID: id, TTL: resp.TTL}, nil
+}
+
+func (r remote) renew(ctx context.Context, id clientv3.LeaseID) (*pb.LeaseKeepAliveResponse, error) {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	stream, err := pb.NewLeaseClient(r.ActiveConnection()).LeaseKeepAlive(ctx)
 	if err != nil {
 		return nil, clientv3.ContextError(ctx, err)
 	}
-	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil {
+	// After io.EOF, Recv returns the reason.
+	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil && !errors.Is(err, io.EOF) {
 		return nil, clientv3.ContextError(ctx, err)
 	}
 	resp, err := stream.Recv()
-	if err != nil {
-		return nil, clientv3.ContextError(ctx, err)
-	}
-	if resp.TTL <= 0 {
-		return nil, rpctypes.ErrLeaseNotFound
-	}
-	return &clientv3.LeaseKeepAliveResponse{ResponseHeader: resp.GetHeader(), ID: id, TTL: resp.TTL}, nil
+	return resp, clientv3.ContextError(ctx, err)
 }

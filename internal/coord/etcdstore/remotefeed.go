@@ -81,6 +81,9 @@ func (f *remoteFeed) open(ctx context.Context) error {
 }
 
 func (f *remoteFeed) create() (err error) {
+	if err := f.remote.renewLogin(f.life); err != nil {
+		return err
+	}
 	if f.stream, err = pb.NewWatchClient(f.remote.ActiveConnection()).Watch(f.life); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 	"unsafe"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
@@ -25,30 +24,35 @@ func init() {
 	rafthttp.ConnReadTimeout, rafthttp.ConnWriteTimeout = peerSilence, peerSilence // the pause between signs of life is a third of this
 }
 
-// boundStreams makes a server that has not started close silent streams when it reads from them. etcd intends to do
-// this. But in 3.7 transport.NewTimeoutTransport sets the timeouts in http.Transport.Dial, and net/http prefers
-// DialContext, which is also set. There is no setting, so boundStreams finds the fields by their names. A test checks
-// that the names are still right. It opens existing streams again.
-func boundStreams(s *etcdserver.EtcdServer) error {
+// replaceTransports gives a server that has not started klamm's transports to its peers, and opens existing streams
+// again. These transports read renewed TLS files, and close silent streams. etcd intends to do the latter. But in 3.7
+// transport.NewTimeoutTransport sets the timeouts in http.Transport.Dial, and net/http prefers DialContext, which is
+// also set. There is no setting, so the fields are found by their names. A test checks that the names are still right.
+func replaceTransports(s *etcdserver.EtcdServer, files TLS) error {
 	t, err := raftTransport(s)
 	if err != nil {
 		return err
 	}
-	field := reflect.ValueOf(t).Elem().FieldByName("streamRt")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[http.RoundTripper]() {
-		return fmt.Errorf("cannot find the transport of the streams in this version of etcd: %v", field)
-	}
-	streams, ok := (*(*http.RoundTripper)(unsafe.Pointer(field.UnsafeAddr()))).(*http.Transport) // #nosec G103: a field of that type, see above
-	if !ok {
-		return fmt.Errorf("the streams have an unexpected transport in this version of etcd: %v", field)
-	}
-	bounded, err := transport.NewTimeoutTransport(t.TLSInfo, t.DialTimeout, peerSilence, peerSilence)
-	if err != nil {
-		return err
-	}
-	bounded.DialContext = nil // net/http then uses Dial, which has the timeouts
-	for _, scheme := range []string{"http", "https"} {
-		streams.RegisterProtocol(scheme, bounded)
+	for _, r := range []struct {
+		owner   any
+		field   string
+		silence time.Duration
+	}{{t, "streamRt", peerSilence}, {t, "pipelineRt", 0}, {s, "peerRt", 0}} {
+		field := reflect.ValueOf(r.owner).Elem().FieldByName(r.field)
+		if !field.IsValid() || field.Type() != reflect.TypeFor[http.RoundTripper]() {
+			return fmt.Errorf("cannot find the transport %s in this version of etcd: %v", r.field, field)
+		}
+		theirs, ok := (*(*http.RoundTripper)(unsafe.Pointer(field.UnsafeAddr()))).(*http.Transport) // #nosec G103: a field of that type, see above
+		if !ok {
+			return fmt.Errorf("the transport %s has an unexpected type in this version of etcd: %v", r.field, field)
+		}
+		ours, err := files.peerTransport(t.DialTimeout, r.silence)
+		if err != nil {
+			return err
+		}
+		for _, scheme := range []string{"http", "https"} {
+			theirs.RegisterProtocol(scheme, ours) // unlike an assignment, this is safe while etcd uses the transport
+		}
 	}
 	t.RemoveAllPeers()
 	for _, m := range s.Cluster().Members() {

@@ -201,7 +201,8 @@ func (s *Store) writeWithin(ctx context.Context, timeout time.Duration, op clien
 }
 
 // again calls do until it returns something other than ErrUnavailable, or until the time for retries is over. The first
-// attempt has the given timeout. Each further one has twice as long, up to tryTimeout.
+// attempt has the given timeout. Each further one has twice as long, up to tryTimeout. ErrFull is not retried, because
+// it lasts until a person acts.
 func (s *Store) again(ctx context.Context, timeout time.Duration, do func(try context.Context) error) error {
 	var end time.Time
 	for ; ; timeout = max(timeout, min(2*timeout, s.options.tryTimeout)) {
@@ -214,7 +215,7 @@ func (s *Store) again(ctx context.Context, timeout time.Duration, do func(try co
 		try, cancel := context.WithTimeout(ctx, timeout)
 		err := do(try)
 		cancel()
-		if err == nil || !errors.Is(err, coord.ErrUnavailable) || !time.Now().Before(end) {
+		if err == nil || !errors.Is(err, coord.ErrUnavailable) || errors.Is(err, coord.ErrFull) || !time.Now().Before(end) {
 			return err
 		}
 		if !wait.SleepUnless(ctx, retryPause, s.ctx.Done()) {
@@ -232,12 +233,14 @@ var errNotForLearner = rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)
 // writeError converts an error of etcd for a write.
 func writeError(err error) error {
 	refusals := []error{
-		rpctypes.ErrTooManyRequests, rpctypes.ErrNoLeader, rpctypes.ErrNotLeader, rpctypes.ErrNoSpace, rpctypes.ErrCorrupt,
+		rpctypes.ErrTooManyRequests, rpctypes.ErrNoLeader, rpctypes.ErrNotLeader, rpctypes.ErrCorrupt,
 		rpctypes.ErrNotCapable, rpctypes.ErrUnhealthy, errNotForLearner,
 	}
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return coord.ErrSessionExpired
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		return fmt.Errorf("%w: %w", coord.ErrFull, err)
 	case errors.Is(err, rpctypes.ErrRequestTooLarge) || errors.Is(err, rpctypes.ErrTooManyOps) || errors.Is(err, rpctypes.ErrDuplicateKey):
 		return err
 	case slices.ContainsFunc(refusals, func(r error) bool { return errors.Is(err, r) }):

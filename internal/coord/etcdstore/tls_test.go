@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"klamm/internal/coord"
 	"klamm/internal/security/certs"
 )
@@ -267,5 +269,39 @@ func TestOnlyCertificatesOfMembersAndNamedOnesMayEnter(t *testing.T) {
 		}
 		cancel()
 		_ = client.Close()
+	}
+}
+
+// All connections are closed after the files were replaced, so every transport has to read them again.
+func TestANewAuthorityNeedsNoRestart(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.tls = newAuthority(t).files("member")
+	g.start(0, 1, 2)
+	remote := g.dial()
+	next := newAuthority(t).files("member")
+	for from, to := range map[string]string{next.CA: g.tls.CA, next.Cert: g.tls.Cert, next.Key: g.tls.Key} {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range g.members {
+		m.group.listener.conns.closeAll()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for i, s := range []*Store{remote.store, g.members[0].store, g.members[1].store, g.members[2].store} {
+		var sess coord.Session
+		err := retry(ctx, func() (err error) { sess, err = s.OpenSession(ctx, time.Minute); return err })
+		if err != nil {
+			t.Fatalf("store %d: %v", i, err)
+		}
+		// A follower passes a renewal to the leader on a connection of its own.
+		if _, err := s.backend.KeepAliveOnce(ctx, clientv3.LeaseID(sess.ID())); err != nil {
+			t.Errorf("store %d renews a session: %v", i, err)
+		}
+	}
+	if missing := g.members[0].group.links.missing(ctx, g.peers[1:]); len(missing) > 0 {
+		t.Error(missing)
 	}
 }
