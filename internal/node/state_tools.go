@@ -40,7 +40,8 @@ func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *s
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
 	defer cancel()
-	return dialEtcd(ctx, elsewhere)
+	opened, _, err := dialEtcd(ctx, elsewhere)
+	return opened, err
 }
 
 // HoldsEtcd reports whether the directory contains data of klamm's etcd.

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/coord"
@@ -32,14 +34,14 @@ func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, l
 	o := zkstore.Options{
 		Stats:   &stats.Stats,
 		Connect: z.Connect, ExpectChroot: expectChroot, SessionTimeout: z.SessionTimeout, ConnectionTimeout: z.ConnectionTimeout,
-		MaxInFlight: z.MaxInFlight, SetACL: z.SetACL, Log: log,
+		MaxInFlight: z.MaxInFlight, RequestBytesMax: z.MaxBuffer, SetACL: z.SetACL, Log: log,
 	}
 	if z.User != "" {
 		o.Digest = &zkstore.Credentials{Username: z.User, Password: z.Password}
 	}
 	if z.TLS != nil {
 		var err error
-		if o.TLS, err = certs.Client(z.TLS); err != nil {
+		if o.TLS, err = renewedTLS(z.TLS, log); err != nil {
 			return nil, fmt.Errorf("zookeeper.%w", err) // the error begins with the rest of the key, for example ssl.truststore.location
 		}
 	}
@@ -48,6 +50,25 @@ func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, l
 		return nil, fmt.Errorf("zookeeper.connect=%s: %w", z.Connect, err)
 	}
 	return &Coordination{Store: s, Name: "ZooKeeper at " + z.Connect, Close: s.Close, ZooKeeper: stats}, nil
+}
+
+// renewedTLS returns a function that reads the stores for each connection to ZooKeeper, because a broker may outlive its
+// certificate. While the stores cannot be read, their last content stays in use.
+func renewedTLS(stores *config.TLS, log *slog.Logger) (func() *tls.Config, error) {
+	first, err := certs.Client(stores)
+	if err != nil {
+		return nil, err
+	}
+	var last atomic.Pointer[tls.Config]
+	last.Store(first)
+	return func() *tls.Config {
+		if now, err := certs.Client(stores); err != nil {
+			log.Error("cannot read the certificates for ZooKeeper, keeping the old ones", "err", fmt.Errorf("zookeeper.%w", err))
+		} else {
+			last.Store(now)
+		}
+		return last.Load()
+	}, nil
 }
 
 // ExamineZooKeeper connects a tool to the ZooKeeper of a cluster. It creates no nodes, and it also connects during a

@@ -1,6 +1,9 @@
 package node
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,5 +21,32 @@ func TestAStoreOfZooKeepersTLSThatCannotBeUsedIsNamedByItsKey(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
+	}
+}
+
+func TestEachConnectionToZooKeeperUsesTheRenewedCertificate(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "client.pem")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	renew := func() []byte {
+		keys, client := certificate(t)
+		write(keys["ssl.keystore.key"] + keys["ssl.keystore.certificate.chain"])
+		return client.Certificates[0].Certificate[0]
+	}
+	renew()
+	next, err := renewedTLS(&config.TLS{KeyStore: config.Store{Type: "PEM", Location: file}, Protocols: []string{"TLSv1.3"}}, quietLog())
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := renew()
+	if !bytes.Equal(next().Certificates[0].Certificate[0], want) {
+		t.Error("the old certificate is still in use")
+	}
+	write("half of a file")
+	if !bytes.Equal(next().Certificates[0].Certificate[0], want) {
+		t.Error("the last usable certificate is not in use")
 	}
 }

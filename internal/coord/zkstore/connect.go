@@ -16,8 +16,8 @@ import (
 // handshakeMax limits an attempt to connect to one server.
 const handshakeMax = 6 * time.Second
 
-// connect connects to one server, for the current session or, if that has ended, for a new one.
-func (l *link) connect(addr string) (*conn, error) {
+// connect connects to one of several servers, for the current session or, if that has ended, for a new one.
+func (l *link) connect(addr server, servers int) (*conn, error) {
 	l.mu.Lock()
 	s, zxid := l.mu.session, l.mu.zxid
 	if s != nil && s.over {
@@ -30,7 +30,7 @@ func (l *link) connect(addr string) (*conn, error) {
 	}
 	// Each server gets an equal share of the session's timeout (ZooKeeper: ClientCnxn's connectTimeout). handshakeMax
 	// limits it, so that a server that accepts the connection but does not answer does not cost the session.
-	within := max(min(l.o.SessionTimeout/time.Duration(len(l.hosts)), handshakeMax), time.Second)
+	within := max(min(l.o.SessionTimeout/time.Duration(servers), handshakeMax), time.Second)
 	ctx, cancel := context.WithTimeout(l.ctx, within)
 	defer cancel()
 	raw, err := l.dial(ctx, addr)
@@ -70,14 +70,14 @@ func (l *link) forget() {
 		"Accepting an earlier state from now on", "change_known", fmt.Sprintf("%#x", known))
 }
 
-func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
-	raw, err := l.o.Dial(ctx, addr)
+func (l *link) dial(ctx context.Context, to server) (net.Conn, error) {
+	raw, err := l.o.Dial(ctx, to.addr)
 	if err != nil || l.o.TLS == nil {
 		return raw, err
 	}
-	cfg := l.o.TLS.Clone()
+	cfg := l.o.TLS().Clone()
 	if cfg.ServerName == "" {
-		cfg.ServerName, _, _ = net.SplitHostPort(addr)
+		cfg.ServerName, _, _ = net.SplitHostPort(to.name)
 	}
 	secure := tls.Client(raw, cfg)
 	if err := secure.HandshakeContext(ctx); err != nil {

@@ -20,6 +20,7 @@ const (
 	codeSessionExpired   int32 = -112
 	codeAuthFailed       int32 = -115
 	codeSessionMoved     int32 = -118
+	codeLoginRequired    int32 = -124
 	codeThrottled        int32 = -127
 	codeOperationTimeout int32 = -7
 )
@@ -32,7 +33,8 @@ var serverErrors = map[int32]string{
 	codeUnimplemented: "operation not supported by this server", codeOperationTimeout: "operation timeout", -8: "bad arguments", -13: "new config without quorum",
 	codeNoAuth: "not authorized for this node (see zookeeper.set.acl and the node's ACL)", -114: "invalid acl",
 	codeAuthFailed: "authentication failed", codeSessionMoved: "session moved to another server", -119: "server is read-only",
-	-122: "quota exceeded", -125: "quota exceeded", codeThrottled: "throttled",
+	codeLoginRequired: "the server requires a SASL login; set zookeeper.sasl.jaas.config",
+	-122:              "quota exceeded", -125: "quota exceeded", codeThrottled: "throttled",
 }
 
 // Error describes the code.
@@ -64,7 +66,7 @@ func codeError(code int32) error {
 		return coord.ErrSessionExpired
 	case codeSessionMoved, codeThrottled:
 		return fmt.Errorf("%w: %w", coord.ErrUnavailable, serverError(code))
-	case codeNoAuth:
+	case codeNoAuth, codeLoginRequired:
 		return fmt.Errorf("%w: %w", coord.ErrNoPermission, serverError(code))
 	case codeOperationTimeout:
 		return fmt.Errorf("%w: %w", coord.ErrUnknownOutcome, serverError(code))

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -292,7 +293,7 @@ func appendStat(b []byte, s coord.Stat) []byte {
 // open connects a store to the fake server and closes it with the test.
 func (f *fakeServer) open(t *testing.T, o Options) *Store {
 	t.Helper()
-	o.Dial = f.dial
+	o.Dial, o.Resolve = f.dial, noAddresses
 	if o.Connect == "" {
 		o.Connect = "zk1:2181,zk2:2181"
 	}
@@ -305,3 +306,5 @@ func (f *fakeServer) open(t *testing.T, o Options) *Store {
 	}
 	return s
 }
+
+func noAddresses(context.Context, string) ([]netip.Addr, error) { return nil, errRefused }

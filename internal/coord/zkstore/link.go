@@ -33,6 +33,8 @@ import (
 type link struct {
 	o     Options
 	hosts []string
+	// firstAddress is a random number. It selects the first of several addresses of a host.
+	firstAddress int
 	// onConnect is called for each new connection before anything is sent. It returns the requests to send first.
 	onConnect func() []*request
 	onEvent   func(event)
@@ -99,7 +101,7 @@ type conn struct {
 }
 
 func newLink(ctx context.Context, o Options, hosts []string, renew bool) *link {
-	l := &link{o: o, hosts: slices.Clone(hosts), wake: wait.NewSignal(), window: semaphore.NewWeighted(int64(o.MaxInFlight))}
+	l := &link{o: o, hosts: slices.Clone(hosts), firstAddress: rand.IntN(1 << 16), wake: wait.NewSignal(), window: semaphore.NewWeighted(int64(o.MaxInFlight))}
 	rand.Shuffle(len(l.hosts), func(i, j int) { l.hosts[i], l.hosts[j] = l.hosts[j], l.hosts[i] })
 	l.ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.onConnect, l.onEvent = func() []*request { return nil }, func(event) {}
@@ -193,8 +195,12 @@ const (
 func (l *link) runLoop() {
 	defer l.shutDown()
 	pause, behind := reconnectPause, 0
-	for attempt := 0; l.ctx.Err() == nil; attempt++ {
-		c, err := l.connect(l.hosts[attempt%len(l.hosts)])
+	var round []server
+	for next := 0; l.ctx.Err() == nil; next++ {
+		if next == len(round) {
+			round, next = l.servers(), 0
+		}
+		c, err := l.connect(round[next], len(round))
 		if err == nil {
 			pause, behind = reconnectPause, 0
 			err = l.serve(c)
@@ -213,11 +219,11 @@ func (l *link) runLoop() {
 		l.note(err)
 		if !errors.Is(err, errBehind) {
 			behind = 0
-		} else if behind++; behind > len(l.hosts) {
+		} else if behind++; behind > len(round) {
 			l.forget()
 			behind = 0
 		}
-		if (attempt+1)%len(l.hosts) != 0 {
+		if next+1 < len(round) {
 			continue
 		}
 		wait.Sleep(l.ctx, min(pause, l.pauseLimit()))

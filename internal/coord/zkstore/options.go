@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -30,19 +31,21 @@ type Options struct {
 	MaxInFlight int
 	// RequestBytesMax is the server's jute.maxbuffer. The default is the server's default, one byte less than 1 MiB.
 	RequestBytesMax int
-	// ReplyBytesMax limits the size of an answer. The default is 4 MiB.
+	// ReplyBytesMax limits the size of an answer. The default is 4 MiB, or what the largest node needs.
 	ReplyBytesMax int
 	// SetACL allows only the creator of a new node to write it (zookeeper.set.acl).
 	SetACL bool
 	// Digest contains the credentials for SASL DIGEST-MD5. It is nil without authentication.
 	Digest *Credentials
-	// TLS configures encryption and the client certificate. It is nil for plain TCP.
-	TLS *tls.Config
+	// TLS returns the configuration of a new connection, with the client certificate. It is nil for plain TCP.
+	TLS func() *tls.Config
 	Log *slog.Logger
 	// Stats receives the counters of connections and the latency of requests. It may be nil.
 	Stats *Stats
 	// Dial opens a TCP connection. The default is that of package net.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Resolve returns the addresses of a host. The default is the resolver of package net.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
 // Credentials identify a user of ZooKeeper.
@@ -52,6 +55,7 @@ const (
 	defaultPort     = "2181"
 	requestBytesMax = 1<<20 - 1
 	replyBytesMax   = 4 << 20
+	replyOverhead   = 1 << 10 // more than the header and the stat of a node
 )
 
 func (o Options) withDefaults() Options {
@@ -68,13 +72,18 @@ func (o Options) withDefaults() Options {
 		o.RequestBytesMax = requestBytesMax
 	}
 	if o.ReplyBytesMax <= 0 {
-		o.ReplyBytesMax = replyBytesMax
+		o.ReplyBytesMax = max(replyBytesMax, o.RequestBytesMax+replyOverhead)
 	}
 	if o.Stats == nil {
 		o.Stats = &Stats{}
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.Resolve == nil {
+		o.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		}
 	}
 	if o.Dial == nil {
 		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {

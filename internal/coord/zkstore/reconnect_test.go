@@ -1,6 +1,9 @@
 package zkstore
 
 import (
+	"context"
+	"net"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -72,4 +75,33 @@ func TestAResumedSessionEndsByTheTimeoutOfItsNewServer(t *testing.T) {
 			t.Error("the server may have ended the session, but the client still uses it")
 		}
 	})
+}
+
+// A server outside the quorum accepts connections and then closes them.
+func TestEveryAddressOfANameIsTried(t *testing.T) {
+	addresses := []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
+	for _, healthy := range addresses {
+		inBubble(t, func(t *testing.T, f *fakeServer) {
+			s, err := Open(t.Context(), Options{
+				Connect: "zookeeper:2181",
+				Resolve: func(context.Context, string) (ips []netip.Addr, _ error) {
+					for _, a := range addresses {
+						ips = append(ips, netip.MustParseAddr(a))
+					}
+					return ips, nil
+				},
+				Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+					if addr == healthy+":2181" {
+						return f.dial(ctx, addr)
+					}
+					client, server := net.Pipe()
+					return client, server.Close()
+				},
+			})
+			if err != nil {
+				t.Fatalf("only %s works: %v", healthy, err)
+			}
+			_ = s.Close()
+		})
+	}
 }

@@ -170,7 +170,7 @@ type tooLargeError struct{ bytes, max int }
 
 // Error returns a message with both sizes.
 func (e *tooLargeError) Error() string {
-	return fmt.Sprintf("a request of %d bytes is above ZooKeeper's limit of %d (jute.maxbuffer)", e.bytes, e.max)
+	return fmt.Sprintf("a request of %d bytes is above ZooKeeper's limit of %d; raise jute.maxbuffer at its servers, and then zookeeper.jute.maxbuffer", e.bytes, e.max)
 }
 
 // replyTooLargeError reports an answer that is too large to read into memory, such as a list of too many nodes.
@@ -178,5 +178,5 @@ type replyTooLargeError struct{ bytes, max int }
 
 // Error returns a message with both sizes.
 func (e *replyTooLargeError) Error() string {
-	return fmt.Sprintf("ZooKeeper's answer has %d bytes, more than the limit of %d", e.bytes, e.max)
+	return fmt.Sprintf("ZooKeeper's answer has %d bytes, more than the limit of %d; raise zookeeper.jute.maxbuffer", e.bytes, e.max)
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -87,6 +88,38 @@ func TestLoginByDigestOwnsItsNodes(t *testing.T) {
 	}
 }
 
+func TestAServerThatRequiresALoginAndHasLargeNodes(t *testing.T) {
+	jaas := filepath.Join(t.TempDir(), "jaas.conf")
+	text := "Server {\n org.apache.zookeeper.server.auth.DigestLoginModule required user_klamm=\"secret\";\n};\n"
+	if err := os.WriteFile(jaas, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const maxBuffer = 8 << 20
+	addr := startServer(t, "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "-Djava.security.auth.login.config="+jaas,
+		"-Dzookeeper.sessionRequireClientSASLAuth=true", fmt.Sprint("-Djute.maxbuffer=", maxBuffer))
+	for _, chroot := range []string{"", "/k"} {
+		if _, err := Open(t.Context(), Options{Connect: addr + chroot}); !strings.Contains(fmt.Sprint(err), "zookeeper.sasl.jaas.config") {
+			t.Errorf("without a login, with chroot %q: %v", chroot, err)
+		}
+	}
+	data := make([]byte, 6<<20)
+	for _, limit := range []int{0, maxBuffer} {
+		s, err := Open(t.Context(), Options{Connect: addr, Digest: &Credentials{"klamm", "secret"}, RequestBytesMax: limit})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		_, err = s.Multi(t.Context(), coord.Create("/large", data))
+		if limit == 0 {
+			if !strings.Contains(fmt.Sprint(err), "zookeeper.jute.maxbuffer") {
+				t.Errorf("a large node with the default limit: %v", err)
+			}
+		} else if node, readErr := s.Get(t.Context(), "/large"); err != nil || len(node.Data) != len(data) {
+			t.Errorf("a large node: %v; read %d bytes, %v", err, len(node.Data), readErr)
+		}
+	}
+}
+
 // makeCertificates makes a CA that signs both sides: PKCS12 stores for the server, PEM files for the client.
 func makeCertificates(t *testing.T) (dir string) {
 	t.Helper()
@@ -132,7 +165,7 @@ ssl.trustStore.password=secret
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Connect: secure, SessionTimeout: 4 * time.Second, SetACL: true, TLS: &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{cert}}}
+	o := Options{Connect: secure, SessionTimeout: 4 * time.Second, SetACL: true, TLS: func() *tls.Config { return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{cert}} }}
 	s, err := Open(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -155,7 +188,7 @@ ssl.trustStore.password=secret
 			return e
 		})
 	})
-	o.TLS, o.ConnectionTimeout = &tls.Config{Certificates: []tls.Certificate{cert}}, 30*time.Second
+	o.TLS, o.ConnectionTimeout = func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} }, 30*time.Second
 	var unknown *tls.CertificateVerificationError
 	if _, err := Open(t.Context(), o); !errors.As(err, &unknown) {
 		t.Errorf("a server of unknown authority: %v", err)

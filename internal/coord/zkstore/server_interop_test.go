@@ -5,6 +5,7 @@ package zkstore
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -65,6 +66,9 @@ func startServerOf(t *testing.T, jars, config string, jvm ...string) string {
 	defer cancel()
 	// Open retries until the server is running.
 	s, err := Open(ctx, Options{Connect: addr, SessionTimeout: 2 * time.Second, ConnectionTimeout: time.Minute})
+	if errors.Is(err, serverError(codeLoginRequired)) {
+		return addr
+	}
 	if err != nil {
 		t.Fatalf("zookeeper did not start: %v\n%s", err, out.String())
 	}

@@ -87,6 +87,9 @@ func (s *Store) probe(ctx context.Context) error {
 		switch i {
 		case 0:
 			return &request{frame: addWatchFrame(path), finish: c.expect(func(r *reply) error {
+				if r.code == codeLoginRequired { // the answer to every request, also without a chroot
+					return r.failure()
+				}
 				s.watches.noteSupport(*r)
 				return r.err
 			})}

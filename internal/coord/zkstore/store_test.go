@@ -291,7 +291,7 @@ func TestOpenNamesTheServersThatDidNotAnswer(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.down = true
 		began := time.Now()
-		_, err := Open(t.Context(), Options{Connect: "zk1:1,zk2:2", ConnectionTimeout: 7 * time.Second, Dial: f.dial})
+		_, err := Open(t.Context(), Options{Connect: "zk1:1,zk2:2", ConnectionTimeout: 7 * time.Second, Dial: f.dial, Resolve: noAddresses})
 		if !errors.Is(err, coord.ErrUnavailable) || !errors.Is(err, errRefused) || time.Since(began) != 7*time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}

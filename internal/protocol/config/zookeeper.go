@@ -12,6 +12,7 @@ type ZooKeeper struct {
 	SessionTimeout    time.Duration `key:"zookeeper.session.timeout.ms" default:"18000" is:"high" doc:"How long ZooKeeper waits for a silent broker before it considers it dead. The server may set another time."`
 	ConnectionTimeout time.Duration `key:"zookeeper.connection.timeout.ms" is:"high" doc:"Timeout for connecting to ZooKeeper; zookeeper.session.timeout.ms if not set."`
 	MaxInFlight       int           `key:"zookeeper.max.in.flight.requests" default:"1024" min:"1" is:"high own" doc:"Maximum number of unanswered requests to ZooKeeper; a large one counts as several. Kafka's default is 10."`
+	MaxBuffer         int           `key:"zookeeper.jute.maxbuffer" default:"1048575" min:"1024" is:"own" doc:"The jute.maxbuffer of ZooKeeper's servers: the largest request, in bytes. Answers may be as large, and at least 4 MiB."`
 	SetACL            bool          `key:"zookeeper.set.acl" default:"false" is:"high" doc:"Whether only their creator can change nodes in ZooKeeper. Requires a login, by zookeeper.sasl.jaas.config or a certificate."`
 	User              string        // of zookeeper.sasl.jaas.config; "" for no login
 	Password          string

@@ -29,7 +29,7 @@ zookeeper.ssl.endpoint.identification.algorithm=
 	}
 	want := ZooKeeper{
 		Connect: "a:2181,b:2182/kafka/one", SessionTimeout: 9 * time.Second, ConnectionTimeout: 9 * time.Second,
-		MaxInFlight: 1024, SetACL: true, User: "kafka", Password: `ge"heim`,
+		MaxInFlight: 1024, MaxBuffer: 1<<20 - 1, SetACL: true, User: "kafka", Password: `ge"heim`,
 		TLS: &TLS{
 			KeyStore: Store{"JKS", "/k.jks", "one"}, KeyPassword: "one", TrustStore: Store{"", "/t.p12", "two"},
 			Protocols: []string{"TLSv1.3"}, CipherSuites: []string{"TLS_AES_128_GCM_SHA256"},
