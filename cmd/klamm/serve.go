@@ -20,7 +20,7 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-const serveUsage = `Run a klamm broker until SIGTERM or SIGINT (a second signal exits at once).
+const serveUsage = `Run a klamm broker until SIGTERM, SIGINT or SIGHUP (a second signal exits at once).
 
 Usage: klamm serve [server.properties] [options]
 

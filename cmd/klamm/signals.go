@@ -7,20 +7,23 @@ import (
 	"syscall"
 )
 
-// stopOnSignal returns a context that ends at the first SIGTERM or SIGINT. The second signal exits the process at once.
+// stopOnSignal returns a context that ends at the first SIGTERM, SIGINT or SIGHUP, as a JVM stops at these. A further
+// SIGTERM or SIGINT exits the process at once. SIGHUP does not, because a closed terminal may send it twice.
 func stopOnSignal() (context.Context, func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup the process runs on
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if _, ok := <-signals; !ok {
-			return
-		}
-		cancel()
-		if _, ok := <-signals; ok {
-			os.Exit(130)
+		for s := range signals {
+			if ctx.Err() != nil && s != syscall.SIGHUP {
+				os.Exit(130)
+			}
+			cancel()
 		}
 	}()
 	return ctx, func() {

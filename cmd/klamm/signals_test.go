@@ -5,17 +5,20 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// Ctrl-C also ends the reader in "klamm serve 2>&1 | tee log". The broker must still close its logs.
+// Ctrl-C also ends the reader in "klamm serve 2>&1 | tee log", and a closed terminal sends SIGHUP. The broker must
+// still close its logs.
 func TestBrokersStopCleanlyWithoutAReaderOfTheirOutput(t *testing.T) {
 	for name, args := range map[string]string{
-		"serve": "serve --override listeners=PLAINTEXT://127.0.0.1:0 --override web.listen=",
-		"dev":   "dev --brokers 1 --port 0 --web= --dir data --log-level info",
+		"serve":  "serve --override listeners=PLAINTEXT://127.0.0.1:0 --override web.listen=",
+		"hangup": "serve --override listeners=PLAINTEXT://127.0.0.1:0 --override web.listen=",
+		"dev":    "dev --brokers 1 --port 0 --web= --dir data --log-level info",
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -32,7 +35,11 @@ func TestBrokersStopCleanlyWithoutAReaderOfTheirOutput(t *testing.T) {
 			if !bufio.NewScanner(banner).Scan() {
 				t.Fatalf("the broker did not start: %v", cmd.Wait())
 			}
-			if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
+			stop := syscall.SIGINT
+			if name == "hangup" && !signal.Ignored(syscall.SIGHUP) { // the broker inherits nohup
+				stop = syscall.SIGHUP
+			}
+			if err := cmd.Process.Signal(stop); err != nil {
 				t.Error(err)
 			}
 			if err := cmd.Wait(); err != nil {
