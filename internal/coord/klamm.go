@@ -23,6 +23,7 @@ import (
 //	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it the reports of
 //	                               brokers, the offsets of groups and the markers of transactions
 //	/klamm/secret                  see SecretPath
+//	/klamm/store_id                see StoreIDPath
 //	/klamm/version                 see ClusterVersionPath
 //
 // A broker creates its node below /klamm/brokers before it registers. The controller writes the leftovers under its

@@ -1,7 +1,9 @@
 package lifecycle
 
 import (
+	"cmp"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +37,10 @@ func TestTheRetentionBeforeARestorationIsRemembered(t *testing.T) {
 		if err := coord.EnsurePath(t.Context(), store, coord.ClusterIDPath, nil); err != nil { // first, so that equal stores have the same one
 			t.Fatal(err)
 		}
+		name, id, _ := strings.Cut(name, " of ")
+		if err := coord.EnsurePath(t.Context(), store, coord.StoreIDPath, []byte(cmp.Or(id, name))); err != nil {
+			t.Fatal(err)
+		}
 		if err := coord.EnsurePath(t.Context(), store, coord.ConfigEntityPath(coord.TopicConfigs, "t"), coord.EncodeConfig(map[string]string{"retention.ms": retention})); err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +68,8 @@ func TestTheRetentionBeforeARestorationIsRemembered(t *testing.T) {
 	for i, step := range []struct {
 		store, retention string
 		deletes          bool
-	}{{"first", "-1", true}, {"first", "5000", true}, {"second", "5000", true}, {"third", "1000", false}, {"third", "1000", false}, {"third", "2000", true}} {
+	}{{"first", "-1", true}, {"first", "5000", true}, {"second", "5000", true}, {"third", "1000", false}, {"third", "1000", false}, {"third", "2000", true},
+		{"another address of third", "500", true}} {
 		if d := start(step.store, step.retention); d.LogConfig("t").Delete != step.deletes {
 			t.Errorf("start %d: deletion is %v", i, !step.deletes)
 		}

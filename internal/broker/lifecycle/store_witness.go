@@ -14,9 +14,9 @@ import (
 	"klamm/internal/coord"
 )
 
-// storeFile holds the latest change of the coordination store that the broker has seen: the cluster id, the change
-// that created the store's tree, and the latest one. A store that is behind it was restored from a backup. Leader
-// epochs in logs do not always show this: a broker that started earlier may have caused elections already.
+// storeFile holds the latest change of the coordination store that the broker has seen: the cluster id and the fields
+// of a storeMoment. A store that is behind it was restored from a backup. Leader epochs in logs do not always show
+// this: a broker that started earlier may have caused elections already.
 const storeFile = ".klamm_store"
 
 // storeWitnessInterval is the pause between two checks of storeFile. It is written only if there is a later change.
@@ -43,12 +43,20 @@ func NewStoreWitness(b Broker, name string, files Files) *StoreWitness {
 
 // storeMoment is a position in the history of a coordination store.
 type storeMoment struct {
-	origin int64 // identifies the store: after a move to another one the numbers of changes can't be compared
+	// origin is a hash of the store's name and the change that created its tree. Releases before 0.3.0 identify the store
+	// by it, although it changes with the store's address.
+	origin int64
 	change int64
+	store  uint64 // coord.StoreID; 0 if a release before 0.3.0 wrote the file. These ignore it.
 }
 
 func (m storeMoment) encode(clusterID string) []byte {
-	return fmt.Appendf(nil, "%s %d %d\n", clusterID, m.origin, m.change)
+	return fmt.Appendf(nil, "%s %d %d %d\n", clusterID, m.origin, m.change, m.store)
+}
+
+// sameStore reports whether an earlier position m belongs to the store that is at now.
+func (m storeMoment) sameStore(now storeMoment) bool {
+	return m.store == now.store || m.store == 0 && m.origin == now.origin
 }
 
 // latestMoment returns the latest entry in the log dirs; zero if there is none.
@@ -63,8 +71,8 @@ func (f Files) latestMoment() (latest storeMoment) {
 		}
 		var m storeMoment
 		var id string
-		n, err := fmt.Sscanf(strings.TrimSpace(string(data)), "%s %d %d", &id, &m.origin, &m.change)
-		if n == 3 && err == nil && id == f.ClusterID && m.change > latest.change {
+		n, _ := fmt.Sscanf(strings.TrimSpace(string(data)), "%s %d %d %d", &id, &m.origin, &m.change, &m.store)
+		if n >= 3 && id == f.ClusterID && m.change > latest.change {
 			latest = m
 		}
 	}
@@ -86,12 +94,18 @@ func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence 
 	if err != nil {
 		return now, "", fmt.Errorf("read %s: %w", coord.ClusterIDPath, err)
 	}
+	id, err := coord.StoreID(ctx, w.b.Store)
+	if err != nil {
+		return now, "", err
+	}
 	engine := fnv.New32()
 	_, _ = engine.Write([]byte(w.name)) // it never fails
-	now = storeMoment{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange()}
+	now = storeMoment{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange(), id}
 	known := w.files.latestMoment()
-	if known.origin != now.origin || known.change <= now.change {
-		w.isOther = known.origin != 0 && known.origin != now.origin
+	w.isOther = known.origin != 0 && !known.sameStore(now)
+	// After a move to another store, the numbers of changes cannot be compared. But a store with another id and the same
+	// origin may be a snapshot from before it had an id.
+	if !known.sameStore(now) && known.origin != now.origin || known.change <= now.change {
 		return now, "", nil
 	}
 	// The server that answered may be behind the others. A write gets a number after all existing changes.
@@ -118,7 +132,7 @@ func (w *StoreWitness) Note() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := storeMoment{w.seen.origin, teller.LastChange()}
+	now := storeMoment{w.seen.origin, teller.LastChange(), w.seen.store}
 	if now.origin == 0 || now.change <= w.seen.change {
 		return // not compared yet, no later change, or a store that was restored: the next registration compares
 	}

@@ -148,7 +148,7 @@ func (b Backup) Restorable() (Tree, error) {
 	}
 	t := Tree{Bytes: b.Tree.Bytes}
 	for _, n := range b.Tree.Nodes {
-		if n.Path == coord.RestoredPath {
+		if n.Path == coord.RestoredPath || n.Path == coord.StoreIDPath { // backups of earlier releases have the id
 			continue
 		}
 		if _, isState := coord.ParsePartitionStatePath(n.Path); isState {

@@ -10,7 +10,7 @@
 //   - ephemeral nodes;
 //   - notifications: they make running brokers read state that they also read at their start, and the target numbers
 //     them from 0 again;
-//   - /zookeeper, which belongs to the engine.
+//   - /zookeeper, which belongs to the engine, and the id of the store.
 package migrate
 
 import (
@@ -76,6 +76,8 @@ func choose(nodes []coord.Node, mustRest bool) (Tree, error) {
 	var t Tree
 	for _, n := range nodes {
 		switch {
+		case n.Path == coord.StoreIDPath:
+			continue
 		case !mustRest && n.Stat.EphemeralOwner != 0:
 			t.Skipped++
 			continue
