@@ -21,7 +21,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/loglevel"
-	"klamm/internal/base/quota"
+	"klamm/internal/broker/admin"
 	"klamm/internal/broker/api"
 	"klamm/internal/broker/audit"
 	"klamm/internal/broker/group"
@@ -46,7 +46,6 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
-	"klamm/internal/web"
 )
 
 // stopTimeout limits a clean stop. After it the broker stops waiting and reports an error. stopReserve is the part of
@@ -154,15 +153,14 @@ type control struct {
 
 // service has the parts that answer requests.
 type service struct {
-	resources *web.Resources
-	examiner  *web.Examiner
-	audit     *audit.Audit
-	history   *web.History
-	trends    *lag.History
-	table     *wire.APITable
-	handlers  *api.Handlers
-	server    *wire.Server
-	limits    *clientLimits
+	admin    *admin.Server
+	audit    *audit.Audit
+	history  *admin.History
+	trends   *lag.History
+	table    *wire.APITable
+	handlers *api.Handlers
+	server   *wire.Server
+	limits   *clientLimits
 }
 
 // Run starts a broker, prints the banner when it serves, and blocks until ctx ends or a part fails. Then it stops the
@@ -356,32 +354,20 @@ func (b *broker) buildController(context.Context) error {
 // buildHandlers creates the handlers of requests, and the parts that only they use.
 func (b *broker) buildHandlers(context.Context) error {
 	c := b.cfg
-	b.resources = &web.Resources{Broker: c.ID, Controller: b.driver, Store: b.store, Topics: b.cache, Version: b.opts.Version, Memory: b.memory,
-		Protected: func(topic string, settings map[string]string) bool {
-			return b.dynamic.Broker().Protection(topic, settings, time.Now()) != ""
-		}}
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dir: b.files().First(), Dial: b.dialBroker,
 		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
 	})
-	b.history = web.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
+	b.history = admin.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	b.trends = lag.NewHistory(b.lagReader())
-	notes := web.LogNotes{Broker: c.ID, Logs: b.logs, Topics: b.cache, Strays: b.replicas.StrayReplicas, OlderStore: b.storeWitness.WasOlder}
-	own := &ownRequests{audit: b.audit, notes: notes, history: b.history, trends: b.trends, logs: b.logs, trash: b.trash, controller: b.driver, resources: b.resources, webAddress: b.webAdvertised(),
-		rules: b.access.rules, etcd: c.Etcd, started: b.started, connections: func() []*wire.Conn { return b.server.Connections() },
-		writers: func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
-		quotas:  func() []quota.Usage { return b.quotas.clients.Usage(time.Now()) }, throttle: b.quotas.replicas, held: b.heldTopics}
-	b.examiner = &web.Examiner{Resources: b.resources, Status: own.status, Groups: b.trends.Behind, Held: own.heldTopics, Notes: notes,
-		TrashRules: func() klammapi.TrashRules {
-			return klammapi.TrashRules{Percent: float64(b.dynamic.Broker().TrashDiskPercent)}
-		}}
 	b.table = wire.NewAPITable()
+	b.admin = admin.New(b.adminOptions())
 	b.handlers = api.New(api.Deps{
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,
 		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
 		Memory: b.memory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
-		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: own.answer, Audit: b.audit.Note,
+		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 	})
 	return nil
 }

@@ -1,13 +1,11 @@
 package node
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
-	"klamm/internal/broker/api"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
@@ -60,11 +58,5 @@ func TestRecordsThatWereCutOffNeedAnOperatorOnlyWithoutAnotherReplica(t *testing
 			t.Errorf("with %d replicas, the console and the metrics have the finding: %v", brokers, alerts)
 		}
 		s.stop()
-	}
-}
-
-func TestNotedLogsNeedTheRightToDescribeTheCluster(t *testing.T) {
-	if status, _ := new(ownRequests).answer(t.Context(), api.OwnRequest{Path: "/noted-logs"}); status != http.StatusForbidden {
-		t.Errorf("status %d", status)
 	}
 }

@@ -5,14 +5,10 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/broker/lag"
-	"klamm/internal/broker/lifecycle"
-	"klamm/internal/protocol/klammapi"
-	"klamm/internal/storage/commitlog"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )
@@ -64,19 +60,11 @@ func (b *broker) startWeb() error {
 	}
 	o := web.Options{
 		Listener: b.webListener, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
-		Health: b.health, Metrics: b.metrics(), Topics: b.cache, Resources: b.resources, Examiner: b.examiner, OpenTransactions: b.replicas.OpenTransactions,
-		Broker: web.Broker{
-			ID: b.cfg.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
-			Coordination: b.coordination.Name, Logs: b.logs, APIs: b.table,
-		},
+		Health: b.admin.Health, Metrics: b.metrics(), Admin: b.admin,
 		Console: b.consoleClient(), Memory: b.memory,
 	}
 	if b.access.rules != nil {
 		o.Allows = b.access.rules.Allows
-	}
-	for _, l := range b.bound {
-		o.Broker.Listeners = append(o.Broker.Listeners, web.Listener{
-			Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
 	}
 	server, err := web.New(o)
 	if err != nil {
@@ -89,69 +77,10 @@ func (b *broker) startWeb() error {
 	return nil
 }
 
-// health returns the answer to readiness probes.
-func (b *broker) health() web.Health {
-	h := web.Health{}
-	if h.Problem, h.Next = b.presence.Problem(); h.Problem != "" {
-		return h
-	}
-	for _, l := range b.limits.now() {
-		if l.reached {
-			h.Notes = append(h.Notes, web.Note{Text: fmt.Sprintf("limit reached: %s (%s)", l.effect, l.setting)})
-		}
-	}
-	if n := b.leftovers.Kept(); n > 0 {
-		h.Notes = append(h.Notes, web.Note{Text: fmt.Sprintf("%d logs are kept although the coordination store does not assign them to this broker: see its log and %s", n, lifecycle.RestoreHelp)})
-	}
-	if broken := b.logs.Broken(); len(broken) > 0 {
-		text := fmt.Sprintf("%d partitions are offline on this broker because their files failed", len(broken))
-		h.Notes = append(h.Notes, web.Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
-	}
-	h.Notes = append(h.Notes, lossNotes(b.logs.SetAside())...)
-	h.Notes = append(h.Notes, heldNotes(b.heldTopics())...)
-	if rules := b.access.rules; rules != nil && rules.UnknownPatterns() > 0 {
-		h.Notes = append(h.Notes, web.Note{Text: "some access rules cannot be read, so only super users may use their resources: see the broker's log"})
-	}
-	if aside := b.coordination.SteppedAside; aside != nil && aside() {
-		h.Notes = append(h.Notes, web.Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
-	} else if b.stateIsFull() {
-		h.Notes = append(h.Notes, web.Note{Text: "the disk of etcd.data.dir is almost full: clients can produce and consume, but the cluster's state cannot change until you free some space"})
-	}
-	for _, p := range b.driver.Problems() {
-		h.Notes = append(h.Notes, web.Note{Text: "problem: " + p.String(), WithoutNames: "problem: the controller cannot complete an operation; see its log"})
-	}
-	return h
-}
-
-// lossNotes names the last partition that has led without some of its segments.
-func lossNotes(aside []*commitlog.SetAside) []web.Note {
-	for _, a := range slices.Backward(aside) {
-		if a.Lost() {
-			const text, next = "records are lost because segment files were missing", ": see klamm doctor"
-			return []web.Note{{Text: fmt.Sprintf("%s, most recently in %s%s", text, a.TopicPartition(), next), WithoutNames: text + next}}
-		}
-	}
-	return nil
-}
-
-// heldNotes names the topics that keep all their records because their settings are in doubt, see settings.Held.
-func heldNotes(unknown, earlier []string) (out []web.Note) {
-	if len(unknown) > 0 {
-		text := klammapi.Plural(len(unknown), "topic") + " without deletion and compaction of records, because the settings cannot be read"
-		out = append(out, web.Note{Text: fmt.Sprintf("%s, for example %s: see the broker's log", text, unknown[0]), WithoutNames: text + ": see the broker's log"})
-	}
-	if len(earlier) > 0 {
-		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the coordination store has an earlier retention than before"
-		next := ": set it again with klamm topic set "
-		out = append(out, web.Note{Text: text + ", for example " + earlier[0] + next + earlier[0] + " retention.ms=...", WithoutNames: text + next + "TOPIC retention.ms=..."})
-	}
-	return out
-}
-
 // findings returns the doctor's findings that this broker reports.
 func (b *broker) findings() []metrics.Finding {
 	var out []metrics.Finding
-	for _, f := range b.examiner.Findings() {
+	for _, f := range b.admin.Findings() {
 		out = append(out, metrics.Finding{Code: f.Code, Severity: string(f.Severity)})
 	}
 	return out

@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"klamm/internal/broker/admin"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
@@ -103,9 +105,19 @@ func (a access) may(r *http.Request, op acl.Operation, kind acl.ResourceType, na
 	return a.allows(wire.AnonymousPrincipal, host, op, kind, name)
 }
 
-// topicsFor returns a filter for the topics that the answer to a request may contain.
-func (a access) topicsFor(r *http.Request) func(topic string) bool {
-	return func(topic string) bool { return a.mayDescribe(r, acl.Topic, topic) }
+// call returns a request of the web API with the rights of its client. The API only reads.
+func (a access) call(r *http.Request) klammapi.Call {
+	sees := func(kind acl.ResourceType) func(string) bool {
+		return func(name string) bool { return a.mayDescribe(r, kind, name) }
+	}
+	return klammapi.Call{
+		Path:            strings.TrimPrefix(r.URL.Path, apiRoot),
+		Sees:            sees(acl.Topic),
+		SeesGroup:       sees(acl.Group),
+		SeesTransaction: sees(acl.TransactionalID),
+		SeesCluster:     a.mayDescribe(r, acl.Cluster, acl.ClusterName),
+		Forwarded:       r.Header.Get(admin.ForwardedHeader) != "",
+	}
 }
 
 // serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have

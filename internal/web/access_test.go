@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -8,10 +9,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"klamm/internal/broker/replica"
-	"klamm/internal/protocol/cluster"
+	"klamm/internal/broker/admin"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
-	"klamm/internal/storage/commitlog"
 )
 
 // The web address has no login. A client has the permissions of User:ANONYMOUS at its address.
@@ -23,18 +23,23 @@ func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 		g.WithLabelValues("public").Set(1)
 		metrics.MustRegister(g)
 	}
+	route := admin.Route{Get: func(_ context.Context, c klammapi.Call) (any, error) {
+		if c.SeesCluster || c.Sees("secret") || c.SeesGroup("secret") || c.SeesTransaction("secret") {
+			return "secret", nil
+		}
+		return "public", nil
+	}}
 	for _, seesAll := range []bool{false, true} {
 		s := &Server{o: Options{
 			Metrics: metrics,
-			Health:  func() Health { return Health{Notes: []Note{{Text: "topic secret", WithoutNames: "a topic"}}} },
-			OpenTransactions: func() []replica.OpenTransaction {
-				return []replica.OpenTransaction{{TP: cluster.TopicPartition{Topic: "secret"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "mine"}}, {TP: cluster.TopicPartition{Topic: "public"}, OpenTxn: commitlog.OpenTxn{TransactionalID: "secret"}}}
+			Health: func() admin.Health {
+				return admin.Health{Notes: []admin.Note{{Text: "topic secret", WithoutNames: "a topic"}}}
 			},
 		}}
 		s.access.allows = func(_, _ string, _ acl.Operation, kind acl.ResourceType, name string) bool {
 			return seesAll || kind != acl.Cluster && name != "secret"
 		}
-		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.serveMetrics, "/readyz": s.serveReady, "/api/v1/transactions/open": s.json(s.openTransactions)} {
+		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.serveMetrics, "/readyz": s.serveReady, "/api/v1/names": s.json(route)} {
 			rec := httptest.NewRecorder()
 			serve(rec, httptest.NewRequest(http.MethodGet, path, http.NoBody))
 			if body := rec.Body.String(); rec.Code != http.StatusOK || strings.Contains(body, "secret") != seesAll {

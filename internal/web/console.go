@@ -46,7 +46,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 	}
 	return console.New(console.Options{
 		Connect: c.logIn, Memory: s.o.Memory, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
-		Engine: s.o.Broker.Coordination, Version: s.o.Broker.Version, Log: s.o.Log, Now: time.Now,
+		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,8 +20,7 @@ import (
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/metadata"
-	"klamm/internal/broker/replica"
+	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 	"klamm/internal/tools/console"
@@ -35,29 +35,11 @@ type Options struct {
 	// Allows reports whether a principal may see a resource; nil without access rules.
 	Allows Authorizer
 	// Health returns the state of the broker. It is called for each readiness probe.
-	Health           func() Health
-	Metrics          prometheus.Gatherer
-	Broker           Broker
-	Topics           *metadata.Cache
-	Resources        *Resources
-	Examiner         *Examiner
-	OpenTransactions func() []replica.OpenTransaction
-	Console          Console
-	Memory           *budget.Budget // of all clients
-}
-
-// Health is the state of a broker for /readyz.
-type Health struct {
-	Problem string // why clients can't work; "" if they can
-	Next    string // the next step of the person who reads the problem
-	Notes   []Note // additional lines for a broker that is ready
-}
-
-// Note is a line of /readyz.
-type Note struct {
-	Text string
-	// WithoutNames replaces a text that names topics, for clients that may not DESCRIBE the cluster.
-	WithoutNames string
+	Health  func() admin.Health
+	Metrics prometheus.Gatherer
+	Admin   *admin.Server
+	Console Console
+	Memory  *budget.Budget // of all clients
 }
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.
@@ -71,7 +53,7 @@ type Server struct {
 // New returns a server for an open listener.
 func New(o Options) (*Server, error) {
 	at := o.Listener.Addr().(*net.TCPAddr)
-	s := &Server{o: o, access: access{allows: o.Allows, hosts: o.Hosts, own: ownNames(o.Broker), loopback: at.IP.IsLoopback()}}
+	s := &Server{o: o, access: access{allows: o.Allows, hosts: o.Hosts, own: ownNames(o.Admin.Broker), loopback: at.IP.IsLoopback()}}
 	if o.Pprof && !s.access.loopback {
 		return nil, fmt.Errorf("--pprof exposes the memory of the process, so web.listen must be a loopback address, not %s", at)
 	}
@@ -84,7 +66,7 @@ func New(o Options) (*Server, error) {
 }
 
 // ownNames returns the names of this machine and of the broker's listeners.
-func ownNames(b Broker) (names []string) {
+func ownNames(b admin.Broker) (names []string) {
 	if name, err := os.Hostname(); err == nil {
 		names = append(names, name)
 	}
@@ -121,16 +103,9 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprintln(rw, "ok") })
 	mux.HandleFunc("GET /readyz", s.serveReady)
 	mux.HandleFunc("GET /metrics", answers.limited(wait.NewTurns(1), s.serveMetrics))
-	mux.HandleFunc("GET /api/v1/broker", limited(s.json(s.broker)))
-	mux.HandleFunc("GET /api/v1/controller", limited(s.json(s.controller)))
-	mux.HandleFunc("GET /api/v1/topics", limited(s.json(s.topics)))
-	mux.HandleFunc("GET /api/v1/topics/{topic}", limited(s.json(s.topic)))
-	mux.HandleFunc("GET /api/v1/topics/{topic}/deletion", limited(s.json(s.deletion)))
-	mux.HandleFunc("GET /api/v1/deletions", limited(s.json(s.deletions)))
-	mux.HandleFunc("GET /api/v1/transactions/open", limited(s.json(s.openTransactions)))
-	mux.HandleFunc("GET /api/v1/leftovers", limited(s.json(s.leftovers)))
-	mux.HandleFunc("GET /api/v1/findings", limited(s.json(s.findings)))
-	mux.HandleFunc("GET /api/v1/trash", limited(s.json(s.trash)))
+	for _, route := range s.o.Admin.Routes() {
+		mux.HandleFunc("GET "+apiRoot+route.Path, limited(s.json(route)))
+	}
 	mux.HandleFunc("GET /api/v1/{$}", s.serveIndex)
 	if s.Console == nil {
 		mux.HandleFunc("GET /{$}", s.serveIndex)
@@ -198,28 +173,30 @@ func (s *Server) serveReady(rw http.ResponseWriter, r *http.Request) {
 
 // serveIndex lists the pages of the web API.
 func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
+	var pages strings.Builder
+	for _, route := range s.o.Admin.Routes() {
+		if path := apiRoot + route.Path; !strings.Contains(path, "{") {
+			fmt.Fprintf(&pages, "<li><a href=%q>%s</a> %s\n", path, path, route.About)
+		}
+	}
 	rw.Header().Set("Content-Type", "text/html; charset=utf-8")
 	fmt.Fprintf(rw, `<!doctype html><html lang="en"><meta charset="utf-8"><title>klamm broker %d</title>
 <style>body{font:16px/1.5 system-ui,sans-serif;max-width:42em;margin:3em auto;padding:0 1em}code{background:#eee;padding:.1em .3em}</style>
 <h1>klamm broker %d</h1>
 <ul>
-<li><a href="/api/v1/broker">/api/v1/broker</a> this broker: listeners, log dirs, versions
-<li><a href="/api/v1/controller">/api/v1/controller</a> the controller: epoch, queue, last events
-<li><a href="/api/v1/findings">/api/v1/findings</a> problems, with their effects and the next steps
-<li><a href="/api/v1/topics">/api/v1/topics</a> topics and their partitions
-<li><a href="/api/v1/deletions">/api/v1/deletions</a> running and waiting deletions, with reasons
-<li><a href="/api/v1/leftovers">/api/v1/leftovers</a> replicas that absent brokers must remove when they return
-<li><a href="/api/v1/trash">/api/v1/trash</a> deleted topics that can be restored
-<li><a href="/metrics">/metrics</a> for Prometheus
+%s<li><a href="/metrics">/metrics</a> for Prometheus
 <li><a href="/healthz">/healthz</a>, <a href="/readyz">/readyz</a> for probes
 </ul></html>
-`, s.o.Broker.ID, s.o.Broker.ID)
+`, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, pages.String())
 }
 
-func (s *Server) json(get func(*http.Request) (any, error)) http.HandlerFunc {
+// apiRoot begins the paths of the web API.
+const apiRoot = "/api/v1"
+
+func (s *Server) json(route admin.Route) http.HandlerFunc {
 	return func(rw http.ResponseWriter, r *http.Request) {
 		status := http.StatusOK
-		v, err := get(r)
+		v, err := route.Get(r.Context(), s.access.call(r))
 		if err != nil {
 			status, v = errorAnswer(err)
 		}

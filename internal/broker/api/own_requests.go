@@ -9,24 +9,8 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// OwnRequest is one of klamm's own requests.
-type OwnRequest struct {
-	Path string
-	Body []byte // JSON; empty for requests without arguments
-	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
-	Sees, Deletes func(topic string) bool
-	SeesGroup     func(group string) bool // reports whether it may DESCRIBE a group
-	SeesCluster   bool                    // the client may DESCRIBE the cluster
-	// SeesChange reports whether the client may see a change of the audit.
-	SeesChange func(*klammapi.Change) bool
-	Alters     func() bool // reports whether it may ALTER the cluster
-	Principal  string
-	Client     string // address
-	ClientID   string
-}
-
 // OwnResources answers klamm's own requests with an HTTP status and JSON.
-type OwnResources func(ctx context.Context, r OwnRequest) (status int, json []byte)
+type OwnResources func(ctx context.Context, r klammapi.Call) (status int, json []byte)
 
 const (
 	ownBodyMax = 1 << 20
@@ -43,14 +27,15 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
 		return
 	}
-	status, json := h.d.Own(ctx, OwnRequest{
+	status, json := h.d.Own(ctx, klammapi.Call{
 		Path: req.Path, Body: req.Body, Principal: r.Conn.Principal(), Client: r.Conn.RemoteHost(), ClientID: r.ClientID,
-		SeesCluster: h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
-		SeesChange:  func(c *klammapi.Change) bool { return h.seesChange(r, c) },
-		Sees:        func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
-		SeesGroup:   func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) },
-		Deletes:     func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
-		Alters:      func() bool { return h.allowedOnCluster(r, acl.Alter) },
+		SeesCluster:     h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName),
+		SeesChange:      func(c *klammapi.Change) bool { return h.seesChange(r, c) },
+		Sees:            func(topic string) bool { return h.allowedQuietly(r, acl.Describe, acl.Topic, topic) },
+		SeesGroup:       func(group string) bool { return h.allowedQuietly(r, acl.Describe, acl.Group, group) },
+		SeesTransaction: func(id string) bool { return h.allowedQuietly(r, acl.Describe, acl.TransactionalID, id) },
+		Deletes:         func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
+		Alters:          func() bool { return h.allowedOnCluster(r, acl.Alter) },
 	})
 	r.Spend(time.Duration(len(json)) * jsonByteWork)
 	if !r.Take(len(json)) {

@@ -31,7 +31,7 @@ func TestOnlyKlammsClientsSeeItsOwnRequests(t *testing.T) {
 func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
 	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
 	inBubble(t, settings, func(b *testBroker) {
-		b.h.d.Own = func(_ context.Context, r OwnRequest) (int, []byte) {
+		b.h.d.Own = func(_ context.Context, r klammapi.Call) (int, []byte) {
 			if r.Sees("secret") || r.Deletes("secret") || r.Alters() {
 				t.Error("a client without rights sees a topic")
 			}
@@ -50,7 +50,7 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 		changes := []klammapi.Change{{What: "delete topic t", Topic: "t"}, {What: "set a=b", Topic: "t", Shows: klammapi.ShowsSettings},
 			{What: "move offsets", Topic: "t", Shows: klammapi.ShowsOffsets, Group: "g"}, {What: "add a rule", Topic: "t", Shows: klammapi.ShowsRules}, {What: "set a password"}}
 		var seen []string
-		b.h.d.Own = func(_ context.Context, r OwnRequest) (int, []byte) {
+		b.h.d.Own = func(_ context.Context, r klammapi.Call) (int, []byte) {
 			seen = nil
 			for i := range changes {
 				if r.SeesChange(&changes[i]) {

@@ -1,16 +1,15 @@
-package web
+package admin
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
+	"time"
 	"weak"
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/storage/commitlog"
 )
 
 // Limits of one query, which is compared with every topic.
@@ -19,25 +18,25 @@ const (
 	patternsBytesMax = 4 << 10
 )
 
-// SelectTopics answers an klammapi.TopicQuery in JSON with the topics that pass sees.
-func (s *Resources) SelectTopics(ctx context.Context, query []byte, sees func(topic string) bool) (*klammapi.TopicSelection, error) {
+// selection answers a klammapi.TopicQuery in JSON with the topics that the client sees.
+func (s *Server) selection(r *request) (any, error) {
 	var q klammapi.TopicQuery
-	if err := json.Unmarshal(query, &q); err != nil || q.Limit < 0 || len(q.Text)+len(strings.Join(q.Patterns, ",")) > patternsBytesMax {
+	if err := json.Unmarshal(r.Body, &q); err != nil || q.Limit < 0 || len(q.Text)+len(strings.Join(q.Patterns, ",")) > patternsBytesMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
 	image := s.Topics.Image()
-	out := s.selectTopics(image, q, sees)
+	out := s.selectTopics(image, q, r.Sees)
 	if len(out.Topics) == 0 {
 		return out, nil
 	}
-	settings := s.topicSettings(ctx)
+	settings := s.topicSettings(r)
 	for i, t := range out.Topics {
-		out.Topics[i].Protected = s.Protected(t.Name, settings[t.Name].For(image.TopicID(t.Name)))
+		out.Topics[i].Protected = s.Config.Broker().Protection(t.Name, settings[t.Name].For(image.TopicID(t.Name)), time.Now()) != ""
 	}
 	return out, nil
 }
 
-func (s *Resources) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees func(topic string) bool) *klammapi.TopicSelection {
+func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees func(topic string) bool) *klammapi.TopicSelection {
 	limit := min(q.Limit, selectedMax, image.TopicCount())
 	out := &klammapi.TopicSelection{Topics: make([]klammapi.Topic, 0, limit)}
 	add := func(t *metadata.Topic) {
@@ -100,12 +99,14 @@ type countedImage struct {
 	counts *klammapi.PartitionCounts
 }
 
+func (s *Server) partitions(r *request) (any, error) { return s.counts(r.Sees), nil }
+
 // counts is countPartitions with a cache for users who see all topics. Every page of the console needs the result.
-func (s *Resources) counts(sees func(topic string) bool) *klammapi.PartitionCounts {
+func (s *Server) counts(sees func(topic string) bool) *klammapi.PartitionCounts {
 	return s.countsOf(s.Topics.Image(), sees)
 }
 
-func (s *Resources) countsOf(image *metadata.Image, sees func(topic string) bool) *klammapi.PartitionCounts {
+func (s *Server) countsOf(image *metadata.Image, sees func(topic string) bool) *klammapi.PartitionCounts {
 	for _, name := range image.TopicNames() {
 		if !sees(name) {
 			return countPartitions(image, sees)
@@ -132,20 +133,4 @@ func countPartitions(image *metadata.Image, sees func(topic string) bool) *klamm
 		}
 	}
 	return n
-}
-
-// Status returns the state of this broker's log dirs.
-func Status(logs *commitlog.Manager) klammapi.BrokerStatus {
-	s := klammapi.UnknownStatus()
-	for _, dir := range logs.Dirs() {
-		if !dir.Online {
-			s.FailedDirs = append(s.FailedDirs, dir.Path)
-			continue
-		}
-		s.AddDir(0, klammapi.Bytes(dir.Usage.Usable), klammapi.Bytes(dir.Usage.Capacity()))
-	}
-	if s.Bytes >= 0 {
-		s.Bytes = klammapi.Bytes(logs.Size())
-	}
-	return s
 }

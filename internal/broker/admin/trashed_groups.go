@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"context"
@@ -24,12 +24,12 @@ type trashedGroups struct {
 	byTopic map[cluster.TopicID]int
 }
 
-// TrashedGroups returns how many groups get their offsets back with each deleted topic that passes sees, by topic id.
-func (s *Resources) TrashedGroups(ctx context.Context, sees func(topic string) bool) (map[string]int, error) {
+// groupsInTrash returns how many groups get their offsets back with each deleted topic, by topic id.
+func (s *Server) groupsInTrash(r *request) (any, error) {
 	var ids []cluster.TopicID
-	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
+	err := coord.ScanTrash(r, s.Store, func(topics []coord.TrashNode) error {
 		for _, t := range topics {
-			if sees(t.Topic) {
+			if r.Sees(t.Topic) {
 				ids = append(ids, t.TopicID)
 			}
 		}
@@ -47,7 +47,7 @@ func (s *Resources) TrashedGroups(ctx context.Context, sees func(topic string) b
 	for _, id := range ids {
 		n, known := s.groups.byTopic[id]
 		if !known {
-			if n, err = countTrashedGroups(ctx, s.Store, id); err != nil {
+			if n, err = countTrashedGroups(r, s.Store, id); err != nil {
 				return nil, err
 			}
 			s.groups.byTopic[id] = n

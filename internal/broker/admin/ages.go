@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"encoding/json"
@@ -8,21 +8,20 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/storage/commitlog"
 )
 
-// Ages answers a list of klammapi.Position in JSON with the age of each record. The age is 0 if this broker does not lead
-// the partition, or if the topic does not pass sees.
-func (s *Resources) Ages(logs *commitlog.Manager, query []byte, sees func(topic string) bool) ([]klammapi.Age, error) {
+// ages answers a list of positions with the age of each record. The age is 0 if this broker does not lead the
+// partition, or if the client does not see the topic.
+func (s *Server) ages(r *request) (any, error) {
 	var positions []klammapi.Position
-	if err := json.Unmarshal(query, &positions); err != nil || len(positions) > klammapi.PositionsMax {
+	if err := json.Unmarshal(r.Body, &positions); err != nil || len(positions) > klammapi.PositionsMax {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("want a list of at most %d positions", klammapi.PositionsMax)}
 	}
 	ages, image, now := make([]klammapi.Age, len(positions)), s.Topics.Image(), time.Now().UnixMilli()
 	for i, at := range positions {
 		tp := cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition}
-		log, here := logs.Get(tp)
-		if p, known := image.Partition(tp); !here || !known || p.Leader != s.Broker || !sees(at.Topic) {
+		log, here := s.Logs.Get(tp)
+		if p, known := image.Partition(tp); !here || !known || p.Leader != s.Broker.ID || !r.Sees(at.Topic) {
 			continue
 		}
 		if written, ok := log.TimestampAt(at.Offset); ok {

@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -16,21 +17,27 @@ import (
 )
 
 const (
-	// forwardedHeader marks a request that another broker has forwarded. It is not forwarded again.
-	forwardedHeader = "Klamm-Forwarded"
+	// ForwardedHeader marks a request that another broker has forwarded. It is not forwarded again.
+	ForwardedHeader = "Klamm-Forwarded"
 	forwardTimeout  = 5 * time.Second
 	// deletionsBytesMax limits the controller's answer. Each replica takes a few hundred bytes.
 	deletionsBytesMax = 64 << 20
 )
 
-// Deletions returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
+// isLocal reports whether this broker must not forward the request. Clients with Kafka's protocol ask the controller
+// directly.
+func (r *request) isLocal() bool { return r.over == kafka || r.Forwarded }
+
+func (s *Server) deletions(r *request) (any, error) { return s.deletionsOf(r, r.isLocal(), r.Sees) }
+
+// deletionsOf returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
 // Other brokers forward the question to its web address, unless the question was forwarded to them.
-func (s *Resources) Deletions(ctx context.Context, forwarded bool, sees func(topic string) bool) ([]klammapi.Deletion, error) {
+func (s *Server) deletionsOf(ctx context.Context, forwarded bool, sees func(topic string) bool) ([]klammapi.Deletion, error) {
 	all, err := s.allDeletions(ctx, forwarded)
 	return slices.DeleteFunc(all, func(d klammapi.Deletion) bool { return !sees(d.Topic) }), err
 }
 
-func (s *Resources) allDeletions(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
+func (s *Server) allDeletions(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
 	ds, err := s.Controller.Deletions(ctx)
 	if errors.Is(err, driver.ErrNotController) {
 		return s.askController(ctx, forwarded)
@@ -47,8 +54,9 @@ func (s *Resources) allDeletions(ctx context.Context, forwarded bool) ([]klammap
 	return out, nil
 }
 
-func (s *Resources) deletion(ctx context.Context, topic string, forwarded bool, sees func(topic string) bool) (any, error) {
-	all, err := s.Deletions(ctx, forwarded, sees)
+func (s *Server) deletion(r *request) (any, error) {
+	topic := r.args["topic"]
+	all, err := s.deletionsOf(r, r.isLocal(), r.Sees)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +65,7 @@ func (s *Resources) deletion(ctx context.Context, topic string, forwarded bool, 
 			return d, nil
 		}
 	}
-	if e, ok := s.Controller.EndedDeletion(topic); ok && sees(topic) {
+	if e, ok := s.Controller.EndedDeletion(topic); ok && r.Sees(topic) {
 		if e.Began.IsZero() {
 			e.Began = e.Ended
 		}
@@ -68,10 +76,10 @@ func (s *Resources) deletion(ctx context.Context, topic string, forwarded bool, 
 }
 
 // askController forwards a request for deletions to the controller.
-func (s *Resources) askController(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
+func (s *Server) askController(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
 	id := s.Controller.ActiveControllerID()
 	if id == cluster.NoBroker || forwarded {
-		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is not the controller, and does not know the controller at the moment; try again", s.Broker)}
+		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is not the controller, and does not know the controller at the moment; try again", s.Broker.ID)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
@@ -87,7 +95,7 @@ func (s *Resources) askController(ctx context.Context, forwarded bool) ([]klamma
 }
 
 // webAddressOf reads the web address from a broker's registration.
-func (s *Resources) webAddressOf(ctx context.Context, id cluster.BrokerID) (string, error) {
+func (s *Server) webAddressOf(ctx context.Context, id cluster.BrokerID) (string, error) {
 	node, err := s.Store.Get(ctx, coord.BrokerPath(id))
 	if err != nil {
 		return "", fmt.Errorf("find the web address of broker %d: %w", id, err)
@@ -107,7 +115,7 @@ func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, erro
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set(forwardedHeader, "1")
+	req.Header.Set(ForwardedHeader, "1")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
@@ -122,4 +130,32 @@ func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, erro
 		return nil, fmt.Errorf("its list of deletions has more than %d MiB", deletionsBytesMax>>20)
 	}
 	return out, err
+}
+
+// finishDeletion asks the controller to end a deletion without the offline replicas of a broker.
+func (s *Server) finishDeletion(r *request) (any, error) {
+	topic := r.args["topic"]
+	without, err := r.broker()
+	if err != nil {
+		return nil, err
+	}
+	answered := make(chan cluster.ErrorCode, 1)
+	s.Controller.Ask(controller.FinishDeletion{Topic: topic, Without: without}, func(reply controller.Reply) { answered <- reply.(controller.FinishDeletionResult).Err })
+	var code cluster.ErrorCode
+	select {
+	case code = <-answered:
+	case <-r.Done():
+		return nil, r.Err()
+	}
+	switch code {
+	case cluster.None:
+		return done{}, nil
+	case cluster.UnknownTopicOrPartition:
+		return nil, &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("topic %q is not being deleted", topic)}
+	case cluster.UnknownTopicID:
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("topic %s has no id, so its deletion has to wait for every broker", topic)}
+	case cluster.InvalidRequest:
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("the deletion of %s does not wait for an offline replica of broker %d", topic, without)}
+	}
+	return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is no longer the controller", s.Broker.ID)}
 }

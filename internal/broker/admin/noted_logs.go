@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"fmt"
@@ -55,3 +55,5 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 	}
 	return out
 }
+
+func (s *Server) notedLogs(r *request) (any, error) { return s.Notes.Report(r.Sees), nil }

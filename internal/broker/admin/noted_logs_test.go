@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"fmt"
@@ -36,14 +36,14 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	_, err = l.AppendAsLeader(batch, commitlog.AppendOptions{})
 	check(err)
 	check(l.Keep())
-	x := &Examiner{Resources: &Resources{Broker: 2, Topics: twoTopics()}, Status: klammapi.UnknownStatus,
+	x := &examiner{status: klammapi.UnknownStatus, server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
 		Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 			Strays: func() []replica.StrayReplica {
 				return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
-			}},
-		TrashRules: func() klammapi.TrashRules { return klammapi.TrashRules{} },
-		Groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
-		Held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
+			}}}),
+		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{} },
+		groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
+		held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
 	}
 	for _, c := range []struct {
 		topic, cluster bool
@@ -59,7 +59,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 		}
 	}
 	for sees, want := range map[bool][]finding.Evidence{true: {{Where: "d/secret-1"}}, false: nil} {
-		if got := x.Notes.Report(func(string) bool { return sees }).Stray.First; !slices.Equal(got, want) {
+		if got := x.server.Notes.Report(func(string) bool { return sees }).Stray.First; !slices.Equal(got, want) {
 			t.Errorf("the strays are %v, want %v: the other log is kept", got, want)
 		}
 	}

@@ -1,7 +1,8 @@
-package web
+package admin
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"klamm/internal/broker/metadata"
@@ -10,11 +11,12 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// Storage returns a summary of this broker's partitions. It only names topics that pass sees.
-func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) bool) (out klammapi.Storage) {
-	dirs := logs.Dirs()
+// storage returns a summary of this broker's partitions. It only names topics that the client sees.
+func (s *Server) storage(r *request) (any, error) {
+	var out klammapi.Storage
+	dirs := s.Logs.Dirs()
 	for _, d := range dirs {
-		out.Dirs = append(out.Dirs, klammapi.LogDir{Broker: int32(s.Broker), Dir: d.Path, Partitions: d.Logs, Free: klammapi.Bytes(d.Usage.Usable)})
+		out.Dirs = append(out.Dirs, klammapi.LogDir{Broker: int32(s.Broker.ID), Dir: d.Path, Partitions: d.Logs, Free: klammapi.Bytes(d.Usage.Usable)})
 	}
 	dirOf := func(log *commitlog.Log) *klammapi.LogDir {
 		at := 0
@@ -23,14 +25,14 @@ func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) boo
 		}
 		return &out.Dirs[at]
 	}
-	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
+	s.eachLog(r.Sees, func(log *commitlog.Log, leads, visible bool) {
 		tp, size := log.TopicPartition(), klammapi.Bytes(log.Size())
 		if dirOf(log).Bytes += size; visible {
 			out.Add(klammapi.StoredPartition{Topic: tp.Topic, Partition: tp.Partition, Bytes: size}, leads)
 		}
 	})
 	out.Finish()
-	for _, log := range logs.Futures() {
+	for _, log := range s.Logs.Futures() {
 		dirOf(log).Arriving++
 		dirOf(log).Bytes += klammapi.Bytes(log.Size())
 	}
@@ -40,32 +42,40 @@ func (s *Resources) Storage(logs *commitlog.Manager, sees func(topic string) boo
 		}
 	}
 	slices.SortFunc(out.Dirs, func(a, b klammapi.LogDir) int { return strings.Compare(a.Dir, b.Dir) })
-	return out
+	return out, nil
 }
 
-// LedSizes returns the bytes in the partitions that this broker leads, for the topics with records that pass sees.
-func (s *Resources) LedSizes(logs *commitlog.Manager, sees func(topic string) bool) klammapi.TopicSizes {
+// ledSizes returns the bytes in the partitions that this broker leads, for the topics with records.
+func (s *Server) ledSizes(r *request) (any, error) {
 	sizes := make(klammapi.TopicSizes, 0, s.Topics.Image().TopicCount())
-	s.eachLog(logs, sees, func(log *commitlog.Log, leads, visible bool) {
+	s.eachLog(r.Sees, func(log *commitlog.Log, leads, visible bool) {
 		if size := log.Size(); size > 0 && leads && visible {
 			sizes = sizes.Add(log.TopicPartition().Topic, klammapi.Bytes(size))
 		}
 	})
-	return sizes
+	return sizes, nil
 }
 
 // eachLog visits the logs of the known partitions, in order. Both lists are sorted, so it needs no lookups.
-func (s *Resources) eachLog(logs *commitlog.Manager, sees func(topic string) bool, visit func(log *commitlog.Log, leads, visible bool)) {
-	left := logs.Logs()
+func (s *Server) eachLog(sees func(topic string) bool, visit func(log *commitlog.Log, leads, visible bool)) {
+	left := s.Logs.Logs()
 	for t := range s.Topics.Image().Topics() {
 		visible := sees(t.Name)
 		for ; len(left) > 0 && left[0].TopicPartition().Topic <= t.Name; left = left[1:] {
 			tp := left[0].TopicPartition()
 			if p, known := t.Partition(tp.Partition); known && tp.Topic == t.Name {
-				visit(left[0], p.Leader == s.Broker, visible)
+				visit(left[0], p.Leader == s.Broker.ID, visible)
 			}
 		}
 	}
+}
+
+func (s *Server) waiting(r *request) (any, error) {
+	id, err := strconv.ParseInt(r.args["broker"], 10, 32)
+	if err != nil {
+		return nil, noResource(r.Path)
+	}
+	return waitingFor(s.Topics.Image(), cluster.BrokerID(id), r.Sees), nil
 }
 
 // waitingFor returns the partitions that wait for a broker, of the topics that pass sees.

@@ -1,7 +1,9 @@
-package web
+package admin
 
 import (
 	"context"
+	"encoding/json"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -136,4 +138,18 @@ func (h *History) Rates() (in, out klammapi.Rate) {
 		return klammapi.Rate(h.mu.samples[n-1].Written), klammapi.Rate(h.mu.samples[n-1].Read)
 	}
 	return 0, 0
+}
+
+func (s *Server) groupTrends(r *request) (any, error) {
+	var q klammapi.TrendQuery
+	if err := json.Unmarshal(r.Body, &q); err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field groups"}
+	}
+	return s.Trends.Trends(q, r.SeesGroup, r.Sees), nil
+}
+
+func (s *Server) history(r *request) (any, error) {
+	h := s.History.Report(r.Sees)
+	h.Members = s.Controller.MemberChanges()
+	return h, nil
 }

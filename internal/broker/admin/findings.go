@@ -1,8 +1,7 @@
-package web
+package admin
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -13,21 +12,19 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/security/acl"
 )
 
 // findingsTimeout limits the time to ask the controller and the store. If they are busy, their findings come later.
 const findingsTimeout = time.Second
 
-// Examiner collects the state from which finding.State derives the findings of `klamm doctor`. It does so within the
-// broker, because a scrape must be cheap and has no login.
-type Examiner struct {
-	Resources  *Resources
-	Status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
-	TrashRules func() klammapi.TrashRules
-	Groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
-	Held       func(sees func(topic string) bool) klammapi.HeldTopics
-	Notes      LogNotes
+// examiner collects the state from which the findings of `klamm doctor` are derived. It does so within the broker,
+// because a scrape must be cheap and has no login.
+type examiner struct {
+	server     *Server
+	status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
+	trashRules func() klammapi.TrashRules
+	groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
+	held       func(sees func(topic string) bool) klammapi.HeldTopics
 }
 
 // scope selects the parts of the state that are examined.
@@ -42,11 +39,11 @@ type scope struct {
 
 // Findings returns the findings that this broker reports in its metrics. Each finding is reported by one broker: the
 // controller reports partitions, deletions and throttles, a coordinator its groups, and every broker its own disks.
-func (x *Examiner) Findings() []finding.Finding {
-	s, all := x.Resources, func(string) bool { return true }
+func (s *Server) Findings() []finding.Finding {
+	all := func(string) bool { return true }
 	image, controls := s.Topics.Image(), s.Controller.IsActive()
-	held := func(topic string) bool { return reporterOf(image, topic) == s.Broker }
-	return x.examine(context.Background(), scope{whole: controls, local: true, throttle: controls, files: true, topic: all, held: held, group: all})
+	held := func(topic string) bool { return reporterOf(image, topic) == s.Broker.ID }
+	return s.examiner.examine(context.Background(), scope{whole: controls, local: true, throttle: controls, files: true, topic: all, held: held, group: all})
 }
 
 // reporterOf returns the broker that reports a held topic. Several brokers hold it, but the controller may not be among
@@ -59,25 +56,23 @@ func reporterOf(image *metadata.Image, topic string) cluster.BrokerID {
 }
 
 // findings answers for the partitions and deletions of the whole cluster, and for the rest as far as this broker knows.
-func (s *Server) findings(r *http.Request) (any, error) {
-	topics, seesCluster := s.access.topicsFor(r), s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
-	found := s.o.Examiner.examine(r.Context(), scope{whole: true, throttle: seesCluster, files: seesCluster,
-		topic: topics, held: topics, group: func(name string) bool { return s.access.mayDescribe(r, acl.Group, name) }})
+func (s *Server) findings(r *request) (any, error) {
+	found := s.examiner.examine(r, scope{whole: true, throttle: r.SeesCluster, files: r.SeesCluster, topic: r.Sees, held: r.Sees, group: r.SeesGroup})
 	return append([]finding.Finding{}, found...), nil
 }
 
-func (x *Examiner) examine(ctx context.Context, in scope) []finding.Finding {
-	s := x.Resources
-	image, status := s.Topics.Image(), x.Status()
-	own := klammapi.Broker{ID: int32(s.Broker), Address: "here", Controller: image.Controller() != cluster.NoBroker}
+func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
+	s := x.server
+	image, status := s.Topics.Image(), x.status()
+	own := klammapi.Broker{ID: int32(s.Broker.ID), Address: "here", Controller: image.Controller() != cluster.NoBroker}
 	own.SetStatus(status)
-	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.TrashRules(), Groups: x.Groups(in.group, in.topic), Held: x.Held(in.held)}
+	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.trashRules(), Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
 	if in.files {
-		state.Noted = []klammapi.NotedLogs{x.Notes.Report(in.topic)}
+		state.Noted = []klammapi.NotedLogs{s.Notes.Report(in.topic)}
 	}
 	if in.whole {
 		for _, b := range image.Brokers() {
-			if b.ID != s.Broker {
+			if b.ID != s.Broker.ID {
 				state.Brokers = append(state.Brokers, klammapi.Broker{ID: int32(b.ID), Address: "there", Bytes: -1, Free: -1})
 			}
 		}
@@ -86,16 +81,16 @@ func (x *Examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()
 	if in.whole {
-		state.Deletions, _ = s.Deletions(ctx, in.local, in.topic)
+		state.Deletions, _ = s.deletionsOf(ctx, in.local, in.topic)
 	}
 	if in.whole && !in.local && state.Partitions.Leaderless > 0 {
-		state.Recoveries, _ = s.recoveries(ctx, in.topic) // other brokers than the controller leave them out
+		state.Recoveries, _ = s.recoveriesOf(ctx, in.topic) // other brokers than the controller leave them out
 	}
 	if in.throttle && s.Controller.IsActive() {
 		state.LeftThrottle = s.leftThrottle(ctx, slices.Clone(state.Brokers))
 	}
 	if finding.TrashThreatened(state.Rules, own) { // only then, because it reads the store
-		state.Trash, _ = s.Trash(ctx, in.topic)
+		state.Trash, _ = s.inTrash(ctx, in.topic)
 	}
 	if in.whole {
 		addAbsent(&state)
@@ -105,11 +100,11 @@ func (x *Examiner) examine(ctx context.Context, in scope) []finding.Finding {
 
 // leftThrottle returns the lowest throttle of the brokers if no partition is being moved, or 0. It needs the active
 // controller. It fills in the throttles of other brokers from their settings in the store.
-func (s *Resources) leftThrottle(ctx context.Context, brokers []klammapi.Broker) klammapi.Bytes {
+func (s *Server) leftThrottle(ctx context.Context, brokers []klammapi.Broker) klammapi.Bytes {
 	var reads coord.Reads
 	settings := make([]*coord.Found[map[string]string], len(brokers))
 	for i, b := range brokers {
-		if b.ID != int32(s.Broker) {
+		if b.ID != int32(s.Broker.ID) {
 			settings[i] = reads.Config(coord.BrokerConfigs, strconv.Itoa(int(b.ID)))
 		}
 	}
@@ -128,7 +123,7 @@ func (s *Resources) leftThrottle(ctx context.Context, brokers []klammapi.Broker)
 }
 
 // nothingMoves reports whether the controller confirms that no partition is being moved.
-func (s *Resources) nothingMoves(ctx context.Context) bool {
+func (s *Server) nothingMoves(ctx context.Context) bool {
 	replied := make(chan controller.Reply, 1)
 	s.Controller.Ask(controller.ListPartitionReassignments{All: true}, func(r controller.Reply) { replied <- r })
 	select {

@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"fmt"
@@ -33,12 +33,12 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 		{klammapi.TopicQuery{Limit: 10, Text: "ORDERS", Internal: true}, "Orders-us orders-eu", 4, 2},
 		{klammapi.TopicQuery{Limit: 1, Patterns: []string{"orders*", "pay*"}}, "orders-eu", 3, 2},
 	} {
-		got := new(Resources).selectTopics(cache.Image(), c.query, sees)
+		got := new(Server).selectTopics(cache.Image(), c.query, sees)
 		if names := strings.Join(got.Names(), " "); names != c.want || got.All != c.all || got.Matches != c.matches {
 			t.Errorf("%+v: %s, %d of %d", c.query, names, got.Matches, got.All)
 		}
 	}
-	s, all := &Resources{Topics: cache}, func(string) bool { return true }
+	s, all := New(Options{Topics: cache}), func(string) bool { return true }
 	if n := s.counts(all); n.All != 5 || n.Leaderless != 0 {
 		t.Errorf("counts of all: %+v", n)
 	}

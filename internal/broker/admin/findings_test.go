@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"log/slog"
@@ -48,14 +48,14 @@ func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T
 	reads := 0
 	store.SetHook(func(memstore.Call) memstore.Fault { reads++; return memstore.Fault{} })
 	var free klammapi.Bytes
-	x := &Examiner{
-		Resources:  &Resources{Broker: 2, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()},
-		Status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
-		TrashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
-		Groups: func(seesGroup, _ func(string) bool) []klammapi.Group {
+	x := &examiner{
+		server:     New(Options{Broker: Broker{ID: 2}, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()}),
+		status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
+		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
+		groups: func(seesGroup, _ func(string) bool) []klammapi.Group {
 			return slices.DeleteFunc([]klammapi.Group{{Name: "g", Behind: 20_000}}, func(g klammapi.Group) bool { return !seesGroup(g.Name) })
 		},
-		Held: func(sees func(string) bool) klammapi.HeldTopics {
+		held: func(sees func(string) bool) klammapi.HeldTopics {
 			return klammapi.HeldTopics{Unknown: slices.DeleteFunc([]string{"led"}, func(topic string) bool { return !sees(topic) })}
 		},
 	}

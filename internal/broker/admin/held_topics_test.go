@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"encoding/json"
@@ -7,8 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"klamm/internal/broker/api"
-	"klamm/internal/tools/ops"
+	"klamm/internal/protocol/klammapi"
 )
 
 func TestNotesOfHeldTopicsHideNames(t *testing.T) {
@@ -30,13 +29,13 @@ func TestNotesOfHeldTopicsHideNames(t *testing.T) {
 }
 
 func TestABrokerNamesOnlyTheHeldTopicsThatTheClientSees(t *testing.T) {
-	own := &ownRequests{held: func() (unknown, earlier []string) { return []string{"damaged", "secret"}, []string{"orders"} }}
-	_, answer := own.answer(t.Context(), api.OwnRequest{Path: "/held", Sees: func(topic string) bool { return topic != "secret" }})
-	var got ops.HeldTopics
+	own := New(Options{Held: func() (unknown, earlier []string) { return []string{"damaged", "secret"}, []string{"orders"} }})
+	_, answer := own.Answer(t.Context(), klammapi.Call{Path: "/held", Sees: func(topic string) bool { return topic != "secret" }})
+	var got klammapi.HeldTopics
 	if err := json.Unmarshal(answer, &got); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(ops.HeldTopics{Unknown: []string{"damaged"}, Earlier: []string{"orders"}}, got); diff != "" {
+	if diff := cmp.Diff(klammapi.HeldTopics{Unknown: []string{"damaged"}, Earlier: []string{"orders"}}, got); diff != "" {
 		t.Error(diff)
 	}
 }

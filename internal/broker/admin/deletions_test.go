@@ -1,4 +1,4 @@
-package web
+package admin
 
 import (
 	"encoding/json"
@@ -22,7 +22,7 @@ func TestDeletionsAreReadFromTheControllersWebAddress(t *testing.T) {
 		Replicas: []controller.ReplicaDeletion{{State: controller.OfflineReplica, Since: 2000}},
 	})
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(forwardedHeader) == "" || r.URL.Path != "/api/v1/deletions" {
+		if r.Header.Get(ForwardedHeader) == "" || r.URL.Path != "/api/v1/deletions" {
 			http.Error(w, "unexpected", http.StatusTeapot)
 			return
 		}

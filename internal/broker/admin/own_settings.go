@@ -1,10 +1,12 @@
-package web
+package admin
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/protocol/klammapi"
 )
 
 // ownSettingsTimeout limits the wait for the store, so that topics are also listed while it is down.
@@ -18,7 +20,7 @@ type ownSettings struct {
 
 // topicSettings returns the settings that only klamm knows, by topic. It returns the last known ones if the store does
 // not answer.
-func (s *Resources) topicSettings(ctx context.Context) map[string]coord.TopicSettings {
+func (s *Server) topicSettings(ctx context.Context) map[string]coord.TopicSettings {
 	last := s.settings.Load()
 	if last == nil {
 		last = &ownSettings{}
@@ -44,4 +46,13 @@ func (s *Resources) topicSettings(ctx context.Context) map[string]coord.TopicSet
 	}
 	s.settings.Store(now)
 	return now.topics
+}
+
+func (s *Server) held(r *request) (any, error) { return s.heldTopics(r.Sees), nil }
+
+// heldTopics returns the topics that keep all their records and pass sees.
+func (s *Server) heldTopics(sees func(topic string) bool) klammapi.HeldTopics {
+	unknown, earlier := s.Held()
+	hidden := func(topic string) bool { return !sees(topic) }
+	return klammapi.HeldTopics{Unknown: slices.DeleteFunc(unknown, hidden), Earlier: slices.DeleteFunc(earlier, hidden)}
 }

@@ -1,0 +1,83 @@
+// Package admin answers klamm's own requests. They read what only a broker knows, and make changes for which Kafka's
+// protocol has no request. They arrive over Kafka's protocol and at the web address; one table serves both.
+package admin
+
+import (
+	"context"
+	"sync/atomic"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/base/quota"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/audit"
+	"klamm/internal/broker/lag"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/trash"
+	"klamm/internal/controller/driver"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/security/authorizer"
+	"klamm/internal/storage/commitlog"
+)
+
+// Options has the parts of the broker about which a Server answers.
+type Options struct {
+	Broker       Broker
+	Coordination Coordination
+	Config       *config.Dynamic
+	Memory       *budget.Budget // of all clients
+	Store        coord.Store
+	Topics       *metadata.Cache
+	Logs         *commitlog.Manager
+	Replicas     *replica.Manager
+	Trash        *trash.Trash
+	Controller   *driver.Driver
+	Presence     *lifecycle.Presence
+	Leftovers    *lifecycle.Leftovers
+	Audit        *audit.Audit
+	History      *History
+	Trends       *lag.History
+	Notes        LogNotes
+	Rules        *authorizer.Authorizer // nil without access rules
+	Quotas       *quota.Clients
+
+	Throttle    func() int64                       // of replicas, in bytes a second; 0 for none
+	Held        func() (unknown, earlier []string) // see settings.Follower.Held
+	Connections func() []*wire.Conn
+	Writers     func(topic string) []klammapi.Writer
+	Limits      func() []string // describes the limits for clients that are reached
+}
+
+// Coordination describes the coordination store.
+type Coordination struct {
+	Name string
+	// Full and SteppedAside report that the disk of this broker's etcd member is almost full, and that the member has
+	// stopped for that reason. They are nil if no etcd runs in this process.
+	Full, SteppedAside func() bool
+	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
+	Members func(context.Context) ([]klammapi.EtcdMember, error)
+}
+
+// Server answers klamm's own requests. It is safe for concurrent use.
+type Server struct {
+	Options
+	examiner  *examiner
+	settings  atomic.Pointer[ownSettings]
+	groups    trashedGroups
+	counted   atomic.Pointer[countedImage]
+	trashTurn *wait.Turns
+}
+
+// New returns a Server.
+func New(o Options) *Server {
+	s := &Server{Options: o, trashTurn: wait.NewTurns(1)}
+	s.examiner = &examiner{server: s, status: s.ownStatus, groups: o.Trends.Behind, held: s.heldTopics,
+		trashRules: func() klammapi.TrashRules {
+			return klammapi.TrashRules{Percent: float64(o.Config.Broker().TrashDiskPercent)}
+		}}
+	return s
+}

@@ -1,0 +1,109 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+	"klamm/internal/storage/commitlog"
+)
+
+// Broker describes this broker.
+type Broker struct {
+	ID        cluster.BrokerID
+	Epoch     func() cluster.BrokerEpoch // of the present registration
+	ClusterID string
+	Version   string
+	Started   time.Time
+	Web       string // the web address for other brokers; "" for none
+	Listeners []Listener
+	APIs      *wire.APITable
+}
+
+// Listener describes a listener of the broker. Its JSON names are a contract with users of the web API.
+type Listener struct {
+	Name       string `json:"name"`
+	Protocol   string `json:"protocol"`
+	Bound      string `json:"bound"`
+	Advertised string `json:"advertised"`
+}
+
+func (s *Server) describeBroker(*request) (any, error) {
+	b := s.Broker
+	v := brokerView{ID: b.ID, Epoch: b.Epoch(), ClusterID: b.ClusterID, Version: b.Version, Started: b.Started,
+		Coordination: s.Coordination.Name, Listeners: b.Listeners}
+	partitions, removals := map[string]int{}, map[string]int{}
+	for _, l := range s.Logs.Logs() {
+		partitions[l.Dir()]++
+	}
+	for _, p := range s.Logs.PendingDeletes() {
+		removals[p.Dir]++
+	}
+	for _, d := range s.Logs.Dirs() {
+		lv := logDirView{Path: d.Path, Online: d.Online, TotalBytes: d.Usage.Total, UsableBytes: d.Usage.Usable,
+			Partitions: partitions[d.Path], PendingRemoval: removals[d.Path]}
+		if d.Err != nil {
+			lv.Error = d.Err.Error()
+		}
+		v.LogDirs = append(v.LogDirs, lv)
+	}
+	for _, a := range b.APIs.APIs(true) {
+		v.APIs = append(v.APIs, apiView{a.Key, wire.APIName(a.Key), a.Min, a.Max})
+	}
+	return v, nil
+}
+
+func (s *Server) ownStatus() klammapi.BrokerStatus {
+	status := dirStatus(s.Logs)
+	release, _, _ := strings.Cut(s.Broker.Version, " ")
+	status.Throttle, status.Runs, status.Started = klammapi.Bytes(s.Throttle()), "klamm "+release, s.Broker.Started
+	status.In, status.Out = s.History.Rates()
+	return status
+}
+
+// dirStatus returns the state of this broker's log dirs.
+func dirStatus(logs *commitlog.Manager) klammapi.BrokerStatus {
+	s := klammapi.UnknownStatus()
+	for _, dir := range logs.Dirs() {
+		if !dir.Online {
+			s.FailedDirs = append(s.FailedDirs, dir.Path)
+			continue
+		}
+		s.AddDir(0, klammapi.Bytes(dir.Usage.Usable), klammapi.Bytes(dir.Usage.Capacity()))
+	}
+	if s.Bytes >= 0 {
+		s.Bytes = klammapi.Bytes(logs.Size())
+	}
+	return s
+}
+
+// klammBrokers returns the brokers that run klamm, or have run it when they were last up.
+func (s *Server) klammBrokers(r *request) (any, error) {
+	names, err := coord.List(r, s.Store, coord.KlammBrokersPath)
+	if err != nil {
+		return nil, fmt.Errorf("list the brokers that run klamm: %w", err)
+	}
+	out := klammapi.KlammBrokers{IDs: []int32{}}
+	for _, name := range names {
+		if id, ok := coord.ParseBrokerName(name); ok {
+			out.IDs = append(out.IDs, int32(id))
+		}
+	}
+	return out, nil
+}
+
+func (s *Server) status(*request) (any, error) { return s.ownStatus(), nil }
+
+func (s *Server) release(*request) (any, error) {
+	return klammapi.Release{Version: s.Broker.Version}, nil
+}
+
+func (s *Server) consoleAddress(*request) (any, error) {
+	return map[string]string{"address": s.Broker.Web}, nil
+}
+
+func (s *Server) etcdMembers(r *request) (any, error) { return s.Coordination.Members(r) }

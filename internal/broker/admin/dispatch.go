@@ -1,0 +1,131 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+// request is a call with the arguments in its path.
+type request struct {
+	context.Context
+	klammapi.Call
+	over transport
+	args map[string]string
+}
+
+// broker returns the argument {broker}.
+func (r *request) broker() (cluster.BrokerID, error) {
+	id, ok := coord.ParseBrokerName(r.args["broker"])
+	if !ok {
+		return id, &klammapi.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is not the id of a broker", r.args["broker"])}
+	}
+	return id, nil
+}
+
+// Answer answers a request that has arrived over Kafka's protocol with an HTTP status and JSON.
+func (s *Server) Answer(ctx context.Context, c klammapi.Call) (status int, answer []byte) {
+	path := c.Path
+	if strings.HasPrefix(path, klammapi.LastChanges) {
+		path, _, _ = strings.Cut(path, "?")
+	}
+	for _, row := range requests {
+		if args, ok := match(row.path, path); ok && row.over&kafka != 0 {
+			return klammapi.Answer(s.serve(row, &request{ctx, c, kafka, args}))
+		}
+	}
+	return klammapi.Answer(nil, noResource(c.Path))
+}
+
+func noResource(path string) error {
+	return &klammapi.Refusal{Status: http.StatusNotFound, Text: fmt.Sprintf("this broker has no resource %q; it may be older than the client", path)}
+}
+
+// Route is a request of the web API.
+type Route struct {
+	Path  string // below /api/v1, as a pattern of http.ServeMux
+	About string
+	// Get returns the value for a call whose path matches.
+	Get func(context.Context, klammapi.Call) (any, error)
+}
+
+// Routes returns the requests of the web API.
+func (s *Server) Routes() (routes []Route) {
+	for _, row := range requests {
+		if row.over&web != 0 {
+			routes = append(routes, Route{row.path, row.about, func(ctx context.Context, c klammapi.Call) (any, error) {
+				args, _ := match(row.path, c.Path)
+				return s.serve(row, &request{ctx, c, web, args})
+			}})
+		}
+	}
+	return routes
+}
+
+// serve checks the permission of a row and calls its handler.
+func (s *Server) serve(row row, r *request) (any, error) {
+	switch {
+	case row.needs == altersCluster:
+		return s.change(row, r)
+	case row.needs == describesCluster && !r.SeesCluster:
+		return nil, forbidden("the access rules do not allow you to describe the cluster")
+	case row.needs == describesTopic && !r.Sees(r.args["topic"]):
+		return nil, forbidden("the access rules do not allow you to describe the topic")
+	}
+	return row.handle(s, r)
+}
+
+func forbidden(text string) error { return &klammapi.Refusal{Status: http.StatusForbidden, Text: text} }
+
+// change makes a change to the cluster, and notes it or its refusal in the audit.
+func (s *Server) change(row row, r *request) (any, error) {
+	var args []string
+	for name, value := range r.args {
+		args = append(args, "{"+name+"}", value)
+	}
+	noted := r.change(strings.NewReplacer(args...).Replace(row.about), r.args["topic"])
+	if !r.Alters() {
+		noted.Refused = "it needs the right to alter the cluster"
+		s.Audit.Note(noted)
+		return nil, forbidden("this needs the right to alter the cluster")
+	}
+	answer, err := row.handle(s, r)
+	if err == nil {
+		s.Audit.Note(noted)
+	}
+	return answer, err
+}
+
+// change returns an entry of the audit for the client.
+func (r *request) change(what, topic string) klammapi.Change {
+	return klammapi.Change{At: time.Now(), By: r.Principal, From: r.Client, Client: r.ClientID, What: what, Topic: topic}
+}
+
+// done is the answer to a change.
+type done struct{}
+
+// match compares a path with the pattern of a row, and returns its arguments. They may contain slashes, so that a
+// handler can say what is wrong with such a name.
+func match(pattern, path string) (args map[string]string, ok bool) {
+	literal, pattern, more := strings.Cut(pattern, "{")
+	if path, ok = strings.CutPrefix(path, literal); !ok || !more {
+		return nil, ok && path == ""
+	}
+	args = map[string]string{}
+	for more && ok {
+		var name string
+		name, pattern, _ = strings.Cut(pattern, "}")
+		if literal, pattern, more = strings.Cut(pattern, "{"); more {
+			args[name], path, ok = strings.Cut(path, literal)
+		} else {
+			args[name], ok = strings.CutSuffix(path, literal)
+		}
+	}
+	return args, ok
+}

@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/commitlog"
+)
+
+// Health is the state of a broker for /readyz.
+type Health struct {
+	Problem string // why clients can't work; "" if they can
+	Next    string // the next step of the person who reads the problem
+	Notes   []Note // additional lines for a broker that is ready
+}
+
+// Note is a line of /readyz.
+type Note struct {
+	Text string
+	// WithoutNames replaces a text that names topics, for clients that may not DESCRIBE the cluster.
+	WithoutNames string
+}
+
+// Health returns the answer to readiness probes.
+func (s *Server) Health() Health {
+	h := Health{}
+	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
+		return h
+	}
+	for _, limit := range s.Limits() {
+		h.Notes = append(h.Notes, Note{Text: "limit reached: " + limit})
+	}
+	if n := s.Leftovers.Kept(); n > 0 {
+		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%d logs are kept although the coordination store does not assign them to this broker: see its log and %s", n, lifecycle.RestoreHelp)})
+	}
+	if broken := s.Logs.Broken(); len(broken) > 0 {
+		text := fmt.Sprintf("%d partitions are offline on this broker because their files failed", len(broken))
+		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%s, for example %s: see its log", text, broken[0]), WithoutNames: text + ": see its log"})
+	}
+	h.Notes = append(h.Notes, lossNotes(s.Logs.SetAside())...)
+	h.Notes = append(h.Notes, heldNotes(s.Held())...)
+	if rules := s.Rules; rules != nil && rules.UnknownPatterns() > 0 {
+		h.Notes = append(h.Notes, Note{Text: "some access rules cannot be read, so only super users may use their resources: see the broker's log"})
+	}
+	if aside := s.Coordination.SteppedAside; aside != nil && aside() {
+		h.Notes = append(h.Notes, Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
+	} else if full := s.Coordination.Full; full != nil && full() {
+		h.Notes = append(h.Notes, Note{Text: "the disk of etcd.data.dir is almost full: clients can produce and consume, but the cluster's state cannot change until you free some space"})
+	}
+	for _, p := range s.Controller.Problems() {
+		h.Notes = append(h.Notes, Note{Text: "problem: " + p.String(), WithoutNames: "problem: the controller cannot complete an operation; see its log"})
+	}
+	return h
+}
+
+// lossNotes names the last partition that has led without some of its segments.
+func lossNotes(aside []*commitlog.SetAside) []Note {
+	for _, a := range slices.Backward(aside) {
+		if a.Lost() {
+			const text, next = "records are lost because segment files were missing", ": see klamm doctor"
+			return []Note{{Text: fmt.Sprintf("%s, most recently in %s%s", text, a.TopicPartition(), next), WithoutNames: text + next}}
+		}
+	}
+	return nil
+}
+
+// heldNotes names the topics that keep all their records because their settings are in doubt, see settings.Held.
+func heldNotes(unknown, earlier []string) (out []Note) {
+	if len(unknown) > 0 {
+		text := klammapi.Plural(len(unknown), "topic") + " without deletion and compaction of records, because the settings cannot be read"
+		out = append(out, Note{Text: fmt.Sprintf("%s, for example %s: see the broker's log", text, unknown[0]), WithoutNames: text + ": see the broker's log"})
+	}
+	if len(earlier) > 0 {
+		text := klammapi.Plural(len(earlier), "topic") + " without deletion and compaction of records, because the coordination store has an earlier retention than before"
+		next := ": set it again with klamm topic set "
+		out = append(out, Note{Text: text + ", for example " + earlier[0] + next + earlier[0] + " retention.ms=...", WithoutNames: text + next + "TOPIC retention.ms=..."})
+	}
+	return out
+}

@@ -1,0 +1,80 @@
+package admin
+
+// requests is the table of klamm's own requests. A part of a path in braces is an argument. Programs depend on the
+// paths and on the JSON of the answers, so /broker and /topics keep a different answer for each transport.
+var requests = []row{
+	{kafka, "/broker", anyClient, (*Server).release, "the release of this broker"},
+	{web, "/broker", anyClient, (*Server).describeBroker, "this broker: listeners, log dirs, versions"},
+	{kafka, "/brokers", anyClient, (*Server).klammBrokers, "the brokers that run klamm"},
+	{kafka, "/status", describesCluster, (*Server).status, "disks, traffic and throttle of this broker"},
+	{kafka, "/console", anyClient, (*Server).consoleAddress, "the web address of this broker"},
+	{kafka, "/etcd-members", describesCluster, (*Server).etcdMembers, "the members of etcd.cluster"},
+	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},
+	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},
+
+	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
+	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},
+	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},
+
+	{web, "/findings", anyClient, (*Server).findings, "problems, with their effects and the next steps"},
+	{kafka, "/held", anyClient, (*Server).held, "topics whose retention is paused"},
+	{kafka, "/noted-logs", describesCluster, (*Server).notedLogs, "logs that are lost, cut, kept or without an assignment"},
+
+	{kafka, "/topics", anyClient, (*Server).selection, "a page of topics"},
+	{web, "/topics", anyClient, (*Server).topics, "topics and their partitions"},
+	{web, "/topics/{topic}", anyClient, (*Server).topic, "a topic and its partitions"},
+	{kafka, "/topics/{topic}/writers", describesTopic, (*Server).writers, "the clients that have written to a topic"},
+	{kafka, "/partitions", anyClient, (*Server).partitions, "the numbers of partitions"},
+	{kafka, "/waiting/{broker}", anyClient, (*Server).waiting, "the partitions that wait for a broker"},
+	{kafka, "/storage", describesCluster, (*Server).storage, "log dirs and largest partitions"},
+	{kafka, "/sizes", describesCluster, (*Server).ledSizes, "the bytes of the topics that are led here"},
+	{kafka, "/ages", anyClient, (*Server).ages, "the ages of records"},
+	{web, "/transactions/open", anyClient, (*Server).openTransactions, "the transactions for which consumers wait"},
+
+	{both, "/deletions", anyClient, (*Server).deletions, "running and waiting deletions, with reasons"},
+	{both, "/topics/{topic}/deletion", anyClient, (*Server).deletion, "the deletion of a topic"},
+	{kafka, "/deletions/{topic}/without/{broker}", altersCluster, (*Server).finishDeletion,
+		"finish the deletion of topic {topic} without broker {broker}"},
+	{both, "/leftovers", anyClient, (*Server).leftovers, "replicas that absent brokers must remove when they return"},
+	{kafka, "/brokers/{broker}/leftovers", altersCluster, (*Server).forgetLeftovers, "forget broker {broker}"},
+	{both, "/trash", anyClient, (*Server).deletedTopics, "deleted topics that can be restored"},
+	{kafka, "/trash/groups", anyClient, (*Server).groupsInTrash, "the groups that get offsets back with a deleted topic"},
+	{kafka, "/trash/purge", deletesTopic, (*Server).purge, "remove a deleted topic for good"},
+
+	{kafka, "/identity", anyClient, (*Server).identity, "the principal and the host of the client"},
+	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},
+	{kafka, "/quotas", describesCluster, (*Server).quotaUses, "the clients under a quota"},
+	{kafka, "/rule-uses", describesCluster, (*Server).ruleUses, "the last uses of an access rule"},
+	{kafka, "/audit", anyClient, (*Server).changes, "the changes that clients made through this broker"},
+}
+
+// row describes a request.
+type row struct {
+	over   transport
+	path   string
+	needs  permission
+	handle func(*Server, *request) (any, error)
+	// about describes the answer for the index of the web API, or the change for the audit.
+	about string
+}
+
+// transport is a set of the ways on which a request can arrive.
+type transport uint8
+
+const (
+	kafka transport = 1 << iota // a klammapi.Request on a connection with a login
+	web                         // GET below /api/v1, with the rights of User:ANONYMOUS
+	both  = kafka | web
+)
+
+// permission is what a client needs for a request. Each handler also leaves out the topics and groups that the client
+// may not describe.
+type permission uint8
+
+const (
+	anyClient        permission = iota + 1
+	describesCluster            // DESCRIBE on the cluster
+	describesTopic              // DESCRIBE on the topic in the path
+	deletesTopic                // DELETE on the topic in the body, which only the handler can look up
+	altersCluster               // ALTER on the cluster; the audit gets the change or its refusal
+)

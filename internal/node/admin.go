@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"klamm/internal/broker/admin"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+)
+
+func (b *broker) adminOptions() admin.Options {
+	c := b.cfg
+	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
+		Web: b.webAdvertised(), APIs: b.table}
+	for _, l := range b.bound {
+		self.Listeners = append(self.Listeners, admin.Listener{Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
+	}
+	return admin.Options{
+		Broker: self,
+		Coordination: admin.Coordination{
+			Name:         b.coordination.Name,
+			Full:         b.coordination.Full,
+			SteppedAside: b.coordination.SteppedAside,
+			Members:      func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
+		},
+		Config:      b.dynamic,
+		Memory:      b.memory,
+		Store:       b.store,
+		Topics:      b.cache,
+		Logs:        b.logs,
+		Replicas:    b.replicas,
+		Trash:       b.trash,
+		Controller:  b.driver,
+		Presence:    b.presence,
+		Leftovers:   b.leftovers,
+		Audit:       b.audit,
+		History:     b.history,
+		Trends:      b.trends,
+		Notes:       admin.LogNotes{Broker: c.ID, Logs: b.logs, Topics: b.cache, Strays: b.replicas.StrayReplicas, OlderStore: b.storeWitness.WasOlder},
+		Rules:       b.access.rules,
+		Quotas:      b.quotas.clients,
+		Throttle:    b.quotas.replicas,
+		Held:        b.heldTopics,
+		Connections: func() []*wire.Conn { return b.server.Connections() },
+		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
+		Limits:      b.limitsReached,
+	}
+}
+
+func (b *broker) limitsReached() (reached []string) {
+	for _, l := range b.limits.now() {
+		if l.reached {
+			reached = append(reached, fmt.Sprintf("%s (%s)", l.effect, l.setting))
+		}
+	}
+	return reached
+}

@@ -1,0 +1,19 @@
+package klammapi
+
+// Call is one of klamm's own requests in a broker, with its client and the client's rights.
+type Call struct {
+	Path string
+	Body []byte // JSON; empty for requests without arguments
+	// Sees and Deletes report whether the client may DESCRIBE or DELETE a topic.
+	Sees, Deletes   func(topic string) bool
+	SeesGroup       func(group string) bool // reports whether it may DESCRIBE a group
+	SeesTransaction func(id string) bool    // likewise, a transactional id
+	SeesCluster     bool                    // the client may DESCRIBE the cluster
+	// SeesChange reports whether the client may see a change of the audit.
+	SeesChange func(*Change) bool
+	Alters     func() bool // reports whether it may ALTER the cluster
+	Principal  string
+	Client     string // address
+	ClientID   string
+	Forwarded  bool // another broker has sent it for its client, so it is not forwarded again
+}
