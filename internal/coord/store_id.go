@@ -9,7 +9,7 @@ import (
 )
 
 // StoreIDPath contains random text that tells this store from others with the same cluster. The first broker that needs
-// it creates it. Migrations and backups leave it out, because their target numbers its changes anew.
+// it creates it. Migrations and backups leave it out, because their target has other ids for its changes.
 const StoreIDPath = KlammPath + "/store_id"
 
 // StoreID returns a number that stays the same as long as the ids of the store's changes can be compared, whatever its

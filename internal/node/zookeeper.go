@@ -52,8 +52,8 @@ func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, l
 	return &Coordination{Store: s, Name: "ZooKeeper at " + z.Connect, Close: s.Close, ZooKeeper: stats}, nil
 }
 
-// renewedTLS returns a function that reads the stores for each connection to ZooKeeper, because a broker may outlive its
-// certificate. While the stores cannot be read, their last content stays in use.
+// renewedTLS returns a function that reads the stores for each connection to ZooKeeper, because a broker may outlive
+// its certificate. While the stores cannot be read, their last content stays in use.
 func renewedTLS(stores *config.TLS, log *slog.Logger) (func() *tls.Config, error) {
 	first, err := certs.Client(stores)
 	if err != nil {

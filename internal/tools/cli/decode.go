@@ -28,8 +28,8 @@ func (d *decoder) decode(r *ops.Record) {
 		return
 	}
 	var keyErr, valueErr error
-	r.Key, _, keyErr = d.registry.Decode(d.in, r.Key)
-	r.Value, _, valueErr = d.registry.Decode(d.in, r.Value)
+	r.Key, _, keyErr = d.registry.Decode(d.in, schemas.Key(r))
+	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
 	if err := cmp.Or(valueErr, keyErr); err != nil {
 		if d.failed++; d.failed == 1 {
 			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, clean(err.Error()))

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"klamm/internal/tools/ops"
+	"klamm/internal/tools/schemas"
 )
 
 // shownRecord is a record as a user may see it.
@@ -29,8 +30,8 @@ func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, 
 		return err
 	}
 	if as == "" {
-		key, ofKey, keyErr := s.registry.DecodeWithin(ctx, rec.Key, reserve)
-		value, ofValue, valueErr := s.registry.DecodeWithin(ctx, rec.Value, reserve)
+		key, ofKey, keyErr := s.registry.DecodeWithin(ctx, schemas.Key(rec), reserve)
+		value, ofValue, valueErr := s.registry.DecodeWithin(ctx, schemas.Value(rec), reserve)
 		out.Key, out.Value, out.schema = key, value, cmp.Or(ofValue, ofKey)
 		if err := errors.Join(valueErr, keyErr); err != nil {
 			out.schema = cut(err.Error(), valueShown)

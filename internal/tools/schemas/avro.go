@@ -1,6 +1,8 @@
 package schemas
 
 import (
+	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,12 +17,16 @@ func compileAvro(sources []source) (*schema, error) {
 	g := avroGrowth{named: map[string]avroCost{}}
 	for _, s := range sources {
 		var err error
-		if compiled, err = cache.Parse(s.text); err != nil {
+		if compiled, err = cache.Parse(withoutDefaults(s.text), avro.WithLaxNames(nil)); err != nil {
 			return nil, err
 		}
 		g.repeated(compiled.Root(), 1)
 	}
+	isBytes := compiled.Root().Type == "bytes"
 	return &schema{format: "Avro", growth: g.most, toJSON: func(data []byte) ([]byte, error) {
+		if isBytes { // Confluent's serializers write no length
+			data = append(binary.AppendVarint(nil, int64(len(data))), data...)
+		}
 		var value any
 		rest, err := compiled.Decode(data, &value, avro.TaggedUnions()) // keeps the branch that the producer chose
 		if err != nil {
@@ -31,6 +37,36 @@ func compileAvro(sources []source) (*schema, error) {
 		}
 		return compiled.EncodeJSON(value)
 	}}, nil
+}
+
+// withoutDefaults removes the default values from a schema. Decoding needs none, and registries have many that do not
+// fit their types, such as null for a string.
+func withoutDefaults(text string) string {
+	if !strings.Contains(text, `"default"`) {
+		return text
+	}
+	var tree any
+	in := json.NewDecoder(strings.NewReader(text))
+	if in.UseNumber(); in.Decode(&tree) != nil {
+		return text // the parser of schemas has the better message
+	}
+	dropDefaults(tree)
+	out, _ := json.Marshal(tree) // it was JSON
+	return string(out)
+}
+
+func dropDefaults(tree any) {
+	switch node := tree.(type) {
+	case map[string]any:
+		delete(node, "default")
+		for _, child := range node {
+			dropDefaults(child)
+		}
+	case []any:
+		for _, child := range node {
+			dropDefaults(child)
+		}
+	}
 }
 
 // avroCost has the memory for a decoded value, and the least bytes that encode it. Both exclude the contents of
@@ -74,14 +110,14 @@ func (g *avroGrowth) cost(n *avro.SchemaNode) avroCost {
 		g.define(n.Name, c)
 	case "enum":
 		for _, symbol := range n.Symbols {
-			c.memory = max(c.memory, valueCost+len(symbol))
+			c.memory = max(c.memory, valueCost+jsonLength(symbol))
 		}
 		g.define(n.Name, c)
 	case "record", "error":
 		c.bytes, g.inside = 0, append(g.inside, shortName(n.Name))
 		for i := range n.Fields {
 			field := g.cost(&n.Fields[i].Type)
-			c = avroCost{min(c.memory+len(n.Fields[i].Name)+field.memory, maxDecoded), min(c.bytes+field.bytes, maxDecoded)}
+			c = avroCost{min(c.memory+jsonLength(n.Fields[i].Name)+field.memory, maxDecoded), min(c.bytes+field.bytes, maxDecoded)}
 		}
 		g.inside = g.inside[:len(g.inside)-1]
 		g.define(n.Name, c)
@@ -105,3 +141,9 @@ func (g *avroGrowth) define(name string, c avroCost) {
 }
 
 func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
+
+// jsonLength returns the length of a name in JSON, which escapes some letters with six bytes.
+func jsonLength(name string) int {
+	text, _ := json.Marshal(name) // it takes every string
+	return len(text)
+}

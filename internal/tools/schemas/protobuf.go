@@ -27,6 +27,8 @@ const (
 	maxTokens    = 50_000
 )
 
+const protobufFormat = "Protobuf"
+
 // protobufToken matches a comment, a string, a name or a sign.
 var protobufToken = lazy.Regexp(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[\w.]+|\S`)
 
@@ -70,14 +72,23 @@ func compileProtobuf(ctx context.Context, sources []source) (*schema, error) {
 	for _, s := range sources {
 		texts[s.name], names = s.text, append(names, s.name)
 	}
-	resolver := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(texts)} // never reads files
+	resolver := protocompile.ResolverFunc(func(name string) (found protocompile.SearchResult, err error) {
+		text, ok := texts[name]
+		if !ok {
+			if text, ok = builtIn(name); !ok {
+				return found, fmt.Errorf("it imports %s, which is not among its references", name)
+			}
+		}
+		found.Proto, err = parseProtobuf(name, text)
+		return found, err
+	})
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}
 	files, err := compiler.Compile(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
 	messages := files[len(files)-1].Messages()
-	return &schema{format: "Protobuf", growth: valueCost + maxName, toJSON: func(data []byte) ([]byte, error) { return protobufToJSON(messages, data) }}, nil
+	return &schema{format: protobufFormat, growth: valueCost + maxName, toJSON: func(data []byte) ([]byte, error) { return protobufToJSON(messages, data) }}, nil
 }
 
 // protobufToJSON decodes a record, which begins with the position of its message in the schema.

@@ -1,7 +1,8 @@
 // Package schemas converts records in Avro or Protobuf to JSON, with the schemas of a schema registry.
 //
-// Such a record begins with a zero byte and the id of its schema, as Confluent's serializers write it. Brokers run this
-// code for the console, and clients choose both records and schemas. So all sizes are limited.
+// Such a record begins with a zero byte and the id of its schema, or has the id in a header, as Confluent's serializers
+// write it. Brokers run this code for the console, and clients choose both records and schemas. So all sizes are
+// limited.
 package schemas
 
 import (
@@ -10,6 +11,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -42,9 +45,9 @@ type Registry struct {
 	host   string
 
 	busy        chan struct{} // a lock for the fields below; it is held during IO
-	known       map[int]*schema
+	known       map[reference]*schema
 	knownBytes  int
-	failed      map[int]error
+	failed      map[reference]error
 	paused      error // the reason why the registry is not asked now
 	failedSince time.Time
 }
@@ -66,7 +69,7 @@ func NewRegistry(address string) (*Registry, error) {
 		u.Path = ""
 	}
 	client, err := sr.NewClient(append(opts, sr.URLs(u.String()))...)
-	return &Registry{client: client, host: u.Host, busy: make(chan struct{}, 1), known: map[int]*schema{}, failed: map[int]error{}}, err
+	return &Registry{client: client, host: u.Host, busy: make(chan struct{}, 1), known: map[reference]*schema{}, failed: map[reference]error{}}, err
 }
 
 type limitedAnswers struct{}
@@ -79,36 +82,40 @@ func (limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// Decode returns a key or a value as JSON, and a description of its schema. It returns data unchanged if that names no
-// schema, if r is nil, and with an error.
-func (r *Registry) Decode(ctx context.Context, data []byte) (decoded []byte, description string, err error) {
-	return r.DecodeWithin(ctx, data, func(int) error { return nil })
+// Decode returns a key or a value as JSON, and a description of its schema. It returns the data unchanged if that names
+// no schema, if r is nil, and with an error.
+func (r *Registry) Decode(ctx context.Context, f Field) (decoded []byte, description string, err error) {
+	return r.DecodeWithin(ctx, f, func(int) error { return nil })
 }
 
 // DecodeWithin is like Decode. It calls reserve with the estimated memory before it decodes, and stops at its error.
-func (r *Registry) DecodeWithin(ctx context.Context, data []byte, reserve func(bytes int) error) (decoded []byte, description string, err error) {
+func (r *Registry) DecodeWithin(ctx context.Context, f Field, reserve func(bytes int) error) (decoded []byte, description string, err error) {
+	data := f.data
 	if r == nil {
 		return data, "", nil
 	}
-	id, rest, err := new(sr.ConfluentHeader).DecodeID(data)
-	if err != nil || id == 0 { // small numbers in binary begin with zeros, too
+	id, rest, ok := f.split()
+	if !ok {
 		return data, "", nil
 	}
 	defer func() {
 		if p := recover(); p != nil { // a mistake in a parser must not end a broker
-			decoded, description, err = data, "", fmt.Errorf("cannot decode with schema %d: %v", id, p)
+			decoded, description, err = data, "", fmt.Errorf("cannot decode with schema %s: %v", id, p)
 		}
 	}()
 	s, err := r.schema(ctx, id)
 	if err != nil {
-		return data, "", fmt.Errorf("cannot use schema %d of the registry at %s: %w", id, r.host, err)
+		return data, "", fmt.Errorf("cannot use schema %s of the registry at %s: %w", id, r.host, err)
 	}
-	description = fmt.Sprintf("%s schema %d", s.format, id)
+	description = fmt.Sprintf("%s schema %s", s.format, id)
 	if most := maxDecoded / s.growth; len(data) > most {
 		return data, "", fmt.Errorf("klamm decodes at most %d bytes with %s", most, description)
 	}
 	if err := reserve(len(data) * s.growth); err != nil {
 		return data, "", err
+	}
+	if s.format == protobufFormat {
+		rest = f.withPosition(rest)
 	}
 	if decoded, err = s.toJSON(rest); err != nil {
 		return data, "", fmt.Errorf("cannot decode with %s: %w", description, err)
@@ -117,7 +124,7 @@ func (r *Registry) DecodeWithin(ctx context.Context, data []byte, reserve func(b
 }
 
 // schema returns a schema from the cache or the registry. The schema of an id never changes.
-func (r *Registry) schema(ctx context.Context, id int) (*schema, error) {
+func (r *Registry) schema(ctx context.Context, id reference) (*schema, error) {
 	select {
 	case r.busy <- struct{}{}:
 		defer func() { <-r.busy }()
@@ -152,7 +159,7 @@ func (r *Registry) schema(ctx context.Context, id int) (*schema, error) {
 	return s, nil
 }
 
-func (r *Registry) noteFailure(id int, err error) {
+func (r *Registry) noteFailure(id reference, err error) {
 	if len(r.failed) == 0 {
 		r.failedSince = time.Now()
 	}
@@ -168,18 +175,21 @@ func (r *Registry) noteFailure(id int, err error) {
 type source struct{ name, text string }
 
 // fetch reads and compiles a schema. It also returns its size for the cache.
-func (r *Registry) fetch(ctx context.Context, id int) (s *schema, size int, err error) {
+func (r *Registry) fetch(ctx context.Context, id reference) (s *schema, size int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	found, err := r.client.SchemaByID(ctx, id)
+	found, err := r.find(ctx, id)
 	if err != nil {
 		return nil, 0, err
 	}
 	if found.Type == sr.TypeJSON {
 		return &schema{format: "JSON", growth: 1, toJSON: func(data []byte) ([]byte, error) { return data, nil }}, minSchemaBytes, nil
 	}
-	c := collector{client: r.client, seen: map[string]bool{}}
-	if err := c.add(ctx, fmt.Sprint("schema-", id), found); err != nil {
+	c, within := collector{client: r.client, seen: map[string]bool{}}, ""
+	if len(found.References) > 0 {
+		within = r.contextOf(ctx, id)
+	}
+	if err := c.add(ctx, fmt.Sprint("schema-", id), within, found); err != nil {
 		return nil, 0, err
 	}
 	if found.Type == sr.TypeProtobuf {
@@ -190,6 +200,45 @@ func (r *Registry) fetch(ctx context.Context, id int) (s *schema, size int, err 
 	return s, max(c.size, minSchemaBytes), err
 }
 
+// find reads the text of a schema.
+func (r *Registry) find(ctx context.Context, ref reference) (sr.Schema, error) {
+	if ref.guid != "" {
+		found, err := r.client.SchemaByGUID(ctx, ref.guid)
+		return found.Schema, err
+	}
+	found, err := r.client.SchemaByID(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
+	// Producers may name subjects in other ways. Some registries then do not know the id under this one, or refuse it.
+	if refused, ok := errors.AsType[*sr.ResponseError](err); ok && refused.StatusCode < http.StatusInternalServerError && ref.subject != "" {
+		return r.client.SchemaByID(ctx, ref.id)
+	}
+	return found, err
+}
+
+// contextOf returns the context of a schema as the prefix of subjects, such as ":.eu:". It returns "" for the default
+// context, and for registries without contexts.
+func (r *Registry) contextOf(ctx context.Context, ref reference) string {
+	if ref.guid != "" {
+		ids, _ := r.client.SchemaIDsByGUID(ctx, ref.guid)
+		if len(ids) == 0 || slices.ContainsFunc(ids, func(id sr.ContextID) bool { return id.Context == "." }) {
+			return ""
+		}
+		return ":" + ids[0].Context + ":"
+	}
+	versions, _ := r.client.SchemaVersionsByID(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
+	if len(versions) == 0 {
+		return ""
+	}
+	return contextPrefix(versions[0].Subject)
+}
+
+func contextPrefix(subject string) string {
+	if rest, ok := strings.CutPrefix(subject, ":."); ok {
+		name, _, _ := strings.Cut(rest, ":")
+		return ":." + name + ":"
+	}
+	return ""
+}
+
 // collector reads the references of a schema.
 type collector struct {
 	client  *sr.Client
@@ -198,7 +247,8 @@ type collector struct {
 	size    int
 }
 
-func (c *collector) add(ctx context.Context, name string, s sr.Schema) error {
+// add adds a schema of the context within. Its references belong to that, too, unless they name another.
+func (c *collector) add(ctx context.Context, name, within string, s sr.Schema) error {
 	c.seen[name] = true
 	if c.size += len(s.Schema); c.size > maxSchemaBytes || len(c.seen) > maxReferences {
 		return fmt.Errorf("it has more than %d bytes or %d references", maxSchemaBytes, maxReferences)
@@ -207,11 +257,14 @@ func (c *collector) add(ctx context.Context, name string, s sr.Schema) error {
 		if c.seen[ref.Name] {
 			continue
 		}
+		if contextPrefix(ref.Subject) == "" {
+			ref.Subject = within + ref.Subject
+		}
 		found, err := c.client.SchemaByVersion(ctx, ref.Subject, ref.Version)
 		if err != nil {
 			return err
 		}
-		if err := c.add(ctx, ref.Name, found.Schema); err != nil {
+		if err := c.add(ctx, ref.Name, contextPrefix(ref.Subject), found.Schema); err != nil {
 			return err
 		}
 	}

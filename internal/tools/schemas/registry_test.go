@@ -66,7 +66,7 @@ func TestRecordsBecomeJSONOrStayUnchanged(t *testing.T) {
 		{framed(0, "\x00\x00\x07"), "", "<nil>"},
 		{[]byte("plain text"), "", "<nil>"},
 	} {
-		got, description, err := r.Decode(t.Context(), c.data)
+		got, description, err := r.Decode(t.Context(), Field{data: c.data})
 		if c.json == "" {
 			c.json = string(c.data)
 		}
@@ -79,10 +79,10 @@ func TestRecordsBecomeJSONOrStayUnchanged(t *testing.T) {
 func TestRecordsCannotFloodTheRegistry(t *testing.T) {
 	r, requests := serve(t, shop[0])
 	for id := range byte(200) {
-		if _, _, err := r.Decode(t.Context(), framed(1, "\x00")); err != nil {
+		if _, _, err := r.Decode(t.Context(), Field{data: framed(1, "\x00")}); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := r.Decode(t.Context(), framed(2+id, "")); err == nil {
+		if _, _, err := r.Decode(t.Context(), Field{data: framed(2+id, "")}); err == nil {
 			t.Fatal("an unknown schema was used")
 		}
 	}
@@ -118,7 +118,7 @@ func TestHostileSchemasAreRefusedWithLittleMemory(t *testing.T) {
 		r, _ := serve(t, sr.Schema{Type: c.kind, Schema: c.schema})
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, _, err := r.Decode(t.Context(), framed(1, c.data))
+		_, _, err := r.Decode(t.Context(), Field{data: framed(1, c.data)})
 		runtime.ReadMemStats(&after)
 		if used := after.TotalAlloc - before.TotalAlloc; err == nil || used > 2*maxDecoded {
 			t.Errorf("%s: %d bytes allocated, error %.200v", name, used, err)
@@ -132,7 +132,7 @@ func FuzzRecordsWithSchemas(f *testing.F) {
 	f.Add(byte(3), "\x00\x08\x0c\x12\x04\x0a\x0241")
 	f.Fuzz(func(t *testing.T, id byte, data string) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(data))
-		s, err := r.schema(t.Context(), 1+int(id)%len(shop))
+		s, err := r.schema(t.Context(), reference{id: 1 + int(id)%len(shop)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,100 @@
+package schemas
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"klamm/internal/base/lazy"
+)
+
+// Confluent's registry stored maps as messages with this option until 2024. The parser refuses it, so it gets another
+// name meanwhile.
+var mapEntryOption = lazy.Regexp(`\boption\s+map_entry\s*=\s*true\b`)
+
+const mapEntryMark = "marked_map_entry"
+
+// keptOptions are the options that decoding or a valid file may depend on. The others are dropped: a registry accepts
+// options whose declarations it does not have.
+var keptOptions = []string{"allow_alias", "features", "json_name"}
+
+// parseProtobuf parses a file as a registry has stored it.
+func parseProtobuf(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	text = mapEntryOption().ReplaceAllLiteralString(text, "option "+mapEntryMark+" = true")
+	firstError := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), firstError)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := parser.ResultFromAST(tree, true, firstError)
+	if err != nil {
+		return nil, err
+	}
+	file := parsed.FileDescriptorProto()
+	restoreMaps(file.MessageType)
+	dropOptions(file.ProtoReflect())
+	return file, nil
+}
+
+// restoreMaps makes maps of the fields whose type has mapEntryMark and the name that a compiler would give it. Other
+// such fields stay lists of keys and values.
+func restoreMaps(messages []*descriptorpb.DescriptorProto) {
+	isMark := func(o *descriptorpb.UninterpretedOption) bool { return o.Name[0].GetNamePart() == mapEntryMark }
+	for _, m := range messages {
+		marked := map[string]*descriptorpb.DescriptorProto{}
+		for _, nested := range m.NestedType {
+			if f := nested.Field; slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), isMark) &&
+				len(f) == 2 && f[0].GetNumber() == 1 && f[1].GetNumber() == 2 && isMapKey(f[0]) && !isRepeated(f[1]) {
+				marked[nested.GetName()] = nested
+			}
+		}
+		for _, f := range m.Field {
+			name, camel := shortName(f.GetTypeName()), f.GetJsonName()
+			if entry := marked[name]; entry != nil && isRepeated(f) && camel != "" && name == strings.ToUpper(camel[:1])+camel[1:]+"Entry" {
+				entry.Options.MapEntry = proto.Bool(true)
+			}
+		}
+		restoreMaps(m.NestedType)
+	}
+}
+
+func isRepeated(f *descriptorpb.FieldDescriptorProto) bool {
+	return f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED
+}
+
+func isMapKey(f *descriptorpb.FieldDescriptorProto) bool {
+	others := []protoreflect.Kind{protoreflect.DoubleKind, protoreflect.FloatKind, protoreflect.BytesKind, protoreflect.GroupKind}
+	return f.Type != nil && !isRepeated(f) && !slices.Contains(others, protoreflect.Kind(f.GetType()))
+}
+
+// dropOptions removes all but keptOptions from a part of a parsed file.
+func dropOptions(part protoreflect.Message) {
+	part.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case field.Name() == "uninterpreted_option":
+			options, kept := v.List(), 0
+			for i := range options.Len() {
+				name := options.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption).Name
+				isExtension := slices.ContainsFunc(name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension)
+				if !isExtension && slices.Contains(keptOptions, name[0].GetNamePart()) {
+					options.Set(kept, options.Get(i))
+					kept++
+				}
+			}
+			options.Truncate(kept)
+		case field.Message() == nil:
+		case field.IsList():
+			for i := range v.List().Len() {
+				dropOptions(v.List().Get(i).Message())
+			}
+		default:
+			dropOptions(v.Message())
+		}
+		return true
+	})
+}
