@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/tools/cli"
 )
 
@@ -74,7 +75,7 @@ func dumpPath(w io.Writer, name string, o dumpOptions) error {
 	if !info.IsDir() {
 		return dumpFile(w, name, o)
 	}
-	files, err := filepath.Glob(filepath.Join(escapeGlob(name), "*.log"))
+	files, err := filepath.Glob(filepath.Join(escapeGlob(name), "*"+logfile.LogSuffix))
 	if err != nil {
 		return err
 	}
@@ -96,22 +97,28 @@ func escapeGlob(name string) string {
 // dumpFile prints a segment up to its end, or to the first invalid batch. For a batch with a wrong checksum, it prints
 // the header.
 func dumpFile(w io.Writer, name string, o dumpOptions) error {
-	data, err := os.ReadFile(name)
+	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
+	defer func() { _ = f.Close() }() // only read
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	segment := logfile.Segment{File: f, Size: info.Size()}
 	fmt.Fprintln(w, "#", name)
 	var errs []error
 	skip := 0
 	if o.last > 0 {
-		skip = countRecords(data) - o.last
+		skip = countRecords(segment) - o.last
 	}
-	for at := 0; at < len(data); {
-		b, rest, err := record.NextBatch(data[at:])
+	for at := int64(0); at < segment.Size; {
+		b, err := segment.Read(at)
 		if err != nil {
-			return errors.Join(append(errs, fmt.Errorf("%s: byte %d of %d: %w", name, at, len(data), err))...)
+			return errors.Join(append(errs, fmt.Errorf("%s: byte %d of %d: %w", name, at, segment.Size, err))...)
 		}
-		at = len(data) - len(rest)
+		at += int64(len(b.Raw))
 		if n := recordsOf(b); skip > 0 && skip >= n {
 			skip -= n
 			continue
@@ -132,13 +139,13 @@ func dumpFile(w io.Writer, name string, o dumpOptions) error {
 }
 
 // countRecords returns the number of records before the first invalid batch.
-func countRecords(data []byte) (n int) {
-	for {
-		b, rest, err := record.NextBatch(data)
+func countRecords(segment logfile.Segment) (n int) {
+	for at := int64(0); ; {
+		b, err := segment.Read(at)
 		if err != nil {
 			return n
 		}
-		n, data = n+recordsOf(b), rest
+		n, at = n+recordsOf(b), at+int64(len(b.Raw))
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/storage/logfile"
 )
 
 const (
@@ -84,7 +85,7 @@ func New(o Options) *Audit {
 	}
 	var err error
 	if a.mu.kept, err = a.journal.load(); err != nil {
-		o.Log.Warn("cannot read the audit in the log dir; the changes before this start are lost", "dir", o.Dir.Path(), "file", journalFile, "err", err)
+		o.Log.Warn("cannot read the audit in the log dir; the changes before this start are lost", "dir", o.Dir.Path(), "file", logfile.Audit, "err", err)
 	}
 	return a
 }

@@ -11,13 +11,11 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/logfile"
 )
 
-// journalFile in a log dir has the changes that the broker remembers, one JSON object a line. So they outlast a
-// restart. Lines are appended without a sync, and a power cut can lose the last ones.
-const journalFile = ".klamm_audit"
-
-// journal is the state of the goroutine that writes journalFile.
+// journal is the state of the goroutine that writes logfile.Audit, with which the changes outlast a restart. Lines
+// are appended without a sync, and a power cut can lose the last ones.
 type journal struct {
 	dir     vfs.FS
 	last    *klammapi.Change // the newest change in the file
@@ -28,7 +26,7 @@ type journal struct {
 
 // load returns the changes in the file, oldest first. It skips lines that it cannot read.
 func (j *journal) load() (changes []*klammapi.Change, err error) {
-	data, err := vfs.ReadFile(j.dir, journalFile)
+	data, err := vfs.ReadFile(j.dir, logfile.Audit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -61,7 +59,7 @@ func (j *journal) save(changes []*klammapi.Change) error {
 	}
 	var err error
 	if replace {
-		j.lines, j.size, err = 0, 0, vfs.WriteFileAtomic(j.dir, journalFile, text.Bytes())
+		j.lines, j.size, err = 0, 0, vfs.WriteFileAtomic(j.dir, logfile.Audit, text.Bytes())
 	} else {
 		err = j.append(text.Bytes())
 	}
@@ -70,7 +68,7 @@ func (j *journal) save(changes []*klammapi.Change) error {
 }
 
 func (j *journal) append(text []byte) error {
-	f, err := j.dir.OpenFile(journalFile, os.O_RDWR|os.O_CREATE, vfs.FilePerm)
+	f, err := j.dir.OpenFile(logfile.Audit, os.O_RDWR|os.O_CREATE, vfs.FilePerm)
 	if err != nil {
 		return err
 	}
@@ -95,7 +93,7 @@ func (a *Audit) RunJournal(ctx context.Context) error {
 		err := a.journal.save(changes)
 		if err != nil && !failing {
 			a.o.Log.Warn("cannot write the audit to the log dir; its last changes are lost at the next restart. Check the disk",
-				"dir", a.journal.dir.Path(), "file", journalFile, "err", err)
+				"dir", a.journal.dir.Path(), "file", logfile.Audit, "err", err)
 		}
 		failing = err != nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/logfile"
 )
 
 func TestChangesOutlastARestart(t *testing.T) {
@@ -39,14 +40,14 @@ func TestChangesOutlastARestart(t *testing.T) {
 			synctest.Wait()
 		}
 		run(3)
-		data, _ := vfs.ReadFile(dir, journalFile)
-		if err := vfs.WriteFile(dir, journalFile, append(data, `{"what":"cut by a power fail`...)); err != nil {
+		data, _ := vfs.ReadFile(dir, logfile.Audit)
+		if err := vfs.WriteFile(dir, logfile.Audit, append(data, `{"what":"cut by a power fail`...)); err != nil {
 			t.Fatal(err)
 		}
 		run(2)
 		run(2*kept + 10)
 		run(0)
-		if data, _ = vfs.ReadFile(dir, journalFile); bytes.Count(data, []byte("\n")) > 2*kept {
+		if data, _ = vfs.ReadFile(dir, logfile.Audit); bytes.Count(data, []byte("\n")) > 2*kept {
 			t.Errorf("the file has grown to %d bytes", len(data))
 		}
 	})

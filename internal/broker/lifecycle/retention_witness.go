@@ -9,11 +9,12 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/settings"
+	"klamm/internal/storage/logfile"
 )
 
 // retentionFile holds the settings of topics that decide which records this broker deletes. A store that was restored
 // from a backup may have earlier ones. With these, records would be deleted that a person had decided to keep.
-const retentionFile = ".klamm_retention"
+const retentionFile = logfile.Retention
 
 // retentionInterval is the pause between two checks whether the file is up to date.
 const retentionInterval = 10 * time.Second

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/logfile"
 )
 
 // Files are the small files of one line that a broker keeps in its log dirs. Each begins with the cluster id.
@@ -28,7 +29,7 @@ type Files struct {
 // log dirs at that time, so no older process of it can be alive.
 //
 // Only its owner can read the file: whoever has the key can end the session of a live broker.
-const SessionFile = ".klamm_session"
+const SessionFile = logfile.Session
 
 const sessionFilePerm = 0o600
 

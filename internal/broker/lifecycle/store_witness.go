@@ -12,12 +12,13 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
+	"klamm/internal/storage/logfile"
 )
 
 // storeFile holds the latest change of the coordination store that the broker has seen: the cluster id and the fields
 // of a storeMoment. A store that is behind it was restored from a backup. Leader epochs in logs do not always show
 // this: a broker that started earlier may have caused elections already.
-const storeFile = ".klamm_store"
+const storeFile = logfile.Store
 
 // storeWitnessInterval is the pause between two checks of storeFile. It is written only if there is a later change.
 const storeWitnessInterval = 10 * time.Second

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // Origin is the source of a batch. It determines the checks that the batch must pass.
@@ -253,7 +254,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 			return err
 		}
 		defer s.release()
-		if _, err := s.file(txnIndexSuffix, true); err != nil {
+		if _, err := s.file(logfile.TxnIndexSuffix, true); err != nil {
 			return err
 		}
 	}
@@ -305,17 +306,12 @@ func (l *Log) materialize() error {
 	return nil
 }
 
-// gapsFile is an empty file in the directory of a log that has gaps, because compaction has removed batches or because
-// the log was copied from such a log. Recovery then does not treat a gap as a loss. Kafka ignores the file. Its name is
-// on disk before that of any later segment.
-const gapsFile = "has-gaps"
-
-// noteGap creates gapsFile. The caller holds mu.
+// noteGap creates logfile.HasGaps, whose name is on disk before that of any later segment. The caller holds mu.
 func (l *Log) noteGap() error {
 	if l.hasGaps {
 		return nil
 	}
-	if err := vfs.WriteFile(l.dir.fs, l.path(gapsFile), nil); err != nil {
+	if err := vfs.WriteFile(l.dir.fs, l.path(logfile.HasGaps), nil); err != nil {
 		return err
 	}
 	l.hasGaps = true

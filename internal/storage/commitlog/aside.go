@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -16,18 +15,15 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // Recovery keeps the records that it cuts off a log. It creates a directory in the partition's directory, named after
-// asidePrefix and the time. That holds the bytes as segment files, and aboutFile. Kafka ignores such directories. They
+// logfile.CutPrefix and the time. That holds the bytes as segment files, and logfile.About. Kafka ignores such directories. They
 // are deleted with the partition, or earlier when one of the limits below is reached, the oldest first.
 //
-// A leader that gives up lost segments creates such a directory with lostPrefix. It only holds aboutFile.
+// A leader that gives up lost segments creates such a directory with logfile.LostPrefix. It only holds logfile.About.
 const (
-	asidePrefix = "cut-"
-	lostPrefix  = "lost-"
-	aboutFile   = "about.txt"
-
 	// AsideAge is the time for which records that were set aside are kept.
 	AsideAge = 7 * 24 * time.Hour
 	// AsideCount is the maximum number of sets of records in one log dir.
@@ -53,7 +49,7 @@ func (s *SetAside) Path() string { return path.Join(s.log.dir.path, s.log.path(s
 func (s *SetAside) TopicPartition() cluster.TopicPartition { return s.log.tp }
 
 // Lost reports whether the records are lost, so that the directory only describes them.
-func (s *SetAside) Lost() bool { return strings.HasPrefix(s.name, lostPrefix) }
+func (s *SetAside) Lost() bool { return strings.HasPrefix(s.name, logfile.LostPrefix) }
 
 // cutOff is the part of a log that recovery is going to cut off.
 type cutOff struct {
@@ -67,7 +63,7 @@ type cutOff struct {
 
 // setAside copies the cut part of a segment, and moves the segments after it. It does not change the log in memory.
 func (l *Log) setAside(c cutOff) error {
-	a, err := l.newAside(asidePrefix, c.offset)
+	a, err := l.newAside(logfile.CutPrefix, c.offset)
 	if err != nil {
 		return err
 	}
@@ -84,7 +80,7 @@ func (l *Log) setAside(c cutOff) error {
 	if a.Bytes == 0 { // empty segments, or the zeros of a preallocated file
 		return errors.Join(removeTree(l.dir, l.path(a.name), &pacer{ctx: context.Background()}), l.dir.fs.SyncDir(*l.name.Load()))
 	}
-	if err := a.finish(fmt.Sprintf("why: %s\noffset: %d\nrecords: %d\nbytes: %d\n", c.why, a.Offset, a.Records, a.Bytes)); err != nil {
+	if err := a.finish(logfile.AboutCut(c.why, a.Offset, a.Records, a.Bytes)); err != nil {
 		return err
 	}
 	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(), "reason", c.why, "offset", a.Offset, "records", a.Records,
@@ -95,14 +91,14 @@ func (l *Log) setAside(c cutOff) error {
 // newAside creates an empty directory for the records from an offset on.
 func (l *Log) newAside(prefix string, offset int64) (*SetAside, error) {
 	now := time.Now()
-	a := &SetAside{log: l, name: prefix + now.UTC().Format("20060102T150405.000000000Z"), Since: now, Offset: offset}
+	a := &SetAside{log: l, name: logfile.NoteDirName(prefix, now), Since: now, Offset: offset}
 	return a, l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm)
 }
 
-// finish writes aboutFile, makes the directory durable, and adds it to the log dir's list.
+// finish writes logfile.About, makes the directory durable, and adds it to the log dir's list.
 func (a *SetAside) finish(about string) error {
 	l := a.log
-	err := errors.Join(vfs.WriteFileSync(l.dir.fs, l.path(path.Join(a.name, aboutFile)), []byte(about)),
+	err := errors.Join(vfs.WriteFileSync(l.dir.fs, l.path(path.Join(a.name, logfile.About)), []byte(about)),
 		l.dir.fs.SyncDir(l.path(a.name)), l.dir.fs.SyncDir(*l.name.Load()))
 	if err == nil {
 		l.dir.keepAside(a)
@@ -112,11 +108,11 @@ func (a *SetAside) finish(about string) error {
 
 // copyTail copies the end of a segment into a segment file that is named after its first offset.
 func (a *SetAside) copyTail(c cutOff) error {
-	in, err := c.tail.file(logSuffix, false)
+	in, err := c.tail.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
-	fsys, name := a.log.dir.fs, a.log.path(path.Join(a.name, fileName(c.offset, logSuffix)))
+	fsys, name := a.log.dir.fs, a.log.path(path.Join(a.name, logfile.Name(c.offset, logfile.LogSuffix)))
 	out, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, vfs.FilePerm)
 	if err != nil {
 		return err
@@ -144,15 +140,15 @@ func (a *SetAside) copyTail(c cutOff) error {
 // take moves a segment's files into the directory.
 func (a *SetAside) take(s *segment) error {
 	if size := s.size.Load(); size > 0 {
-		f, err := s.file(logSuffix, false)
+		f, err := s.file(logfile.LogSuffix, false)
 		if err != nil {
 			return err
 		}
 		a.Bytes += size
 		a.Records += countRecords(f, size)
 	}
-	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
-		name := fileName(s.base, kind)
+	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
+		name := logfile.Name(s.base, kind)
 		if err := removeIfThere(a.log.dir.fs.Rename(a.log.path(name), a.log.path(path.Join(a.name, name)))); err != nil {
 			return err
 		}
@@ -187,25 +183,14 @@ func (ld *loader) foundAside(e fs.DirEntry) error {
 		return removeIfThere(err)
 	}
 	a.Since = fi.ModTime()
-	_, since, _ := strings.Cut(a.name, "-")
-	if at, err := time.Parse("20060102T150405.999999999Z", since); err == nil {
+	if at, ok := logfile.NoteTime(a.name); ok {
 		a.Since = at
 	}
-	about, err := vfs.ReadFile(ld.l.dir.fs, ld.l.path(path.Join(a.name, aboutFile)))
+	about, err := vfs.ReadFile(ld.l.dir.fs, ld.l.path(path.Join(a.name, logfile.About)))
 	if err != nil && !isNotExist(err) {
 		return err
 	}
-	for line := range strings.Lines(string(about)) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		switch key {
-		case "offset":
-			_, _ = fmt.Sscan(value, &a.Offset) // only for display, like the others
-		case "records":
-			_, _ = fmt.Sscan(value, &a.Records)
-		case "bytes":
-			_, _ = fmt.Sscan(value, &a.Bytes)
-		}
-	}
+	a.Offset, a.Records, a.Bytes = logfile.ParseAbout(about)
 	ld.l.dir.keepAside(a)
 	return nil
 }

@@ -10,14 +10,12 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // An error of a single file, for instance because of a bad sector, takes only that file's partition offline on this
 // broker, if the log dir can still be written and read. (Kafka takes the whole log dir offline after any error.) Errors
 // that concern the volume, or a dir that fails the probe, take the dir offline.
-
-// probeFile is written to check a log dir, and then removed.
-const probeFile = ".klamm_probe"
 
 // probeSize is larger than the smallest unit of a file system, so that the probe fails on a full volume.
 const probeSize = 64 << 10
@@ -41,12 +39,12 @@ func (d *logDir) outlives(err error) bool {
 func (d *logDir) probe() (err error) {
 	d.probing.Lock()
 	defer d.probing.Unlock()
-	defer func() { err = errors.Join(err, removeIfThere(d.fs.Remove(probeFile))) }()
+	defer func() { err = errors.Join(err, removeIfThere(d.fs.Remove(logfile.Probe))) }()
 	data := bytes.Repeat([]byte("klamm"), probeSize/5)
-	if err := vfs.WriteFileSync(d.fs, probeFile, data); err != nil {
+	if err := vfs.WriteFileSync(d.fs, logfile.Probe, data); err != nil {
 		return err
 	}
-	back, err := vfs.ReadFile(d.fs, probeFile)
+	back, err := vfs.ReadFile(d.fs, logfile.Probe)
 	if err == nil && !bytes.Equal(back, data) {
 		err = io.ErrUnexpectedEOF
 	}

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // One bad sector used to take a whole log dir offline, with all its partitions.
@@ -32,7 +33,7 @@ func TestAnErrorOfOneFileTakesItsPartitionOfflineAlone(t *testing.T) {
 				var sick atomic.Bool
 				disk := vfs.NewMem()
 				b := newBroker(t, vfs.NewFault(disk, func(op vfs.Op) error {
-					if sick.Load() && strings.HasPrefix(op.Name, "t-0/") && strings.HasSuffix(op.Name, logSuffix) {
+					if sick.Load() && strings.HasPrefix(op.Name, "t-0/") && strings.HasSuffix(op.Name, logfile.LogSuffix) {
 						return syscall.EIO
 					}
 					return nil
@@ -63,7 +64,7 @@ func TestAnErrorOfOneFileTakesItsPartitionOfflineAlone(t *testing.T) {
 				}
 				mustAppend(t, other, batchOf(1, 10, nowMs))
 				b.close()
-				if _, err := disk.Stat(cleanShutdownFile); err == nil {
+				if _, err := disk.Stat(logfile.CleanShutdown); err == nil {
 					t.Error("the next start would take the log as it is")
 				}
 				// The disk is mended.
@@ -91,7 +92,7 @@ func TestAFileThatCannotBeReadAtTheStartKeepsItsPartitionOfflineAlone(t *testing
 	mustAppend(t, b.log("t", 1), batchOf(1, 10, nowMs))
 	b.close()
 	b.dirs[0] = vfs.NewFault(disk, func(op vfs.Op) error {
-		if op.Name == "t-0/"+fileName(0, logSuffix) {
+		if op.Name == "t-0/"+logfile.Name(0, logfile.LogSuffix) {
 			return syscall.EIO
 		}
 		return nil

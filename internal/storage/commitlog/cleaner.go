@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
+	"klamm/internal/storage/logfile"
 )
 
 // serveCleaner compacts the dirtiest logs one after another, and pauses when none is dirty enough (Kafka: LogCleaner).
@@ -164,7 +165,7 @@ func groupSegments(list []*segment, end int64, cfg *config.LogConfig) [][]*segme
 		if s.base >= end || i == len(list)-1 {
 			break
 		}
-		o, t := int64(s.offsets.count()*offsetEntryWidth), int64(s.times.count()*timeEntryWidth)
+		o, t := int64(s.offsets.count()*logfile.OffsetEntryWidth), int64(s.times.count()*logfile.TimeEntryWidth)
 		n := len(groups)
 		if n > 0 && size+s.size.Load() <= int64(cfg.SegmentBytes) && offsets+o <= int64(cfg.SegmentIndexBytes) &&
 			times+t <= int64(cfg.SegmentIndexBytes) && groups[n-1][0].fits(list[i+1].base-1) {
@@ -195,7 +196,7 @@ func (l *Log) swapIn(cleaned *segment, group []*segment, truncations int64) (pla
 	if err := l.unlist(group, leaving); err != nil {
 		return false, err
 	}
-	if err := cleaned.rename(swapSuffix); err != nil {
+	if err := cleaned.rename(logfile.SwapSuffix); err != nil {
 		return false, err
 	}
 	if err := l.dir.fs.SyncDir(*l.name.Load()); err != nil {
@@ -222,7 +223,7 @@ func (l *Log) swapIn(cleaned *segment, group []*segment, truncations int64) (pla
 
 // checkpointCleaned writes cleaner-offset-checkpoint.
 func (m *Manager) checkpointCleaned(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(cleanerFile, logs, func(l *Log) (int64, bool) {
+	return d.writeCheckpoint(logfile.CleanerOffsets, logs, func(l *Log) (int64, bool) {
 		cleaned := l.cleaned.Load()
 		return cleaned, cleaned > 0
 	})
@@ -232,7 +233,7 @@ func (m *Manager) checkpointCleaned(d *logDir, logs []*Log) error {
 func removeCleaned(s *segment) error {
 	s.drop()
 	var errs []error
-	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
+	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
 		errs = append(errs, removeIfThere(s.log.dir.fs.Remove(s.path(kind))))
 	}
 	if err := errors.Join(errs...); err != nil {

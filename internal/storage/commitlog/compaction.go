@@ -9,6 +9,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // keyHash represents a key in the offset map. (Kafka's SkimpyOffsetMap uses MD5, too.)
@@ -101,7 +102,7 @@ func (s *segment) scan(fn func(record.Batch) error) error {
 		return errCleanAborted
 	}
 	defer s.release()
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
@@ -131,7 +132,7 @@ type lastOfProducer struct {
 func (c *compaction) rewrite(group []*segment, truncations int64) error {
 	c.last = c.log.lastOfProducers()
 	out := newSegment(c.log, group[0].base)
-	out.files.suffix = cleanedSuffix
+	out.files.suffix = logfile.CleanedSuffix
 	c.txns.out = &out.aborted
 	err, placed := c.fill(out, group), false
 	if err == nil {
@@ -144,7 +145,7 @@ func (c *compaction) rewrite(group []*segment, truncations int64) error {
 }
 
 func (c *compaction) fill(out *segment, group []*segment) error {
-	if _, err := out.file(logSuffix, true); err != nil {
+	if _, err := out.file(logfile.LogSuffix, true); err != nil {
 		return err
 	}
 	for _, s := range group {

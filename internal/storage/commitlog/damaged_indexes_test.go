@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -113,9 +114,9 @@ func TestAFlippedBitInAnIndexChangesNoAnswer(t *testing.T) {
 // Earlier versions stored only the number of aborted transactions.
 func TestACheckpointWithoutChecksumsRevealsALostTransactionIndex(t *testing.T) {
 	b := withTransactions(t)
-	name := "t-0/" + fileName(0, txnIndexSuffix)
+	name := "t-0/" + logfile.Name(0, logfile.TxnIndexSuffix)
 	want := contentsBelow(t, b.dirs[0], "t-0")[name]
-	overwrite(t, b, "t-0/"+abortedCountsFile, func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n0 %d\n", len(want)/abortedEntrySize) })
+	overwrite(t, b, "t-0/"+logfile.TxnSummaries, func([]byte) []byte { return fmt.Appendf(nil, "0\n1\n0 %d\n", len(want)/abortedEntrySize) })
 	overwrite(t, b, name, func([]byte) []byte { return nil })
 	b.open()
 	if got := contentsBelow(t, b.dirs[0], "t-0")[name]; got != want {

@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // Delete deletes the logs of partitions. It renames each directory to "<topic>-<p>.<uuid>-delete", which is removed
@@ -140,11 +141,11 @@ func (l *Log) renameAwayLocked(hold bool) (onDisk bool, err error) {
 func (l *Log) awayName(hold bool) string {
 	switch {
 	case l.kept.Load():
-		return suffixedDirName(l.tp, strayDirSuffix)
+		return logfile.SuffixedDirName(l.tp, logfile.StrayDirSuffix)
 	case hold && !l.future.Load() && l.broken.Load() == nil && !l.TopicID().IsZero():
 		return l.heldDirName()
 	}
-	return suffixedDirName(l.tp, deleteDirSuffix)
+	return logfile.SuffixedDirName(l.tp, logfile.DeleteDirSuffix)
 }
 
 // PendingDelete is a directory that waits for its removal.
@@ -256,8 +257,8 @@ func (m *Manager) queueRemoval(d *logDir, name string, unproven bool) {
 func (m *Manager) unlinkLater(l *Log, s *segment, delay time.Duration) {
 	now := time.Now()
 	x := &removal{dir: l.dir, log: l, since: now, due: now.Add(delay)}
-	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
-		x.files = append(x.files, fileName(s.base, kind+deletedSuffix))
+	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
+		x.files = append(x.files, logfile.Name(s.base, kind+logfile.DeletedSuffix))
 	}
 	m.removal.add(x)
 }

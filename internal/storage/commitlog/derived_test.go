@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // compactedOnce returns a broker with a log that was compacted, has gaps between and in its segments, and is not
@@ -142,7 +143,7 @@ func TestAMissingIndexDoesNotHaveDamageElsewhereCutTheLog(t *testing.T) {
 	}
 	damaged, size := (*l.segments.Load())[3].base, l.Size()
 	b.close()
-	damage(t, b.dirs[0], "t-0/"+fileName(damaged, logSuffix), func(f vfs.File, _ int64) error {
+	damage(t, b.dirs[0], "t-0/"+logfile.Name(damaged, logfile.LogSuffix), func(f vfs.File, _ int64) error {
 		_, err := f.WriteAt([]byte{0xff}, 150)
 		return err
 	})
@@ -201,7 +202,7 @@ func TestRecordsThatRecoveryCutsAreKept(t *testing.T) {
 	}
 	b.kill()
 	second := (*l.segments.Load())[1]
-	damage(t, b.dirs[0], second.path(logSuffix), func(f vfs.File, _ int64) error {
+	damage(t, b.dirs[0], second.path(logfile.LogSuffix), func(f vfs.File, _ int64) error {
 		_, err := f.WriteAt([]byte{0xff}, 400)
 		return err
 	})
@@ -222,7 +223,7 @@ func TestRecordsThatRecoveryCutsAreKept(t *testing.T) {
 	}
 	var records int
 	for _, name := range names(t, b.dirs[0], "t-0/"+a.name) {
-		if !strings.HasSuffix(name, logSuffix) {
+		if !strings.HasSuffix(name, logfile.LogSuffix) {
 			continue
 		}
 		data, err := vfs.ReadFile(b.dirs[0], path.Join("t-0", a.name, name))
@@ -262,7 +263,7 @@ func TestADamagedCheckpointOfLogStartsCostsNoRecord(t *testing.T) {
 	b.open()
 	mustAppend(t, b.log("t", 0), batchOf(9, 10, nowMs))
 	b.close()
-	if err := vfs.WriteFile(b.dirs[0], logStartFile, []byte("0\n1\nt 0 9000\n")); err != nil {
+	if err := vfs.WriteFile(b.dirs[0], logfile.LogStarts, []byte("0\n1\nt 0 9000\n")); err != nil {
 		t.Fatal(err)
 	}
 	b.open()
@@ -287,7 +288,7 @@ func TestADamagedPartitionMetadataConcernsNoOtherPartition(t *testing.T) {
 				mustAppend(t, b.log("t", p), batchOf(3, 10, nowMs))
 			}
 			b.close()
-			if err := hurt(b.dirs[0], "t-0/"+partitionMetaFile); err != nil {
+			if err := hurt(b.dirs[0], "t-0/"+logfile.PartitionMeta); err != nil {
 				t.Fatal(err)
 			}
 			b.open()
@@ -296,7 +297,7 @@ func TestADamagedPartitionMetadataConcernsNoOtherPartition(t *testing.T) {
 					t.Errorf("partition %d: %v", p, l)
 				}
 			}
-			if data, err := vfs.ReadFile(b.dirs[0], "t-0/"+partitionMetaFile); err != nil || string(data) != string(encodePartitionMeta(testID)) {
+			if data, err := vfs.ReadFile(b.dirs[0], "t-0/"+logfile.PartitionMeta); err != nil || string(data) != string(logfile.EncodePartitionMeta(testID)) {
 				t.Errorf("partition.metadata %q, %v", data, err)
 			}
 		})

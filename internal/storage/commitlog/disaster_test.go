@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -328,7 +329,7 @@ func TestDisasterDerivedFilesMissingOrDamaged(t *testing.T) {
 		var files []string
 		for _, dir := range []string{".", "t-0"} {
 			for _, name := range names(t, disks[0], dir) {
-				if fi, err := disks[0].Stat(path.Join(dir, name)); err == nil && !fi.IsDir() && !strings.HasSuffix(name, logSuffix) && name != lockFile && name != metaFile {
+				if fi, err := disks[0].Stat(path.Join(dir, name)); err == nil && !fi.IsDir() && !strings.HasSuffix(name, logfile.LogSuffix) && name != logfile.Lock && name != logfile.Meta {
 					files = append(files, path.Join(dir, name))
 				}
 			}

@@ -95,7 +95,7 @@ func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 	d.register.mu.Lock()
 	defer d.register.mu.Unlock()
 	for tp, held := range d.register.held {
-		if held.incomplete {
+		if held.Missing != cluster.NothingMissing {
 			delete(entries, endKeyOf(tp)) // its missing directory is known already
 		}
 	}

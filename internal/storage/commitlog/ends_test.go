@@ -8,6 +8,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // endsBroker is a broker that keeps the ends of its logs. Its partitions 0 to 9 have three records of leader epoch 1.
@@ -218,7 +219,7 @@ func TestAMarkWithoutEndsCountsAsClean(t *testing.T) {
 	for _, mark := range []string{"", `{"version":0,"brokerEpoch":7}`, `{"version":0,"brokerEpoch":-1,"klammEnds":"AA`} {
 		w := newEndsBroker(t)
 		w.close()
-		w.check(vfs.WriteFile(w.dirs[0], cleanShutdownFile, []byte(mark)))
+		w.check(vfs.WriteFile(w.dirs[0], logfile.CleanShutdown, []byte(mark)))
 		w.wantIncomplete(noPartition)
 	}
 }

@@ -5,13 +5,8 @@ import (
 	"sync"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
-
-// epochEntry is the start offset of a leader epoch.
-type epochEntry struct {
-	epoch cluster.LeaderEpoch
-	start int64
-}
 
 // epochCache holds a log's leader epochs (Kafka: LeaderEpochFileCache). Its file is written after the appends. Until
 // then recovery finds the epochs in the headers of the batches, because the recovery point never passes an epoch that
@@ -20,7 +15,7 @@ type epochEntry struct {
 // Invariant: both epochs and start offsets strictly increase.
 type epochCache struct {
 	mu      sync.Mutex // guards the fields below; not held during IO
-	entries []epochEntry
+	entries []logfile.EpochStart
 	version int // counts changes
 	saved   int // version of the file
 	synced  int // version of the file that is durable
@@ -32,14 +27,14 @@ func (c *epochCache) assign(epoch cluster.LeaderEpoch, start int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := len(c.entries); n > 0 {
-		if last := c.entries[n-1]; last.epoch == epoch && start >= last.start {
+		if last := c.entries[n-1]; last.Epoch == epoch && start >= last.Start {
 			return false
 		}
 	}
-	for n := len(c.entries); n > 0 && (c.entries[n-1].epoch >= epoch || c.entries[n-1].start >= start); n-- {
+	for n := len(c.entries); n > 0 && (c.entries[n-1].Epoch >= epoch || c.entries[n-1].Start >= start); n-- {
 		c.entries = c.entries[:n-1]
 	}
-	c.entries = append(c.entries, epochEntry{epoch, start})
+	c.entries = append(c.entries, logfile.EpochStart{Epoch: epoch, Start: start})
 	c.version++
 	return true
 }
@@ -55,30 +50,30 @@ func (c *epochCache) confirm(epoch cluster.LeaderEpoch, at int64) {
 	defer c.mu.Unlock()
 	c.version++
 	n := len(c.entries)
-	for n > 0 && (c.entries[n-1].start >= at || c.entries[n-1].epoch > epoch) {
+	for n > 0 && (c.entries[n-1].Start >= at || c.entries[n-1].Epoch > epoch) {
 		n--
 	}
 	c.entries = c.entries[:n]
-	if n == 0 || c.entries[n-1].epoch < epoch {
-		c.entries = append(c.entries, epochEntry{epoch, at})
+	if n == 0 || c.entries[n-1].Epoch < epoch {
+		c.entries = append(c.entries, logfile.EpochStart{Epoch: epoch, Start: at})
 	}
 }
 
-func (c *epochCache) latest() (epochEntry, bool) {
+func (c *epochCache) latest() (logfile.EpochStart, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.entries) == 0 {
-		return epochEntry{cluster.NoLeaderEpoch, -1}, false
+		return logfile.EpochStart{Epoch: cluster.NoLeaderEpoch, Start: -1}, false
 	}
 	return c.entries[len(c.entries)-1], true
 }
 
 // earliest returns the first entry.
-func (c *epochCache) earliest() (epochEntry, bool) {
+func (c *epochCache) earliest() (logfile.EpochStart, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.entries) == 0 {
-		return epochEntry{cluster.NoLeaderEpoch, -1}, false
+		return logfile.EpochStart{Epoch: cluster.NoLeaderEpoch, Start: -1}, false
 	}
 	return c.entries[0], true
 }
@@ -92,17 +87,17 @@ func (c *epochCache) endOffset(epoch cluster.LeaderEpoch, logEnd int64) (cluster
 	if epoch < 0 || n == 0 {
 		return cluster.NoLeaderEpoch, -1
 	}
-	if c.entries[n-1].epoch == epoch {
+	if c.entries[n-1].Epoch == epoch {
 		return epoch, logEnd
 	}
-	higher := slices.IndexFunc(c.entries, func(e epochEntry) bool { return e.epoch > epoch })
+	higher := slices.IndexFunc(c.entries, func(e logfile.EpochStart) bool { return e.Epoch > epoch })
 	switch higher {
 	case -1: // the given epoch is newer than all entries
 		return cluster.NoLeaderEpoch, -1
 	case 0: // it is older than all entries: it ends where the first one starts
-		return epoch, c.entries[0].start
+		return epoch, c.entries[0].Start
 	}
-	return c.entries[higher-1].epoch, c.entries[higher].start
+	return c.entries[higher-1].Epoch, c.entries[higher].Start
 }
 
 // forOffset returns the epoch of an offset.
@@ -110,8 +105,8 @@ func (c *epochCache) forOffset(offset int64) (cluster.LeaderEpoch, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := len(c.entries) - 1; i >= 0; i-- {
-		if c.entries[i].start <= offset {
-			return c.entries[i].epoch, true
+		if c.entries[i].Start <= offset {
+			return c.entries[i].Epoch, true
 		}
 	}
 	return cluster.NoLeaderEpoch, false
@@ -121,7 +116,7 @@ func (c *epochCache) forOffset(offset int64) (cluster.LeaderEpoch, bool) {
 func (c *epochCache) truncateFromEnd(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for n := len(c.entries); n > 0 && c.entries[n-1].start >= end; n-- {
+	for n := len(c.entries); n > 0 && c.entries[n-1].Start >= end; n-- {
 		c.entries = c.entries[:n-1]
 		c.version++
 	}
@@ -134,7 +129,7 @@ func (c *epochCache) truncateFromEnd(end int64) {
 func (c *epochCache) dropUnused(end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for n := len(c.entries); n > 0 && c.entries[n-1].start >= end; n-- {
+	for n := len(c.entries); n > 0 && c.entries[n-1].Start >= end; n-- {
 		c.entries = c.entries[:n-1]
 	}
 }
@@ -145,14 +140,14 @@ func (c *epochCache) truncateFromStart(start int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
-	for n < len(c.entries) && c.entries[n].start <= start {
+	for n < len(c.entries) && c.entries[n].Start <= start {
 		n++
 	}
-	if n == 0 || n == 1 && c.entries[0].start == start {
+	if n == 0 || n == 1 && c.entries[0].Start == start {
 		return
 	}
 	c.entries = slices.Clone(c.entries[n-1:])
-	c.entries[0].start = start
+	c.entries[0].Start = start
 	c.version++
 }
 
@@ -177,7 +172,7 @@ func (c *epochCache) pending(durably bool) (data []byte, version int, want bool)
 	if have == c.version {
 		return nil, 0, false
 	}
-	return encodeEpochs(c.entries), c.version, true
+	return logfile.EncodeEpochs(c.entries), c.version, true
 }
 
 // wrote records the version in the file.

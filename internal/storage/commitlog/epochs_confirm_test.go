@@ -7,22 +7,23 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 func TestRecoveredBatchesCorrectTheEpochCache(t *testing.T) {
-	file := []epochEntry{{3, 0}, {5, 10}, {7, 20}}
+	file := []logfile.EpochStart{{Epoch: 3, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 7, Start: 20}}
 	for _, tc := range []struct {
 		name  string
 		epoch cluster.LeaderEpoch
 		at    int64
-		want  []epochEntry
+		want  []logfile.EpochStart
 	}{
 		{"as the file says", 5, 15, file},
 		{"at an epoch's start", 7, 20, file},
-		{"an older epoch than the file says: its entry goes, the epoch's own start stays", 5, 20, []epochEntry{{3, 0}, {5, 10}}},
-		{"an older epoch in the middle", 3, 12, []epochEntry{{3, 0}}},
-		{"an epoch that the file lacks", 8, 30, []epochEntry{{3, 0}, {5, 10}, {7, 20}, {8, 30}}},
-		{"an epoch that began later than the file says", 6, 25, []epochEntry{{3, 0}, {5, 10}, {6, 25}}},
+		{"an older epoch than the file says: its entry goes, the epoch's own start stays", 5, 20, []logfile.EpochStart{{Epoch: 3, Start: 0}, {Epoch: 5, Start: 10}}},
+		{"an older epoch in the middle", 3, 12, []logfile.EpochStart{{Epoch: 3, Start: 0}}},
+		{"an epoch that the file lacks", 8, 30, []logfile.EpochStart{{Epoch: 3, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 7, Start: 20}, {Epoch: 8, Start: 30}}},
+		{"an epoch that began later than the file says", 6, 25, []logfile.EpochStart{{Epoch: 3, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 6, Start: 25}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := epochCache{entries: slices.Clone(file)}
@@ -43,7 +44,7 @@ func TestAnEpochWithoutBatchesCostsNoFileWhenItEnds(t *testing.T) {
 		t.Run(end.name, func(t *testing.T) {
 			renames := 0
 			b := newBroker(t, vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-				if op.Kind == vfs.OpRename && path.Base(op.Name) == leaderEpochFile+".tmp" {
+				if op.Kind == vfs.OpRename && path.Base(op.Name) == logfile.LeaderEpochs+".tmp" {
 					renames++
 				}
 				return nil
@@ -61,7 +62,7 @@ func TestAnEpochWithoutBatchesCostsNoFileWhenItEnds(t *testing.T) {
 			if cut, err := l.TruncateTo(2); cut || err != nil {
 				t.Fatalf("cut %v, %v", cut, err)
 			}
-			want := []epochEntry{known}
+			want := []logfile.EpochStart{known}
 			if !slices.Equal(l.epochs.entries, want) {
 				t.Errorf("after the truncation: %v", l.epochs.entries)
 			}

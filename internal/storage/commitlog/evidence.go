@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // This file collects the evidence at a start for records that may be missing.
@@ -107,12 +108,12 @@ func (d *logDir) markAllIncomplete(logs []*Log) error {
 	if d.history.PowerCut { // it may remove a new directory, like any other recent write
 		for _, tp := range d.vanished {
 			if h, ok := r.held[tp]; ok {
-				r.held[tp] = heldReplica{id: h.id}
+				r.held[tp] = logfile.Registered{ID: h.ID}
 			}
 		}
 	}
 	for tp, h := range r.held {
-		h.incomplete = true
+		h.Missing = max(h.Missing, cluster.EndMissing)
 		r.held[tp] = h
 	}
 	if err := r.rewrite(d); err != nil {
@@ -123,15 +124,16 @@ func (d *logDir) markAllIncomplete(logs []*Log) error {
 
 // judgeWithoutFiles determines which records a replica may have lost that is not new and has no directory. It may never
 // have had any. The arguments are the results of Manager.home.
-func (l *Log) judgeWithoutFiles(home *logDir, held heldReplica, whole bool) {
+func (l *Log) judgeWithoutFiles(home *logDir, held logfile.Registered, whole bool) {
 	dirs := []*logDir{home}
+	lost, incomplete := held.Missing == cluster.AllMissing, held.Missing != cluster.NothingMissing
 	if home == nil {
 		dirs = l.m.dirs
-		held.lost = whole && !l.m.allDirsHere.Load()
-		held.incomplete = held.lost || l.m.dirsMissing.Load()
+		lost = whole && !l.m.allDirsHere.Load()
+		incomplete = lost || l.m.dirsMissing.Load()
 	}
-	l.lost.Store(held.lost)
-	l.incomplete.Store(held.incomplete)
+	l.lost.Store(lost)
+	l.incomplete.Store(incomplete)
 	// Only the checkpoints of a clean shutdown list every directory. Without one, the dir may also be a copy that was
 	// made before the first record.
 	l.unproven.Store(slices.ContainsFunc(dirs, func(d *logDir) bool { return !d.history.Clean && !d.history.New }))
@@ -140,7 +142,7 @@ func (l *Log) judgeWithoutFiles(home *logDir, held heldReplica, whole bool) {
 // Missing returns which records the log may have lost before this start of the broker.
 func (l *Log) Missing() cluster.MissingRecords {
 	switch lost := l.lostEntries(); {
-	case len(lost) > 0 && lost[0].base < l.active().base: // otherwise only the end is missing
+	case len(lost) > 0 && lost[0].Base < l.active().base: // otherwise only the end is missing
 		return cluster.SegmentsMissing
 	case l.lost.Load() && l.incomplete.Load() && l.LogEndOffset() == l.LogStartOffset():
 		return cluster.AllMissing

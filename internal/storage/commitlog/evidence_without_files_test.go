@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // witnessed is a broker whose starts are judged with the witness of the start before.
@@ -79,8 +80,8 @@ func TestAReplicaWithoutFilesIsOnlyCompleteWithProof(t *testing.T) {
 	}{
 		{"rm -r *", visible, false, cluster.AllMissing},
 		{"rm -r * after a kill", visible, true, cluster.AllMissing},
-		{"rm -r * except meta.properties", func(name string) bool { return visible(name) && name != metaFile }, false, cluster.EndMissing},
-		{"only meta.properties is left", func(name string) bool { return name != metaFile }, false, cluster.EndMissing},
+		{"rm -r * except meta.properties", func(name string) bool { return visible(name) && name != logfile.Meta }, false, cluster.EndMissing},
+		{"only meta.properties is left", func(name string) bool { return name != logfile.Meta }, false, cluster.EndMissing},
 		{"the directory is removed before a checkpoint lists it", func(name string) bool { return name == "t-0" }, true, cluster.EndUnproven},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -103,7 +104,7 @@ func TestAReplicaWithoutFilesIsOnlyCompleteWithProof(t *testing.T) {
 }
 
 func TestAReplicaWithoutRecordsIsCompleteAfterACleanStop(t *testing.T) {
-	for _, removed := range []string{"", metaFile} {
+	for _, removed := range []string{"", logfile.Meta} {
 		dir := vfs.NewMem()
 		if err := dir.Mkdir("lost+found", vfs.DirPerm); err != nil {
 			t.Fatal(err)
@@ -174,7 +175,7 @@ func TestALogThatEndsBeforeItsCheckpointIsStillIncompleteAtTheNextStart(t *testi
 	b := newWitnessed(t)
 	b.written()
 	b.close()
-	damage(t, b.dirs[0], "t-0/"+fileName(0, logSuffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
+	damage(t, b.dirs[0], "t-0/"+logfile.Name(0, logfile.LogSuffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
 	b.start().close()
 	b.start().expect(cluster.EndMissing)
 }
@@ -273,7 +274,7 @@ func TestTheCopyOfALostLogIsSetAside(t *testing.T) {
 		b.close()
 		b.dirs[0] = vfs.NewMem()
 		if offline { // the log may return with its dir
-			if err := b.dirs[0].Mkdir(replicasFile, vfs.DirPerm); err != nil {
+			if err := b.dirs[0].Mkdir(logfile.Replicas, vfs.DirPerm); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -282,7 +283,7 @@ func TestTheCopyOfALostLogIsSetAside(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		aside := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return isSpecialDir(e.Name(), strayDirSuffix) })
+		aside := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return logfile.IsSpecialDir(e.Name(), logfile.StrayDirSuffix) })
 		if b.HasOfflineDir() != offline || moving != offline || aside == offline {
 			t.Errorf("a dir is offline: %v; the move continues: %v; the copy is set aside: %v", b.HasOfflineDir(), moving, aside)
 		}

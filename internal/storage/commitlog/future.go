@@ -6,16 +6,12 @@ import (
 	"slices"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // A log moves to another dir of its broker by way of a copy, "<topic>-<p>.<uuid>-future". A Move fills the copy and
 // then replaces the log with it (Kafka: KIP-113). The checkpoints of the other dir list the copy under the partition's
 // name.
-
-// movedHereFile is an empty file in the directory of a log that replaces another one. It exists from just before that
-// directory gets the partition's name until the old directory has lost it. After a crash in between, the start finds
-// both directories and keeps the one with the file. (Kafka refuses to start in that case.) Kafka ignores the file.
-const movedHereFile = "moved-here"
 
 // maxPreferred limits the memory of PreferDir, because clients may name partitions that never exist.
 const maxPreferred = 1 << 16
@@ -74,7 +70,7 @@ func (m *Manager) PreferDir(tp cluster.TopicPartition, path string) bool {
 
 // MaxMovableName reports whether the name of the partition's copy is short enough for a file system.
 func MaxMovableName(tp cluster.TopicPartition) bool {
-	return len(futureDirName(tp)) <= maxFileName
+	return len(logfile.FutureDirName(tp)) <= logfile.MaxName
 }
 
 // CreateFuture returns the copy of a log for a move to the dir. If there is none, it creates an empty one. It returns a
@@ -100,7 +96,7 @@ func (m *Manager) CreateFuture(l *Log, path string) (*Log, error) {
 		}
 	}
 	f := newLog(m, d, l.tp, l.TopicID(), cfg)
-	name := futureDirName(l.tp)
+	name := logfile.FutureDirName(l.tp)
 	f.name.Store(&name)
 	f.future.Store(true)
 	m.futures[l.tp] = f
@@ -281,13 +277,14 @@ func differ(a, b *Log) bool {
 	return a.TopicID() != b.TopicID() && !a.TopicID().IsZero() && !b.TopicID().IsZero()
 }
 
-// markMovedHere creates movedHereFile durably.
+// markMovedHere creates logfile.MovedHere durably. It exists from just before the copy gets the partition's name until the
+// old directory has lost it. After a crash in between, the start finds both directories. (Kafka refuses to start then.)
 func (l *Log) markMovedHere() error {
-	return l.markDurably(movedHereFile)
+	return l.markDurably(logfile.MovedHere)
 }
 
 func (l *Log) unmarkMovedHere() error {
-	if err := removeIfThere(l.dir.fs.Remove(l.path(movedHereFile))); err != nil {
+	if err := removeIfThere(l.dir.fs.Remove(l.path(logfile.MovedHere))); err != nil {
 		return err
 	}
 	return l.dir.fs.SyncDir(*l.name.Load())

@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/fuzz"
 )
 
@@ -57,7 +58,7 @@ func usedLogDir(t testing.TB) (*broker, Witness) {
 	mustAppend(t, torn, batchOf(1, 100, nowMs))
 	b.deleteTopicOf(deleted.tp)
 	b.kill()
-	check(vfs.WriteFile(b.dirs[0], "t-1/"+fileName(0, logSuffix), batchOf(1, 100, nowMs)[:100]))
+	check(vfs.WriteFile(b.dirs[0], "t-1/"+logfile.Name(0, logfile.LogSuffix), batchOf(1, 100, nowMs)[:100]))
 	witness, err = b.open().JudgeStart(witness)
 	check(err)
 	kept = b.log("t", 0)
@@ -71,7 +72,7 @@ func usedLogDir(t testing.TB) (*broker, Witness) {
 func FuzzLogDir(f *testing.F) {
 	used, witness := usedLogDir(f)
 	before := contentsBelow(f, used.dirs[0], ".")
-	isSegment := func(name string) bool { return strings.HasSuffix(name, logSuffix) }
+	isSegment := func(name string) bool { return strings.HasSuffix(name, logfile.LogSuffix) }
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(before)), isSegment)
 	for i, name := range names {
 		f.Add(uint8(i), uint16(0), []byte(before[name]), true, i%2 == 0)
@@ -88,7 +89,7 @@ func FuzzLogDir(f *testing.F) {
 			return slices.Replace(old, from, min(from+len(data), len(old)), data...)
 		})
 		if killed {
-			_ = b.dirs[0].Remove(cleanShutdownFile) // it exists
+			_ = b.dirs[0].Remove(logfile.CleanShutdown) // it exists
 		}
 		if m, err := Open(t.Context(), b.options()); err == nil {
 			_, _ = m.JudgeStart(witness)

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/fuzz"
 )
 
@@ -23,11 +25,11 @@ func FuzzDecodeOffsets(f *testing.F) {
 	f.Add([]byte("0\n99999999999\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(b))
-		got, err := decodeOffsets(b)
+		got, err := logfile.DecodeOffsets(b)
 		if err != nil {
 			return
 		}
-		again, err := decodeOffsets(encodeOffsets(got))
+		again, err := logfile.DecodeOffsets(logfile.EncodeOffsets(got))
 		if err != nil || !cmp.Equal(got, again) {
 			t.Errorf("%v, again %v, %v", got, again, err)
 		}
@@ -39,11 +41,11 @@ func FuzzDecodeEpochs(f *testing.F) {
 	f.Add([]byte("0\n1\n-1 0\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(b))
-		got, err := decodeEpochs(b)
+		got, err := logfile.DecodeEpochs(b)
 		if err != nil {
 			return
 		}
-		again, err := decodeEpochs(encodeEpochs(got))
+		again, err := logfile.DecodeEpochs(logfile.EncodeEpochs(got))
 		if err != nil || len(again) != len(got) {
 			t.Errorf("%v, again %v, %v", got, again, err)
 		}
@@ -98,20 +100,20 @@ func FuzzDecodeMeta(f *testing.F) {
 	f.Add([]byte("#\n#date\nbroker.id=0\nversion=0\ncluster.id=x\n"))
 	f.Add([]byte("version: 0\ntopic_id: iXSowKrDRC-SdTPijpkHgQ"))
 	f.Add([]byte("begin 1 a - b whole\nboot c\nmarks 1\n+ iXSowKrDRC-SdTPijpkHgQ 0 t"))
-	f.Add([]byte("t-0 0:10 5:20"))
+	f.Add([]byte(testID.String() + " 0 0:10 5:20"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(b))
-		_, _ = decodeMeta(b)
+		_, _ = logfile.DecodeMeta(b)
 		var checked []byte // random changes would never pass the checksums
 		for line := range strings.SplitSeq(string(b), "\n") {
-			checked = append(checked, registerLine(line)...)
+			checked = fmt.Appendf(checked, "%08x %s\n", crc32.Checksum([]byte(line), castagnoli), line)
 		}
 		for _, data := range [][]byte{b, checked} {
-			decodeRegister(data)
-			decodeSegmentList("t-0", data)
+			logfile.DecodeRegister(data)
+			logfile.DecodeSegmentList(testID, 0, data)
 		}
-		if id, err := decodePartitionMeta(b); err == nil && !id.IsZero() {
-			again, err := decodePartitionMeta(encodePartitionMeta(id))
+		if id, err := logfile.DecodePartitionMeta(b); err == nil && !id.IsZero() {
+			again, err := logfile.DecodePartitionMeta(logfile.EncodePartitionMeta(id))
 			if err != nil || again != id {
 				t.Errorf("%s, again %s, %v", id, again, err)
 			}
@@ -136,14 +138,14 @@ func FuzzIndexAndSegmentFiles(f *testing.F) {
 		if b, _, err := record.NextBatch(log); err == nil { // random changes would never pass the checksum
 			binary.BigEndian.PutUint32(b.Raw[17:], crc32.Checksum(b.Raw[21:], castagnoli))
 		}
-		files := map[string][]byte{indexSuffix: index, timeIndexSuffix: timeIndex, logSuffix: log}
+		files := map[string][]byte{logfile.IndexSuffix: index, logfile.TimeIndexSuffix: timeIndex, logfile.LogSuffix: log}
 		for suffix, data := range files {
-			if err := vfs.WriteFile(m, "t-0/"+fileName(0, suffix), data); err != nil {
+			if err := vfs.WriteFile(m, "t-0/"+logfile.Name(0, suffix), data); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if clean {
-			if err := vfs.WriteFile(m, cleanShutdownFile, nil); err != nil {
+			if err := vfs.WriteFile(m, logfile.CleanShutdown, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -169,18 +171,18 @@ func FuzzIndexAndSegmentFiles(f *testing.F) {
 }
 
 func TestFilesAreKafkasByteForByte(t *testing.T) {
-	got := string(encodeOffsets(map[cluster.TopicPartition]int64{tp("t3", 2): 0, tp("t3", 0): 5, tp("a_b", 1): 1 << 40}))
+	got := string(logfile.EncodeOffsets(map[cluster.TopicPartition]int64{tp("t3", 2): 0, tp("t3", 0): 5, tp("a_b", 1): 1 << 40}))
 	if want := "0\n3\na_b 1 1099511627776\nt3 0 5\nt3 2 0\n"; got != want {
 		t.Errorf("checkpoint %q, want %q", got, want)
 	}
-	if got, want := string(encodeEpochs([]epochEntry{{0, 0}, {4, 17}})), "0\n2\n0 0\n4 17\n"; got != want {
+	if got, want := string(logfile.EncodeEpochs([]logfile.EpochStart{{Epoch: 0, Start: 0}, {Epoch: 4, Start: 17}})), "0\n2\n0 0\n4 17\n"; got != want {
 		t.Errorf("epochs %q, want %q", got, want)
 	}
 	id, err := cluster.ParseTopicID("iXSowKrDRC-SdTPijpkHgQ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := string(encodePartitionMeta(id)), "version: 0\ntopic_id: iXSowKrDRC-SdTPijpkHgQ"; got != want {
+	if got, want := string(logfile.EncodePartitionMeta(id)), "version: 0\ntopic_id: iXSowKrDRC-SdTPijpkHgQ"; got != want {
 		t.Errorf("partition.metadata %q, want %q", got, want)
 	}
 	for in, want := range map[string]string{
@@ -194,7 +196,7 @@ func TestFilesAreKafkasByteForByte(t *testing.T) {
 		"0\n1\na\t0   17\n": "<nil>",
 		"":                  "<nil>",
 	} {
-		_, err := decodeOffsets([]byte(in))
+		_, err := logfile.DecodeOffsets([]byte(in))
 		if got := "<nil>"; err != nil {
 			got = err.Error()
 			if got != want {

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
@@ -11,12 +10,8 @@ import (
 	"sync"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/storage/logfile"
 )
-
-// An index file is a sequence of big-endian entries that are sorted by both of their fields. Offset index: relative
-// offset int32, position int32. Time index: timestamp int64, relative offset int32 (Kafka: OffsetIndex, TimeIndex).
-// Kafka preallocates the files of the active segment and truncates them when it rolls or closes. Here they are always
-// as long as their entries, which Kafka can read.
 
 // indexEntry is one entry: offset index {relative offset, position}, time index {timestamp, relative offset}.
 type indexEntry struct {
@@ -47,26 +42,11 @@ type index struct {
 	final  indexEntry   // the last entry, if there is any
 }
 
-const (
-	offsetEntryWidth = 8
-	timeEntryWidth   = 12
-)
+func (x *index) put(b []byte, e indexEntry) { logfile.PutIndexEntry(b, x.width, e.key, e.val) }
 
-func (x *index) put(b []byte, e indexEntry) {
-	if x.width == timeEntryWidth {
-		binary.BigEndian.PutUint64(b, uint64(e.key))
-		binary.BigEndian.PutUint32(b[8:], uint32(e.val))
-		return
-	}
-	binary.BigEndian.PutUint32(b, uint32(e.key))
-	binary.BigEndian.PutUint32(b[4:], uint32(e.val))
-}
-
-func (x *index) get(b []byte) indexEntry {
-	if x.width == timeEntryWidth {
-		return indexEntry{int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))}
-	}
-	return indexEntry{int64(int32(binary.BigEndian.Uint32(b))), int32(binary.BigEndian.Uint32(b[4:]))}
+func (x *index) get(b []byte) (e indexEntry) {
+	e.key, e.val = logfile.IndexEntry(b, x.width)
+	return e
 }
 
 // encode returns the entries as bytes.
@@ -89,7 +69,7 @@ func (x *index) count() int {
 // the roll (Kafka: TimeIndex).
 func (x *index) full(maxBytes int) bool {
 	limit := maxBytes / x.width
-	if x.width == timeEntryWidth {
+	if x.width == logfile.TimeEntryWidth {
 		limit--
 	}
 	return x.count() >= limit
@@ -347,7 +327,7 @@ func (x *index) truncate(n int) error {
 // truncateBelow removes entries for offsets at or after the given relative offset (Kafka: truncateTo).
 func (x *index) truncateBelow(rel int64) error {
 	keep := func(e indexEntry) bool { return e.key < rel }
-	if x.width == timeEntryWidth {
+	if x.width == logfile.TimeEntryWidth {
 		keep = func(e indexEntry) bool { return int64(e.val) < rel }
 	}
 	v := x.ownView()
@@ -379,7 +359,7 @@ func (x *index) load(size int64) error {
 		return err
 	}
 	follows := x.stored == 1 || x.final.key > first.key // false for zeros, which Kafka or a damaged disk may leave
-	if x.width == timeEntryWidth && x.final == (indexEntry{}) {
+	if x.width == logfile.TimeEntryWidth && x.final == (indexEntry{}) {
 		follows = false
 	}
 	if !follows || x.final.val < 0 || first.val < 0 {

@@ -8,11 +8,8 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
-
-// keepFile is an empty file in the directory of a log that the coordination store does not know, although the log is
-// newer than the store's data. No other replica may have its records. Kafka ignores the file.
-const keepFile = "keep"
 
 // Keep marks a log durably so that its records are never removed. Retention and compaction skip it, and its deletion
 // renames the directory to a name that ends in "-stray". A log without records gets no mark.
@@ -25,7 +22,7 @@ func (l *Log) Keep() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.markDurably(keepFile); err != nil {
+	if err := l.markDurably(logfile.Keep); err != nil {
 		return l.ioError(err)
 	}
 	l.kept.Store(true)
@@ -42,7 +39,7 @@ func (l *Log) Release() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := removeIfThere(l.dir.fs.Remove(l.path(keepFile))); err != nil {
+	if err := removeIfThere(l.dir.fs.Remove(l.path(logfile.Keep))); err != nil {
 		return l.ioError(err)
 	}
 	l.kept.Store(false)
@@ -93,7 +90,7 @@ func (m *Manager) Kept() []KeptLog {
 
 // addStray notes a directory whose name ends in "-stray".
 func (d *logDir) addStray(name string) {
-	tp, _ := parsePartitionDir(name[:strings.LastIndexByte(name, '.')]) // only for display
+	tp, _, _ := logfile.ParseDir(name) // only for display
 	d.aside.Lock()
 	defer d.aside.Unlock()
 	d.aside.strays = append(d.aside.strays, KeptLog{tp, path.Join(d.path, name)})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 func strays(t *testing.T, b *broker) []string {
@@ -15,7 +16,7 @@ func strays(t *testing.T, b *broker) []string {
 	}
 	var out []string
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), strayDirSuffix) {
+		if strings.HasSuffix(e.Name(), logfile.StrayDirSuffix) {
 			out = append(out, e.Name())
 		}
 	}
@@ -90,9 +91,9 @@ func TestAKeptLogIsListedUntilAPersonRemovesIt(t *testing.T) {
 	}
 	want("after the mark", "/t-0")
 	b.deleteTopicOf(tp("t", 0))
-	want("after the deletion", strayDirSuffix)
+	want("after the deletion", logfile.StrayDirSuffix)
 	b = b.kill().open()
-	want("after a restart", strayDirSuffix)
+	want("after a restart", logfile.StrayDirSuffix)
 	if err := b.dirs[0].RemoveAll(strays(t, b)[0]); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,10 @@
 package commitlog
 
-import "sync"
+import (
+	"sync"
+
+	"klamm/internal/storage/logfile"
+)
 
 // batchPlace is the position and the size of a batch in its segment.
 type batchPlace struct {
@@ -34,7 +38,7 @@ func (a *lastAppend) at(offset int64) (batchPlace, bool) {
 func (s *segment) placeOf(offset, upTo int64) (place batchPlace, found bool, err error) {
 	if place, ok := s.last.at(offset); ok && place.position+int64(place.size) <= upTo {
 		// An error of opening the file must fail this partition now. Later it would close the connection.
-		_, err = s.file(logSuffix, false)
+		_, err = s.file(logfile.LogSuffix, false)
 		return place, err == nil, err
 	}
 	at, found, err := s.find(offset, upTo)

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // loadState is the information of a log dir about a log before it is loaded.
@@ -73,7 +74,7 @@ func (l *Log) load(at loadState) error {
 	if end < at.start && ld.stopped {
 		// After a clean shutdown the end of a log is never before its start.
 		l.m.log.Warn("ignoring a log start offset beyond the end of a cleanly closed log",
-			"partition", l.tp.String(), "start", at.start, "end", end, "file", logStartFile)
+			"partition", l.tp.String(), "start", at.start, "end", end, "file", logfile.LogStarts)
 		ld.at.start = 0
 		l.start.Store((*l.segments.Load())[0].base)
 	} else if end < at.start {
@@ -114,7 +115,7 @@ func (ld *loader) list() error {
 	for _, e := range entries {
 		name := e.Name()
 		if e.IsDir() {
-			if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, lostPrefix) {
+			if strings.HasPrefix(name, logfile.CutPrefix) || strings.HasPrefix(name, logfile.LostPrefix) {
 				if err := ld.foundAside(e); err != nil {
 					return err
 				}
@@ -122,32 +123,32 @@ func (ld *loader) list() error {
 			continue
 		}
 		switch name {
-		case movedHereFile:
+		case logfile.MovedHere:
 			ld.l.movedHere = true
-		case gapsFile:
+		case logfile.HasGaps:
 			ld.l.hasGaps = true
-		case keepFile:
+		case logfile.Keep:
 			ld.l.kept.Store(true)
 		}
-		if isSegmentList(name) {
+		if logfile.IsSegmentList(name) {
 			if err := ld.foundSegmentList(name); err != nil {
 				return err
 			}
 			continue
 		}
-		if strings.HasSuffix(name, cleanedSuffix) {
-			if offset, _, ok := parseFileName(name); ok {
+		if strings.HasSuffix(name, logfile.CleanedSuffix) {
+			if offset, _, ok := logfile.ParseName(name); ok {
 				minCleaned = min(minCleaned, offset)
 			}
 		}
-		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, cleanedSuffix) || strings.HasSuffix(name, ".tmp") {
+		if strings.HasSuffix(name, logfile.DeletedSuffix) || strings.HasSuffix(name, logfile.CleanedSuffix) || strings.HasSuffix(name, ".tmp") {
 			if err := ld.remove(name); err != nil {
 				return err
 			}
 			continue
 		}
 		size := int64(-1)
-		if _, _, ok := parseFileName(name); ok { // the sizes of checkpoints are not needed
+		if _, _, ok := logfile.ParseName(name); ok { // the sizes of checkpoints are not needed
 			fi, err := e.Info()
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -161,7 +162,7 @@ func (ld *loader) list() error {
 	}
 	// A ".swap" next to a later ".cleaned" belongs to an unfinished split. The original segments still exist.
 	for name := range ld.files {
-		if offset, _, ok := parseFileName(name); ok && strings.HasSuffix(name, swapSuffix) && offset >= minCleaned {
+		if offset, _, ok := logfile.ParseName(name); ok && strings.HasSuffix(name, logfile.SwapSuffix) && offset >= minCleaned {
 			if err := ld.remove(name); err != nil {
 				return err
 			}
@@ -182,8 +183,8 @@ func (ld *loader) finishSwaps() error {
 	}
 	low, high := int64(math.MaxInt64), int64(math.MinInt64)
 	for name, size := range ld.files {
-		offset, suffix, ok := parseFileName(name)
-		if !ok || suffix != logSuffix+swapSuffix {
+		offset, suffix, ok := logfile.ParseName(name)
+		if !ok || suffix != logfile.LogSuffix+logfile.SwapSuffix {
 			continue
 		}
 		next, err := ld.nextOffset(name, offset, size)
@@ -193,8 +194,8 @@ func (ld *loader) finishSwaps() error {
 		low, high = min(low, offset), max(high, next)
 	}
 	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
-		offset, suffix, ok := parseFileName(name)
-		if !ok || strings.HasSuffix(suffix, swapSuffix) || suffix == snapshotSuffix || offset < low || offset >= high {
+		offset, suffix, ok := logfile.ParseName(name)
+		if !ok || strings.HasSuffix(suffix, logfile.SwapSuffix) || suffix == logfile.SnapshotSuffix || offset < low || offset >= high {
 			continue
 		}
 		if err := ld.remove(name); err != nil {
@@ -202,7 +203,7 @@ func (ld *loader) finishSwaps() error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
-		final, swap := strings.CutSuffix(name, swapSuffix)
+		final, swap := strings.CutSuffix(name, logfile.SwapSuffix)
 		if !swap {
 			continue
 		}
@@ -217,7 +218,7 @@ func (ld *loader) finishSwaps() error {
 
 func (ld *loader) hasSwaps() bool {
 	for name := range ld.files {
-		if strings.HasSuffix(name, swapSuffix) {
+		if strings.HasSuffix(name, logfile.SwapSuffix) {
 			return true
 		}
 	}
@@ -247,19 +248,19 @@ func (ld *loader) nextOffset(name string, base, size int64) (int64, error) {
 func (ld *loader) readPartitionMeta() error {
 	l := ld.l
 	var id cluster.TopicID
-	if _, ok := ld.files[partitionMetaFile]; ok {
-		data, err := vfs.ReadFile(l.dir.fs, l.path(partitionMetaFile))
+	if _, ok := ld.files[logfile.PartitionMeta]; ok {
+		data, err := vfs.ReadFile(l.dir.fs, l.path(logfile.PartitionMeta))
 		if err != nil {
 			return err
 		}
-		if id, err = decodePartitionMeta(data); err != nil {
+		if id, err = logfile.DecodePartitionMeta(data); err != nil {
 			l.m.log.Warn("partition.metadata is damaged, reading the topic id from the log dir's list of replicas or the next LeaderAndIsr request",
 				"partition", l.tp.String(), "dir", l.dir.path, "err", err)
 			id = cluster.TopicID{}
 		}
 	}
 	if !id.IsZero() {
-		if held := l.dir.register.held[l.tp].id; held != id && !l.future.Load() {
+		if held := l.dir.register.held[l.tp].ID; held != id && !l.future.Load() {
 			l.otherID = held
 		}
 		l.topicID.Store(&id)
@@ -267,7 +268,7 @@ func (ld *loader) readPartitionMeta() error {
 		return nil
 	}
 	if id = l.TopicID(); id.IsZero() { // only Open uses the register's id
-		id = l.dir.register.held[l.tp].id
+		id = l.dir.register.held[l.tp].ID
 	}
 	if l.future.Load() || id.IsZero() {
 		return nil
@@ -285,20 +286,20 @@ func (ld *loader) openSegments() error {
 	}
 	var list []*segment
 	for _, name := range slices.Sorted(maps.Keys(ld.files)) {
-		offset, suffix, ok := parseFileName(name)
+		offset, suffix, ok := logfile.ParseName(name)
 		if !ok {
 			continue
 		}
 		switch suffix {
-		case snapshotSuffix:
+		case logfile.SnapshotSuffix:
 			l.producers.snapshots = append(l.producers.snapshots, offset)
-		case indexSuffix, timeIndexSuffix, txnIndexSuffix:
-			if _, ok := ld.files[fileName(offset, logSuffix)]; !ok {
+		case logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix:
+			if _, ok := ld.files[logfile.Name(offset, logfile.LogSuffix)]; !ok {
 				if err := ld.remove(name); err != nil {
 					return err
 				}
 			}
-		case logSuffix:
+		case logfile.LogSuffix:
 			s := l.newSegment(offset)
 			s.size.Store(ld.files[name])
 			list = append(list, s)
@@ -324,7 +325,7 @@ func (ld *loader) openSegments() error {
 
 // openIndexesOf opens the indexes of a segment, or notes that they have to be rebuilt. aborted is the stored summary
 // of its transaction index.
-func (ld *loader) openIndexesOf(s *segment, aborted txnSummary) {
+func (ld *loader) openIndexesOf(s *segment, aborted logfile.TxnSummary) {
 	l := ld.l
 	if err := ld.openIndexes(s); err != nil {
 		if crashed := !ld.at.clean && errors.Is(err, errIndexMissing); !crashed {
@@ -343,7 +344,7 @@ func (ld *loader) openIndexes(s *segment) error {
 		return nil
 	}
 	for _, x := range []*index{&s.offsets, &s.times} {
-		size, ok := ld.files[fileName(s.base, x.name)]
+		size, ok := ld.files[logfile.Name(s.base, x.name)]
 		if !ok {
 			return fmt.Errorf("%s: %w", s.path(x.name), errIndexMissing)
 		}
@@ -356,7 +357,7 @@ func (ld *loader) openIndexes(s *segment) error {
 		s.files.made[fileSlot(x.name)] = true
 	}
 	if e, ok := s.offsets.last(); ok && int64(e.val) >= s.size.Load() {
-		return fmt.Errorf("index %s points to byte %d of a log of %d bytes", s.path(indexSuffix), e.val, s.size.Load())
+		return fmt.Errorf("index %s points to byte %d of a log of %d bytes", s.path(logfile.IndexSuffix), e.val, s.size.Load())
 	}
 	if last, ok := s.times.last(); ok {
 		s.maxTimestamp, s.maxTimestampAt, s.unchecked = last.key, s.base+int64(last.val), true
@@ -370,8 +371,8 @@ func (ld *loader) openIndexes(s *segment) error {
 }
 
 // openAborted reads a segment's transaction index and compares it with its stored summary.
-func (ld *loader) openAborted(s *segment, saved txnSummary) error {
-	if _, ok := ld.files[fileName(s.base, txnIndexSuffix)]; ok {
+func (ld *loader) openAborted(s *segment, saved logfile.TxnSummary) error {
+	if _, ok := ld.files[logfile.Name(s.base, logfile.TxnIndexSuffix)]; ok {
 		if err := s.aborted.load(); err != nil {
 			return err
 		}
@@ -393,12 +394,12 @@ func (ld *loader) recoverFrom() int {
 func (ld *loader) rebuildIndexes() error {
 	for _, s := range ld.staleIndexes {
 		if err := ld.reindex(s); err != nil {
-			return fmt.Errorf("rebuild the indexes of %s/%s: %w", ld.l.dir.path, s.path(logSuffix), err)
+			return fmt.Errorf("rebuild the indexes of %s/%s: %w", ld.l.dir.path, s.path(logfile.LogSuffix), err)
 		}
 	}
 	for _, s := range ld.staleAborted {
 		if err := ld.findAborted(s); err != nil {
-			return fmt.Errorf("rebuild the transaction index of %s/%s: %w", ld.l.dir.path, s.path(logSuffix), err)
+			return fmt.Errorf("rebuild the transaction index of %s/%s: %w", ld.l.dir.path, s.path(logfile.LogSuffix), err)
 		}
 	}
 	return nil
@@ -428,7 +429,7 @@ func (ld *loader) reindex(s *segment) error {
 		ld.l.m.log.Error("a segment is damaged: its records from this offset on cannot be read. Check the disk", "partition", ld.l.tp.String(), "dir", ld.l.dir.path,
 			"offset", next, "err", err)
 	}
-	if markers && s.aborted.summary().count == 0 && !slices.Contains(ld.staleAborted, s) {
+	if markers && s.aborted.summary().Count == 0 && !slices.Contains(ld.staleAborted, s) {
 		ld.staleAborted = append(ld.staleAborted, s) // the cause of the missing indexes may have removed this one, too
 	}
 	if err := ld.finishIndexes(s); err != nil {
@@ -446,7 +447,7 @@ func (ld *loader) findAborted(s *segment) error {
 	if err := ld.l.rebuildProducers(max(s.base, ld.l.start.Load())); err != nil {
 		return err
 	}
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
@@ -527,14 +528,14 @@ func (ld *loader) checkEpochs(end int64) error {
 
 func (ld *loader) loadEpochs() error {
 	l := ld.l
-	if _, ok := ld.files[leaderEpochFile]; ok {
-		data, err := vfs.ReadFile(l.dir.fs, l.path(leaderEpochFile))
+	if _, ok := ld.files[logfile.LeaderEpochs]; ok {
+		data, err := vfs.ReadFile(l.dir.fs, l.path(logfile.LeaderEpochs))
 		if err != nil {
 			return err
 		}
-		entries, err := decodeEpochs(data)
+		entries, err := logfile.DecodeEpochs(data)
 		if err == nil && len(entries) > 0 {
-			l.epochs.entries, l.loadedEpoch = entries, entries[len(entries)-1].epoch
+			l.epochs.entries, l.loadedEpoch = entries, entries[len(entries)-1].Epoch
 			return nil
 		}
 		if err != nil {

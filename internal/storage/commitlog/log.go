@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // OffsetMetadata is an offset and the position of its batch in the segment files.
@@ -69,15 +70,15 @@ type Log struct {
 
 	onDisk atomic.Bool // the partition's directory exists; set while mu is held
 	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock
-	// abortedCounts is the contents of abortedCountsFile without the header lines. Guarded by saving.
+	// abortedCounts is the contents of logfile.TxnSummaries. Guarded by saving.
 	abortedCounts struct {
-		lines  string
-		synced bool
+		summaries       map[int64]logfile.TxnSummary
+		synced, damaged bool
 	}
 	segmentList      string // the last name of the segment list, or "". Guarded by saving
 	segmentListStale bool   // the segment list has to be written. Guarded by saving
 	// lostSegments is nil unless segments were missing when the log was loaded.
-	lostSegments atomic.Pointer[[]segmentEntry]
+	lostSegments atomic.Pointer[[]logfile.ListedSegment]
 
 	// namesDirty is set when file names appear or change. The flush that syncs the directory clears it.
 	namesDirty atomic.Bool
@@ -98,9 +99,9 @@ type Log struct {
 	touchedMs int64           // time when touched was last set
 	unsynced  bool            // the last write of these files may not be durable
 	settled   int             // number of times that the log was settled, at most settleDoublings
-	movedHere bool            // movedHereFile exists; only used while loading
+	movedHere bool            // logfile.MovedHere exists; only used while loading
 	otherID   cluster.TopicID // in the log dir's register if partition.metadata has another one; set while loading
-	hasGaps   bool            // gapsFile exists
+	hasGaps   bool            // logfile.HasGaps exists
 	// loadedEpoch is the latest epoch in the file at the start, or NoLeaderEpoch. Set while loading.
 	loadedEpoch cluster.LeaderEpoch
 	// savedStart is the highest start offset that the checkpoint may hold, if that is above the log's own.
@@ -206,7 +207,7 @@ func (l *Log) Segments() int { return len(*l.segments.Load()) }
 // LatestEpoch returns the latest leader epoch of the log.
 func (l *Log) LatestEpoch() (cluster.LeaderEpoch, bool) {
 	e, ok := l.epochs.latest()
-	return e.epoch, ok
+	return e.Epoch, ok
 }
 
 // HighestEpoch is like LatestEpoch, but includes a leadership without records from before this start.
@@ -354,7 +355,7 @@ func (l *Log) writePartitionMeta() error {
 	}
 	// Write in place, without a rename: the file is written before the first record, and a partial one counts as
 	// missing.
-	if err := vfs.WriteFile(l.dir.fs, l.path(partitionMetaFile), encodePartitionMeta(id)); err != nil {
+	if err := vfs.WriteFile(l.dir.fs, l.path(logfile.PartitionMeta), logfile.EncodePartitionMeta(id)); err != nil {
 		return err
 	}
 	l.metaDone = true

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // logDir is one log dir.
@@ -41,7 +43,7 @@ type logDir struct {
 	// vanished has the replicas whose directories this start has missed, although a checkpoint lists them.
 	vanished []cluster.TopicPartition
 
-	probing sync.Mutex // held while probeFile exists
+	probing sync.Mutex // held while logfile.Probe exists
 
 	aside struct {
 		sync.Mutex // guards the fields below; a leaf lock
@@ -83,6 +85,15 @@ func (d *logDir) ioError(err error) *StorageError {
 	return d.fail(err)
 }
 
+// readOwn reads a file in one of klamm's own formats. The error is a *logfile.VersionError for a later version.
+func (d *logDir) readOwn(name string) ([]byte, error) {
+	data, err := vfs.ReadFile(d.fs, name)
+	if err != nil {
+		return nil, err
+	}
+	return data, logfile.CheckVersion(path.Join(d.path, name), data)
+}
+
 // writeCheckpoint durably replaces a checkpoint file, unless the contents are the same. The file has an entry for each
 // log on disk for which offset returns one. The method reads the offsets while it holds the file's lock, so that older
 // offsets never replace newer ones.
@@ -98,7 +109,7 @@ func (d *logDir) writeCheckpoint(name string, logs []*Log, offset func(*Log) (in
 			offsets[l.tp] = o
 		}
 	}
-	data := encodeOffsets(offsets)
+	data := logfile.EncodeOffsets(offsets)
 	if last, ok := d.checkpoints.written[name]; ok && bytes.Equal(last, data) {
 		return nil
 	}
@@ -119,7 +130,7 @@ func (d *logDir) prune(name string, offsets map[cluster.TopicPartition]int64, fo
 	}
 	d.checkpoints.Lock()
 	defer d.checkpoints.Unlock()
-	d.checkpoints.written[name] = encodeOffsets(offsets)
+	d.checkpoints.written[name] = logfile.EncodeOffsets(offsets)
 	return vfs.WriteFileAtomic(d.fs, name, d.checkpoints.written[name])
 }
 

@@ -2,12 +2,12 @@ package commitlog
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // A segment is lost if the segment list has it, and its file is missing or has another size at a start. It is also
@@ -19,7 +19,7 @@ import (
 func (l *Log) HasLostSegments() bool { return l.lostSegments.Load() != nil }
 
 // lostEntries returns the lost segments, sorted by base offset.
-func (l *Log) lostEntries() []segmentEntry {
+func (l *Log) lostEntries() []logfile.ListedSegment {
 	if lost := l.lostSegments.Load(); lost != nil {
 		return *lost
 	}
@@ -29,6 +29,9 @@ func (l *Log) lostEntries() []segmentEntry {
 // foundSegmentList keeps the newest of the directory's segment lists, and removes the other one.
 func (ld *loader) foundSegmentList(name string) error {
 	l := ld.l
+	if _, err := l.dir.readOwn(l.path(name)); removeIfThere(err) != nil {
+		return err // before a recovery changes the log
+	}
 	older := min(l.segmentList, name)
 	if l.segmentList = max(l.segmentList, name); older == "" || older == l.segmentList {
 		return nil
@@ -37,12 +40,12 @@ func (ld *loader) foundSegmentList(name string) error {
 }
 
 // readSegmentList returns the entries of the segment list.
-func (l *Log) readSegmentList() ([]segmentEntry, error) {
+func (l *Log) readSegmentList() ([]logfile.ListedSegment, error) {
 	if l.segmentList == "" {
 		return nil, nil
 	}
 	data, err := vfs.ReadFile(l.dir.fs, l.path(l.segmentList))
-	return decodeSegmentList(l.segmentListOwner(), data), removeIfThere(err)
+	return logfile.DecodeSegmentList(l.TopicID(), l.tp.Partition, data), removeIfThere(err)
 }
 
 // checkSegments compares the segments of a loaded log with their list.
@@ -54,16 +57,16 @@ func (ld *loader) checkSegments() error {
 	}
 	lost, outdated := ld.matchSegments(entries)
 	for _, s := range ld.beforeGaps {
-		if !slices.ContainsFunc(entries, func(e segmentEntry) bool { return e.base == s.base }) {
-			lost = append(lost, segmentEntry{base: s.base, size: s.size.Load() + 1, lost: true})
+		if !slices.ContainsFunc(entries, func(e logfile.ListedSegment) bool { return e.Base == s.base }) {
+			lost = append(lost, logfile.ListedSegment{Base: s.base, Size: s.size.Load() + 1, Lost: true})
 		}
 	}
 	if len(lost) > 0 {
-		slices.SortFunc(lost, func(a, b segmentEntry) int { return cmp.Compare(a.base, b.base) })
+		slices.SortFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
 		l.lostSegments.Store(&lost)
 		l.incomplete.Store(true)
 		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
-			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
 	}
 	if len(entries) < l.Segments()-1 {
 		l.m.later(l)
@@ -83,23 +86,23 @@ func (ld *loader) checkSegments() error {
 
 // matchSegments notes which segments are listed, and returns the entries of lost ones. outdated is set if an entry has
 // to leave the list.
-func (ld *loader) matchSegments(entries []segmentEntry) (lost []segmentEntry, outdated bool) {
+func (ld *loader) matchSegments(entries []logfile.ListedSegment) (lost []logfile.ListedSegment, outdated bool) {
 	list := *ld.l.segments.Load()
 	for _, e := range entries {
-		i := floorSegment(list, e.base)
+		i := floorSegment(list, e.Base)
 		var size int64 = -1
-		if i >= 0 && list[i].base == e.base {
+		if i >= 0 && list[i].base == e.Base {
 			size = list[i].size.Load()
 		}
 		switch {
-		case i == len(list)-1 && size >= e.size: // it is the active segment again, and checkEnd has judged the log's end
+		case i == len(list)-1 && size >= e.Size: // it is the active segment again, and checkEnd has judged the log's end
 			outdated = true
-		case size == e.size, size > e.size && e.lost:
+		case size == e.Size, size > e.Size && e.Lost:
 			list[i].listing = listed
 		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
 			outdated = true
 		default:
-			lost = append(lost, segmentEntry{base: e.base, size: max(e.size, size+1), lost: true})
+			lost = append(lost, logfile.ListedSegment{Base: e.Base, Size: max(e.Size, size+1), Lost: true})
 		}
 	}
 	return lost, outdated
@@ -108,19 +111,19 @@ func (ld *loader) matchSegments(entries []segmentEntry) (lost []segmentEntry, ou
 // TruncateAtLostSegment truncates the log at its first lost segment, so that a follower fetches from there. It sets
 // the later records aside if the volume has space for them. It does nothing if no segment is lost.
 func (l *Log) TruncateAtLostSegment() error {
-	return l.resolveLostSegments(func(lost []segmentEntry) error {
+	return l.resolveLostSegments(func(lost []logfile.ListedSegment) error {
 		if !l.future.Load() { // afterwards only the log dir's register shows that records are missing
 			if err := l.dir.enter([]*Log{l}); err != nil {
 				return err
 			}
 		}
-		offset, list := lost[0].base, *l.segments.Load()
+		offset, list := lost[0].Base, *l.segments.Load()
 		keep := floorSegment(list, offset-1) + 1
 		if err := l.lowerRecoveryPoint(offset); err != nil {
 			return err
 		}
 		if l.hasSpaceForCopy(list[keep:], lost) {
-			if err := l.setAside(cutOff{why: "segment " + fileName(offset, logSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
+			if err := l.setAside(cutOff{why: "segment " + logfile.Name(offset, logfile.LogSuffix) + " was missing or too short", offset: offset, rest: list[keep:]}); err != nil {
 				return err
 			}
 		}
@@ -133,13 +136,13 @@ func (l *Log) TruncateAtLostSegment() error {
 
 // hasSpaceForCopy reports whether a second copy of segments, together with the lost ones, takes at most half of the
 // volume's free space.
-func (l *Log) hasSpaceForCopy(segments []*segment, lost []segmentEntry) bool {
+func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment) bool {
 	var need int64
 	for _, s := range segments {
 		need += s.size.Load()
 	}
 	for _, e := range lost {
-		need += e.size
+		need += e.Size
 	}
 	u, err := l.dir.fs.Usage()
 	return err != nil || need <= u.Usable/2
@@ -148,17 +151,17 @@ func (l *Log) hasSpaceForCopy(segments []*segment, lost []segmentEntry) bool {
 // GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment
 // is lost.
 func (l *Log) GiveUpLostSegments() error {
-	return l.resolveLostSegments(func(lost []segmentEntry) error {
+	return l.resolveLostSegments(func(lost []logfile.ListedSegment) error {
 		list := *l.segments.Load()
 		for _, e := range lost {
-			if i := floorSegment(list, e.base); i >= 0 && list[i].base == e.base {
+			if i := floorSegment(list, e.Base); i >= 0 && list[i].base == e.Base {
 				if err := list[i].dropTornBatch(); err != nil {
 					return err
 				}
 			}
 		}
 		l.m.log.Error("leading a partition without its lost segments: readers skip their records. If you have a backup, stop the broker and put the files back",
-			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", fileName(lost[0].base, logSuffix))
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
 		if err := l.noteLoss(lost); err != nil { // on a full disk, the partition is more important than the note
 			l.m.log.Warn("cannot write a note about lost segments, so klamm doctor will not report them", "partition", l.tp.String(), "err", err)
 		}
@@ -167,16 +170,16 @@ func (l *Log) GiveUpLostSegments() error {
 }
 
 // noteLoss describes lost segments in a directory of the log. Afterwards their gaps look like those of compaction.
-func (l *Log) noteLoss(lost []segmentEntry) error {
-	a, err := l.newAside(lostPrefix, lost[0].base)
+func (l *Log) noteLoss(lost []logfile.ListedSegment) error {
+	a, err := l.newAside(logfile.LostPrefix, lost[0].Base)
 	if err != nil {
 		return err
 	}
 	list, end := *l.segments.Load(), l.LogEndOffset()
-	if next := floorSegment(list, lost[len(lost)-1].base) + 1; next < len(list) {
+	if next := floorSegment(list, lost[len(lost)-1].Base) + 1; next < len(list) {
 		end = list[next].base
 	}
-	return a.finish(fmt.Sprintf("segments: %d\noffset: %d\nnext intact offset: %d\n", len(lost), a.Offset, end))
+	return a.finish(logfile.AboutLost(len(lost), a.Offset, end))
 }
 
 // dropTornBatch removes an incomplete batch from the end of a segment, because readers could not get past it.
@@ -202,7 +205,7 @@ func (s *segment) dropTornBatch() error {
 }
 
 // resolveLostSegments calls resolve with mu held, and then removes the lost segments from the list.
-func (l *Log) resolveLostSegments(resolve func(lost []segmentEntry) error) error {
+func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) error) error {
 	if !l.HasLostSegments() {
 		return nil
 	}

@@ -10,13 +10,14 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // removeSegment removes all files of a segment of t-0.
 func removeSegment(t *testing.T, b *broker, base int64) {
 	t.Helper()
-	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, snapshotSuffix} {
-		if err := removeIfThere(b.dirs[0].Remove("t-0/" + fileName(base, kind))); err != nil {
+	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.SnapshotSuffix} {
+		if err := removeIfThere(b.dirs[0].Remove("t-0/" + logfile.Name(base, kind))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -26,7 +27,7 @@ func removeSegment(t *testing.T, b *broker, base int64) {
 func withLostSegment(t *testing.T, test func(t *testing.T, b *broker, from, to int64)) {
 	shorten := func(size int) func(*testing.T, *broker, int64) {
 		return func(t *testing.T, b *broker, base int64) {
-			overwrite(t, b, "t-0/"+fileName(base, logSuffix), func(data []byte) []byte { return data[:size] })
+			overwrite(t, b, "t-0/"+logfile.Name(base, logfile.LogSuffix), func(data []byte) []byte { return data[:size] })
 		}
 	}
 	for how, lose := range map[string]func(*testing.T, *broker, int64){"removed": removeSegment, "emptied": shorten(0), "shortened": shorten(2000)} {
@@ -106,7 +107,7 @@ func TestANoteAboutLostSegmentsSurvivesARestart(t *testing.T) {
 		if len(notes) != 1 || notes[0].Offset != from {
 			t.Fatalf("the notes are %+v, want one about offset %d", notes, from)
 		}
-		about, err := vfs.ReadFile(b.dirs[0], "t-0/"+notes[0].name+"/"+aboutFile)
+		about, err := vfs.ReadFile(b.dirs[0], "t-0/"+notes[0].name+"/"+logfile.About)
 		if want := fmt.Sprintf("segments: 1\noffset: %d\nnext intact offset: %d\n", from, to); string(about) != want {
 			t.Errorf("the note is %q (%v), want %q", about, err, want)
 		}
@@ -123,7 +124,7 @@ func TestALogLeadsWithoutSpaceForTheNoteAboutLostSegments(t *testing.T) {
 	b, bases := segmented(t)
 	removeSegment(t, b, bases[1])
 	b.dirs[0] = vfs.NewFault(b.dirs[0], func(op vfs.Op) error {
-		if op.Kind == vfs.OpMkdir && strings.Contains(op.Name, lostPrefix) {
+		if op.Kind == vfs.OpMkdir && strings.Contains(op.Name, logfile.LostPrefix) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -181,8 +182,8 @@ func TestASegmentWithDeletedRecordsIsNotLost(t *testing.T) {
 
 func TestTheSegmentListOfAnotherPartitionIsIgnored(t *testing.T) {
 	b, bases := segmented(t)
-	overwrite(t, b, "t-0/"+segmentListName(bases[len(bases)-1]), func([]byte) []byte {
-		return encodeSegmentList(testID.String()+" 1", []segmentEntry{{base: 7, size: 100}})
+	overwrite(t, b, "t-0/"+logfile.SegmentListName(bases[len(bases)-1]), func([]byte) []byte {
+		return logfile.EncodeSegmentList(testID, 1, []logfile.ListedSegment{{Base: 7, Size: 100}})
 	})
 	b.open().wantMissing(cluster.NothingMissing)
 }
@@ -190,7 +191,7 @@ func TestTheSegmentListOfAnotherPartitionIsIgnored(t *testing.T) {
 func TestRetentionWorksIfTheSegmentListCannotBeWritten(t *testing.T) {
 	b, bases := segmented(t)
 	b.dirs[0] = vfs.NewFault(b.dirs[0], func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, segmentListPrefix) {
+		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, ".klamm_segments.") {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
@@ -305,7 +306,7 @@ func (m *Manager) CheckpointHighWatermarks() error {
 }
 
 func (m *Manager) checkpointHighWatermarks(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(highWatermarkFile, logs, func(l *Log) (int64, bool) { return l.HighWatermark(), true })
+	return d.writeCheckpoint(logfile.HighWatermarks, logs, func(l *Log) (int64, bool) { return l.HighWatermark(), true })
 }
 
 // checkpointAll writes all checkpoints of a dir.
@@ -315,7 +316,7 @@ func (m *Manager) checkpointAll(d *logDir, logs []*Log) error {
 
 // checkpointRecoveryPoints writes a dir's recovery points.
 func (m *Manager) checkpointRecoveryPoints(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(recoveryPointFile, logs, func(l *Log) (int64, bool) { return l.RecoveryPoint(), true })
+	return d.writeCheckpoint(logfile.RecoveryPoints, logs, func(l *Log) (int64, bool) { return l.RecoveryPoint(), true })
 }
 
 // SaveLogStarts makes the start offsets of logs durable, with one write for each log dir, so that deleted records do
@@ -333,11 +334,11 @@ func (m *Manager) SaveLogStarts(logs []*Log) error {
 // checkpointLogStarts writes the start offsets that differ from the first segment's name, or whose name may not be
 // durable.
 func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(logStartFile, logs, func(l *Log) (int64, bool) {
+	return d.writeCheckpoint(logfile.LogStarts, logs, func(l *Log) (int64, bool) {
 		if next := l.emptied.Load(); next != noOffset {
 			return next, true
 		}
-		if lost := l.lostEntries(); len(lost) > 0 && lost[0].base < (*l.segments.Load())[0].base {
+		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < (*l.segments.Load())[0].base {
 			return 0, false // the next start would take the lost records for deleted ones
 		}
 		start := l.LogStartOffset()

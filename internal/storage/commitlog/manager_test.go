@@ -18,6 +18,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config/configtest"
+	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -35,7 +36,7 @@ func TestStartRefusesForeignDirs(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			m := vfs.NewMem()
-			if err := vfs.WriteFile(m, metaFile, fmt.Appendf(nil, meta, tt.broker, tt.version, tt.cluster)); err != nil {
+			if err := vfs.WriteFile(m, logfile.Meta, fmt.Appendf(nil, meta, tt.broker, tt.version, tt.cluster)); err != nil {
 				t.Fatal(err)
 			}
 			_, err := Open(context.Background(), newBroker(t, m).options())
@@ -52,7 +53,7 @@ func TestStartRefusesForeignDirs(t *testing.T) {
 
 func TestMetaPropertiesAreWrittenAsKafkaDoes(t *testing.T) {
 	b := newBroker(t).open()
-	data, err := vfs.ReadFile(b.dirs[0], metaFile)
+	data, err := vfs.ReadFile(b.dirs[0], logfile.Meta)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func TestMetaPropertiesAreWrittenAsKafkaDoes(t *testing.T) {
 		t.Error(d)
 	}
 	m, found, err := ReadMeta([]DirSpec{{}, {FS: b.dirs[0]}, {FS: vfs.NewMem()}})
-	if want := (MetaProperties{ClusterID: "test-cluster", BrokerID: 1}); err != nil || !found || m != want {
+	if want := (logfile.MetaProperties{ClusterID: "test-cluster", BrokerID: 1}); err != nil || !found || m != want {
 		t.Errorf("read back %+v, %v, %v", m, found, err)
 	}
 }
@@ -121,7 +122,7 @@ func TestDeletedLogsAreRenamedThenRemovedAfterTheDelay(t *testing.T) {
 		for _, n := range names(t, b.dirs[0], ".") {
 			if strings.HasPrefix(n, "t-") {
 				dirs = append(dirs, n)
-				if got, ok := parsePartitionDir(n); ok || !isSpecialDir(n, deleteDirSuffix) {
+				if got, ok := logfile.ParsePartitionDir(n); ok || !logfile.IsSpecialDir(n, logfile.DeleteDirSuffix) {
 					t.Errorf("%s is read as %v", n, got)
 				}
 			}
@@ -156,7 +157,7 @@ func TestDeletedLogsAreRenamedThenRemovedAfterTheDelay(t *testing.T) {
 }
 
 func TestLongNamesAreCutTo255Bytes(t *testing.T) {
-	name := suffixedDirName(tp(strings.Repeat("x", 249), 12345), deleteDirSuffix)
+	name := logfile.SuffixedDirName(tp(strings.Repeat("x", 249), 12345), logfile.DeleteDirSuffix)
 	if len(name) != 255 || !strings.HasSuffix(name, "-delete") || !strings.Contains(name, "x-12345.") {
 		t.Errorf("%d bytes: %s", len(name), name)
 	}

@@ -1,29 +1,14 @@
 package commitlog
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
-
-const (
-	metaFile          = "meta.properties"
-	partitionMetaFile = "partition.metadata"
-)
-
-// MetaProperties is the contents of a log dir's meta.properties.
-type MetaProperties struct {
-	Version     int
-	ClusterID   string           // "" if absent
-	BrokerID    cluster.BrokerID // NoBroker if absent
-	DirectoryID string           // "" if absent; kept when the file is rewritten
-}
 
 // MetaMismatchError reports that a log dir belongs to another cluster or broker, or that its version is not supported.
 type MetaMismatchError struct {
@@ -38,67 +23,17 @@ func (e *MetaMismatchError) Error() string {
 	return fmt.Sprintf("%s: stored %s %q does not match the configured %q", e.File, e.Key, e.Stored, e.Wanted)
 }
 
-// encode returns the file as Kafka writes it in ZooKeeper mode: an empty comment, the date as a comment, then the
-// properties.
-func (m MetaProperties) encode(now time.Time) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "#\n#%s\n", now.UTC().Format("Mon Jan 02 15:04:05 MST 2006"))
-	fmt.Fprintf(&b, "broker.id=%d\nversion=%d\n", m.BrokerID, m.Version)
-	if m.DirectoryID != "" {
-		fmt.Fprintf(&b, "directory.id=%s\n", m.DirectoryID)
-	}
-	fmt.Fprintf(&b, "cluster.id=%s\n", m.ClusterID)
-	return b.Bytes()
-}
-
-// decodeMeta parses the simple Java properties that Kafka writes to this file: comments, and lines with key=value or
-// key:value.
-func decodeMeta(data []byte) (MetaProperties, error) {
-	m := MetaProperties{BrokerID: cluster.NoBroker}
-	sc := bufio.NewScanner(bytes.NewReader(data))
-	for sc.Scan() {
-		line := strings.TrimSpace(sc.Text())
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		sep := strings.IndexAny(line, "=:")
-		if sep < 0 {
-			return m, fmt.Errorf("line %q is not key=value", line)
-		}
-		key, value := strings.TrimSpace(line[:sep]), strings.TrimSpace(line[sep+1:])
-		switch key {
-		case "version":
-			v, err := strconv.Atoi(value)
-			if err != nil || v < 0 {
-				return m, fmt.Errorf("version %q is not a number", value)
-			}
-			m.Version = v
-		case "broker.id", "node.id":
-			id, err := strconv.ParseInt(value, 10, 32)
-			if err != nil {
-				return m, fmt.Errorf("%s %q is not a number", key, value)
-			}
-			m.BrokerID = cluster.BrokerID(id)
-		case "cluster.id":
-			m.ClusterID = value
-		case "directory.id":
-			m.DirectoryID = value
-		}
-	}
-	return m, sc.Err()
-}
-
 // readMetaOf reads one dir's file. found is false if there is none.
-func readMetaOf(fsys vfs.FS) (m MetaProperties, found bool, err error) {
-	data, err := vfs.ReadFile(fsys, metaFile)
+func readMetaOf(fsys vfs.FS) (m logfile.MetaProperties, found bool, err error) {
+	data, err := vfs.ReadFile(fsys, logfile.Meta)
 	if isNotExist(err) {
-		return MetaProperties{BrokerID: cluster.NoBroker}, false, nil
+		return logfile.MetaProperties{BrokerID: cluster.NoBroker}, false, nil
 	}
 	if err != nil {
 		return m, false, err
 	}
-	file := fsys.Path() + "/" + metaFile
-	if m, err = decodeMeta(data); err != nil {
+	file := fsys.Path() + "/" + logfile.Meta
+	if m, err = logfile.DecodeMeta(data); err != nil {
 		return m, false, fmt.Errorf("%s: %w", file, err)
 	}
 	if m.Version != 0 {
@@ -110,7 +45,7 @@ func readMetaOf(fsys vfs.FS) (m MetaProperties, found bool, err error) {
 // ReadMeta reads meta.properties of all dirs before the manager opens, to determine the stored broker id and cluster
 // id. It skips dirs that are offline or have no file. found is false if no dir has one. It returns a *MetaMismatchError
 // if two dirs disagree, or if a file has the KRaft version 1.
-func ReadMeta(dirs []DirSpec) (m MetaProperties, found bool, err error) {
+func ReadMeta(dirs []DirSpec) (m logfile.MetaProperties, found bool, err error) {
 	m.BrokerID = cluster.NoBroker
 	for _, d := range dirs {
 		if d.FS == nil {
@@ -127,16 +62,16 @@ func ReadMeta(dirs []DirSpec) (m MetaProperties, found bool, err error) {
 			m, found = one, true
 			continue
 		}
-		if err := one.mustMatch(d.FS, m.ClusterID, m.BrokerID); err != nil {
+		if err := metaMustMatch(one, d.FS, m.ClusterID, m.BrokerID); err != nil {
 			return m, false, err
 		}
 	}
 	return m, found, nil
 }
 
-// mustMatch compares the file with the expected values. Absent values match any.
-func (m MetaProperties) mustMatch(fsys vfs.FS, clusterID string, broker cluster.BrokerID) error {
-	file := fsys.Path() + "/" + metaFile
+// metaMustMatch compares the file with the expected values. Absent values match any.
+func metaMustMatch(m logfile.MetaProperties, fsys vfs.FS, clusterID string, broker cluster.BrokerID) error {
+	file := fsys.Path() + "/" + logfile.Meta
 	if m.ClusterID != "" && clusterID != "" && m.ClusterID != clusterID {
 		return &MetaMismatchError{File: file, Key: "cluster.id", Stored: m.ClusterID, Wanted: clusterID}
 	}
@@ -153,50 +88,15 @@ func claimMeta(fsys vfs.FS, clusterID string, broker cluster.BrokerID, openRegis
 	if err != nil {
 		return err
 	}
-	if err := m.mustMatch(fsys, clusterID, broker); err != nil {
+	if err := metaMustMatch(m, fsys, clusterID, broker); err != nil {
 		return err
 	}
 	if err := openRegister(!found); err != nil {
 		return err
 	}
-	want := MetaProperties{ClusterID: clusterID, BrokerID: broker, DirectoryID: m.DirectoryID}
+	want := logfile.MetaProperties{ClusterID: clusterID, BrokerID: broker, DirectoryID: m.DirectoryID}
 	if found && m == want {
 		return nil
 	}
-	return vfs.WriteFileAtomic(fsys, metaFile, want.encode(time.Now()))
-}
-
-// encodePartitionMeta returns the contents of partition.metadata, without a newline at the end, as in Kafka.
-func encodePartitionMeta(id cluster.TopicID) []byte {
-	return []byte("version: 0\ntopic_id: " + id.String())
-}
-
-// decodePartitionMeta parses partition.metadata. It returns the zero id for an empty file, which a crash can leave.
-func decodePartitionMeta(data []byte) (cluster.TopicID, error) {
-	if len(data) == 0 {
-		return cluster.TopicID{}, nil
-	}
-	lines := strings.Split(strings.TrimSuffix(string(data), "\n"), "\n")
-	if len(lines) != 2 {
-		return cluster.TopicID{}, fmt.Errorf("%d lines, not 2", len(lines))
-	}
-	version := strings.Fields(lines[0])
-	if len(version) != 2 || version[0] != "version:" {
-		return cluster.TopicID{}, fmt.Errorf("malformed line %q", lines[0])
-	}
-	if v, err := strconv.Atoi(version[1]); err != nil || v < 0 {
-		return cluster.TopicID{}, fmt.Errorf("unknown version %q", version[1])
-	}
-	topic := strings.Fields(lines[1])
-	if len(topic) != 2 || topic[0] != "topic_id:" {
-		return cluster.TopicID{}, fmt.Errorf("malformed line %q", lines[1])
-	}
-	id, err := cluster.ParseTopicID(topic[1])
-	if err != nil {
-		return id, err
-	}
-	if id.IsZero() {
-		return id, fmt.Errorf("the zero topic id is not allowed")
-	}
-	return id, nil
+	return vfs.WriteFileAtomic(fsys, logfile.Meta, want.Encode(time.Now()))
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // noCut is the value of Log.marks.cut for a log that was not truncated.
@@ -218,7 +219,7 @@ func (mv *Move) Finish() error {
 }
 
 // swap replaces the log. The copy is durable before its directory gets the partition's name, and the old directory
-// loses that name afterwards. So a crash leaves either the log alone, or both directories with movedHereFile in the one
+// loses that name afterwards. So a crash leaves either the log alone, or both directories with logfile.MovedHere in the one
 // to keep.
 func (mv *Move) swap() error {
 	from, to, m := mv.from, mv.to, mv.from.m
@@ -282,14 +283,14 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 	l.setHighWatermarkLocked(from.HighWatermark())
 }
 
-// settle makes the copy durable, with its files, checkpoints and movedHereFile. The caller holds mu of both logs.
+// settle makes the copy durable, with its files, checkpoints and logfile.MovedHere. The caller holds mu of both logs.
 func (mv *Move) settle() error {
 	from, to, m := mv.from, mv.to, mv.from.m
 	if from.onDisk.Load() {
 		if err := to.materialize(); err != nil {
 			return err
 		}
-		if _, err := to.active().file(logSuffix, true); err != nil {
+		if _, err := to.active().file(logfile.LogSuffix, true); err != nil {
 			return err
 		}
 	}
@@ -303,7 +304,7 @@ func (mv *Move) settle() error {
 		if err := to.takeSnapshot(); err != nil {
 			return err
 		}
-		if err := to.syncFile(fileName(to.producers.mapEnd, snapshotSuffix)); err != nil {
+		if err := to.syncFile(logfile.Name(to.producers.mapEnd, logfile.SnapshotSuffix)); err != nil {
 			return err
 		}
 	}
@@ -343,7 +344,7 @@ func (m *Manager) exchange(from, to *Log) {
 }
 
 // giveUp deletes the old directory. The caller holds mu of both logs. If that fails, the directory keeps its name and
-// the new one its movedHereFile, so that the next start deletes the old one.
+// the new one its logfile.MovedHere, so that the next start deletes the old one.
 func (m *Manager) giveUp(from, to *Log) {
 	onDisk, err := from.renameAwayLocked(false)
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // other returns the dir that does not hold the log.
@@ -55,7 +56,7 @@ func (b *broker) move(l *Log) *Log {
 // logView holds the public state of a log.
 type logView struct {
 	Start, HW, End, Stable int64
-	Epochs                 []epochEntry
+	Epochs                 []logfile.EpochStart
 	Producers              []ProducerState
 	Offsets                []int64
 	TopicID                cluster.TopicID
@@ -67,7 +68,7 @@ func viewOf(t fataler, l *Log) logView {
 	return logView{l.LogStartOffset(), l.HighWatermark(), l.LogEndOffset(), l.LastStableOffset(), l.epochs.entries, l.ActiveProducers(), records, l.TopicID()}
 }
 
-var sameView = cmp.Options{cmp.AllowUnexported(epochEntry{}), cmpopts.EquateEmpty()}
+var sameView = cmp.Options{cmpopts.EquateEmpty()}
 
 // dirNames lists the contents of the log dirs without checkpoints. It shortens names with random ids to their kind.
 func (b *broker) dirNames() []string {

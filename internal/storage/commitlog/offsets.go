@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // The special timestamps of ListOffsets.
@@ -33,12 +34,12 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 	switch ts {
 	case LatestTimestamp:
 		e, _ := l.epochs.latest()
-		return TimestampOffset{-1, l.LogEndOffset(), e.epoch}, true, nil
+		return TimestampOffset{-1, l.LogEndOffset(), e.Epoch}, true, nil
 	case EarliestTimestamp, EarliestLocalTimestamp:
 		start := l.start.Load()
 		epoch := cluster.NoLeaderEpoch
-		if e, ok := l.epochs.earliest(); ok && e.start <= start {
-			epoch = e.epoch
+		if e, ok := l.epochs.earliest(); ok && e.Start <= start {
+			epoch = e.Epoch
 		}
 		return TimestampOffset{-1, start, epoch}, true, nil
 	case LatestTieredTimestamp: // there is no tiered storage
@@ -164,7 +165,7 @@ func (s *segment) firstRecord(from, size int64, pace func(), inBatch func(*recor
 	if from >= size {
 		return found, false, nil // also for a log that was never written, which has no file
 	}
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return found, false, err
 	}

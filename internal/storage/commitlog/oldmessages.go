@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // Log dirs of Kafka may have messages of magic 0 and 1: from before version 0.11, or because log.message.format.version
@@ -20,7 +21,7 @@ var errOldMessages = errors.New("the log has messages of the format before Kafka
 // findOldMessages returns errOldMessages if the log begins with such a message. It only looks if the log dir comes from
 // another program. Recovery finds the others.
 func (ld *loader) findOldMessages() error {
-	if ld.l.dir.register.start.whole {
+	if ld.l.dir.register.start.Whole {
 		return nil
 	}
 	for _, name := range ld.segmentFiles() {
@@ -43,7 +44,7 @@ func (ld *loader) findOldMessages() error {
 
 func (ld *loader) segmentFiles() (names []string) {
 	for name := range ld.files {
-		if _, suffix, ok := parseFileName(name); ok && suffix == logSuffix {
+		if _, suffix, ok := logfile.ParseName(name); ok && suffix == logfile.LogSuffix {
 			names = append(names, name)
 		}
 	}
@@ -106,9 +107,9 @@ func (ld *loader) convertSegment(name string) error {
 	if err = errors.Join(err, out.Close()); err != nil || !changed {
 		return errors.Join(err, removeIfThere(l.dir.fs.Remove(tmp)))
 	}
-	offset, _, _ := parseFileName(name)
-	for _, kind := range []string{indexSuffix, timeIndexSuffix} { // first, because they would contradict the new file
-		if err := removeIfThere(l.dir.fs.Remove(l.path(fileName(offset, kind)))); err != nil {
+	offset, _, _ := logfile.ParseName(name)
+	for _, kind := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} { // first, because they would contradict the new file
+		if err := removeIfThere(l.dir.fs.Remove(l.path(logfile.Name(offset, kind)))); err != nil {
 			return err
 		}
 	}

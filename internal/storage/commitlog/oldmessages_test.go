@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // oldSegment returns records as Kafka stored them with log.message.format.version=0.10 or 0.8.
@@ -57,12 +58,12 @@ func TestALogWithMessagesFromBeforeKafka011IsConverted(t *testing.T) {
 					t.Fatal(err)
 				}
 				files := map[string][]byte{
-					"t-0/" + fileName(0, logSuffix):  oldSegment(t, magic, codec, 0, 20),
-					"t-0/" + fileName(20, logSuffix): append(oldSegment(t, magic, codec, 20, 30), batch...),
-					metaFile:                         MetaProperties{ClusterID: "test-cluster", BrokerID: 1}.encode(time.Now()),
+					"t-0/" + logfile.Name(0, logfile.LogSuffix):  oldSegment(t, magic, codec, 0, 20),
+					"t-0/" + logfile.Name(20, logfile.LogSuffix): append(oldSegment(t, magic, codec, 20, 30), batch...),
+					logfile.Meta: logfile.MetaProperties{ClusterID: "test-cluster", BrokerID: 1}.Encode(time.Now()),
 				}
 				if clean {
-					files[cleanShutdownFile] = nil
+					files[logfile.CleanShutdown] = nil
 				}
 				if err := disk.Mkdir("t-0", vfs.DirPerm); err != nil {
 					t.Fatal(err)

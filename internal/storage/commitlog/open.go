@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -17,11 +18,13 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // Open checks and writes meta.properties, and locks and loads all log dirs. It fails if a dir belongs to another
-// cluster or broker (*MetaMismatchError), or is locked by another process (*vfs.LockedError). A dir that cannot be read
-// or written stays offline, if another one works. So does a partition that is in two dirs (but see Options.Deleted).
+// cluster or broker (*MetaMismatchError), or is locked by another process (*vfs.LockedError), or has a file of a later
+// release (*logfile.VersionError). A dir that cannot be read or written stays offline, if another one works. So does a
+// partition that is in two dirs (but see Options.Deleted).
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	o.setDefaults()
 	m := &Manager{
@@ -58,7 +61,7 @@ func lastWrite(dirs []DirSpec) (last time.Time) {
 		if d.FS == nil {
 			continue
 		}
-		for _, name := range []string{cleanShutdownFile, highWatermarkFile, recoveryPointFile, replicasFile} {
+		for _, name := range []string{logfile.CleanShutdown, logfile.HighWatermarks, logfile.RecoveryPoints, logfile.Replicas} {
 			if fi, err := d.FS.Stat(name); err == nil && fi.ModTime().After(last) {
 				last = fi.ModTime()
 			}
@@ -68,6 +71,11 @@ func lastWrite(dirs []DirSpec) (last time.Time) {
 }
 
 func (m *Manager) openDirs(ctx context.Context) error {
+	for _, d := range m.dirs { // before any dir changes
+		if err := d.refuseUnknown(); err != nil {
+			return err
+		}
+	}
 	for _, d := range m.dirs {
 		if err := m.claim(d); err != nil {
 			return err
@@ -94,13 +102,42 @@ func (m *Manager) openDirs(ctx context.Context) error {
 	return m.placeLoaded()
 }
 
+// refuseUnknown returns an error if the dir has something that a start would destroy or take for lost: a file of a later
+// release, or a symbolic link in the place of a partition's directory. It leaves other errors to those who use the files.
+func (d *logDir) refuseUnknown() error {
+	if !d.online() {
+		return nil
+	}
+	for _, name := range logfile.Versioned() {
+		var later *logfile.VersionError
+		if _, err := d.readOwn(name); errors.As(err, &later) {
+			return err
+		}
+	}
+	entries, _ := d.fs.ReadDir(".")
+	for _, e := range entries {
+		name := path.Join(d.path, e.Name())
+		if err := logfile.CheckDirVersion(name); err != nil {
+			return err
+		}
+		if e.Type()&fs.ModeSymlink == 0 {
+			continue
+		}
+		if _, suffix, ok := logfile.ParseDir(e.Name()); ok && suffix == "" {
+			return fmt.Errorf("%s is a symbolic link, and klamm does not follow links in a log dir. "+
+				"Replace it with the directory that it points to. To keep the partition on that disk, remove the link and add the directory's parent to log.dirs", name)
+		}
+	}
+	return nil
+}
+
 // claim locks a dir and checks that it belongs to this broker.
 func (m *Manager) claim(d *logDir) error {
 	if !d.online() {
 		return nil
 	}
 	var err error
-	if d.lock, err = d.fs.Lock(lockFile); err == nil {
+	if d.lock, err = d.fs.Lock(logfile.Lock); err == nil {
 		err = claimMeta(d.fs, m.o.ClusterID, m.o.BrokerID, d.openRegister)
 	}
 	return m.orOffline(d, err)
@@ -137,10 +174,10 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	if err != nil {
 		return m.orOffline(d, err)
 	}
-	points, pointKnown := m.readCheckpoint(d, recoveryPointFile)
-	starts, _ := m.readCheckpoint(d, logStartFile)
-	marks, marksKnown := m.readCheckpoint(d, highWatermarkFile)
-	cleaned, _ := m.readCheckpoint(d, cleanerFile)
+	points, pointKnown := m.readCheckpoint(d, logfile.RecoveryPoints)
+	starts, _ := m.readCheckpoint(d, logfile.LogStarts)
+	marks, marksKnown := m.readCheckpoint(d, logfile.HighWatermarks)
+	cleaned, _ := m.readCheckpoint(d, logfile.CleanerOffsets)
 
 	var logs []unloadedLog
 	found := map[cluster.TopicPartition]bool{}
@@ -158,12 +195,12 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 		err = d.miss(found, points, marks, pointKnown || marksKnown)
 	}
 	if err == nil {
-		err = errors.Join(d.prune(recoveryPointFile, points, found), d.prune(logStartFile, starts, found),
-			d.prune(highWatermarkFile, marks, found), d.prune(cleanerFile, cleaned, found))
+		err = errors.Join(d.prune(logfile.RecoveryPoints, points, found), d.prune(logfile.LogStarts, starts, found),
+			d.prune(logfile.HighWatermarks, marks, found), d.prune(logfile.CleanerOffsets, cleaned, found))
 	}
 	if err == nil && !pointKnown && len(logs) == 0 {
 		// From now on, a missing checkpoint means that it was removed, and not that the logs are new.
-		err = vfs.WriteFileAtomic(d.fs, recoveryPointFile, encodeOffsets(nil))
+		err = vfs.WriteFileAtomic(d.fs, logfile.RecoveryPoints, logfile.EncodeOffsets(nil))
 	}
 	if err != nil {
 		return m.orOffline(d, err)
@@ -199,7 +236,7 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 				l := newLog(m, d, u.tp, cluster.TopicID{}, m.o.LogConfig(u.tp.Topic))
 				l.name.Store(&u.name)
 				l.future.Store(u.future)
-				l.incomplete.Store(d.register.held[u.tp].incomplete)
+				l.incomplete.Store(d.register.held[u.tp].Missing != cluster.NothingMissing)
 				if err := m.loadLog(l, u.at); err != nil {
 					return err
 				}
@@ -216,17 +253,17 @@ func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartiti
 	if !e.IsDir() {
 		return tp, false, false
 	}
-	if strings.HasSuffix(name, deleteDirSuffix) && isSpecialDir(name, deleteDirSuffix) {
+	if strings.HasSuffix(name, logfile.DeleteDirSuffix) && logfile.IsSpecialDir(name, logfile.DeleteDirSuffix) {
 		m.queueRemoval(d, name, !d.history.Clean)
 		return tp, false, false
 	}
-	if tp, future = parseFutureDir(name); future {
+	if tp, future = logfile.ParseFutureDir(name); future {
 		return tp, true, true
 	}
-	if isSpecialDir(name, strayDirSuffix) {
+	if logfile.IsSpecialDir(name, logfile.StrayDirSuffix) {
 		d.addStray(name)
 	} else {
-		tp, ok = parsePartitionDir(name)
+		tp, ok = logfile.ParsePartitionDir(name)
 	}
 	if !ok {
 		m.log.Warn("ignoring a directory that does not belong to a partition", "dir", d.path, "name", name)
@@ -244,7 +281,7 @@ func (m *Manager) readCheckpoint(d *logDir, name string) (offsets map[cluster.To
 	}
 	d.checkpoints.Lock()
 	defer d.checkpoints.Unlock()
-	d.checkpoints.written[name] = encodeOffsets(offsets)
+	d.checkpoints.written[name] = logfile.EncodeOffsets(offsets)
 	return offsets, known
 }
 

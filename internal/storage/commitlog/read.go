@@ -195,7 +195,7 @@ func (l *Log) readFrom(list []*segment, offset int64, bound OffsetMetadata, o Re
 // collectAborted lists the aborted transactions with records between an offset and a position in the first segment of
 // list (Kafka: LocalLog.addAbortedTransactions).
 func (l *Log) collectAborted(list []*segment, offset, endPosition int64, r *ReadResult) error {
-	if !slices.ContainsFunc(list, func(s *segment) bool { return s.aborted.summary().count > 0 }) {
+	if !slices.ContainsFunc(list, func(s *segment) bool { return s.aborted.summary().Count > 0 }) {
 		return nil
 	}
 	upper := r.MaxOffset

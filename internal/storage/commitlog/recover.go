@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // recover checks the segments from the recovery point on and cuts the log at the first bad batch. It returns the log
@@ -46,11 +47,11 @@ func (ld *loader) recover() (int64, error) {
 		}
 		next, valid, bad, err := ld.recoverSegment(s)
 		if err != nil {
-			return 0, fmt.Errorf("recover segment %s/%s: %w", l.dir.path, s.path(logSuffix), err)
+			return 0, fmt.Errorf("recover segment %s/%s: %w", l.dir.path, s.path(logfile.LogSuffix), err)
 		}
 		end = next
 		if bad != nil {
-			c := cutOff{why: bad.Error(), offset: end, tail: s, from: valid, size: ld.files[fileName(s.base, logSuffix)], rest: list[i+1:]}
+			c := cutOff{why: bad.Error(), offset: end, tail: s, from: valid, size: ld.files[logfile.Name(s.base, logfile.LogSuffix)], rest: list[i+1:]}
 			if err := ld.cut(list, i+1, c); err != nil {
 				return 0, err
 			}
@@ -96,7 +97,7 @@ func (c *cutOff) isTorn() bool {
 	if c.tail == nil || len(c.rest) > 0 {
 		return false
 	}
-	f, err := c.tail.file(logSuffix, false)
+	f, err := c.tail.file(logfile.LogSuffix, false)
 	if err != nil {
 		return false
 	}
@@ -124,7 +125,7 @@ func (ld *loader) recoverSegment(s *segment) (next, valid int64, bad, err error)
 	if size == 0 {
 		return next, 0, nil, ld.finishIndexes(s)
 	}
-	f, err := s.file(logSuffix, true)
+	f, err := s.file(logfile.LogSuffix, true)
 	if err != nil {
 		return 0, 0, nil, err
 	}
@@ -168,7 +169,7 @@ func (ld *loader) finishIndexes(s *segment) error {
 		return err
 	}
 	for _, x := range []*index{&s.offsets, &s.times} {
-		size, exists := ld.files[fileName(s.base, x.name)]
+		size, exists := ld.files[logfile.Name(s.base, x.name)]
 		if exists {
 			s.files.made[fileSlot(x.name)] = true
 		}
@@ -181,10 +182,10 @@ func (ld *loader) finishIndexes(s *segment) error {
 
 func (ld *loader) resetAborted(s *segment) error {
 	s.aborted.set(nil)
-	if _, ok := ld.files[fileName(s.base, txnIndexSuffix)]; !ok {
+	if _, ok := ld.files[logfile.Name(s.base, logfile.TxnIndexSuffix)]; !ok {
 		return nil
 	}
-	f, err := s.file(txnIndexSuffix, true)
+	f, err := s.file(logfile.TxnIndexSuffix, true)
 	if err != nil {
 		return err
 	}

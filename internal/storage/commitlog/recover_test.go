@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 func damage(t *testing.T, fsys vfs.FS, name string, edit func(f vfs.File, size int64) error) {
@@ -77,23 +78,23 @@ func TestRecoveryCutsAtTheFirstBadBatch(t *testing.T) {
 func TestBadIndexesAreRebuiltAfterACleanShutdown(t *testing.T) {
 	tests := map[string]func(t *testing.T, fsys vfs.FS, base string){
 		"missing offset index": func(t *testing.T, fsys vfs.FS, base string) {
-			if err := fsys.Remove(base + indexSuffix); err != nil {
+			if err := fsys.Remove(base + logfile.IndexSuffix); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"missing time index": func(t *testing.T, fsys vfs.FS, base string) {
-			if err := fsys.Remove(base + timeIndexSuffix); err != nil {
+			if err := fsys.Remove(base + logfile.TimeIndexSuffix); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"odd size": func(t *testing.T, fsys vfs.FS, base string) {
-			damage(t, fsys, base+indexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size - 3) })
+			damage(t, fsys, base+logfile.IndexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size - 3) })
 		},
 		"preallocated and never trimmed": func(t *testing.T, fsys vfs.FS, base string) {
-			damage(t, fsys, base+indexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size + 8000) })
+			damage(t, fsys, base+logfile.IndexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size + 8000) })
 		},
 		"missing epochs": func(t *testing.T, fsys vfs.FS, _ string) {
-			if err := fsys.Remove("t-0/" + leaderEpochFile); err != nil {
+			if err := fsys.Remove("t-0/" + logfile.LeaderEpochs); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -149,7 +150,7 @@ func TestTimestampsAreFoundAfterACrashAlthoughTheIndexFilesAreEmpty(t *testing.T
 	}
 	b.kill()
 	for _, s := range *l.segments.Load() {
-		for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
+		for _, suffix := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
 			damage(t, b.dirs[0], s.path(suffix), func(f vfs.File, _ int64) error { return f.Truncate(0) })
 		}
 	}
@@ -318,7 +319,7 @@ func TestADiskErrorBeforeTheEndKeepsTheCleanMarkAway(t *testing.T) {
 		if err := b.Close(t.Context()); !errors.Is(err, syscall.EIO) {
 			t.Errorf("closed with %v", err)
 		}
-		if _, err := mem.Stat(cleanShutdownFile); !isNotExist(err) {
+		if _, err := mem.Stat(logfile.CleanShutdown); !isNotExist(err) {
 			t.Errorf("the clean mark is there: %v", err)
 		}
 	})

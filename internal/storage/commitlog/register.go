@@ -6,77 +6,40 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
-// replicasFile lists the replicas in a log dir, including those without records, which have no directory. Kafka ignores
-// the file.
-//
-// Each line has the CRC-32C of the rest of the line in hex, followed by the rest:
-//
-//	begin 1 <start> <start before> <boot> whole|partial    one line, the first
-//	boot <boot>                                            the machine's start in which the dir is used, from here on
-//	+ <topic id> <partition> <topic>                       the dir holds the replica
-//	? <topic id> <partition> <topic>                       it does, but records may be missing from it
-//	! <topic id> <partition> <topic>                       it does, but its files were lost
-//	- <topic id> <partition> <topic>                       it does not any more
-//
-// A start replaces the file. After that, lines are only appended. The last line about a partition is the valid one. "-"
-// is an unknown value.
-const replicasFile = ".klamm_replicas"
-
-const (
-	registerVersion = "1"
-	noValue         = "-"
-	// registerSlack is the number of outdated lines above which the file is replaced while the broker runs.
-	registerSlack = 1000
-)
-
-// heldReplica is the entry of a register for one partition.
-type heldReplica struct {
-	id         cluster.TopicID
-	incomplete bool
-	lost       bool // see Log.lost
-}
+// registerSlack is the number of outdated lines above which the register is replaced while the broker runs.
+const registerSlack = 1000
 
 // entry returns the log's entry for the register.
-func (l *Log) entry() heldReplica {
-	incomplete := l.incomplete.Load()
-	return heldReplica{id: l.TopicID(), incomplete: incomplete, lost: incomplete && l.lost.Load()}
+func (l *Log) entry() logfile.Registered {
+	h := logfile.Registered{ID: l.TopicID()}
+	if l.incomplete.Load() {
+		if h.Missing = cluster.EndMissing; l.lost.Load() {
+			h.Missing = cluster.AllMissing
+		}
+	}
+	return h
 }
 
-// matches reports whether the entry is for the topic with this id. An unknown id matches any.
-func (h heldReplica) matches(id cluster.TopicID) bool {
-	return h.id == id || h.id.IsZero() || id.IsZero()
-}
-
-// register is the replicasFile of one log dir.
+// register is the logfile.Replicas of one log dir.
 type register struct {
 	mu    sync.Mutex // guards the fields below, and is held while the file is written; a leaf lock
-	start registerStart
-	held  map[cluster.TopicPartition]heldReplica
+	start logfile.RegisterStart
+	held  map[cluster.TopicPartition]logfile.Registered
 	file  vfs.File
 	size  int64
 	lines int // number of lines in the file
 	// unfinished is set if the last rewrite has failed, for instance because of too many open files.
 	unfinished bool
-}
-
-// registerStart is the first line of a register.
-type registerStart struct {
-	id, before string // random names of this start and the previous one; "" if unknown
-	boot       string // see logDir.boot
-	// whole is set if the register lists every replica of the dir. If it was created next to the data of another
-	// program, it does not do so until the controller has named all replicas of this broker.
-	whole bool
 }
 
 // DirHistory describes a log dir at this start.
@@ -93,103 +56,28 @@ type DirHistory struct {
 	Start, Before string
 }
 
-func registerLine(text string) string {
-	return fmt.Sprintf("%08x %s\n", crc32.Checksum([]byte(text), castagnoli), text)
-}
-
-// checkedLine returns the text of a line from registerLine, and reports whether its checksum is right.
-func checkedLine(line string) (text string, ok bool) {
-	sum, text, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-	want, err := strconv.ParseUint(sum, 16, 32)
-	return text, ok && err == nil && uint32(want) == crc32.Checksum([]byte(text), castagnoli)
-}
-
-func (s registerStart) line() string {
-	or := func(v string) string {
-		if v == "" {
-			return noValue
-		}
-		return v
-	}
-	extent := "partial"
-	if s.whole {
-		extent = "whole"
-	}
-	return registerLine(strings.Join([]string{"begin", registerVersion, or(s.id), or(s.before), or(s.boot), extent}, " "))
-}
-
-func (h heldReplica) line(tp cluster.TopicPartition) string {
-	sign := "+"
-	if h.lost {
-		sign = "!"
-	} else if h.incomplete {
-		sign = "?"
-	}
-	return registerLine(fmt.Sprintf("%s %s %d %s", sign, h.id, tp.Partition, tp.Topic))
-}
-
-// decodeRegister parses a register. damaged is the number of unreadable lines. A power cut may leave one at the end.
-func decodeRegister(data []byte) (start registerStart, held map[cluster.TopicPartition]heldReplica, damaged int) {
-	held = map[cluster.TopicPartition]heldReplica{}
-	begun := false
-	for line := range strings.Lines(string(data)) {
-		text, ok := checkedLine(line)
-		if !ok {
-			damaged++
-			continue
-		}
-		f := strings.Fields(text)
-		switch {
-		case len(f) == 6 && f[0] == "begin" && f[1] == registerVersion:
-			known := func(v string) string { return strings.TrimPrefix(v, noValue) }
-			start, begun = registerStart{id: known(f[2]), before: known(f[3]), boot: known(f[4]), whole: f[5] == "whole"}, true
-		case len(f) == 2 && f[0] == "boot":
-			start.boot = f[1]
-		case len(f) == 4:
-			id, err := cluster.ParseTopicID(f[1])
-			p, perr := strconv.ParseInt(f[2], 10, 32)
-			if err != nil || perr != nil {
-				damaged++
-				continue
-			}
-			tp := cluster.TopicPartition{Topic: f[3], Partition: int32(p)}
-			if f[0] == noValue {
-				delete(held, tp)
-			} else {
-				held[tp] = heldReplica{id: id, incomplete: f[0] != "+", lost: f[0] == "!"}
-			}
-		default:
-			damaged++
-		}
-	}
-	if damaged > 0 || !begun {
-		start.whole = false
-	}
-	return start, held, damaged
-}
-
 // openRegister reads the dir's register and starts a new one with its entries. isNew is set if the dir has no
 // meta.properties.
 func (d *logDir) openRegister(isNew bool) error {
 	r := &d.register
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	data, err := vfs.ReadFile(d.fs, replicasFile)
+	data, err := vfs.ReadFile(d.fs, logfile.Replicas)
 	if err != nil && !isNotExist(err) {
 		return err
 	}
-	last, held, damaged := decodeRegister(data)
+	last, held, damaged := logfile.DecodeRegister(data)
 	if damaged > 0 {
 		d.m.log.Warn("a log dir's list of replicas is damaged; assuming that replicas without records are complete until the controller names them",
-			"dir", d.path, "file", replicasFile, "lines", damaged)
+			"dir", d.path, "file", logfile.Replicas, "lines", damaged)
 	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // crypto/rand.Read never fails
 	r.held = held
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
-	r.start = registerStart{id: hex.EncodeToString(id[:]), before: last.id, boot: last.boot, whole: last.whole || isNew && len(data) == 0}
-	d.history = DirHistory{New: isNew, Start: r.start.id, Before: last.id, PowerCut: !isNew && (last.boot == "" || last.boot != d.boot())}
+	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: last.ID, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
+	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
 	return r.rewrite(d)
 }
 
@@ -197,7 +85,7 @@ func (d *logDir) openRegister(isNew bool) error {
 // copy that was made while the broker ran lacks the later records, like a dir after a power cut. Without the identity
 // of a file it would look like the complete dir of a killed process.
 func (d *logDir) boot() string {
-	if id := vfs.Identity(d.fs, metaFile); id != "" && d.m.o.BootID != "" {
+	if id := vfs.Identity(d.fs, logfile.Meta); id != "" && d.m.o.BootID != "" {
 		return d.m.o.BootID + "/" + id
 	}
 	return d.m.o.BootID
@@ -206,9 +94,9 @@ func (d *logDir) boot() string {
 // noteBoot records the present boot, after the consequences of a power cut were handled. It need not be durable,
 // because the machine's boot is a different one after the next power cut. The caller holds mu.
 func (r *register) noteBoot(d *logDir) error {
-	if boot := d.boot(); r.start.boot != boot && boot != "" {
-		r.start.boot = boot
-		return r.add(d, registerLine("boot "+boot), 1, false)
+	if boot := d.boot(); r.start.Boot != boot && boot != "" {
+		r.start.Boot = boot
+		return r.add(d, logfile.BootLine(boot), 1, false)
 	}
 	return nil
 }
@@ -229,15 +117,15 @@ func (r *register) rewrite(d *logDir) error {
 	}
 	slices.SortFunc(tps, cluster.TopicPartition.Compare)
 	var b bytes.Buffer
-	b.WriteString(r.start.line())
+	b.WriteString(r.start.Line())
 	for _, tp := range tps {
-		b.WriteString(r.held[tp].line(tp))
+		b.WriteString(r.held[tp].Line(tp))
 	}
 	r.unfinished = true
-	if err := errors.Join(r.closeFile(), vfs.WriteFileAtomic(d.fs, replicasFile, b.Bytes())); err != nil {
+	if err := errors.Join(r.closeFile(), vfs.WriteFileAtomic(d.fs, logfile.Replicas, b.Bytes())); err != nil {
 		return err
 	}
-	f, err := d.fs.OpenFile(replicasFile, os.O_RDWR, 0)
+	f, err := d.fs.OpenFile(logfile.Replicas, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -289,7 +177,7 @@ func (d *logDir) enter(logs []*Log) error {
 			continue
 		}
 		r.held[l.tp] = h
-		b.WriteString(h.line(l.tp))
+		b.WriteString(h.Line(l.tp))
 		entered = append(entered, l.tp)
 	}
 	err := r.noteBoot(d)
@@ -302,7 +190,7 @@ func (d *logDir) enter(logs []*Log) error {
 	for _, tp := range entered {
 		delete(r.held, tp) // so that the next call writes it again
 	}
-	return d.ioError(fmt.Errorf("write %s: %w", replicasFile, err))
+	return d.ioError(fmt.Errorf("write %s: %w", logfile.Replicas, err))
 }
 
 // leave records that the dir does not hold the partitions any more. It need not be durable: a power cut can only
@@ -319,7 +207,7 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 	for _, tp := range tps {
 		if h, ok := r.held[tp]; ok {
 			delete(r.held, tp)
-			b.WriteString(registerLine(fmt.Sprintf("%s %s %d %s", noValue, h.id, tp.Partition, tp.Topic)))
+			b.WriteString(h.LeftLine(tp))
 			lines++
 		}
 	}
@@ -327,7 +215,7 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 		return nil
 	}
 	if err := r.add(d, b.String(), lines, false); err != nil {
-		return d.ioError(fmt.Errorf("write %s: %w", replicasFile, err))
+		return d.ioError(fmt.Errorf("write %s: %w", logfile.Replicas, err))
 	}
 	return nil
 }
@@ -346,8 +234,11 @@ func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[c
 		if found[tp] || hasCheckpoints && !flushed && !committed {
 			continue
 		}
-		h := heldReplica{id: had.id, incomplete: true, lost: had.lost || emptied || hasCheckpoints}
-		if hasCheckpoints && !had.lost {
+		h := logfile.Registered{ID: had.ID, Missing: max(had.Missing, cluster.EndMissing)}
+		if emptied || hasCheckpoints {
+			h.Missing = cluster.AllMissing
+		}
+		if hasCheckpoints && had.Missing != cluster.AllMissing {
 			d.vanished = append(d.vanished, tp)
 		}
 		if h != had {
@@ -368,19 +259,19 @@ func (d *logDir) setWhole() error {
 	r := &d.register
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.start.whole || !d.m.told.Load() || !d.online() {
+	if r.start.Whole || !d.m.told.Load() || !d.online() {
 		return nil
 	}
-	r.start.whole = true
+	r.start.Whole = true
 	if err := r.rewrite(d); err != nil {
-		return d.ioError(fmt.Errorf("write %s: %w", replicasFile, err))
+		return d.ioError(fmt.Errorf("write %s: %w", logfile.Replicas, err))
 	}
 	return nil
 }
 
 // home returns the online dir whose register lists a replica. whole is false if the registers are not sufficient,
 // because one of them does not list all replicas of its dir, or because a dir is offline.
-func (m *Manager) home(tp cluster.TopicPartition, id cluster.TopicID) (d *logDir, h heldReplica, whole bool) {
+func (m *Manager) home(tp cluster.TopicPartition, id cluster.TopicID) (d *logDir, h logfile.Registered, whole bool) {
 	whole = true
 	for _, d := range m.dirs {
 		if !d.online() {
@@ -390,9 +281,9 @@ func (m *Manager) home(tp cluster.TopicPartition, id cluster.TopicID) (d *logDir
 		r := &d.register
 		r.mu.Lock()
 		h, ok := r.held[tp]
-		whole = whole && r.start.whole
+		whole = whole && r.start.Whole
 		r.mu.Unlock()
-		if ok && h.matches(id) {
+		if ok && (h.ID == id || h.ID.IsZero() || id.IsZero()) {
 			return d, h, true
 		}
 	}

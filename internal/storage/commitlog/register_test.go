@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // unwritten creates replicas without records, like a LeaderAndIsr request. It returns the dir of each.
@@ -130,7 +131,7 @@ func TestAReplicaWhoseDirectoryIsGoneIsNotComplete(t *testing.T) {
 func TestReplicasOfADirWithoutARegisterAreTrustedUntilTheControllerHasNamedThem(t *testing.T) {
 	b := newBroker(t).open()
 	b.close()
-	if err := b.dirs[0].Remove(replicasFile); err != nil {
+	if err := b.dirs[0].Remove(logfile.Replicas); err != nil {
 		t.Fatal(err)
 	}
 	b.open()
@@ -174,7 +175,7 @@ func TestADamagedLineOfTheRegisterCostsNoOtherReplica(t *testing.T) {
 	b := newBroker(t).open()
 	b.unwritten("t", 5)
 	b.close()
-	damage(t, b.dirs[0], replicasFile, func(f vfs.File, size int64) error {
+	damage(t, b.dirs[0], logfile.Replicas, func(f vfs.File, size int64) error {
 		_, err := f.WriteAt([]byte{'!'}, size-80)
 		return err
 	})
@@ -285,11 +286,11 @@ func TestTheRegisterIsReplacedWhenMostOfItIsOutOfDate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	data, err := vfs.ReadFile(b.dirs[0], replicasFile)
+	data, err := vfs.ReadFile(b.dirs[0], logfile.Replicas)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, held, damaged := decodeRegister(data)
+	_, held, damaged := logfile.DecodeRegister(data)
 	if len(held) != 1000 || damaged != 0 || b.dirOf(b.Dirs()[0].Path).register.lines > 2000+registerSlack {
 		t.Errorf("%d replicas, %d damaged lines, %d bytes", len(held), damaged, len(data))
 	}

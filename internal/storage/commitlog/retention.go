@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // MaybeIncrementLogStartOffset raises the log's start (DeleteRecords, or the start of a leader). Lower offsets have no
@@ -170,7 +171,7 @@ func (l *Log) firstUnchecked(before int64) (*segment, error) {
 		if !s.unchecked {
 			continue
 		}
-		fi, err := l.dir.fs.Stat(s.path(logSuffix))
+		fi, err := l.dir.fs.Stat(s.path(logfile.LogSuffix))
 		if err != nil {
 			return nil, err
 		}
@@ -223,10 +224,10 @@ func (l *Log) repairLocked(s *segment) error {
 		return nil
 	}
 	ld := &loader{l: l, files: map[string]int64{}}
-	for _, kind := range []string{indexSuffix, timeIndexSuffix} {
+	for _, kind := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
 		fi, err := l.dir.fs.Stat(s.path(kind))
 		if err == nil {
-			ld.files[fileName(s.base, kind)] = fi.Size()
+			ld.files[logfile.Name(s.base, kind)] = fi.Size()
 		} else if !isNotExist(err) {
 			return err
 		}

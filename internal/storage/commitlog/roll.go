@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
+	"klamm/internal/storage/logfile"
 )
 
 // rollLocked seals the active segment and starts a new one at an offset. The sealed one is flushed in the background.
@@ -32,7 +33,7 @@ func (l *Log) rollLocked(base int64) (*segment, error) {
 	}
 	s := l.newSegment(base)
 	if l.onDisk.Load() {
-		if _, err := s.file(logSuffix, true); err != nil {
+		if _, err := s.file(logfile.LogSuffix, true); err != nil {
 			return nil, err
 		}
 	}
@@ -112,7 +113,7 @@ func (l *Log) flushSegment(s *segment, sealed bool, from int64) error {
 	if s.base < from {
 		return nil
 	}
-	return l.syncFile(fileName(s.base, snapshotSuffix))
+	return l.syncFile(logfile.Name(s.base, logfile.SnapshotSuffix))
 }
 
 // syncFile syncs a file of the partition's directory if it exists.
@@ -141,7 +142,7 @@ func (l *Log) syncNames() error {
 	if l.metaSynced.Load() {
 		return nil
 	}
-	if err := l.syncFile(partitionMetaFile); err != nil {
+	if err := l.syncFile(logfile.PartitionMeta); err != nil {
 		return err
 	}
 	if err := l.dir.fs.SyncDir("."); err != nil {
@@ -170,7 +171,7 @@ func (l *Log) saveEpochs(durably bool) error {
 	if !want {
 		return nil
 	}
-	name := l.path(leaderEpochFile)
+	name := l.path(logfile.LeaderEpochs)
 	write := vfs.WriteFile
 	if durably {
 		write = vfs.WriteFileSync
@@ -200,7 +201,7 @@ func (l *Log) saveLater() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	s := l.active()
-	if !l.onDisk.Load() || l.gone.Load() || s.has(indexSuffix) && s.has(timeIndexSuffix) {
+	if !l.onDisk.Load() || l.gone.Load() || s.has(logfile.IndexSuffix) && s.has(logfile.TimeIndexSuffix) {
 		return nil
 	}
 	l.namesDirty.Store(true)
@@ -215,7 +216,7 @@ func (l *Log) discard(list []*segment) error {
 	delay := l.cfg.Load().FileDeleteDelay
 	for _, s := range list {
 		if l.onDisk.Load() {
-			if err := s.rename(deletedSuffix); err != nil {
+			if err := s.rename(logfile.DeletedSuffix); err != nil {
 				return err
 			}
 			l.m.unlinkLater(l, s, delay)
@@ -291,7 +292,7 @@ func (l *Log) flushRest() error {
 				return err
 			}
 		}
-		if err := l.syncFile(fileName(l.producers.mapEnd, snapshotSuffix)); err != nil {
+		if err := l.syncFile(logfile.Name(l.producers.mapEnd, logfile.SnapshotSuffix)); err != nil {
 			return err
 		}
 	}

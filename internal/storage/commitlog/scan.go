@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // batchAt is a batch's header and the position of the batch in its segment.
@@ -28,7 +29,7 @@ func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
 	if from >= upTo {
 		return nil
 	}
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func (s *segment) headers(from, upTo int64, fn func(batchAt) bool) error {
 		}
 		h, err := record.ParseHeader(chunk[pos-start : n])
 		if err != nil {
-			return fmt.Errorf("batch at byte %d of %s: %w", pos, s.path(logSuffix), err)
+			return fmt.Errorf("batch at byte %d of %s: %w", pos, s.path(logfile.LogSuffix), err)
 		}
 		if !fn(batchAt{h, pos}) {
 			return nil

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // segment is a part of a log: <base>.log and its indexes (Kafka: LogSegment). Its files are opened at their first use.
@@ -62,15 +63,15 @@ const noFirstTimestamp = math.MinInt64
 
 func newSegment(l *Log, base int64) *segment {
 	s := &segment{log: l, base: base, createdMs: time.Now().UnixMilli(), opened: clock.Nanos(), maxTimestamp: -1, maxTimestampAt: base, firstTimestamp: noFirstTimestamp}
-	s.offsets = index{width: offsetEntryWidth, name: indexSuffix, seg: s}
-	s.times = index{width: timeEntryWidth, name: timeIndexSuffix, seg: s}
+	s.offsets = index{width: logfile.OffsetEntryWidth, name: logfile.IndexSuffix, seg: s}
+	s.times = index{width: logfile.TimeEntryWidth, name: logfile.TimeIndexSuffix, seg: s}
 	s.aborted.seg = s
 	return s
 }
 
 // path returns the path of one of the segment's files, relative to the log dir.
 func (s *segment) path(suffix string) string {
-	return s.log.path(fileName(s.base, suffix+s.files.suffix))
+	return s.log.path(logfile.Name(s.base, suffix+s.files.suffix))
 }
 
 // acquire keeps the segment's files open until release. It returns errLogGone if they are already closed.
@@ -122,7 +123,7 @@ func (s *segment) suspendFiles(keepLog bool) {
 	open := s.files.open
 	s.files.Unlock()
 	for _, f := range open {
-		if f != nil && !(keepLog && f.suffix == logSuffix) {
+		if f != nil && !(keepLog && f.suffix == logfile.LogSuffix) {
 			f.suspend()
 		}
 	}
@@ -130,13 +131,13 @@ func (s *segment) suspendFiles(keepLog bool) {
 
 func fileSlot(suffix string) int {
 	switch suffix {
-	case logSuffix:
+	case logfile.LogSuffix:
 		return 0
-	case indexSuffix:
+	case logfile.IndexSuffix:
 		return 1
-	case timeIndexSuffix:
+	case logfile.TimeIndexSuffix:
 		return 2
-	case txnIndexSuffix:
+	case logfile.TxnIndexSuffix:
 		return 3
 	}
 	panic("no slot for " + suffix)
@@ -190,7 +191,7 @@ func (s *segment) briefly(suffix string, create bool, use func(vfs.File) error) 
 
 // makeIndexes creates missing index files without entries.
 func (s *segment) makeIndexes() error {
-	for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
+	for _, suffix := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
 		if s.has(suffix) {
 			continue
 		}
@@ -213,9 +214,9 @@ func (s *segment) rename(suffix string) error {
 	s.files.Lock()
 	defer s.files.Unlock()
 	old := s.files.suffix
-	for _, kind := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
-		from := s.log.path(fileName(s.base, kind+old))
-		err := s.log.dir.fs.Rename(from, s.log.path(fileName(s.base, kind+suffix)))
+	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
+		from := s.log.path(logfile.Name(s.base, kind+old))
+		err := s.log.dir.fs.Rename(from, s.log.path(logfile.Name(s.base, kind+suffix)))
 		if err != nil && !isNotExist(err) {
 			return err
 		}
@@ -226,7 +227,7 @@ func (s *segment) rename(suffix string) error {
 
 // append writes complete batches with a single write and adds them to the indexes. Their offsets are final.
 func (s *segment) append(b []byte, indexInterval int) error {
-	f, err := s.file(logSuffix, true)
+	f, err := s.file(logfile.LogSuffix, true)
 	if err != nil {
 		return err
 	}
@@ -234,7 +235,7 @@ func (s *segment) append(b []byte, indexInterval int) error {
 	if n, err := f.WriteAt(b, at); err != nil {
 		return err
 	} else if n < len(b) {
-		return fmt.Errorf("write %s: %w", s.path(logSuffix), io.ErrShortWrite)
+		return fmt.Errorf("write %s: %w", s.path(logfile.LogSuffix), io.ErrShortWrite)
 	}
 	// Extend the index before publishing the size, because a reader that sees the bytes may use the entry.
 	for pos := at; len(b) > 0; {
@@ -335,7 +336,7 @@ func (s *segment) loadFirstTimestamp() error {
 	if s.firstTimestamp != noFirstTimestamp || s.size.Load() == 0 {
 		return nil
 	}
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
@@ -345,7 +346,7 @@ func (s *segment) loadFirstTimestamp() error {
 	}
 	h, err := record.ParseHeader(b[:])
 	if err != nil {
-		return fmt.Errorf("first batch of %s: %w", s.path(logSuffix), err)
+		return fmt.Errorf("first batch of %s: %w", s.path(logfile.LogSuffix), err)
 	}
 	s.firstTimestamp = h.MaxTimestamp
 	return nil
@@ -359,7 +360,7 @@ func (s *segment) largestTimestamp() (int64, error) {
 	if s.size.Load() == 0 {
 		return s.createdMs, nil
 	}
-	fi, err := s.log.dir.fs.Stat(s.path(logSuffix))
+	fi, err := s.log.dir.fs.Stat(s.path(logfile.LogSuffix))
 	if err != nil {
 		return 0, err
 	}
@@ -434,7 +435,7 @@ func (s *segment) truncateTo(offset int64) error {
 
 // truncateFile durably shortens the .log file.
 func (s *segment) truncateFile(size int64) error {
-	f, err := s.file(logSuffix, true)
+	f, err := s.file(logfile.LogSuffix, true)
 	if err != nil {
 		return err
 	}
@@ -471,14 +472,14 @@ func (s *segment) reloadMaxTimestamp() error {
 
 // sync makes the segment's data durable, and its indexes if indexes is set. The caller has acquired the segment.
 func (s *segment) sync(indexes bool) error {
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	for _, kind := range []string{indexSuffix, timeIndexSuffix} {
+	for _, kind := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
 		if !indexes {
 			break
 		}
@@ -486,7 +487,7 @@ func (s *segment) sync(indexes bool) error {
 			return err
 		}
 	}
-	if f, err := s.file(txnIndexSuffix, false); err == nil {
+	if f, err := s.file(logfile.TxnIndexSuffix, false); err == nil {
 		return f.Sync()
 	} else if !isNotExist(err) {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
+	"klamm/internal/storage/logfile"
 )
 
 const (
@@ -68,8 +69,8 @@ func (l *Log) settleLocked(now time.Time) (names []string, err error) {
 	end := l.LogEndOffset()
 	base := l.active().base
 	names = []string{
-		fileName(base, logSuffix), fileName(base, indexSuffix), fileName(base, timeIndexSuffix), fileName(end, snapshotSuffix), leaderEpochFile,
-		partitionMetaFile,
+		logfile.Name(base, logfile.LogSuffix), logfile.Name(base, logfile.IndexSuffix), logfile.Name(base, logfile.TimeIndexSuffix), logfile.Name(end, logfile.SnapshotSuffix), logfile.LeaderEpochs,
+		logfile.PartitionMeta,
 	}
 	if err := l.writeRest(); err != nil {
 		return names, err

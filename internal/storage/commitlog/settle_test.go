@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // journal lists the operations on a file system while it is on.
@@ -117,16 +118,16 @@ func TestACloseTouchesNoFileOfALogThatWasSettled(t *testing.T) {
 		}
 		want, got := content(t, lively.dirs[0], "."), content(t, idle.dirs[0], ".")
 		for _, files := range []map[string]string{want, got} {
-			delete(files, metaFile)     // contains the time of writing
-			delete(files, replicasFile) // has a random name of the start
-			if _, ok := files[cleanShutdownFile]; ok {
-				files[cleanShutdownFile] = "" // has that name, too
+			delete(files, logfile.Meta)     // contains the time of writing
+			delete(files, logfile.Replicas) // has a random name of the start
+			if _, ok := files[logfile.CleanShutdown]; ok {
+				files[logfile.CleanShutdown] = "" // has that name, too
 			}
 		}
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("files (-closed at once +settled before):\n%s", d)
 		}
-		if _, ok := want[cleanShutdownFile]; !ok || len(want) < int(logs)*8 {
+		if _, ok := want[logfile.CleanShutdown]; !ok || len(want) < int(logs)*8 {
 			t.Errorf("%d files, the clean mark is there: %v", len(want), ok)
 		}
 	})
@@ -163,10 +164,10 @@ func TestALogThatTakesARecordNowAndThenIsSettledAFewTimesOnly(t *testing.T) {
 					mustAppend(t, b.log("t", 0), batchOf(1, 10, nowMs, opts))
 					advance(c.every)
 				}
-				if ops := j.of("create t-0/"); c.settled != count(ops, snapshotSuffix) {
-					t.Errorf("%d snapshots, want %d: %v", count(ops, snapshotSuffix), c.settled, ops)
+				if ops := j.of("create t-0/"); c.settled != count(ops, logfile.SnapshotSuffix) {
+					t.Errorf("%d snapshots, want %d: %v", count(ops, logfile.SnapshotSuffix), c.settled, ops)
 				}
-				left := func() int { return count(names(t, b.dirs[0], "t-0"), snapshotSuffix) }
+				left := func() int { return count(names(t, b.dirs[0], "t-0"), logfile.SnapshotSuffix) }
 				if n := left(); n != min(c.settled, 1) {
 					t.Errorf("%d snapshots are left", n)
 				}
@@ -327,7 +328,7 @@ func TestLateFilesAreWrittenWhenABurstOfFirstAppendsIsOver(t *testing.T) {
 		b.open().run()
 		made := func() int {
 			synctest.Wait()
-			return count(names(t, b.dirs[0], "t-0"), indexSuffix)
+			return count(names(t, b.dirs[0], "t-0"), logfile.IndexSuffix)
 		}
 		burst := func(from, n int32) {
 			for p := range n {
@@ -346,7 +347,7 @@ func TestLateFilesAreWrittenWhenABurstOfFirstAppendsIsOver(t *testing.T) {
 		b.log("u", 0)
 		mustAppend(t, b.log("u", 0), batchOf(1, 10, nowMs))
 		burst(10, int32(2*lateDelay/burstPause)+2)
-		if n := count(names(t, b.dirs[0], "u-0"), indexSuffix); n != 1 {
+		if n := count(names(t, b.dirs[0], "u-0"), logfile.IndexSuffix); n != 1 {
 			t.Errorf("%d index files although the burst lasts for more than %v", n, lateDelay)
 		}
 	})
@@ -435,18 +436,18 @@ func TestRecoveryRightsTheFilesOfASettledLog(t *testing.T) {
 		suffix  string
 		edit    func(f vfs.File, size int64) error
 	}{
-		{"another offset entry", 20, indexSuffix, flip},
-		{"another time entry", 20, timeIndexSuffix, flip},
-		{"another producer", 20, snapshotSuffix, flip},
-		{"fewer entries", 20, timeIndexSuffix, func(f vfs.File, _ int64) error { return f.Truncate(timeEntryWidth) }},
-		{"no entries", 20, indexSuffix, func(f vfs.File, _ int64) error { return f.Truncate(0) }},
-		{"half an entry", 20, indexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size - 3) }},
-		{"more entries", 20, indexSuffix, func(f vfs.File, size int64) error {
-			_, err := f.WriteAt(make([]byte, 4*offsetEntryWidth), size)
+		{"another offset entry", 20, logfile.IndexSuffix, flip},
+		{"another time entry", 20, logfile.TimeIndexSuffix, flip},
+		{"another producer", 20, logfile.SnapshotSuffix, flip},
+		{"fewer entries", 20, logfile.TimeIndexSuffix, func(f vfs.File, _ int64) error { return f.Truncate(logfile.TimeEntryWidth) }},
+		{"no entries", 20, logfile.IndexSuffix, func(f vfs.File, _ int64) error { return f.Truncate(0) }},
+		{"half an entry", 20, logfile.IndexSuffix, func(f vfs.File, size int64) error { return f.Truncate(size - 3) }},
+		{"more entries", 20, logfile.IndexSuffix, func(f vfs.File, size int64) error {
+			_, err := f.WriteAt(make([]byte, 4*logfile.OffsetEntryWidth), size)
 			return err
 		}},
-		{"more entries than are held in memory", 2*tailEntries + 10, timeIndexSuffix, func(f vfs.File, size int64) error {
-			_, err := f.WriteAt(make([]byte, tailEntries*timeEntryWidth), size)
+		{"more entries than are held in memory", 2*tailEntries + 10, logfile.TimeIndexSuffix, func(f vfs.File, size int64) error {
+			_, err := f.WriteAt(make([]byte, tailEntries*logfile.TimeEntryWidth), size)
 			return err
 		}},
 	} {
@@ -454,10 +455,10 @@ func TestRecoveryRightsTheFilesOfASettledLog(t *testing.T) {
 			b, _ := killedWhenSettled(t, c.records)
 			want := content(t, b.dirs[0], "t-0")
 			base := int64(0)
-			if c.suffix == snapshotSuffix {
+			if c.suffix == logfile.SnapshotSuffix {
 				base = int64(c.records)
 			}
-			damage(t, b.dirs[0], path.Join("t-0", fileName(base, c.suffix)), c.edit)
+			damage(t, b.dirs[0], path.Join("t-0", logfile.Name(base, c.suffix)), c.edit)
 			b.open().close()
 			if d := cmp.Diff(want, content(t, b.dirs[0], "t-0")); d != "" {
 				t.Errorf("files (-settled +recovered and closed):\n%s", d)
@@ -479,7 +480,7 @@ func TestRecoveryKeepsTheSnapshotsThatItTakesAgain(t *testing.T) {
 	}
 	b.kill()
 	want := names(t, b.dirs[0], "t-0")
-	if n := count(want, snapshotSuffix); n < 3 {
+	if n := count(want, logfile.SnapshotSuffix); n < 3 {
 		t.Fatalf("%d snapshots", n)
 	}
 	b.open()
@@ -512,8 +513,8 @@ func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
 	for n := range int64(4) {
 		write(n)
 	}
-	damage(t, b.dirs[0], "t-0/"+fileName(0, indexSuffix), func(f vfs.File, _ int64) error { // of batches that recovery has cut
-		_, err := f.WriteAt(make([]byte, offsetEntryWidth), 0)
+	damage(t, b.dirs[0], "t-0/"+logfile.Name(0, logfile.IndexSuffix), func(f vfs.File, _ int64) error { // of batches that recovery has cut
+		_, err := f.WriteAt(make([]byte, logfile.OffsetEntryWidth), 0)
 		return err
 	})
 	for range 2 { // also a crash before the files were corrected
@@ -527,7 +528,7 @@ func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
 	}
 	j.begin()
 	write(4)
-	ops := j.of(timeIndexSuffix)
+	ops := j.of(logfile.TimeIndexSuffix)
 	at := func(kind string) int {
 		return slices.IndexFunc(ops, func(op string) bool { return strings.HasPrefix(op, kind) })
 	}
@@ -537,10 +538,10 @@ func TestRecoveryLeavesOutdatedIndexFilesForLater(t *testing.T) {
 	find()
 	b.close()
 	files := content(t, b.dirs[0], "t-0")
-	if data := files["t-0/"+fileName(0, timeIndexSuffix)]; len(data) != 2*timeEntryWidth {
+	if data := files["t-0/"+logfile.Name(0, logfile.TimeIndexSuffix)]; len(data) != 2*logfile.TimeEntryWidth {
 		t.Errorf("the time index has %d bytes instead of two entries", len(data))
 	}
-	if data := files["t-0/"+fileName(0, indexSuffix)]; len(data) != 0 {
+	if data := files["t-0/"+logfile.Name(0, logfile.IndexSuffix)]; len(data) != 0 {
 		t.Errorf("the offset index has %d bytes instead of none", len(data))
 	}
 	b.open()

@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"syscall"
+
+	"klamm/internal/storage/logfile"
 )
 
 // FileSlice is a range of a segment's file, as returned by a fetch. It holds complete batches, except that the size
@@ -35,7 +37,7 @@ func (s *FileSlice) ReadAt(dst []byte, off int64) (int, error) {
 	}
 	whole := len(dst)
 	dst = dst[:min(int64(whole), int64(s.length)-off)]
-	f, err := s.seg.file(logSuffix, false)
+	f, err := s.seg.file(logfile.LogSuffix, false)
 	if err != nil {
 		return 0, s.seg.log.ioError(err)
 	}
@@ -57,7 +59,7 @@ func (s *FileSlice) File() (file syscall.Conn, position int64, ok bool) {
 	if s.length == 0 {
 		return nil, 0, false
 	}
-	f, err := s.seg.file(logSuffix, false)
+	f, err := s.seg.file(logfile.LogSuffix, false)
 	if err != nil {
 		return nil, 0, false
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/storage/logfile"
 )
 
 // A producer snapshot, <offset>.snapshot, has: version int16 (1), CRC32C uint32 of the following bytes, number of
@@ -96,7 +97,7 @@ func (l *Log) takeSnapshot() error {
 	if p.mapEnd <= p.snapEnd && slices.Contains(p.snapshots, p.mapEnd) {
 		return nil
 	}
-	if err := vfs.WriteFile(l.dir.fs, l.path(fileName(p.mapEnd, snapshotSuffix)), encodeSnapshot(p.entries, l.m.producerExpiry())); err != nil {
+	if err := vfs.WriteFile(l.dir.fs, l.path(logfile.Name(p.mapEnd, logfile.SnapshotSuffix)), encodeSnapshot(p.entries, l.m.producerExpiry())); err != nil {
 		return err
 	}
 	p.snapEnd = p.mapEnd
@@ -115,7 +116,7 @@ func (l *Log) removeSnapshots(match func(offset int64) bool) error {
 			kept = append(kept, offset)
 			continue
 		}
-		errs = append(errs, removeIfThere(l.dir.fs.Remove(l.path(fileName(offset, snapshotSuffix)))))
+		errs = append(errs, removeIfThere(l.dir.fs.Remove(l.path(logfile.Name(offset, logfile.SnapshotSuffix)))))
 	}
 	l.producers.snapshots = kept
 	return errors.Join(errs...)
@@ -136,7 +137,7 @@ func (l *Log) confirmSnapshots(aside []int64) error {
 	p := &l.producers
 	var errs []error
 	for _, offset := range aside {
-		name := l.path(fileName(offset, snapshotSuffix))
+		name := l.path(logfile.Name(offset, logfile.SnapshotSuffix))
 		i, again := slices.BinarySearch(p.snapshots, offset)
 		if again {
 			continue
@@ -182,7 +183,7 @@ func (l *Log) loadSnapshot(upTo int64) error {
 }
 
 func (l *Log) readSnapshot(offset int64) ([]producerEntry, error) {
-	name := l.path(fileName(offset, snapshotSuffix))
+	name := l.path(logfile.Name(offset, logfile.SnapshotSuffix))
 	data, err := vfs.ReadFile(l.dir.fs, name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %w", errCorrupt, err)

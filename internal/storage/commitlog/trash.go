@@ -1,25 +1,18 @@
 package commitlog
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // The directory of a deleted topic's replica is held until LetGo, because the topic may be restored. The replica then
 // gets its directory back unchanged. The directory's new name holds the values of the log in the log dir's checkpoints.
-// So a deletion remains a single rename, and no value can be lost between two writes:
-//
-//	<topic>-<partition>.<topic id, 32 hex digits>_<time>_<start>_<high watermark>_<recovery point>_<cleaned>_<random>-delete
-//
-// Numbers are in base 36. Kafka treats such a directory like that of any deleted partition.
+// So a deletion remains a single rename, and no value can be lost between two writes (logfile.TrashedDir).
 
 // heldName is the information in the name of a held directory.
 type heldName struct {
@@ -32,52 +25,23 @@ type heldName struct {
 	bytes     int64 // size of the files; 0 until HeldBytes has counted them
 }
 
-const heldFields = 7
-
 // heldDirName returns the name for the log's directory while it is held. The caller holds mu.
 func (l *Log) heldDirName() string {
 	start := l.LogStartOffset()
 	if next := l.emptied.Load(); next != noOffset {
 		start = next
 	}
-	id := l.TopicID()
-	var unique [4]byte
-	_, _ = rand.Read(unique[:]) // crypto/rand.Read never fails
-	fields := []string{hex.EncodeToString(id[:])}
-	for _, n := range []int64{time.Now().UnixMilli(), start, l.HighWatermark(), l.RecoveryPoint(), max(l.cleaned.Load(), 0)} {
-		fields = append(fields, strconv.FormatInt(n, 36))
-	}
-	fields = append(fields, hex.EncodeToString(unique[:]))
-	tail := "-" + strconv.Itoa(int(l.tp.Partition)) + "." + strings.Join(fields, "_") + deleteDirSuffix
-	return l.tp.Topic[:min(len(l.tp.Topic), maxFileName-len(tail))] + tail
+	return logfile.TrashedDir{
+		TopicPartition: l.tp, ID: l.TopicID(), SinceMs: time.Now().UnixMilli(),
+		Start: start, HighWatermark: l.HighWatermark(), RecoveryPoint: l.RecoveryPoint(), Cleaned: max(l.cleaned.Load(), 0),
+	}.Name()
 }
 
 // parseHeldName parses the name of a held directory. ok is false for other deleted directories.
 func parseHeldName(name string) (h heldName, ok bool) {
-	rest, deleted := strings.CutSuffix(name, deleteDirSuffix)
-	dot := strings.LastIndexByte(rest, '.')
-	if !deleted || dot < 0 {
-		return h, false
-	}
-	fields := strings.Split(rest[dot+1:], "_")
-	dash := strings.LastIndexByte(rest[:dot], '-')
-	if len(fields) != heldFields || dash < 0 {
-		return h, false
-	}
-	partition, err := strconv.ParseInt(rest[dash+1:dot], 10, 32)
-	if err != nil || partition < 0 {
-		return h, false
-	}
-	if n, err := hex.Decode(h.id[:], []byte(fields[0][:min(len(fields[0]), 2*len(h.id))])); err != nil || n != len(h.id) || len(fields[0]) != 2*n || h.id.IsZero() {
-		return h, false
-	}
-	h.topic, h.partition, h.at.pointKnown = rest[:dash], int32(partition), true
-	for i, to := range []*int64{&h.sinceMs, &h.at.start, &h.at.highWatermark, &h.at.recoveryPoint, &h.at.cleaned} {
-		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
-			return h, false
-		}
-	}
-	return h, true
+	t, ok := logfile.ParseTrashedDir(name)
+	at := loadState{start: t.Start, highWatermark: t.HighWatermark, recoveryPoint: t.RecoveryPoint, pointKnown: true, cleaned: t.Cleaned}
+	return heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at}, ok
 }
 
 // HeldLog is the directory of a deleted topic's replica that waits for LetGo.

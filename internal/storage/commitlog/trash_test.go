@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // holding is a broker whose deleted topics may be restored.
@@ -196,7 +197,7 @@ func TestAHeldDirectoryIsRemovedOnceItIsLetGo(t *testing.T) {
 func TestARestoredReplicaWhoseDirectoryCannotBeRenamedIsOffline(t *testing.T) {
 	refuse := true
 	disk := vfs.NewFault(vfs.NewMem(), func(op vfs.Op) error {
-		if refuse && op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, deleteDirSuffix) {
+		if refuse && op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, logfile.DeleteDirSuffix) {
 			return syscall.EBUSY
 		}
 		return nil
@@ -222,11 +223,11 @@ func TestNamesOfOtherDeletedDirectoriesAreNotHeld(t *testing.T) {
 	b := holding(t)
 	l := b.log("t", 7)
 	held := l.heldDirName()
-	if h, ok := parseHeldName(held); !ok || h.partition != 7 || h.id != testID || !isSpecialDir(held, deleteDirSuffix) {
+	if h, ok := parseHeldName(held); !ok || h.partition != 7 || h.id != testID || !logfile.IsSpecialDir(held, logfile.DeleteDirSuffix) {
 		t.Fatalf("%s: %+v, %v", held, h, ok)
 	}
 	for _, name := range []string{
-		suffixedDirName(tp("t", 7), deleteDirSuffix), suffixedDirName(tp("a_b_c_d_e_f_g", 7), deleteDirSuffix), "t-7", "-delete", ".-delete",
+		logfile.SuffixedDirName(tp("t", 7), logfile.DeleteDirSuffix), logfile.SuffixedDirName(tp("a_b_c_d_e_f_g", 7), logfile.DeleteDirSuffix), "t-7", "-delete", ".-delete",
 		strings.Replace(held, "t-7", "t-x", 1), strings.Replace(held, "-delete", "-stray", 1), "t-7._____-delete", "t-7.______-delete",
 		"t-7.00000000000000000000000000000000_1_1_1_1_1_1-delete",
 	} {
@@ -235,7 +236,7 @@ func TestNamesOfOtherDeletedDirectoriesAreNotHeld(t *testing.T) {
 		}
 	}
 	long := b.log(strings.Repeat("x", 249), 12345).heldDirName()
-	if h, ok := parseHeldName(long); !ok || len(long) != maxFileName || h.partition != 12345 {
+	if h, ok := parseHeldName(long); !ok || len(long) != logfile.MaxName || h.partition != 12345 {
 		t.Errorf("%s: %+v, %v", long, h, ok)
 	}
 }

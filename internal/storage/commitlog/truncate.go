@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // TruncateTo removes every record at or after an offset. It reports whether there was any (Kafka:
@@ -162,7 +163,7 @@ func (l *Log) makeSegmentFile(s *segment) error {
 	if !l.onDisk.Load() {
 		return nil
 	}
-	if _, err := s.file(logSuffix, true); err != nil {
+	if _, err := s.file(logfile.LogSuffix, true); err != nil {
 		return err
 	}
 	l.namesDirty.Store(true)
@@ -206,7 +207,7 @@ func (l *Log) replaySegment(s *segment, below int64) error {
 	if err != nil || !found {
 		return err
 	}
-	f, err := s.file(logSuffix, false)
+	f, err := s.file(logfile.LogSuffix, false)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/storage/logfile"
 )
 
 // AbortedTxn is an aborted transaction in a fetch response.
@@ -28,45 +29,39 @@ const abortedEntrySize = 34
 type txnIndex struct {
 	seg     *segment
 	entries []abortedEntry
-	current atomic.Pointer[txnSummary] // summarizes entries for readers that do not hold the mutex
+	current atomic.Pointer[logfile.TxnSummary] // summarizes entries for readers that do not hold the mutex
 }
 
-// txnSummary identifies the content of a transaction index.
-type txnSummary struct {
-	count    int64
-	checksum uint32 // CRC-32C of the entries, or 0 if it is unknown
-}
-
-// with returns the summary after further entries.
-func (s txnSummary) with(entries ...abortedEntry) txnSummary {
+// summaryWith returns a summary after further entries.
+func summaryWith(s logfile.TxnSummary, entries ...abortedEntry) logfile.TxnSummary {
 	for _, e := range entries {
-		s = txnSummary{s.count + 1, crc32.Update(s.checksum, castagnoli, e.encode())}
+		s = logfile.TxnSummary{Count: s.Count + 1, Checksum: crc32.Update(s.Checksum, castagnoli, e.encode())}
 	}
 	return s
 }
 
-func (t *txnIndex) summary() txnSummary {
+func (t *txnIndex) summary() logfile.TxnSummary {
 	if s := t.current.Load(); s != nil {
 		return *s
 	}
-	return txnSummary{}
+	return logfile.TxnSummary{}
 }
 
 // set replaces the entries in memory.
 func (t *txnIndex) set(entries []abortedEntry) {
-	summary := txnSummary{}.with(entries...)
+	summary := summaryWith(logfile.TxnSummary{}, entries...)
 	t.entries = entries
 	t.current.Store(&summary)
 }
 
 // check returns an error unless the index begins with the entries of an earlier summary.
-func (t *txnIndex) check(saved txnSummary) error {
+func (t *txnIndex) check(saved logfile.TxnSummary) error {
 	found := t.summary()
-	if found.count < saved.count {
-		return fmt.Errorf("it lists %d aborted transactions instead of %d", found.count, saved.count)
+	if found.Count < saved.Count {
+		return fmt.Errorf("it lists %d aborted transactions instead of %d", found.Count, saved.Count)
 	}
-	if saved.checksum != 0 && found != saved && (txnSummary{}).with(t.entries[:saved.count]...) != saved {
-		return fmt.Errorf("its checksum is not the one in %s", abortedCountsFile)
+	if saved.Checksum != 0 && found != saved && summaryWith(logfile.TxnSummary{}, t.entries[:saved.Count]...) != saved {
+		return fmt.Errorf("its checksum is not the one in %s", logfile.TxnSummaries)
 	}
 	return nil
 }
@@ -100,14 +95,14 @@ func decodeAborted(data []byte) ([]abortedEntry, error) {
 }
 
 func (t *txnIndex) append(e abortedEntry) error {
-	f, err := t.seg.file(txnIndexSuffix, true)
+	f, err := t.seg.file(logfile.TxnIndexSuffix, true)
 	if err != nil {
 		return err
 	}
 	if _, err := f.WriteAt(e.encode(), int64(len(t.entries))*abortedEntrySize); err != nil {
 		return err
 	}
-	summary := t.summary().with(e)
+	summary := summaryWith(t.summary(), e)
 	t.entries = append(t.entries, e)
 	t.current.Store(&summary)
 	return nil
@@ -119,7 +114,7 @@ func (t *txnIndex) truncateTo(offset int64) error {
 		if e.last < offset {
 			continue
 		}
-		f, err := t.seg.file(txnIndexSuffix, true)
+		f, err := t.seg.file(logfile.TxnIndexSuffix, true)
 		if err != nil {
 			return err
 		}
@@ -131,7 +126,7 @@ func (t *txnIndex) truncateTo(offset int64) error {
 
 // load reads the index file.
 func (t *txnIndex) load() error {
-	data, err := vfs.ReadFile(t.seg.log.dir.fs, t.seg.path(txnIndexSuffix))
+	data, err := vfs.ReadFile(t.seg.log.dir.fs, t.seg.path(logfile.TxnIndexSuffix))
 	if err != nil {
 		return err
 	}
@@ -144,7 +139,7 @@ func (t *txnIndex) load() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("transaction index %s: %w", t.seg.path(txnIndexSuffix), err)
+		return fmt.Errorf("transaction index %s: %w", t.seg.path(logfile.TxnIndexSuffix), err)
 	}
 	t.set(entries)
 	return nil

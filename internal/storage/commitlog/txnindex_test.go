@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 // A segment without aborted transactions has no transaction index. So a lost index went unnoticed, and readers of
@@ -38,8 +39,8 @@ func TestALostTransactionIndexIsBuiltAgain(t *testing.T) {
 	}
 	indexes := func(b *broker) (out []string) {
 		for _, s := range *b.log("t", 0).segments.Load() {
-			if s.aborted.summary().count > 0 {
-				out = append(out, "t-0/"+fileName(s.base, txnIndexSuffix))
+			if s.aborted.summary().Count > 0 {
+				out = append(out, "t-0/"+logfile.Name(s.base, logfile.TxnIndexSuffix))
 			}
 		}
 		return out
@@ -103,7 +104,7 @@ func TestAllIndexesAreBuiltAgain(t *testing.T) {
 	marker(t, l, 1, record.Abort)
 	b.close()
 	for _, name := range names(t, b.dirs[0].(*vfs.Mem), "t-0") {
-		if name != fileName(0, logSuffix) {
+		if name != logfile.Name(0, logfile.LogSuffix) {
 			if err := b.dirs[0].Remove("t-0/" + name); err != nil {
 				t.Fatal(err)
 			}

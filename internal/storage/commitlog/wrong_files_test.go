@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // The files in these tests are well-formed but wrong: overwritten with zeros by a damaged disk, or copied from another
@@ -58,9 +59,9 @@ func overwrite(t *testing.T, b *broker, name string, change func([]byte) []byte)
 func TestAWrongTimeIndexCostsNoRecord(t *testing.T) {
 	for name, change := range map[string]func([]byte) []byte{
 		"zeros":          func(data []byte) []byte { return make([]byte, len(data)) },
-		"one zero entry": func([]byte) []byte { return make([]byte, timeEntryWidth) },
+		"one zero entry": func([]byte) []byte { return make([]byte, logfile.TimeEntryWidth) },
 		"a year older": func(data []byte) []byte {
-			for e := data; len(e) > 0; e = e[timeEntryWidth:] {
+			for e := data; len(e) > 0; e = e[logfile.TimeEntryWidth:] {
 				binary.BigEndian.PutUint64(e, binary.BigEndian.Uint64(e)-uint64((365*24*time.Hour).Milliseconds()))
 			}
 			return data
@@ -69,7 +70,7 @@ func TestAWrongTimeIndexCostsNoRecord(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, bases := segmented(t)
 			for _, base := range bases {
-				overwrite(t, b, "t-0/"+fileName(base, timeIndexSuffix), change)
+				overwrite(t, b, "t-0/"+logfile.Name(base, logfile.TimeIndexSuffix), change)
 			}
 			b.open()
 			l := b.log("t", 0)
@@ -98,14 +99,14 @@ func TestAWrongTimeIndexCostsNoRecord(t *testing.T) {
 // should.
 func TestAWrongOffsetIndexHidesNoRecord(t *testing.T) {
 	b, bases := segmented(t)
-	first, err := vfs.ReadFile(b.dirs[0], "t-0/"+fileName(bases[0], indexSuffix))
+	first, err := vfs.ReadFile(b.dirs[0], "t-0/"+logfile.Name(bases[0], logfile.IndexSuffix))
 	if err != nil {
 		t.Fatal(err)
 	}
-	second := "t-0/" + fileName(bases[1], indexSuffix)
+	second := "t-0/" + logfile.Name(bases[1], logfile.IndexSuffix)
 	wrong := func([]byte) []byte {
 		out := slices.Clone(first)
-		for e := out; len(e) > 0; e = e[offsetEntryWidth:] { // the entries now point to later batches
+		for e := out; len(e) > 0; e = e[logfile.OffsetEntryWidth:] { // the entries now point to later batches
 			binary.BigEndian.PutUint32(e, binary.BigEndian.Uint32(e)/2)
 		}
 		return out
@@ -147,7 +148,7 @@ func TestAWrongOffsetIndexHidesNoRecord(t *testing.T) {
 func TestTheAssignedTopicIDOfTwoIsRight(t *testing.T) {
 	other := cluster.TopicID{6: 0x40, 15: 9}
 	b, _ := segmented(t)
-	overwrite(t, b, "t-0/"+partitionMetaFile, func([]byte) []byte { return encodePartitionMeta(other) })
+	overwrite(t, b, "t-0/"+logfile.PartitionMeta, func([]byte) []byte { return logfile.EncodePartitionMeta(other) })
 	b.open()
 	l, _ := b.Get(tp("t", 0))
 	if err := l.AssignTopicID(cluster.TopicID{6: 0x40, 15: 1}); err != ErrInconsistentTopicID {
@@ -156,7 +157,7 @@ func TestTheAssignedTopicIDOfTwoIsRight(t *testing.T) {
 	if err := l.AssignTopicID(testID); err != nil || l.TopicID() != testID {
 		t.Errorf("the id of the register: %v", err)
 	}
-	if data, err := vfs.ReadFile(b.dirs[0], "t-0/"+partitionMetaFile); err != nil || string(data) != string(encodePartitionMeta(testID)) {
+	if data, err := vfs.ReadFile(b.dirs[0], "t-0/"+logfile.PartitionMeta); err != nil || string(data) != string(logfile.EncodePartitionMeta(testID)) {
 		t.Errorf("partition.metadata %q, %v", data, err)
 	}
 }
@@ -164,10 +165,12 @@ func TestTheAssignedTopicIDOfTwoIsRight(t *testing.T) {
 // With the leader epochs of another partition a leader answered followers that their logs diverge at a wrong offset.
 func TestLeaderEpochsOfAnotherPartitionAreReplaced(t *testing.T) {
 	b, _ := segmented(t)
-	overwrite(t, b, "t-0/"+leaderEpochFile, func([]byte) []byte { return encodeEpochs([]epochEntry{{3, 0}, {7, 5}}) })
+	overwrite(t, b, "t-0/"+logfile.LeaderEpochs, func([]byte) []byte {
+		return logfile.EncodeEpochs([]logfile.EpochStart{{Epoch: 3, Start: 0}, {Epoch: 7, Start: 5}})
+	})
 	b.open()
 	l, _ := b.Get(tp("t", 0))
-	if d := cmp.Diff([]epochEntry{{0, 0}}, l.epochs.entries, cmp.AllowUnexported(epochEntry{})); d != "" {
+	if d := cmp.Diff([]logfile.EpochStart{{Epoch: 0, Start: 0}}, l.epochs.entries); d != "" {
 		t.Error(d)
 	}
 }
@@ -176,14 +179,14 @@ func TestLeaderEpochsOfAnotherPartitionAreReplaced(t *testing.T) {
 // records.
 func TestRecoveryWithoutACheckpointCutsNoGap(t *testing.T) {
 	for name, hurt := range map[string]func(fsys vfs.FS) error{
-		"missing": func(fsys vfs.FS) error { return fsys.Remove(recoveryPointFile) },
-		"empty":   func(fsys vfs.FS) error { return vfs.WriteFile(fsys, recoveryPointFile, nil) },
+		"missing": func(fsys vfs.FS) error { return fsys.Remove(logfile.RecoveryPoints) },
+		"empty":   func(fsys vfs.FS) error { return vfs.WriteFile(fsys, logfile.RecoveryPoints, nil) },
 	} {
 		b, kept := compactedOnce(t)
 		b.kill()
 		b.opts.BootID = "b"
 		// Kafka does not write the file that marks gaps.
-		if err := b.dirs[0].Remove("t-0/" + gapsFile); err != nil {
+		if err := b.dirs[0].Remove("t-0/" + logfile.HasGaps); err != nil {
 			t.Fatal(err)
 		}
 		if err := hurt(b.dirs[0]); err != nil {
@@ -199,7 +202,7 @@ func TestRecoveryWithoutACheckpointCutsNoGap(t *testing.T) {
 // Directories of partitions that are copied from an old backup into a new log dir counted as complete.
 func TestLogsInADirWithoutANameMayLackRecords(t *testing.T) {
 	b, _ := segmented(t)
-	for _, name := range []string{replicasFile, metaFile} {
+	for _, name := range []string{logfile.Replicas, logfile.Meta} {
 		if err := b.dirs[0].Remove(name); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
+	"klamm/internal/storage/logfile"
 )
 
 // removalGrace is how long a directory may wait for its removal: log.segment.delete.delay.ms is a minute by default.
@@ -115,23 +116,23 @@ func (v *view) directories(d *LogDir) []finding.Finding {
 	var old time.Duration
 	var deletedBytes, strayBytes int64
 	for _, e := range d.Entries {
-		tp, kind, ok := kindOf(e.Name)
+		tp, kind, ok := logfile.ParseDir(e.Name)
 		seen := finding.Evidence{Where: d.Path + "/" + e.Name, Value: fmt.Sprintf("%d bytes", e.Bytes)}
 		t := v.topics[tp.Topic]
 		switch {
 		case !ok:
-		case kind == "delete":
+		case kind == logfile.DeleteDirSuffix:
 			deleted, deletedBytes = append(deleted, seen), deletedBytes+e.Bytes
 			old = max(old, v.taken.Sub(e.Changed))
 		case e.Kept:
 			kept = append(kept, seen)
-		case kind == "stray", !v.belongs(tp, d.Broker):
+		case kind == logfile.StrayDirSuffix, !v.belongs(tp, d.Broker):
 			strays, strayBytes = append(strays, seen), strayBytes+e.Bytes
 		case t.decoded && !t.id.IsZero() && !e.TopicID.IsZero() && e.TopicID != t.id:
 			former = append(former, finding.Evidence{Where: seen.Where, Value: "topic id " + e.TopicID.String()}, finding.Evidence{Where: t.node.Path, Value: "topic id " + t.id.String()})
 		case kind == "" && v.olderThan(tp, e):
 			younger = append(younger, finding.Evidence{Where: seen.Where, Value: fmt.Sprintf("leader epoch %d", e.Epoch)}, v.see(coord.PartitionStatePath(tp)))
-		case kind == "future":
+		case kind == logfile.FutureDirSuffix:
 			moving = append(moving, seen)
 		}
 	}

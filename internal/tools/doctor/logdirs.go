@@ -1,17 +1,14 @@
 package doctor
 
 import (
-	"bufio"
-	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
-	"klamm/internal/base/lazy"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
 )
 
 // LogDir has the contents of a log dir on this machine.
@@ -80,27 +77,16 @@ func (d *LogDir) read() error {
 
 // readMeta reads the broker and the cluster of the dir. KRaft's brokers are called nodes.
 func (d *LogDir) readMeta() error {
-	data, err := os.ReadFile(filepath.Join(d.Path, "meta.properties"))
+	data, err := os.ReadFile(filepath.Join(d.Path, logfile.Meta))
 	if os.IsNotExist(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); {
-		key, value, _ := strings.Cut(strings.TrimSpace(lines.Text()), "=")
-		switch key {
-		case "broker.id", "node.id":
-			id, err := strconv.ParseInt(value, 10, 32)
-			if err != nil {
-				return err
-			}
-			d.Broker = cluster.BrokerID(id)
-		case "cluster.id":
-			d.ClusterID = value
-		}
-	}
-	return nil
+	meta, err := logfile.DecodeMeta(data)
+	d.Broker, d.ClusterID = meta.BrokerID, meta.ClusterID
+	return err
 }
 
 func readEntry(dir string, e fs.DirEntry) (LogDirEntry, error) {
@@ -116,11 +102,11 @@ func readEntry(dir string, e fs.DirEntry) (LogDirEntry, error) {
 		return out, err
 	}
 	for _, f := range files {
-		out.Kept = out.Kept || f.Name() == "keep"
+		out.Kept = out.Kept || f.Name() == logfile.Keep
 		switch {
-		case f.IsDir() && strings.HasPrefix(f.Name(), "cut-"):
+		case f.IsDir() && strings.HasPrefix(f.Name(), logfile.CutPrefix):
 			out.Cut = append(out.Cut, readNote(path, f.Name()))
-		case f.IsDir() && strings.HasPrefix(f.Name(), "lost-"):
+		case f.IsDir() && strings.HasPrefix(f.Name(), logfile.LostPrefix):
 			out.Lost = append(out.Lost, readNote(path, f.Name()))
 		}
 		if info, err := f.Info(); err == nil {
@@ -129,55 +115,22 @@ func readEntry(dir string, e fs.DirEntry) (LogDirEntry, error) {
 			return out, err
 		}
 	}
-	epochs, err := os.ReadFile(filepath.Join(path, "leader-epoch-checkpoint"))
-	if err == nil {
-		out.Epoch = latestEpoch(string(epochs))
+	// Both files are written late, and may be missing or partly written.
+	if data, err := os.ReadFile(filepath.Join(path, logfile.LeaderEpochs)); err == nil {
+		if epochs, _ := logfile.DecodeEpochs(data); len(epochs) > 0 {
+			out.Epoch = epochs[len(epochs)-1].Epoch
+		}
 	}
-	meta, err := os.ReadFile(filepath.Join(path, "partition.metadata"))
-	if err != nil {
-		return out, nil // it is written late, and not by old releases
-	}
-	if _, id, ok := strings.Cut(string(meta), "topic_id:"); ok {
-		out.TopicID, _ = cluster.ParseTopicID(strings.TrimSpace(id)) // a partly written file has no valid id
+	if data, err := os.ReadFile(filepath.Join(path, logfile.PartitionMeta)); err == nil {
+		out.TopicID, _ = logfile.DecodePartitionMeta(data)
 	}
 	return out, nil
 }
 
 func readNote(dir, name string) NotedRecords {
-	about, err := os.ReadFile(filepath.Join(dir, name, "about.txt"))
+	about, err := os.ReadFile(filepath.Join(dir, name, logfile.About))
 	if err != nil {
 		about = []byte(err.Error())
 	}
 	return NotedRecords{name, strings.ReplaceAll(strings.TrimSpace(string(about)), "\n", "; ")}
-}
-
-// latestEpoch reads the last entry of a leader-epoch-checkpoint: a version, a count, and lines of an epoch and its
-// first offset.
-func latestEpoch(text string) cluster.LeaderEpoch {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	if len(lines) < 3 {
-		return cluster.NoLeaderEpoch
-	}
-	epoch, _, _ := strings.Cut(lines[len(lines)-1], " ")
-	n, err := strconv.ParseInt(epoch, 10, 32)
-	if err != nil {
-		return cluster.NoLeaderEpoch
-	}
-	return cluster.LeaderEpoch(n)
-}
-
-// suffixed matches directories that are not used as replicas (Kafka: LocalLog.DeleteDirPattern and similar ones).
-var suffixed = lazy.Regexp(`^(\S+)\.\S+-(delete|stray|future)$`)
-
-// kindOf parses a directory's name. kind is "" for a replica. ok is false if Kafka makes no such directory.
-func kindOf(name string) (tp cluster.TopicPartition, kind string, ok bool) {
-	if m := suffixed().FindStringSubmatch(name); m != nil {
-		name, kind = m[1], m[2]
-	}
-	dash := strings.LastIndexByte(name, '-')
-	if dash < 1 {
-		return tp, kind, false
-	}
-	n, err := strconv.ParseInt(name[dash+1:], 10, 32)
-	return cluster.TopicPartition{Topic: name[:dash], Partition: int32(n)}, kind, err == nil && n >= 0
 }

@@ -4,13 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/logfile"
 )
 
 var dumpLogTool = tool{name: "kafka-dump-log.sh", does: "print what the files of a log hold; needs no cluster", local: true, run: dumpLog, options: []option{
@@ -32,11 +35,11 @@ func dumpLog(c *call) error {
 			base = 0 // a copy under another name
 		}
 		switch filepath.Ext(path) {
-		case ".index":
-			err = dumpIndex(c, path, base, offsetEntrySize)
-		case ".timeindex":
-			err = dumpIndex(c, path, base, timeEntrySize)
-		case ".log":
+		case logfile.IndexSuffix:
+			err = dumpIndex(c, path, base, logfile.OffsetEntryWidth)
+		case logfile.TimeIndexSuffix:
+			err = dumpIndex(c, path, base, logfile.TimeEntryWidth)
+		case logfile.LogSuffix:
 			err = dumpSegment(c, path, base)
 		default:
 			c.errorf("Ignoring unknown file %s\n", path)
@@ -49,24 +52,37 @@ func dumpLog(c *call) error {
 	return nil
 }
 
+// openSegment returns the part of a segment that exists now.
+func openSegment(path string) (logfile.Segment, io.Closer, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return logfile.Segment{}, nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return logfile.Segment{}, nil, errors.Join(err, f.Close())
+	}
+	return logfile.Segment{File: f, Size: info.Size()}, f, nil
+}
+
 func dumpSegment(c *call, path string, base int64) error {
 	limit, err := c.number("max-bytes", math.MaxInt64)
 	if err != nil {
 		return err
 	}
-	segment, err := openSegment(path)
+	segment, file, err := openSegment(path)
 	if err != nil {
 		return err
 	}
-	defer segment.close()
+	defer func() { _ = file.Close() }() // only read
 	c.printf("Log starting offset: %d\n", base)
-	segment.size = min(segment.size, limit)
+	segment.Size = min(segment.Size, limit)
 	records := recordPrinter{call: c, last: -1}
-	for position := int64(0); position < segment.size; {
-		batch, err := segment.read(position)
-		if errors.Is(err, errSegmentEnds) {
-			if segment.size < limit {
-				c.printf("Found %d invalid bytes at the end of %s\n", segment.size-position, filepath.Base(path))
+	for position := int64(0); position < segment.Size; {
+		batch, err := segment.Read(position)
+		if errors.Is(err, logfile.ErrSegmentEnds) {
+			if segment.Size < limit {
+				c.printf("Found %d invalid bytes at the end of %s\n", segment.Size-position, filepath.Base(path))
 			}
 			break
 		}

@@ -2,28 +2,24 @@ package kafkatool
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
-)
 
-const (
-	offsetEntrySize = 8
-	timeEntrySize   = 12
+	"klamm/internal/storage/logfile"
 )
 
 // indexEntry is an entry of an offset index, which has no timestamp, or of a time index, which has no position.
 type indexEntry struct{ offset, position, timestamp int64 }
 
 func decodeIndex(data []byte, entrySize int, base int64) (entries []indexEntry) {
-	number := func(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b))) }
 	for ; len(data) >= entrySize; data = data[entrySize:] {
-		e := indexEntry{offset: base + number(data), position: number(data[4:])}
-		if entrySize == timeEntrySize {
-			e = indexEntry{timestamp: int64(binary.BigEndian.Uint64(data)), offset: base + number(data[8:])}
+		key, value := logfile.IndexEntry(data, entrySize)
+		e := indexEntry{offset: base + key, position: int64(value)}
+		if entrySize == logfile.TimeEntryWidth {
+			e = indexEntry{timestamp: key, offset: base + int64(value)}
 		}
 		entries = append(entries, e)
 	}
@@ -36,21 +32,21 @@ func dumpIndex(c *call, path string, base int64, entrySize int) error {
 	if err != nil {
 		return err
 	}
-	segment, err := openSegment(strings.TrimSuffix(path, filepath.Ext(path)) + ".log")
+	segment, file, err := openSegment(strings.TrimSuffix(path, filepath.Ext(path)) + logfile.LogSuffix)
 	if err != nil {
 		return fmt.Errorf("the index needs its segment in the same directory: %w", err)
 	}
-	defer segment.close()
+	defer func() { _ = file.Close() }() // only read
 	entries := decodeIndex(data, entrySize, base)
 	switch {
-	case entrySize == offsetEntrySize && len(entries) == 0:
+	case entrySize == logfile.OffsetEntryWidth && len(entries) == 0:
 		c.printf("%s is empty.\n", path)
 	case c.has("index-sanity-check"):
 		if err := checkIndexEnd(entries, len(data)%entrySize, base); err != nil {
 			return fmt.Errorf("the index is damaged or still in use: %w", err)
 		}
 		c.printf("%s passed sanity check.\n", path)
-	case entrySize == offsetEntrySize:
+	case entrySize == logfile.OffsetEntryWidth:
 		return verifyOffsets(c, path, segment, usedEntries(entries, base))
 	default:
 		return verifyTimes(c, path, segment, usedEntries(entries, base))
@@ -85,15 +81,15 @@ func usedEntries(entries []indexEntry, base int64) []indexEntry {
 	return entries
 }
 
-func verifyOffsets(c *call, path string, segment *segmentFile, entries []indexEntry) error {
+func verifyOffsets(c *call, path string, segment logfile.Segment, entries []indexEntry) error {
 	var mismatches []string
 	for _, e := range entries {
-		batch, err := segment.batchAt(e.position)
+		batch, err := segment.Summary(e.position)
 		if err != nil {
 			return fmt.Errorf("the entry for offset %d leads to no batch: %w", e.offset, err)
 		}
-		if batch.lastOffset != e.offset {
-			mismatches = append(mismatches, fmt.Sprintf("  Index offset: %d, log offset: %d", e.offset, batch.lastOffset))
+		if batch.LastOffset != e.offset {
+			mismatches = append(mismatches, fmt.Sprintf("  Index offset: %d, log offset: %d", e.offset, batch.LastOffset))
 		}
 		if !c.has("verify-index-only") {
 			c.printf("offset: %d position: %d\n", e.offset, e.position)
@@ -104,17 +100,17 @@ func verifyOffsets(c *call, path string, segment *segmentFile, entries []indexEn
 	return nil
 }
 
-func verifyTimes(c *call, path string, segment *segmentFile, entries []indexEntry) error {
+func verifyTimes(c *call, path string, segment logfile.Segment, entries []indexEntry) error {
 	batches, err := batchesOf(segment, entries)
 	if err != nil {
 		return err
 	}
 	var mismatches, unordered, missing []string
 	for i, e := range entries {
-		if batch := batches[e.offset]; batch.lastOffset != e.offset {
-			missing = append(missing, fmt.Sprintf("Indexed offset: %d, found log offset: %d", e.offset, batch.lastOffset))
-		} else if batch.maxTimestamp != e.timestamp {
-			mismatches = append(mismatches, fmt.Sprintf("  Index timestamp: %d, log timestamp: %d", e.timestamp, batch.maxTimestamp))
+		if batch := batches[e.offset]; batch.LastOffset != e.offset {
+			missing = append(missing, fmt.Sprintf("Indexed offset: %d, found log offset: %d", e.offset, batch.LastOffset))
+		} else if batch.MaxTimestamp != e.timestamp {
+			mismatches = append(mismatches, fmt.Sprintf("  Index timestamp: %d, log timestamp: %d", e.timestamp, batch.MaxTimestamp))
 		}
 		if i > 0 && e.timestamp <= entries[i-1].timestamp {
 			unordered = append(unordered, fmt.Sprintf("  Index timestamp: %d, Previously indexed timestamp: %d", e.timestamp, entries[i-1].timestamp))
@@ -131,16 +127,16 @@ func verifyTimes(c *call, path string, segment *segmentFile, entries []indexEntr
 
 // batchesOf returns the first batch that reaches the offset of each entry. Its last offset is -1 if there is none.
 // It does not use the offset index, which may be damaged too.
-func batchesOf(segment *segmentFile, entries []indexEntry) (map[int64]batchSummary, error) {
-	found, position := map[int64]batchSummary{}, int64(0)
+func batchesOf(segment logfile.Segment, entries []indexEntry) (map[int64]logfile.BatchSummary, error) {
+	found, position := map[int64]logfile.BatchSummary{}, int64(0)
 	for _, e := range slices.SortedFunc(slices.Values(entries), func(a, b indexEntry) int { return cmp.Compare(a.offset, b.offset) }) {
-		batch, err := segment.batchAt(position)
-		for err == nil && batch.lastOffset < e.offset {
-			position += batch.size
-			batch, err = segment.batchAt(position)
+		batch, err := segment.Summary(position)
+		for err == nil && batch.LastOffset < e.offset {
+			position += batch.Size
+			batch, err = segment.Summary(position)
 		}
-		if errors.Is(err, errSegmentEnds) {
-			batch.lastOffset = -1
+		if errors.Is(err, logfile.ErrSegmentEnds) {
+			batch.LastOffset = -1
 		} else if err != nil {
 			return nil, err
 		}

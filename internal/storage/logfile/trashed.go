@@ -1,0 +1,85 @@
+package logfile
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// TrashedDir is the information in the name of a replica's directory in the trash:
+//
+//	<topic>-<partition>.<topic id, 32 hex digits>_<time>_<start>_<high watermark>_<recovery point>_<cleaned>_<random>-delete
+//
+// Numbers are in base 36. Kafka treats such a directory like that of any deleted partition. A later version of the name
+// has "v<version>_" after the dot.
+type TrashedDir struct {
+	cluster.TopicPartition // the topic is cut off if it is very long
+	ID                     cluster.TopicID
+	SinceMs                int64 // by the wall clock
+	// These are the log's values in the checkpoints of its log dir.
+	Start, HighWatermark, RecoveryPoint, Cleaned int64
+}
+
+const trashedFields = 7
+
+// Name returns a new unique name of the directory.
+func (t TrashedDir) Name() string {
+	var unique [4]byte
+	_, _ = rand.Read(unique[:]) // crypto/rand.Read never fails
+	fields := []string{hex.EncodeToString(t.ID[:])}
+	for _, n := range []int64{t.SinceMs, t.Start, t.HighWatermark, t.RecoveryPoint, t.Cleaned} {
+		fields = append(fields, strconv.FormatInt(n, 36))
+	}
+	fields = append(fields, hex.EncodeToString(unique[:]))
+	tail := "-" + strconv.Itoa(int(t.Partition)) + "." + strings.Join(fields, "_") + DeleteDirSuffix
+	return t.Topic[:min(len(t.Topic), MaxName-len(tail))] + tail
+}
+
+// deletedFields splits the name of a deleted directory at its last dot. fields is nil for other names.
+func deletedFields(name string) (partition string, fields []string) {
+	rest, deleted := strings.CutSuffix(name, DeleteDirSuffix)
+	dot := strings.LastIndexByte(rest, '.')
+	if !deleted || dot < 0 {
+		return "", nil
+	}
+	return rest[:dot], strings.Split(rest[dot+1:], "_")
+}
+
+// ParseTrashedDir parses the name of a directory in the trash. ok is false for other deleted directories.
+func ParseTrashedDir(name string) (t TrashedDir, ok bool) {
+	tp, fields := deletedFields(name)
+	dash := strings.LastIndexByte(tp, '-')
+	if len(fields) != trashedFields || dash < 0 || len(fields[0]) != 2*len(t.ID) {
+		return t, false
+	}
+	partition, err := strconv.ParseInt(tp[dash+1:], 10, 32)
+	if err != nil || partition < 0 {
+		return t, false
+	}
+	if _, err := hex.Decode(t.ID[:], []byte(fields[0])); err != nil || t.ID.IsZero() {
+		return t, false
+	}
+	t.Topic, t.Partition = tp[:dash], int32(partition)
+	for i, to := range []*int64{&t.SinceMs, &t.Start, &t.HighWatermark, &t.RecoveryPoint, &t.Cleaned} {
+		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
+			return t, false
+		}
+	}
+	return t, true
+}
+
+// CheckDirVersion returns a *VersionError if a path names a directory in the trash in a later version. It would be
+// removed like that of any deleted partition.
+func CheckDirVersion(path string) error {
+	_, fields := deletedFields(path)
+	if len(fields) < 2 || !strings.HasPrefix(fields[0], "v") {
+		return nil
+	}
+	if v, err := strconv.Atoi(fields[0][1:]); err == nil && v > Version {
+		return &VersionError{File: path, Version: v}
+	}
+	return nil
+}
