@@ -25,6 +25,7 @@ type Error struct {
 	Err  error
 }
 
+// Error returns the place and the cause.
 func (e *Error) Error() string {
 	var place []string
 	if e.Name != "" {
@@ -39,6 +40,7 @@ func (e *Error) Error() string {
 	return strings.Join(place, ", ") + ": " + e.Err.Error()
 }
 
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
 // Errorf returns an error of the form "name, line 3: cause".

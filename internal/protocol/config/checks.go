@@ -17,6 +17,7 @@ type checker struct {
 	bad     map[string]bool // keys whose value could not be parsed
 	used    map[string]bool // keys that were looked up for a listener and have an effect
 	faults  []Fault
+	doubts  []Warning
 }
 
 func (c *checker) fault(key, format string, args ...any) {
@@ -63,6 +64,7 @@ func (c *checker) run() *Broker {
 	c.checkListeners(b)
 	c.checkListenerSecurity(b)
 	c.checkOIDC(b)
+	c.checkMasks()
 	c.checkLogDirs(b)
 	c.checkEtcd(b)
 	c.checkZooKeeper()

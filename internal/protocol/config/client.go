@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 )
@@ -24,6 +26,7 @@ type TicketLogin struct {
 	Principal string
 	Keytab    string // empty for the tickets of kinit
 	Cache     string // file with these tickets; empty for the default one
+	Realms    string // krb5.conf; empty for the default one
 }
 
 // ParseClient parses security.protocol, ssl.* and sasl.* of a client's properties and ignores other keys. The error has
@@ -34,6 +37,8 @@ func ParseClient(props map[string]string) (Client, error) {
 	if err != nil {
 		return c, err
 	}
+	jvm := systemPropertiesOf(os.Environ())
+	maps.Copy(props, jvm.settings(func(key string) bool { return props[key] != "" }))
 	protocol := strings.ToUpper(strings.TrimSpace(props["security.protocol"]))
 	switch protocol {
 	case "", "PLAINTEXT":
@@ -47,7 +52,7 @@ func ParseClient(props map[string]string) (Client, error) {
 		c.TLS, faults = tls, append(faults, err)
 	}
 	if strings.HasPrefix(protocol, "SASL_") {
-		faults = append(faults, c.readLogin(props))
+		faults = append(faults, c.readLogin(props, jvm))
 	}
 	return c, errors.Join(faults...)
 }
@@ -60,12 +65,12 @@ func clientTLS(props map[string]string) (*TLS, error) {
 		return brokerIndex[key].Default
 	}
 	list := func(key string) []string {
-		return slices.DeleteFunc(strings.Split(strings.ReplaceAll(text(key), " ", ""), ","), func(s string) bool { return s == "" })
+		return splitEntries(text(key))
 	}
 	t := &TLS{
-		KeyStore:    Store{text("ssl.keystore.type"), text("ssl.keystore.location"), props["ssl.keystore.password"]},
-		TrustStore:  Store{text("ssl.truststore.type"), text("ssl.truststore.location"), props["ssl.truststore.password"]},
-		KeyPassword: props["ssl.key.password"],
+		KeyStore:    Store{text("ssl.keystore.type"), text("ssl.keystore.location"), text("ssl.keystore.password")},
+		TrustStore:  Store{text("ssl.truststore.type"), text("ssl.truststore.location"), text("ssl.truststore.password")},
+		KeyPassword: text("ssl.key.password"),
 		Key:         text("ssl.keystore.key"), Certificates: text("ssl.keystore.certificate.chain"), Trusted: text("ssl.truststore.certificates"),
 		Protocols: list("ssl.enabled.protocols"), CipherSuites: list("ssl.cipher.suites"),
 		VerifyHost: text("ssl.endpoint.identification.algorithm") != "", Revoked: text("klamm.ssl.crl.location"),
@@ -80,8 +85,15 @@ func clientTLS(props map[string]string) (*TLS, error) {
 	return t, errors.Join(faults...)
 }
 
-func (c *Client) readLogin(props map[string]string) error {
+func (c *Client) readLogin(props map[string]string, jvm systemProperties) error {
 	c.Mechanism = strings.TrimSpace(props["sasl.mechanism"])
+	if strings.TrimSpace(props[jaasKey]) == "" {
+		f, err := jvm.jaasFile()
+		if err != nil {
+			return err
+		}
+		props[jaasKey] = f.entry("KafkaClient", cmp.Or(c.Mechanism, gssapi))
+	}
 	if c.Mechanism == "" && (props["sasl.kerberos.service.name"] != "" || strings.Contains(props["sasl.jaas.config"], loginModules[gssapi])) {
 		c.Mechanism = gssapi // Kafka's default. Without a sign of Kerberos, the key was probably forgotten.
 	}
@@ -95,6 +107,10 @@ func (c *Client) readLogin(props map[string]string) error {
 	if c.Mechanism == oauthBearer {
 		c.Token, err = readTokenLogin(props)
 		return err
+	}
+	if props[jaasKey] == "" {
+		return fmt.Errorf(`the login has no user: set sasl.jaas.config to %s required username="name" password="secret"; or name a JAAS file with a section KafkaClient in KAFKA_OPTS`,
+			loginModules[c.Mechanism])
 	}
 	if c.Login, err = parseJAAS(props["sasl.jaas.config"], loginModules[c.Mechanism]); err != nil {
 		return fmt.Errorf("sasl.jaas.config %w", err)
@@ -116,7 +132,7 @@ func (c *Client) readTicketLogin(props map[string]string) error {
 		options = login.Options
 	}
 	c.Ticket = &TicketLogin{Service: cmp.Or(strings.TrimSpace(props["sasl.kerberos.service.name"]), options["serviceName"], "kafka"),
-		Principal: options["principal"], Cache: options["ticketCache"]}
+		Principal: options["principal"], Cache: options["ticketCache"], Realms: props[krb5FileProperty]}
 	if strings.EqualFold(options["useKeyTab"], "true") {
 		if c.Ticket.Keytab = options["keyTab"]; c.Ticket.Keytab == "" || c.Ticket.Principal == "" {
 			return errors.New("sasl.jaas.config has useKeyTab=true, and needs keyTab and principal with it")

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -50,12 +51,13 @@ func readTokenLogin(props map[string]string) (*TokenLogin, error) {
 	if text := props["sasl.jaas.config"]; strings.TrimSpace(text) != "" {
 		login, err := parseJAAS(text, loginModules[oauthBearer])
 		if err != nil {
-			return nil, fmt.Errorf(`sasl.jaas.config is not valid: write %s required clientId="ID" clientSecret="SECRET"; or remove the key and set sasl.oauthbearer.client.credentials.client.id and .client.secret`,
-				loginModules[oauthBearer])
+			if _, malformed := ParseLoginModule(text); malformed != nil {
+				err = errors.Unwrap(malformed)
+			}
+			return nil, fmt.Errorf(`sasl.jaas.config is not valid (%w): write %s required clientId="ID" clientSecret="SECRET"; or remove the key and set sasl.oauthbearer.client.credentials.client.id and .client.secret`,
+				err, loginModules[oauthBearer])
 		}
-		for name, value := range login.Options {
-			options[name] = unquoted(value)
-		}
+		options = login.Options
 	}
 	setting := func(key, option string) string { return cmp.Or(strings.TrimSpace(props[key]), options[option]) }
 	l := &TokenLogin{
@@ -90,12 +92,4 @@ func readTokenLogin(props map[string]string) (*TokenLogin, error) {
 		}
 	}
 	return l, nil
-}
-
-// unquoted returns a value without single quotes around it, which JAAS entries may have.
-func unquoted(value string) string {
-	if len(value) >= 2 && value[0] == '\'' && value[len(value)-1] == '\'' {
-		return value[1 : len(value)-1]
-	}
-	return value
 }

@@ -28,10 +28,15 @@ var endpointForm = lazy.Regexp(`^([^:/,\s]+)://(?:\[([0-9a-fA-F:.%]+)\]|([0-9a-z
 
 const endpointAllowed = "NAME://host:port, where host may be empty or an IPv6 address in brackets, separated by commas"
 
+// splitEntries is splitList without empty entries, which scripts leave when they join lists.
+func splitEntries(text string) []string {
+	return slices.DeleteFunc(splitList(text), func(s string) bool { return s == "" })
+}
+
 // parseEndpoints reads a list of endpoints; the protocol stays open.
 func parseEndpoints(text string) ([]Endpoint, error) {
 	var out []Endpoint
-	for _, part := range splitList(text) {
+	for _, part := range splitEntries(text) {
 		m := endpointForm().FindStringSubmatch(part)
 		if m == nil {
 			return nil, fmt.Errorf("%q is not of the form %s", part, endpointAllowed)
@@ -50,7 +55,7 @@ var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL
 // parseProtocolMap reads listener.security.protocol.map.
 func parseProtocolMap(text string) (map[string]string, error) {
 	m := map[string]string{}
-	for _, part := range splitList(text) {
+	for _, part := range splitEntries(text) {
 		name, protocol, ok := strings.Cut(part, ":")
 		name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
 		if !ok || name == "" {
@@ -70,7 +75,7 @@ func parseProtocolMap(text string) (map[string]string, error) {
 // parsePerIP reads max.connections.per.ip.overrides.
 func parsePerIP(text string) (map[string]int, error) {
 	m := map[string]int{}
-	for _, part := range splitList(text) {
+	for _, part := range splitEntries(text) {
 		i := strings.LastIndexByte(part, ':')
 		if i <= 0 {
 			return nil, fmt.Errorf("%q is not of the form host:number", part)

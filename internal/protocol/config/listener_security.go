@@ -107,6 +107,12 @@ func (c *checker) checkListenerSecurity(b *Broker) {
 		k := listenerKeys{c: c, listener: l.Name}
 		if strings.HasSuffix(l.Protocol, "SSL") {
 			s.TLS = c.listenerTLS(k)
+			// Clients of SASL_SSL have passwords, so only the listener's own key asks them for certificates (KIP-684).
+			if key, _ := k.find("ssl.client.auth"); l.Protocol == "SASL_SSL" && key == "ssl.client.auth" && s.TLS.ClientAuth != "none" {
+				s.TLS.ClientAuth = "none"
+				c.doubts = append(c.doubts, Warning{key, fmt.Sprintf("ssl.client.auth does not apply to listener %s, which has SASL_SSL: to ask its clients for certificates, set listener.name.%s.ssl.client.auth",
+					l.Name, strings.ToLower(l.Name))})
+			}
 		}
 		if strings.HasPrefix(l.Protocol, "SASL_") {
 			s.SASL = c.listenerSASL(k, l.Name == b.InterBrokerListener || l.Name == b.ControlPlaneListener)
@@ -228,20 +234,23 @@ func (c *checker) mechanism(s *SASL, k listenerKeys, m string) {
 	}
 	if strings.TrimSpace(text) == "" {
 		if m == "PLAIN" {
-			c.fault(name, "listener %s offers PLAIN and knows no users: set listener.name.%s.plain.sasl.jaas.config to %s required user_NAME=\"password\";",
+			c.fault(name, "listener %s offers PLAIN and knows no users: set listener.name.%s.plain.sasl.jaas.config to %s required user_NAME=\"password\"; or name a JAAS file with a section KafkaServer in KAFKA_OPTS",
 				k.listener, strings.ToLower(k.listener), loginModules[m])
 		}
 		return
 	}
 	login, err := parseJAAS(text, loginModules[m])
 	if err != nil {
-		if name == "sasl.jaas.config" && m != "PLAIN" {
+		if _, malformed := ParseLoginModule(text); name == "sasl.jaas.config" && m != "PLAIN" && malformed == nil {
 			return // one entry for all mechanisms: it is another one's
 		}
 		c.fault(name, "%s", err)
 		return
 	}
 	s.Logins[m] = login
+	if m == "PLAIN" && len(login.Users) == 0 {
+		c.doubts = append(c.doubts, Warning{name, fmt.Sprintf("nobody can log in with PLAIN on listener %s: %s needs an option user_NAME=\"password\" of %s for each user", k.listener, name, loginModules[m])})
+	}
 }
 
 // kerberos reads the keys about tickets.
@@ -300,7 +309,8 @@ func (c *checker) brokerLogin(s *SASL, k listenerKeys) {
 		s.Token = c.tokenLogin(k)
 	case s.InterBrokerMechanism == gssapi:
 		service, _, _ := strings.Cut(s.Kerberos.Principal, "/")
-		s.Ticket = &TicketLogin{Service: service, Principal: s.Kerberos.Principal, Keytab: s.Kerberos.Keytab}
+		s.Ticket = &TicketLogin{Service: service, Principal: s.Kerberos.Principal, Keytab: s.Kerberos.Keytab, Realms: c.set[krb5FileProperty]}
+		c.used[krb5FileProperty] = true
 	case !known || login.Username == "" || login.Password == "":
 		c.fault(fmt.Sprintf("listener.name.%s.%s.sasl.jaas.config", strings.ToLower(k.listener), strings.ToLower(s.InterBrokerMechanism)),
 			"brokers log in with %s on listener %s: the entry needs username and password", s.InterBrokerMechanism, k.listener)

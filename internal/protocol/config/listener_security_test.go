@@ -25,7 +25,7 @@ func over(changes map[string]string) map[string]string {
 func TestKeysOfAListenerAreFoundFromTheNarrowestToTheGeneral(t *testing.T) {
 	b, warnings, err := FromProperties(over(map[string]string{
 		"listener.name.sasl_ssl.ssl.keystore.location": "/own.p12", "ssl.keystore.location": "-", "connections.max.reauth.ms": "1000",
-		"listener.name.sasl_ssl.plain.connections.max.reauth.ms": "2000", "ssl.client.auth": "requested",
+		"listener.name.sasl_ssl.plain.connections.max.reauth.ms": "2000", "listener.name.sasl_ssl.ssl.client.auth": "requested",
 	}))
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)

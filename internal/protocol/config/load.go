@@ -103,10 +103,10 @@ func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
 		for k, v := range noFileDefaults {
 			s[k] = setting{value: v}
 		}
-	} else if err := s.addFile(path); err != nil {
+	} else if doubts, err := s.addFile(path); err != nil {
 		return nil, nil, err
 	} else {
-		open = openSecret(path, s)
+		open = append(doubts, openSecret(path, s)...)
 	}
 	warnings, clusterID := s.addEnvironment(env)
 	warnings = append(open, warnings...)
@@ -123,6 +123,7 @@ func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
 	}
 	unresolved, secrets := s.resolve()
 	faults, warnings = append(faults, unresolved...), append(warnings, secrets...)
+	faults = append(faults, s.addSystemProperties(systemPropertiesOf(env))...)
 	b, more, err := s.build(clusterID)
 	if found, ok := err.(*Faults); ok {
 		faults = append(faults, found.List...)
@@ -152,19 +153,15 @@ type setting struct{ value, source string }
 
 type settings map[string]setting
 
-func (s settings) addFile(path string) error {
-	text, err := os.ReadFile(path)
+func (s settings) addFile(path string) ([]Warning, error) {
+	props, doubts, err := readProperties(path)
 	if err != nil {
-		return fmt.Errorf("read the configuration: %w", err)
-	}
-	props, err := parseProperties(string(text))
-	if err != nil {
-		return fmt.Errorf("read the configuration: %s: %w", path, err)
+		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
 	for _, p := range props {
 		s[p.key] = setting{p.value, fmt.Sprintf("%s:%d", filepath.Base(path), p.line)}
 	}
-	return nil
+	return doubts, nil
 }
 
 // openSecret warns about a file with a password that every account of the machine may read.
@@ -183,7 +180,7 @@ func openSecret(path string, s settings) []Warning {
 
 // notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
 // them.
-var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
+var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|PASSWORD|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
 
 // environmentKeys finds the key by the name that its variable has: without prefix, lower case, every separator a dot.
 var environmentKeys = func() map[string]string {
@@ -216,7 +213,7 @@ func (s settings) addEnvironment(env []string) (warnings []Warning, clusterID st
 		key := keyOfVariable(rest)
 		if known, ok := environmentKeys[key]; ok {
 			s[known] = setting{value, "environment " + name}
-		} else if kafka && listenerKey().MatchString(key) {
+		} else if kafka && (listenerKey().MatchString(key) || strings.HasPrefix(key, providersKey)) {
 			s[key] = setting{value, "environment " + name}
 		} else if !notSettings().MatchString(name) {
 			warnings = append(warnings, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
@@ -233,7 +230,7 @@ func keyOfVariable(name string) string {
 var listenerKey = lazy.Regexp(`^listener\.name\.[^.]+\.(.+)$`)
 
 // pluginKeys belong to Kafka's own plugins, not to its table of keys.
-var pluginKeys = []string{superUsersKey, allowEveryoneIfNoACLKey, "zookeeper.client.cnxn.socket", allowedURLsKey}
+var pluginKeys = []string{superUsersKey, allowEveryoneIfNoACLKey, "zookeeper.client.cnxn.socket", allowedURLsKey, krb5FileProperty}
 
 // build parses and checks everything and reports all faults at once.
 func (s settings) build(clusterID string) (*Broker, []Warning, error) {
@@ -264,7 +261,7 @@ func newBroker(set map[string]string) (*Broker, *Faults) {
 // warnings names unknown keys, with the nearest known one. If idle is set, it also lists known keys without effect, on
 // one line.
 func (c *checker) warnings(listIdle bool) []Warning {
-	var out []Warning
+	out := c.doubts
 	var idle []string
 	for _, k := range slices.Sorted(maps.Keys(c.set)) {
 		base := k
@@ -278,6 +275,8 @@ func (c *checker) warnings(listIdle bool) []Warning {
 		case hasEffect[k] || c.used[k]:
 		case known || slices.Contains(pluginKeys, k) || base != k:
 			idle = append(idle, k)
+		case len(k) >= 40 && !strings.Contains(k, "."): // a line of a private key, for example
+			out = append(out, Warning{"", fmt.Sprintf("an unknown key is ignored (%s): if it continues a value, end the line before it with a backslash", c.sources[k])})
 		default:
 			out = append(out, Warning{k, fmt.Sprintf("unknown key %s is ignored%s", k, hint(k))})
 		}

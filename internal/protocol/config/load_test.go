@@ -204,7 +204,7 @@ func TestAnUnreadableFileIsAnError(t *testing.T) {
 	if _, _, err := Load(filepath.Join(t.TempDir(), "none"), nil, nil); err == nil || !strings.HasPrefix(err.Error(), "read the configuration: open ") {
 		t.Error(err)
 	}
-	if _, _, err := Load(write(t, "a=\\u1"), nil, nil); err == nil || !strings.Contains(err.Error(), "server.properties: line 1: malformed") {
+	if _, _, err := Load(write(t, "a=\\u1"), nil, nil); err == nil || !strings.Contains(err.Error(), `server.properties, line 1: \u is not followed`) {
 		t.Error(err)
 	}
 }

@@ -13,7 +13,7 @@ func TestPropertiesFollowJavasRules(t *testing.T) {
 	text := "# comment\n! comment\n\n  a=1\nb = 2\nc: 3\nd 4\ne\nf=\n=g\n" +
 		"long=one,\\\n    two,\\\n\tthree\n# no continuation \\\nk\\=x\\:y\\ z = v\\=w\n" +
 		"esc=\\t\\u0041\\u00e9\\ud83d\\ude00\\q\\\\\nwin=path\r\nmac=1\rlast=end\\"
-	got, err := parseProperties(text)
+	got, _, err := parseProperties("", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,8 +27,8 @@ func TestPropertiesFollowJavasRules(t *testing.T) {
 }
 
 func TestAMalformedUnicodeEscapeNamesItsLine(t *testing.T) {
-	_, err := parseProperties("a=1\nb=\\u12x4\n")
-	if err == nil || err.Error() != `line 2: malformed \u escape in "\\u12x4"` {
+	_, err := ParseProperties("a=1\nb=\\u12x4\n")
+	if err == nil || err.Error() != "line 2: "+errEscape.Error() {
 		t.Error(err)
 	}
 }
@@ -53,7 +53,8 @@ func FuzzProperties(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		fuzz.LimitAllocations(t, fuzz.Small, len(text))
-		props, err := parseProperties(text)
+		_, _ = ParseJAASFile("", text, nil)
+		props, _, err := parseProperties("", []byte(text))
 		if err != nil {
 			return
 		}
@@ -63,6 +64,7 @@ func FuzzProperties(f *testing.F) {
 		}
 		_, _, _ = FromProperties(set)
 		_, _ = ParseClient(set)
+		ClientWarnings(set)
 		// Clients send such settings in requests.
 		sent := map[string]*string{}
 		for key, value := range set {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/textfile"
 )
 
 // A value in a file, a variable or an override may refer to another place: ${file:/path:key} is a key of a properties
@@ -20,7 +21,7 @@ import (
 //
 // References in settings that clients send are never resolved. Otherwise a client could read the broker's files
 // (CVE-2024-31141).
-var reference = lazy.Regexp(`\$\{([^}:]+):(?:([^}]*):)?([^}:]*)\}`)
+var reference = lazy.Regexp(`\$\{([^}:]+):(?:([^}:]*):)?([^}]*)\}`)
 
 const providersKey = "config.providers"
 
@@ -85,6 +86,11 @@ func (r *resolver) resolve(value string) (string, error) {
 			return ref
 		}
 		v, err := r.get(p, m[2], m[3])
+		if i := strings.LastIndexByte(m[3], ':'); err != nil && i >= 0 { // the colon is the path's, as after a drive letter
+			if other, failed := r.get(p, m[2]+":"+m[3][:i], m[3][i+1:]); failed == nil {
+				return other
+			}
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", ref, err))
 		}
@@ -111,17 +117,15 @@ func (r *resolver) get(p provider, path, name string) (string, error) {
 		if name != filepath.Base(name) || name == ".." {
 			return "", errors.New("the name must be that of a file in the directory")
 		}
-		text, err := os.ReadFile(filepath.Join(path, name))
-		return strings.TrimRight(string(text), "\r\n"), err // editors and echo add a line end that no secret has
+		text, err := textfile.Read(filepath.Join(path, name))
+		return strings.TrimRight(text, "\n"), err // editors and echo add a line end that no secret has
 	}
 	if r.files[path] == nil {
-		text, err := os.ReadFile(path)
+		props, _, err := ReadProperties(path)
 		if err != nil {
 			return "", err
 		}
-		if r.files[path], err = ParseProperties(string(text)); err != nil {
-			return "", err
-		}
+		r.files[path] = props
 	}
 	v, set := r.files[path][name]
 	if !set {

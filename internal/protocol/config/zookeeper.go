@@ -1,10 +1,6 @@
 package config
 
-import (
-	"time"
-
-	"klamm/internal/base/lazy"
-)
+import "time"
 
 // ZooKeeper configures the connection to ZooKeeper. Connect is "" if the state is in etcd.
 type ZooKeeper struct {
@@ -98,26 +94,10 @@ func (c *checker) checkZooKeeper() {
 	}
 }
 
-var (
-	digestLogin = lazy.Regexp(`^\s*org\.apache\.zookeeper\.server\.auth\.DigestLoginModule\s+(?:required|requisite|sufficient|optional)((?:\s+[A-Za-z]+\s*=\s*"(?:[^"\\]|\\.)*")*)\s*;\s*$`)
-	jaasOption  = lazy.Regexp(`([A-Za-z]+)\s*=\s*"((?:[^"\\]|\\.)*)"`)
-	jaasEscape  = lazy.Regexp(`\\(.)`)
-)
+const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule"
 
-// parseDigestLogin reads the one login module that ZooKeeper's DIGEST-MD5 has.
+// parseDigestLogin reads the name and the password for ZooKeeper's DIGEST-MD5.
 func parseDigestLogin(text string) (user, password string, ok bool) {
-	m := digestLogin().FindStringSubmatch(text)
-	if m == nil {
-		return "", "", false
-	}
-	for _, o := range jaasOption().FindAllStringSubmatch(m[1], -1) {
-		value := jaasEscape().ReplaceAllString(o[2], "$1")
-		switch o[1] {
-		case "username":
-			user = value
-		case "password":
-			password = value
-		}
-	}
-	return user, password, user != "" && password != ""
+	l, err := parseJAAS(text, digestModule)
+	return l.Username, l.Password, err == nil && l.Username != "" && l.Password != ""
 }

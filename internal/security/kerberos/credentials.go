@@ -21,6 +21,7 @@ type Credentials struct {
 	Principal string // of the client; optional with a ticket cache
 	Keytab    string // empty for the tickets of kinit
 	Cache     string // file with these tickets; empty for the default one
+	Realms    string // krb5.conf; empty for the default one
 }
 
 // ticket is a ticket with the facts that its owner knows.
@@ -39,7 +40,7 @@ func ticketOf(r messages.KDCRepFields) ticket {
 // open returns a client of the KDC. It also returns the ticket-granting ticket of a ticket cache. With a keytab, that
 // ticket has only the client's name and realm.
 func (c Credentials) open() (*kdcClient, ticket, error) {
-	realms, err := config.Load(cmp.Or(os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
+	realms, err := config.Load(cmp.Or(c.Realms, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
 	if _, isIgnored := errors.AsType[config.UnsupportedDirective](err); err != nil && !isIgnored {
 		return nil, ticket{}, fmt.Errorf("read krb5.conf (KRB5_CONFIG can name another file): %w", err)
 	}

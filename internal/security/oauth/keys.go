@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"os"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"klamm/internal/base/textfile"
 )
 
 const (
@@ -128,11 +130,11 @@ func (s *keySet) read(ctx context.Context) ([]jose.JSONWebKey, error) {
 		return nil, err
 	}
 	if from.Scheme == "file" {
-		text, err := os.ReadFile(from.Path)
+		text, err := textfile.Read(from.Path)
 		if err != nil {
 			return nil, err
 		}
-		return parseKeys(text)
+		return parseKeys([]byte(text))
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.o.JWKS, nil)
 	if err != nil {
@@ -162,7 +164,7 @@ func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := json.Unmarshal(text, &set); err != nil {
+	if err := textfile.JSON("", strings.TrimPrefix(string(text), textfile.BOM), &set); err != nil {
 		return nil, fmt.Errorf("parse the key set: %w", err)
 	}
 	var out []jose.JSONWebKey

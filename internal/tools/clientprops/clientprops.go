@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http/httptrace"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,7 +55,7 @@ func OptionsWithPassword(path, password string) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if id := props["client.id"]; id != "" {
+	if id := strings.TrimSpace(props["client.id"]); id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}
 	return append(opts, kgo.Dialer(dial)), nil
@@ -67,15 +66,27 @@ func Read(path string) (map[string]string, error) {
 	if path == "" {
 		return map[string]string{}, nil
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
+	props, _, err := config.ReadProperties(path)
+	return props, err
+}
+
+// Warnings returns the lines of a file that probably do not have the effect that was meant. Read reports its faults.
+func Warnings(path string) []string {
+	props, doubts, _ := config.ReadProperties(path)
+	var out []string
+	for _, d := range doubts {
+		out = append(out, d.Message)
 	}
-	props, err := config.ParseProperties(strings.TrimPrefix(string(text), "\ufeff")) // a byte order mark would hide the first key
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	for _, w := range config.ClientWarnings(props) {
+		out = append(out, path+": "+w)
 	}
-	return props, nil
+	return out
+}
+
+// Brokers returns bootstrap.servers of a file, or "". Read reports its faults.
+func Brokers(path string) string {
+	props, _ := Read(path)
+	return config.BootstrapServers(props)
 }
 
 // Connection returns the login and the dialer for some properties. It calls unreachable once, when the first attempt to
@@ -123,13 +134,14 @@ func Credentials(ctx context.Context, path string) (user, password, token string
 
 func login(c config.Client) ([]kgo.Opt, error) {
 	user, password := c.Login.Username, c.Login.Password
+	isToken := strings.EqualFold(c.Login.Options["tokenauth"], "true")
 	switch c.Mechanism {
 	case "PLAIN":
 		return []kgo.Opt{kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())}, nil
 	case "SCRAM-SHA-256":
-		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism())}, nil
+		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password, IsToken: isToken}.AsSha256Mechanism())}, nil
 	case "SCRAM-SHA-512":
-		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())}, nil
+		return []kgo.Opt{kgo.SASL(scram.Auth{User: user, Pass: password, IsToken: isToken}.AsSha512Mechanism())}, nil
 	case "GSSAPI":
 		tickets, err := kerberos.NewInitiator(kerberos.Credentials(*c.Ticket))
 		return []kgo.Opt{kgo.SASL(gssapi{tickets})}, err

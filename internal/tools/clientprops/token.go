@@ -10,13 +10,14 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 )
@@ -126,11 +127,11 @@ func (s *tokenSource) renewLocked(ctx context.Context) error {
 
 func readToken(file string) (string, error) {
 	const next = "Write a new token to the file that sasl.oauthbearer.token.endpoint.url names."
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return "", &LoginError{"could not read the token: " + err.Error(), "Check sasl.oauthbearer.token.endpoint.url."}
 	}
-	token := strings.TrimSpace(string(text))
+	token := strings.TrimSpace(text)
 	if !isToken(token) {
 		return "", &LoginError{file + " does not have a token: one line of letters, digits and -._~+/= is needed", next}
 	}
@@ -175,10 +176,10 @@ func (s *tokenSource) request(ctx context.Context) (string, time.Duration, error
 		return failed(err.Error(), "Try again.")
 	}
 	var answer struct {
-		AccessToken string  `json:"access_token"`
-		ExpiresIn   float64 `json:"expires_in"`
-		Error       string  `json:"error"`
-		Description string  `json:"error_description"`
+		AccessToken string `json:"access_token"`
+		ExpiresIn   any    `json:"expires_in"` // a number, which Entra ID puts in quotes
+		Error       string `json:"error"`
+		Description string `json:"error_description"`
 	}
 	parsed := json.Unmarshal(body, &answer)
 	switch {
@@ -199,7 +200,11 @@ func (s *tokenSource) request(ctx context.Context) (string, time.Duration, error
 	case parsed != nil || !isToken(answer.AccessToken):
 		return failed("the answer has no access_token", checkURL)
 	}
-	return answer.AccessToken, time.Duration(answer.ExpiresIn * float64(time.Second)), nil
+	seconds, err := strconv.ParseFloat(strings.TrimSpace(fmt.Sprint(answer.ExpiresIn)), 64)
+	if err != nil { // the field is optional, and Kafka only looks into the token
+		return answer.AccessToken, max(0, time.Until(expiry(answer.AccessToken))), nil
+	}
+	return answer.AccessToken, time.Duration(seconds * float64(time.Second)), nil
 }
 
 // isToken reports whether a text has the characters of a bearer token (RFC 6750, section 2.1). Others could change the

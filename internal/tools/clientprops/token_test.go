@@ -84,7 +84,7 @@ func (p *fadingProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	p.issued++
 	w := httptest.NewRecorder()
-	fmt.Fprintf(w, `{"access_token":"token-%d","expires_in":3600}`, p.issued)
+	fmt.Fprintf(w, `{"access_token":"token-%d","expires_in":"3600"}`, p.issued) // in quotes, as Entra ID sends it
 	return w.Result(), nil
 }
 
