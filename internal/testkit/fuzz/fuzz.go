@@ -1,5 +1,4 @@
-// Package fuzz has a check that all fuzz tests share. Its directory also has the script that runs them, and the inputs
-// that they have found.
+// Package fuzz has a check that all fuzz tests share. Its directory also has the script that runs them.
 package fuzz
 
 import (
