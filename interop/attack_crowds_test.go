@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testsize"
 	"klamm/interop/process"
 )
 
@@ -254,6 +255,7 @@ func quantile(latencies []time.Duration, part float64) time.Duration {
 // percentile of the latency is at most twice as long as beside the same number of ordinary connections. The broker
 // stays below its memory limit and frees the memory afterwards.
 func TestACrowdDoesNotCostTheOthers(t *testing.T) {
+	testsize.SkipUnlessLong(t, "measures each crowd for seconds")
 	// Transactional ids keep their memory until they expire, which takes a week by default.
 	x := startTarget(t, "transactional.id.expiration.ms=10000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
@@ -308,6 +310,7 @@ func (x *target) withstand(crowds []*crowd) {
 // On every port, the broker closes connections that send nothing or only a byte now and then. The other client
 // continues.
 func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
+	testsize.SkipUnlessLong(t, "waits for the timeouts of three ports")
 	etcd := process.ReserveAddress(t)
 	x := startTarget(t, securedMember(t, etcd)...)
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")

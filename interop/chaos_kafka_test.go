@@ -17,6 +17,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testsize"
 	"klamm/interop/jvm"
 )
 
@@ -48,9 +49,7 @@ func TestAClusterIsSwappedWhileTransactionsRun(t *testing.T) {
 }
 
 func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
-	if os.Getenv("KLAMM_INTEROP_ROUNDS") == "" {
-		t.Skip("make chaos-mixed runs it")
-	}
+	testsize.SkipUnlessLong(t, "restarts Kafka brokers many times")
 	z := startZooKeeper(t)
 	c := newTrioOn(t, z.addr, append([]string{
 		"inter.broker.protocol.version=3.9", "auto.create.topics.enable=false", "log.cleaner.dedupe.buffer.size=8388608",

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/testkit/testsize"
 	"klamm/interop/process"
 )
 
@@ -62,6 +63,7 @@ func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
 }
 
 func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
+	testsize.SkipUnlessLong(t, "repeats the test on etcd")
 	z := startZooKeeper(t)
 	c := newTrioOn(t, z.addr, chaosProperties...)
 	(&chaos{trio: c, faults: klammFaults, state: z}).run()

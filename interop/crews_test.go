@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/testkit/testsize"
 )
 
 // watchedGroup is a group whose members report their partitions, reads and commits. A watcher checks its committed
@@ -241,6 +243,7 @@ func (g *watchedGroup) coordinator() int {
 // Members join, leave and die, and so do brokers, most often the group's coordinator. Every record is read only by the
 // member that owns its partition, and committed offsets never decrease. KLAMM_INTEROP_SEED repeats a run.
 func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
+	testsize.SkipUnlessLong(t, "waits for sessions to end in each round")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

@@ -23,7 +23,7 @@ POM
 }
 
 jars() { # RELEASE: Apache Kafka's own jars
-  local logging= tools=
+  local logging='' tools=''
   case $1 in 2.* | 3.*) logging=$(dep org.slf4j slf4j-reload4j 1.7.36) ;; esac
   case $1 in 2.*) ;; *) tools=$(dep org.apache.kafka kafka-tools "$1") ;; esac
   fetch "kafka-$1" "$(dep org.apache.kafka kafka_2.13 "$1")$tools$logging"

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/testkit/testsize"
 )
 
 // linkFault drops all packets between a broker and others until its session has expired. Clients still reach all
@@ -102,6 +104,7 @@ func (c *trio) etcdLeader() int {
 // controller, a leader, a follower and the etcd leader, with a fault of a process for each as well, in random order.
 // KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it longer; make cluster runs the long form.
 func TestThreeBrokersSurviveCutLinks(t *testing.T) {
+	testsize.SkipUnlessLong(t, "waits for sessions to end in each round")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testsize"
 	"klamm/interop/process"
 )
 
@@ -125,6 +126,7 @@ func startDev(t *testing.T, options ...string) (bootstrap string) {
 
 // KIP-73: 8 MB are moved at no more than 1 MB/s, and the tool removes the throttle after the move.
 func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
+	testsize.SkipUnlessLong(t, "waits for a throttled move")
 	const records, size, rate = 16, 500_000, 1_000_000
 	bootstrap := startDev(t)
 	k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), &broker{t: t, addr: bootstrap}, false}

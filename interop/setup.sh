@@ -3,6 +3,7 @@
 # kcat, iproute2 and a Kerberos KDC (Debian), a Python environment with confluent-kafka, kafka-python and aiokafka, Node modules with kafkajs and
 # @platformatic/kafka (which needs Node.js 20.19 or later) and playwright-core, Chromium (Debian), Kafka's and ZooKeeper's jars (Maven).
 # Prints the environment variables for the tests. Needs root for apt-get if a package is missing, and for the network namespaces of the tests.
+# With KLAMM_TESTS=long, it adds the releases of Kafka that only the long tests need.
 set -euo pipefail
 cd "$(dirname "$0")"
 source ./jars.sh
@@ -63,8 +64,6 @@ clients() { # VERSION: the Java client alone
 
 # These are assigned before they are printed, so that a failure ends the script.
 jars24=$(jars 2.4.1)
-jars28=$(jars 2.8.2)
-jars34=$(jars 3.4.1)
 jars39=$(jars 3.9.1)
 jars41=$(jars 4.1.0)
 jars44=$(jars 4.4.0)
@@ -72,13 +71,19 @@ zookeeper39=$(fetch zookeeper-3.9.5 "$(dep org.apache.zookeeper zookeeper 3.9.5)
 clients010=$(clients 0.10.2.2)
 clients11=$(clients 1.1.1)
 clients24=$(clients 2.4.1)
-for release in 2.4.1 2.8.2 3.4.1 3.9.1; do classes $release; done
+classes 2.4.1
+classes 3.9.1
+if [ "${KLAMM_TESTS:-}" = long ]; then
+  for release in 2.8.2 3.4.1; do
+    folder=$(jars $release)
+    classes $release
+    echo "export KAFKA_JARS_${release//./_}=$folder"
+  done
+fi
 cat <<ENV
 export INTEROP_PYTHON=$venv/bin/python
 export INTEROP_NODE_MODULES=$npm
 export KAFKA_JARS_2_4_1=$jars24
-export KAFKA_JARS_2_8_2=$jars28
-export KAFKA_JARS_3_4_1=$jars34
 export KAFKA_JARS_3_9_1=$jars39
 export KAFKA_JARS_4_1_0=$jars41
 export KAFKA_JARS_4_4_0=$jars44

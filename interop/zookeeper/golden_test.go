@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testsize"
 )
 
 // znode is a recorded node in testdata, with the parts that must be equal everywhere.
@@ -196,6 +197,7 @@ var goldenSteps = []goldenStep{
 
 // TestTreesOfBothKindsAreEqual runs the same steps on two brokers of each kind.
 func TestTreesOfBothKindsAreEqual(t *testing.T) {
+	testsize.SkipUnlessLong(t, "runs a cluster of each kind")
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
 		// A klamm cluster would complete the deletion without the dead broker.

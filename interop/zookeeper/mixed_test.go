@@ -27,7 +27,10 @@ func TestMixedCluster(t *testing.T) {
 	wanted := strings.Fields(cmp.Or(os.Getenv("INTEROP_MIXED"), mixed))
 	for _, p := range peers {
 		if slices.Contains(wanted, p.String()) {
-			t.Run(p.String(), func(t *testing.T) { mix(t, p) })
+			t.Run(p.String(), func(t *testing.T) {
+				p.skipUnlessNewest(t)
+				mix(t, p)
+			})
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testsize"
 )
 
 // peer is a release of Kafka, its ZooKeeper, and the inter-broker protocol that it uses with klamm.
@@ -38,6 +39,13 @@ var peers = []peer{
 
 func (p peer) String() string { return string(p.release) + "@" + p.protocol }
 
+// skipUnlessNewest leaves the slow tests beside older releases to the long run.
+func (p peer) skipUnlessNewest(t *testing.T) {
+	if p.release != kafka {
+		testsize.SkipUnlessLong(t, "repeats the test beside an older release")
+	}
+}
+
 // below28 reports whether topics have no ids.
 func (p peer) below28() bool { return slices.Contains([]string{"2.4", "2.6"}, p.protocol) }
 
@@ -50,6 +58,9 @@ func TestKafkaOfManyReleasesAndProtocols(t *testing.T) {
 	for _, p := range peers {
 		if wanted == "" && p.always || wanted == "all" || slices.Contains(strings.Fields(wanted), p.String()) {
 			t.Run(p.String(), func(t *testing.T) {
+				if p.release != kafka241 {
+					testsize.SkipUnlessLong(t, "repeats the test beside the oldest release")
+				}
 				c := newClusterOf(t, setup{
 					properties: "inter.broker.protocol.version=" + p.protocol, lag: 3 * time.Second, offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm},
 				})

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testsize"
 	"klamm/interop/process"
 )
 
@@ -65,6 +66,7 @@ zookeeper.ssl.truststore.type=JKS
 // TestNodesBelongToTheirCreatorAsWithKafka runs a broker of each kind with zookeeper.set.acl. Both log in at ZooKeeper
 // with the same server.properties. Their nodes have the same ACLs, and each can use the nodes of the other.
 func TestNodesBelongToTheirCreatorAsWithKafka(t *testing.T) {
+	testsize.SkipUnlessLong(t, "runs brokers of each kind")
 	for _, way := range securedWays {
 		t.Run(way.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -30,7 +30,10 @@ func TestTransactionsBesideKafka(t *testing.T) {
 	for _, p := range peers {
 		if slices.Contains(wanted, p.String()) {
 			for i, by := range []kind{p.release, klamm} {
-				t.Run(p.String()+" coordinated by "+string(by), func(t *testing.T) { transactionsBeside(t, p, int32(i)) })
+				t.Run(p.String()+" coordinated by "+string(by), func(t *testing.T) {
+					p.skipUnlessNewest(t)
+					transactionsBeside(t, p, int32(i))
+				})
 			}
 		}
 	}
