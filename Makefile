@@ -1,14 +1,28 @@
-# klamm: build, image, test, check, interop, bench. Every target works from a clean checkout.
+# Every target works in a clean checkout. docs/internals/testing.md describes the tests.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
+NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
-.PHONY: vulncheck attack authorization fuzz build test race check sim sim-transactions mutants disasters interop interop-long mixed cluster chaos chaos-mixed bench image recorded-tools
+.PHONY: build install dist image test race check vulncheck sim sim-transactions mutants disasters fuzz bench
+.PHONY: interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
 
-# Without this, go test tries only a sample of the seeds and cases.
+# Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
 
 STAMP = $(shell test -e .git && git log -1 --format='-X main.stamp=%H,%cI' 2>/dev/null)
+BINARY = bin/klamm
 build:
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w $(STAMP)' -o bin/klamm ./cmd/klamm
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w $(STAMP)' -o '$(BINARY)' ./cmd/klamm
+
+# The program, its completions, man pages and manual, and the notices of its libraries.
+PREFIX ?= /usr/local
+install: build
+	bash packaging/install.sh '$(BINARY)' "$(DESTDIR)$(PREFIX:~%=$(HOME)%)"
+
+# An archive for each target, Debian and RPM packages for those of Linux, and their checksums, in dist/.
+TARGETS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+dist: build
+	GOBIN='$(CURDIR)/bin' go install $(NFPM)
+	bash packaging/dist.sh $(TARGETS)
 
 # The image of Dockerfile, by docker, podman or buildah.
 CONTAINER ?= docker
@@ -19,14 +33,12 @@ test:
 	go test -count=1 ./...
 
 race:
-	go test -race ./...
+	KLAMM_TESTS= go test -race -timeout 20m ./...
 
 check:
-	@test -z "$$(gofmt -l .)" || { echo "gofmt wants changes in:"; gofmt -l .; exit 1; }
-	go vet ./... && go vet -tags interop ./interop/...
-	go run $(STATICCHECK) ./... && go run $(STATICCHECK) -tags interop ./interop/...
+	GOBIN='$(CURDIR)/bin' go install $(STATICCHECK)
+	bash .ci/lint
 	go test ./internal/testkit/arch
-	go mod tidy -diff
 
 # Known vulnerabilities in code that klamm calls, with the installed release of Go. VULNDB can be a file:// copy of the database.
 vulncheck:
@@ -57,54 +69,58 @@ DISASTERS = 200
 disasters:
 	go test ./internal/storage/commitlog -count=1 -timeout 0 -run Disaster -commitlog.seeds=$(DISASTERS)
 
-# Real clients, Kafka's own tools and jars; installs what is missing through apt, pip and Maven.
-interop:
-	env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop -count=1 -timeout 60m ./interop/... ./internal/coord/zkstore
-
-# The same with the tests that call testsize.SkipUnlessLong. RUN selects tests by name.
-RUN = .
-interop-long:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_TESTS=long go test -p 1 -tags interop -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
-
-# The fuzz tests whose names match FUZZ, for FUZZTIME each. They continue from the inputs in internal/testkit/fuzz/corpus, and add to them.
+# The fuzz tests whose package and name match FUZZ, for FUZZTIME each.
 FUZZTIME = 1m
 FUZZ = .
 fuzz:
 	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
+# Real clients, Kafka's own tools and jars; installs what is missing through apt, pip, npm and Maven. RUN selects tests by name.
+# Side by side, packages would only slow each other down and come closer to their timeouts.
+INTEROP = env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop
+RUN = .
+interop:
+	$(INTEROP) -count=1 -timeout 30m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+
+# The same with the tests that call testsize.SkipUnlessLong. The targets below run some of those at a larger size.
+interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
+interop-long:
+	$(INTEROP) -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+
 # Random requests of every key to Kafka and klamm with the same random rules: both must refuse the same.
+authorization: export KLAMM_AUTHORIZATION_REQUESTS = 100000
 authorization:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_AUTHORIZATION_REQUESTS=100000 go test -tags interop -count=1 -timeout 0 -v -run TestBothKindsAuthorizeTheSame ./interop/zookeeper
+	$(INTEROP) -count=1 -timeout 0 -v -run TestBothKindsAuthorizeTheSame ./interop/zookeeper
 
 # The long form of the attacks of one client on a broker that serves another (docs/guide/limits.md). KLAMM_ATTACK_KEY and KLAMM_ATTACK_CROWD choose one.
 attack:
 	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders|TestLastingStateIsLimited|DoNotTakeABrokerDown' ./interop
 
-# klamm's copies of Kafka's tools must print the recorded output of the originals. PEERS has the recordings.
-PEERS ?= ../shared/peers
-recorded-tools: build
-	bash interop/recorded-tools.sh bin/klamm $(PEERS)
+# klamm's copies of Kafka's tools must print the recorded output of the originals.
+recorded-tools:
+	$(INTEROP) -count=1 -timeout 30m -v -run TestKlammsToolsPrintWhatKafkasPrinted ./interop/zookeeper
 
 # Clusters of Kafka's and klamm's brokers, with every release and protocol between which klamm's requests differ.
 RELEASES = 2.4.1@2.4 2.8.2@2.8 3.4.1@3.4 3.9.1@2.6 3.9.1@2.8 3.9.1@3.0 3.9.1@3.4 3.9.1@3.9
+mixed: export INTEROP_MIXED = $(RELEASES)
+mixed: export INTEROP_TXN = $(RELEASES)
 mixed:
-	env=$$(bash interop/setup.sh) && eval "$$env" && INTEROP_MIXED="$(RELEASES)" INTEROP_TXN="$(RELEASES)" \
-		go test -tags interop -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
+	$(INTEROP) -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
 
 # The long form of interop's random faults, cut links and restorations on three broker processes: SEEDS runs of ROUNDS each.
 cluster chaos chaos-mixed: ROUNDS = 100
 cluster chaos chaos-mixed: SEEDS = 3
+cluster chaos chaos-mixed: export KLAMM_INTEROP_ROUNDS = $(ROUNDS)
 cluster:
-	KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
+	go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
 
-# Processes, log dirs and the cluster's state fail at random under load: SEEDS runs of ROUNDS each, on etcd and on ZooKeeper. Each prints its seed;
-# KLAMM_INTEROP_SEED repeats it.
+# Processes, log dirs and the cluster's state fail at random under load, on etcd and on ZooKeeper. Each run prints its seed; KLAMM_INTEROP_SEED repeats it.
 chaos:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run TestThreeBrokersSurviveChaos ./interop
+	$(INTEROP) -count=$(SEEDS) -timeout 0 -v -run TestThreeBrokersSurviveChaos ./interop
 
 # The same load in clusters of klamm and Kafka 3.9.1, with the faults that Kafka survives.
 chaos-mixed:
-	env=$$(bash interop/setup.sh) && eval "$$env" && KLAMM_INTEROP_ROUNDS=$(ROUNDS) go test -tags interop -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
+	$(INTEROP) -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
 
 # Figures beside Apache Kafka's from the same run: single brokers, clusters of three, and 10,000 partitions on ZooKeeper.
 bench:

@@ -82,10 +82,13 @@ func resolvePlural(args []string) []string {
 	return args
 }
 
+// release is the number of this release. It is also the first heading of CHANGELOG.md.
+const release = "0.3.0"
+
 // stamp is the commit and its time, for builds in which Go does not record them. make build and git archive set it.
 var stamp = "$Format:%H,%cI$"
 
-// version returns the release, or the commit and its date.
+// version returns the release, with the commit and its date.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -105,7 +108,7 @@ func versionOf(info *debug.BuildInfo) string {
 	commit, date := vcs["vcs.revision"], vcs["vcs.time"]
 	v := info.Main.Version
 	if v == "" || v == "(devel)" || pseudoVersion().MatchString(v) {
-		v = "devel"
+		v = release
 	}
 	if commit == "" {
 		return v + " " + cli.UnknownCommit

@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# test.sh PACKAGE installs a Debian package, starts the broker as its unit does, and deletes and restores a topic.
+# It needs root. It runs with mounts and a network of its own, so the machine stays as it is.
+set -euo pipefail
+if [ "${1:?name a .deb file}" != --isolated ]; then
+	work=$(mktemp -d)
+	trap 'rmdir "$work"' EXIT
+	unshare --mount --net bash "$0" --isolated "$1" "$work"
+	exit
+fi
+
+work=$3
+mount -t tmpfs none "$work"
+cp "$2" "$work/klamm.deb"
+cd "$work"
+for folder in etc usr var; do
+	mkdir -p $folder/upper $folder/work
+	mount -t overlay none -o "lowerdir=/$folder,upperdir=$work/$folder/upper,workdir=$work/$folder/work" /$folder
+done
+mount -t tmpfs none /run # hides a running systemd
+mount -t tmpfs none /dev/shm
+ip link set lo up
+rm -rf /etc/klamm /var/lib/klamm /etc/dpkg/dpkg.cfg.d/* # of this machine; container images leave out man pages
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=$work
+unset "${!KLAMM_@}" "${!KAFKA_@}"
+
+fail() {
+	echo "$1" >&2
+	exit 1
+}
+
+dpkg --force-confmiss --install klamm.deb
+for file in man/man1/klamm.1.gz bash-completion/completions/klamm doc/klamm/NOTICES doc/klamm/docs/guide/recovery.md; do
+	[ -s /usr/share/$file ] || fail "the package lacks /usr/share/$file"
+done
+[[ $(klamm version) == "klamm $(dpkg-query -W -f '${Version}' klamm) "* ]] || fail "the package and $(klamm version) have different versions"
+unit=/usr/lib/systemd/system/klamm.service
+if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no $unit; fi
+
+read -ra start < <(sed -n 's/^ExecStart=//p' $unit)
+user=$(sed -n 's/^User=//p' $unit)
+(cd / && exec setpriv --reuid "$user" --regid "$user" --init-groups "${start[@]}") &
+broker=$!
+trap 'kill $broker 2>/dev/null || true' EXIT
+
+kafka_topics() { klamm kafka-topics.sh --bootstrap-server 127.0.0.1:9092 "$@"; }
+kafka_topics --list # waits for a broker that is starting
+klamm config set brokers log.trash.disk.percent=100 --yes
+klamm topic create orders
+echo hello | klamm produce orders
+klamm topic delete orders --yes
+[ -z "$(kafka_topics --list --exclude-internal)" ] || fail "the topic was not deleted"
+klamm trash restore orders
+[ "$(klamm consume orders)" = hello ] || fail "the restored topic lacks its record"
+kill $broker
+wait $broker
+
+dpkg --purge klamm
+[ ! -e /usr/bin/klamm ] || fail "the removal has left the program"
+[ -d /var/lib/klamm/log/orders-0 ] || fail "the removal has deleted records"
+echo "the package works"
