@@ -453,7 +453,7 @@ func TestClientPropertiesThatCannotBeFollowedAreRefused(t *testing.T) {
 		"security.protocol=TLS":                                                            "security.protocol=TLS: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 		"security.protocol=SASL_PLAINTEXT":                                                 "sasl.mechanism=: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
 		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=NTLM":                            "sasl.mechanism=NTLM: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
-		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN":                           `sasl.jaas.config must be one entry: org.apache.kafka.common.security.plain.PlainLoginModule required username="name" password="secret";`,
+		"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN":                           `the login has no user: set sasl.jaas.config to org.apache.kafka.common.security.plain.PlainLoginModule required username="name" password="secret"; or name a JAAS file with a section KafkaClient in KAFKA_OPTS`,
 		"security.protocol=SSL\nssl.truststore.location=/absent":                           "ssl.truststore.location: open /absent: no such file or directory",
 		"security.protocol=SSL\nssl.truststore.location=/x\nssl.truststore.certificates=y": "only one of ssl.truststore.location and ssl.truststore.certificates may be set",
 		"security.protocol=sasl_plaintext\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=u password=p;": "",
