@@ -21,104 +21,94 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-const stateHelp = `Back up and restore the cluster's state: topics, leaders, settings, users, access
-rules. It has no records; these are in log.dirs. docs/guide/recovery.md has the steps.
+func stateCommands() []cli.Command {
+	const config = " --config server.properties"
+	return []cli.Command{
+		stateRow((*stateCommand).backup, cli.Command{Path: "cluster backup", Args: "FILE", Short: "Write the cluster's state to a file",
+			Long: `The state is topics, leaders, settings, users and access rules, but no records. Brokers may
+run. The file has password hashes, so only its owner can read it. docs/guide/recovery.md
+has the steps.`, Example: "klamm cluster backup state.backup" + config}),
+		stateRow((*stateCommand).restore, cli.Command{Path: "cluster restore", Args: "FILE", Short: "Restore a backup of the state to an empty store",
+			Long: `All brokers must be stopped. With --dry-run it checks the file and the store, and writes
+nothing. docs/guide/recovery.md has the steps.`, Example: "klamm cluster restore state.backup" + config}),
+		stateRow((*stateCommand).recover, cli.Command{Path: "cluster recover", Short: "Continue with one etcd member after the majority is lost",
+			Long: `It makes the etcd member of this broker the only one, if the majority of the members is
+lost permanently. The broker must be stopped. With --dry-run it works on a copy, and
+shows the topics and the last change of the member.`, Example: "klamm cluster recover --dry-run" + config}),
+		stateRow((*stateCommand).certificates, cli.Command{Path: "cluster certificates", Args: "DIR", Short: "Create certificates for the etcd of the brokers",
+			Long: `It creates an authority in DIR, and a certificate for each host of etcd.cluster, for
+etcd.tls.*. If DIR has an authority, it issues new certificates.`, Example: "klamm cluster certificates certs" + config},
+			"etcd.without.tls=true"), // the configuration may already name the certificates
+	}
+}
 
-Usage: klamm cluster backup  FILE --config server.properties [--dry-run]
-       klamm cluster restore FILE --config server.properties [--dry-run]
-       klamm cluster recover      --config server.properties [--dry-run]
-       klamm cluster certificates DIR --config server.properties
+// stateRow completes the row of a command that reads a broker's configuration, with overrides.
+func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, overrides ...string) cli.Command {
+	var c stateCommand
+	var file string
+	if row.Offline = true; row.Args != "" {
+		row.Min, row.Max = 1, 1
+	}
+	row.Flags = func(f *pflag.FlagSet) {
+		f.StringVar(&file, "config", "", "a broker's server.properties, for its etcd.* or zookeeper.* (required)")
+		f.BoolVar(&c.dryRun, "dry-run", false, "show the effect and change nothing")
+	}
+	row.Run = func(in *cli.Input) (_ *cli.Result, err error) {
+		if file == "" {
+			return nil, cli.Usage(errors.New("name a broker's server.properties with --config"))
+		}
+		if c.config, _, err = config.Load(file, overrides, os.Environ()); err != nil {
+			return nil, cli.Usage(err)
+		}
+		if row.Args != "" {
+			c.file = in.Args()[0]
+		}
+		c.stdout, c.log = in.Progress(), errorLog(in.Stderr)
+		ctx, stop := stopOnSignal()
+		defer stop()
+		if err := do(&c, ctx); err != nil {
+			return nil, err
+		}
+		c.outcome.File, c.outcome.DryRun = c.file, c.dryRun
+		return cli.Data(c.outcome), nil
+	}
+	return row
+}
 
-  backup     writes the state to a new file. Brokers may run. The file has password
-             hashes, so only its owner can read it.
-  restore    writes a backup to an empty store. All brokers must be stopped.
-             With --dry-run it checks the file and the store, and writes nothing.
-  recover    makes the etcd member of this broker the only one, if the majority of the
-             members is lost permanently. The broker must be stopped. With --dry-run it
-             works on a copy, and shows the topics and the last change of the member.
-  certificates
-             creates an authority in DIR, and a certificate for each host of etcd.cluster,
-             for etcd.tls.*. If DIR has an authority, it issues new certificates.
+func errorLog(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+}
 
-  --config FILE    a broker's server.properties, for its etcd.* or zookeeper.*
-  --dry-run        show the effect and change nothing
-  --help
-
-Exit codes: 0 done, 1 failure, 2 usage.
-`
-
-// stateCommands are the commands after "cluster" that stateMain handles.
-var stateCommands = map[string]func(stateCommand, context.Context) error{
-	"backup": stateCommand.backup, "restore": stateCommand.restore, "recover": stateCommand.recover,
-	"certificates": stateCommand.certificates,
+// stateOutcome is the result of a command on the state, for programs.
+type stateOutcome struct {
+	File   string `json:"file,omitempty" col:",name"` // the file or directory in the arguments
+	DryRun bool   `json:"dryRun"`
+	Nodes  int    `json:"nodes,omitempty"`
+	SHA256 string `json:"sha256,omitempty"` // of the nodes
+	Index  uint64 `json:"index,omitempty"`  // of the last change in a recovered member
 }
 
 type stateCommand struct {
-	file   string
-	config *config.Broker
-	dryRun bool
-	stdout io.Writer
-	log    *slog.Logger
+	file    string
+	config  *config.Broker
+	dryRun  bool
+	stdout  io.Writer
+	log     *slog.Logger
+	outcome stateOutcome
 }
 
-func stateOptions(f *pflag.FlagSet, config *string, dryRun *bool) {
-	f.StringVar(config, "config", "", "a broker's server.properties, for its etcd.* or zookeeper.*")
-	f.BoolVar(dryRun, "dry-run", false, "show the effect and change nothing")
-}
-
-// stateMain runs `klamm cluster backup`, `restore`, `recover` and `certificates`. It returns 0 for success, 1 for a
-// failure, 2 for wrong usage.
-func stateMain(args []string, stdout, stderr io.Writer) int {
-	var file string
-	c := stateCommand{stdout: stdout, log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
-	words, help, err := cli.ParseOptions("cluster "+args[0], func(f *pflag.FlagSet) { stateOptions(f, &file, &c.dryRun) }, args)
-	if help && err == nil {
-		printHelp(stdout, stateHelp)
-		return 0
-	}
-	takesFile := args[0] != "recover"
-	switch {
-	case err != nil:
-	case takesFile && len(words) != 2:
-		err = fmt.Errorf("want one file or directory; see `klamm cluster %s --help`", args[0])
-	case !takesFile && len(words) != 1:
-		err = fmt.Errorf("%q: recover takes no file", words[1])
-	case file == "":
-		err = errors.New("name a broker's server.properties with --config")
-	default:
-		var more []string
-		if args[0] == "certificates" {
-			more = []string{"etcd.without.tls=true"} // the configuration may already name the certificates
-		}
-		c.config, _, err = config.Load(file, more, os.Environ())
-	}
-	if err != nil {
-		fmt.Fprintf(stderr, "klamm cluster: %v\n", err)
-		return 2
-	}
-	if takesFile {
-		c.file = words[1]
-	}
-	ctx, stop := stopOnSignal()
-	defer stop()
-	if err := stateCommands[args[0]](c, ctx); err != nil {
-		fmt.Fprintf(stderr, "klamm cluster %s: %v\n", args[0], err)
-		return 1
-	}
-	return 0
-}
-
-func (c stateCommand) describe(t migrate.Tree) {
+func (c *stateCommand) describe(t migrate.Tree) {
+	c.outcome.Nodes, c.outcome.SHA256 = len(t.Nodes), t.Checksum()
 	fmt.Fprintf(c.stdout, "  %d nodes, %d bytes\n", len(t.Nodes), t.Bytes)
 	for _, n := range t.Counts() {
 		if n.Nodes > 0 {
 			fmt.Fprintf(c.stdout, "  %6d %s\n", n.Nodes, n.Kind)
 		}
 	}
-	fmt.Fprintf(c.stdout, "  sha256 %s\n", t.Checksum())
+	fmt.Fprintf(c.stdout, "  sha256 %s\n", c.outcome.SHA256)
 }
 
-func (c stateCommand) backup(ctx context.Context) (err error) {
+func (c *stateCommand) backup(ctx context.Context) (err error) {
 	from, err := node.OpenState(ctx, c.config, etcdWait, c.log)
 	if err != nil {
 		return err
@@ -161,7 +151,7 @@ func writeNew(name string, write func(io.Writer) error) (err error) {
 	return os.Rename(f.Name(), name)
 }
 
-func (c stateCommand) restore(ctx context.Context) (err error) {
+func (c *stateCommand) restore(ctx context.Context) (err error) {
 	b, err := readBackup(c.file)
 	if err != nil {
 		return err
@@ -220,7 +210,7 @@ func readBackup(name string) (b migrate.Backup, err error) {
 
 // openTarget opens the store for restore. In a dry run it returns nil if there is no store yet. For an etcd cluster it
 // opens the first member.
-func (c stateCommand) openTarget(ctx context.Context) (*node.Coordination, error) {
+func (c *stateCommand) openTarget(ctx context.Context) (*node.Coordination, error) {
 	etcd := c.config.Etcd
 	switch {
 	case c.config.ZooKeeper.Connect != "" && c.dryRun:
@@ -239,12 +229,13 @@ func (c stateCommand) openTarget(ctx context.Context) (*node.Coordination, error
 	return node.OpenEtcdDir(ctx, c.config.EtcdDataDir, c.log)
 }
 
-func (c stateCommand) recover(ctx context.Context) error {
+func (c *stateCommand) recover(ctx context.Context) error {
 	saved := fmt.Sprintf("%s.before-recover-%s", filepath.Clean(c.config.EtcdDataDir), time.Now().UTC().Format("20060102-150405"))
 	r, nodes, err := node.RecoverEtcd(ctx, c.config, saved, c.dryRun, c.log)
 	if err != nil {
 		return err
 	}
+	c.outcome.Index = r.Index
 	fmt.Fprintf(c.stdout, "The member of broker %d has %d topics. Its last change has index %d.\n", c.config.ID, migrate.CountTopics(nodes), r.Index)
 	for _, p := range r.Lost {
 		fmt.Fprintf(c.stdout, "  lost member: %s\n", p)
@@ -261,7 +252,7 @@ func (c stateCommand) recover(ctx context.Context) error {
 	return nil
 }
 
-func (c stateCommand) certificates(context.Context) error {
+func (c *stateCommand) certificates(context.Context) error {
 	members := c.config.Etcd.Cluster
 	if len(members) == 0 {
 		return errors.New("the configuration has no etcd.cluster. The etcd of a single broker has no port and needs no certificates")

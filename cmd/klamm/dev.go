@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -22,25 +21,14 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-const devHelp = `Run a cluster of klamm brokers in one process, for development and CI.
-
-Usage: klamm dev [options] [-- COMMAND [ARGUMENTS]]
-
-  --brokers N            number of brokers (default 3)
-  --dir DIR              keep the data in DIR; the default is a temporary directory
-                         that is removed at the end
-  --port P               port of the first broker; the others use the next ports
-                         (default 9092; 0 for free ports)
-  --web HOST:PORT        web address of the first broker (default 127.0.0.1:8080, or
-                         a free port if that is taken; "" turns it off)
-  --override KEY=VALUE   set a key of all brokers; repeatable
-  --log-level LEVEL      debug, info, warn (default) or error; to standard error
-  --help
-
-When all brokers are ready, klamm prints a line "bootstrap.servers=...". Then it runs
+func devCommand() cli.Command {
+	var o devOptions
+	return cli.Command{Path: "dev", Args: "[-- COMMAND [ARGUMENTS]]", Max: -1, Short: "Run a whole cluster in one process, for development and CI",
+		Long: `When all brokers are ready, klamm prints a line "bootstrap.servers=...". Then it runs
 COMMAND, if there is one, with that value in BOOTSTRAP. When the command ends, the
-cluster stops, and klamm returns the command's exit code.
-`
+cluster stops, and klamm returns the command's exit code.`,
+		Example: "klamm dev\nklamm dev --port 0 -- make test", Offline: true, MayBeZero: []string{"dir"}, Flags: o.define, Run: o.run}
+}
 
 type devOptions struct {
 	node.DevOptions
@@ -48,7 +36,6 @@ type devOptions struct {
 	webGiven bool
 	logLevel slog.Level
 	command  []string
-	help     bool
 }
 
 func (o *devOptions) define(f *pflag.FlagSet) {
@@ -59,14 +46,14 @@ func (o *devOptions) define(f *pflag.FlagSet) {
 		}
 		return nil
 	})
-	f.StringVar(&o.Dir, "dir", "", "keep the data in this directory")
-	f.Func("port", "port of the first broker (default 9092; 0 for free ports)", func(v string) (err error) {
+	f.StringVar(&o.Dir, "dir", "", "keep the data in this directory (default: a temporary one that is removed at the end)")
+	f.Func("port", "port of the first broker; the others use the next ports (default 9092; 0 for free ports)", func(v string) (err error) {
 		if o.Port, err = strconv.Atoi(v); err != nil || o.Port < 0 || o.Port > 65535 {
 			return errors.New("want a port")
 		}
 		return nil
 	})
-	f.Func("web", "web address of the first broker (default 127.0.0.1:8080)", func(v string) error {
+	f.Func("web", "web address of the first broker (default 127.0.0.1:8080, or a free port if that is taken; \"\" turns it off)", func(v string) error {
 		o.web, o.webGiven = v, true
 		return nil
 	})
@@ -81,42 +68,26 @@ func (o *devOptions) define(f *pflag.FlagSet) {
 	f.Func("log-level", "debug, info, warn (default) or error", func(v string) error { return parseLevel(&o.logLevel, v) })
 }
 
-func parseDev(args []string) (o devOptions, err error) {
-	if i := slices.Index(args, "--"); i >= 0 {
-		args, o.command = args[:i], args[i+1:]
-		if len(o.command) == 0 {
-			return o, errors.New("the command after -- is missing")
-		}
+func (o *devOptions) run(in *cli.Input) (*cli.Result, error) {
+	var words []string
+	switch words, o.command = in.Words(); {
+	case len(words) > 0:
+		return nil, cli.Usage(fmt.Errorf("%q: write a command after --", words[0]))
+	case o.command != nil && len(o.command) == 0:
+		return nil, cli.Usage(errors.New("the command after -- is missing"))
 	}
-	words, help, err := cli.ParseOptions("dev", o.define, args)
-	o.help = help
-	if len(words) > 0 && err == nil {
-		err = fmt.Errorf("%q: write a command after --", words[0])
+	code, err := runDev(*o, node.RunDev, func(c node.DevCluster, text string) {
+		_ = in.Print(cli.Text(running{c.BootstrapServers(), c.Web}, text)) // the cluster also serves without a reader
+	}, in.Stderr)
+	if err != nil {
+		code = max(code, 1)
 	}
-	return o, err
+	return nil, cli.Exit(code, err)
 }
 
-// dev runs `klamm dev`. It returns the command's exit code, or 0 for success, 1 for a failure, 2 for wrong usage.
-func dev(args []string, stdout, stderr io.Writer) int {
-	o, err := parseDev(args)
-	if err != nil {
-		fmt.Fprintf(stderr, "klamm dev: %v\n", err)
-		return 2
-	}
-	if o.help {
-		printHelp(stdout, devHelp)
-		return 0
-	}
-	code, err := runDev(o, node.RunDev, stdout, stderr)
-	if err != nil {
-		fmt.Fprintf(stderr, "klamm dev: %v\n", err)
-		return max(code, 1)
-	}
-	return code
-}
-
-// runDev runs the cluster and the command. run runs the cluster until its context ends or a broker fails.
-func runDev(o devOptions, run func(context.Context, node.DevOptions) error, stdout, stderr io.Writer) (code int, err error) {
+// runDev runs the cluster and the command. run runs the cluster until its context ends or a broker fails. Without a
+// command, show gets the cluster when it is ready, with a text for people.
+func runDev(o devOptions, run func(context.Context, node.DevOptions) error, show func(node.DevCluster, string), stderr io.Writer) (code int, err error) {
 	began := time.Now()
 	surviveClosedOutput()
 	place := o.Dir
@@ -152,7 +123,9 @@ func runDev(o devOptions, run func(context.Context, node.DevOptions) error, stdo
 		return 0, devHint(err)
 	case c := <-ready:
 		if o.command == nil {
-			printDev(stdout, c, o, place, time.Since(began))
+			var text strings.Builder
+			printDev(&text, c, o, place, time.Since(began))
+			show(c, text.String())
 			return 0, <-ran
 		}
 		code, err = runCommand(ctx, o.command, c)

@@ -21,10 +21,7 @@ func TestTheCommandOfADevClusterEndsWithTheCluster(t *testing.T) {
 	if err := syscall.Mkfifo(begun, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o, err := parseDev([]string{"--dir", dir, "--web", "", "--", "sh", "-c", `echo begun > "$0"; exec sleep 1000`, begun})
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := devOptions{DevOptions: node.DevOptions{Dir: dir}, command: []string{"sh", "-c", `echo begun > "$0"; exec sleep 1000`, begun}}
 	run := func(_ context.Context, o node.DevOptions) error {
 		o.Ready(node.DevCluster{Bootstrap: []string{"127.0.0.1:9092"}})
 		_, err := os.ReadFile(begun) // waits for the command
@@ -33,7 +30,7 @@ func TestTheCommandOfADevClusterEndsWithTheCluster(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		var out bytes.Buffer
-		_, err := runDev(o, run, &out, &out)
+		_, err := runDev(o, run, nil, &out)
 		ended <- err
 	}()
 	select {

@@ -18,25 +18,18 @@ import (
 const doctorTimeout = 30 * time.Second
 
 // doctorByBrokers shows the findings of the brokers, and repeats that with --watch.
-func doctorByBrokers(ctx context.Context, o doctorOptions, env cli.Env) (int, error) {
-	client, err := cli.Connect(ctx, env, cli.Target{Brokers: o.bootstrap, Context: o.context, CommandConfig: o.commandConfig})
+func doctorByBrokers(in *cli.Input, o *doctorOptions) error {
+	client, disconnect, err := in.Connect()
 	if err != nil {
-		return exitUnavailable, err
+		return cli.Exit(exitUnavailable, err)
 	}
-	defer client.Close()
-	defer env.NoteSilence(client).Stop()
-	return o.repeat(ctx, env, func(env cli.Env) (int, error) {
-		report, err := examineByBrokers(ctx, client, o)
-		if err != nil {
-			return exitUnavailable, err
-		}
-		return show(report, o, env)
-	})
+	defer disconnect()
+	return showReports(in, func() (doctor.Report, error) { return examineByBrokers(in, client, o) })
 }
 
 // examineByBrokers asks the brokers for problems.
-func examineByBrokers(ctx context.Context, client *ops.Client, o doctorOptions) (doctor.Report, error) {
-	state, found, err := confirmed(ctx, o.pause, func() (finding.State, error) { return lookAt(ctx, client, o.timeout) })
+func examineByBrokers(ctx context.Context, client *ops.Client, o *doctorOptions) (doctor.Report, error) {
+	state, found, err := confirmed(ctx, o.pause, func() (finding.State, error) { return lookAt(ctx, client, o.Timeout) })
 	if err != nil {
 		return doctor.Report{}, err
 	}

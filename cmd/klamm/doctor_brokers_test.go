@@ -16,11 +16,11 @@ import (
 func TestTheReportOfTheBrokersReadsBack(t *testing.T) {
 	report := reportOf("a:1", finding.State{Partitions: &ops.PartitionCounts{}, Brokers: []ops.Broker{{ID: 1, Controller: true}}},
 		[]finding.Finding{{Code: "broker-down", Severity: finding.Warning, Subject: "broker 5", What: "<5> is away.", Next: "klamm broker show 5"}})
-	var out strings.Builder
-	if code, err := show(report, doctorOptions{output: "json"}, cli.Env{Stdout: &out}); code != 1 || err != nil {
-		t.Fatal(code, err)
+	text, err := json.Marshal(report.Document())
+	if want := `"findings":[{"code":"broker-down","severity":"warning","subject":"broker 5","what":`; err != nil || !strings.Contains(string(text), want) {
+		t.Fatalf("%s, %v", text, err)
 	}
-	if err := readBack(report, out.String()); err != nil {
+	if err := readBack(report.Document(), string(text)); err != nil {
 		t.Error(err)
 	}
 }
@@ -35,10 +35,7 @@ func (f textWriter) Write(p []byte) (int, error) {
 
 func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 	t.Parallel()
-	o, err := parseDoctor([]string{"-b", devCluster(t, nil).BootstrapServers(), "--watch=1ms", "--pause=0", "-o", "json"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	args := []string{"doctor", "-b", devCluster(t, nil).BootstrapServers(), "--watch=1ms", "--pause=0", "-o", "json"}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	var reports []string
@@ -47,8 +44,8 @@ func TestAWatchingDoctorWritesOneObjectALine(t *testing.T) {
 			interrupt()
 		}
 	})}
-	if code, err := runDoctor(ctx, o, env); code != 0 || err != nil || len(reports) != 2 {
-		t.Fatal(code, err, reports)
+	if code := cli.Main(ctx, args, env, "test", commands()...); code != 0 || len(reports) != 2 {
+		t.Fatal(code, reports)
 	}
 	for _, text := range reports {
 		var report doctor.Report

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,23 +18,27 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-const dumpHelp = `Show the records in segment files, without a broker. For a directory, it shows all
-*.log files. This can be a partition's directory, or one that recovery set aside.
+func dumpCommands() []cli.Command {
+	var o dumpOptions
+	row := cli.Command{Path: "log dump", Args: "FILE|DIRECTORY...", Min: 1, Max: -1, Short: "Show the records in segment files, without a broker",
+		Long: `For a directory, it shows all *.log files. This can be a partition's directory, or one
+that recovery set aside.
 
-Usage: klamm log dump [--batches] [--last N] FILE|DIRECTORY ...
+Each record is a line with offset, time, key and value. Only null has no quotes. In the
+other formats of --output, each batch is one value, with keys and values in base64.
 
-  --records    show the records; this is the default
-  --last N     show only the last N records of each file
-  --batches    show only the headers of batches, not the records
-
-Each record is a line with offset, time, key and value. Only null has no quotes.
-
-Exit codes: 0 everything was read, 1 something could not be read, 2 wrong usage.
-`
+Exit codes: 0 everything was read, 1 something could not be read, 2 wrong usage.`,
+		Example: "klamm log dump klamm-data/log/orders-0 --last 10", Offline: true, MayBeZero: []string{"last"}, Flags: o.define, Run: o.run}
+	old := row
+	old.Path, old.Hidden = "dump", true
+	return []cli.Command{row, old}
+}
 
 type dumpOptions struct {
 	batches, records bool
 	last             int
+	// print gets each batch if a program reads the output; nil for text.
+	print func(dumpedBatch) error
 }
 
 func (o *dumpOptions) define(f *pflag.FlagSet) {
@@ -42,28 +47,33 @@ func (o *dumpOptions) define(f *pflag.FlagSet) {
 	f.IntVarP(&o.last, "last", "n", 0, "show only the last N records of each file")
 }
 
-func dumpMain(args []string, stdout, stderr io.Writer) int {
-	var o dumpOptions
-	paths, help, err := cli.ParseOptions("log dump", o.define, args)
-	if err == nil && !help && len(paths) == 0 {
-		err = errors.New("name a segment file or a directory; see `klamm log dump --help`")
+func (o *dumpOptions) run(in *cli.Input) (*cli.Result, error) {
+	text := in.Stdout
+	if !in.ForPeople() {
+		text, o.print = io.Discard, func(b dumpedBatch) error { return in.PrintNext(cli.Data(b)) }
 	}
-	if err != nil {
-		fmt.Fprintln(stderr, "klamm log dump:", err)
-		return 2
+	var errs []error
+	for _, path := range in.Args() {
+		errs = append(errs, dumpPath(text, path, *o))
 	}
-	if help {
-		printHelp(stdout, dumpHelp)
-		return 0
-	}
-	code := 0
-	for _, p := range paths {
-		if err := dumpPath(stdout, p, o); err != nil {
-			fmt.Fprintln(stderr, "klamm log dump:", err)
-			code = 1
-		}
-	}
-	return code
+	return nil, errors.Join(errs...)
+}
+
+// dumpedBatch is a batch for programs.
+type dumpedBatch struct {
+	File        string         `json:"file"`
+	FirstOffset int64          `json:"firstOffset" col:",name"`
+	LastOffset  int64          `json:"lastOffset"`
+	LeaderEpoch int32          `json:"leaderEpoch"`
+	ProducerID  int64          `json:"producerId"` // -1 for none
+	Records     []dumpedRecord `json:"records,omitempty"`
+}
+
+type dumpedRecord struct {
+	Offset int64     `json:"offset"`
+	Time   time.Time `json:"time"`
+	Key    []byte    `json:"key"`
+	Value  []byte    `json:"value"`
 }
 
 // dumpPath prints a file, or all segments of a directory.
@@ -128,10 +138,22 @@ func dumpFile(w io.Writer, name string, o dumpOptions) error {
 			fmt.Fprintf(w, ", producer %d epoch %d sequence %d", b.ProducerID, b.ProducerEpoch, b.BaseSequence)
 		}
 		fmt.Fprintln(w)
+		dumped := dumpedBatch{File: name, FirstOffset: b.BaseOffset, LastOffset: b.LastOffset(), LeaderEpoch: int32(b.PartitionLeaderEpoch), ProducerID: b.ProducerID}
 		if err := b.Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: offset %d: %w", name, b.BaseOffset, err))
 		} else if o.records && !o.batches {
-			errs = append(errs, dumpRecords(w, b, skip))
+			errs = append(errs, eachRecord(b, skip, func(r dumpedRecord) error {
+				if o.print != nil {
+					r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+					dumped.Records = append(dumped.Records, r)
+					return nil
+				}
+				_, err := fmt.Fprintln(w, r.Offset, r.Time.Format("2006-01-02T15:04:05.000Z"), quoted(r.Key), quoted(r.Value))
+				return err
+			}))
+		}
+		if o.print != nil {
+			errs = append(errs, o.print(dumped))
 		}
 		skip = 0
 	}
@@ -157,8 +179,8 @@ func recordsOf(b record.Batch) int {
 	return int(b.NumRecords)
 }
 
-// dumpRecords prints the records of a batch after the first skip ones.
-func dumpRecords(w io.Writer, b record.Batch, skip int) error {
+// eachRecord visits the records of a batch after the first skip ones.
+func eachRecord(b record.Batch, skip int, visit func(dumpedRecord) error) error {
 	if b.IsControl() {
 		return nil
 	}
@@ -166,8 +188,7 @@ func dumpRecords(w io.Writer, b record.Batch, skip int) error {
 		if skip--; skip >= 0 {
 			return nil
 		}
-		_, err := fmt.Fprintln(w, r.Offset, time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z"), quoted(r.Key), quoted(r.Value))
-		return err
+		return visit(dumpedRecord{r.Offset, time.UnixMilli(r.Timestamp).UTC(), r.Key, r.Value})
 	})
 }
 

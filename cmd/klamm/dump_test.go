@@ -26,17 +26,22 @@ func TestDumpShowsTheRecordsOfADirectoryAndWhereTheyEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, errs strings.Builder
-	if code := dumpMain([]string{dir}, &out, &errs); code != 0 || errs.Len() > 0 {
+	if code := run([]string{"log", "dump", dir}, &out, &errs); code != 0 || errs.Len() > 0 {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
 	want := "40 1970-01-01T00:00:01.000Z \"k\" \"first\\n\"\n41 1970-01-01T00:00:02.000Z null null\n"
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("shown: %s", out.String())
 	}
+	out.Reset()
+	want = `"records":[{"offset":40,"time":"1970-01-01T00:00:01Z","key":"aw==","value":"Zmlyc3QK"},{"offset":41,"time":"1970-01-01T00:00:02Z","key":null,"value":null}]}` + "\n"
+	if code := run([]string{"dump", "-o", "json", "--last", "0", dir}, &out, &errs); code != 0 || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("as JSON: exit code %d: %s%s", code, &out, &errs)
+	}
 	if err := os.WriteFile(file, b[:len(b)-3], 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code := dumpMain([]string{file}, &out, &errs); code != 1 || !strings.Contains(errs.String(), "byte 0 of") {
+	if code := run([]string{"log", "dump", file}, &out, &errs); code != 1 || !strings.Contains(errs.String(), "byte 0 of") {
 		t.Errorf("a torn file: exit code %d, %s", code, errs.String())
 	}
 }

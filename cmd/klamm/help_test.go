@@ -25,13 +25,10 @@ func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{clusterHelp, stateHelp, devHelp, doctorHelp, dumpHelp, migrateHelp, serveHelp} {
-		check(func(width int) string { return cli.FoldHelp(text, width) })
-	}
-	for _, e := range append(cli.Examples(), cli.Example{}, cli.Example{Args: []string{"topic"}}) {
+	for _, e := range append(cli.Examples(commands()...), cli.Example{}, cli.Example{Args: []string{"topic"}}) {
 		check(func(width int) string {
 			var out strings.Builder
-			cli.Main(t.Context(), append(slices.Clone(e.Args), "--help"), cli.Env{Stdout: &out, Stderr: &out, Width: width}, "test")
+			cli.Main(t.Context(), append(slices.Clone(e.Args), "--help"), cli.Env{Stdout: &out, Stderr: &out, Width: width}, "test", commands()...)
 			return out.String()
 		})
 	}

@@ -46,7 +46,7 @@ func TestTheImageRunsACommandThatExists(t *testing.T) {
 		t.Errorf("the image runs %q", entry)
 	}
 	var stdout bytes.Buffer
-	if exit := run(append(command, "--help"), &stdout, io.Discard); exit != 0 || stdout.String() != serveHelp {
+	if exit := run(append(command, "--help"), &stdout, io.Discard); exit != 0 || !strings.Contains(stdout.String(), "klamm serve [server.properties]") {
 		t.Errorf("%q --help ends with %d and says\n%s", command, exit, stdout.String())
 	}
 }

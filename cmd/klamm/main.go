@@ -3,15 +3,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
-
-	"github.com/spf13/pflag"
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/tools/cli"
@@ -29,44 +26,29 @@ func main() {
 // observe is set by tests; see cli.Env.
 var observe func(data any)
 
-// run selects the command. Package cli has the commands that use Kafka's protocol. Those that run brokers, or work on
-// their files and their store, have help and exit codes of their own. Their options are defined here too, so that the
-// shell completes them.
+// run runs a command and returns its exit code.
 func run(args []string, stdout, stderr io.Writer) int {
 	ctx := context.Background()
 	env := cli.OSEnv()
 	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
-	cluster := func(word string) func([]string) int {
-		return func(a []string) int { return clusterMain(append([]string{word}, a...), env) }
-	}
-	state := func(f *pflag.FlagSet) { stateOptions(f, new(string), new(bool)) }
-	externals := []cli.External{
-		{Name: "serve", Short: "Run a broker; takes a Kafka broker's own server.properties", Options: new(serveOptions).define, Run: func(a []string) int { return serve(a, stdout, stderr) }},
-		{Name: "dev", Short: "Run a whole cluster in one process, for development and CI", Options: new(devOptions).define, Run: func(a []string) int { return dev(a, stdout, stderr) }},
-		{Name: "cluster members", Short: "Show and change the etcd members of the brokers", Options: new(clusterOptions).defineWithBrokers, Run: func(a []string) int { return membersMain(a, env) }},
-		{Name: "cluster backup", Short: "Write the cluster's state to a file", Options: state, Run: cluster("backup")},
-		{Name: "cluster restore", Short: "Restore a backup of the state to an empty store", Options: state, Run: cluster("restore")},
-		{Name: "cluster recover", Short: "Continue with one etcd member after the majority is lost", Options: state, Run: cluster("recover")},
-		{Name: "cluster certificates", Short: "Create certificates for the etcd of the brokers", Options: state, Run: cluster("certificates")},
-		{Name: "doctor", Short: "Find problems in a cluster, and show the next steps", Options: new(doctorOptions).define, Run: func(a []string) int { return doctorMain(a, env) }},
-		{Name: "log dump", Short: "Show the records in segment files, without a broker", Options: new(dumpOptions).define, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
-		{Name: "dump", Hidden: true, Run: func(a []string) int { return dumpMain(a, stdout, stderr) }},
-		{Name: "migrate", Short: "Copy the state of a stopped cluster to the other engine", Options: new(migrateOptions).define, Run: func(a []string) int { return migrateMain(a, stdout, stderr) }},
-	}
-	for name, does := range kafkatool.Names() {
-		externals = append(externals, cli.External{Name: name, Short: "Kafka's tool: " + does, Kafka: true,
-			Run: func(a []string) int { return kafkatool.Main(ctx, name, a, os.Stdin, stdout, stderr) }})
-	}
 	args = resolvePlural(args)
 	if len(args) > 0 && kafkatool.Known(args[0]) { // also without the suffix .sh
 		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
 	}
-	return cli.Main(ctx, args, env, version(), externals...)
+	return cli.Main(ctx, args, env, version(), append(commands(), kafkaTools(ctx, env)...)...)
 }
 
-// printHelp writes the help of a command, folded to the width of the terminal.
-func printHelp(stdout io.Writer, text string) {
-	fmt.Fprint(stdout, cli.FoldHelp(text, cli.OSEnv().Width))
+// commands returns the rows of the table that run a broker, or open its files or its store. Package cli has the others.
+func commands() []cli.Command {
+	return slices.Concat([]cli.Command{serveCommand(), devCommand(), membersCommand(), doctorCommand(), migrateCommand()}, stateCommands(), dumpCommands())
+}
+
+func kafkaTools(ctx context.Context, env cli.Env) (rows []cli.Command) {
+	for name, does := range kafkatool.Names() {
+		rows = append(rows, cli.Command{Path: name, Short: "Kafka's tool: " + does,
+			Tool: func(args []string) int { return kafkatool.Main(ctx, name, args, env.Stdin, env.Stdout, env.Stderr) }})
+	}
+	return rows
 }
 
 // resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --list" is Kafka's

@@ -18,92 +18,72 @@ import (
 	"klamm/internal/tools/cli"
 )
 
-const migrateHelp = `Copy the state of a stopped cluster between ZooKeeper and klamm's etcd, and compare
-checksums of both sides. docs/guide/zookeeper.md describes all steps of a migration.
-
-Usage: klamm migrate zookeeper-to-etcd --zookeeper HOST:PORT[/CHROOT] --etcd-data-dir DIR
-       klamm migrate etcd-to-zookeeper --zookeeper HOST:PORT[/CHROOT] --etcd-data-dir DIR
-
-  --zookeeper LIST       addresses of ZooKeeper, as in zookeeper.connect
-  --config FILE          a broker's server.properties, for zookeeper.connect,
-                         zookeeper.sasl.*, zookeeper.ssl.*, zookeeper.set.acl
-  --etcd-data-dir DIR    etcd.data.dir of the broker that will use it, or has used it
-  --etcd-config FILE     instead: a broker's server.properties with etcd.endpoints,
-                         or with etcd.cluster and etcd.data.dir
-  --dry-run              only read the source and show what would be copied
-  --verify               only compare the two sides
-  --help
+func migrateCommand() cli.Command {
+	var o migrateOptions
+	return cli.Command{Path: "migrate", Args: "zookeeper-to-etcd|etcd-to-zookeeper", Min: 1, Max: 1,
+		Short: "Copy the state of a stopped cluster to the other engine",
+		Long: `It compares checksums of both sides. docs/guide/zookeeper.md describes all steps of a
+migration.
 
 All brokers must be stopped: the command fails while a broker is registered or is the
 controller. The target must be empty, or have a part of the same state, as after an
 interrupted copy, which then continues. The source is not changed. Nodes are only added
 to the target.
 
-Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.
-`
+Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
+		Example: "klamm migrate zookeeper-to-etcd --zookeeper zk1:2181/kafka --etcd-data-dir /var/lib/klamm/etcd",
+		Offline: true, MayBeZero: []string{"zookeeper", "config", "etcd-data-dir", "etcd-config"}, Flags: o.define, Run: o.run}
+}
 
 type migrateOptions struct {
 	zookeeper, config, dir, etcdConfig string
 	toEtcd                             bool
-	dryRun, verify, help               bool
+	dryRun, verify                     bool
 }
 
 func (o *migrateOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.zookeeper, "zookeeper", "", "addresses of ZooKeeper, as in zookeeper.connect")
-	f.StringVar(&o.config, "config", "", "a broker's server.properties, for zookeeper.*")
+	f.StringVar(&o.config, "config", "", "a broker's server.properties, for zookeeper.connect, zookeeper.sasl.*, zookeeper.ssl.*, zookeeper.set.acl")
 	f.StringVar(&o.dir, "etcd-data-dir", "", "etcd.data.dir of the broker that will use it, or has used it")
-	f.StringVar(&o.etcdConfig, "etcd-config", "", "a broker's server.properties, for etcd.*")
+	f.StringVar(&o.etcdConfig, "etcd-config", "", "instead: a broker's server.properties with etcd.endpoints, or with etcd.cluster and etcd.data.dir")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only read the source and show what would be copied")
 	f.BoolVar(&o.verify, "verify", false, "only compare the two sides")
 }
 
-func parseMigrate(args []string) (migrateOptions, error) {
-	var o migrateOptions
-	words, help, err := cli.ParseOptions("migrate", o.define, args)
-	if o.help = help; err != nil || help {
-		return o, err
-	}
+func (o *migrateOptions) check(direction string) error {
 	switch {
-	case len(words) != 1 || words[0] != "zookeeper-to-etcd" && words[0] != "etcd-to-zookeeper":
-		return o, errors.New("want zookeeper-to-etcd or etcd-to-zookeeper; see `klamm migrate --help`")
+	case direction != "zookeeper-to-etcd" && direction != "etcd-to-zookeeper":
+		return errors.New("want zookeeper-to-etcd or etcd-to-zookeeper")
 	case o.zookeeper == "" && o.config == "":
-		return o, errors.New("name the ZooKeeper with --zookeeper or --config")
+		return errors.New("name the ZooKeeper with --zookeeper or --config")
 	case (o.dir == "") == (o.etcdConfig == ""):
-		return o, errors.New("name the etcd with --etcd-data-dir or with --etcd-config")
+		return errors.New("name the etcd with --etcd-data-dir or with --etcd-config")
 	case o.dryRun && o.verify:
-		return o, errors.New("--dry-run is for before the copy, --verify for after it: use only one of them")
+		return errors.New("--dry-run is for before the copy, --verify for after it: use only one of them")
 	}
-	o.toEtcd = words[0] == "zookeeper-to-etcd"
-	return o, nil
+	return nil
 }
 
-// migrateMain runs `klamm migrate`. It returns 0 for success, 1 for a failure, 2 for wrong usage.
-func migrateMain(args []string, stdout, stderr io.Writer) int {
-	o, err := parseMigrate(args)
-	var z config.ZooKeeper
-	var etcd *config.Broker
-	if err == nil && !o.help {
-		z, err = zooKeeperOptions(o.zookeeper, o.config)
+func (o *migrateOptions) run(in *cli.Input) (*cli.Result, error) {
+	direction := in.Args()[0]
+	o.toEtcd = direction == "zookeeper-to-etcd"
+	m := migration{options: *o, stdout: in.Progress(), stderr: in.Stderr, log: errorLog(in.Stderr)}
+	err := o.check(direction)
+	if err == nil {
+		m.zookeeper, err = zooKeeperOptions(o.zookeeper, o.config)
 	}
 	if err == nil && o.etcdConfig != "" {
-		etcd, err = etcdOptions(o.etcdConfig)
+		m.etcd, err = etcdOptions(o.etcdConfig)
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "klamm migrate: %v\n", err)
-		return 2
-	}
-	if o.help {
-		printHelp(stdout, migrateHelp)
-		return 0
+		return nil, cli.Usage(err)
 	}
 	ctx, stop := stopOnSignal()
 	defer stop()
-	m := migration{options: o, zookeeper: z, etcd: etcd, stdout: stdout, stderr: stderr, log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
 	if err := m.run(ctx); err != nil {
-		fmt.Fprintf(stderr, "klamm migrate: %v\n", err)
-		return 1
+		return nil, err
 	}
-	return 0
+	return cli.Data(stateOutcome{DryRun: o.dryRun, Nodes: len(m.source.Nodes), SHA256: m.source.Checksum()}), nil
 }
 
 // etcdOptions reads the configuration of a broker that uses the etcd.
@@ -124,9 +104,10 @@ type migration struct {
 	etcd           *config.Broker // nil: options.dir
 	stdout, stderr io.Writer
 	log            *slog.Logger
+	source         migrate.Tree // set by run
 }
 
-func (m migration) run(ctx context.Context) (err error) {
+func (m *migration) run(ctx context.Context) (err error) {
 	from, err := m.openSource(ctx)
 	if err != nil {
 		return err
@@ -136,6 +117,7 @@ func (m migration) run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
 	}
+	m.source = source
 	m.describe(from.Name, source)
 	if len(source.Nodes) == 0 {
 		return fmt.Errorf("%s is empty: check the address and the chroot, or the directory", from.Name)
@@ -166,7 +148,7 @@ const (
 )
 
 // readStopped reads the source when no broker is registered there.
-func (m migration) readStopped(ctx context.Context, from *node.Coordination) (migrate.Tree, error) {
+func (m *migration) readStopped(ctx context.Context, from *node.Coordination) (migrate.Tree, error) {
 	end, said := time.Now().Add(sessionsEnd), false
 	for {
 		source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
@@ -184,7 +166,7 @@ func (m migration) readStopped(ctx context.Context, from *node.Coordination) (mi
 }
 
 // compare reads and compares both sides. It reads the source again, because it must not have changed meanwhile.
-func (m migration) compare(ctx context.Context, from, to *node.Coordination) error {
+func (m *migration) compare(ctx context.Context, from, to *node.Coordination) error {
 	source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
@@ -201,7 +183,7 @@ func (m migration) compare(ctx context.Context, from, to *node.Coordination) err
 	return nil
 }
 
-func (m migration) describe(name string, t migrate.Tree) {
+func (m *migration) describe(name string, t migrate.Tree) {
 	fmt.Fprintf(m.stdout, "%s: %d nodes, %d bytes of data, without %d notifications and ephemeral nodes\n", name, len(t.Nodes), t.Bytes, t.Skipped)
 	for _, c := range t.Counts() {
 		if c.Nodes > 0 {
@@ -212,7 +194,7 @@ func (m migration) describe(name string, t migrate.Tree) {
 }
 
 // preview prints the nodes that a copy would write. It does not create a missing target.
-func (m migration) preview(ctx context.Context, source migrate.Tree) error {
+func (m *migration) preview(ctx context.Context, source migrate.Tree) error {
 	to, err := m.peekTarget(ctx)
 	if err != nil {
 		return err
@@ -233,14 +215,14 @@ func (m migration) preview(ctx context.Context, source migrate.Tree) error {
 	return nil
 }
 
-func (m migration) openSource(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) openSource(ctx context.Context) (*node.Coordination, error) {
 	if m.options.toEtcd {
 		return node.ExamineZooKeeper(ctx, m.zookeeper, m.log)
 	}
 	return m.openEtcd(ctx, true)
 }
 
-func (m migration) openTarget(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) openTarget(ctx context.Context) (*node.Coordination, error) {
 	if !m.options.toEtcd {
 		return node.FillZooKeeper(ctx, m.zookeeper, m.log)
 	}
@@ -248,7 +230,7 @@ func (m migration) openTarget(ctx context.Context) (*node.Coordination, error) {
 }
 
 // openEtcd opens the etcd of the options. Unless mustExist is set, it creates a missing one in a directory.
-func (m migration) openEtcd(ctx context.Context, mustExist bool) (*node.Coordination, error) {
+func (m *migration) openEtcd(ctx context.Context, mustExist bool) (*node.Coordination, error) {
 	dir := m.options.dir
 	if m.etcd != nil {
 		dir = m.etcd.EtcdDataDir
@@ -265,10 +247,10 @@ func (m migration) openEtcd(ctx context.Context, mustExist bool) (*node.Coordina
 // etcdWait is how long an external etcd may take to answer, the same as for ZooKeeper.
 const etcdWait = 15 * time.Second
 
-func (m migration) remoteEtcd() bool { return m.etcd != nil && len(m.etcd.Etcd.Endpoints) > 0 }
+func (m *migration) remoteEtcd() bool { return m.etcd != nil && len(m.etcd.Etcd.Endpoints) > 0 }
 
 // peekTarget opens an existing target, or returns nil.
-func (m migration) peekTarget(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) peekTarget(ctx context.Context) (*node.Coordination, error) {
 	if m.options.toEtcd {
 		dir := m.options.dir
 		if m.etcd != nil {

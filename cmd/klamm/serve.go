@@ -18,28 +18,26 @@ import (
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/tools/cli"
+	"klamm/internal/tools/ops"
 )
 
-const serveUsage = `Run a klamm broker until SIGTERM, SIGINT or SIGHUP (a second signal exits at once).
+func serveCommand() cli.Command {
+	var o serveOptions
+	return cli.Command{Path: "serve", Args: "[server.properties]", Max: -1, Short: "Run a broker; takes a Kafka broker's own server.properties",
+		Long: serveLong + ownKeys(), Example: "klamm serve\nklamm serve server.properties --override broker.id=2",
+		Offline: true, Flags: o.define, Run: o.run}
+}
 
-Usage: klamm serve [server.properties] [options]
+const serveLong = `It runs until SIGTERM, SIGINT or SIGHUP; a second signal exits at once. Logs go to
+standard error.
 
-  server.properties      a Kafka broker's configuration file. The keys have the same
-                         meaning as in Kafka. The default is broker.id=1,
-                         listeners=PLAINTEXT://127.0.0.1:9092, log.dirs=./klamm-data/log
-  --override KEY=VALUE   set a key; has priority over file and environment; repeatable
-  --log-format FORMAT    text (default) or json; logs go to standard error
-  --log-level LEVEL      debug, info (default), warn or error
-  --pprof                serve Go profiles at /debug/pprof/ of the web address
-  --help
+The keys of the file have the same meaning as in Kafka. The default is broker.id=1,
+listeners=PLAINTEXT://127.0.0.1:9092, log.dirs=./klamm-data/log.
 
 Environment: KAFKA_LOG_RETENTION_MS sets log.retention.ms, and so on, as in
 Kafka's container image. It has priority over the file.
 
 `
-
-// serveHelp ends with klamm's own keys and their descriptions.
-var serveHelp = serveUsage + ownKeys()
 
 func ownKeys() string {
 	var b strings.Builder
@@ -69,56 +67,56 @@ func ownKeys() string {
 const helpWidth = 84
 
 type serveOptions struct {
-	file      string
 	overrides []string
 	logFormat string
 	logLevel  slog.Level
 	pprof     bool
-	help      bool
 }
 
-// serve runs a broker. It returns 0 after a clean stop, 1 if the broker could not start or failed, and 2 for wrong
-// usage.
-func serve(args []string, stdout, stderr io.Writer) int {
-	opts, err := parseServe(args)
-	if err != nil {
-		fmt.Fprintf(stderr, "klamm serve: %v\n", err)
-		return 2
-	}
-	if opts.help {
-		printHelp(stdout, serveHelp)
-		return 0
+// running describes a broker or a cluster that is ready, for programs.
+type running struct {
+	BootstrapServers string `json:"bootstrapServers" col:",name"`
+	Web              string `json:"web,omitempty"`
+}
+
+func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
+	file := ""
+	if words := in.Args(); len(words) > 1 {
+		return nil, cli.Usage(fmt.Errorf("%q: there can be only one configuration file, and %q was already given", words[1], words[0]))
+	} else if len(words) == 1 {
+		file = words[0]
 	}
 	surviveClosedOutput()
-	levels := newLoggers(stderr, opts)
+	levels := newLoggers(in.Stderr, *o)
 	log := levels.Logger(loglevel.Root)
-	cfg, warnings, err := config.Load(opts.file, opts.overrides, os.Environ())
+	cfg, warnings, err := config.Load(file, o.overrides, os.Environ())
 	for _, w := range warnings {
 		log.Warn("configuration", "warning", w.String())
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "klamm serve: %v\n", err)
-		return 1
+		return nil, err
 	}
 	ctx, stop := stopOnSignal()
 	defer stop()
-	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: stdout, Version: version(), Pprof: opts.pprof,
-		Ready: func(node.Endpoint) { time.AfterFunc(time.Second, startup.End) }}) // the first clients need not wait for a collection
-	if err != nil && !errors.Is(err, context.Canceled) {
-		fmt.Fprintf(stderr, "klamm serve: %v\n", err)
-		if errors.Is(err, node.ErrInUse) || errors.Is(err, syscall.EADDRINUSE) {
-			fmt.Fprint(stderr, secondBroker)
-		}
-		return 1
+	ready := func(at node.Endpoint) {
+		time.AfterFunc(time.Second, startup.End)              // the first clients need not wait for a collection
+		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web})) // the broker also serves without a reader of its output
 	}
-	return 0
+	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof, Ready: ready})
+	switch {
+	case errors.Is(err, context.Canceled):
+		return nil, nil
+	case errors.Is(err, node.ErrInUse), errors.Is(err, syscall.EADDRINUSE):
+		return nil, &ops.Error{Text: err.Error(), Next: secondBroker, Cause: err}
+	}
+	return nil, err
 }
 
 // secondBroker is a hint for users who start a broker while another one is running.
-const secondBroker = `Several brokers on this machine: klamm dev
+const secondBroker = `
+Several brokers on this machine: klamm dev
 Another separate broker, in another folder:
-  klamm serve --override listeners=PLAINTEXT://127.0.0.1:9093 --override web.listen=127.0.0.1:8081
-`
+  klamm serve --override listeners=PLAINTEXT://127.0.0.1:9093 --override web.listen=127.0.0.1:8081`
 
 func (o *serveOptions) define(f *pflag.FlagSet) {
 	o.logFormat = "text"
@@ -149,18 +147,6 @@ func parseLevel(l *slog.Level, text string) error {
 		return errors.New("want debug, info, warn or error")
 	}
 	return nil
-}
-
-func parseServe(args []string) (o serveOptions, err error) {
-	words, help, err := cli.ParseOptions("serve", o.define, args)
-	o.help = help
-	if len(words) > 0 {
-		o.file = words[0]
-	}
-	if len(words) > 1 && err == nil {
-		err = fmt.Errorf("%q: there can be only one configuration file, and %q was already given", words[1], words[0])
-	}
-	return o, err
 }
 
 // newLoggers returns the loggers. Their levels can be changed while the broker runs.

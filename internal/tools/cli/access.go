@@ -13,7 +13,7 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func accessCommands() []command {
+func accessCommands() []Command {
 	ruleFlags := func(f *pflag.FlagSet) {
 		f.StringArray("group", nil, "the same for this consumer group, with the operation read; repeatable")
 		f.String("host", "*", "only from this address or range, such as 10.0.0.0/8")
@@ -21,8 +21,8 @@ func accessCommands() []command {
 	const ruleArgs = "WHO OPERATION,... KIND NAME"
 	const ruleLong = `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). A NAME that ends in * stands for all
 names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
-	return []command{
-		{path: "acl list", args: "[WHO]", max: 1, short: "List access rules", example: "klamm acl list billing", run: func(in *input) (*result, error) {
+	return []Command{
+		{Path: "acl list", Args: "[WHO]", Max: 1, Short: "List access rules", Example: "klamm acl list billing", Run: func(in *input) (*result, error) {
 			who := ""
 			if len(in.args) > 0 {
 				who = principal(in.args[0])
@@ -34,32 +34,32 @@ names with that prefix. WHO is a user name, or a principal such as User:CN=app.`
 			}
 			return done(r, err)
 		}},
-		{path: "acl allow", args: ruleArgs, min: 3, max: 4, short: "Allow a user an operation", long: ruleLong,
-			example: "klamm acl allow billing read topic orders --group 'billing-*'", changes: true, flags: ruleFlags,
-			run: func(in *input) (*result, error) { return addRules(in, false) }},
-		{path: "acl deny", args: ruleArgs, min: 3, max: 4, short: "Deny a user an operation, even if other rules allow it", long: ruleLong,
-			example: "klamm acl deny interns write topic '*'", changes: true, flags: ruleFlags, run: func(in *input) (*result, error) { return addRules(in, true) }},
-		{path: "acl remove", args: ruleArgs, min: 3, max: 4, short: "Remove access rules of a user", long: ruleLong,
-			example: "klamm acl remove billing read topic orders", changes: true, run: removeRules, flags: func(f *pflag.FlagSet) {
+		{Path: "acl allow", Args: ruleArgs, Min: 3, Max: 4, Short: "Allow a user an operation", Long: ruleLong,
+			Example: "klamm acl allow billing read topic orders --group 'billing-*'", Changes: true, Flags: ruleFlags,
+			Run: func(in *input) (*result, error) { return addRules(in, false) }},
+		{Path: "acl deny", Args: ruleArgs, Min: 3, Max: 4, Short: "Deny a user an operation, even if other rules allow it", Long: ruleLong,
+			Example: "klamm acl deny interns write topic '*'", Changes: true, Flags: ruleFlags, Run: func(in *input) (*result, error) { return addRules(in, true) }},
+		{Path: "acl remove", Args: ruleArgs, Min: 3, Max: 4, Short: "Remove access rules of a user", Long: ruleLong,
+			Example: "klamm acl remove billing read topic orders", Changes: true, Run: removeRules, Flags: func(f *pflag.FlagSet) {
 				ruleFlags(f)
 				f.String("only", "", "allow or deny (default: rules of both kinds)")
 			}},
-		{path: "acl role", args: "WHO ROLE", min: 2, max: 2, short: "Add the access rules of a viewer, a reader or an operator",
-			long: `A viewer sees everything except records. A reader also reads all topics. An operator also writes, and changes and deletes everything,
+		{Path: "acl role", Args: "WHO ROLE", Min: 2, Max: 2, Short: "Add the access rules of a viewer, a reader or an operator",
+			Long: `A viewer sees everything except records. A reader also reads all topics. An operator also writes, and changes and deletes everything,
 including access rules. The result is ordinary rules, which klamm acl list shows.`,
-			example: "klamm acl role mira viewer", changes: true, run: func(in *input) (*result, error) {
+			Example: "klamm acl role mira viewer", Changes: true, Run: func(in *input) (*result, error) {
 				rules, err := ops.RoleRules(principal(in.args[0]), in.args[1])
 				if err != nil {
 					return nil, err
 				}
 				return in.addRules(rules)
 			}},
-		{path: "acl check", args: ruleArgs, min: 3, max: 4, short: "Check whether the rules allow a user an operation, and show the deciding rule",
-			long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
+		{Path: "acl check", Args: ruleArgs, Min: 3, Max: 4, Short: "Check whether the rules allow a user an operation, and show the deciding rule",
+			Long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
 User:CN=app. Without --host, only rules for all addresses decide.`,
-			example: "klamm acl check interns write topic orders --host 10.1.2.3", flags: func(f *pflag.FlagSet) { f.String("host", "*", "for a client with this address") }, run: checkRule},
+			Example: "klamm acl check interns write topic orders --host 10.1.2.3", Flags: func(f *pflag.FlagSet) { f.String("host", "*", "for a client with this address") }, Run: checkRule},
 
-		{path: "user list", short: "List users with a password", example: "klamm user list", run: func(in *input) (*result, error) {
+		{Path: "user list", Short: "List users with a password", Example: "klamm user list", Run: func(in *input) (*result, error) {
 			users, err := in.client.Users(in)
 			r := &result{data: users}
 			if len(users) == 0 {
@@ -67,12 +67,12 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 			}
 			return done(r, err)
 		}},
-		{path: "user create", args: "NAME", min: 1, max: 1, short: "Create a user with a password (SCRAM)", example: "klamm user create billing", changes: true, run: createUser,
-			long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
-			flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
-		{path: "user password", args: "NAME", min: 1, max: 1, short: "Change the password of a user", example: "klamm user password billing", changes: true, complete: userNames, run: changePassword},
-		{path: "user delete", args: "NAME", min: 1, max: 1, short: "Delete the passwords of a user; access rules remain", example: "klamm user delete billing", changes: true, complete: userNames,
-			run: func(in *input) (*result, error) {
+		{Path: "user create", Args: "NAME", Min: 1, Max: 1, Short: "Create a user with a password (SCRAM)", Example: "klamm user create billing", Changes: true, Run: createUser,
+			Long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
+			Flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
+		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user", Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword},
+		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete the passwords of a user; access rules remain", Example: "klamm user delete billing", Changes: true, Complete: userNames,
+			Run: func(in *input) (*result, error) {
 				if _, err := in.client.User(in, in.args[0]); err != nil {
 					return nil, err
 				}
@@ -85,11 +85,11 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 				return done(said(in.args[0], "User:%s can no longer log in.", in.args[0]), in.client.DeleteUser(in, in.args[0]))
 			}},
 
-		{path: "quota list", short: "List the limits of clients", example: "klamm quota list", run: listQuotas},
-		{path: "quota set", args: "WHO LIMIT=VALUE...", min: 2, max: -1, short: "Set limits for clients", long: quotaLong,
-			example: "klamm quota set user=billing produce=10MB/s consume=50MB/s", changes: true, run: func(in *input) (*result, error) { return setQuota(in, false) }},
-		{path: "quota unset", args: "WHO LIMIT...", min: 2, max: -1, short: "Remove limits", long: quotaLong,
-			example: "klamm quota unset user=billing produce", changes: true, run: func(in *input) (*result, error) { return setQuota(in, true) }},
+		{Path: "quota list", Short: "List the limits of clients", Example: "klamm quota list", Run: listQuotas},
+		{Path: "quota set", Args: "WHO LIMIT=VALUE...", Min: 2, Max: -1, Short: "Set limits for clients", Long: quotaLong,
+			Example: "klamm quota set user=billing produce=10MB/s consume=50MB/s", Changes: true, Run: func(in *input) (*result, error) { return setQuota(in, false) }},
+		{Path: "quota unset", Args: "WHO LIMIT...", Min: 2, Max: -1, Short: "Remove limits", Long: quotaLong,
+			Example: "klamm quota unset user=billing produce", Changes: true, Run: func(in *input) (*result, error) { return setQuota(in, true) }},
 	}
 }
 

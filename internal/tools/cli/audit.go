@@ -2,12 +2,12 @@ package cli
 
 import "github.com/spf13/pflag"
 
-func auditCommands() []command {
-	return []command{
-		{path: "audit", short: "List changes in the cluster, with their users and the commands that undo them", example: "klamm audit -o wide",
-			long: "The list has the changes of all clients, also refused ones. Each broker remembers its last 1000. With audit.topic.enable=true, all brokers\n" +
+func auditCommands() []Command {
+	return []Command{
+		{Path: "audit", Short: "List changes in the cluster, with their users and the commands that undo them", Example: "klamm audit -o wide",
+			Long: "The list has the changes of all clients, also refused ones. Each broker remembers its last 1000. With audit.topic.enable=true, all brokers\n" +
 				"also write them to the topic __klamm_audit, which keeps them for 90 days.",
-			run: func(in *input) (*result, error) {
+			Run: func(in *input) (*result, error) {
 				changes, err := in.client.Changes(in, in.num("last"))
 				if err == nil && len(changes) == 0 {
 					return said(changes, "The brokers remember no changes."), nil
@@ -17,7 +17,7 @@ func auditCommands() []command {
 				}
 				return done(&result{data: changes}, err)
 			},
-			flags: func(f *pflag.FlagSet) { f.IntP("last", "n", 50, "the newest N changes") }},
+			Flags: func(f *pflag.FlagSet) { f.IntP("last", "n", 50, "the newest N changes") }},
 		openCommand(),
 	}
 }

@@ -9,19 +9,19 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func brokerCommands() []command {
-	return []command{
-		{path: "broker list", short: "List brokers with the partitions that they lead and the free space on their disks", example: "klamm broker list", run: func(in *input) (*result, error) {
+func brokerCommands() []Command {
+	return []Command{
+		{Path: "broker list", Short: "List brokers with the partitions that they lead and the free space on their disks", Example: "klamm broker list", Run: func(in *input) (*result, error) {
 			brokers, err := in.client.BrokerList(in)
 			return done(&result{data: brokers}, err)
 		}},
-		{path: "broker show", args: "BROKER", min: 1, max: 1, short: "Show one broker: its release, its directories, and the partitions that are not in sync", example: "klamm broker show 2", complete: brokerIDs, run: showBroker},
-		{path: "broker log-level", args: "BROKER [LOGGER [LEVEL]]", min: 1, max: 3, short: "Show or change the log levels of a broker, until it stops", example: "klamm broker log-level 2 kafka.controller DEBUG",
-			long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", changes: true, complete: brokerIDs, run: logLevel},
-		{path: "broker forget", args: "BROKER", min: 1, max: 1, short: "Remove a broker that will not return",
-			long: `First it shows the effects. Then it moves the broker's copies to other brokers, and deletes the list of files that the broker had to
+		{Path: "broker show", Args: "BROKER", Min: 1, Max: 1, Short: "Show one broker: its release, its directories, and the partitions that are not in sync", Example: "klamm broker show 2", Complete: brokerIDs, Run: showBroker},
+		{Path: "broker log-level", Args: "BROKER [LOGGER [LEVEL]]", Min: 1, Max: 3, Short: "Show or change the log levels of a broker, until it stops", Example: "klamm broker log-level 2 kafka.controller DEBUG",
+			Long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", Changes: true, Complete: brokerIDs, Run: logLevel},
+		{Path: "broker forget", Args: "BROKER", Min: 1, Max: 1, Short: "Remove a broker that will not return",
+			Long: `First it shows the effects. Then it moves the broker's copies to other brokers, and deletes the list of files that the broker had to
 remove. The broker's disk does not change. Records that no other broker has are lost; the command lists their partitions.`,
-			example: "klamm broker forget 5", changes: true, complete: brokerIDs, run: forgetBroker},
+			Example: "klamm broker forget 5", Changes: true, Complete: brokerIDs, Run: forgetBroker},
 	}
 }
 

@@ -10,11 +10,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,32 +52,6 @@ func OSEnv() Env {
 	return e
 }
 
-// External is a command with help and exit codes of its own, such as `klamm serve`. Kafka's tools parse their own
-// arguments, the others call ParseOptions. An External replaces the table's command of the same name.
-type External struct {
-	Name, Short string               // Name may have a noun first: "cluster backup"
-	Hidden      bool                 // an old name that the help does not list
-	Kafka       bool                 // one of Kafka's tools; the help has a section for them, and `klamm links` creates a link for each
-	Options     func(*pflag.FlagSet) // defines the options, for the shell's completion and the man page; may be nil
-	Run         func(args []string) int
-}
-
-// command is one row of the table.
-type command struct {
-	path     string // "topic list"
-	args     string // "[PATTERN]", for the help
-	min, max int    // number of arguments; max < 0: no limit
-	short    string
-	long     string // more text for the help; "" for none
-	example  string
-	flags    func(*pflag.FlagSet)
-	complete completer // of the arguments
-	changes  bool      // the command changes something, so it takes --dry-run and --yes
-	single   bool      // the command does more than show a result, so it takes no --watch
-	local    bool      // the command needs no cluster
-	run      func(*input) (*result, error)
-}
-
 // input has everything that a command needs.
 type input struct {
 	context.Context
@@ -89,7 +62,9 @@ type input struct {
 	args       []string
 	flags      *pflag.FlagSet
 	globals
+	root   *cobra.Command
 	client *ops.Client
+	web    string // the URL to ask instead of client; see Command.ByWeb
 	secret string // the password of the login, if it is not from the client properties
 	reader *lines // of Stdin
 	pace   *pace  // kept between the repetitions of --watch
@@ -114,7 +89,9 @@ func (in *input) list(name string) []string { return must(in.flags.GetStringArra
 
 // note writes a sentence to the standard error, folded to the width of the terminal.
 func (e Env) note(format string, args ...any) {
-	fmt.Fprintln(e.Stderr, strings.Join(fold(fmt.Sprintf(format, args...), e.Width), "\n"))
+	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
+		fmt.Fprintln(e.Stderr, strings.Join(fold(line, e.Width), "\n"))
+	}
 }
 
 func usage(format string, args ...any) error {
@@ -140,24 +117,62 @@ type exit int
 
 func (e exit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 
-// Main runs a command and returns its exit code.
-func Main(ctx context.Context, args []string, env Env, version string, external ...External) int {
-	root := tree(env, version, external)
+// Main runs a command and returns its exit code. more are the rows that need packages above this one.
+func Main(ctx context.Context, args []string, env Env, version string, more ...Command) int {
+	root := tree(env, version, more)
 	root.SetArgs(listPlural(root, joinDurations(root, args)))
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return 0
 	}
-	var code exit
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[exit](err); ok {
 		return int(code)
 	}
-	report(env, root, err)
-	var e *ops.Error
-	if errors.As(err, &e) {
-		return exitCodes[e.Kind]
+	code := exitCode(cmd, err)
+	report(env, root, err, code)
+	return code
+}
+
+func exitCode(cmd *cobra.Command, err error) int {
+	if e, ok := errors.AsType[*failure](err); ok {
+		return e.code
 	}
-	return 1
+	e, ok := errors.AsType[*ops.Error](err)
+	if !ok {
+		return 1
+	}
+	if own, err := strconv.Atoi(cmd.Annotations[usageCode]); err == nil && e.Kind == ops.Usage {
+		return own
+	}
+	return exitCodes[e.Kind]
+}
+
+// failure is an error with an exit code of its own.
+type failure struct {
+	error
+	code int
+}
+
+func (f *failure) Unwrap() error { return f.error }
+
+// Exit returns the error that ends a command with an exit code of its own, and with the message of err unless it is
+// nil.
+func Exit(code int, err error) error {
+	switch {
+	case err != nil:
+		return &failure{err, code}
+	case code != 0:
+		return exit(code)
+	}
+	return nil
+}
+
+// Usage marks an error as wrong usage. It returns nil for nil.
+func Usage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &ops.Error{Kind: ops.Usage, Text: strings.TrimSuffix(err.Error(), "."), Cause: err}
 }
 
 // joinDurations allows a space before the duration of --watch and --behind. The parser needs `--watch=5s`, because the
@@ -165,7 +180,7 @@ func Main(ctx context.Context, args []string, env Env, version string, external 
 func joinDurations(root *cobra.Command, args []string) []string {
 	for _, name := range []string{"watch", "behind"} {
 		at := slices.Index(args, "--"+name)
-		if at < 0 || at+1 == len(args) || !isDuration(args[at+1]) {
+		if at < 0 || at+1 == len(args) || slices.Contains(args[:at], "--") || !isDuration(args[at+1]) {
 			continue
 		}
 		joined := slices.Concat(args[:at], []string{args[at] + "=" + args[at+1]}, args[at+2:])
@@ -200,13 +215,13 @@ func listPlural(root *cobra.Command, args []string) []string {
 	return slices.Concat(args[:next], []string{"list"}, args[next:])
 }
 
-func report(env Env, root *cobra.Command, err error) {
+func report(env Env, root *cobra.Command, err error, code int) {
 	var e *ops.Error
 	if !errors.As(err, &e) {
 		e = &ops.Error{Text: strings.TrimSuffix(err.Error(), ".")}
 	}
 	if output, _ := root.PersistentFlags().GetString("output"); output == "json" {
-		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": e.Next, "exitCode": exitCodes[e.Kind]}, false)
+		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": e.Next, "exitCode": code}, false)
 		return
 	}
 	env.note("%s", strings.TrimSpace("klamm: "+e.Text+". "+e.Next))
@@ -220,7 +235,7 @@ const rootLong = `klamm is a Kafka broker, its controller and its tools in one b
   klamm consume orders               read from it`
 
 // tree builds the parser from the table.
-func tree(env Env, version string, external []External) *cobra.Command {
+func tree(env Env, version string, more []Command) *cobra.Command {
 	var g globals
 	root := &cobra.Command{Use: "klamm", Short: "A Kafka broker, its controller and its tools", Long: rootLong, Version: version,
 		SilenceErrors: true, SilenceUsage: true, DisableAutoGenTag: true, Args: cobra.ArbitraryArgs}
@@ -253,21 +268,9 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: ownGroup, Title: "Commands:"}, &cobra.Group{ID: kafkaGroup, Title: "Kafka's tools, with their options, text and exit codes:"})
 	root.SetHelpCommandGroupID(ownGroup)
 	root.SetCompletionCommandGroupID(ownGroup)
-	root.AddCommand(linksCommand(env, external), manCommand(env, root))
-	root.AddCommand(&cobra.Command{Use: "version", GroupID: ownGroup, Short: "Print the version, with commit and date", Run: func(*cobra.Command, []string) { printVersion(env, version) }})
-	nouns := nounTree{"": root}
-	for _, x := range external {
-		cmd := x.build(f)
-		if verb := nouns.place(x.Name, cmd); x.Kafka {
-			cmd.GroupID = kafkaGroup
-		} else {
-			cmd.Use = verb
-		}
-	}
-	for _, c := range commands() {
-		if !slices.ContainsFunc(external, func(x External) bool { return x.Name == c.path }) {
-			nouns.place(c.path, c.build(env, &g))
-		}
+	nouns := map[string]*cobra.Command{}
+	for _, c := range append(commands(), more...) {
+		place(root, nouns, c.Path, c.build(env, &g))
 	}
 	root.InitDefaultCompletionCmd()
 	if shells, _, err := root.Find([]string{"completion"}); err == nil {
@@ -276,46 +279,20 @@ func tree(env Env, version string, external []External) *cobra.Command {
 	return root
 }
 
-// nounTree has the commands with verbs, by noun. The root has the noun "".
-type nounTree map[string]*cobra.Command
-
-// place adds a command below its noun, which it creates if necessary, and returns the verb.
-func (t nounTree) place(path string, cmd *cobra.Command) (verb string) {
-	noun, verb, nested := strings.Cut(path, " ")
+// place adds a command below its noun, which it creates if necessary.
+func place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cmd *cobra.Command) {
+	noun, _, nested := strings.Cut(path, " ")
 	if !nested {
-		cmd.GroupID = ownGroup
-		t[""].AddCommand(cmd)
-		return path
+		cmd.GroupID = cmp.Or(cmd.GroupID, ownGroup)
+		root.AddCommand(cmd)
+		return
 	}
-	parent := t[noun]
-	if parent == nil {
-		parent = &cobra.Command{Use: noun, GroupID: ownGroup, Short: nounHelp[noun], Aliases: nounAliases[noun], Args: cobra.ArbitraryArgs}
-		parent.RunE = unknownVerb("klamm " + noun)
-		t[noun] = parent
-		t[""].AddCommand(parent)
+	if nouns[noun] == nil {
+		nouns[noun] = &cobra.Command{Use: noun, GroupID: ownGroup, Short: nounHelp[noun], Aliases: nounAliases[noun], Args: cobra.ArbitraryArgs,
+			RunE: unknownVerb("klamm " + noun)}
+		root.AddCommand(nouns[noun])
 	}
-	parent.AddCommand(cmd)
-	return verb
-}
-
-// build returns the parser's entry of an external command. It hides the global options that the command does not take
-// from the completion and the man page.
-func (x External) build(global *pflag.FlagSet) *cobra.Command {
-	cmd := &cobra.Command{Use: x.Name, Short: x.Short, Hidden: x.Hidden, DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
-		if code := x.Run(args); code != 0 {
-			return exit(code)
-		}
-		return nil
-	}}
-	if x.Options != nil {
-		x.Options(cmd.Flags())
-	}
-	global.VisitAll(func(o *pflag.Flag) {
-		if cmd.Flags().Lookup(o.Name) == nil {
-			cmd.Flags().AddFlag(&pflag.Flag{Name: o.Name, Value: o.Value, Hidden: true})
-		}
-	})
-	return cmd
+	nouns[noun].AddCommand(cmd)
 }
 
 // The two parts of the list of commands.
@@ -355,150 +332,6 @@ func unknownVerb(name string) func(*cobra.Command, []string) error {
 		}
 		return usageNext(next, "%q is not a command of %s", args[0], name)
 	}
-}
-
-func (c command) build(env Env, g *globals) *cobra.Command {
-	verb := c.path[strings.LastIndexByte(c.path, ' ')+1:]
-	cmd := &cobra.Command{Use: strings.TrimSpace(verb + " " + c.args), Short: c.short, Long: strings.TrimSpace(c.short + ".\n\n" + c.long),
-		Example: indent(c.example), Aliases: verbAliases[verb]}
-	if c.flags != nil {
-		c.flags(cmd.Flags())
-	}
-	if c.changes {
-		cmd.Flags().BoolVar(&g.dryRun, "dry-run", false, "show what would change, and change nothing")
-		cmd.Flags().BoolVarP(&g.yes, "yes", "y", false, "do not ask")
-	} else if !c.local && !c.single {
-		cmd.Flags().DurationVar(&g.watch, "watch", 0, "repeat at this interval until Ctrl-C")
-		cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
-	}
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		return cmp.Or(c.checkArgs(args), checkValues(cmd.CommandPath(), cmd.Flags()))
-	}
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if c.args == "FILE" && len(args) == 0 {
-			return nil, cobra.ShellCompDirectiveDefault
-		}
-		if c.complete == nil || c.max >= 0 && len(args) >= c.max {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return completion(cmd, env, *g, c.complete, args, prefix), cobra.ShellCompDirectiveNoFileComp
-	}
-	completeOption(cmd, "topic", env, g, topicNames)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}}
-		if o := cmd.Flags().Lookup("password-command"); o != nil {
-			in.passwordCommand = o.Value.String()
-		}
-		if err := CheckOutput(g.output); err != nil {
-			return err
-		}
-		return in.execute(c)
-	}
-	return cmd
-}
-
-func (c command) checkArgs(args []string) error {
-	example := "For example: " + firstLine(c.example)
-	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
-		if c.args == "" {
-			return usageNext(example, "klamm %s takes no arguments", c.path)
-		}
-		return usageNext(example, "klamm %s takes %s as its arguments", c.path, c.args)
-	}
-	if len(args) == 0 || args[0] != "" {
-		return nil
-	}
-	// Operations take an empty name for all topics, or for a broker. An unset variable of a script must not select them.
-	switch first := strings.Trim(strings.Fields(c.args)[0], "[]"); {
-	case strings.HasPrefix(first, "TOPIC"):
-		return usageNext("See the topics: klamm topic list", "the name of the topic is empty")
-	case first == "NAME", first == "WHO", first == "DIR":
-		return usageNext(example, "%s is empty", first)
-	}
-	return nil
-}
-
-// execute connects, runs the command, and repeats it with --watch.
-func (in *input) execute(c command) error {
-	ctx, stop := signal.NotifyContext(in.Context, os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	in.Context, in.reader = ctx, newLines(ctx, in.Stdin)
-	if !c.local {
-		client, err := in.connect()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		in.client = client
-		defer in.NoteSilence(client).Stop()
-	}
-	if in.watch <= 0 {
-		r, err := in.explained(c)
-		if err = cmp.Or(err, in.print(r)); err == nil {
-			in.warnOfSilence(c)
-		}
-		return err
-	}
-	in.Watch(in, in.watch, in.output, func(buffered Env) error {
-		r, err := in.explained(c)
-		if err == nil {
-			show := *in
-			show.Env = buffered
-			show.write(r)
-		}
-		return err
-	})
-	return nil
-}
-
-// streams reports whether the command runs until its input ends or the user stops it.
-func (c command) streams() bool { return c.path == "consume" || c.path == "produce" }
-
-// warnOfSilence names the brokers that a successful command has stopped waiting for.
-func (in *input) warnOfSilence(c command) {
-	if c.local || c.changes || c.streams() {
-		return
-	}
-	if silent := in.client.Silent(time.Time{}); len(silent) > 0 {
-		next := "klamm broker list"
-		if strings.HasPrefix(c.path, "broker ") {
-			next = "klamm doctor"
-		}
-		in.note("No answer from %s, so the result may be incomplete. See: %s", silent.Named(), next)
-	}
-}
-
-// explained is once with the rule that has caused a refusal.
-func (in *input) explained(c command) (*result, error) {
-	r, err := in.once(c)
-	if !c.local {
-		err = in.client.ExplainRefusal(in, err)
-	}
-	return r, err
-}
-
-// once runs the command within --timeout. Commands that run until the user stops them have no timeout.
-func (in *input) once(c command) (*result, error) {
-	limited := *in
-	limited.untimed, limited.endTimeout = in.Context, func() {}
-	defer func() { limited.endTimeout() }()
-	if c.streams() {
-		return c.run(&limited)
-	}
-	limited.restartTimeout()
-	r, err := c.run(&limited)
-	if !c.changes && limited.completeName(err) {
-		return c.run(&limited)
-	}
-	return r, err
-}
-
-// restartTimeout gives the command the whole of --timeout from now on. The former Context stays valid until its own
-// deadline, because the client may still use it.
-func (in *input) restartTimeout() {
-	ctx, cancel := context.WithTimeout(in.untimed, in.timeout)
-	former := in.endTimeout
-	in.Context, in.endTimeout = ctx, func() { former(); cancel() }
 }
 
 func indent(text string) string {

@@ -10,19 +10,18 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func clusterCommands() []command {
-	return []command{
-		{path: "cluster show", short: "Show the cluster: its id, brokers, topics and size", example: "klamm cluster show", run: showCluster},
-		{path: "cluster members", args: "[list]", max: 1, short: "List the etcd members of the brokers", example: "klamm cluster members", run: listEtcdMembers},
-		{path: "partition list", args: "[TOPIC]", max: 1, short: "List partitions, or only those with problems", example: "klamm partition list --behind",
-			complete: topicNames, run: listPartitions, flags: func(f *pflag.FlagSet) {
+func clusterCommands() []Command {
+	return []Command{
+		{Path: "cluster show", Short: "Show the cluster: its id, brokers, topics and size", Example: "klamm cluster show", Run: showCluster},
+		{Path: "partition list", Args: "[TOPIC]", Max: 1, Short: "List partitions, or only those with problems", Example: "klamm partition list --behind",
+			Complete: topicNames, Run: listPartitions, Flags: func(f *pflag.FlagSet) {
 				f.Bool("behind", false, "only partitions with a copy that is not in sync")
 				f.Bool("leaderless", false, "only partitions without a leader")
 			}},
-		{path: "partition elect", args: "[TOPIC]", max: 1, short: "Elect the preferred broker of each partition as its leader",
-			long:    `With --unclean a partition whose in-sync copies are all gone is led by a copy that may lack records. Those records are lost.`,
-			example: "klamm partition elect", changes: true, complete: topicNames, run: electLeaders,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "partition elect", Args: "[TOPIC]", Max: 1, Short: "Elect the preferred broker of each partition as its leader",
+			Long:    `With --unclean a partition whose in-sync copies are all gone is led by a copy that may lack records. Those records are lost.`,
+			Example: "klamm partition elect", Changes: true, Complete: topicNames, Run: electLeaders,
+			Flags: func(f *pflag.FlagSet) {
 				f.Bool("preferred", false, "elect the first broker of each partition; this is the default")
 				f.Bool("unclean", false, "elect a copy that is not in sync if there is no other; loses records")
 			}},
@@ -145,18 +144,6 @@ func showCluster(in *input) (*result, error) {
 	}
 	if c.Problems > 0 {
 		add("problem", "%s with problems: klamm doctor", ops.Plural(c.Problems, "partition"))
-	}
-	return r, nil
-}
-
-func listEtcdMembers(in *input) (*result, error) {
-	members, err := in.client.EtcdMembers(in)
-	if err != nil {
-		return nil, err
-	}
-	r := &result{data: members}
-	if len(members) == 0 {
-		r.head = []string{"There are no members, because the brokers have no etcd.cluster."}
 	}
 	return r, nil
 }

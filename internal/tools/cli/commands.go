@@ -3,9 +3,9 @@ package cli
 import "slices"
 
 // commands is the table of all commands.
-func commands() []command {
+func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(),
-		clusterCommands(), brokerCommands(), reassignCommands(), logCommands(), controllerCommands(), contextCommands())
+		clusterCommands(), brokerCommands(), reassignCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -34,3 +34,14 @@ var nounAliases = map[string][]string{
 }
 
 var verbAliases = map[string][]string{"list": {"ls"}, "show": {"describe", "get"}, "delete": {"rm"}}
+
+// setupCommands are about the program itself.
+func setupCommands() []Command {
+	return []Command{
+		{Path: "version", Max: -1, Short: "Print the version, with commit and date", Example: "klamm version -o json", Local: true, Run: showVersion},
+		{Path: "links", Args: "DIR", Min: 1, Max: 1, Short: "Create links to klamm with the names of Kafka's tools", Example: "klamm links /usr/local/bin",
+			Local: true, Run: linkTools},
+		{Path: "man", Args: "DIR", Min: 1, Max: 1, Short: "Write man pages into a directory", Example: "klamm man /usr/local/share/man/man1",
+			Local: true, Run: writeManPages},
+	}
+}

@@ -20,16 +20,16 @@ func testEnv(stdout, stderr *bytes.Buffer) Env {
 // Help, completion and the parser use the table, so each row must be complete.
 func TestEveryCommandHasCompleteHelp(t *testing.T) {
 	for _, c := range commands() {
-		if c.short == "" || strings.HasSuffix(c.short, ".") || c.run == nil {
-			t.Errorf("%s: no short text, one that ends in a full stop, or nothing to run", c.path)
+		if c.Short == "" || strings.HasSuffix(c.Short, ".") || c.Run == nil {
+			t.Errorf("%s: no short text, one that ends in a full stop, or nothing to run", c.Path)
 		}
-		if !strings.Contains(c.example, "klamm "+c.path) {
-			t.Errorf("%s: the example %q does not show it", c.path, c.example)
+		if !strings.Contains(c.Example, "klamm "+c.Path) {
+			t.Errorf("%s: the example %q does not show it", c.Path, c.Example)
 		}
-		if c.min > 0 && c.args == "" {
-			t.Errorf("%s: takes arguments that the help does not name", c.path)
+		if c.Min > 0 && c.Args == "" {
+			t.Errorf("%s: takes arguments that the help does not name", c.Path)
 		}
-		noun, _, nested := strings.Cut(c.path, " ")
+		noun, _, nested := strings.Cut(c.Path, " ")
 		if nested && nounHelp[noun] == "" {
 			t.Errorf("%s has no help", noun)
 		}
@@ -39,14 +39,14 @@ func TestEveryCommandHasCompleteHelp(t *testing.T) {
 // Each example is a command line that the parser takes.
 func TestEveryExampleParses(t *testing.T) {
 	for _, c := range commands() {
-		for _, line := range strings.Split(c.example, "\n") {
+		for _, line := range strings.Split(c.Example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
 			args := klammapi.ShellWords(call)
 			var out, errs bytes.Buffer
 			root := tree(testEnv(&out, &errs), "test", nil)
 			cmd, rest, err := root.Find(args)
-			if err != nil || cmd.CommandPath() != "klamm "+c.path {
+			if err != nil || cmd.CommandPath() != "klamm "+c.Path {
 				t.Errorf("%s: found %s, %v", line, cmd.CommandPath(), err)
 				continue
 			}

@@ -13,24 +13,24 @@ import (
 
 const thingHelp = `THING is topic/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
 
-func configCommands() []command {
-	return []command{
-		{path: "config show", args: "THING [KEY]", min: 1, max: 2, short: "Show settings, their origin, and the values without them", long: thingHelp, complete: configurables,
-			example: "klamm config show broker/2 --changed", run: showConfig,
-			flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
-		{path: "config set", args: "THING KEY=VALUE...", min: 2, max: -1, short: "Change settings", long: thingHelp, complete: configurables,
-			example: "klamm config set topic/orders retention.ms=7d", changes: true, run: func(in *input) (*result, error) {
+func configCommands() []Command {
+	return []Command{
+		{Path: "config show", Args: "THING [KEY]", Min: 1, Max: 2, Short: "Show settings, their origin, and the values without them", Long: thingHelp, Complete: configurables,
+			Example: "klamm config show broker/2 --changed", Run: showConfig,
+			Flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
+		{Path: "config set", Args: "THING KEY=VALUE...", Min: 2, Max: -1, Short: "Change settings", Long: thingHelp, Complete: configurables,
+			Example: "klamm config set topic/orders retention.ms=7d", Changes: true, Run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
 					return nil, err
 				}
 				return changeConfig(in, set, nil)
 			}},
-		{path: "config unset", args: "THING KEY...", min: 2, max: -1, short: "Remove settings, so that the default applies", long: thingHelp, complete: configurables,
-			example: "klamm config unset brokers log.retention.ms", changes: true, run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
-		{path: "config diff", args: "THING THING", min: 2, max: 2, short: "Show the different settings of two topics or two brokers", long: thingHelp,
-			complete: func(in *input) []string { in.args = nil; return configurables(in) },
-			example:  "klamm config diff topic/orders topic/orders-eu", run: diffConfig},
+		{Path: "config unset", Args: "THING KEY...", Min: 2, Max: -1, Short: "Remove settings, so that the default applies", Long: thingHelp, Complete: configurables,
+			Example: "klamm config unset brokers log.retention.ms", Changes: true, Run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
+		{Path: "config diff", Args: "THING THING", Min: 2, Max: 2, Short: "Show the different settings of two topics or two brokers", Long: thingHelp,
+			Complete: func(in *input) []string { in.args = nil; return configurables(in) },
+			Example:  "klamm config diff topic/orders topic/orders-eu", Run: diffConfig},
 	}
 }
 

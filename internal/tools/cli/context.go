@@ -114,16 +114,6 @@ func noContext(name string, all contexts) error {
 	return &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("there is no context %q", name), Next: next}
 }
 
-// Target is the cluster of a command, from its flags. For empty fields, Connect uses the environment, the current
-// context, and then 127.0.0.1:9092.
-type Target struct{ Brokers, Context, CommandConfig string }
-
-// Connect opens a cluster for a command that is not part of the table.
-func Connect(ctx context.Context, env Env, at Target) (*ops.Client, error) {
-	in := &input{Context: ctx, Env: env, globals: globals{brokers: at.Brokers, contextName: at.Context, commandConfig: at.CommandConfig}}
-	return in.connect()
-}
-
 func (in *input) connect() (*ops.Client, error) {
 	at, err := in.cluster()
 	if err != nil {
@@ -147,8 +137,8 @@ func (in *input) connect() (*ops.Client, error) {
 // firstAnswerWait is how long a command waits for its first answer before it prints a notice.
 const firstAnswerWait = 2 * time.Second
 
-// NoteSilence starts the timer that explains a long wait for the first answer.
-func (e Env) NoteSilence(client *ops.Client) *time.Timer {
+// noteSilence starts the timer that explains a long wait for the first answer.
+func (e Env) noteSilence(client *ops.Client) *time.Timer {
 	return time.AfterFunc(firstAnswerWait, func() {
 		if client.Unanswered() {
 			e.note("klamm: %s accepts connections, but has not answered for %v. Is this the client port of a broker? Still waiting; Ctrl-C ends.",
@@ -185,19 +175,19 @@ type contextRow struct {
 	Careful  bool   `json:"careful" col:"CAREFUL"`
 }
 
-func contextCommands() []command {
-	return []command{
-		{path: "context list", short: "List named clusters", example: "klamm context list", local: true, run: listContexts},
-		{path: "context show", args: "[NAME]", max: 1, short: "Show a named cluster, or the cluster that commands use now", example: "klamm context show prod", local: true,
-			complete: contextNames, run: showContext},
-		{path: "context add", args: "NAME", min: 1, max: 1, short: "Name a cluster, and check that it answers",
-			example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
-			flags: func(f *pflag.FlagSet) {
+func contextCommands() []Command {
+	return []Command{
+		{Path: "context list", Short: "List named clusters", Example: "klamm context list", Local: true, Run: listContexts},
+		{Path: "context show", Args: "[NAME]", Max: 1, Short: "Show a named cluster, or the cluster that commands use now", Example: "klamm context show prod", Local: true,
+			Complete: contextNames, Run: showContext},
+		{Path: "context add", Args: "NAME", Min: 1, Max: 1, Short: "Name a cluster, and check that it answers",
+			Example: "klamm context add prod -b kafka1:9093,kafka2:9093 --command-config client.properties --careful",
+			Flags: func(f *pflag.FlagSet) {
 				f.String("password-command", "", "shell command that prints the password for the login of --command-config")
 				f.Bool("careful", false, "ask for the name of a topic or group before its data is lost")
-			}, single: true, run: addContext},
-		{path: "context use", args: "NAME", min: 1, max: 1, short: "Choose the cluster that commands use", example: "klamm context use prod", local: true,
-			complete: contextNames, run: func(in *input) (*result, error) {
+			}, Single: true, Run: addContext},
+		{Path: "context use", Args: "NAME", Min: 1, Max: 1, Short: "Choose the cluster that commands use", Example: "klamm context use prod", Local: true,
+			Complete: contextNames, Run: func(in *input) (*result, error) {
 				all, err := in.readContexts()
 				if err != nil {
 					return nil, err
@@ -208,8 +198,8 @@ func contextCommands() []command {
 				all.Current = in.args[0]
 				return done(said(all.Current, "Commands now use %s.", all.Current), in.writeContexts(all))
 			}},
-		{path: "context remove", args: "NAME", min: 1, max: 1, short: "Remove the name of a cluster; the cluster itself does not change",
-			example: "klamm context remove prod", local: true, complete: contextNames, run: func(in *input) (*result, error) {
+		{Path: "context remove", Args: "NAME", Min: 1, Max: 1, Short: "Remove the name of a cluster; the cluster itself does not change",
+			Example: "klamm context remove prod", Local: true, Complete: contextNames, Run: func(in *input) (*result, error) {
 				all, err := in.readContexts()
 				if err != nil {
 					return nil, err

@@ -7,10 +7,10 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func controllerCommands() []command {
-	return []command{
-		{path: "controller show", short: "Show the controller's broker, its queue and its problems", example: "klamm controller show", run: showController},
-		{path: "controller events", short: "List the last events that the controller has handled", example: "klamm controller events --watch", run: func(in *input) (*result, error) {
+func controllerCommands() []Command {
+	return []Command{
+		{Path: "controller show", Short: "Show the controller's broker, its queue and its problems", Example: "klamm controller show", Run: showController},
+		{Path: "controller events", Short: "List the last events that the controller has handled", Example: "klamm controller events --watch", Run: func(in *input) (*result, error) {
 			c, err := in.client.Controller(in)
 			if err != nil {
 				return nil, err
@@ -21,8 +21,8 @@ func controllerCommands() []command {
 			}
 			return &result{data: c.Events, rows: rows}, nil
 		}},
-		{path: "controller move", short: "Elect a new controller", changes: true, example: "klamm controller move",
-			long: "The present controller resigns, and all brokers take part in the election. Clients are not affected.", run: moveController},
+		{Path: "controller move", Short: "Elect a new controller", Changes: true, Example: "klamm controller move",
+			Long: "The present controller resigns, and all brokers take part in the election. Clients are not affected.", Run: moveController},
 	}
 }
 

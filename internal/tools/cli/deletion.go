@@ -10,17 +10,19 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func deletionCommands() []command {
-	return []command{
-		{path: "deletion list", short: "List deletions that run or wait, and the reasons", example: "klamm deletion list --watch",
-			long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", run: listDeletions},
-		{path: "deletion why", args: "TOPIC", min: 1, max: 1, short: "Show why the deletion of a topic waits, for each broker", example: "klamm deletion why orders",
-			long: "With -o wide it lists each replica.", complete: deletingNames, run: whyDeletion},
-		{path: "deletion finish", args: "TOPIC", min: 1, max: 1, short: "End a deletion without a broker that is away, or whose log dir has failed",
-			long: "The name of the topic is free afterwards. The broker's copies stay on its disk.", example: "klamm deletion finish orders --without 5",
-			changes: true, complete: deletingNames, run: finishDeletion,
-			flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
-		{path: "deletion leftovers", short: "List replicas that brokers must remove when they return", example: "klamm deletion leftovers", run: func(in *input) (*result, error) {
+func deletionCommands() []Command {
+	return []Command{
+		{Path: "deletion list", Short: "List deletions that run or wait, and the reasons", Example: "klamm deletion list --watch",
+			Long: "With --watch it also shows the progress of each broker. Below the table are replicas that brokers must remove when they, or their log dirs, are back.", ByWeb: true, Run: listDeletions},
+		{Path: "deletion watch", Short: "Repeat klamm deletion list", Example: "klamm deletion watch --interval 5s", Hidden: true,
+			Single: true, Untimed: true, ByWeb: true, Run: watchDeletions},
+		{Path: "deletion why", Args: "TOPIC", Min: 1, Max: 1, Short: "Show why the deletion of a topic waits, for each broker", Example: "klamm deletion why orders",
+			Long: "With -o wide it lists each replica.", Complete: deletingNames, ByWeb: true, Run: whyDeletion},
+		{Path: "deletion finish", Args: "TOPIC", Min: 1, Max: 1, Short: "End a deletion without a broker that is away, or whose log dir has failed",
+			Long: "The name of the topic is free afterwards. The broker's copies stay on its disk.", Example: "klamm deletion finish orders --without 5",
+			Changes: true, Complete: deletingNames, Run: finishDeletion,
+			Flags: func(f *pflag.FlagSet) { f.String("without", "", "the broker not to wait for (required)") }},
+		{Path: "deletion leftovers", Short: "List replicas that brokers must remove when they return", Example: "klamm deletion leftovers", Run: func(in *input) (*result, error) {
 			left, err := in.client.Leftovers(in)
 			r := &result{data: left}
 			if len(left) == 0 {
@@ -73,11 +75,11 @@ func (in *input) progress(topic string, b ops.BrokerDeletion) progressRow {
 }
 
 func listDeletions(in *input) (*result, error) {
-	all, err := in.client.Deletions(in)
+	all, err := in.deletionSource().Deletions(in)
 	if err != nil {
 		return nil, err
 	}
-	left, err := in.client.Leftovers(in)
+	left, err := in.deletionSource().Leftovers(in)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +123,7 @@ type replicaRow struct {
 }
 
 func whyDeletion(in *input) (*result, error) {
-	d, err := in.client.Deletion(in, in.args[0])
+	d, err := in.deletionSource().Deletion(in, in.args[0])
 	if err != nil {
 		return nil, err
 	}

@@ -2,8 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -42,7 +47,7 @@ func TestDeletionsReportWhyTheyWait(t *testing.T) {
 		var out, errs bytes.Buffer
 		in := &input{Env: testEnv(&out, &errs), globals: globals{output: c.output, watch: c.watch}}
 		in.Now = func() time.Time { return d.QueuedAt.Add(5 * time.Minute) }
-		in.print(c.show(in))
+		in.Print(c.show(in))
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%s: %q is missing in\n%s", name, want, out.String())
@@ -57,5 +62,23 @@ func TestWatchTakesAnInterval(t *testing.T) {
 		if got := strings.Join(joinDurations(tree(Env{}, "test", nil), strings.Fields(text)), " "); got != want {
 			t.Errorf("%s became %s", text, got)
 		}
+	}
+}
+
+func TestTheOldWatchOfDeletionsRunsUntilItIsStopped(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var asked atomic.Int32
+	web := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/deletions" && asked.Add(1) == 3 {
+			stop()
+		}
+		fmt.Fprint(rw, "[]")
+	}))
+	defer web.Close()
+	var out, errs bytes.Buffer
+	code := Main(ctx, []string{"deletion", "--interval", "1ms", "watch", "--web", web.URL}, testEnv(&out, &errs), "test")
+	if code != 0 || asked.Load() != 3 || out.String() != "No topic is being deleted.\n" {
+		t.Errorf("exit code %d after %d requests: %s%s", code, asked.Load(), &out, &errs)
 	}
 }

@@ -14,13 +14,16 @@ type Example struct {
 }
 
 // Examples returns the examples of all commands, for tests that run them.
-func Examples() []Example {
+func Examples(more ...Command) []Example {
 	var out []Example
-	for _, c := range commands() {
-		for _, line := range strings.Split(c.example, "\n") {
+	for _, c := range append(commands(), more...) {
+		if c.Hidden || c.Tool != nil {
+			continue
+		}
+		for _, line := range strings.Split(c.Example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
-			out = append(out, Example{Args: klammapi.ShellWords(call), Changes: c.changes, Local: c.local})
+			out = append(out, Example{Args: klammapi.ShellWords(call), Changes: c.Changes, Local: c.Local || c.Offline})
 		}
 	}
 	return out

@@ -14,10 +14,10 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func groupCommands() []command {
-	return []command{
-		{path: "group list", args: "[PATTERN]", max: 1, short: "List consumer groups, with the longest lag first", example: "klamm group list 'billing*'",
-			complete: groupNames, run: func(in *input) (*result, error) {
+func groupCommands() []Command {
+	return []Command{
+		{Path: "group list", Args: "[PATTERN]", Max: 1, Short: "List consumer groups, with the longest lag first", Example: "klamm group list 'billing*'",
+			Complete: groupNames, Run: func(in *input) (*result, error) {
 				pattern := ""
 				if len(in.args) > 0 {
 					pattern = in.args[0]
@@ -29,24 +29,24 @@ func groupCommands() []command {
 				}
 				return done(r, err)
 			}},
-		{path: "group show", args: "GROUP", min: 1, max: 1, short: "Show the progress of a group in each partition, and its members", example: "klamm group show billing",
-			complete: groupNames, run: showGroup},
-		{path: "group seek", args: "GROUP", min: 1, max: 1, short: "Move the offsets of a group, so that it reads records again or skips them",
-			long: `--to takes oldest, now, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one, group:OTHER for the
+		{Path: "group show", Args: "GROUP", Min: 1, Max: 1, Short: "Show the progress of a group in each partition, and its members", Example: "klamm group show billing",
+			Complete: groupNames, Run: showGroup},
+		{Path: "group seek", Args: "GROUP", Min: 1, Max: 1, Short: "Move the offsets of a group, so that it reads records again or skips them",
+			Long: `--to takes oldest, now, a time (14:30, yesterday, 2h), an offset, +N or -N records from the present one, group:OTHER for the
 offsets of another group, or the name of a file that an earlier seek wrote with --save. The group must have no members.
 Afterwards it prints the command that restores the former offsets.`,
-			example: "klamm group seek billing --to 13:00 --save before.json", changes: true, complete: groupNames, run: seekGroup,
-			flags: func(f *pflag.FlagSet) {
+			Example: "klamm group seek billing --to 13:00 --save before.json", Changes: true, Complete: groupNames, Run: seekGroup,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("to", "", "the new position (required)")
 				f.StringArray("topic", nil, "only this topic; repeatable")
 				f.String("save", "", "write the present offsets to this file first; --to FILE restores them")
 				f.Bool("wait", false, "wait until the group has no members")
 			}},
-		{path: "group forget", args: "GROUP TOPIC...", min: 2, max: -1, short: "Delete a group's offsets of some topics",
-			long: "If the group reads them again, its auto.offset.reset decides where it begins. No member may be reading them.", example: "klamm group forget billing orders", changes: true, complete: groupThenTopics,
-			run: func(in *input) (*result, error) { return deleteGroup(in, in.args[1:]) }},
-		{path: "group delete", args: "GROUP", min: 1, max: 1, short: "Delete a group with its offsets", example: "klamm group delete billing", changes: true, complete: groupNames,
-			run: func(in *input) (*result, error) { return deleteGroup(in, nil) }},
+		{Path: "group forget", Args: "GROUP TOPIC...", Min: 2, Max: -1, Short: "Delete a group's offsets of some topics",
+			Long: "If the group reads them again, its auto.offset.reset decides where it begins. No member may be reading them.", Example: "klamm group forget billing orders", Changes: true, Complete: groupThenTopics,
+			Run: func(in *input) (*result, error) { return deleteGroup(in, in.args[1:]) }},
+		{Path: "group delete", Args: "GROUP", Min: 1, Max: 1, Short: "Delete a group with its offsets", Example: "klamm group delete billing", Changes: true, Complete: groupNames,
+			Run: func(in *input) (*result, error) { return deleteGroup(in, nil) }},
 	}
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -10,28 +9,22 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// linksCommand creates links with the names of Kafka's tools, so that scripts use klamm instead.
-func linksCommand(env Env, external []External) *cobra.Command {
-	return &cobra.Command{Use: "links DIR", GroupID: ownGroup, Short: "Create links to klamm with the names of Kafka's tools", Args: oneDirectory("links", "/usr/local/bin"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			n, err := createLinks(args[0], external)
-			if err == nil {
-				fmt.Fprintf(env.Stdout, "Created %s in %s. Put it before Kafka's own tools in PATH.\n", ops.Plural(n, "link"), args[0])
-			}
-			return err
-		}}
+// linkTools creates links with the names of Kafka's tools, so that scripts use klamm instead.
+func linkTools(in *input) (*result, error) {
+	n, err := createLinks(in.args[0], in.root.Commands())
+	return done(said(n, "Created %s in %s. Put it before Kafka's own tools in PATH.", ops.Plural(n, "link"), in.args[0]), err)
 }
 
 // createLinks creates the missing links and returns their number. It creates none if another file has one of the names.
-func createLinks(dir string, external []External) (int, error) {
+func createLinks(dir string, all []*cobra.Command) (int, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
 	var missing []string
-	for _, x := range external {
-		path := filepath.Join(dir, x.Name)
-		if target, _ := os.Readlink(path); !x.Kafka || target == self {
+	for _, x := range all {
+		path := filepath.Join(dir, x.Name())
+		if target, _ := os.Readlink(path); x.GroupID != kafkaGroup || target == self {
 			continue
 		}
 		if _, err := os.Lstat(path); err == nil {
@@ -48,10 +41,4 @@ func createLinks(dir string, external []External) (int, error) {
 		}
 	}
 	return len(missing), nil
-}
-
-// oneDirectory checks the arguments of a command that takes a directory.
-func oneDirectory(name, example string) cobra.PositionalArgs {
-	c := command{path: name, args: "DIR", min: 1, max: 1, example: "klamm " + name + " " + example}
-	return func(_ *cobra.Command, args []string) error { return c.checkArgs(args) }
 }

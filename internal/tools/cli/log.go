@@ -8,10 +8,10 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func logCommands() []command {
-	return []command{
-		{path: "log dirs", args: "[BROKER]", max: 1, short: "List the directories in which brokers keep partitions, with their size and free space", example: "klamm log dirs 2",
-			run: func(in *input) (*result, error) {
+func logCommands() []Command {
+	return []Command{
+		{Path: "log dirs", Args: "[BROKER]", Max: 1, Short: "List the directories in which brokers keep partitions, with their size and free space", Example: "klamm log dirs 2",
+			Run: func(in *input) (*result, error) {
 				broker := int32(-1)
 				if len(in.args) > 0 {
 					var err error
@@ -26,10 +26,10 @@ func logCommands() []command {
 				}
 				return done(r, err)
 			}},
-		{path: "log move", args: "TOPIC", min: 1, max: 1, short: "Move a topic's partitions on one broker to another of its directories",
-			long: "The broker copies the partitions while they are in use. klamm log dirs shows the running copies.", example: "klamm log move orders --broker 2 --to /disk2/kafka",
-			changes: true, complete: topicNames, run: moveLog,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "log move", Args: "TOPIC", Min: 1, Max: 1, Short: "Move a topic's partitions on one broker to another of its directories",
+			Long: "The broker copies the partitions while they are in use. klamm log dirs shows the running copies.", Example: "klamm log move orders --broker 2 --to /disk2/kafka",
+			Changes: true, Complete: topicNames, Run: moveLog,
+			Flags: func(f *pflag.FlagSet) {
 				f.Int32("broker", -1, "the broker (required)")
 				f.String("to", "", "the directory, as in klamm log dirs (required)")
 				f.Int32SliceP("partition", "p", nil, "only these partitions")

@@ -19,11 +19,11 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func messageCommands() []command {
-	return []command{
-		{path: "produce", args: "TOPIC [VALUE]", min: 1, max: 2, short: "Write records to a topic: one value, or a record for each line of the input",
-			example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", complete: topicNames, changes: true, run: produce,
-			flags: func(f *pflag.FlagSet) {
+func messageCommands() []Command {
+	return []Command{
+		{Path: "produce", Untimed: true, Args: "TOPIC [VALUE]", Min: 1, Max: 2, Short: "Write records to a topic: one value, or a record for each line of the input",
+			Example: "echo '{\"total\": 12}' | klamm produce orders --key c-1 --header source=test", Complete: topicNames, Changes: true, Run: produce,
+			Flags: func(f *pflag.FlagSet) {
 				f.StringP("key", "k", "", "key of the records")
 				f.StringP("key-separator", "K", "", "each line is KEY, this text, and the value")
 				f.StringArrayP("header", "H", nil, "NAME=VALUE; repeatable")
@@ -31,13 +31,13 @@ func messageCommands() []command {
 				f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 				f.Bool("tombstone", false, "write a record without a value, which deletes its key from a compacted topic")
 			}},
-		{path: "consume", args: "TOPIC", min: 1, max: 1, short: "Read records from a topic: all present ones, the newest, or new ones",
-			long: `--format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in milliseconds,
+		{Path: "consume", Untimed: true, Args: "TOPIC", Min: 1, Max: 1, Short: "Read records from a topic: all present ones, the newest, or new ones",
+			Long: `--format takes kcat's letters: %t topic, %p partition, %o offset, %k key, %s value, %h headers, %T time in milliseconds,
 %K and %S length of key and value, \n newline. --filter is an expression over key, value, headers, partition, offset, time and the fields of
 a JSON value.`,
-			example:  "klamm consume orders --last 10\nklamm consume orders --since 13:00 --filter 'total > 100' -o json\nklamm consume orders --follow",
-			complete: topicNames, single: true, run: consume,
-			flags: func(f *pflag.FlagSet) {
+			Example:  "klamm consume orders --last 10\nklamm consume orders --since 13:00 --filter 'total > 100' -o json\nklamm consume orders --follow",
+			Complete: topicNames, Single: true, Run: consume,
+			Flags: func(f *pflag.FlagSet) {
 				f.IntP("last", "n", 0, "the newest N records of the topic, by time")
 				f.String("since", "", "records from this time on: 13:00, yesterday, 2h")
 				f.Int64("offset", -1, "from this offset in each partition")

@@ -18,11 +18,11 @@ import (
 	"klamm/internal/tools/clientprops"
 )
 
-func openCommand() command {
-	return command{path: "open", short: "Open the console in a browser", example: "klamm open",
-		long: "It also prints the console's address. If the brokers require a login and the console runs on this machine, the address signs the browser in,\n" +
+func openCommand() Command {
+	return Command{Path: "open", Short: "Open the console in a browser", Example: "klamm open",
+		Long: "It also prints the console's address. If the brokers require a login and the console runs on this machine, the address signs the browser in,\n" +
 			"with the login of --command-config. It works once, within a minute.",
-		single: true, run: openConsole}
+		Single: true, Run: openConsole}
 }
 
 func openConsole(in *input) (*result, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -11,19 +12,6 @@ import (
 
 	"klamm/internal/base/spelling"
 )
-
-// ParseOptions parses the arguments of an External, for example of `klamm doctor`. It returns the arguments that are
-// not options, and whether --help is among the options.
-func ParseOptions(command string, options func(*pflag.FlagSet), args []string) (words []string, help bool, err error) {
-	f := pflag.NewFlagSet(command, pflag.ContinueOnError)
-	f.Usage = func() {}
-	options(f)
-	f.BoolVarP(&help, "help", "h", false, "show the help")
-	if err := f.Parse(args); err != nil {
-		return nil, false, optionError("klamm "+command, f, err)
-	}
-	return f.Args(), help, nil
-}
 
 // optionError returns the message for an error of the parser. For an unknown option, it suggests the nearest one.
 func optionError(command string, f *pflag.FlagSet, err error) error {
@@ -70,9 +58,9 @@ func nearestOption(name string, f *pflag.FlagSet) string {
 }
 
 // checkValues returns an error for the first given option whose value no command can use.
-func checkValues(command string, f *pflag.FlagSet) (err error) {
+func checkValues(command string, f *pflag.FlagSet, mayBeZero []string) (err error) {
 	f.Visit(func(o *pflag.Flag) {
-		if fault := valueFault(o); fault != "" && err == nil {
+		if fault := valueFault(o); fault != "" && err == nil && !slices.Contains(mayBeZero, o.Name) {
 			err = usageNext(command+" --help lists the options.", "--%s %s", o.Name, fault)
 		}
 	})

@@ -14,21 +14,21 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func reassignCommands() []command {
-	return []command{
-		{path: "reassign plan", args: "[TOPIC...]", max: -1, short: "Plan moves of partitions: empty a broker, change the number of copies, or spread them evenly",
-			long:    "The plan is written to the standard output, in the format of Kafka's kafka-reassign-partitions.sh, and a summary to the standard error. reassign start carries it out.",
-			example: "klamm reassign plan --without 5 > plan.json", complete: topicNames, single: true, run: planReassignment,
-			flags: func(f *pflag.FlagSet) {
+func reassignCommands() []Command {
+	return []Command{
+		{Path: "reassign plan", Args: "[TOPIC...]", Max: -1, Short: "Plan moves of partitions: empty a broker, change the number of copies, or spread them evenly",
+			Long:    "The plan is written to the standard output, in the format of Kafka's kafka-reassign-partitions.sh, and a summary to the standard error. reassign start carries it out.",
+			Example: "klamm reassign plan --without 5 > plan.json", Complete: topicNames, Single: true, Run: planReassignment,
+			Flags: func(f *pflag.FlagSet) {
 				f.Int32Slice("without", nil, "brokers to empty")
 				f.IntP("copies", "r", 0, "copies of each partition (default: as now)")
 			}},
-		{path: "reassign start", args: "FILE", min: 1, max: 1, short: "Start the moves of a plan; - reads it from the input", example: "klamm reassign start plan.json", changes: true, run: startReassignment,
-			flags: func(f *pflag.FlagSet) { f.String("save", "", "write a plan that undoes the moves to this file") }},
-		{path: "reassign status", short: "Show running moves of partitions", example: "klamm reassign status --watch", run: reassignmentStatus},
-		{path: "reassign cancel", args: "[TOPIC]", max: 1, short: "Cancel running moves", example: "klamm reassign cancel", changes: true, complete: topicNames, run: cancelReassignment},
-		{path: "reassign throttle", args: "RATE", min: 1, max: 1, short: "Limit how many bytes a second each broker copies for running moves; off removes all throttles",
-			example: "klamm reassign throttle 20MB", changes: true, run: throttleReassignment},
+		{Path: "reassign start", Args: "FILE", Min: 1, Max: 1, Short: "Start the moves of a plan; - reads it from the input", Example: "klamm reassign start plan.json", Changes: true, Run: startReassignment,
+			Flags: func(f *pflag.FlagSet) { f.String("save", "", "write a plan that undoes the moves to this file") }},
+		{Path: "reassign status", Short: "Show running moves of partitions", Example: "klamm reassign status --watch", Run: reassignmentStatus},
+		{Path: "reassign cancel", Args: "[TOPIC]", Max: 1, Short: "Cancel running moves", Example: "klamm reassign cancel", Changes: true, Complete: topicNames, Run: cancelReassignment},
+		{Path: "reassign throttle", Args: "RATE", Min: 1, Max: 1, Short: "Limit how many bytes a second each broker copies for running moves; off removes all throttles",
+			Example: "klamm reassign throttle 20MB", Changes: true, Run: throttleReassignment},
 	}
 }
 
@@ -144,7 +144,7 @@ func planReassignment(in *input) (*result, error) {
 	}
 	asJSON := *in
 	asJSON.output = "json"
-	if err := asJSON.print(&result{data: plan}); err != nil {
+	if err := asJSON.Print(&result{data: plan}); err != nil {
 		return nil, err
 	}
 	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))

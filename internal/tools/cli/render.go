@@ -25,6 +25,18 @@ type result struct {
 	head []string // text for people
 	rows any      // a slice of structs with col tags; nil: data, if that is a slice
 	tail []string
+	// text replaces head, rows and tail, and is not folded. names replaces the names of the rows.
+	text  string
+	names []string
+}
+
+// Data returns a result of data with json tags. For people, a slice is a table by its col tags, and other data is
+// not shown.
+func Data(data any) *Result { return &result{data: data} }
+
+// Text returns a result whose text for people is already laid out. names are the lines for -o name.
+func Text(data any, text string, names ...string) *Result {
+	return &result{data: data, rows: []struct{}{}, text: text, names: names}
 }
 
 // said returns a result that is a sentence.
@@ -40,7 +52,8 @@ func done(r *result, err error) (*result, error) {
 	return r, err
 }
 
-func (in *input) print(r *result) error {
+// Print writes a result in the format of --output.
+func (in *input) Print(r *result) error {
 	if r == nil {
 		return nil
 	}
@@ -51,18 +64,9 @@ func (in *input) print(r *result) error {
 	return out.Flush()
 }
 
-// Write prints a list in a format of --output, for commands outside the table. With watching, JSON takes one line.
-func (e Env) Write(list any, output string, watching bool) {
-	in := input{Env: e, globals: globals{output: output}}
-	if watching {
-		in.watch = time.Second
-	}
-	in.write(&result{data: list})
-}
-
-// CheckOutput returns an error if output is not a value of --output.
-func CheckOutput(output string) error {
-	if !slices.Contains(outputs, output) {
+// checkOutput returns an error if output is not a value of --output.
+func checkOutput(output string) error {
+	if !slices.Contains(outputs, output) && output != "text" { // the doctor's word for table
 		return usage("--output %q: want table, wide, json, yaml or name", output)
 	}
 	return nil
@@ -86,10 +90,11 @@ func (in *input) write(r *result) {
 		}
 		_, _ = in.Stdout.Write(out) // a closed pipe ends the process
 	case "name":
-		for _, name := range namesOf(r.data, rows) {
+		for _, name := range append(r.names, namesOf(r.data, rows)...) {
 			fmt.Fprintln(in.Stdout, name)
 		}
 	default:
+		fmt.Fprint(in.Stdout, r.text)
 		in.say(r.head)
 		t := tableOf(rows, in.output == "wide")
 		t.colour = in.Colour

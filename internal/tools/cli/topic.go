@@ -18,59 +18,59 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func topicCommands() []command {
-	return []command{
-		{path: "topic list", args: "[PATTERN]", max: 1, short: "List topics with their partitions, size, and the group with the longest lag",
-			example: "klamm topic list 'order*'", complete: topicNames, run: listTopics,
-			flags: func(f *pflag.FlagSet) {
+func topicCommands() []Command {
+	return []Command{
+		{Path: "topic list", Args: "[PATTERN]", Max: 1, Short: "List topics with their partitions, size, and the group with the longest lag",
+			Example: "klamm topic list 'order*'", Complete: topicNames, Run: listTopics,
+			Flags: func(f *pflag.FlagSet) {
 				f.BoolP("all", "a", false, "include internal topics")
 				f.String("behind", "", "only topics with records that a group has not read; with a `DURATION` such as 10m, only if they are older")
 				f.Lookup("behind").NoOptDefVal = "0s"
 			}},
-		{path: "topic show", args: "TOPIC", min: 1, max: 1, short: "Show one topic: its partitions, settings and readers",
-			example: "klamm topic show orders", complete: topicNames, run: showTopic},
-		{path: "topic create", args: "TOPIC [KEY=VALUE...]", min: 1, max: -1, short: "Create a topic, optionally with settings",
-			example: "klamm topic create orders -p 12 retention.ms=7d", changes: true, run: createTopic,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "topic show", Args: "TOPIC", Min: 1, Max: 1, Short: "Show one topic: its partitions, settings and readers",
+			Example: "klamm topic show orders", Complete: topicNames, Run: showTopic},
+		{Path: "topic create", Args: "TOPIC [KEY=VALUE...]", Min: 1, Max: -1, Short: "Create a topic, optionally with settings",
+			Example: "klamm topic create orders -p 12 retention.ms=7d", Changes: true, Run: createTopic,
+			Flags: func(f *pflag.FlagSet) {
 				f.IntP("partitions", "p", 0, "number of partitions (default: num.partitions of the brokers)")
 				f.IntP("copies", "r", 0, "number of copies of each partition (default: default.replication.factor of the brokers)")
 			}},
-		{path: "topic set", args: "TOPIC KEY=VALUE...", min: 2, max: -1, short: "Change settings of a topic",
-			example: "klamm topic set orders retention.ms=14d", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
+		{Path: "topic set", Args: "TOPIC KEY=VALUE...", Min: 2, Max: -1, Short: "Change settings of a topic",
+			Example: "klamm topic set orders retention.ms=14d", Changes: true, Complete: topicThenKeys, Run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
 					return nil, err
 				}
 				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, set, nil)
 			}},
-		{path: "topic unset", args: "TOPIC KEY...", min: 2, max: -1, short: "Remove settings of a topic, so that the brokers' settings apply",
-			example: "klamm topic unset orders retention.ms", changes: true, complete: topicThenKeys, run: func(in *input) (*result, error) {
+		{Path: "topic unset", Args: "TOPIC KEY...", Min: 2, Max: -1, Short: "Remove settings of a topic, so that the brokers' settings apply",
+			Example: "klamm topic unset orders retention.ms", Changes: true, Complete: topicThenKeys, Run: func(in *input) (*result, error) {
 				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, nil, in.args[1:])
 			}},
-		{path: "topic grow", args: "TOPIC PARTITIONS", min: 2, max: 2, short: "Increase the number of partitions of a topic",
-			long:    "The key of a record decides its partition. With more partitions, new records of many keys go to other partitions than before.",
-			example: "klamm topic grow orders 24", changes: true, complete: topicNames, run: growTopic},
-		{path: "topic truncate", args: "TOPIC", min: 1, max: 1, short: "Delete the oldest records of a topic, or all of them",
-			long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
-			example: "klamm topic truncate orders --before 7d", changes: true, complete: topicNames, run: truncateTopic,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "topic grow", Args: "TOPIC PARTITIONS", Min: 2, Max: 2, Short: "Increase the number of partitions of a topic",
+			Long:    "The key of a record decides its partition. With more partitions, new records of many keys go to other partitions than before.",
+			Example: "klamm topic grow orders 24", Changes: true, Complete: topicNames, Run: growTopic},
+		{Path: "topic truncate", Args: "TOPIC", Min: 1, Max: 1, Short: "Delete the oldest records of a topic, or all of them",
+			Long:    "All partitions need a leader. If one has none when the command starts, it deletes nothing.",
+			Example: "klamm topic truncate orders --before 7d", Changes: true, Complete: topicNames, Run: truncateTopic,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("before", "", "delete records older than this time or age (default: all records)")
 			}},
-		{path: "topic protect", args: "TOPIC", min: 1, max: 1, short: "Protect a topic against deletion",
-			long:    "No client and no tool can delete a protected topic, whatever its permissions. The brokers' setting deletion.protection.topics protects topics by patterns.",
-			example: "klamm topic protect orders --for 30d", changes: true, complete: topicNames, run: protectTopic,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "topic protect", Args: "TOPIC", Min: 1, Max: 1, Short: "Protect a topic against deletion",
+			Long:    "No client and no tool can delete a protected topic, whatever its permissions. The brokers' setting deletion.protection.topics protects topics by patterns.",
+			Example: "klamm topic protect orders --for 30d", Changes: true, Complete: topicNames, Run: protectTopic,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("for", "", "end the protection after this time (default: never)")
 			}},
-		{path: "topic unprotect", args: "TOPIC", min: 1, max: 1, short: "End the protection of a topic, for some time or permanently",
-			example: "klamm topic unprotect orders --for 10m", changes: true, complete: topicNames, run: unprotectTopic,
-			flags: func(f *pflag.FlagSet) {
+		{Path: "topic unprotect", Args: "TOPIC", Min: 1, Max: 1, Short: "End the protection of a topic, for some time or permanently",
+			Example: "klamm topic unprotect orders --for 10m", Changes: true, Complete: topicNames, Run: unprotectTopic,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("for", "", "protect it again after this time (default: never)")
 			}},
-		{path: "topic delete", args: "TOPIC|PATTERN...", min: 1, max: -1, short: "Delete topics with their records",
-			long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.\nA pattern never matches internal topics.",
-			example: "klamm topic delete orders", changes: true, complete: topicNames, run: deleteTopics,
-			flags: func(f *pflag.FlagSet) { f.Bool("purge", false, "do not keep the topics in the trash") }},
+		{Path: "topic delete", Args: "TOPIC|PATTERN...", Min: 1, Max: -1, Short: "Delete topics with their records",
+			Long:    "First the size and the groups of each topic are shown. With a pattern, the command always asks, even if it matches only one topic.\nA pattern never matches internal topics.",
+			Example: "klamm topic delete orders", Changes: true, Complete: topicNames, Run: deleteTopics,
+			Flags: func(f *pflag.FlagSet) { f.Bool("purge", false, "do not keep the topics in the trash") }},
 	}
 }
 

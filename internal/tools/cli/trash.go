@@ -8,22 +8,22 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func trashCommands() []command {
-	return []command{
-		{path: "trash list", short: "List deleted topics that can be restored", example: "klamm trash list",
-			long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 0.", run: listDeleted},
-		{path: "trash restore", args: "TOPIC|ID [KEY=VALUE...]", min: 1, max: -1, short: "Restore a deleted topic with its records and settings",
-			long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration. " +
+func trashCommands() []Command {
+	return []Command{
+		{Path: "trash list", Short: "List deleted topics that can be restored", Example: "klamm trash list",
+			Long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 0.", Run: listDeleted},
+		{Path: "trash restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1, Short: "Restore a deleted topic with its records and settings",
+			Long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration. " +
 				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
-			example: "klamm trash restore orders",
-			changes: true, complete: deletedNames, run: restoreTopic,
-			flags: func(f *pflag.FlagSet) {
+			Example: "klamm trash restore orders",
+			Changes: true, Complete: deletedNames, Run: restoreTopic,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("as", "", "restore it with another name")
 				f.Bool("swap", false, "delete the topic that has the name now; that one can be restored, too")
 			}},
-		{path: "trash purge", args: "TOPIC|ID", min: 1, max: 1, short: "Remove a deleted topic permanently, before its time is over", example: "klamm trash purge orders",
-			long: "This frees its disk space. Afterwards the topic cannot be restored. With log.trash.locked, the brokers refuse this.", changes: true,
-			complete: deletedNames, run: purgeTopic},
+		{Path: "trash purge", Args: "TOPIC|ID", Min: 1, Max: 1, Short: "Remove a deleted topic permanently, before its time is over", Example: "klamm trash purge orders",
+			Long: "This frees its disk space. Afterwards the topic cannot be restored. With log.trash.locked, the brokers refuse this.", Changes: true,
+			Complete: deletedNames, Run: purgeTopic},
 	}
 }
 

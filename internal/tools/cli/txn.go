@@ -11,28 +11,28 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-func txnCommands() []command {
-	return []command{
-		{path: "txn list", short: "List transactions with their state and producer", example: "klamm txn list --open", run: listTransactions,
-			flags: func(f *pflag.FlagSet) { f.Bool("open", false, "only transactions that have not ended") }},
-		{path: "txn show", args: "TRANSACTION", min: 1, max: 1, short: "Show one transaction: its start, and its partitions", example: "klamm txn show billing-7",
-			complete: transactionNames, run: showTransaction},
-		{path: "txn hanging", args: "[TOPIC]", max: 1, short: "Find transactions that no coordinator will end",
-			long: `Readers of committed records stop at the first record of an open transaction. One hangs if it is open in a partition, but no
+func txnCommands() []Command {
+	return []Command{
+		{Path: "txn list", Short: "List transactions with their state and producer", Example: "klamm txn list --open", Run: listTransactions,
+			Flags: func(f *pflag.FlagSet) { f.Bool("open", false, "only transactions that have not ended") }},
+		{Path: "txn show", Args: "TRANSACTION", Min: 1, Max: 1, Short: "Show one transaction: its start, and its partitions", Example: "klamm txn show billing-7",
+			Complete: transactionNames, Run: showTransaction},
+		{Path: "txn hanging", Args: "[TOPIC]", Max: 1, Short: "Find transactions that no coordinator will end",
+			Long: `Readers of committed records stop at the first record of an open transaction. One hangs if it is open in a partition, but no
 coordinator has it as open. The usual cause is a producer from before Kafka 3.8 whose last record arrived too late.
 
 Run this as a user who may describe the cluster, the topic __transaction_state and every transactional id. Otherwise open transactions could be hidden,
 and the command ends with an error.`,
-			example: "klamm txn hanging", complete: topicNames, run: hangingTransactions,
-			flags: func(f *pflag.FlagSet) {
+			Example: "klamm txn hanging", Complete: topicNames, Run: hangingTransactions,
+			Flags: func(f *pflag.FlagSet) {
 				f.String("older", "15m", "only transactions without writes for this time")
 			}},
-		{path: "txn abort", args: "[TRANSACTION]", max: 1, short: "Abort an open or a hanging transaction",
-			long: `A transaction with a name is aborted by its coordinator. The next request of its producer returns an error, and the producer must start
+		{Path: "txn abort", Args: "[TRANSACTION]", Max: 1, Short: "Abort an open or a hanging transaction",
+			Long: `A transaction with a name is aborted by its coordinator. The next request of its producer returns an error, and the producer must start
 again. A hanging transaction has no name: use the producer that klamm txn hanging shows. Readers of committed records skip the records of an aborted
 transaction.`,
-			example: "klamm txn abort billing-7\nklamm txn abort --producer 4021", changes: true, complete: transactionNames, run: abortTransaction,
-			flags: func(f *pflag.FlagSet) {
+			Example: "klamm txn abort billing-7\nklamm txn abort --producer 4021", Changes: true, Complete: transactionNames, Run: abortTransaction,
+			Flags: func(f *pflag.FlagSet) {
 				f.Int64("producer", -1, "the producer of a hanging transaction")
 				f.String("older", "15m", "with --producer: only transactions without writes for this time")
 			}},

@@ -3,6 +3,7 @@ package doctor
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
@@ -240,7 +241,7 @@ func FuzzAnalyse(f *testing.F) {
 		o := Observation{First: &Snapshot{Taken: looked, Nodes: nodes}, Second: &Snapshot{Taken: looked, Nodes: nodes}, Brokers: &Answers{Brokers: []BrokerAnswer{{ID: 1}}}}
 		r := NewReport("fuzz", o)
 		var text, js strings.Builder
-		if err := errors.Join(r.WriteText(&text, 0), r.WriteJSON(&js)); err != nil {
+		if err := errors.Join(r.WriteText(&text, 0), json.NewEncoder(&js).Encode(r.Document())); err != nil {
 			t.Fatal(err)
 		}
 		if strings.ContainsAny(text.String(), "\x1b\x00") {

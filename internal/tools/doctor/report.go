@@ -1,8 +1,6 @@
 package doctor
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -24,7 +22,7 @@ type Report struct {
 	Brokers    []int32           `json:"brokers"`
 	Controller string            `json:"controller"`
 	Asked      bool              `json:"brokersAsked"`
-	Findings   []finding.Finding `json:"findings"`
+	Findings   []finding.Finding `json:"-"` // see Document
 }
 
 // NewReport analyses an observation.
@@ -53,39 +51,31 @@ func NewReport(source string, o Observation) Report {
 	return r
 }
 
-// MarshalJSON implements json.Marshaler. A report has the effect and the end of a finding in one field, "why".
-func (r Report) MarshalJSON() ([]byte, error) {
-	type reported struct {
-		Code     string             `json:"code"`
-		Severity finding.Severity   `json:"severity"`
-		Subject  string             `json:"subject"`
-		What     string             `json:"what"`
-		Evidence []finding.Evidence `json:"evidence,omitempty"`
-		Why      string             `json:"why"`
-		Next     string             `json:"next"`
-		Repair   []finding.Repair   `json:"repair,omitempty"`
-	}
-	type plain Report
-	out := struct {
-		plain
-		Findings []reported `json:"findings"`
-	}{plain(r), []reported{}}
-	for _, f := range r.Findings {
-		out.Findings = append(out.Findings, reported{f.Code, f.Severity, f.Subject, f.What, f.Evidence, f.Why(), f.Next, f.Repair})
-	}
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false) // the caller's encoder decides
-	err := e.Encode(out)
-	return text.Bytes(), err
+// Document is the layout of a report in JSON and YAML.
+type Document struct {
+	Report
+	Findings []Entry `json:"findings"`
 }
 
-// WriteJSON writes the report as one JSON object.
-func (r Report) WriteJSON(w io.Writer) error {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	return e.Encode(r)
+// Entry is a finding in a Document. It has the effect and the end in one field.
+type Entry struct {
+	Code     string             `json:"code"`
+	Severity finding.Severity   `json:"severity"`
+	Subject  string             `json:"subject"`
+	What     string             `json:"what"`
+	Evidence []finding.Evidence `json:"evidence,omitempty"`
+	Why      string             `json:"why"`
+	Next     string             `json:"next"`
+	Repair   []finding.Repair   `json:"repair,omitempty"`
+}
+
+// Document returns the report for programs.
+func (r Report) Document() Document {
+	d := Document{r, []Entry{}}
+	for _, f := range r.Findings {
+		d.Findings = append(d.Findings, Entry{f.Code, f.Severity, f.Subject, f.What, f.Evidence, f.Why(), f.Next, f.Repair})
+	}
+	return d
 }
 
 const (
