@@ -9,7 +9,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-func (b *broker) adminOptions() admin.Options {
+func (b *service) adminOptions() admin.Options {
 	c := b.cfg
 	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
 		Web: b.webAdvertised(), APIs: b.table}
@@ -48,7 +48,7 @@ func (b *broker) adminOptions() admin.Options {
 	}
 }
 
-func (b *broker) limitsReached() (reached []string) {
+func (b *service) limitsReached() (reached []string) {
 	for _, l := range b.limits.now() {
 		if l.reached {
 			reached = append(reached, fmt.Sprintf("%s (%s)", l.effect, l.setting))

@@ -8,7 +8,7 @@ import (
 )
 
 // printBanner prints the addresses and directories of the broker for a person at a terminal.
-func (b *broker) printBanner(w io.Writer) {
+func (b *state) printBanner(w io.Writer) {
 	if w == nil {
 		return
 	}
@@ -39,6 +39,6 @@ func (b *broker) printBanner(w io.Writer) {
 	fmt.Fprintf(w, "  %-13s klamm topic create orders%s\n  %-13s Ctrl-C\n", "try", at, "stop")
 }
 
-func (b *broker) endpoint() Endpoint {
+func (b *entrance) endpoint() Endpoint {
 	return Endpoint{Bootstrap: hostPort(b.bound[0].advertised.Host, b.bound[0].advertised.Port), Web: b.webURL()}
 }

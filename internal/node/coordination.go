@@ -52,7 +52,7 @@ func (z *ZooKeeperStats) figures() metrics.ZooKeeperClient {
 		Expires: z.Expires.Load(), AuthFailures: z.AuthFailures.Load(), Logins: z.Logins.Load()}
 }
 
-func (b *broker) openCoordination(ctx context.Context) error {
+func (b *state) openCoordination(ctx context.Context) error {
 	open := b.opts.Coordination
 	if open == nil {
 		open = b.openConfigured
@@ -92,7 +92,7 @@ func (b *broker) openCoordination(ctx context.Context) error {
 }
 
 // openConfigured opens the engine that the configuration names.
-func (b *broker) openConfigured(ctx context.Context) (*Coordination, error) {
+func (b *base) openConfigured(ctx context.Context) (*Coordination, error) {
 	if b.cfg.ZooKeeper.Connect != "" {
 		return openZooKeeper(ctx, b.cfg.ZooKeeper, b.log)
 	}
@@ -117,7 +117,7 @@ func (b *broker) openConfigured(ctx context.Context) (*Coordination, error) {
 
 // etcdElsewhere returns the way to connect to an etcd outside this process. It returns false if this broker runs an
 // etcd or a member of one.
-func (b *broker) etcdElsewhere() (etcdstore.ClientConfig, bool) {
+func (b *base) etcdElsewhere() (etcdstore.ClientConfig, bool) {
 	e := b.cfg.Etcd
 	if len(e.Endpoints) > 0 {
 		return etcdstore.ClientConfig{Endpoints: e.Endpoints, TLS: etcdTLS(e), User: e.User, Password: e.Password, Log: b.log}, true
@@ -133,7 +133,7 @@ func ofEngine(e *etcdstore.Engine, name string) *Coordination {
 		SteppedAside: e.SteppedAside, Database: e.Database}
 }
 
-func (b *broker) openMember(ctx context.Context, self config.EtcdMember) (*Coordination, error) {
+func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordination, error) {
 	e := b.cfg.Etcd
 	var peers []etcdstore.Peer
 	for _, m := range e.Cluster {

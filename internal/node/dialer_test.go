@@ -19,7 +19,7 @@ func TestBrokersGiveUpConnectionsAsConfigured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{cfg: cfg}
+	b := &entrance{base: &base{cfg: cfg}}
 	b.access = &access{listeners: map[string]*listenerSecurity{"PLAINTEXT": {}}}
 	addr := fullPort(t)
 	began := time.Now()

@@ -14,7 +14,7 @@ import (
 )
 
 // loadConfigs reads the dynamic configs and quotas from the store. The logs and the request handlers need them.
-func (b *broker) loadConfigs(ctx context.Context) error {
+func (b *state) loadConfigs(ctx context.Context) error {
 	b.dynamic = config.NewDynamic(b.cfg)
 	b.quotas = newQuotas(b.cfg)
 	b.quotas.setAcceptRates(b.cfg)
@@ -30,7 +30,7 @@ func (b *broker) loadConfigs(ctx context.Context) error {
 }
 
 // heldTopics is like Follower.Held. If the defaults are unknown, so are the settings of all topics on this broker.
-func (b *broker) heldTopics() (unknown, earlier []string) {
+func (b *member) heldTopics() (unknown, earlier []string) {
 	unknown, earlier = b.settings.Held()
 	if b.dynamic.DefaultsHeld() {
 		for _, log := range b.logs.Logs() {
@@ -43,7 +43,7 @@ func (b *broker) heldTopics() (unknown, earlier []string) {
 
 // followConfigs passes changes of dynamic configs to the parts that keep a copy of a value. The other parts read
 // config.Dynamic each time. Logs follow changes from the moment they are open; see openLogs.
-func (b *broker) followConfigs() {
+func (b *service) followConfigs() {
 	b.dynamic.OnBroker(func(changed []string, now *config.Broker) {
 		has := func(key string) bool { return slices.Contains(changed, key) }
 		if has("num.replica.fetchers") {

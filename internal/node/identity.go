@@ -15,7 +15,7 @@ import (
 )
 
 // openDirs opens the log dirs and checks which broker they belong to, before anything is written or started.
-func (b *broker) openDirs(context.Context) error {
+func (b *base) openDirs() error {
 	b.dirs = commitlog.OpenDirs(b.cfg.LogDirs)
 	if !slices.ContainsFunc(b.dirs, func(d commitlog.DirSpec) bool { return d.Err == nil }) {
 		var errs []error
@@ -45,7 +45,7 @@ func (b *broker) openDirs(context.Context) error {
 
 // adoptBrokerID compares the configured id with the one in the log dirs. A broker without a configured id uses the one
 // in the log dirs.
-func (b *broker) adoptBrokerID(stored cluster.BrokerID) error {
+func (b *base) adoptBrokerID(stored cluster.BrokerID) error {
 	switch {
 	case stored == cluster.NoBroker || stored == b.cfg.ID:
 		return nil
@@ -59,7 +59,7 @@ func (b *broker) adoptBrokerID(stored cluster.BrokerID) error {
 
 // resolveBrokerID generates an id for a broker without one. It is the data version of /brokers/seqid plus
 // reserved.broker.max.id, so no broker of the cluster has or had it (Kafka: KafkaServer.generateBrokerId).
-func (b *broker) resolveBrokerID(ctx context.Context) error {
+func (b *state) resolveBrokerID(ctx context.Context) error {
 	if b.cfg.ID >= 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (b *broker) resolveBrokerID(ctx context.Context) error {
 // checkClusterID creates the cluster id of a new cluster, or checks that the log dirs belong to the existing one. The
 // environment variable CLUSTER_ID sets the id of a new cluster, as in Kafka's container image. The id in log dirs is
 // never used for that: an empty store beside them means that the wrong store is configured.
-func (b *broker) checkClusterID(ctx context.Context) error {
+func (b *state) checkClusterID(ctx context.Context) error {
 	stored := b.clusterID
 	if wanted := b.cfg.ClusterID; wanted != "" && stored == "" {
 		err := coord.Retry(ctx, func() error {
@@ -120,7 +120,7 @@ func sharedMemory(boot string) vfs.Shared {
 // refuseEmptyStore returns an error if the log dirs belong to a cluster and the store is empty. It runs before anything
 // is written: a store that was configured by mistake stays empty, and a backup or a migration can still be written to
 // it.
-func (b *broker) refuseEmptyStore(ctx context.Context) error {
+func (b *state) refuseEmptyStore(ctx context.Context) error {
 	if b.clusterID == "" {
 		return nil
 	}

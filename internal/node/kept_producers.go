@@ -14,7 +14,7 @@ const unownedProducerBytes = budget.ProducerBytes / 2
 
 // countProducers counts the producers in the logs that count for no client, now and after each round of expiry. They
 // come from snapshots and from other leaders, or have written for longer than producer.id.expiration.ms.
-func (b *broker) countProducers() {
+func (b *member) countProducers() {
 	keeper := b.memory.Keeper()
 	keeper.Count(b.producerItems, 0)
 	b.parts.start("memory of producers", func(ctx context.Context) error {
@@ -23,7 +23,7 @@ func (b *broker) countProducers() {
 	})
 }
 
-func (b *broker) producerItems(yield func(budget.Item) bool) {
+func (b *member) producerItems(yield func(budget.Item) bool) {
 	for _, l := range b.logs.Logs() {
 		tp := l.TopicPartition()
 		for _, p := range l.ActiveProducers() {

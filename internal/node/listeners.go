@@ -29,7 +29,7 @@ type boundListener struct {
 
 // bindListeners opens every configured listener. It runs before any data is touched, so that a port in use does no
 // harm. Connections wait until the request server starts.
-func (b *broker) bindListeners(ctx context.Context) error {
+func (b *entrance) bindListeners(ctx context.Context) error {
 	for _, e := range b.cfg.Listeners {
 		l, err := listen(ctx, e.Host, e.Port)
 		if err != nil {
@@ -70,7 +70,7 @@ func listen(ctx context.Context, host string, port int) (net.Listener, error) {
 
 // advertisedEndpoint returns the address for clients: the one in advertised.listeners, or else the one in listeners
 // with the bound port. If no host is configured, it is the machine's name.
-func (b *broker) advertisedEndpoint(l *boundListener) cluster.Endpoint {
+func (b *entrance) advertisedEndpoint(l *boundListener) cluster.Endpoint {
 	ep := cluster.Endpoint{Listener: l.name, SecurityProtocol: l.protocol}
 	for _, a := range b.cfg.AdvertisedListeners {
 		if a.Name == l.name {
@@ -93,13 +93,13 @@ func canonicalHost() string {
 	return "localhost"
 }
 
-func (b *broker) warnOpenListener(l *boundListener) {
+func (b *entrance) warnOpenListener(l *boundListener) {
 	if risk := b.access.risk(l); risk != "" && !l.net.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		b.log.Warn(risk, "listener", l.name, "address", l.net.Addr().String())
 	}
 }
 
-func (b *broker) endpoints() []cluster.Endpoint {
+func (b *entrance) endpoints() []cluster.Endpoint {
 	var eps []cluster.Endpoint
 	for _, l := range b.bound {
 		eps = append(eps, l.advertised)
@@ -107,7 +107,7 @@ func (b *broker) endpoints() []cluster.Endpoint {
 	return eps
 }
 
-func (b *broker) serverConfig() wire.ServerConfig {
+func (b *service) serverConfig() wire.ServerConfig {
 	c := b.cfg
 	var ls []wire.Listener
 	for _, l := range b.bound {
@@ -128,7 +128,7 @@ func (b *broker) serverConfig() wire.ServerConfig {
 // wireFeatures returns the features for ApiVersions. Kafka reports the same minimum and maximum level for a finalized
 // feature. Clients use the response with the highest epoch, and ignore epochs below 0, which mean that /feature does
 // not exist.
-func (b *broker) wireFeatures() wire.Features {
+func (b *service) wireFeatures() wire.Features {
 	levels, epoch := b.features.Now()
 	txns := b.transactionVersion()
 	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed}
@@ -154,7 +154,7 @@ const transactionVersionFeature = "transaction.version"
 
 // transactionVersion returns the level of transaction.version. With ZooKeeper, Kafka brokers without that feature may
 // join. With etcd, only a release of klamm that is being upgraded can lack it.
-func (b *broker) transactionVersion() version.State {
+func (b *coordinators) transactionVersion() version.State {
 	if b.txnVersion != nil {
 		return b.txnVersion.Now()
 	}
@@ -165,7 +165,7 @@ type dialFunc func(ctx context.Context, addr string) (*wire.ClientConn, error)
 
 // dialer returns a function that connects to a listener of any broker, with the security settings of this broker's
 // listener. The client id is the broker's id, as between Kafka's brokers.
-func (b *broker) dialer(listener string) dialFunc {
+func (b *entrance) dialer(listener string) dialFunc {
 	cfg := b.access.listeners[listener].client(wire.ClientConfig{ClientID: strconv.Itoa(int(b.cfg.ID)), Dial: wire.DialTCP, Proof: b.access.proof})
 	cfg.Dial = wire.NewConnectLimit(b.cfg.SocketConnectionSetupTimeout, b.cfg.SocketConnectionSetupTimeoutMax).Bound(cfg.Dial)
 	return func(ctx context.Context, addr string) (*wire.ClientConn, error) { return wire.Dial(ctx, addr, cfg) }
@@ -174,7 +174,7 @@ func (b *broker) dialer(listener string) dialFunc {
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
 // interBrokerAddress returns the address of this broker for other brokers.
-func (b *broker) interBrokerAddress() string {
+func (b *entrance) interBrokerAddress() string {
 	for _, l := range b.bound {
 		if l.name == b.cfg.InterBrokerListener {
 			return l.advertised.Addr()

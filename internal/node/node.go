@@ -10,6 +10,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,6 @@ import (
 	"klamm/internal/broker/admin"
 	"klamm/internal/broker/api"
 	"klamm/internal/broker/audit"
-	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
@@ -42,7 +42,6 @@ import (
 	"klamm/internal/coord/notify"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
@@ -79,43 +78,56 @@ type Endpoint struct {
 	Web       string // URL of the web address; "" when it is off
 }
 
-// broker has the parts of a running broker, in the order in which the steps of start set them.
+// broker has the groups of parts that a stop needs. After a failed start, the later ones are nil.
 type broker struct {
-	opts    Options
-	cfg     *config.Broker
-	log     *slog.Logger
-	started time.Time
-	parts   *supervisor
-	close   cleanup
+	*base
+	state   *state
+	member  *member
+	storage *storage
+	service *service
 	serving bool // start has succeeded
+}
 
-	entrance
-	state
-	storage
-	coordinators
-	control
-	service
+// base has what all parts share. It is the first of the groups of parts. Each group embeds the earlier ones that it
+// needs, and reaches a later one only through cycles.
+type base struct {
+	opts      Options
+	cfg       *config.Broker // changes once, if the broker's id is not configured
+	log       *slog.Logger
+	started   time.Time
+	dirs      []commitlog.DirSpec
+	clusterID string
+	parts     *supervisor
+	close     cleanup
+	later     *cycles
 }
 
 // entrance has the addresses of the broker, and the parts that limit clients.
 type entrance struct {
+	*base
 	access      *access
 	bound       []boundListener
 	webListener net.Listener   // nil when web.listen is empty
 	memory      *budget.Budget // of all clients
-	dial        dialFunc       // connects to the inter-broker listener at an address
 }
 
 // state has the coordination store, and the broker's view of it.
 type state struct {
+	*entrance
 	coordination *Coordination
 	store        coord.Store
 	clientStore  *lifecycle.MigrationGuard // of store
-	clusterID    string
 	version      *lifecycle.ClusterVersion
 	dynamic      *config.Dynamic
 	quotas       quotas
 	settings     *settings.Follower // applies the settings in the store
+}
+
+// member has the logs, and the parts that compare them with the store and keep the broker registered.
+type member struct {
+	*state
+	logs         *commitlog.Manager
+	evidence     *lifecycle.StartEvidence
 	storeWitness *lifecycle.StoreWitness
 	retention    *lifecycle.RetentionWitness
 	registration *lifecycle.Registration
@@ -123,9 +135,8 @@ type state struct {
 
 // storage has the parts that keep records.
 type storage struct {
-	dirs        []commitlog.DirSpec
-	logs        *commitlog.Manager
-	evidence    *lifecycle.StartEvidence
+	*member
+	dial        dialFunc // connects to the inter-broker listener at an address
 	cache       *metadata.Cache
 	channel     *lifecycle.ControllerChannel
 	replicas    *replica.Manager
@@ -136,6 +147,7 @@ type storage struct {
 
 // coordinators has the coordinators of groups and transactions.
 type coordinators struct {
+	*storage
 	groups      *coordinator.Coordinator
 	txns        *txncoordinator.Coordinator
 	producerIDs *producerid.Manager
@@ -145,6 +157,7 @@ type coordinators struct {
 
 // control has the controller, and the parts that follow the controller of the cluster.
 type control struct {
+	*storage
 	driver     *driver.Driver
 	features   *lifecycle.FinalizedFeatures
 	reconciler *lifecycle.Reconciler
@@ -153,6 +166,9 @@ type control struct {
 
 // service has the parts that answer requests.
 type service struct {
+	*storage
+	*coordinators
+	*control
 	admin    *admin.Server
 	audit    *audit.Audit
 	history  *admin.History
@@ -169,15 +185,14 @@ func Run(ctx context.Context, o Options) error {
 	if o.LogLevels == nil {
 		o.LogLevels = loglevel.New(o.Log.Handler(), slog.LevelInfo)
 	}
-	b := &broker{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor()}
+	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor(), later: &cycles{}}}
 	limitHeap()
-	b.memory, b.access = clientBudget(b.cfg), &access{cfg: b.cfg, log: b.log, users: users.New()}
 	err := b.start(ctx)
 	if err == nil {
 		b.serving = true
-		b.printBanner(o.Banner)
+		b.state.printBanner(o.Banner)
 		if o.Ready != nil {
-			o.Ready(b.endpoint())
+			o.Ready(b.state.endpoint())
 		}
 		select {
 		case <-ctx.Done():
@@ -189,13 +204,37 @@ func Run(ctx context.Context, o Options) error {
 	return errors.Join(err, b.stop())
 }
 
-// start starts every part. If it fails, the caller must call stop to end the parts that are already running.
+// start creates the groups of parts and starts them. If it fails, the caller must call stop to end the parts that are
+// already running.
 func (b *broker) start(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		b.openDirs, b.secureListeners, b.bindListeners, b.bindWeb, b.openCoordination, b.loadConfigs, b.openLogs,
-		b.checkLogs, b.loadAccess, b.register,
-		b.buildStorage, b.buildCoordinators, b.buildController, b.buildHandlers, b.startBackground, b.serve, b.awaitReady,
-	} {
+	if err := b.openDirs(); err != nil {
+		return err
+	}
+	entrance, err := openEntrance(ctx, b.base)
+	if err != nil {
+		return err
+	}
+	if b.state, err = openState(ctx, entrance); err != nil {
+		return err
+	}
+	if b.member, err = join(ctx, b.state); err != nil {
+		return err
+	}
+	if b.storage, err = newStorage(b.member); err != nil {
+		return err
+	}
+	coordinators := newCoordinators(b.storage)
+	control, err := newControl(b.storage, coordinators.groups)
+	if err != nil {
+		return err
+	}
+	b.service = newService(b.storage, coordinators, control)
+	return inOrder(ctx, b.service.startBackground, b.service.serve, b.service.awaitReady)
+}
+
+// inOrder runs steps until one fails.
+func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -203,7 +242,27 @@ func (b *broker) start(ctx context.Context) error {
 	return nil
 }
 
-func (b *broker) openLogs(ctx context.Context) error {
+func openEntrance(ctx context.Context, from *base) (*entrance, error) {
+	b := &entrance{base: from, memory: clientBudget(from.cfg), access: &access{cfg: from.cfg, log: from.log, users: users.New()}}
+	if err := b.access.secureListeners(b.parts); err != nil {
+		return nil, err
+	}
+	return b, inOrder(ctx, b.bindListeners, b.bindWeb)
+}
+
+// openState also returns the parts that it has opened before an error.
+func openState(ctx context.Context, from *entrance) (*state, error) {
+	b := &state{entrance: from}
+	return b, inOrder(ctx, b.openCoordination, b.loadConfigs)
+}
+
+// join opens the logs and registers the broker. It also returns the parts that it has opened before an error.
+func join(ctx context.Context, from *state) (*member, error) {
+	b := &member{state: from}
+	return b, inOrder(ctx, b.openLogs, b.checkLogs, b.loadAccess, b.register)
+}
+
+func (b *member) openLogs(ctx context.Context) error {
 	c := b.cfg
 	deleted, err := lifecycle.DeletedWhileAway(ctx, b.store, c.ID)
 	if err != nil {
@@ -216,8 +275,8 @@ func (b *broker) openLogs(ctx context.Context) error {
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
 		LogConfig:    b.dynamic.LogConfig,
-		OnDirFailure: func(dir string, err error) { b.replicas.OnLogDirFailure(dir, err) },
-		OnLogFailure: func(tp cluster.TopicPartition, err error) { b.replicas.OnLogFailure(tp, err) },
+		OnDirFailure: b.later.logDirFailed,
+		OnLogFailure: b.later.logFailed,
 		DeleteDelay:  func() time.Duration { return b.dynamic.Broker().LogDefaults.FileDeleteDelay },
 
 		MaxSmallSegments:           c.SmallSegmentsMax,
@@ -242,23 +301,21 @@ func (b *broker) openLogs(ctx context.Context) error {
 	return nil
 }
 
-func (b *broker) secureListeners(context.Context) error { return b.access.secureListeners(b.parts) }
-
-func (b *broker) loadAccess(ctx context.Context) error {
-	return b.access.load(ctx, b.store, b.clientStore, func() bool { return b.driver.IsActive() })
+func (b *state) loadAccess(ctx context.Context) error {
+	return b.access.load(ctx, b.store, b.clientStore, b.later.isController)
 }
 
 // self returns the broker for the parts in package lifecycle. The logs must be open.
-func (b *broker) self() lifecycle.Broker {
+func (b *member) self() lifecycle.Broker {
 	return lifecycle.Broker{ID: b.cfg.ID, Store: b.store, Logs: b.logs, Log: b.log}
 }
 
-func (b *broker) files() lifecycle.Files {
+func (b *base) files() lifecycle.Files {
 	return lifecycle.Files{Dirs: b.dirs, ClusterID: b.clusterID}
 }
 
 // checkLogs compares the logs with the coordination store, before the broker registers.
-func (b *broker) checkLogs(ctx context.Context) error {
+func (b *member) checkLogs(ctx context.Context) error {
 	b.storeWitness = lifecycle.NewStoreWitness(b.self(), b.coordination.Name, b.files())
 	if err := b.storeWitness.Compare(ctx); err != nil {
 		return err
@@ -269,12 +326,12 @@ func (b *broker) checkLogs(ctx context.Context) error {
 	return b.evidence.Judge(ctx)
 }
 
-func (b *broker) register(ctx context.Context) error {
+func (b *member) register(ctx context.Context) error {
 	var err error
 	b.registration, err = lifecycle.Register(ctx, lifecycle.RegistrationOptions{
 		Config: b.cfg, Store: b.store, Log: b.log, Endpoints: b.endpoints(), Web: b.webAdvertised(), Files: b.files(),
 		Compare: b.storeWitness.Compare,
-		Renewed: func() { b.presence.RegisteredAgain(); b.leftovers.RegisteredAgain() },
+		Renewed: b.later.registeredAgain,
 	})
 	if err != nil {
 		return err
@@ -286,8 +343,9 @@ func (b *broker) register(ctx context.Context) error {
 	return nil
 }
 
-// buildStorage creates the parts that keep records. They do not serve requests yet.
-func (b *broker) buildStorage(context.Context) error {
+// newStorage creates the parts that keep records. They do not serve requests yet.
+func newStorage(from *member) (*storage, error) {
+	b := &storage{member: from}
 	c := b.cfg
 	b.dial = b.dialer(c.InterBrokerListener)
 	b.cache = metadata.New(b.log)
@@ -299,20 +357,22 @@ func (b *broker) buildStorage(context.Context) error {
 	b.close.add("controller channel", func() error { b.channel.Close(); return nil })
 	var err error
 	if b.replicas, err = replica.New(b.replicaOptions()); err != nil {
-		return fmt.Errorf("build replica manager: %w", err)
+		return nil, fmt.Errorf("build replica manager: %w", err)
 	}
 	b.leftovers = lifecycle.NewLeftovers(b.self(), b.replicas)
 	b.trash = trash.New(trash.Options{
 		Broker: c.ID, Store: b.store, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Settings: b.dynamic, Log: b.log, Locked: c.TrashLocked,
-		IsController:   func() bool { return b.driver.IsActive() },
-		Audit:          func(c klammapi.Change) { b.audit.Note(c) },
-		RestoreOffsets: func(p int32, o []group.DroppedOffset, done func(bool)) { b.groups.RestoreOffsets(p, o, done) },
+		IsController:   b.later.isController,
+		Audit:          b.later.noteChange,
+		RestoreOffsets: b.later.restoreOffsets,
 	})
-	return nil
+	b.later.replicas, b.later.leftovers = b.replicas, b.leftovers
+	return b, nil
 }
 
-// buildCoordinators creates the coordinators of groups and transactions.
-func (b *broker) buildCoordinators(context.Context) error {
+// newCoordinators creates the coordinators of groups and transactions.
+func newCoordinators(from *storage) *coordinators {
+	b := &coordinators{storage: from}
 	c := b.cfg
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
@@ -330,29 +390,33 @@ func (b *broker) buildCoordinators(context.Context) error {
 	}
 	b.txns.SetVersion(b.transactionVersion().Level)
 	b.verifier = verifier.New(verifier.Options{Log: b.log, Cache: b.cache, Timeout: min(c.RequestTimeout, verificationTimeout), Dial: b.dialBroker})
-	return nil
+	b.later.groups, b.later.txns = b.groups, b.txns
+	return b
 }
 
-// buildController creates the controller, and the parts that follow the controller of the cluster.
-func (b *broker) buildController(context.Context) error {
+// newControl creates the controller, and the parts that follow the controller of the cluster.
+func newControl(from *storage, groups *coordinator.Coordinator) (*control, error) {
+	b := &control{storage: from}
 	var err error
 	if b.driver, err = driver.New(b.driverOptions()); err != nil {
-		return fmt.Errorf("build controller: %w", err)
+		return nil, fmt.Errorf("build controller: %w", err)
 	}
 	b.features = lifecycle.NewFinalizedFeatures(b.store, nil, b.log)
 	b.reconciler = &lifecycle.Reconciler{
 		Cache: b.cache, Store: b.store, Log: b.log,
-		Forgotten: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
+		Forgotten: groups.PartitionsRemoved,
 	}
 	b.presence = lifecycle.NewPresence(lifecycle.PresenceOptions{
 		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Reconciler: b.reconciler, Controller: b.driver.ActiveControllerID,
 		Together: b.opts.Together, Address: b.interBrokerAddress(), StoreName: b.coordination.Name,
 	})
-	return nil
+	b.later.driver, b.later.presence = b.driver, b.presence
+	return b, nil
 }
 
-// buildHandlers creates the handlers of requests, and the parts that only they use.
-func (b *broker) buildHandlers(context.Context) error {
+// newService creates the handlers of requests, and the parts that only they use.
+func newService(storage *storage, coordinators *coordinators, control *control) *service {
+	b := &service{storage: storage, coordinators: coordinators, control: control}
 	c := b.cfg
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dir: b.files().First(), Dial: b.dialBroker,
@@ -369,11 +433,12 @@ func (b *broker) buildHandlers(context.Context) error {
 		Memory: b.memory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 	})
-	return nil
+	b.later.audit = b.audit
+	return b
 }
 
 // startBackground starts the parts that requests depend on.
-func (b *broker) startBackground(ctx context.Context) error {
+func (b *service) startBackground(ctx context.Context) error {
 	changes := &notify.Consumer{Root: coord.ConfigChangesPath, Log: b.log,
 		Handle: b.settings.HandleChange, OnStart: b.settings.LoadAll}
 	b.parts.start("coordination store witness", b.storeWitness.Run)
@@ -395,7 +460,7 @@ func (b *broker) startBackground(ctx context.Context) error {
 	return b.leftovers.RemoveAtStart(ctx)
 }
 
-func (b *broker) replicaOptions() replica.Options {
+func (b *storage) replicaOptions() replica.Options {
 	c := b.cfg
 	return replica.Options{
 		Config:         c,
@@ -405,11 +470,8 @@ func (b *broker) replicaOptions() replica.Options {
 		Dial:           func(ctx context.Context, id cluster.BrokerID) (replica.Conn, error) { return b.dialBroker(ctx, id) },
 		AwaitsMarkers:  func(id cluster.TopicID, p int32) bool { return b.trash.AwaitsMarkers(id, p) },
 		Hooks: replica.Hooks{
-			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) {
-				b.groups.LeadershipChanged(elected, resigned)
-				b.txns.LeadershipChanged(elected, resigned)
-			},
-			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
+			LeadershipChanged: b.later.leadershipChanged,
+			PartitionsRemoved: b.later.partitionsRemoved,
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
 		},
@@ -421,7 +483,7 @@ func (b *broker) replicaOptions() replica.Options {
 const verificationTimeout = 5 * time.Second
 
 // dialBroker connects to the inter-broker listener of a live broker.
-func (b *broker) dialBroker(ctx context.Context, id cluster.BrokerID) (*wire.ClientConn, error) {
+func (b *storage) dialBroker(ctx context.Context, id cluster.BrokerID) (*wire.ClientConn, error) {
 	e, ok := b.cache.Image().Endpoint(id, b.cfg.InterBrokerListener)
 	if !ok {
 		return nil, fmt.Errorf("broker %d has no live endpoint on listener %s", id, b.cfg.InterBrokerListener)
@@ -429,7 +491,7 @@ func (b *broker) dialBroker(ctx context.Context, id cluster.BrokerID) (*wire.Cli
 	return b.dial(ctx, e.Addr())
 }
 
-func (b *broker) driverOptions() driver.Options {
+func (b *control) driverOptions() driver.Options {
 	dial := b.dialer(b.cfg.ControllerListener())
 	return driver.Options{
 		Config: b.dynamic.Broker(), FileMinISR: b.cfg.MinInSyncReplicas, TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
@@ -441,12 +503,12 @@ func (b *broker) driverOptions() driver.Options {
 }
 
 // serve starts the request server and then the controller, which also sends requests to its own broker.
-func (b *broker) serve(context.Context) error {
+func (b *service) serve(context.Context) error {
 	server, err := wire.NewServer(b.serverConfig())
 	if err != nil {
 		return fmt.Errorf("build request server: %w", err)
 	}
-	b.server = server
+	b.server, b.later.server = server, server
 	b.followConfigs()
 	if b.txnVersion != nil {
 		b.parts.start("transaction version", b.txnVersion.Run)
@@ -469,7 +531,7 @@ func (b *broker) serve(context.Context) error {
 }
 
 // awaitReady waits until the broker can serve clients. If a part of the broker fails first, it returns that error.
-func (b *broker) awaitReady(ctx context.Context) error {
+func (b *service) awaitReady(ctx context.Context) error {
 	if err := b.presence.AwaitAnnounced(ctx, b.parts.failed); err != nil {
 		return err
 	}
@@ -480,8 +542,8 @@ func (b *broker) awaitReady(ctx context.Context) error {
 
 // stop ends everything that was started, also after a failed start.
 func (b *broker) stop() error {
-	if b.presence != nil {
-		b.presence.Stop()
+	if b.service != nil {
+		b.service.presence.Stop()
 	}
 	done := make(chan error, 1)
 	go func() { done <- b.stopInOrder() }()
@@ -496,19 +558,20 @@ func (b *broker) stop() error {
 func (b *broker) stopInOrder() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	if b.logs != nil {
-		b.logs.SyncAhead() // the disk writes while leaderships move
+	m, s := cmp.Or(b.member, &member{}), cmp.Or(b.storage, &storage{})
+	if m.logs != nil {
+		m.logs.SyncAhead() // the disk writes while leaderships move
 	}
 	if b.serving && b.cfg.ControlledShutdownEnable {
 		lifecycle.ControlledShutdown{
-			Config: b.cfg, Registration: b.registration, Controller: b.channel, Cluster: b.cache,
-			LastFetch: b.replicas.LastFollowerFetch, Longest: stopTimeout - stopReserve, Log: b.log,
+			Config: b.cfg, Registration: m.registration, Controller: s.channel, Cluster: s.cache,
+			LastFetch: s.replicas.LastFollowerFetch, Longest: stopTimeout - stopReserve, Log: b.log,
 		}.Run(ctx)
 	}
 	var errs []error
 	began := time.Now()
-	if b.replicas != nil {
-		b.replicas.AnswerFetches()
+	if s.replicas != nil {
+		s.replicas.AnswerFetches()
 	}
 	// The last part to start is the first to stop: web, controller, request server, then the background work that they
 	// use.
@@ -517,23 +580,23 @@ func (b *broker) stopInOrder() error {
 	// A broker that no longer serves removes its registration at once. So the controller elects leaders for its
 	// remaining partitions while it closes its logs. The locks of the log dirs keep its next process out until it is
 	// done.
-	left := b.leave(ctx)
+	left := b.leave(ctx, m.registration)
 	var noting sync.WaitGroup
-	if b.storeWitness != nil {
-		noting.Go(b.storeWitness.Note)
+	if m.storeWitness != nil {
+		noting.Go(m.storeWitness.Note)
 	}
-	if b.replicas != nil {
-		errs = append(errs, b.replicas.CheckpointHighWatermarks())
+	if s.replicas != nil {
+		errs = append(errs, s.replicas.CheckpointHighWatermarks())
 	}
-	if b.logs != nil {
-		if err := b.logs.CloseBeside(ctx, noting.Wait); err != nil {
+	if m.logs != nil {
+		if err := m.logs.CloseBeside(ctx, noting.Wait); err != nil {
 			errs = append(errs, fmt.Errorf("close logs: %w", err))
 		}
 	}
 	errs = append(errs, <-left)
 	logs := time.Since(began) - parts
 	errs = append(errs, b.close.run())
-	if b.logs == nil {
+	if m.logs == nil {
 		return errors.Join(errs...) // the broker did not start to serve, and the error already has the reason
 	}
 	b.log.Info("stopped", "parts", parts, "logs", logs, "rest", time.Since(began)-parts-logs)
@@ -541,14 +604,14 @@ func (b *broker) stopInOrder() error {
 }
 
 // leave removes the registration in the background, and then stops a private store. The channel returns the result.
-func (b *broker) leave(ctx context.Context) <-chan error {
+func (b *broker) leave(ctx context.Context, registration *lifecycle.Registration) <-chan error {
 	left := make(chan error, 1)
 	go func() {
 		var err error
-		if b.registration != nil {
-			err = b.registration.Leave(ctx)
+		if registration != nil {
+			err = registration.Leave(ctx)
 		}
-		if b.coordination != nil && b.coordination.Private {
+		if b.state != nil && b.state.coordination != nil && b.state.coordination.Private {
 			err = errors.Join(err, b.close.run())
 		}
 		left <- err

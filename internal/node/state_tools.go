@@ -22,7 +22,7 @@ func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *s
 	if c.ZooKeeper.Connect != "" {
 		return ExamineZooKeeper(ctx, c.ZooKeeper, log)
 	}
-	b := &broker{cfg: c, log: log}
+	b := &base{cfg: c, log: log}
 	elsewhere, ok := b.etcdElsewhere()
 	if !ok && len(c.Etcd.Cluster) > 0 {
 		elsewhere, ok = memberClients(c.Etcd, log), true

@@ -14,7 +14,7 @@ import (
 )
 
 // bindWeb opens web.listen, if it is set. It runs before the registration, which contains the address.
-func (b *broker) bindWeb(ctx context.Context) error {
+func (b *entrance) bindWeb(ctx context.Context) error {
 	if b.cfg.WebListen == "" {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (b *broker) bindWeb(ctx context.Context) error {
 }
 
 // webURL returns the URL of the web address, or "" if there is none.
-func (b *broker) webURL() string {
+func (b *entrance) webURL() string {
 	if b.webListener == nil {
 		return ""
 	}
@@ -37,7 +37,7 @@ func (b *broker) webURL() string {
 
 // webAdvertised returns the web address for other brokers. If the listener is bound to all addresses of the machine,
 // the host is that of the inter-broker listener. Brokers on the same machine can also reach a loopback address.
-func (b *broker) webAdvertised() string {
+func (b *entrance) webAdvertised() string {
 	if b.webListener == nil {
 		return ""
 	}
@@ -54,7 +54,7 @@ func (b *broker) webAdvertised() string {
 }
 
 // startWeb serves the web address, if there is one.
-func (b *broker) startWeb() error {
+func (b *service) startWeb() error {
 	if b.webListener == nil {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (b *broker) startWeb() error {
 }
 
 // findings returns the doctor's findings that this broker reports.
-func (b *broker) findings() []metrics.Finding {
+func (b *service) findings() []metrics.Finding {
 	var out []metrics.Finding
 	for _, f := range b.admin.Findings() {
 		out = append(out, metrics.Finding{Code: f.Code, Severity: string(f.Severity)})
@@ -87,7 +87,7 @@ func (b *broker) findings() []metrics.Finding {
 }
 
 // databaseFile returns nil if no etcd runs in this process.
-func (b *broker) databaseFile() func() metrics.Database {
+func (b *state) databaseFile() func() metrics.Database {
 	if b.coordination.Database == nil {
 		return nil
 	}
@@ -97,14 +97,14 @@ func (b *broker) databaseFile() func() metrics.Database {
 	}
 }
 
-func (b *broker) stateIsFull() bool { return b.coordination.Full != nil && b.coordination.Full() }
+func (b *state) stateIsFull() bool { return b.coordination.Full != nil && b.coordination.Full() }
 
-func (b *broker) lagReader() lag.Reader {
+func (b *coordinators) lagReader() lag.Reader {
 	return lag.Reader{Groups: b.groups, Logs: b.logs, Topics: b.cache, Dial: b.dialBroker}
 }
 
 // metrics returns the metrics of all parts for /metrics.
-func (b *broker) metrics() prometheus.Gatherer {
+func (b *service) metrics() prometheus.Gatherer {
 	sources := []metrics.Source{
 		metrics.Controller(b.driver),
 		metrics.Coordination(b.stateIsFull, b.databaseFile()),
@@ -135,7 +135,7 @@ func (b *broker) metrics() prometheus.Gatherer {
 }
 
 // consoleClient returns the configuration with which the console connects to this broker.
-func (b *broker) consoleClient() web.Console {
+func (b *service) consoleClient() web.Console {
 	l := b.consoleListener()
 	at := l.net.Addr().(*net.TCPAddr)
 	host := at.IP.String()
@@ -161,7 +161,7 @@ func (b *broker) consoleClient() web.Console {
 }
 
 // consoleListener returns a listener for clients. It prefers one with a login.
-func (b *broker) consoleListener() boundListener {
+func (b *entrance) consoleListener() boundListener {
 	best := b.bound[0]
 	for _, l := range b.bound {
 		forBrokers := len(b.bound) > 1 && (l.name == b.cfg.InterBrokerListener || l.name == b.cfg.ControlPlaneListener)

@@ -98,7 +98,7 @@ func OpenEtcdDir(ctx context.Context, dir string, log *slog.Logger) (*Coordinati
 // OpenEtcd opens the etcd in a broker's configuration for a tool, as the broker would. No broker may use its directory
 // at the same time. OpenEtcd waits for an etcd outside this process for at most the given time.
 func OpenEtcd(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Coordination, error) {
-	b := &broker{cfg: c, log: log}
+	b := &base{cfg: c, log: log}
 	if elsewhere, ok := b.etcdElsewhere(); ok {
 		ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
 		defer cancel()

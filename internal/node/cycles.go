@@ -1,0 +1,63 @@
+package node
+
+import (
+	"klamm/internal/broker/audit"
+	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/coordinator"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	txncoordinator "klamm/internal/broker/txn/coordinator"
+	"klamm/internal/controller/driver"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+)
+
+// cycles has the parts that are called by parts of an earlier group, which they need themselves. Each method is one
+// such call. The constructor of a group fills in its parts, before the earlier part runs and can make the call.
+type cycles struct {
+	replicas  *replica.Manager
+	leftovers *lifecycle.Leftovers
+	groups    *coordinator.Coordinator
+	txns      *txncoordinator.Coordinator
+	driver    *driver.Driver
+	presence  *lifecycle.Presence
+	audit     *audit.Audit
+	server    *wire.Server
+}
+
+// Logs and replicas: replicas keep their records in logs, and go offline when a log fails.
+
+func (c *cycles) logDirFailed(dir string, err error) { c.replicas.OnLogDirFailure(dir, err) }
+
+func (c *cycles) logFailed(tp cluster.TopicPartition, err error) { c.replicas.OnLogFailure(tp, err) }
+
+// Replicas and coordinators: coordinators write to replicas, and run where these lead.
+
+func (c *cycles) leadershipChanged(elected, resigned []replica.PartitionEpoch) {
+	c.groups.LeadershipChanged(elected, resigned)
+	c.txns.LeadershipChanged(elected, resigned)
+}
+
+func (c *cycles) partitionsRemoved(removed metadata.Changes) { c.groups.PartitionsRemoved(removed) }
+
+// Trash and groups: groups put the offsets of a deleted topic into the trash, and get them back with the topic.
+func (c *cycles) restoreOffsets(partition int32, offsets []group.DroppedOffset, done func(bool)) {
+	c.groups.RestoreOffsets(partition, offsets, done)
+}
+
+// Trash and audit: the audit writes to a topic, and the trash notes its own removals there.
+func (c *cycles) noteChange(change klammapi.Change) { c.audit.Note(change) }
+
+// Registration and presence: the broker's presence and its leftovers belong to one registration.
+func (c *cycles) registeredAgain() {
+	c.presence.RegisteredAgain()
+	c.leftovers.RegisteredAgain()
+}
+
+// Controller and its chores: the tokens and the trash have work that only the controller's broker does.
+func (c *cycles) isController() bool { return c.driver.IsActive() }
+
+// Transactions and server: the server passes requests to the coordinator, whose version producers read on connecting.
+func (c *cycles) reconnectProducers() { c.server.ReconnectProducers() }
