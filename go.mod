@@ -2,6 +2,9 @@ module klamm
 
 go 1.26.0
 
+// Some authorities have certificates with a negative serial number, and Java accepts them.
+godebug x509negativeserial=1
+
 require (
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/cockroachdb/datadriven v1.0.2

@@ -147,6 +147,9 @@ func (a *access) secureListeners(parts *supervisor) error {
 			if s.mapper, err = certs.ParseMapper(c.TLS.PrincipalRules); err != nil {
 				return fmt.Errorf("listener %s: ssl.principal.mapping.rules: %w", l.Name, err)
 			}
+			for _, text := range s.mapper.Ignored {
+				a.log.Warn("ignoring a part of ssl.principal.mapping.rules that is neither DEFAULT nor RULE:pattern/replacement/", "listener", l.Name, "text", text)
+			}
 		}
 		if c.SASL != nil {
 			s.login = c.SASL

@@ -152,7 +152,7 @@ func (s *jaasScanner) missing(what string) error {
 	return fmt.Errorf("%s is missing", what)
 }
 
-// next reads a token. isValue tells that it follows an equals sign.
+// next reads a token. isValue is true if it follows an equals sign.
 func (s *jaasScanner) next(isValue bool) {
 	s.skip(isValue && s.lenient)
 	s.start, s.value = s.at, ""

@@ -4,6 +4,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +60,7 @@ func Open(listener string, cfg *config.TLS, log *slog.Logger) (*Source, error) {
 // stay in use, and the error names the file or setting that is wrong.
 func (s *Source) Reconfigure(cfg *config.TLS) error {
 	files := look(cfg)
-	m, err := read(cfg)
+	m, err := read(cfg, s.warn)
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", s.name, err)
 	}
@@ -101,7 +103,7 @@ func (s *Source) fresh() *material {
 	if slices.Equal(files, known) {
 		return s.current.Load()
 	}
-	m, err := read(cfg)
+	m, err := read(cfg, s.warn)
 	switch {
 	case !s.replace(cfg, files, m): // Reconfigure was faster
 	case err != nil:
@@ -145,8 +147,10 @@ func look(cfg *config.TLS) []fileState {
 	return out
 }
 
-func read(cfg *config.TLS) (*material, error) {
-	key, err := readKey(cfg)
+func (s *Source) warn(message string) { s.log.Warn(message, "listener", s.name) }
+
+func read(cfg *config.TLS, warn func(string)) (*material, error) {
+	keys, err := readKeys(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -154,13 +158,13 @@ func read(cfg *config.TLS) (*material, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := clientConfig(cfg, revoked)
+	client, err := clientConfig(cfg, revoked, warn)
 	if err != nil {
 		return nil, err
 	}
-	client.Certificates = []tls.Certificate{*key}
+	client.Certificates = keys
 	server := &tls.Config{
-		GetCertificate: inTurns(*key), ClientCAs: client.RootCAs,
+		GetCertificate: inTurns(keys...), ClientCAs: client.RootCAs,
 		MinVersion: client.MinVersion, MaxVersion: client.MaxVersion, CipherSuites: client.CipherSuites,
 		ClientAuth: map[string]tls.ClientAuthType{"required": tls.RequireAndVerifyClientCert, "requested": tls.VerifyClientCertIfGiven}[cfg.ClientAuth],
 	}
@@ -186,33 +190,49 @@ func verifyChain(cs tls.ConnectionState, trusted *x509.CertPool, revoked revocat
 	return revoked.checkChains(chains)
 }
 
-// versions turns ssl.enabled.protocols into a range. Versions below 1.2 are not safe.
-func versions(names []string) (lowest, highest uint16, err error) {
+// versions turns ssl.enabled.protocols into a range. The list has choices, so it is enough that klamm has one of them.
+func versions(names []string, warn func(string)) (lowest, highest uint16, err error) {
 	known := map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
-	for _, n := range names {
-		v, ok := known[n]
-		if !ok {
-			return 0, 0, fmt.Errorf("ssl.enabled.protocols: %s is not supported, TLSv1.2 and TLSv1.3 are", n)
-		}
-		if lowest == 0 || v < lowest {
-			lowest = v
-		}
-		highest = max(highest, v)
+	if len(names) == 0 { // as in Kafka
+		return tls.VersionTLS12, tls.VersionTLS13, nil
 	}
+	var lacking []string
+	for _, n := range names {
+		if v, ok := known[n]; ok {
+			lowest, highest = min(cmp.Or(lowest, v), v), max(highest, v)
+		} else {
+			lacking = append(lacking, n)
+		}
+	}
+	message := "ssl.enabled.protocols: " + strings.Join(lacking, ", ") + " is not supported, TLSv1.2 and TLSv1.3 are"
 	if lowest == 0 {
-		return 0, 0, errors.New("ssl.enabled.protocols: at least one is needed")
+		return 0, 0, errors.New(message)
+	}
+	if lacking != nil {
+		warn(message)
 	}
 	return lowest, highest, nil
 }
 
-func cipherSuites(names []string) ([]uint16, error) {
+// cipherSuites returns those of ssl.cipher.suites that klamm has: Go's, without RC4 and 3DES, which Java refuses, too.
+func cipherSuites(names []string, warn func(string)) ([]uint16, error) {
+	all := slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites())
 	var out []uint16
+	var lacking []string
 	for _, n := range names {
-		i := slices.IndexFunc(tls.CipherSuites(), func(c *tls.CipherSuite) bool { return c.Name == n })
-		if i < 0 {
-			return nil, fmt.Errorf("ssl.cipher.suites: %s is not supported", n)
+		i := slices.IndexFunc(all, func(c *tls.CipherSuite) bool { return c.Name == n })
+		if i < 0 || strings.Contains(n, "_RC4_") || strings.Contains(n, "_3DES_") {
+			lacking = append(lacking, n)
+		} else {
+			out = append(out, all[i].ID)
 		}
-		out = append(out, tls.CipherSuites()[i].ID)
+	}
+	message := "ssl.cipher.suites: " + strings.Join(lacking, ", ") + " is not supported"
+	if lacking != nil && out == nil {
+		return nil, errors.New(message + ": add a suite such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, or remove the key")
+	}
+	if lacking != nil {
+		warn(message + "; the other suites are used")
 	}
 	return out, nil
 }

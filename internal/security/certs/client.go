@@ -13,31 +13,29 @@ func Client(cfg *config.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := clientConfig(cfg, revoked)
+	c, err := clientConfig(cfg, revoked, func(string) {}) // a handshake that needs what was left out reports it
 	if err != nil {
 		return nil, err
 	}
 	if cfg.KeyStore.Location != "" || cfg.Key != "" {
-		key, err := readKey(cfg)
-		if err != nil {
+		if c.Certificates, err = readKeys(cfg); err != nil {
 			return nil, err
 		}
-		c.Certificates = []tls.Certificate{*key}
 	}
 	return c, nil
 }
 
 // clientConfig returns the configuration of connections to servers, without a certificate of this side.
-func clientConfig(cfg *config.TLS, revoked revocations) (*tls.Config, error) {
-	trusted, err := readTrusted(cfg)
+func clientConfig(cfg *config.TLS, revoked revocations, warn func(string)) (*tls.Config, error) {
+	trusted, err := readTrusted(cfg, warn)
 	if err != nil {
 		return nil, err
 	}
-	lowest, highest, err := versions(cfg.Protocols)
+	lowest, highest, err := versions(cfg.Protocols, warn)
 	if err != nil {
 		return nil, err
 	}
-	ciphers, err := cipherSuites(cfg.CipherSuites)
+	ciphers, err := cipherSuites(cfg.CipherSuites, warn)
 	if err != nil {
 		return nil, err
 	}

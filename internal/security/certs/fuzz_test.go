@@ -43,8 +43,8 @@ func FuzzStores(f *testing.F) {
 			t.Fatal(err)
 		}
 		store := config.Store{Location: path, Password: password}
-		_, _ = readKey(&config.TLS{KeyStore: store, KeyPassword: password})
-		_, _ = readTrusted(&config.TLS{TrustStore: store})
+		_, _ = readKeys(&config.TLS{KeyStore: store, KeyPassword: password})
+		_, _ = readTrusted(&config.TLS{TrustStore: store}, func(string) {})
 		_, _ = readRevoked(path)
 	})
 }

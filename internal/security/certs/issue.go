@@ -56,11 +56,11 @@ func OpenAuthority(dir string) (*Authority, error) {
 }
 
 func (a *Authority) read() error {
-	certPEM, err := os.ReadFile(filepath.Join(a.dir, authorityCert))
+	certPEM, err := ReadPEM(filepath.Join(a.dir, authorityCert))
 	if err != nil {
 		return err
 	}
-	keyPEM, err := os.ReadFile(filepath.Join(a.dir, authorityKey))
+	keyPEM, err := ReadPEM(filepath.Join(a.dir, authorityKey))
 	if err != nil {
 		return err
 	}

@@ -5,65 +5,57 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
-	"klamm/internal/base/lazy"
+	"klamm/internal/base/javaregexp"
 )
 
 // Mapper maps the subject of a client's certificate to a principal by ssl.principal.mapping.rules.
-type Mapper struct{ rules []mappingRule }
+type Mapper struct {
+	// Ignored has the parts of the setting that are no rules. Kafka passes over them, too.
+	Ignored []string
+	rules   []mappingRule
+}
 
 // mappingRule maps the subjects that match its pattern. Without a pattern it is DEFAULT, which returns the subject
 // unchanged.
 type mappingRule struct {
-	pattern     *regexp.Regexp
+	pattern     *javaregexp.Pattern
 	replacement string
 	fold        byte // 'L', 'U' or 0
 }
 
-var groupReference = lazy.Regexp(`\$(\d+)`)
-
 // ParseMapper parses the rules: DEFAULT, or RULE:pattern/replacement/ with L or U behind, separated by commas.
 func ParseMapper(text string) (*Mapper, error) {
 	m := &Mapper{}
-	for rest := strings.TrimSpace(text); rest != ""; {
-		if after, ok := strings.CutPrefix(rest, "DEFAULT"); ok {
-			m.rules, rest = append(m.rules, mappingRule{}), after
-		} else if after, ok := strings.CutPrefix(rest, "RULE:"); ok {
-			rule, after, err := parseRule(after)
+	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
+		after, isRule := strings.CutPrefix(rest, "RULE:")
+		pattern, after, _ := cutSlash(after)
+		replacement, after, complete := cutSlash(after)
+		if isRule = isRule && complete; isRule {
+			compiled, err := javaregexp.Compile(pattern)
 			if err != nil {
-				return nil, err
+				return nil, fmt.Errorf("rule %s: %w", pattern, err)
 			}
-			m.rules, rest = append(m.rules, rule), after
-		} else {
-			return nil, fmt.Errorf("%q begins with neither RULE: nor DEFAULT", rest)
+			rule := mappingRule{pattern: compiled, replacement: replacement}
+			if rest = after; rest != "" && (rest[0] == 'L' || rest[0] == 'U') {
+				rule.fold, rest = rest[0], rest[1:]
+			}
+			m.rules = append(m.rules, rule)
 		}
-		rest = strings.TrimSpace(rest)
-		if rest != "" && rest[0] != ',' {
-			return nil, fmt.Errorf("%q follows a rule without a comma", rest)
+		var other string
+		other, rest, _ = strings.Cut(rest, ",")
+		if other = strings.TrimSpace(other); other == "DEFAULT" && !isRule {
+			m.rules = append(m.rules, mappingRule{})
+		} else if other != "" {
+			m.Ignored = append(m.Ignored, other)
 		}
-		rest = strings.TrimSpace(strings.TrimPrefix(rest, ","))
+	}
+	if m.rules == nil && m.Ignored != nil {
+		return nil, fmt.Errorf("%q is neither DEFAULT nor of the form RULE:pattern/replacement/", m.Ignored[0])
 	}
 	return m, nil
-}
-
-func parseRule(text string) (rule mappingRule, rest string, err error) {
-	pattern, text, ok := cutSlash(text)
-	replacement, text, ok2 := cutSlash(text)
-	if !ok || !ok2 {
-		return rule, "", errors.New("a rule has the form RULE:pattern/replacement/")
-	}
-	if rule.pattern, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
-		return rule, "", fmt.Errorf("rule %q: %w", pattern, err)
-	}
-	rule.replacement = groupReference().ReplaceAllString(replacement, `$${$1}`)
-	if text != "" && (text[0] == 'L' || text[0] == 'U') {
-		rule.fold, text = text[0], text[1:]
-	}
-	return rule, text, nil
 }
 
 // cutSlash cuts at the first slash that has no backslash before it.
@@ -85,10 +77,10 @@ func (m *Mapper) Name(subject string) (string, error) {
 		if r.pattern == nil {
 			return subject, nil
 		}
-		if !r.pattern.MatchString(subject) {
+		if !r.pattern.Matches(subject) {
 			continue
 		}
-		name := r.pattern.ReplaceAllString(subject, r.replacement)
+		name := r.pattern.Replace(subject, r.replacement, true)
 		switch r.fold {
 		case 'L':
 			name = strings.ToLower(name)
@@ -161,8 +153,9 @@ func printAttribute(a attribute) string {
 
 func escapeValue(s string) string {
 	var b strings.Builder
+	first, end := len(s)-len(strings.TrimLeft(s, " \r")), len(strings.TrimRight(s, " \r"))
 	for i, r := range s {
-		if strings.ContainsRune(`,+"\<>;`, r) || r == '#' && i == 0 || r == ' ' && (i == 0 || i == len(s)-1) {
+		if strings.ContainsRune(`,=+<>#;"\`, r) || i < first || i >= end {
 			b.WriteByte('\\')
 		}
 		b.WriteRune(r)

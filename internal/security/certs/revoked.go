@@ -22,13 +22,18 @@ func readRevoked(path string) (revocations, error) {
 	if err != nil {
 		return nil, fmt.Errorf("klamm.ssl.crl.location: %w", err)
 	}
-	lists := pemBlocks(data, "X509 CRL")
-	if block, _ := pem.Decode(data); block == nil {
-		lists = [][]byte{data}
+	blocks := []pem.Block{{Type: "X509 CRL", Bytes: data}}
+	if isPEM(data) {
+		if blocks, err = parsePEM(data); err != nil {
+			return nil, fmt.Errorf("klamm.ssl.crl.location %s: %w", path, err)
+		}
 	}
 	r := revocations{}
-	for _, der := range lists {
-		list, err := x509.ParseRevocationList(der)
+	for _, b := range blocks {
+		if b.Type != "X509 CRL" {
+			continue
+		}
+		list, err := x509.ParseRevocationList(b.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("klamm.ssl.crl.location %s: %w", path, err)
 		}

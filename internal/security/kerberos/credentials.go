@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/iana/nametype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
@@ -40,8 +39,8 @@ func ticketOf(r messages.KDCRepFields) ticket {
 // open returns a client of the KDC. It also returns the ticket-granting ticket of a ticket cache. With a keytab, that
 // ticket has only the client's name and realm.
 func (c Credentials) open() (*kdcClient, ticket, error) {
-	realms, err := config.Load(cmp.Or(c.Realms, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
-	if _, isIgnored := errors.AsType[config.UnsupportedDirective](err); err != nil && !isIgnored {
+	realms, err := readRealms(cmp.Or(c.Realms, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf"))
+	if err != nil {
 		return nil, ticket{}, fmt.Errorf("read krb5.conf (KRB5_CONFIG can name another file): %w", err)
 	}
 	name, realm := types.ParseSPNString(c.Principal)

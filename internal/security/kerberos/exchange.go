@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
+	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 )
@@ -106,7 +108,7 @@ func (e *Exchange) acceptTicket(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := req.Verify(keys, clockSkew, types.HostAddress{}, nil); err != nil {
+	if err := e.a.verify(&req, keys); err != nil {
 		return nil, fmt.Errorf("the client's ticket: %w", err)
 	}
 	auth, ticket := &req.Authenticator, &req.Ticket.DecryptedEncPart
@@ -132,6 +134,28 @@ func (e *Exchange) acceptTicket(message []byte) ([]byte, error) {
 		return proof(auth, ticket.Key)
 	}
 	return e.offerLayers()
+}
+
+// verify decrypts and checks a ticket. As in Java, every key of the principal is tried, because people choose the
+// version numbers in keytabs, and the addresses in a ticket do not matter, because networks translate them.
+func (a *Acceptor) verify(req *messages.APReq, keys *keytab.Keytab) error {
+	for _, k := range keys.Entries {
+		if k.Principal.Realm != a.realm || !slices.Equal(k.Principal.Components, a.service.NameString) ||
+			k.Key.KeyType != req.Ticket.EncPart.EType || req.Ticket.Decrypt(k.Key) != nil {
+			continue
+		}
+		var from types.HostAddress
+		if named := req.Ticket.DecryptedEncPart.CAddr; len(named) > 0 {
+			from = named[0]
+		}
+		only := keytab.New()
+		k.KVNO = uint32(req.Ticket.EncPart.KVNO)
+		only.Entries = append(only.Entries, k)
+		_, err := req.Verify(only, clockSkew, from, nil)
+		return err
+	}
+	return fmt.Errorf("no key in %s decrypts it (version %d, encryption type %d): export the keys of %s again",
+		a.keytab, req.Ticket.EncPart.KVNO, req.Ticket.EncPart.EType, a.principal)
 }
 
 // wraps reports whether messages under a key have the form of RFC 4121. Older ciphers have another one.

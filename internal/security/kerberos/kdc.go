@@ -63,6 +63,7 @@ func (k *kdcClient) logIn(name types.PrincipalName, realm string) (ticket, error
 	if err != nil {
 		return ticket{}, err
 	}
+	reply.EncPart.KVNO = 0 // use the newest key, whatever number the keytab has for it
 	if ok, err := reply.Verify(k.realms, credentials.NewFromPrincipalName(name, realm).WithKeytab(k.keys), req); !ok {
 		return ticket{}, fmt.Errorf("the answer does not match the request or the keytab: %w", err)
 	}
@@ -127,6 +128,7 @@ func (k *kdcClient) serviceTicket(granting ticket, service types.PrincipalName) 
 		if err := reply.DecryptEncPart(granting.key); err != nil {
 			return ticket{}, err
 		}
+		req.ReqBody.Addresses = reply.DecryptedEncPart.CAddr // the KDC copies them from the ticket of kinit
 		if ok, err := reply.Verify(k.realms, req); !ok {
 			return ticket{}, fmt.Errorf("the answer does not match the request: %w", err)
 		}

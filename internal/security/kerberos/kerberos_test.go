@@ -9,8 +9,11 @@ import (
 	"testing"
 	"time"
 
+	forked "github.com/jcmturner/gofork/encoding/asn1"
+	"github.com/jcmturner/gokrb5/v8/asn1tools"
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/gssapi"
+	"github.com/jcmturner/gokrb5/v8/iana/asnAppTag"
 	"github.com/jcmturner/gokrb5/v8/iana/chksumtype"
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
@@ -61,6 +64,7 @@ type client struct {
 	life                    time.Duration
 	mutual                  bool
 	layer                   []byte // its answer to the server's offer
+	change                  func(*messages.Ticket)
 
 	session, sub types.EncryptionKey
 	sent         types.Authenticator
@@ -79,6 +83,9 @@ func (c *client) ticket(t testing.TB) []byte {
 	ticket, session, err := messages.NewTicket(name, testRealm, to, testRealm, types.NewKrbFlags(), keysOf(t, c.service, c.password), cipher, 1, now.Add(-2*time.Hour), now.Add(-2*time.Hour),
 		now.Add(c.life), now.Add(c.life))
 	noError(t, err)
+	if c.change != nil {
+		c.change(&ticket)
+	}
 	c.session = session
 	c.sent, err = types.NewAuthenticator(testRealm, name)
 	noError(t, err)
@@ -162,6 +169,23 @@ func TestAClientLogsInWithATicket(t *testing.T) {
 				t.Errorf("mutual %v, as %q: user %q, %v", mutual, name, user, err)
 			}
 		}
+	}
+}
+
+func TestTicketsWithAddressesOrAnotherKeyVersionAreAccepted(t *testing.T) {
+	c, key := newClient(), keysOf(t, service, "secret").Entries[0].Key
+	c.change = func(ticket *messages.Ticket) {
+		noError(t, ticket.Decrypt(key))
+		part := ticket.DecryptedEncPart
+		part.CAddr = types.HostAddresses{{AddrType: 2, Address: []byte{192, 0, 2, 1}}}
+		plain, err := forked.Marshal(part)
+		noError(t, err)
+		ticket.EncPart, err = crypto.GetEncryptedData(asn1tools.AddASNAppTag(plain, asnAppTag.EncTicketPart), key, keyusage.KDC_REP_TICKET, 7)
+		noError(t, err)
+		ticket.DecryptedEncPart = messages.EncTicketPart{}
+	}
+	if user, err := c.login(t, acceptor(t)); user != "alice" || err != nil {
+		t.Errorf("user %q, %v", user, err)
 	}
 }
 

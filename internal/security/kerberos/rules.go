@@ -2,20 +2,20 @@ package kerberos
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"klamm/internal/base/javaregexp"
 	"klamm/internal/base/lazy"
 )
 
 // rule maps principals to user names (Kafka: KerberosRule). Without a format it is DEFAULT: the first component of a
 // principal of the broker's own realm.
 type rule struct {
-	components  int            // a principal with another number of components does not match
-	format      string         // with $0 for the realm and $1, $2 for the components
-	match       *regexp.Regexp // of the whole formatted text; nil for all
-	from        *regexp.Regexp // replaced by to; nil for nothing
+	components  int                 // a principal with another number of components does not match
+	format      string              // with $0 for the realm and $1, $2 for the components
+	match       *javaregexp.Pattern // of the whole formatted text; nil for all
+	from        *javaregexp.Pattern // replaced by to; nil for nothing
 	to          string
 	all         bool // replace every match of from, not only the first
 	fold        string
@@ -24,9 +24,8 @@ type rule struct {
 }
 
 var (
-	ruleForm       = lazy.Regexp(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?$`)
-	parameter      = lazy.Regexp(`\$(\d)`)
-	groupReference = lazy.Regexp(`\$(\d+)`)
+	ruleForm  = lazy.Regexp(`^RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?$`)
+	parameter = lazy.Regexp(`\$(\d)`)
 )
 
 func parseRule(text string) (rule, error) {
@@ -38,16 +37,16 @@ func parseRule(text string) (rule, error) {
 	if m == nil {
 		return rule{}, fmt.Errorf("rule %q is neither DEFAULT nor RULE:[n:format](pattern)s/from/to/", text)
 	}
-	r := rule{isRule: true, description: text, format: m[2], to: groupReference().ReplaceAllString(m[5], `$${$1}`), all: m[6] != "", fold: m[7]}
+	r := rule{isRule: true, description: text, format: m[2], to: m[5], all: m[6] != "", fold: m[7]}
 	r.components, _ = strconv.Atoi(m[1])
 	var err error
 	if m[3] != "" {
-		if r.match, err = regexp.Compile(`^(?:` + m[3] + `)$`); err != nil {
+		if r.match, err = javaregexp.Compile(m[3]); err != nil {
 			return rule{}, fmt.Errorf("rule %q: %w", text, err)
 		}
 	}
 	if m[4] != "" {
-		if r.from, err = regexp.Compile(m[4]); err != nil {
+		if r.from, err = javaregexp.Compile(m[4]); err != nil {
 			return rule{}, fmt.Errorf("rule %q: %w", text, err)
 		}
 	}
@@ -69,11 +68,11 @@ func (r rule) apply(components []string, realm, ownRealm string) (string, bool) 
 		}
 		return ""
 	})
-	if r.match != nil && !r.match.MatchString(name) {
+	if r.match != nil && !r.match.Matches(name) {
 		return "", false
 	}
 	if r.from != nil {
-		name = r.replace(name)
+		name = r.from.Replace(name, r.to, r.all)
 	}
 	switch r.fold {
 	case "L":
@@ -82,17 +81,6 @@ func (r rule) apply(components []string, realm, ownRealm string) (string, bool) 
 		name = strings.ToUpper(name)
 	}
 	return name, true
-}
-
-func (r rule) replace(name string) string {
-	if r.all {
-		return r.from.ReplaceAllString(name, r.to)
-	}
-	at := r.from.FindStringSubmatchIndex(name)
-	if at == nil {
-		return name
-	}
-	return name[:at[0]] + string(r.from.ExpandString(nil, r.to, name, at)) + name[at[1]:]
 }
 
 // userName maps a principal by the first rule that applies. A name with @ or / would look like a principal in access

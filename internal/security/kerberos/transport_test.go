@@ -36,7 +36,7 @@ func serveTCP(t *testing.T, answer string) string {
 
 // realmAt returns the text of a krb5.conf that allows only TCP.
 func realmAt(addrs ...string) string {
-	return "[libdefaults]\nudp_preference_limit = 1\n[realms]\n" + testRealm + " = {\nkdc = " + strings.Join(addrs, "\nkdc = ") + "\n}\n"
+	return "[libdefaults]\ndns_lookup_kdc = false\nudp_preference_limit = 1\n[realms]\n" + testRealm + " = {\nkdc = " + strings.Join(addrs, "\nkdc = ") + "\n}\n"
 }
 
 // The first four bytes of an answer are its length, and nothing proves who has sent them.

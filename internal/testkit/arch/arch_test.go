@@ -29,6 +29,7 @@ var allowedImports = map[string][]string{
 	"base/panics":                {},
 	"base/lazy":                  {},
 	"base/spelling":              {},
+	"base/javaregexp":            {},
 	"base/textfile":              {},
 	"base/startup":               {},
 	"protocol/cluster":           {},
@@ -92,8 +93,8 @@ var allowedImports = map[string][]string{
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore"},
 
 	"security/acl":        {},
-	"security/certs":      {"base/textfile", "protocol/config", "base/connlimit"},
-	"security/kerberos":   {"base/textfile"},
+	"security/certs":      {"base/javaregexp", "base/textfile", "protocol/config", "base/connlimit"},
+	"security/kerberos":   {"base/javaregexp", "base/textfile"},
 	"security/sasl":       {"protocol/cluster", "protocol/wire", "security/kerberos", "security/scram"},
 	"security/oauth":      {"base/textfile"},
 	"security/scram":      {},

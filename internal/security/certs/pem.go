@@ -1,0 +1,93 @@
+package certs
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/pem"
+	"strings"
+
+	"klamm/internal/base/lazy"
+	"klamm/internal/base/textfile"
+)
+
+func isPEM(data []byte) bool {
+	return !isJKS(data) && (bytes.Contains(data, []byte("-BEGIN ")) || textfile.Encoding(data) != "")
+}
+
+var (
+	pemBorder = lazy.Regexp(`-+(BEGIN|END)\s+([A-Z0-9 ]+?)\s*-+`)
+	pemHeader = lazy.Regexp(`(?m)^[ \t]*[A-Za-z-]+:.*$`)
+)
+
+// parsePEM returns the blocks in a text. As in Kafka, any white space separates the parts, because a setting that goes
+// over several lines is one line. The characters \n do so, too, since variables often have them.
+func parsePEM(data []byte) ([]pem.Block, error) {
+	text, err := textfile.Decode("", data)
+	if err != nil {
+		return nil, err
+	}
+	var out []pem.Block
+	borders := pemBorder().FindAllStringSubmatchIndex(text, -1)
+	for ; len(borders) > 0; borders = borders[2:] {
+		begin := borders[0]
+		kind := text[begin[4]:begin[5]]
+		fault := func(cause string) error {
+			return textfile.Errorf("", textfile.LineAt(text, begin[0]), "the %s %s", kind, cause)
+		}
+		if text[begin[2]] != 'B' {
+			return nil, fault("has no BEGIN line")
+		}
+		if len(borders) == 1 || text[borders[1][2]] != 'E' {
+			return nil, fault("has no END line (in a properties file, each line of a value but the last ends with a backslash)")
+		}
+		body := text[begin[1]:borders[1][0]]
+		if strings.Contains(body, "Proc-Type:") {
+			return nil, fault("has the old encryption of OpenSSL: convert it with openssl pkcs8 -topk8")
+		}
+		body = strings.NewReplacer(`\n`, "", `\r`, "").Replace(pemHeader().ReplaceAllString(body, ""))
+		der, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(strings.Join(strings.Fields(body), ""), "="))
+		if err != nil {
+			return nil, fault("is damaged: it has characters that do not belong into PEM, or some are missing")
+		}
+		out = append(out, pem.Block{Type: kind, Bytes: der})
+	}
+	return out, nil
+}
+
+// parsePEMStore returns all certificates as trusted, and as the chain of the first key.
+func parsePEMStore(data []byte) (*store, error) {
+	blocks, err := parsePEM(data)
+	s := &store{}
+	for _, b := range blocks {
+		switch {
+		case strings.HasSuffix(b.Type, "CERTIFICATE"):
+			if e, err := parseBER(b.Bytes); err == nil { // in a TRUSTED CERTIFICATE, its uses follow
+				b.Bytes = e.raw
+			}
+			s.trusted = append(s.trusted, b.Bytes)
+		case strings.HasSuffix(b.Type, "PRIVATE KEY") && s.keys == nil:
+			s.keys = []keyEntry{{key: b.Bytes}}
+		}
+	}
+	if s.keys != nil {
+		s.keys[0].chain = s.trusted
+	}
+	return s, err
+}
+
+// ReadPEM returns the blocks of a file, in the strict form that Go's libraries need.
+func ReadPEM(path string) ([]byte, error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	blocks, err := parsePEM([]byte(text))
+	if err != nil {
+		return nil, &textfile.Error{Name: path, Err: err}
+	}
+	var out []byte
+	for _, b := range blocks {
+		out = append(out, pem.EncodeToMemory(&b)...)
+	}
+	return out, nil
+}
