@@ -12,17 +12,16 @@ import (
 func (b *service) adminOptions() admin.Options {
 	c := b.cfg
 	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
-		Web: b.webAdvertised(), APIs: b.table}
+		Web: b.webAdvertised(), ConsoleURL: b.consoleURL(), APIs: b.table}
 	for _, l := range b.bound {
 		self.Listeners = append(self.Listeners, admin.Listener{Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
 	}
 	return admin.Options{
 		Broker: self,
 		Coordination: admin.Coordination{
-			Name:         b.coordination.Name,
-			Full:         b.coordination.Full,
-			SteppedAside: b.coordination.SteppedAside,
-			Members:      func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
+			Name:    b.coordination.Name,
+			Status:  b.storeStatus,
+			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
 		},
 		Config:      b.dynamic,
 		Memory:      b.memory,

@@ -20,6 +20,8 @@ func (b *state) printBanner(w io.Writer) {
 	web := b.webURL()
 	if web == "" {
 		web = "off"
+	} else if console := b.consoleURL(); console != "" {
+		web += " (console at " + console + ")"
 	}
 	fmt.Fprintf(w, "klamm %s is ready after %v\n", b.opts.Version, time.Since(b.started).Round(time.Millisecond))
 	for _, row := range [][2]string{

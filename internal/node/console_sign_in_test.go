@@ -30,6 +30,10 @@ type identityProvider struct {
 	wrongNonce       atomic.Bool
 	codes            atomic.Int32 // exchanged for tokens
 	brief            atomic.Bool  // access tokens of a sign-in have expired, and must be refreshed
+	scope            atomic.Value // of the last request
+	foreign          atomic.Bool  // access tokens are for the provider's own services, unless a scope names the brokers
+	revoked          atomic.Bool  // refresh tokens are refused
+	fleeting         atomic.Bool  // refreshed tokens expire so soon that each use refreshes them again
 	refreshed        atomic.Int32
 }
 
@@ -72,14 +76,19 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 		if q.Get("client_id") != "console" || q.Get("code_challenge_method") != "S256" {
 			t.Errorf("the console asks for %s", r.URL)
 		}
+		p.scope.Store(q.Get("scope"))
 		p.nonce.Store(q.Get("nonce"))
 		p.challenge.Store(q.Get("code_challenge"))
 		http.Redirect(w, r, q.Get("redirect_uri")+"?code=c&state="+url.QueryEscape(q.Get("state")), http.StatusFound)
 	})
 	mux.HandleFunc("POST /token", func(w http.ResponseWriter, r *http.Request) {
-		if r.PostFormValue("grant_type") == "refresh_token" && r.PostFormValue("refresh_token") == "again" {
+		if r.PostFormValue("grant_type") == "refresh_token" && r.PostFormValue("refresh_token") == "again" && !p.revoked.Load() {
 			p.refreshed.Add(1)
-			answer(w, map[string]any{"access_token": token("kafka", nil), "token_type": "Bearer", "expires_in": 3600})
+			claims := map[string]any{}
+			if p.fleeting.Load() {
+				claims["exp"] = time.Now().Add(8 * time.Second).Unix()
+			}
+			answer(w, map[string]any{"access_token": token("kafka", claims), "token_type": "Bearer", "expires_in": 3600})
 			return
 		}
 		sum := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
@@ -95,6 +104,9 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 		access, life := token("kafka", nil), 3600
 		if p.brief.Load() {
 			access, life = token("kafka", map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}), 1
+		}
+		if p.foreign.Load() && !strings.Contains(p.scope.Load().(string), "api://kafka") {
+			access += "AA" // only the provider can verify it
 		}
 		answer(w, map[string]any{"access_token": access, "refresh_token": "again", "id_token": token("console", map[string]any{"nonce": nonce}), "token_type": "Bearer", "expires_in": life})
 	})
@@ -129,16 +141,16 @@ func visit(t *testing.T, c *http.Client, address string) (status int, body strin
 }
 
 // startWithLogins starts a broker whose clients log in. anna may see the topic orders, and nobody the topic salaries.
-func startWithLogins(t *testing.T, p *identityProvider) *running {
+func startWithLogins(t *testing.T, p *identityProvider, more ...map[string]string) *running {
 	t.Helper()
-	r := start(t, configure(t, t.TempDir(), map[string]string{
+	r := start(t, configure(t, t.TempDir(), with(map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SSO://127.0.0.1:0", "listener.security.protocol.map": "SSO:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		"inter.broker.listener.name": "PLAINTEXT", "listener.name.sso.sasl.enabled.mechanisms": "OAUTHBEARER,PLAIN",
 		"listener.name.sso.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_anna="anna's secret";`,
 		"sasl.oauthbearer.jwks.endpoint.url":       p.URL + "/keys", "sasl.oauthbearer.expected.audience": "kafka",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
 		"web.oidc.issuer": p.URL, "web.oidc.client.id": "console",
-	}))
+	}, with(more...))))
 	adm := kadm.NewClient(r.client(t))
 	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, "orders", "salaries"); err != nil {
 		t.Fatal(err)
@@ -193,6 +205,44 @@ func TestPeopleSignInAtAProvider(t *testing.T) {
 	}
 	if _, body := visit(t, other, r.web+"/topics"); strings.Contains(body, "/topics/orders") {
 		t.Error("a refused sign-in shows topics")
+	}
+}
+
+// Entra ID and Okta's org server issue access tokens that look like JWTs, but that nobody else can verify.
+func TestPeopleSignInAtAProviderWhoseAccessTokensAreItsOwn(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	p.foreign.Store(true)
+	const audience = "sasl.oauthbearer.expected.audience"
+	for _, c := range []struct {
+		settings map[string]string
+		scope    string
+		status   int
+	}{
+		{map[string]string{audience: "console"}, "openid profile", http.StatusOK},
+		{map[string]string{audience: "console", "web.oidc.token": "access"}, "openid profile", http.StatusForbidden},
+		{map[string]string{"web.oidc.scopes": "offline_access api://kafka/use, openid"}, "openid offline_access api://kafka/use", http.StatusOK},
+	} {
+		r, person := startWithLogins(t, p, c.settings), browser(t)
+		if status, _ := visit(t, person, r.web+"/login/provider"); status != c.status || p.scope.Load() != c.scope {
+			t.Errorf("%v: status %d with scope %q\n%s", c.settings, status, p.scope.Load(), r.log)
+		} else if status == http.StatusOK {
+			wantAnna(t, r, person)
+		}
+	}
+}
+
+func TestASessionWhoseTokenCannotBeRenewedLeadsToTheSignIn(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	p.brief.Store(true)
+	p.fleeting.Store(true)
+	r, c := startWithLogins(t, p), browser(t)
+	visit(t, c, r.web+"/login/provider")
+	wantAnna(t, r, c)
+	p.revoked.Store(true)
+	if status, body := visit(t, c, r.web+"/topics"); status != http.StatusOK || !strings.Contains(body, `href="/login/provider?to=%2ftopics"`) {
+		t.Errorf("status %d: %s", status, body)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/web/metrics"
 )
 
@@ -57,6 +58,9 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if open == nil {
 		open = b.openConfigured
 	}
+	if err := b.refuseNewUnprotected(ctx); err != nil {
+		return err
+	}
 	c, err := open(ctx)
 	if err != nil {
 		return err
@@ -88,7 +92,45 @@ func (b *state) openCoordination(ctx context.Context) error {
 		return err
 	}
 	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.log)
+	if fault := b.cfg.Etcd.Unprotected; err == nil && fault != "" {
+		if b.version.Now().Stored.CreatedWith != 0 {
+			return fmt.Errorf("etcd.cluster: %s", fault)
+		}
+		b.log.Warn("the etcd members have no TLS; the broker only starts because an earlier release created the cluster", "fault", fault)
+	}
 	return err
+}
+
+// refuseNewUnprotected keeps a broker from creating a cluster that it would refuse. If there is a cluster already, its
+// version decides.
+func (b *state) refuseNewUnprotected(ctx context.Context) error {
+	e := b.cfg.Etcd
+	if e.Unprotected == "" || b.clusterID != "" || HoldsEtcd(b.cfg.EtcdDataDir) || etcdstore.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e)) {
+		return nil
+	}
+	return fmt.Errorf("etcd.cluster: %s", e.Unprotected)
+}
+
+func peersOf(e config.Etcd) (peers []etcdstore.Peer) {
+	for _, m := range e.Cluster {
+		peers = append(peers, etcdstore.Peer{Broker: m.ID, Addr: m.Addr})
+	}
+	return peers
+}
+
+// storeStatus returns what this broker knows about its etcd.
+func (b *state) storeStatus() klammapi.StoreStatus {
+	c := b.coordination
+	s := klammapi.StoreStatus{Full: c.Full != nil && c.Full(), SteppedAside: c.SteppedAside != nil && c.SteppedAside(), Unprotected: b.cfg.Etcd.Unprotected != ""}
+	switch {
+	case c.Stopped != nil:
+		s.Place = klammapi.StoreHere
+	case len(b.cfg.Etcd.Endpoints) > 0:
+		s.Place = klammapi.StoreExternal
+	case len(b.cfg.Etcd.Cluster) > 0:
+		s.Place = klammapi.StoreAtOthers
+	}
+	return s
 }
 
 // openConfigured opens the engine that the configuration names.
@@ -135,16 +177,13 @@ func ofEngine(e *etcdstore.Engine, name string) *Coordination {
 
 func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordination, error) {
 	e := b.cfg.Etcd
-	var peers []etcdstore.Peer
-	for _, m := range e.Cluster {
-		peers = append(peers, etcdstore.Peer{Broker: m.ID, Addr: m.Addr})
-	}
+	peers := peersOf(e)
 	if len(peers)%2 == 0 {
 		b.log.Warn("etcd.cluster has an even number of members, which tolerates no more failures than one member fewer; use an odd number", "members", len(peers))
 	}
 	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
 		Dir: b.cfg.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
-		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.clusterID != "", DefragmentUnused: e.DefragmentUnused, Log: b.log,
+		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.clusterID != "", Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: b.log,
 	})
 	if err != nil {
 		return nil, err

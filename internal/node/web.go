@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -35,6 +36,19 @@ func (b *entrance) webURL() string {
 	return "http://" + b.webListener.Addr().String()
 }
 
+// consoleURL returns the address of the console in browsers, if that is not plain HTTP at webAdvertised.
+func (b *state) consoleURL() string {
+	switch site := b.cfg.WebSite; {
+	case b.webListener == nil:
+		return ""
+	case site.URL != "":
+		return strings.TrimSuffix(site.URL, "/")
+	case site.CertFile != "" && !b.webListener.Addr().(*net.TCPAddr).IP.IsLoopback():
+		return "https://" + b.webAdvertised()
+	}
+	return ""
+}
+
 // webAdvertised returns the web address for other brokers. If the listener is bound to all addresses of the machine,
 // the host is that of the inter-broker listener. Brokers on the same machine can also reach a loopback address.
 func (b *entrance) webAdvertised() string {
@@ -59,7 +73,7 @@ func (b *service) startWeb() error {
 		return nil
 	}
 	o := web.Options{
-		Listener: b.webListener, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
+		Listener: b.webListener, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof, CertFile: b.cfg.WebSite.CertFile, KeyFile: b.cfg.WebSite.KeyFile,
 		Health: b.admin.Health, Metrics: b.metrics(), Admin: b.admin,
 		Console: b.consoleClient(), Memory: b.memory,
 	}
@@ -144,12 +158,12 @@ func (b *service) consoleClient() web.Console {
 	}
 	s := b.access.listeners[l.name]
 	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry,
-		Audit: b.audit.Note}
+		URL: b.cfg.WebSite.URL, Audit: b.audit.Note}
 	if s.login != nil {
 		c.Mechanisms = s.login.Mechanisms
 	}
 	if o := b.cfg.WebOIDC; o.Issuer != "" {
-		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL}
+		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL, Scopes: o.Scopes, Token: o.Token}
 		if s.login != nil && s.login.OAuth != nil {
 			c.Provider.UserClaim = s.login.OAuth.SubClaim
 		}

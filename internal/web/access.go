@@ -26,6 +26,7 @@ type access struct {
 	allows   Authorizer // nil without access rules
 	hosts    []string   // web.hosts
 	own      []string   // names of this machine and of the broker's listeners
+	proxy    string     // the host of web.url; "" for none
 	loopback bool       // only this machine reaches the address
 }
 
@@ -36,7 +37,7 @@ func (a access) answersTo(hostport string) bool {
 	if slices.Contains(a.hosts, "*") || slices.ContainsFunc(a.hosts, func(n string) bool { return strings.EqualFold(n, host) }) {
 		return true
 	}
-	if host == "localhost" || strings.HasSuffix(host, ".localhost") {
+	if a.proxy != "" && host == a.proxy || host == "localhost" || strings.HasSuffix(host, ".localhost") {
 		return true
 	}
 	ip, err := netip.ParseAddr(host)
@@ -52,7 +53,7 @@ func (a access) isOurs(hostport string) bool {
 	host := hostOf(hostport)
 	last := host[strings.LastIndexByte(host, '.')+1:]
 	_, err := netip.ParseAddr(host)
-	return err == nil || last == host || slices.Contains([]string{"localhost", "local", "internal", "svc", "lan"}, last) ||
+	return err == nil || last == host || host == a.proxy || slices.Contains([]string{"localhost", "local", "internal", "svc", "lan"}, last) ||
 		slices.ContainsFunc(a.own, func(n string) bool { return strings.EqualFold(n, host) })
 }
 

@@ -27,6 +27,7 @@ type Console struct {
 	Mechanisms []string
 	TLS        func() *tls.Config // makes the configuration of a client; nil without TLS
 	Changes    bool               // people may change topics and groups
+	URL        string             // web.url
 	Registry   string             // web.schema.registry.url
 	Masks      []string           // the entries of web.mask
 	Provider   *Provider          // where people can sign in instead; nil for none
@@ -37,15 +38,16 @@ type Console struct {
 // rights of the broker's own address.
 func (s *Server) newConsole() (*console.Server, error) {
 	c, addr := s.o.Console, s.o.Listener.Addr().String()
-	if !c.NeedsLogin && s.access.allows != nil && !s.access.loopback {
+	shared := !s.access.loopback || c.URL != "" // other machines reach the console
+	if !c.NeedsLogin && s.access.allows != nil && shared {
 		s.o.Log.Info("the console is off: access rules are on, but people cannot log in without a SASL listener", "web", addr)
 		return nil, nil
 	}
-	if !c.NeedsLogin && c.Changes && !s.access.loopback {
+	if !c.NeedsLogin && c.Changes && shared {
 		s.o.Log.Warn("everybody who can connect to the web address can change topics and groups, because clients need no login and web.access is full", "web", addr)
 	}
 	return console.New(console.Options{
-		Connect: c.logIn, Memory: s.o.Memory, NeedsLogin: c.NeedsLogin, Changes: c.Changes, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
+		Connect: c.logIn, Memory: s.o.Memory, NeedsLogin: c.NeedsLogin, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }

@@ -3,14 +3,20 @@ package web
 import (
 	"mime"
 	"net/http"
+	"sync"
 	"time"
+
+	"klamm/internal/base/connlimit"
 )
 
 // The web address has no login, so these limits for clients are low.
 const (
 	connectionsMax = 128
 	// perAddressMax leaves room for browsers, which open six connections, and for a proxy.
-	perAddressMax = 64
+	perAddressMax = 80
+	// An open page keeps a connection for its updates. Behind a proxy, all of them have one address, and probes may have
+	// it, too. So they leave some connections to other requests.
+	streamsMax, streamsPerAddressMax = 96, 64
 	// busyMax is the number of lists that are built at the same time. One may contain thousands of topics.
 	busyMax = 4
 	// busyPerAddressMax leaves places to others, because a client can keep one for answerTime by not reading.
@@ -22,6 +28,47 @@ const (
 	// bodyTime is the longest time that a client may take to send a form.
 	bodyTime = 15 * time.Second
 )
+
+// streams counts the responses that last as long as a page is open.
+type streams struct {
+	mu        sync.Mutex
+	total     int
+	byAddress map[string]int
+}
+
+func newStreams() *streams { return &streams{byAddress: map[string]int{}} }
+
+// limited refuses streams beyond the limits. Such a page shows that it is not live, and tries again.
+func (s *streams) limited(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		host := hostOf(r.RemoteAddr)
+		if !s.enter(host) {
+			rw.Header().Set("Connection", "close")
+			http.Error(rw, "too many pages of the console are open; close some", http.StatusServiceUnavailable)
+			return
+		}
+		defer s.leave(host)
+		next.ServeHTTP(rw, r)
+	})
+}
+
+func (s *streams) enter(host string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.total >= streamsMax || s.byAddress[host] >= streamsPerAddressMax {
+		return false
+	}
+	s.total++
+	s.byAddress[host]++
+	return true
+}
+
+func (s *streams) leave(host string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total--
+	connlimit.Uncount(s.byAddress, host)
+}
 
 // timed closes the connections of clients that do not send their bodies, or do not read their responses.
 func timed(next http.Handler) http.Handler {

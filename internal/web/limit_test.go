@@ -95,3 +95,24 @@ func TestSlowReadersKeepOnlyCountedMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestOpenPagesLeaveConnectionsToProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hold := make(chan struct{})
+		live := newStreams().limited(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hold })).ServeHTTP
+		for host, pages := range map[string]int{"192.0.2.1": perAddressMax, "192.0.2.2": connectionsMax - perAddressMax} {
+			for range pages {
+				go askFrom(host, live)
+			}
+		}
+		synctest.Wait()
+		if got := askFrom("192.0.2.3", live).Code; got != http.StatusServiceUnavailable {
+			t.Errorf("one page too many has status %d", got)
+		}
+		close(hold)
+		synctest.Wait()
+		if got := askFrom("192.0.2.1", live).Code; got != http.StatusOK {
+			t.Errorf("afterwards the status is %d", got)
+		}
+	})
+}

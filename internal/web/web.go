@@ -2,6 +2,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -31,7 +33,9 @@ type Options struct {
 	Listener net.Listener
 	Log      *slog.Logger
 	Hosts    []string // additional host names of the address; "*" for all
-	Pprof    bool     // serve Go's profiles, on a loopback address only
+	// CertFile and KeyFile are web.tls.cert and web.tls.key; "" for no TLS.
+	CertFile, KeyFile string
+	Pprof             bool // serve Go's profiles, on a loopback address only
 	// Allows reports whether a principal may see a resource; nil without access rules.
 	Allows Authorizer
 	// Health returns the state of the broker. It is called for each readiness probe.
@@ -44,8 +48,9 @@ type Options struct {
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.
 type Server struct {
-	o      Options
-	access access
+	o           Options
+	access      access
+	certificate *certificate // nil without TLS
 	// Console is nil if it would have more rights than its visitors. It has to run while the Server runs.
 	Console *console.Server
 }
@@ -60,7 +65,15 @@ func New(o Options) (*Server, error) {
 	if !s.access.loopback {
 		o.Log.Warn("the web address is open to the network without authentication: everybody who can connect can read topic names and metrics", "address", at.String())
 	}
+	if public, err := url.Parse(o.Console.URL); err == nil {
+		s.access.proxy = hostOf(public.Host)
+	}
 	var err error
+	if o.CertFile != "" {
+		if s.certificate, err = openCertificate(o.CertFile, o.KeyFile, o.Log); err != nil {
+			return nil, err
+		}
+	}
 	s.Console, err = s.newConsole()
 	return s, err
 }
@@ -79,8 +92,9 @@ func ownNames(b admin.Broker) (names []string) {
 // Run serves requests until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	srv := &http.Server{Handler: s.recovering(s.routes()), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	srv.ErrorLog = slog.NewLogLogger(s.o.Log.Handler(), slog.LevelDebug) // mostly browsers that do not trust the certificate
 	served := make(chan error, 1)
-	go func() { served <- srv.Serve(connlimit.New(s.o.Listener, connectionsMax, perAddressMax)) }()
+	go func() { served <- s.certificate.serve(srv, connlimit.New(s.o.Listener, connectionsMax, perAddressMax)) }()
 	select {
 	case err := <-served:
 		return err
@@ -114,8 +128,16 @@ func (s *Server) routes() http.Handler {
 		if !s.o.Console.NeedsLogin {
 			pages = s.access.forOurHosts(pages)
 		}
+		if s.certificate != nil {
+			pages = withTLSOnly(pages)
+		}
+		streams := newStreams().limited(pages)
 		for _, pattern := range s.Console.Patterns() {
-			mux.Handle(pattern, pages)
+			if console.IsStream(pattern) {
+				mux.Handle(pattern, streams)
+			} else {
+				mux.Handle(pattern, pages)
+			}
 		}
 	}
 	if s.o.Pprof {
@@ -124,7 +146,25 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
-	return timed(secured(s.access.forHosts(mux)))
+	var all http.Handler = mux
+	if s.Console != nil && s.Console.Path() != "" {
+		all = withoutPath(s.Console.Path(), mux)
+	}
+	return timed(secured(s.access.forHosts(all)))
+}
+
+// withoutPath removes the path of web.url from requests. A proxy may have done that already, and probes do not have it.
+func withoutPath(path string, mux *http.ServeMux) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if rest, ok := strings.CutPrefix(r.URL.EscapedPath(), path); ok && (rest == "" || rest[0] == '/') {
+			inner, at := *r, *r.URL
+			inner.URL, at.Path, at.RawPath = &at, cmp.Or(strings.TrimPrefix(at.Path, path), "/"), rest
+			if _, pattern := mux.Handler(&inner); pattern != "" { // the path may also be a page's own, such as /console
+				r = &inner
+			}
+		}
+		mux.ServeHTTP(rw, r)
+	})
 }
 
 // recovering logs the panic of a handler in the broker's log, and closes its connection.

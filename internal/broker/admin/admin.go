@@ -54,10 +54,8 @@ type Options struct {
 
 // Coordination describes the coordination store.
 type Coordination struct {
-	Name string
-	// Full and SteppedAside report that the disk of this broker's etcd member is almost full, and that the member has
-	// stopped for that reason. They are nil if no etcd runs in this process.
-	Full, SteppedAside func() bool
+	Name   string
+	Status func() klammapi.StoreStatus
 	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
 	Members func(context.Context) ([]klammapi.EtcdMember, error)
 }

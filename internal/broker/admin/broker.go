@@ -14,14 +14,15 @@ import (
 
 // Broker describes this broker.
 type Broker struct {
-	ID        cluster.BrokerID
-	Epoch     func() cluster.BrokerEpoch // of the present registration
-	ClusterID string
-	Version   string
-	Started   time.Time
-	Web       string // the web address for other brokers; "" for none
-	Listeners []Listener
-	APIs      *wire.APITable
+	ID         cluster.BrokerID
+	Epoch      func() cluster.BrokerEpoch // of the present registration
+	ClusterID  string
+	Version    string
+	Started    time.Time
+	Web        string // the web address for other brokers; "" for none
+	ConsoleURL string // its address in browsers; "" for plain HTTP at Web
+	Listeners  []Listener
+	APIs       *wire.APITable
 }
 
 // Listener describes a listener of the broker. Its JSON names are a contract with users of the web API.
@@ -62,6 +63,7 @@ func (s *Server) ownStatus() klammapi.BrokerStatus {
 	release, _, _ := strings.Cut(s.Broker.Version, " ")
 	status.Throttle, status.Runs, status.Started = klammapi.Bytes(s.Throttle()), "klamm "+release, s.Broker.Started
 	status.In, status.Out = s.History.Rates()
+	status.Store = s.Coordination.Status()
 	return status
 }
 
@@ -103,7 +105,7 @@ func (s *Server) release(*request) (any, error) {
 }
 
 func (s *Server) consoleAddress(*request) (any, error) {
-	return map[string]string{"address": s.Broker.Web}, nil
+	return map[string]string{"address": s.Broker.Web, "url": s.Broker.ConsoleURL}, nil
 }
 
 func (s *Server) etcdMembers(r *request) (any, error) { return s.Coordination.Members(r) }

@@ -65,6 +65,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	s := x.server
 	image, status := s.Topics.Image(), x.status()
 	own := klammapi.Broker{ID: int32(s.Broker.ID), Address: "here", Controller: image.Controller() != cluster.NoBroker}
+	if !in.whole && status.Store.Place == klammapi.StoreExternal { // all brokers know the same
+		status.Store = klammapi.StoreStatus{}
+	}
 	own.SetStatus(status)
 	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.trashRules(), Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
 	if in.files {

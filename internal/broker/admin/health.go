@@ -44,9 +44,11 @@ func (s *Server) Health() Health {
 	if rules := s.Rules; rules != nil && rules.UnknownPatterns() > 0 {
 		h.Notes = append(h.Notes, Note{Text: "some access rules cannot be read, so only super users may use their resources: see the broker's log"})
 	}
-	if aside := s.Coordination.SteppedAside; aside != nil && aside() {
+	if store := s.Coordination.Status(); store.SteppedAside {
 		h.Notes = append(h.Notes, Note{Text: "the etcd member of this broker has stopped, because the disk of etcd.data.dir was almost full. The cluster tolerates one failure less until you free some space and restart the broker"})
-	} else if full := s.Coordination.Full; full != nil && full() {
+	} else if store.Full && store.Place != klammapi.StoreHere {
+		h.Notes = append(h.Notes, Note{Text: "etcd is full (alarm NOSPACE): clients can produce and consume, but the cluster's state cannot change; see klamm doctor"})
+	} else if store.Full {
 		h.Notes = append(h.Notes, Note{Text: "the disk of etcd.data.dir is almost full: clients can produce and consume, but the cluster's state cannot change until you free some space"})
 	}
 	for _, p := range s.Controller.Problems() {

@@ -52,7 +52,9 @@ type MemberConfig struct {
 	// Former reports whether the broker's other data already belongs to a cluster. An empty Dir then means that the
 	// data was lost, or that the member was added later. In both cases the member must not create a new cluster.
 	Former bool
-	Log    *slog.Logger
+	// Replace lets a member without data remove its former self from a running cluster, and add itself again.
+	Replace bool
+	Log     *slog.Logger
 }
 
 // Timing of the members of a cluster. An election takes 0.5 to 1 s, and a session lasts at least 1 s.
@@ -116,6 +118,9 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 			"start this broker with etcd.cluster=%s only, add the others one by one with `klamm cluster members add`, then name all in etcd.cluster",
 			g.config.Self)
 	}
+	if g.config.Replace && !e.dir.hasData() {
+		g.listener.acceptPeers()
+	}
 	initial, fresh, err := e.initialMembers(ctx)
 	if err != nil {
 		return err
@@ -134,9 +139,14 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 		return hosts
 	}
 	g.listener.names.joined.Store(&joined)
+	g.listener.names.readAge(ctx, e.server)
 	g.listener.servePeers(e.server, e.upkeep)
 	if err := e.awaitMajority(ctx); err != nil {
 		return err
+	}
+	if g.listener.names.readAge(ctx, e.server); g.listener.names.acceptsAll() && g.config.TLS.on() { // a new member has the data now
+		e.log.Warn("the etcd member accepts every certificate of etcd.tls.ca, because klamm 0.1.0 created this cluster. If that authority also issues certificates " +
+			"to others, they can change everything. Set etcd.tls.allowed.names to the names of tools and of brokers without a member, or to a member's host")
 	}
 	g.listener.serveClients(e.server)
 	e.client = v3client.New(e.server)

@@ -30,7 +30,8 @@ type group struct {
 	peers   []Peer
 	tls     TLS
 	allowed []string // names of certificates besides those of members
-	unused  int64    // DefragmentUnused
+	replace bool
+	unused  int64 // DefragmentUnused
 	log     *slog.Logger
 	listen  func(i int) net.Listener // nil: each binds its address
 	members []*Engine
@@ -81,7 +82,7 @@ func bind(t *testing.T, addr string) net.Listener {
 
 func (g *group) config(i int) MemberConfig {
 	c := MemberConfig{
-		Dir: filepath.Join(g.dir, fmt.Sprint(i+1)), Self: g.peers[i], Peers: g.peers, TLS: g.tls, AllowedNames: g.allowed, DefragmentUnused: g.unused, Log: g.log,
+		Dir: filepath.Join(g.dir, fmt.Sprint(i+1)), Self: g.peers[i], Peers: g.peers, TLS: g.tls, AllowedNames: g.allowed, DefragmentUnused: g.unused, Replace: g.replace, Log: g.log,
 	}
 	if g.listen != nil {
 		c.Listener = g.listen(i)

@@ -26,24 +26,41 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 		return initial, true, err // etcd ignores both values if it has data
 	}
 	others := c.others()
-	for waited := time.Duration(0); ; waited += promoteEvery {
+	var noticed time.Time
+	notice := func(message string, attrs ...any) {
+		if ctx.Err() == nil && time.Since(noticed) >= quorumNoticeEvery {
+			noticed = time.Now()
+			e.log.Warn(message, attrs...)
+		}
+	}
+	for {
 		members, err := e.agreedMembers(ctx)
 		if err != nil {
 			return nil, false, err
 		}
-		if len(members) > 0 {
+		switch {
+		case len(members) > 0 && c.Replace && c.needsReplacing(members):
+			if err := e.replaceSelf(ctx, members); err != nil {
+				notice("cannot replace the etcd member of this broker yet, retrying. That needs a majority of the members without this one", "err", err)
+			}
+		case len(members) > 0:
 			return c.joinOf(members)
-		}
-		if !c.Former {
-			initial, err = urlsMap(c, c.Peers)
-			return initial, true, err
-		}
-		if len(others) == 0 {
+		case c.Former && len(others) == 0:
 			return nil, false, errors.New("log.dirs belong to a cluster, but the etcd data that describes it is gone; put etcd.data.dir back, or start with empty log.dirs")
-		}
-		if waited%quorumNoticeEvery == 0 {
-			e.log.Warn("log.dirs belong to a cluster, but there is no etcd data here yet: waiting for another etcd member, to join it or to start a cluster with it",
+		case c.Former:
+			notice("log.dirs belong to a cluster, but there is no etcd data here yet: waiting for another etcd member, to join it or to start a cluster with it",
 				"dir", c.Dir, "missing", strings.Join(e.group.links.missing(ctx, others), "; "))
+		default:
+			unknown := ""
+			if c.Replace {
+				unknown = e.group.links.notEmpty(ctx, others)
+			}
+			if unknown == "" {
+				initial, err = urlsMap(c, c.Peers)
+				return initial, true, err
+			}
+			notice("there is no etcd data here: waiting for the other members. With etcd.member.replace, a new cluster begins only when all of them have none either",
+				"dir", c.Dir, "missing", unknown)
 		}
 		if !wait.Sleep(ctx, promoteEvery) {
 			return nil, false, fmt.Errorf("wait for another etcd member: %w", ctx.Err())
@@ -105,7 +122,7 @@ func (c MemberConfig) joinOf(members []*membership.Member) (initial types.URLsMa
 		return nil, false, fmt.Errorf("the etcd cluster has no member at %s, it has %s. Add it first: klamm cluster members add %s",
 			c.Self.Addr, describeMembers(members), c.Self)
 	case len(me.ClientURLs) > 0:
-		return nil, false, fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If the data is lost: "+
+		return nil, false, fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If the data is lost, start with etcd.member.replace=true. Or: "+
 			"klamm cluster members remove %d, then klamm cluster members add %s, then start again", c.Self.Broker, c.Dir, c.Self.Broker, c.Self)
 	case me.ID == c.foundingID():
 		initial, err = urlsMap(c, c.Peers)

@@ -67,7 +67,7 @@ func TestAMemberWhoseDataIsLostIsRefusedUntilItIsAddedAgain(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(g.dir, "3")); err != nil {
 		t.Fatal(err)
 	}
-	g.wantStartError(2, nil, "was a member of the etcd cluster before", "members remove 3", "members add "+g.peers[2].String())
+	g.wantStartError(2, nil, "was a member of the etcd cluster before", "etcd.member.replace=true", "members remove 3", "members add "+g.peers[2].String())
 	m := g.membership()
 	if _, err := m.Remove(t.Context(), "3"); err != nil {
 		t.Fatal(err)

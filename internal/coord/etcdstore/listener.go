@@ -34,6 +34,8 @@ type memberListener struct {
 	forPeers net.Listener
 	forGRPC  net.Listener
 	peers    *http.Server
+	paths    *http.ServeMux // of peers
+	hasPaths chan struct{}  // closed when paths is set
 	clients  *grpc.Server
 	running  sync.WaitGroup
 }
@@ -71,7 +73,7 @@ func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) 
 		l = tls.NewListener(l, config)
 	}
 	open := &openConns{Listener: l}
-	m := &memberListener{conns: open, names: names, mux: cmux.New(open)}
+	m := &memberListener{conns: open, names: names, mux: cmux.New(open), hasPaths: make(chan struct{})}
 	m.mux.SetReadTimeout(firstBytesTimeout)
 	m.forGRPC = m.mux.Match(cmux.HTTP2())
 	m.forPeers = peerListener{m.mux.Match(cmux.Any())}
@@ -107,17 +109,43 @@ func othersAreElsewhere(c MemberConfig) bool {
 	return false
 }
 
-// servePeers starts to serve the other members.
-func (m *memberListener) servePeers(s *etcdserver.EtcdServer, u *upkeep) {
-	paths := http.NewServeMux()
-	paths.Handle(upkeepPath, u)
-	paths.Handle("/", etcdhttp.NewPeerHandler(s.Logger(), s))
+// acceptPeers starts to accept other members. Until servePeers it tells them that this one has no data, and lets their
+// other requests wait.
+func (m *memberListener) acceptPeers() {
 	m.peers = &http.Server{
-		Handler: paths, ReadHeaderTimeout: firstBytesTimeout,
+		Handler: http.HandlerFunc(m.answerPeer), ReadHeaderTimeout: firstBytesTimeout,
 		ErrorLog: log.New(io.Discard, "", 0), // etcd itself logs errors of peers
 	}
 	m.running.Go(func() { _ = m.peers.Serve(m.forPeers) }) // until close
 	m.running.Go(func() { _ = m.mux.Serve() })
+}
+
+// servePeers starts to serve the other members.
+func (m *memberListener) servePeers(s *etcdserver.EtcdServer, u *upkeep) {
+	m.paths = http.NewServeMux()
+	m.paths.Handle(upkeepPath, u)
+	m.paths.Handle("/", etcdhttp.NewPeerHandler(s.Logger(), s))
+	close(m.hasPaths)
+	if m.peers == nil {
+		m.acceptPeers()
+	}
+}
+
+func (m *memberListener) answerPeer(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-m.hasPaths:
+	default:
+		if r.URL.Path == emptyPath {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+	}
+	select {
+	case <-m.hasPaths:
+		m.paths.ServeHTTP(w, r)
+	case <-r.Context().Done():
+		panic(http.ErrAbortHandler) // closes the connection without an answer
+	}
 }
 
 // serveClients starts to serve clients, including those that have connected before.

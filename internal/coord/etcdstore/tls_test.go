@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -303,5 +304,41 @@ func TestANewAuthorityNeedsNoRestart(t *testing.T) {
 	}
 	if missing := g.members[0].group.links.missing(ctx, g.peers[1:]); len(missing) > 0 {
 		t.Error(missing)
+	}
+}
+
+func TestAClusterOfTheFirstReleaseAcceptsOtherNamesUntilSomeAreListed(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		firstRelease bool
+		allowed      []string
+		served       bool
+	}{
+		"created by 0.1.0":        {firstRelease: true, served: true},
+		"created by 0.1.0, named": {firstRelease: true, allowed: []string{"tool"}},
+		"created later":           {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, ours := newGroup(t, 1), newAuthority(t)
+			g.tls, g.allowed = ours.files("member"), c.allowed
+			g.start(0)
+			s := g.members[0].store
+			if c.firstRelease {
+				if err := coord.EnsurePath(t.Context(), s, coord.KlammBrokersPath, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := coord.EnsurePersistentPaths(t.Context(), s); err != nil {
+				t.Fatal(err)
+			}
+			g.stop(0)
+			g.start(0)
+			_, other := ours.issue("broker-4", &x509.Certificate{}, ours.cert)
+			err := g.members[0].group.listener.names.verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{other}})
+			if (err == nil) != c.served {
+				t.Errorf("the certificate of a broker without a member: %v", err)
+			}
+		})
 	}
 }

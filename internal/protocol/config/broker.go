@@ -23,6 +23,7 @@ type Broker struct {
 	ZooKeeper                ZooKeeper        // zookeeper.*
 	WebListen                string           `key:"web.listen" default:"127.0.0.1:8080" is:"own" doc:"Address of the console, health checks, metrics and API; empty turns them off."`
 	WebHosts                 []string         `key:"web.hosts" default:"" is:"own" doc:"Host names that web.listen accepts in requests, besides localhost and IP addresses; * for all. Empty: none if it is a loopback address, else all, except for a console without a login."`
+	WebSite                  WebSite
 	WebOIDC                  OIDC
 	WebSchemaRegistry        string          `key:"web.schema.registry.url" default:"" is:"password own" doc:"Schema registry with which the console shows Avro and Protobuf records as JSON, such as https://user:password@registry:8081."`
 	WebMask                  []string        `key:"web.mask" default:"" is:"own" doc:"JSON fields that the console hides, each as topic:field, such as orders:card.*. Both parts may have *. Users who sign in and may ALTER the topic see them."`

@@ -63,6 +63,7 @@ func (c *checker) run() *Broker {
 	c.checkSelector()
 	c.checkListeners(b)
 	c.checkListenerSecurity(b)
+	c.checkWebSite()
 	c.checkOIDC(b)
 	c.checkMasks()
 	c.checkLogDirs(b)

@@ -24,8 +24,12 @@ type Etcd struct {
 	// AllowedNames is etcd.tls.allowed.names: the names of further certificates that members accept.
 	AllowedNames     []string `key:"etcd.tls.allowed.names" default:"" is:"own" doc:"Certificate names that the etcd members accept besides their own hosts: those of brokers without a member, and of tools."`
 	DefragmentUnused int64    `key:"etcd.defragment.unused.bytes" default:"268435456" min:"0" is:"own" doc:"Unused space in the database of this broker's etcd from which the broker shrinks the file, if that also saves half of it. The members of a cluster take turns. 0: only klamm cluster members defragment does it."`
+	Replace          bool     `key:"etcd.member.replace" default:"false" is:"own" doc:"Whether a broker with an empty etcd.data.dir replaces its former etcd member by itself, while a majority of the members runs. A new cluster then begins only when all members run."`
 	User             string   `key:"etcd.user" default:"" is:"own" doc:"User name for the etcd of etcd.endpoints."`
 	Password         string   `key:"etcd.password" default:"" is:"password own" doc:"Password of etcd.user."`
+	// Unprotected describes the fault if the members have no TLS although clients must identify themselves, and
+	// etcd.without.tls is not set. Only a cluster of an earlier release may start with it, which the broker decides.
+	Unprotected string
 }
 
 // EtcdMember is a broker that runs a member of the etcd cluster. Other members and clients reach it at one address.
@@ -123,7 +127,7 @@ func (c *checker) checkEtcd(b *Broker) {
 		c.fault("etcd.tls.ca", "members of etcd.cluster prove to each other who they are: set all of etcd.tls.ca, etcd.tls.cert and etcd.tls.key, or none")
 	case members && ca == "" && c.values["etcd.without.tls"] != true:
 		if what := c.demandsIdentity(b); what != "" {
-			c.fault("etcd.cluster", "%s, but without TLS, everybody who can reach the port of an etcd member can change everything, including users and access rules. "+
+			b.Etcd.Unprotected = fmt.Sprintf("%s, but without TLS, everybody who can reach the port of an etcd member can change everything, including users and access rules. "+
 				"Set etcd.tls.ca, etcd.tls.cert and etcd.tls.key (`klamm cluster certificates` makes them), or etcd.without.tls=true if nobody else reaches that port", what)
 		}
 	}

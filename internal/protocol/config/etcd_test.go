@@ -55,11 +55,7 @@ func TestWrongSettingsOfEtcdAreNamed(t *testing.T) {
 		"half of mutual TLS": {map[string]string{"etcd.cluster": "1@a:1", "etcd.tls.ca": "c"}, []string{"set all of"}},
 		"user of members":    {map[string]string{"etcd.cluster": "1@a:1", "etcd.user": "u", "etcd.password": "p"}, []string{"for etcd.endpoints only"}},
 		"no password":        {map[string]string{"etcd.endpoints": "b:1", "etcd.user": "u"}, []string{"belong together"}},
-		"rights without TLS": {map[string]string{"etcd.cluster": "1@a:1", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"},
-			[]string{"authorizer.class.name is set", "klamm cluster certificates", "etcd.without.tls=true"}},
-		"logins without TLS": {map[string]string{"etcd.cluster": "1@127.0.0.1:1", "listeners": "SASL_PLAINTEXT://:9092", "security.inter.broker.protocol": "SASL_PLAINTEXT",
-			"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN"}, []string{"demands a login", "etcd.without.tls=true"}},
-		"a short session": {map[string]string{"broker.session.timeout.ms": "999"}, []string{"must be 1000 or more", "outlast an election"}},
+		"a short session":    {map[string]string{"broker.session.timeout.ms": "999"}, []string{"must be 1000 or more", "outlast an election"}},
 	} {
 		_, _, err := FromProperties(tc.props)
 		for _, word := range tc.words {
@@ -79,7 +75,24 @@ func TestThePasswordOfEtcdIsNotShown(t *testing.T) {
 
 func TestMembersMayRunWithoutTLSWhereThatIsSaid(t *testing.T) {
 	c, _, err := FromProperties(map[string]string{"broker.id": "1", "etcd.cluster": "1@a:1", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "etcd.without.tls": "true"})
-	if err != nil || len(c.Etcd.Cluster) != 1 {
+	if err != nil || c.Etcd.Unprotected != "" {
 		t.Errorf("refused: %v", err)
+	}
+}
+
+func TestMembersWithoutTLSAreNotedIfClientsMustIdentifyThemselves(t *testing.T) {
+	for want, props := range map[string]map[string]string{
+		"authorizer.class.name is set": {"etcd.cluster": "1@a:1", "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"},
+		"demands a login": {"etcd.cluster": "1@127.0.0.1:1", "listeners": "SASL_PLAINTEXT://:9092", "security.inter.broker.protocol": "SASL_PLAINTEXT",
+			"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";`},
+	} {
+		c, _, err := FromProperties(props)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if fault := c.Etcd.Unprotected; !strings.Contains(fault, want) || !strings.Contains(fault, "klamm cluster certificates") {
+			t.Errorf("%q does not say %q", fault, want)
+		}
 	}
 }

@@ -31,7 +31,11 @@ type Broker struct {
 	Throttle Bytes `json:"throttle,omitempty"`
 
 	fullest float64 // see BrokerStatus.Fullest
+	store   StoreStatus
 }
+
+// Store returns what the broker has reported about the coordination store.
+func (b Broker) Store() StoreStatus { return b.store }
 
 // Away reports whether the broker has copies, but is down.
 func (b Broker) Away() bool { return b.Address == AwayAddress }
@@ -44,7 +48,7 @@ func (b Broker) FullestDisk() float64 { return max(b.fullest, usedPercent(b.Free
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
 	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
-	b.Dirs, b.fullest = strings.Join(s.FailedDirs, ", "), s.Fullest
+	b.Dirs, b.fullest, b.store = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store
 }
 
 // BrokerStatus is the answer of a klamm broker about itself. Negative sizes are unknown.
@@ -60,8 +64,26 @@ type BrokerStatus struct {
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes `json:"throttle,omitempty"`
 	// Fullest is the used share of the fullest disk, in percent.
-	Fullest float64 `json:"fullest,omitempty"`
+	Fullest float64     `json:"fullest,omitempty"`
+	Store   StoreStatus `json:"store,omitzero"`
 }
+
+// StoreStatus is what a broker knows about the etcd with the cluster's state.
+type StoreStatus struct {
+	Place string `json:"place,omitempty"` // StoreHere, StoreAtOthers or StoreExternal; "" for ZooKeeper
+	Full  bool   `json:"full,omitempty"`  // etcd rejects changes, or SteppedAside is set
+	// SteppedAside reports that the broker's member has stopped because of its full disk.
+	SteppedAside bool `json:"steppedAside,omitempty"`
+	// Unprotected reports that the members have no TLS, although clients of the brokers must identify themselves.
+	Unprotected bool `json:"unprotected,omitempty"`
+}
+
+// The values of StoreStatus.Place.
+const (
+	StoreHere     = "here" // the broker runs etcd, or a member of it
+	StoreAtOthers = "other brokers"
+	StoreExternal = "external"
+)
 
 // AddDir counts a log dir. free and total are negative if they are unknown.
 func (s *BrokerStatus) AddDir(bytes, free, total Bytes) {

@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,7 +22,7 @@ import (
 
 func openCommand() Command {
 	return Command{Path: "open", Short: "Open the console in a browser", Example: "klamm open",
-		Long: "It also prints the console's address. If the brokers require a login and the console runs on this machine, the address signs the browser in,\n" +
+		Long: "It also prints the console's address. If the brokers require a login and the console runs on this machine or has TLS, the address signs the browser in,\n" +
 			"with the login of --command-config. It works once, within a minute.",
 		Single: true, Run: openConsole}
 }
@@ -51,7 +53,7 @@ const (
 )
 
 // consoleLink returns an address that signs a browser in, or the address itself if no login is needed. It sends the
-// login only to this machine, because the console has no encryption of its own.
+// login only to this machine, or with TLS.
 func (in *input) consoleLink(address string) (string, error) {
 	at, err := in.cluster()
 	if err != nil {
@@ -61,7 +63,7 @@ func (in *input) consoleLink(address string) (string, error) {
 	if err != nil || user == "" && token == "" {
 		return address, err
 	}
-	if !isLocal(address) {
+	if !isLocal(address) && !strings.HasPrefix(address, "https://") {
 		return "", fmt.Errorf("the login is not sent to another machine without encryption")
 	}
 	ctx, cancel := context.WithTimeout(in, linkTimeout)
@@ -73,7 +75,9 @@ func (in *input) consoleLink(address string) (string, error) {
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
+	if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); unknown {
+		return "", fmt.Errorf("this machine does not trust the console's certificate")
+	} else if err != nil {
 		return "", fmt.Errorf("the console does not answer")
 	}
 	defer func() { _ = resp.Body.Close() }() // it was read

@@ -63,7 +63,7 @@ func (s *Server) changing(act action) http.Handler {
 		se := s.sessions.of(r)
 		if se == nil {
 			if s.o.NeedsLogin {
-				s.loginPage(w, r, http.StatusForbidden, backTo(r), "You are not signed in, or your session has ended. Nothing was changed.")
+				s.loginPage(w, r, http.StatusForbidden, s.site.backTo(r), "You are not signed in, or your session has ended. Nothing was changed.")
 			} else {
 				http.Error(w, capital(errNoBroker.Error())+". Nothing was changed.", http.StatusServiceUnavailable)
 			}
@@ -91,7 +91,7 @@ func (s *Server) changing(act action) http.Handler {
 		se.client.Refresh()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
 		if err != nil {
-			said, next, req.undo = "Not done: "+err.Error(), backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
+			said, next, req.undo = "Not done: "+err.Error(), s.site.backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
 		}
 		if said == "" { // the next page shows the result
 			http.Redirect(w, r, next, http.StatusSeeOther)
@@ -155,17 +155,6 @@ func outcome(err error) string {
 		return err.Error()
 	}
 	return "done"
-}
-
-// backTo returns the page with the form that was sent.
-func backTo(r *http.Request) string {
-	if from, err := url.Parse(r.Referer()); err == nil && from.Host == r.Host {
-		q := from.Query()
-		q.Del("said")
-		from.RawQuery = q.Encode()
-		return safeTarget(from.RequestURI())
-	}
-	return "/"
 }
 
 // newTopicOf reads the form for a new topic.

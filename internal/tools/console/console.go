@@ -37,6 +37,8 @@ type Options struct {
 	NeedsLogin bool // clients must log in, so users of the console must, too
 	// Changes allows changes. Without it, the console refuses every request that changes something.
 	Changes bool
+	// URL is web.url, or "".
+	URL string
 	// Masks are the entries of web.mask.
 	Masks []string
 	// Registry is the address of a schema registry, or "".
@@ -62,6 +64,7 @@ type Login struct {
 // Server serves the console. It is an http.Handler.
 type Server struct {
 	o        Options
+	site     site
 	mux      *http.ServeMux
 	patterns []string // of mux
 	sessions sessions
@@ -81,10 +84,13 @@ type Server struct {
 func New(o Options) (*Server, error) {
 	s := &Server{o: o, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax), pages: newPageTurns()}
 	s.sessions.init(o)
-	if o.Provider != nil && o.NeedsLogin {
-		s.provider = &signIn{Provider: o.Provider}
-	}
 	var err error
+	if s.site, err = parseSite(o); err != nil {
+		return nil, err
+	}
+	if o.Provider != nil && o.NeedsLogin {
+		s.provider = &signIn{Provider: o.Provider, site: s.site}
+	}
 	if s.registry, err = schemas.NewRegistry(o.Registry); err != nil {
 		return nil, fmt.Errorf("web.schema.registry.url: %w", err)
 	}
@@ -133,8 +139,24 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
 	h.Set("Referrer-Policy", "same-origin")
+	if s.site.path != "" {
+		w = &belowPath{ResponseWriter: w, site: s.site}
+	}
 	s.mux.ServeHTTP(w, r)
 }
+
+// Path returns the path below which browsers see the console, such as /kafka, or "". ServeHTTP wants requests without
+// it.
+func (s *Server) Path() string { return s.site.path }
+
+// The patterns of the requests that last as long as a page is open.
+const (
+	livePattern = "GET /live"
+	tailPattern = "GET /topics/{topic}/tail"
+)
+
+// IsStream reports whether the requests of a pattern last as long as a page is open.
+func IsStream(pattern string) bool { return pattern == livePattern || pattern == tailPattern }
 
 func (s *Server) routes() {
 	s.mux = http.NewServeMux()
@@ -144,30 +166,27 @@ func (s *Server) routes() {
 	}
 	handle("GET /console/{file}", http.HandlerFunc(s.serveAsset))
 	handle("GET /login", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.loginPage(w, r, http.StatusOK, r.FormValue("to"), "") }))
-	handle("POST /login", sameSite(http.HandlerFunc(s.login)))
-	handle("POST "+linkPath, sameSite(http.HandlerFunc(s.makeLink)))
+	handle("POST /login", s.site.sameSite(http.HandlerFunc(s.login)))
+	handle("POST "+linkPath, s.site.sameSite(http.HandlerFunc(s.makeLink)))
 	handle("GET "+linkPath, http.HandlerFunc(s.followLink))
 	if s.provider != nil {
 		handle("GET "+providerStart, http.HandlerFunc(s.toProvider))
 		handle("GET "+providerReturn, http.HandlerFunc(s.fromProvider))
 	}
-	handle("POST /logout", sameSite(http.HandlerFunc(s.logout)))
-	handle("GET /live", http.HandlerFunc(s.live))
-	handle("GET /topics/{topic}/tail", http.HandlerFunc(s.serveTail))
+	handle("POST /logout", s.site.sameSite(http.HandlerFunc(s.logout)))
+	handle(livePattern, http.HandlerFunc(s.live))
+	handle(tailPattern, http.HandlerFunc(s.serveTail))
 	handle("GET /find", http.HandlerFunc(s.serveFind))
 	for path, p := range views {
 		handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.page(w, r, p) }))
 	}
 	for path, act := range actions {
-		handle("POST "+path, sameSite(s.changing(act)))
+		handle("POST "+path, s.site.sameSite(s.changing(act)))
 	}
 }
 
 // Patterns returns the patterns of the console's requests, for the mux of the whole web address.
 func (s *Server) Patterns() []string { return s.patterns }
-
-// sameSite refuses changes that the page of another site sends through a browser.
-func sameSite(next http.Handler) http.Handler { return http.NewCrossOriginProtection().Handler(next) }
 
 func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("file")
@@ -342,7 +361,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	}
 	if v.template == "preview" {
 		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read
-			f.Failed.Back = withQuery(backTo(r), r.URL.RawQuery)
+			f.Failed.Back = withQuery(s.site.backTo(r), r.URL.RawQuery)
 		}
 	}
 	s.send(w, r, out, v, f)

@@ -36,6 +36,7 @@ func AcceptsGzip(r *http.Request) bool {
 func newEvents(w http.ResponseWriter, r *http.Request) *events {
 	e := &events{w: w, compact: AcceptsGzip(r)}
 	w.Header().Set("Content-Type", "text/event-stream")
+	unbuffered(w)
 	if e.compact {
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write([]byte(gzipHeader)) // the first event reports an error

@@ -76,7 +76,7 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	login := Login{User: r.PostFormValue("user"), Password: r.PostFormValue("password")}
 	if token := r.PostFormValue("token"); token != "" {
-		login.Token = func(context.Context) (string, error) { return token, nil }
+		login.Token = (&tokens{token: token, expires: expiryOf(token)}).get
 	}
 	se, err := s.logIn(ctx, r, login)
 	if err == nil && login.Token != nil {

@@ -115,7 +115,7 @@ func (s *Server) mainPart(ctx context.Context, v view, asked request) ([]byte, e
 	out := newPageBuffer(ctx, asked.session.client)
 	defer out.close()
 	main, err := out.renderOrRefuse(v.template, "main", f)
-	return bytes.Clone(main), err
+	return bytes.Clone(s.site.links(main)), err
 }
 
 // livePages has the open pages of a session by address. Windows with the same page share the work.

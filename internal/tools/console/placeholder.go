@@ -51,6 +51,7 @@ func withPlaceholders(w http.ResponseWriter, out *pageBuffer, page string, early
 		}
 		// The writes only fail if the browser has disconnected, which also ends collect.
 		if !sent {
+			unbuffered(w)
 			_ = render(w, page, "early-start", f)
 		}
 		_, _ = w.Write(text)

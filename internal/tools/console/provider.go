@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,8 +22,12 @@ import (
 // console logs in to the broker with their tokens by OAUTHBEARER, so their permissions are those of every other client.
 type Provider struct {
 	Issuer, ClientID, ClientSecret string
-	// RedirectURL is the address of providerReturn as browsers see it. If it is empty, it follows from the request.
+	// RedirectURL is the address of providerReturn as browsers see it. If it is empty, it follows from the site.
 	RedirectURL string
+	// Scopes are requested besides openid.
+	Scopes []string
+	// Token is the token for the login at the broker: "access", "id", or anything else for the first that it accepts.
+	Token string
 	// UserClaim is the claim with the name of the user.
 	UserClaim string
 	// Client calls the provider; nil for one with the system's authorities and a timeout.
@@ -41,6 +46,7 @@ const (
 // signIn is the sign-in by a provider.
 type signIn struct {
 	*Provider
+	site  site
 	found atomic.Pointer[oidc.Provider] // nil until the provider has answered
 }
 
@@ -90,16 +96,14 @@ func (s *signIn) find(r *http.Request) (*oidc.Provider, *oauth2.Config, error) {
 		}
 		s.found.Store(provider)
 	}
-	redirect := s.RedirectURL
-	if redirect == "" {
-		scheme := "http"
-		if r.TLS != nil {
-			scheme = "https"
+	scopes := []string{oidc.ScopeOpenID}
+	for _, scope := range strings.Fields(strings.Join(s.Scopes, " ")) { // providers write them with spaces
+		if !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
 		}
-		redirect = scheme + "://" + r.Host + providerReturn
 	}
-	return provider, &oauth2.Config{ClientID: s.ClientID, ClientSecret: s.ClientSecret, Endpoint: provider.Endpoint(), RedirectURL: redirect,
-		Scopes: []string{oidc.ScopeOpenID, "profile"}}, nil
+	return provider, &oauth2.Config{ClientID: s.ClientID, ClientSecret: s.ClientSecret, Endpoint: provider.Endpoint(), Scopes: scopes,
+		RedirectURL: cmp.Or(s.RedirectURL, s.site.originOf(r)+s.site.path+providerReturn)}, nil
 }
 
 // toProvider sends the browser to the provider.
@@ -111,8 +115,9 @@ func (s *Server) toProvider(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a := newAttempt(r.FormValue("to"))
-	http.SetCookie(w, &http.Cookie{Name: attemptCookie, Value: url.QueryEscape(a.encode()), Path: "/login/", HttpOnly: true, SameSite: http.SameSiteLaxMode,
-		Secure: r.TLS != nil, MaxAge: int(attemptLife / time.Second)})
+	c := s.site.cookie(r, attemptCookie, "/login/")
+	c.Value, c.SameSite, c.MaxAge = url.QueryEscape(a.encode()), http.SameSiteLaxMode, int(attemptLife/time.Second)
+	http.SetCookie(w, c)
 	http.Redirect(w, r, config.AuthCodeURL(a.state, oidc.Nonce(a.nonce), oauth2.S256ChallengeOption(a.verifier)), http.StatusSeeOther)
 }
 
@@ -123,7 +128,7 @@ func (s *Server) fromProvider(w http.ResponseWriter, r *http.Request) {
 		text, _ := url.QueryUnescape(c.Value) // a missing value does not match
 		a = decodeAttempt(text)
 	}
-	http.SetCookie(w, &http.Cookie{Name: attemptCookie, Path: "/login/", MaxAge: -1})
+	s.site.forget(w, attemptCookie, "/login/")
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	se, err := s.signInWith(ctx, r, a)
@@ -137,7 +142,7 @@ func (s *Server) fromProvider(w http.ResponseWriter, r *http.Request) {
 	}
 	// The browser does not send the new cookie with a redirect that began at another site. It does so with a request of
 	// this page.
-	w.Header().Set("Refresh", "0; url="+a.to)
+	w.Header().Set("Refresh", "0; url="+s.site.path+a.to)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	_, _ = fmt.Fprint(w, "<!doctype html><title>klamm</title><p>You are signed in.") // the browser has disconnected
 }
@@ -174,26 +179,31 @@ func (s *Server) signInWith(ctx context.Context, r *http.Request, a attempt) (*s
 	if user == "" {
 		user = id.Subject
 	}
-	// The source gets new tokens as long as the session lasts.
-	source := config.TokenSource(s.provider.context(context.WithoutCancel(ctx)), token)
-	return s.logIn(ctx, r, Login{User: user, Token: func(context.Context) (string, error) {
-		t, err := source.Token()
-		if err != nil {
-			return "", err
+	later := s.provider.context(context.WithoutCancel(ctx)) // for as long as the session lasts
+	refresh := func(refreshToken string) (*oauth2.Token, error) {
+		return config.TokenSource(later, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	}
+	var refusals []error
+	for _, kind := range s.provider.kindsFor(token) {
+		source := &tokens{kind: kind, refresh: refresh}
+		source.take(token)
+		se, err := s.logIn(ctx, r, Login{User: user, Token: source.get})
+		if err == nil {
+			return se, nil
 		}
-		return tokenForBroker(t, raw), nil
-	}})
+		refusals = append(refusals, fmt.Errorf("with the %s token: %w", kind, err))
+	}
+	return nil, fmt.Errorf("%w; see web.oidc.scopes and web.oidc.token", errors.Join(refusals...))
 }
 
-// tokenForBroker returns the token for the login at the broker. The broker can only check a JWT, so this is the ID
-// token if the access token is not one. first is the ID token of the sign-in: some providers send no new one with a new
-// access token.
-func tokenForBroker(t *oauth2.Token, first string) string {
-	if strings.Count(t.AccessToken, ".") == 2 {
-		return t.AccessToken
+// kindsFor returns the tokens to try at the broker. An access token may be meant for the provider's own services, even
+// if it looks like a JWT. Entra ID and Okta issue such tokens unless a scope names another audience.
+func (s *signIn) kindsFor(t *oauth2.Token) []string {
+	switch {
+	case s.Token == accessToken || s.Token == idToken:
+		return []string{s.Token}
+	case isJWT(t.AccessToken):
+		return []string{accessToken, idToken}
 	}
-	if id, _ := t.Extra("id_token").(string); id != "" {
-		return id
-	}
-	return first
+	return []string{idToken}
 }

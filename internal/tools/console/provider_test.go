@@ -1,23 +1,58 @@
 package console
 
 import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/oauth2"
 )
 
-func TestTheBrokerGetsATokenThatItCanCheck(t *testing.T) {
-	opaque := &oauth2.Token{AccessToken: "opaque"}
-	for name, tc := range map[string]struct {
-		token *oauth2.Token
-		want  string
+func TestATokenIsRenewedOrItsPersonMustSignInAgain(t *testing.T) {
+	jwt := func(name string) string {
+		claims := fmt.Sprintf(`{"exp":%d}`, time.Now().Add(time.Hour).Unix())
+		return name + "." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".signature"
+	}
+	withID := func(access, id string) *oauth2.Token {
+		return (&oauth2.Token{AccessToken: access, Expiry: time.Now().Add(24 * time.Hour)}).WithExtra(map[string]any{"id_token": id})
+	}
+	status := func(code int) error { return &oauth2.RetrieveError{Response: &http.Response{StatusCode: code}} }
+	for name, c := range map[string]struct {
+		kind, refreshToken string
+		newID              bool
+		failure            error
+		want               string // the beginning of the token
+		signIn             bool
 	}{
-		"a JWT":                          {&oauth2.Token{AccessToken: "a.b.c"}, "a.b.c"},
-		"opaque, with a new ID token":    {opaque.WithExtra(map[string]any{"id_token": "new"}), "new"},
-		"opaque, without a new ID token": {opaque, "first"},
+		"a new access token":      {kind: accessToken, refreshToken: "r", want: "access2"},
+		"a new ID token":          {kind: idToken, refreshToken: "r", newID: true, want: "id2"},
+		"no new ID token":         {kind: idToken, refreshToken: "r", signIn: true},
+		"no refresh token":        {kind: accessToken, signIn: true},
+		"a revoked refresh token": {kind: accessToken, refreshToken: "r", failure: status(http.StatusBadRequest), signIn: true},
+		"a provider that is down": {kind: accessToken, refreshToken: "r", failure: status(http.StatusBadGateway)},
 	} {
-		if got := tokenForBroker(tc.token, "first"); got != tc.want {
-			t.Errorf("%s: %q, want %q", name, got, tc.want)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			source := &tokens{kind: c.kind, refresh: func(string) (*oauth2.Token, error) {
+				if c.newID {
+					return withID("opaque", jwt("id2")), nil
+				}
+				return withID(jwt("access2"), ""), c.failure
+			}}
+			first := withID(jwt("access1"), jwt("id1"))
+			first.RefreshToken = c.refreshToken
+			source.take(first)
+			if got, err := source.get(t.Context()); err != nil || got != jwt(c.kind+"1") {
+				t.Errorf("%s: at first %q, %v", name, got, err)
+			}
+			time.Sleep(2 * time.Hour) // fake time
+			got, err := source.get(t.Context())
+			if errors.Is(err, errSignInAgain) != c.signIn || (c.want == "") != (err != nil) || err == nil && got != jwt(c.want) {
+				t.Errorf("%s: later %q, %v", name, got, err)
+			}
+		})
 	}
 }

@@ -31,6 +31,7 @@ const (
 type session struct {
 	user    string
 	client  *ops.Client
+	token   func(context.Context) (string, error) // nil without tokens
 	live    livePages
 	records *ops.Timelines
 	pace    movePace
@@ -111,7 +112,7 @@ func (s *sessions) open(ctx context.Context, l Login) (*session, error) {
 	client.SetBrokerTimeout(partTimeout)
 	client.CountIn(s.o.Memory, clientName(l))
 	client.ForConsole(refreshEvery / 2)
-	se := &session{user: l.User, client: client, records: client.NewTimelines()}
+	se := &session{user: l.User, client: client, token: l.Token, records: client.NewTimelines()}
 	se.mu.began, se.mu.used, se.mu.notes = time.Now(), time.Now(), map[string]*note{}
 	return se, nil
 }
@@ -140,6 +141,20 @@ func hostOf(r *http.Request) string {
 
 // of returns the session of a request, or nil if the user must sign in.
 func (s *sessions) of(r *http.Request) *session {
+	se := s.find(r)
+	if se == nil || se.token == nil {
+		return se
+	}
+	if _, err := se.token(r.Context()); errors.Is(err, errSignInAgain) {
+		s.o.Log.Info("ended a session of the console", "user", se.user, "reason", err)
+		c, _ := r.Cookie(cookieName) // find has used it
+		s.end(c.Value)
+		return nil
+	}
+	return se
+}
+
+func (s *sessions) find(r *http.Request) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var se *session
@@ -330,7 +345,9 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request, se *session) erro
 		replaced.client.Close()
 	}
 	s.sessions.weigh(se)
-	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: key, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil, MaxAge: int(sessionLife / time.Second)})
+	c := s.site.cookie(r, cookieName, "/")
+	c.Value, c.SameSite, c.MaxAge = key, http.SameSiteStrictMode, int(sessionLife/time.Second)
+	http.SetCookie(w, c)
 	return nil
 }
 
@@ -338,6 +355,6 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
 	if c, err := r.Cookie(cookieName); err == nil {
 		s.sessions.end(c.Value)
 	}
-	http.SetCookie(w, &http.Cookie{Name: cookieName, Path: "/", MaxAge: -1})
+	s.site.forget(w, cookieName, "/")
 	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }

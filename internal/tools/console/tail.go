@@ -141,7 +141,7 @@ func (s *Server) sendTail(events *events, t *tail) error {
 		}
 	}
 	if rows.Len() > 0 {
-		if err := events.send("rows", rows.String()); err != nil {
+		if err := events.send("rows", string(s.site.links(rows.Bytes()))); err != nil {
 			return err
 		}
 	}

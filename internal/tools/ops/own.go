@@ -233,9 +233,10 @@ func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
 	for _, id := range cluster.Brokers {
 		var at struct {
 			Address string `json:"address"`
+			URL     string `json:"url"`
 		}
 		if err = c.AskBroker(ctx, id, "/console", &at); err == nil && at.Address != "" {
-			return "http://" + at.Address, nil
+			return cmp.Or(at.URL, "http://"+at.Address), nil
 		}
 	}
 	if err != nil {

@@ -53,6 +53,6 @@ func Coordination(diskFull func() bool, database func() Database) Source {
 			e.gauge("klamm_coordination_database_unused_bytes", "unused part of the embedded etcd's database file", float64(d.Unused))
 			e.counter("klamm_coordination_defragmentations_total", "number of times that this broker freed the unused space in its etcd database", float64(d.Defragmentations))
 		}
-		e.gauge("klamm_coordination_disk_full", "1 while the embedded etcd refuses changes, or has stopped, because its disk is nearly full", flag(diskFull()))
+		e.gauge("klamm_coordination_disk_full", "1 while etcd refuses changes, or the member of this broker has stopped, because it has no space", flag(diskFull()))
 	}
 }

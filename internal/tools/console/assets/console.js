@@ -1,6 +1,7 @@
 // Keeps a page current, and makes it usable by keys. Every page works without this script.
 'use strict';
 const $ = (s, e = document) => e.querySelector(s);
+const base = new URL('..', document.currentScript.src).pathname.slice(0, -1); // the path of web.url
 for (const early of document.querySelectorAll('.early')) early.remove(); // versions of a late page
 
 // Light or dark, as the person chose it here.
@@ -73,7 +74,7 @@ if (live && main && main.dataset.live) {
     state();
   };
   const open = () => {
-    stream = new EventSource('/live?page=' + encodeURIComponent(main.dataset.live));
+    stream = new EventSource(base + '/live?page=' + encodeURIComponent(main.dataset.live));
     stream.addEventListener('main', e => {
       if (e.data) { lines = e.data.split('\n'); show(); }
       arrived();
@@ -143,7 +144,7 @@ document.addEventListener('click', e => {
   if (!star) return;
   const stars = new Set(document.cookie.match(/klamm_stars=([^;]+)/)?.[1].split(':'));
   if (!stars.delete(star)) stars.add(star);
-  document.cookie = `klamm_stars=${[...stars].join(':')};path=/;max-age=31536000;samesite=strict`;
+  document.cookie = `klamm_stars=${[...stars].join(':')};path=${base}/;max-age=31536000;samesite=strict`;
   location.reload();
 });
 
@@ -169,7 +170,7 @@ let go = false;
 document.addEventListener('keydown', e => {
   if (e.key === 'k' && (e.ctrlKey || e.metaKey)) { e.preventDefault(); return finder(); }
   if (e.ctrlKey || e.metaKey || e.altKey || e.target.matches('input, textarea, select')) return;
-  if (go && pages[e.key]) { location = pages[e.key]; return; }
+  if (go && pages[e.key]) { location = base + pages[e.key]; return; }
   go = e.key === 'g';
   if (e.key === '/') { e.preventDefault(); finder(); }
   if (e.key === '?') $('#keys').showModal();
@@ -196,7 +197,7 @@ function finder() {
     const mark = at => [...list.children].forEach((li, i) => li.setAttribute('aria-selected', i === at));
     let at = 0, asked = 0;
     const show = async () => {
-      const mine = ++asked, r = await fetch('/find?q=' + encodeURIComponent(input.value));
+      const mine = ++asked, r = await fetch(base + '/find?q=' + encodeURIComponent(input.value));
       if (mine === asked && r.ok) { list.innerHTML = await r.text(); mark(at = 0); }
     };
     input.addEventListener('input', show);

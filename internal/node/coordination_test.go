@@ -1,0 +1,55 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/config"
+)
+
+func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS(t *testing.T) {
+	t.Parallel()
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = free.Close()
+	dir := t.TempDir()
+	settings := func(withoutTLS string) *config.Broker {
+		return configure(t, dir, map[string]string{"etcd.cluster": "1@" + free.Addr().String(), "etcd.without.tls": withoutTLS,
+			"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+	}
+	wantRefusal := func(what string) {
+		t.Helper()
+		err := Run(t.Context(), Options{Config: settings("false"), Log: quietLog()})
+		if text := fmt.Sprint(err); !strings.Contains(text, "authorizer.class.name is set") || !strings.Contains(text, "etcd.without.tls=true") {
+			t.Fatalf("%s: %v", what, err)
+		}
+	}
+	if wantRefusal("a new cluster"); HoldsEtcd(settings("false").EtcdDataDir) {
+		t.Error("the refused broker has created a cluster")
+	}
+	if err := start(t, settings("true")).stop(); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal("a cluster of this release")
+
+	opened, err := OpenEtcd(t.Context(), settings("true"), 0, quietLog())
+	if err != nil {
+		t.Fatal(err)
+	}
+	upgraded := coord.EncodeClusterVersion(coord.ClusterVersion{Version: coord.VersionStored, Release: coord.ReleaseOf(coord.VersionStored)})
+	if _, err := opened.Store.Multi(t.Context(), coord.Set(coord.ClusterVersionPath, upgraded, coord.AnyVersion)); err != nil {
+		t.Fatal(err)
+	}
+	if err := opened.Close(); err != nil {
+		t.Fatal(err)
+	}
+	r := start(t, settings("false"))
+	if _, findings := r.get(t, "/api/v1/findings"); !strings.Contains(findings, "store-unprotected") || !strings.Contains(r.log.String(), "members have no TLS") {
+		t.Errorf("findings %s\n%s", findings, r.log)
+	}
+}

@@ -1,0 +1,34 @@
+package config
+
+import (
+	"net/url"
+	"strings"
+)
+
+// WebSite is how browsers reach the web address.
+type WebSite struct {
+	URL      string `key:"web.url" default:"" is:"own" doc:"Address of the console in browsers if it is behind a proxy, such as https://ops.example.net/kafka. Empty: the address in the request."`
+	CertFile string `key:"web.tls.cert" default:"" is:"own" doc:"PEM file with the certificate chain of web.listen, which then also serves HTTPS. Other machines get the console only that way."`
+	KeyFile  string `key:"web.tls.key" default:"" is:"own" doc:"PEM file with the key of web.tls.cert."`
+}
+
+// checkWebSite checks the keys of WebSite.
+func (c *checker) checkWebSite() {
+	if (c.text("web.tls.cert") == "") != (c.text("web.tls.key") == "") {
+		c.fault("web.tls.cert", "web.tls.cert and web.tls.key belong together")
+	}
+	text := c.text("web.url")
+	if text == "" {
+		return
+	}
+	at, err := url.Parse(text)
+	if err != nil || at.Scheme != "http" && at.Scheme != "https" || at.Host == "" || at.User != nil || at.RawQuery != "" || at.Fragment != "" {
+		c.fault("web.url", "must be an address such as https://kafka.example.net or https://ops.example.net/kafka")
+	} else if strings.Contains(at.Path, "//") || strings.ContainsFunc(at.EscapedPath(), isOddInPath) {
+		c.fault("web.url", "the parts of its path may only have letters, digits, dots, hyphens and underscores")
+	}
+}
+
+func isOddInPath(r rune) bool {
+	return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("/._-", r))
+}
