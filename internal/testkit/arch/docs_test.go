@@ -122,3 +122,44 @@ var readTests = sync.OnceValues(func() (map[string]string, error) {
 	}
 	return known, nil
 })
+
+// manual returns the pages below docs, with their paths from the root.
+func manual(t *testing.T) map[string]string {
+	t.Helper()
+	paths, err := fs.Glob(os.DirFS(root), "docs/*/*.md")
+	if err != nil || len(paths) == 0 {
+		t.Fatal("no pages:", err)
+	}
+	pages := map[string]string{}
+	for _, path := range paths {
+		text, err := os.ReadFile(filepath.Join(root, path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages[path] = string(text)
+	}
+	return pages
+}
+
+func TestTheReadmeLinksToEveryPage(t *testing.T) {
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path := range manual(t) {
+		if !strings.Contains(string(readme), "]("+path+")") {
+			t.Errorf("the tables of README.md lack a link to %s", path)
+		}
+	}
+}
+
+// diary matches the date of a run, a seed, and the hash of a commit.
+var diary = regexp.MustCompile(`\b[Oo]n \d{1,2} [A-Z][a-z]+ 20\d\d|\bseeds? \d{10,}|\b[Cc]ommit [0-9a-f]{7,40}\b`)
+
+func TestPagesKeepNoRecordOfRuns(t *testing.T) {
+	for path, text := range manual(t) {
+		for _, found := range diary.FindAllString(text, -1) {
+			t.Errorf("%s has %q: describe the present or name a release, and leave the rest to the commit message", path, found)
+		}
+	}
+}
