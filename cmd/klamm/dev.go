@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -175,7 +176,13 @@ func printDev(w io.Writer, c node.DevCluster, o devOptions, place string, took t
 func runCommand(ctx context.Context, command []string, c node.DevCluster) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), "BOOTSTRAP="+c.BootstrapServers(), "BOOTSTRAP_SERVERS="+c.BootstrapServers())
+	// klamm's own commands must use this cluster, not the user's context with its brokers and its login.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "KLAMM_CONTEXT=") || strings.HasPrefix(v, "KLAMM_WEB=")
+	})
+	for _, name := range []string{"BOOTSTRAP", "BOOTSTRAP_SERVERS", "KLAMM_BROKERS"} {
+		cmd.Env = append(cmd.Env, name+"="+c.BootstrapServers())
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
 	err := cmd.Run()

@@ -625,15 +625,12 @@ func partitionsMoved(_ *Handlers, r *wire.Request) func(wire.Response) []changeI
 			return []changeItem{{what: "move partitions", code: resp.ErrorCode}}
 		}
 		for _, t := range resp.Topics {
-			verb, undo := "move", "klamm reassign cancel "+t.Topic
+			verb := "move" // it has no undo: a cancellation only works until the move is complete
 			if cancelled[t.Topic] {
-				verb, undo = "cancel moves of", ""
+				verb = "cancel moves of"
 			}
 			what := func(n int) string { return fmt.Sprintf("%s %d partitions of topic %s", verb, n, t.Topic) }
-			for _, item := range byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, what) {
-				item.undo = undo
-				out = append(out, item)
-			}
+			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, what)...)
 		}
 		return out
 	}

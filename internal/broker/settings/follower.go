@@ -324,8 +324,8 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 	}
 }
 
-// nameShortfallsLocked logs the settings that do less than in Kafka. It names each key once, because thousands of topics
-// may have it.
+// nameShortfallsLocked logs the settings that do less than in Kafka. It names each key once, because thousands of
+// topics may have it.
 func (f *Follower) nameShortfallsLocked(e Entity, settings map[string]string) {
 	for key := range settings {
 		if less := config.Shortfall(key); less != "" && !slices.Contains(f.named, key) {

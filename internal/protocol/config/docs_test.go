@@ -70,7 +70,7 @@ func settingsTables() string {
 	}
 	b.WriteString("\nThese settings of brokers have no effect, nor do those of KRaft, tiered storage and the new kinds of groups:\n")
 	for _, d := range brokerDefinitions {
-		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && !strings.HasPrefix(d.Name, "group.") {
+		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && !strings.HasPrefix(d.Name, "group.") && d.Type != Class {
 			fmt.Fprintf(&b, " `%s`", d.Name)
 		}
 	}

@@ -21,7 +21,7 @@ type Change struct {
 	// Topic is the changed topic; empty if something else was changed.
 	Topic string `json:"topic,omitempty"`
 	// Undo is the command that reverses the change; empty if there is none.
-	Undo string `json:"undo,omitempty" col:"BACK,wide"`
+	Undo string `json:"undo,omitempty" col:"BACK,wide,command"`
 	// Refused is the reason why the change was not made; empty if it was made.
 	Refused string `json:"refused,omitempty" col:"REFUSED"`
 	// More is the number of refusals before this one that were not recorded.

@@ -27,16 +27,30 @@ func (o Offsets) String() string {
 
 // SeekCommand returns the command that moves a group to the given position.
 func SeekCommand(group, to string) string {
+	if strings.HasPrefix(group, "-") { // it would be taken for an option
+		return "klamm group seek --to " + ShellWord(to) + " -- " + ShellWord(group)
+	}
 	return "klamm group seek " + ShellWord(group) + " --to " + ShellWord(to)
 }
 
 // OffsetsOf returns the offsets in a command that SeekCommand has made for the group, or "".
 func OffsetsOf(command, group string) string {
-	text, ok := strings.CutPrefix(command, "klamm group seek "+ShellWord(group)+" --to '{")
-	if !ok {
-		return ""
+	if of, to := ParseSeekCommand(command); of == group && strings.HasPrefix(to, "{") {
+		return to
 	}
-	return "{" + strings.TrimSuffix(text, "'") // names of topics have no quotes
+	return ""
+}
+
+// ParseSeekCommand returns the arguments of SeekCommand, or "" twice for another command.
+func ParseSeekCommand(command string) (group, to string) {
+	switch w := ShellWords(command); {
+	case !strings.HasPrefix(command, "klamm group seek "):
+	case len(w) == 6 && w[4] == "--to":
+		return w[3], w[5]
+	case len(w) == 7 && w[3] == "--to" && w[5] == "--":
+		return w[6], w[4]
+	}
+	return "", ""
 }
 
 // ShellWord quotes a text for a shell, if it needs that.

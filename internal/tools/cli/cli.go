@@ -36,6 +36,8 @@ type Env struct {
 	Getenv         func(string) string
 	ConfigDir      string         // holds contexts.yaml
 	Observe        func(data any) // receives the data of a command before it is written; nil outside tests
+
+	root *cobra.Command // the parser of this run, which has its options
 }
 
 // OSEnv returns the environment of this process.
@@ -62,7 +64,6 @@ type input struct {
 	args       []string
 	flags      *pflag.FlagSet
 	globals
-	root   *cobra.Command
 	client *ops.Client
 	web    string // the URL to ask instead of client; see Command.ByWeb
 	secret string // the password of the login, if it is not from the client properties
@@ -89,7 +90,7 @@ func (in *input) list(name string) []string { return must(in.flags.GetStringArra
 
 // note writes a sentence to the standard error, folded to the width of the terminal.
 func (e Env) note(format string, args ...any) {
-	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
+	for line := range strings.SplitSeq(e.aimed(fmt.Sprintf(format, args...)), "\n") {
 		fmt.Fprintln(e.Stderr, strings.Join(fold(line, e.Width), "\n"))
 	}
 }
@@ -216,12 +217,13 @@ func listPlural(root *cobra.Command, args []string) []string {
 }
 
 func report(env Env, root *cobra.Command, err error, code int) {
+	env.root = root
 	var e *ops.Error
 	if !errors.As(err, &e) {
 		e = &ops.Error{Text: strings.TrimSuffix(err.Error(), ".")}
 	}
 	if output, _ := root.PersistentFlags().GetString("output"); output == "json" {
-		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": e.Next, "exitCode": code}, false)
+		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": env.aimed(e.Next), "exitCode": code}, false)
 		return
 	}
 	env.note("%s", strings.TrimSpace("klamm: "+e.Text+". "+e.Next))
@@ -239,6 +241,7 @@ func tree(env Env, version string, more []Command) *cobra.Command {
 	var g globals
 	root := &cobra.Command{Use: "klamm", Short: "A Kafka broker, its controller and its tools", Long: rootLong, Version: version,
 		SilenceErrors: true, SilenceUsage: true, DisableAutoGenTag: true, Args: cobra.ArbitraryArgs}
+	env.root = root
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)

@@ -67,8 +67,12 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	if c.ByWeb {
 		defineWeb(cmd.Flags())
 	}
+	cmd.Annotations = map[string]string{}
+	if (!c.Local || c.Repeats) && !strings.HasPrefix(c.Path, "context ") {
+		cmd.Annotations[asksCluster] = "yes"
+	}
 	if c.UsageCode != 0 {
-		cmd.Annotations = map[string]string{usageCode: strconv.Itoa(c.UsageCode)}
+		cmd.Annotations[usageCode] = strconv.Itoa(c.UsageCode)
 	}
 	if c.Changes {
 		cmd.Flags().BoolVar(&g.dryRun, "dry-run", false, "show what would change, and change nothing")
@@ -91,7 +95,7 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	completeOption(cmd, "topic", env, g, topicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}, root: cmd.Root()}
+		in := &input{Context: cmd.Context(), Env: env, args: args, flags: cmd.Flags(), globals: *g, pace: &pace{}}
 		if o := cmd.Flags().Lookup("password-command"); o != nil {
 			in.passwordCommand = o.Value.String()
 		}

@@ -94,9 +94,14 @@ func (in *input) write(r *result) {
 			fmt.Fprintln(in.Stdout, name)
 		}
 	default:
-		fmt.Fprint(in.Stdout, r.text)
+		fmt.Fprint(in.Stdout, in.aimed(r.text))
 		in.say(r.head)
 		t := tableOf(rows, in.output == "wide")
+		for _, c := range t.columns {
+			for i := 0; c.command && i < len(c.cells); i++ {
+				c.cells[i] = in.aimed(c.cells[i])
+			}
+		}
 		t.colour = in.Colour
 		t.write(in.Stdout, in.Width)
 		in.say(r.tail)
@@ -106,7 +111,7 @@ func (in *input) write(r *result) {
 // say writes sentences, folded to the width of the terminal.
 func (in *input) say(lines []string) {
 	for _, line := range lines {
-		for _, part := range fold(line, in.Width) {
+		for _, part := range fold(in.aimed(line), in.Width) {
 			if in.Colour && strings.HasPrefix(line, "  problem ") {
 				part = amber + part + plain
 			}
@@ -143,10 +148,11 @@ const (
 
 // column is a column of a table.
 type column struct {
-	head  string
-	cells []string
-	bad   bool // any value in it is a problem
-	drop  int  // order in which columns are left out on a narrow terminal, 1 first; 0 for never
+	head    string
+	cells   []string
+	command bool // its values are commands to paste
+	bad     bool // any value in it is a problem
+	drop    int  // order in which columns are left out on a narrow terminal, 1 first; 0 for never
 }
 
 // table is text in columns.
@@ -156,11 +162,11 @@ type table struct {
 	colour  bool
 }
 
-// colTag is a parsed field tag `col:"HEAD,wide,name,bad,drop=1"`.
+// colTag is a parsed field tag `col:"HEAD,wide,name,bad,command,drop=1"`.
 type colTag struct {
-	head            string
-	wide, name, bad bool
-	drop            int
+	head                     string
+	wide, name, bad, command bool
+	drop                     int
 }
 
 func tagOf(f reflect.StructField) (colTag, bool) {
@@ -179,6 +185,8 @@ func tagOf(f reflect.StructField) (colTag, bool) {
 			t.name = true
 		case "bad":
 			t.bad = true
+		case "command":
+			t.command = true
 		case "drop":
 			t.drop, _ = strconv.Atoi(value)
 		}
@@ -198,7 +206,7 @@ func tableOf(rows any, wide bool) table {
 		if !ok || tag.wide && !wide {
 			continue
 		}
-		c := column{head: tag.head, drop: tag.drop, bad: tag.bad}
+		c := column{head: tag.head, drop: tag.drop, bad: tag.bad, command: tag.command}
 		filled := false
 		for i := range v.Len() {
 			text := cell(v.Index(i).FieldByIndex(f.Index))

@@ -201,7 +201,7 @@ func keyValues(args []string) (map[string]string, error) {
 		if !ok || key == "" {
 			return nil, usageNext("For example: retention.ms=7d", "%q is not KEY=VALUE", arg)
 		}
-		set[key] = value
+		set[strings.TrimSpace(key)] = value
 	}
 	return set, nil
 }

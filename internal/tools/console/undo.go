@@ -33,7 +33,8 @@ func undoAddress(command string) string {
 	case "quota set", "quota unset":
 		return "/access/quotas?" + url.Values{"client": {arg(0)}, "limit": {key}, "value": {value}}.Encode()
 	case "group seek":
-		return groupAddress(arg(0)) + "/seek?to=" + url.QueryEscape(option("--to"))
+		group, to := klammapi.ParseSeekCommand(command)
+		return groupAddress(group) + "/seek?to=" + url.QueryEscape(to)
 	case "reassign cancel":
 		return "/moves/cancel?topic=" + url.QueryEscape(arg(0))
 	case "acl allow", "acl deny", "acl remove":

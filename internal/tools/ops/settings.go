@@ -308,7 +308,9 @@ func ParseBytes(text string) (int64, error) {
 }
 
 // Raw returns a value in Kafka's units: 7d becomes 604800000 for a setting in milliseconds, 1GiB becomes bytes.
+// It removes the white space that brokers ignore, so that previews judge the value that they will use.
 func Raw(key, value string) (string, error) {
+	value = strings.TrimFunc(value, func(r rune) bool { return r <= ' ' }) // as Java's String.trim
 	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return value, nil
 	}

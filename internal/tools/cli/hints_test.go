@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"testing"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+func TestPrintedCommandsActOnTheClusterThatWasNamed(t *testing.T) {
+	root := tree(Env{}, "", nil)
+	if err := root.ParseFlags([]string{"-c", "staging", "--command-config", "my admin.properties"}); err != nil {
+		t.Fatal(err)
+	}
+	const aimed = "klamm -c staging --command-config 'my admin.properties' "
+	for text, want := range map[string]string{
+		"Undo: klamm topic unset orders retention.ms":        "Undo: " + aimed + "topic unset orders retention.ms",
+		"Read it: klamm consume orders, or klamm trash list": "Read it: " + aimed + "consume orders, or " + aimed + "trash list",
+		"See: klamm deletion list --watch.":                  "See: " + aimed + "deletion list --watch.",
+		"See: klamm topic list -o wide":                      "See: " + aimed + "topic list -o wide",
+		"Undo: klamm trash restore -dash":                    "Undo: " + aimed + "trash restore -- -dash",
+		klammapi.SeekCommand("-dash", "oldest"):              aimed + "group seek --to oldest -- -dash",
+		"klamm context add prod -b HOST:PORT creates it":     "klamm context add prod -b HOST:PORT creates it",
+		"only klamm brokers have a trash":                    "only klamm brokers have a trash",
+	} {
+		if got := aimHints(root, text); got != want {
+			t.Errorf("%q\nbecomes %q\nwant    %q", text, got, want)
+		}
+	}
+}
