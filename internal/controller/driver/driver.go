@@ -35,6 +35,7 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/controller"
+	"klamm/internal/controller/storeops"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -104,6 +105,7 @@ type Driver struct {
 	fileMinISR     int
 	versions       Versions
 	store          coord.Store
+	pieces         storeops.PieceSize
 	reregister     func(ctx context.Context, previousSession int64) (coord.Session, error)
 	beforeElection func(ctx context.Context) // may be nil
 	dial           func(ctx context.Context, addr string) (Conn, error)

@@ -27,7 +27,7 @@ func (d *Driver) runStore(op controller.Store) controller.StoreResult {
 	}
 	runner := storeops.Runner{
 		Store: d.store, Session: s, Log: d.log, FeatureLayout: d.versions.FeatureLayout, StatesAtOnce: coord.StatesAtOnce, TreesInFlight: treesInFlight,
-		Wall: d.wall, Marked: d.history.marked,
+		Pieces: &d.pieces, Wall: d.wall, Marked: d.history.marked,
 		DeletedBy: func(topic string) string {
 			_, who := d.DeletionAsked(topic)
 			return who

@@ -14,10 +14,10 @@ import (
 	"klamm/internal/coord"
 )
 
-// Timeout limits one operation.
+// Timeout limits one operation, or each piece of one that is split.
 const Timeout = 30 * time.Second
 
-// Runner runs operations under one session. All fields are required.
+// Runner runs operations under one session. All fields but Pieces are required.
 type Runner struct {
 	Store   coord.Store
 	Session coord.Session
@@ -34,6 +34,8 @@ type Runner struct {
 	Marked func(topic string, at time.Time)
 	// DeletedBy returns the principal that asked for the deletion of a topic, or "".
 	DeletedBy func(topic string) string
+	// Pieces splits large operations after a timeout. It must outlive the Runner.
+	Pieces *PieceSize
 }
 
 // Run runs one operation of the core and always returns its result. The operation ends with ctx, or after Timeout.
@@ -43,10 +45,20 @@ func (r *Runner) Run(ctx context.Context, op controller.Store) controller.StoreR
 	if op.Fenced {
 		o.guard = &coord.Guard{Path: coord.ControllerEpochPath, Version: op.ZkVersion}
 	}
-	try, cancel := context.WithTimeout(ctx, Timeout)
+	try, cancel := context.WithCancel(ctx)
 	defer cancel()
+	timeout := time.AfterFunc(Timeout, cancel)
+	defer timeout.Stop()
+	if r.Pieces != nil {
+		split := *r
+		split.Store = piecewise{r.Store, r.Pieces, func() { timeout.Reset(Timeout) }}
+		o.Runner = &split
+	}
 	value, err := o.run(try, op.Op)
 	if err != nil {
+		if try.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("no answer within %v: %w", Timeout, err)
+		}
 		outcome := outcomeOf(err, ctx, op.Fenced || isElection(op.Op))
 		return controller.StoreResult{Token: op.Token, Outcome: outcome, Err: err.Error()}
 	}
