@@ -74,3 +74,18 @@ func TestARestoredTopicHasTheOutcomesOfItsTransactions(t *testing.T) {
 		}
 	}
 }
+
+// The transaction wrote nothing to the new topic, so no leader had a reason to stop it.
+func TestATransactionInAReplacedTopicDoesNotCommit(t *testing.T) {
+	t.Parallel()
+	r, _ := withTransactions(t)
+	adm := kadm.NewClient(r.client(t))
+	p := r.beginTransaction(t, "a", "in the deleted topic", time.Now())
+	deleteTopicNamed(t, adm, "t")
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
+		t.Error("the transaction has committed")
+	}
+}

@@ -89,6 +89,7 @@ type (
 		Commit     bool
 		Version    int16 // from transaction.version 2 on, each transaction has its own epoch
 		Unverified bool  // leaders have accepted the transaction's records without asking the coordinator
+		Replaced   bool  // the broker's metadata has another topic under the name of one in the transaction
 	}
 
 	// Describe reads one transactional id. Result: Description.

@@ -12,6 +12,7 @@ import (
 // records out of the new topic. Kafka's leaders name no id, and no leader verifies with
 // transaction.partition.verification.enable=false. The coordinator then compares the topics with those in the
 // coordination store at the commit. Its own metadata is not sufficient, because it may lag behind that of a leader.
+// It compares them, too, if its metadata shows a new topic to which the transaction has not tried to write.
 //
 // Before inter.broker.protocol.version 2.8, topics have no ids. The number of the store's change that created a topic
 // then takes the place of its id. It is read before the topic joins the transaction.
@@ -24,7 +25,7 @@ func (c *Core) hasSameTopics(e *entry, w *waiter, r End) bool {
 	}
 	if !w.askedStore {
 		topics := slices.Collect(maps.Keys(e.createdBy))
-		if r.Unverified || c.mayHaveMetKafka(e) {
+		if r.Unverified || r.Replaced || c.mayHaveMetKafka(e) {
 			topics = slices.AppendSeq(topics, maps.Keys(e.topicIDs))
 		}
 		return c.askStore(e, w, topics, len(e.createdBy) == 0)
@@ -38,6 +39,19 @@ func (c *Core) hasSameTopics(e *entry, w *waiter, r End) bool {
 		}
 	}
 	return w.inStore != nil
+}
+
+// HasReplacedTopic reports whether another topic has the name of one in the transaction of an id. present returns the
+// id of the topic with a name, or zero.
+func (c *Core) HasReplacedTopic(id string, present func(topic string) cluster.TopicID) bool {
+	if e := c.entries[id]; e != nil {
+		for topic := range e.topicIDs {
+			if e.isOfAnotherTopic(Partition{cluster.TopicPartition{Topic: topic}, present(topic)}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // mayHaveMetKafka reports whether a Kafka broker may have been in the cluster since the transaction began.

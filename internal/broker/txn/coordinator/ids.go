@@ -40,6 +40,10 @@ func (c *Coordinator) newIDs(s *shard.Shard) *ids {
 // ask queues a request. It refuses the request at once if the shard has ended or the inbox is full.
 func (s *ids) ask(client string, r txn.Request, done func(any)) {
 	s.Ask(client, func() {
+		if end, ends := r.(txn.End); ends && end.Commit {
+			end.Replaced = s.core.HasReplacedTopic(end.ID, s.c.o.Cache.Image().TopicID)
+			r = end
+		}
 		s.step(r.WithToken(s.requests.Add(done)))
 	}, func(code cluster.ErrorCode) { done(txn.Refusal(r, code)) })
 }
