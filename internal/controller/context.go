@@ -49,6 +49,8 @@ type controllerContext struct {
 	// deletions are the topics queued for deletion, including markers without a topic.
 	deletions map[string]*topicDeletion
 
+	// electedInMove are partitions that got a leader during their reassignment, in the event in progress.
+	electedInMove []*partitionContext
 	// reassignNode reports whether /admin/reassign_partitions existed when it was last read.
 	reassignNode bool
 	// inFailover is set until the failover has read everything. No broker has received a request before that.

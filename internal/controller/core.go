@@ -259,7 +259,10 @@ func (c *Core) handle(ev Event) error {
 	if err := k.handle(c, ev); err != nil {
 		return err
 	}
-	return c.replaceUnconfirmedLeaders()
+	if err := c.replaceUnconfirmedLeaders(); err != nil {
+		return err
+	}
+	return c.completeAfterElections()
 }
 
 // emit appends an effect, after the transitions recorded before it.

@@ -218,14 +218,14 @@ func (c *Core) elect(b *requestBatch, ps []*partitionContext, s ElectionStrategy
 		for i, p := range able {
 			switch r := results[i]; r.Status {
 			case ItemOK:
-				if p.recovery != nil && p.isReassigned() {
-					c.armPartitionRetry() // the reassignment has waited for this leader
-				}
 				p.leadership, p.returned, p.unproven, p.recovery, p.chosen = &r.State, nil, false, nil, 0
 				if decided[i].Chosen {
 					p.chosen = r.State.LeaderEpoch
 				}
 				p.forgetLogReports()
+				if p.isReassigned() {
+					c.ctx.electedInMove = append(c.ctx.electedInMove, p)
+				}
 				c.countUnclean(p, decided[i])
 				b.addLeaderAndISR(p, decided[i].Recipients, false)
 				c.markPartition(p, OnlinePartition)

@@ -666,6 +666,18 @@ func (c *Core) completeWhatCan(ps []*partitionContext) error {
 	return c.completeReassignments(slices.DeleteFunc(ps, func(p *partitionContext) bool { return !c.canComplete(p) }))
 }
 
+// completeAfterElections completes the reassignments that waited for an election, which changes the ISR without a
+// request of the leader. It runs at the end of each event, because elections happen in the middle of other steps.
+func (c *Core) completeAfterElections() error {
+	if c.ctx == nil || len(c.ctx.electedInMove) == 0 {
+		return nil
+	}
+	ps := slices.DeleteFunc(c.ctx.electedInMove, func(p *partitionContext) bool { return c.ctx.partition(p.TopicPartition) != p })
+	c.ctx.electedInMove = nil
+	sortPartitions(ps)
+	return c.completeWhatCan(slices.Compact(ps))
+}
+
 // resumeReassignmentsOn continues reassignments to brokers that have just started. It starts them again with a new
 // leader epoch, as Kafka does (onBrokerStartup).
 func (c *Core) resumeReassignmentsOn(ids []cluster.BrokerID) error {
