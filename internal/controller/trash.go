@@ -2,6 +2,7 @@ package controller
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -10,6 +11,10 @@ import (
 // A deleted topic can be restored for a while: log.trash.retention.ms, or trash.retention.ms of the topic. Before any
 // broker learns of the deletion, the core records the topic under its id. Brokers keep their replicas while that record
 // exists. If the record cannot be written, the deletion waits, because without it the data would be lost for good.
+
+// longestTrashMs is the time of a topic that is kept forever: 292 years, like the longest duration of a broker. A later
+// end would overflow, or be no date that clients can read.
+const longestTrashMs = math.MaxInt64 / 1_000_000
 
 func (c *Core) handleTrashRetention(ev TrashRetention) error {
 	c.cfg.TrashRetentionMs = ev.Ms
@@ -95,7 +100,7 @@ func (m topicDeletionManager) trashRetention(d *topicDeletion) int64 {
 }
 
 func (m topicDeletionManager) deletedTopic(d *topicDeletion) DeletedTopic {
-	t := DeletedTopic{TopicRef: d.topic.TopicRef, Marker: d.markerCzxid, At: m.c.now, Until: m.c.now + Time(m.trashRetention(d))}
+	t := DeletedTopic{TopicRef: d.topic.TopicRef, Marker: d.markerCzxid, At: m.c.now, Until: m.c.now + Time(min(m.trashRetention(d), longestTrashMs))}
 	for _, p := range d.topic.partitions {
 		one := DeletedPartition{p.Partition, cluster.DeletedPartition{Replicas: p.assignment.Replicas, Leader: cluster.NoBroker}}
 		s := p.leadership

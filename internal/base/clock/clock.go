@@ -3,7 +3,10 @@
 // monotonic clock, as time.Time values do that come from time.Now.
 package clock
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // origin is long before any time that a process can see, so that every reading is above 0 and 0 can stand for none.
 var origin = time.Now().Add(-100 * 365 * 24 * time.Hour)
@@ -39,5 +42,26 @@ func (s Steady) Shift() int64 {
 
 // Wall translates a time of this clock to the wall clock as it is now, for people and other machines.
 func (s Steady) Wall(ms int64) int64 {
-	return time.Now().Add(-time.Duration(s.Millis()-ms) * time.Millisecond).UnixMilli()
+	return Add(ms, time.Now().UnixMilli()-s.Millis())
+}
+
+// Add returns the sum of times or durations. It stops at the ends of the range instead of overflowing, because settings
+// use the largest value for "forever".
+func Add[T ~int64](a, b T) T {
+	switch sum := a + b; {
+	case b > 0 && sum < a:
+		return math.MaxInt64
+	case b < 0 && sum > a:
+		return math.MinInt64
+	default:
+		return sum
+	}
+}
+
+// Times returns n times a duration, or the longest one if that overflows. Neither may be negative.
+func Times(n int, d time.Duration) time.Duration {
+	if n > 0 && d > math.MaxInt64/time.Duration(n) {
+		return math.MaxInt64
+	}
+	return time.Duration(n) * d
 }

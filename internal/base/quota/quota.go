@@ -11,7 +11,11 @@
 // and bucket.mu one measurement. At most one of them is held at a time.
 package quota
 
-import "time"
+import (
+	"time"
+
+	"klamm/internal/base/clock"
+)
 
 // Windows is the time over which a rate is measured: Samples times Length, with the current sample.
 type Windows struct {
@@ -23,7 +27,7 @@ type Windows struct {
 var DefaultWindows = Windows{Samples: 11, Length: time.Second}
 
 // total returns the length of all samples.
-func (w Windows) total() time.Duration { return time.Duration(w.Samples) * w.Length }
+func (w Windows) total() time.Duration { return clock.Times(w.Samples, w.Length) }
 
 // Kind is the resource that a client quota limits.
 type Kind uint8

@@ -1,6 +1,10 @@
 package quota
 
-import "time"
+import (
+	"time"
+
+	"klamm/internal/base/clock"
+)
 
 // rate sums amounts over windows (Kafka: SampledStat and Rate of the client library's metrics). Times are offsets from
 // a common start. Like Kafka, it keeps one sample more than configured, so that all samples of a window are complete.
@@ -60,7 +64,7 @@ func (r *rate) perSecond(w Windows, now time.Duration) (float64, time.Duration) 
 	sum, _, oldest := r.total(w, now)
 	elapsed := now - oldest
 	if full, least := int(elapsed/w.Length), w.Samples-1; full < least {
-		elapsed += time.Duration(least-full) * w.Length
+		elapsed = clock.Add(elapsed, clock.Times(least-full, w.Length))
 	}
 	elapsed = max(elapsed, w.Length)
 	return sum / elapsed.Seconds(), elapsed

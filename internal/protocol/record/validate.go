@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"klamm/internal/protocol/cluster"
@@ -205,7 +206,7 @@ func validateRecord(r *Record, b *Batch, index int32, o *ProduceOptions) (string
 	if o.TimestampType == CreateTime && r.Timestamp != NoTimestamp {
 		if o.timestampOutOfRange(r.Timestamp) && !isMarker(b, o) {
 			return fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
-				r.Timestamp, r.Offset, o.NowMs-o.TimestampBeforeMaxMs, o.NowMs+o.TimestampAfterMaxMs), cluster.InvalidTimestamp
+				r.Timestamp, r.Offset, o.NowMs-o.TimestampBeforeMaxMs, o.NowMs+min(o.TimestampAfterMaxMs, math.MaxInt64-o.NowMs)), cluster.InvalidTimestamp
 		}
 		return "", cluster.None
 	}
