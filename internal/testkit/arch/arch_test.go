@@ -65,7 +65,7 @@ var allowedImports = map[string][]string{
 	"broker/group/coordinator":   {"base/budget", "protocol/cluster", "protocol/record", "protocol/config", "broker/metadata", "storage/commitlog", "broker/replica", "broker/group", "broker/shard"},
 	"broker/shard":               {"protocol/cluster", "protocol/record", "storage/commitlog", "broker/replica"},
 	"tools/clientprops":          {"base/textfile", "protocol/config", "security/certs", "security/kerberos"},
-	"tools/ops":                  {"protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "protocol/record", "security/acl", "base/spelling"},
+	"tools/ops":                  {"base/textfile", "protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "protocol/record", "security/acl", "base/spelling"},
 	"tools/schemas":              {},
 	"tools/console":              {"protocol/finding", "base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/schemas"},
 	"tools/cli":                  {"protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/schemas", "base/spelling"},

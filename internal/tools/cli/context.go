@@ -17,7 +17,9 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
+	"klamm/internal/base/lazy"
 	"klamm/internal/base/spelling"
+	"klamm/internal/base/textfile"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
 )
@@ -43,20 +45,37 @@ func (e Env) contextsFile() string { return filepath.Join(e.ConfigDir, "contexts
 
 func (e Env) readContexts() (contexts, error) {
 	c := contexts{Contexts: map[string]clusterEntry{}}
-	text, err := os.ReadFile(e.contextsFile())
+	text, err := textfile.Read(e.contextsFile())
 	if errors.Is(err, fs.ErrNotExist) || e.ConfigDir == "" {
 		return c, nil
 	}
 	if err != nil {
 		return c, err
 	}
-	if err := yaml.UnmarshalStrict(text, &c); err != nil {
-		return c, fmt.Errorf("%s cannot be read: %w", e.contextsFile(), err)
+	if err := yaml.UnmarshalStrict([]byte(text), &c); err != nil {
+		return c, fmt.Errorf("%s cannot be read: %s", e.contextsFile(), yamlCause(err))
 	}
 	if c.Contexts == nil {
 		c.Contexts = map[string]clusterEntry{}
 	}
 	return c, nil
+}
+
+var wrongType = lazy.Regexp(`cannot unmarshal \w+ into Go (?:struct field \S*?(\w+)|value) of type (\S+)`)
+
+// yamlCause returns the cause in an error of the YAML library, without its steps and Go's types.
+func yamlCause(err error) string {
+	text := strings.Join(strings.Fields(err.Error()), " ")
+	if m := wrongType().FindStringSubmatch(text); m != nil {
+		wanted := cmp.Or(map[string]string{"bool": "true or false", "string": "one line of text"}[m[2]], "indented lines of the form name: value")
+		return cmp.Or(m[1], "the file") + " must have " + wanted
+	}
+	for _, step := range []string{"yaml: ", "json: ", "unmarshal errors: "} {
+		if _, cause, ok := strings.Cut(text, step); ok {
+			text = cause
+		}
+	}
+	return text
 }
 
 func (e Env) writeContexts(c contexts) error {
@@ -75,13 +94,13 @@ func (e Env) writeContexts(c contexts) error {
 }
 
 // cluster returns the brokers and the client properties. Flags have priority over the environment, and the environment
-// over the context.
+// over bootstrap.servers of --command-config, and that over the current context.
 func (in *input) cluster() (clusterEntry, error) {
 	all, err := in.readContexts()
 	if err != nil {
 		return clusterEntry{}, err
 	}
-	name := cmp.Or(in.contextName, in.Getenv("KLAMM_CONTEXT"))
+	name := cmp.Or(in.contextName, strings.TrimSpace(in.Getenv("KLAMM_CONTEXT")))
 	brokers := cmp.Or(in.brokers, in.Getenv("KLAMM_BROKERS"))
 	if in.contextName != "" {
 		brokers = in.brokers // the flag has priority over the environment
@@ -89,6 +108,10 @@ func (in *input) cluster() (clusterEntry, error) {
 	var at clusterEntry
 	if name == "" && brokers == "" {
 		name = all.Current
+		// The settings of a file are for the cluster that it names.
+		if own := clientprops.Brokers(in.commandConfig); own != "" && !shareBroker(own, all.Contexts[name].Brokers) {
+			name, brokers = "", own
+		}
 	}
 	if name != "" {
 		entry, ok := all.Contexts[name]
@@ -104,6 +127,24 @@ func (in *input) cluster() (clusterEntry, error) {
 	}
 	at.PasswordCommand = cmp.Or(in.passwordCommand, at.PasswordCommand)
 	return at, nil
+}
+
+func shareBroker(a, b string) bool {
+	return slices.ContainsFunc(brokerList(a), func(addr string) bool { return slices.Contains(brokerList(b), addr) })
+}
+
+// warnOfProperties prints the doubts about the file of client properties.
+func (in *input) warnOfProperties() {
+	at, err := in.cluster()
+	if err != nil || at.CommandConfig == "" {
+		return
+	}
+	for _, w := range clientprops.Warnings(at.CommandConfig) {
+		in.note("klamm: %s", clean(w))
+	}
+	if own := clientprops.Brokers(in.commandConfig); own != "" && in.brokers == "" && !shareBroker(own, at.Brokers) {
+		in.note("klamm: connecting to %s, not to bootstrap.servers of %s. To use those, add -b %s.", clean(at.Brokers), in.commandConfig, clean(own))
+	}
 }
 
 func noContext(name string, all contexts) error {

@@ -1,15 +1,19 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/base/wait"
 	"klamm/internal/tools/ops"
 )
@@ -141,7 +145,7 @@ func (in *input) awaitNoMembers(group string) error {
 
 func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 	var to ops.SeekTo
-	switch {
+	switch text = strings.TrimSpace(strings.TrimPrefix(text, textfile.BOM)); {
 	case text == "":
 		return to, usageNext("For example: --to oldest, --to 14:30, --to -100", "--to is missing")
 	case text == "oldest", text == "earliest":
@@ -164,22 +168,38 @@ func seekTarget(text string, now time.Time) (ops.SeekTo, error) {
 		return to, nil
 	}
 	if text[0] == '{' {
-		if err := json.Unmarshal([]byte(text), &to.Offsets); err != nil {
-			return to, usage("--to does not hold offsets: %v", err)
-		}
-		return to, nil
+		return parseOffsets("--to", []byte(text))
 	}
 	if content, err := os.ReadFile(text); err == nil {
-		if err := decodeFile(content, &to.Offsets); err != nil {
-			return to, usage("%s does not hold offsets: %v", text, err)
-		}
-		return to, nil
+		return parseOffsets(text, content)
 	}
 	when, err := parseTime(text, now)
 	if err != nil {
 		return to, usageNext("Write oldest, now, 14:30, 2h, an offset, +N, -N, group:OTHER or a file of --save.", "%q is not a time, an offset or a file", text)
 	}
 	to.Time = when
+	return to, nil
+}
+
+// parseOffsets reads the JSON of --save. The name is for errors.
+func parseOffsets(name string, data []byte) (ops.SeekTo, error) {
+	const next = `It looks like {"orders": {"0": 120, "1": 98}}, with the offset of each partition.`
+	var to ops.SeekTo
+	var given map[string]map[int32]*int64
+	text, err := textfile.Decode(name, data)
+	if err = cmp.Or(err, textfile.JSON(name, text, &given), textfile.JSON(name, text, &to.Offsets)); err != nil {
+		return to, usageNext(next, "%v", err)
+	}
+	if given == nil {
+		return to, usageNext(next, "%s has no offsets", name)
+	}
+	for _, topic := range slices.Sorted(maps.Keys(given)) {
+		for _, partition := range slices.Sorted(maps.Keys(given[topic])) {
+			if given[topic][partition] == nil {
+				return to, usageNext("Write an offset, or leave the partition out to keep its offset.", "%s has null for partition %d of %s", name, partition, topic)
+			}
+		}
+	}
 	return to, nil
 }
 

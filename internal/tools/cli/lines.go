@@ -2,10 +2,16 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"klamm/internal/base/textfile"
 )
 
 // lines reads answers and records line by line.
@@ -29,6 +35,59 @@ func (l *lines) next() ([]byte, error) {
 		return line, nil
 	}
 	return nil, err
+}
+
+// text returns the next line as a person meant it: decoded, and without white space around it. It is empty at the end
+// of the input.
+func (l *lines) text() (string, error) {
+	data, err := l.ReadBytes('\n')
+	if err == nil && textfile.Encoding(data) != "" { // the line does not end at that byte
+		var rest []byte
+		rest, err = io.ReadAll(l)
+		data = append(data, rest...)
+	}
+	if err != nil && err != io.EOF {
+		return "", err
+	}
+	text, err := textfile.Decode("the input", data)
+	line, _, _ := strings.Cut(text, "\n")
+	return strings.TrimSpace(line), err
+}
+
+// records calls send with each line. Records are bytes, but editors put marks and encodings into files that nobody
+// means as data. It takes back those that are certain, and reports both them and the doubtful ones to note.
+func (l *lines) records(note func(format string, args ...any), send func([]byte) error) error {
+	_, _ = l.Peek(1) // waits for the first bytes; the next read reports an error
+	start, _ := l.Peek(l.Buffered())
+	encoding := textfile.Encoding(start)
+	// Binary data can begin like a mark, too, but rarely goes on with a letter in UTF-16.
+	isUTF16 := encoding == "UTF-16" && start[0] >= 0xfe && textfile.Encoding(start[2:]) == encoding
+	switch {
+	case bytes.HasPrefix(start, []byte(textfile.BOM)):
+		note("klamm: leaving out the byte order mark at the start of the input. --raw keeps it.")
+		_, _ = l.Discard(len(textfile.BOM)) // it is in the buffer
+	case isUTF16:
+		note("klamm: the input is UTF-16, and its lines are written as UTF-8. --raw keeps the bytes.")
+		l = &lines{bufio.NewReader(unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(l))}
+	case encoding != "":
+		note("klamm: the input looks like %s, and is written as it is. If it is text, convert it to UTF-8 first.", encoding)
+	}
+	number, warned := 0, encoding != ""
+	return eachLine(l, func(line []byte) error {
+		number++
+		switch {
+		case isUTF16:
+			line = bytes.TrimSuffix(line, []byte("\r"))
+		case warned:
+		case bytes.HasSuffix(line, []byte("\r")):
+			warned = true
+			note("klamm: line %d ends with a carriage return, which stays in the record. tr -d '\\r' removes them from the input.", number)
+		case !utf8.Valid(line):
+			warned = true
+			note("klamm: line %d is not UTF-8, and is written as it is. --raw turns this warning off.", number)
+		}
+		return send(line)
+	})
 }
 
 var errInterrupted = errors.New("interrupted before the end of the input")

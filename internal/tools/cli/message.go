@@ -29,6 +29,7 @@ func messageCommands() []Command {
 				f.StringArrayP("header", "H", nil, "NAME=VALUE; repeatable")
 				f.IntP("partition", "p", -1, "write to this partition (default: by key)")
 				f.StringP("compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+				f.Bool("raw", false, "keep a byte order mark and UTF-16 in the input, and do not warn about its encoding")
 				f.Bool("tombstone", false, "write a record without a value, which deletes its key from a compacted topic")
 			}},
 		{Path: "consume", Untimed: true, Args: "TOPIC", Min: 1, Max: 1, Short: "Read records from a topic: all present ones, the newest, or new ones",
@@ -86,7 +87,8 @@ func produce(in *input) (*result, error) {
 	out := &outcomes{}
 	err = eachRecord(in, headers, func(r *kgo.Record) {
 		out.sent++
-		p.Produce(in, r, out.add)
+		line := out.sent
+		p.Produce(in, r, func(r *kgo.Record, err error) { out.add(line, r, err) })
 	})
 	if closeErr := p.Close(in); err == nil {
 		err = closeErr
@@ -134,7 +136,10 @@ func eachRecord(in *input, headers []kgo.RecordHeader, use func(*kgo.Record)) er
 	case in.Interactive:
 		in.note("Each line is a record. End with Ctrl-D.")
 	}
-	return eachLine(in.reader, send)
+	if in.on("raw") {
+		return eachLine(in.reader, send)
+	}
+	return in.reader.records(in.note, send)
 }
 
 func eachLine(r *lines, send func([]byte) error) error {
@@ -160,17 +165,18 @@ type outcomes struct {
 		written []produced // the first few
 		count   int
 		err     error
+		line    int // of err
 	}
 }
 
 const outcomesShown = 10
 
-func (o *outcomes) add(r *kgo.Record, err error) {
+func (o *outcomes) add(line int, r *kgo.Record, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err != nil {
-		if o.mu.err == nil {
-			o.mu.err = err
+		if o.mu.err == nil || line < o.mu.line {
+			o.mu.err, o.mu.line = err, line
 		}
 		return
 	}
@@ -189,7 +195,7 @@ func (o *outcomes) report(topic string, err error) (*result, error) {
 		if o.mu.count == o.sent { // the input has failed
 			err = ops.InPart(err, "wrote %s, then stopped", ops.Plural(o.sent, "record"))
 		} else {
-			err = ops.InPart(err, "%d of %d records were written; the first failure", o.mu.count, o.sent)
+			err = ops.InPart(err, "%d of %d records were written; the first failure is in line %d", o.mu.count, o.sent, o.mu.line)
 		}
 	}
 	if err != nil {

@@ -6,11 +6,13 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/spelling"
+	"klamm/internal/base/textfile"
 )
 
 // optionError returns the message for an error of the parser. For an unknown option, it suggests the nearest one.
@@ -34,14 +36,39 @@ func optionError(command string, f *pflag.FlagSet, err error) error {
 	case errors.As(err, &invalid):
 		reason := invalid.Unwrap().Error()
 		switch invalid.GetFlag().Value.Type() {
-		case "int":
+		case "int", "int32", "int64":
 			reason = "want a number"
+		case "int32Slice":
+			reason = "want numbers separated by commas"
 		case "duration":
 			reason = "want a duration such as 30s"
 		}
 		return usageNext(next, "--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), reason)
 	}
 	return usageNext(next, "%v", err)
+}
+
+// decimal is an option with numbers. pflag would take 010 for an octal number, and refuse white space around it.
+type decimal struct{ pflag.Value }
+
+func readAsDecimal(o *pflag.Flag) {
+	if strings.HasPrefix(o.Value.Type(), "int") {
+		o.Value = decimal{o.Value}
+		if o.DefValue == "[]" { // pflag's help knows this default only by the type of the value
+			o.DefValue = ""
+		}
+	}
+}
+
+// Set implements pflag.Value.
+func (d decimal) Set(text string) error {
+	numbers := strings.Split(text, ",")
+	for i, s := range numbers {
+		if n, err := textfile.Int(s, 64); err == nil {
+			numbers[i] = strconv.FormatInt(n, 10)
+		}
+	}
+	return d.Value.Set(strings.Join(numbers, ","))
 }
 
 func nearestOption(name string, f *pflag.FlagSet) string {

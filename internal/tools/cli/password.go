@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/textfile"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/ops"
 )
@@ -15,7 +16,7 @@ import (
 // loginPassword returns the password for the brokers, or "" for that of the client properties. The flag has priority
 // over the environment, and the environment over the context. Without any password, it asks on a terminal.
 func (in *input) loginPassword(at clusterEntry) (string, error) {
-	if password := in.Getenv("KLAMM_PASSWORD"); password != "" && in.passwordCommand == "" {
+	if password := strings.TrimRight(in.Getenv("KLAMM_PASSWORD"), "\r\n"); password != "" && in.passwordCommand == "" {
 		return password, nil
 	}
 	if at.PasswordCommand != "" {
@@ -49,8 +50,12 @@ func (in *input) runPasswordCommand(at clusterEntry) (string, error) {
 	if errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
-	password, _, _ := strings.Cut(string(out), "\n")
-	if password = strings.TrimSuffix(password, "\r"); err == nil && password == "" {
+	var text string
+	if err == nil {
+		text, err = textfile.Decode("its output", out)
+	}
+	password, _, _ := strings.Cut(text, "\n")
+	if err == nil && password == "" {
 		err = errors.New("it printed no password")
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -90,11 +89,7 @@ func (in *input) confirmName(loss, name string) error {
 func (in *input) password(question string) (string, error) {
 	f, ok := in.Stdin.(*os.File)
 	if !ok || !in.Interactive {
-		line, err := in.reader.next()
-		if err == io.EOF { // without input, the password is empty
-			err = nil
-		}
-		return strings.TrimSpace(string(line)), err
+		return in.reader.text()
 	}
 	state, err := term.GetState(int(f.Fd()))
 	if err != nil {

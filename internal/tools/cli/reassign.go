@@ -179,11 +179,8 @@ func startReassignment(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	var plan ops.Plan
-	if err := decodeFile(text, &plan); err != nil {
-		return nil, usageNext("klamm reassign plan creates one.", "%s is not a plan: %v", in.args[0], err)
-	}
-	if err := ops.CheckPlanText(text); err != nil {
+	plan, err := ops.ParsePlan(strings.TrimPrefix(in.args[0], "-"), text)
+	if err != nil {
 		return nil, err
 	}
 	// The whole plan is sent, because an entry with the present copies can replace a running move.
@@ -194,7 +191,7 @@ func startReassignment(in *input) (*result, error) {
 	if in.dryRun {
 		return &result{data: plan, rows: effect.Partitions, tail: []string{"Nothing has changed."}}, nil
 	}
-	back, err := in.client.StartPlan(in, &plan)
+	back, err := in.client.StartPlan(in, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -210,9 +207,4 @@ func startReassignment(in *input) (*result, error) {
 		r.tail = []string{"Undo: klamm reassign start " + ops.ShellWord(file)}
 	}
 	return r, nil
-}
-
-// decodeFile decodes the JSON of a file. Editors on Windows may begin it with a byte order mark.
-func decodeFile(text []byte, v any) error {
-	return json.Unmarshal([]byte(strings.TrimPrefix(string(text), "\ufeff")), v)
 }

@@ -47,6 +47,7 @@ func (in *input) execute(c Command) error {
 
 // Connect opens the cluster that the options, the environment or the context name.
 func (in *input) Connect() (client *ops.Client, disconnect func(), err error) {
+	in.warnOfProperties()
 	if client, err = in.connect(); err != nil {
 		return nil, nil, err
 	}

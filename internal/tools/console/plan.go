@@ -86,7 +86,7 @@ func planByHand(r *request) (any, error) {
 		if p.Draft == "" {
 			return nil, errors.New("this plan is no longer known: enter it again")
 		}
-		plan, err := parsePlan(p.Draft)
+		plan, err := ops.ParsePlan("", []byte(p.Draft))
 		if err != nil {
 			return nil, err
 		}
@@ -131,18 +131,6 @@ func written(plan *ops.Plan) string {
 	}
 	out.WriteString("]}")
 	return out.String()
-}
-
-// parsePlan reads a plan in the format of kafka-reassign-partitions.sh.
-func parsePlan(text string) (*ops.Plan, error) {
-	var plan ops.Plan
-	if err := json.Unmarshal([]byte(text), &plan); err != nil {
-		return nil, &ops.Error{Kind: ops.Usage, Text: "this is not a plan: " + err.Error(), Next: `It looks like {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}.`}
-	}
-	if err := ops.CheckPlanText([]byte(text)); err != nil {
-		return nil, err
-	}
-	return &plan, nil
 }
 
 // enterPlan stores a plan that a person has entered. The next page shows its effect or its errors.
@@ -211,7 +199,7 @@ func (p *planPage) fill(list []ops.Broker, plan *ops.Plan) {
 // startMoves starts exactly the plan that the preview has shown, or the one that reverts it. It can limit the rate at
 // which brokers copy.
 func startMoves(r *request, form url.Values) (string, string, error) {
-	plan, err := parsePlan(form.Get("plan"))
+	plan, err := ops.ParsePlan("", []byte(form.Get("plan")))
 	if err != nil {
 		return "", "", err
 	}

@@ -1,10 +1,8 @@
 package ops
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/textfile"
 )
 
 // Plan is a reassignment in the JSON form of Kafka's kafka-reassign-partitions.sh.
@@ -20,26 +20,33 @@ type Plan struct {
 	Partitions []Move `json:"partitions"`
 }
 
-// CheckPlanText returns an error if the JSON of a plan has a meaning that a Plan would lose.
-func CheckPlanText(text []byte) error {
+// ParsePlan parses the JSON of a plan, in any encoding. It refuses a plan with a meaning that a Plan would lose. The
+// name is for errors.
+func ParsePlan(name string, data []byte) (*Plan, error) {
+	var plan Plan
 	var given struct {
 		Partitions []struct {
 			Partition *int32
+			Replicas  []*int32
 			LogDirs   []string `json:"log_dirs"`
 		}
 	}
-	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &given); err != nil {
-		return &Error{Kind: Usage, Text: "this is not a plan: " + err.Error()}
+	text, err := textfile.Decode(name, data)
+	if err = cmp.Or(err, textfile.JSON(name, text, &plan), textfile.JSON(name, text, &given)); err != nil {
+		return nil, &Error{Kind: Usage, Text: "this is not a plan: " + err.Error(),
+			Next: `It looks like {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}.`}
 	}
 	for i, m := range given.Partitions {
-		if m.Partition == nil {
-			return &Error{Kind: Usage, Text: fmt.Sprintf("entry %d of the plan names no partition", i+1), Next: `Add the field "partition".`}
-		}
-		if slices.ContainsFunc(m.LogDirs, func(dir string) bool { return dir != "any" }) {
-			return &Error{Kind: Usage, Text: "log dirs cannot be chosen here", Next: "Use kafka-reassign-partitions.sh for this plan, or remove log_dirs."}
+		switch {
+		case m.Partition == nil:
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("entry %d of the plan names no partition", i+1), Next: `Add the field "partition".`}
+		case slices.Contains(m.Replicas, nil):
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("entry %d of the plan has null among its replicas", i+1), Next: "Write the id of a broker."}
+		case slices.ContainsFunc(m.LogDirs, func(dir string) bool { return dir != "any" }):
+			return nil, &Error{Kind: Usage, Text: "log dirs cannot be chosen here", Next: "Use kafka-reassign-partitions.sh for this plan, or remove log_dirs."}
 		}
 	}
-	return nil
+	return &plan, nil
 }
 
 // Move sets the brokers of one partition.
