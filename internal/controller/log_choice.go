@@ -15,6 +15,8 @@ type replicaView struct {
 	// Kafka's brokers.
 	Answered bool
 	Log      *cluster.ReplicaLog
+	// Left is the state since which the replica has been out of the ISR, or nil if that is unknown.
+	Left *cluster.StateEpochs
 }
 
 func (r replicaView) missing() cluster.MissingRecords {
@@ -105,8 +107,8 @@ func chooseByLogs(v logView) logChoice {
 //	                                              only not closed in order. One alone may have been rolled back
 //	in-sync replicas were not closed in order     the most complete of all leads: a controller may have removed others
 //	                                              from the ISR in favour of a registration whose process was dead
-//	an in-sync replica may lack only its last     wait for the replicas outside of the ISR, then the most
-//	  records                                     complete of all leads
+//	an in-sync replica may lack only its last     wait for the replicas that left the ISR after the point up to
+//	  records                                     which a log here is complete, then the most complete of all leads
 //	enough complete replicas are here to have     the most complete of these leads
 //	  each acknowledged record, by
 //	  min.insync.replicas
@@ -143,6 +145,7 @@ func chooseByLogEnds(v logView) logChoice {
 			}
 		}
 	}
+	ahead := slices.DeleteFunc(slices.Clone(othersAway), func(id cluster.BrokerID) bool { return v.isOvertaken(id, here) })
 	quorum := len(sound) > 0 && v.MinISR > 0 && len(sound)+v.MinISR > len(v.Replicas)
 	switch {
 	case len(complete) > 0 && !v.Restored:
@@ -164,14 +167,20 @@ func chooseByLogEnds(v logView) logChoice {
 		return choose(mostComplete(members), false)
 	case len(unproven) > 0:
 		return choose(mostComplete(here), false)
-	case len(othersAway) > 0 && endMissing:
-		return waitFor(waitsForOthers, othersAway)
+	case len(ahead) > 0 && endMissing:
+		return waitFor(waitsForOthers, ahead)
 	case endMissing:
 		return choose(mostComplete(here), false)
 	case quorum:
 		return choose(mostComplete(sound), false)
 	}
 	return waitFor(waitsForConsent, nil)
+}
+
+// isOvertaken reports whether one of the logs has every record that a replica acknowledged before it left the ISR.
+func (v logView) isOvertaken(id cluster.BrokerID, logs []replicaView) bool {
+	left := v.Replicas[slices.IndexFunc(v.Replicas, func(r replicaView) bool { return r.ID == id })].Left
+	return left != nil && slices.ContainsFunc(logs, func(r replicaView) bool { return r.Log != nil && !r.Log.CompleteTo.Before(*left) })
 }
 
 func waitFor(reason waitReason, ids []cluster.BrokerID) logChoice {

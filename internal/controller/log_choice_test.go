@@ -19,6 +19,11 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		return replicaView{ID: id, Online: true, Answered: true, Log: l}
 	}
 	away := func(id cluster.BrokerID, inSync bool) replicaView { return replicaView{ID: id, InSync: inSync} }
+	at := cluster.StateEpochs{Leader: 5, Partition: 9}
+	left := func(id cluster.BrokerID) replicaView { return replicaView{ID: id, Left: &at} }
+	crashed := func(to cluster.PartitionEpoch) replicaView {
+		return member(1, &cluster.ReplicaLog{Missing: cluster.EndMissing, Epoch: 5, End: 50, CompleteTo: cluster.StateEpochs{Leader: 5, Partition: to}})
+	}
 	none, unproven, end, all := cluster.NothingMissing, cluster.EndUnproven, cluster.EndMissing, cluster.AllMissing
 	segments := cluster.SegmentsMissing
 	for _, c := range []struct {
@@ -35,6 +40,9 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		{"one of three members is away for long after a kill", logView{Late: true, Replicas: []replicaView{member(1, log(unproven, 5, 50)), away(2, true), member(3, log(unproven, 5, 60))}}, 3, ""},
 		{"all were killed", logView{Replicas: []replicaView{member(1, log(unproven, 5, 50)), member(2, log(unproven, 5, 100)), member(3, log(unproven, 4, 200))}}, 2, ""},
 		{"another replica is away after a power cut", logView{Late: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, -1, waitsForOthers},
+		{"a replica left before the point up to which the log is complete", logView{Replicas: []replicaView{crashed(9), left(2)}}, 1, ""},
+		{"a replica left after that point", logView{Late: true, Replicas: []replicaView{crashed(8), left(2)}}, -1, waitsForOthers},
+		{"it is unknown when a third replica left", logView{Late: true, Replicas: []replicaView{crashed(9), left(2), away(3, false)}}, -1, waitsForOthers},
 		{"the records of a replica that is away are given up", logView{Late: true, Unclean: true, Replicas: []replicaView{member(1, log(end, 5, 50)), away(2, false)}}, 1, ""},
 		{"another replica has more after a power cut", logView{Replicas: []replicaView{member(1, log(end, 5, 50)), other(2, log(none, 5, 100))}}, 2, ""},
 		{"a member leads where another replica has as much", logView{Replicas: []replicaView{other(1, log(end, 5, 50)), member(2, log(end, 5, 50))}}, 2, ""},

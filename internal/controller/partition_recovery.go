@@ -364,16 +364,20 @@ func (c *Core) recoveryRules(ps []*partitionContext) (map[string]recoveryRules, 
 }
 
 // leastMinISR returns the least min.insync.replicas that a leader of the partition applies, or 0 if it is unknown. The
-// files of other brokers are assumed to have the same value as the controller's.
+// store does not show a value from a broker's file, which also applies if the broker cannot use its stored settings. So
+// each broker reports its own. For one that has not, the controller's file stands in.
 func (c *Core) leastMinISR(p *partitionContext, topic recoveryRules) int {
-	if !topic.inherits {
-		return topic.minISR
-	}
 	least := len(p.assignment.Replicas)
 	for _, id := range p.assignment.Replicas {
-		n, ok := topic.ofBrokers[id]
-		if !ok {
+		n, stored := topic.minISR, true
+		if topic.inherits {
+			n, stored = topic.ofBrokers[id]
+		}
+		if !stored {
 			n = c.cfg.MinInSyncReplicas
+		}
+		if r := p.replica(id); r != nil && r.log != nil && r.log.MinISR > 0 {
+			n = min(n, r.log.MinISR)
 		}
 		least = min(least, n)
 	}
@@ -415,7 +419,7 @@ func (c *Core) logView(p *partitionContext) logView {
 		v.Late = r.lateAt <= c.now && !r.unasked
 	}
 	for _, id := range p.assignment.Replicas {
-		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id)}
+		r := replicaView{ID: id, InSync: slices.Contains(p.leadership.ISR, id), Online: c.ctx.isReplicaOnline(p, id), Left: leftAt(p.leadership, id)}
 		if known := p.replica(id); known != nil {
 			r.Answered, r.Log = known.answered, known.log
 		}

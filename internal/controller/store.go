@@ -181,6 +181,7 @@ func (c *Core) readTopics(names []string) ([]TopicRead, error) {
 // Our value with the next version is our write, the expected version means that it was not applied, and everything else
 // is a conflict. Results with ItemOK have the whole new state, those with ItemConflict the present one.
 func (c *Core) setStates(writes []PartitionStateWrite) ([]ItemResult, error) {
+	c.noteDepartures(writes)
 	out := make([]ItemResult, 0, len(writes))
 	err := chunks(c, writes, func(writes []PartitionStateWrite) error {
 		results, err := c.setStatesChunk(writes)
@@ -268,6 +269,7 @@ func resolveSet(read ItemResult, want cluster.LeaderAndISR) ItemResult {
 // createStates writes the first states of partitions. After a lost answer it creates them again. If an existing state
 // is exactly ours, the write was applied (W5). Other existing states are returned with ItemExists.
 func (c *Core) createStates(writes []PartitionStateWrite) ([]ItemResult, error) {
+	c.noteDepartures(writes)
 	out := make([]ItemResult, 0, len(writes))
 	err := chunks(c, writes, func(writes []PartitionStateWrite) error {
 		results, err := c.remove(CreatePartitionStates{writes, c.topicsOf(writes)}, len(writes))

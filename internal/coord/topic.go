@@ -99,6 +99,14 @@ func EncodePartitionState(l cluster.LeaderAndISR) []byte {
 	if l.Restored { // an addition of klamm, which Kafka ignores
 		b = append(b, `,"klamm_restored":true`...)
 	}
+	if len(l.Left) > 0 { // another one: [[broker, leader epoch, partition epoch], ...]
+		b = append(b, `,"klamm_left":`...)
+		before := byte('[')
+		for _, d := range l.Left {
+			b, before = appendInts(append(b, before), []int32{int32(d.Replica), int32(d.At.Leader), int32(d.At.Partition)}), ','
+		}
+		b = append(b, ']')
+	}
 	return append(b, '}')
 }
 
@@ -109,6 +117,7 @@ type partitionStateJSON struct {
 	ISR             []cluster.BrokerID          `json:"isr"`
 	Recovery        cluster.LeaderRecoveryState `json:"leader_recovery_state"`
 	Restored        bool                        `json:"klamm_restored"`
+	Left            [][]int32                   `json:"klamm_left"`
 }
 
 // DecodePartitionState decodes a partition's leader and ISR. version is the data version of the node.
@@ -123,8 +132,15 @@ func DecodePartitionState(data []byte, version int32) (cluster.LeaderAndISR, err
 	if j.Recovery != cluster.Recovered && j.Recovery != cluster.Recovering {
 		return cluster.LeaderAndISR{}, fmt.Errorf("decode partition state: unknown leader_recovery_state %d", j.Recovery)
 	}
+	var left []cluster.Departure
+	for _, d := range j.Left {
+		if len(d) == 3 {
+			at := cluster.StateEpochs{Leader: cluster.LeaderEpoch(d[1]), Partition: cluster.PartitionEpoch(d[2])}
+			left = append(left, cluster.Departure{Replica: cluster.BrokerID(d[0]), At: at})
+		}
+	}
 	return cluster.LeaderAndISR{
-		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, ISR: j.ISR, Recovery: j.Recovery, Restored: j.Restored,
+		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, ISR: j.ISR, Recovery: j.Recovery, Restored: j.Restored, Left: left,
 		PartitionEpoch: cluster.PartitionEpoch(version), ControllerEpoch: *j.ControllerEpoch,
 	}, nil
 }

@@ -339,7 +339,7 @@ func (b *member) register(ctx context.Context) error {
 	if err := b.evidence.Remember(ctx); err != nil {
 		return err
 	}
-	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.ForgetLostDirs(ctx, b.registration.Alive) })
+	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.EndDoubts(ctx, b.registration.Alive) })
 	return nil
 }
 

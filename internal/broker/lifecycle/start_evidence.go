@@ -57,26 +57,33 @@ func (e *StartEvidence) Remember(ctx context.Context) error {
 // namedWithin is the time for a controller to send the first requests for all replicas of a broker.
 const namedWithin = 30 * time.Second
 
-// ForgetLostDirs deletes the names of lost log dirs from the store when a controller has had the time to name all
-// replicas. It returns when ctx ends. It only writes while the broker is registered, because another process may have
-// its id otherwise.
-func (e *StartEvidence) ForgetLostDirs(ctx context.Context, registered func() bool) error {
-	for len(e.starts) > e.dirs {
+// EndDoubts ends the doubts of this start when a controller has had the time to name all replicas, and deletes the
+// names of lost log dirs from the store. It returns when ctx ends. It only writes while the broker is registered,
+// because another process may have its id otherwise.
+func (e *StartEvidence) EndDoubts(ctx context.Context, registered func() bool) error {
+	for {
 		named := e.b.Logs.SettledStart() != nil
 		if !wait.Sleep(ctx, namedWithin) {
 			return nil
 		}
 		settled := e.b.Logs.SettledStart()
-		if !named || settled == nil || !registered() {
-			continue
-		}
-		// One attempt, so that no write follows the end of the registration. The next round repeats it.
-		if err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: settled}); err == nil {
-			e.starts = settled
-		} else if ctx.Err() == nil {
-			e.b.Log.Warn("cannot delete the names of lost log dirs from the store, retrying", "err", err)
+		if named && settled != nil && registered() && e.forgetLostDirs(ctx, settled) {
+			break
 		}
 	}
+	e.b.Logs.EndDoubts()
 	<-ctx.Done()
 	return nil
+}
+
+// forgetLostDirs makes one attempt to store the names, so that no write follows the end of the registration.
+func (e *StartEvidence) forgetLostDirs(ctx context.Context, settled commitlog.Witness) bool {
+	if len(e.starts) <= e.dirs {
+		return true
+	}
+	err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: settled})
+	if err != nil && ctx.Err() == nil {
+		e.b.Log.Warn("cannot delete the names of lost log dirs from the store, retrying", "err", err)
+	}
+	return err == nil
 }

@@ -38,7 +38,7 @@ func TestALostLogDirIsForgottenAfterAControllerHasNamedAllReplicas(t *testing.T)
 		var registered atomic.Bool
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go func() { _ = e.ForgetLostDirs(ctx, registered.Load) }()
+		go func() { _ = e.EndDoubts(ctx, registered.Load) }()
 		expectAfter := func(pause time.Duration, want ...string) {
 			t.Helper()
 			time.Sleep(pause) // advances synctest's clock
@@ -57,7 +57,13 @@ func TestALostLogDirIsForgottenAfterAControllerHasNamedAllReplicas(t *testing.T)
 		expectAfter(namedWithin, name, "replaced:lost")
 		registered.Store(false)
 		expectAfter(time.Minute, name, "replaced:lost")
+		if got := logs.MissingWithoutFiles(cluster.TopicID{2}, 0); got != cluster.AllMissing {
+			t.Errorf("a replica without a trace is %q while a log dir is missing", got)
+		}
 		registered.Store(true)
 		expectAfter(namedWithin, name)
+		if got := logs.MissingWithoutFiles(cluster.TopicID{2}, 0); got != cluster.NothingMissing {
+			t.Errorf("a replica without a trace is still %q", got)
+		}
 	})
 }

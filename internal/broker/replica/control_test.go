@@ -215,7 +215,9 @@ func TestAFollowerInTheISRReportsALogThatMayLackRecords(t *testing.T) {
 		isr               []int32
 		complete, reports bool
 	}{{6, []int32{1, 3}, false, true}, {6, []int32{1, 3}, false, true}, {6, []int32{1, 3}, true, false}, {7, []int32{3}, false, false}} {
-		if err := b.logs.SetComplete([]*commitlog.Log{p.Log()}, step.complete); err != nil {
+		if !step.complete {
+			p.Log().SetLost()
+		} else if err := b.logs.SetComplete([]*commitlog.Log{p.Log()}); err != nil {
 			t.Fatal(err)
 		}
 		resp := b.HandleLeaderAndISR(leaderAndISRRequest(4, leadState{topic: "t", leader: 3, le: step.epoch, isr: step.isr}))

@@ -209,6 +209,7 @@ func (p *Partition) commitISRLocked(change *isrChange, answer cluster.LeaderAndI
 	}
 	p.mu.isr = isrState{committed: answer.ISR}
 	p.mu.partitionEpoch = answer.PartitionEpoch
+	p.noteAbsentLocked()
 	if change.added == cluster.NoBroker {
 		p.env.counters.isrShrinks.Add(1)
 	} else {

@@ -387,6 +387,7 @@ func leaderAndISRResponse(req *kmsg.LeaderAndISRRequest, states []transition, co
 		p.Partition, p.ErrorCode = states[i].tp.Partition, int16(codes[i])
 		if states[i].answer != nil {
 			p.UnknownTags.Set(cluster.ReplicaLogTag, cluster.EncodeReplicaLog(*states[i].answer))
+			p.UnknownTags.Set(cluster.ReplicaProofTag, cluster.EncodeReplicaProof(*states[i].answer))
 		}
 		if req.Version < 5 {
 			p.Topic = states[i].tp.Topic

@@ -64,6 +64,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 		p.resetFollowersLocked(now, newLeader)
 	}
 	p.mu.leader, p.mu.leaderEpoch, p.mu.partitionEpoch = p.env.self, t.leaderEpoch, t.partitionEpoch
+	p.noteAbsentLocked()
 	p.doubtful.Store(false)           // the controller has just confirmed the leadership
 	p.advanceHighWatermarkLocked(now) // the caller wakes waiting requests
 	return outcome{changed: newLeader}, nil

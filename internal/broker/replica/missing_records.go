@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
@@ -57,8 +55,7 @@ func (s *step) mustRefuse(self cluster.BrokerID) bool {
 
 // report adds a description of the log to the response.
 func (t *transition) report(log *commitlog.Log) {
-	epoch, end := log.LastRecord()
-	t.answer = &cluster.ReplicaLog{Missing: log.Missing(), Epoch: epoch, End: end}
+	t.answer = new(log.Report())
 }
 
 // reportDoubt describes the log if the request has this broker in the ISR, although the log may lack records.
@@ -117,17 +114,20 @@ func (m *Manager) noteLogs(steps []step) {
 }
 
 // setComplete records that logs have every record that this broker acknowledged, or that the missing ones are given up.
-// It writes to disk only for logs that are recorded there as incomplete.
 func (m *Manager) setComplete(logs []*commitlog.Log) {
-	for _, log := range logs {
-		log.SetProven()
-	}
-	logs = slices.DeleteFunc(logs, (*commitlog.Log).Complete)
 	if len(logs) == 0 {
 		return
 	}
-	if err := m.logs.SetComplete(logs, true); err != nil {
+	if err := m.logs.SetComplete(logs); err != nil {
 		m.log.Error("cannot record in the log dirs that replicas are complete", "partitions", len(logs), "err", err)
+	}
+}
+
+// noteAbsentLocked lets the log of a leader remember how far it is complete, if replicas are out of the ISR. After a
+// crash the partition then need not wait for them. The caller holds mu for writing.
+func (p *Partition) noteAbsentLocked() {
+	if len(p.mu.isr.committed) < len(p.mu.assignment.Replicas) {
+		p.mu.log.NoteLeadership(cluster.StateEpochs{Leader: p.mu.leaderEpoch, Partition: p.mu.partitionEpoch})
 	}
 }
 

@@ -60,10 +60,16 @@ func (r *stopReplica) reply(resp kmsg.Response) controller.Event {
 // replicaLog returns the log report that a klamm broker adds to its answer for a partition, or nil if there is none.
 func replicaLog(p *kmsg.LeaderAndISRResponseTopicPartition) *cluster.ReplicaLog {
 	var out *cluster.ReplicaLog
+	var proof []byte
 	p.UnknownTags.Each(func(tag uint32, value []byte) {
 		if l, ok := cluster.DecodeReplicaLog(value); ok && tag == cluster.ReplicaLogTag {
 			out = &l
+		} else if tag == cluster.ReplicaProofTag {
+			proof = value
 		}
 	})
+	if out != nil {
+		out.DecodeProof(proof)
+	}
 	return out
 }

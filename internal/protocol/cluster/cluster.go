@@ -99,6 +99,9 @@ type LeaderAndISR struct {
 	// Restored means that the coordination store was put back to an earlier state since a leader was elected. The ISR
 	// is out of date: another replica may have records that its members lack.
 	Restored bool
+	// Left tells since when replicas have been out of the ISR, if that is known. The slice is immutable. Only klamm's
+	// controller keeps it up to date, so any other writer of a state must drop it.
+	Left []Departure
 	// PartitionEpoch is the data version of the state node when this value was read or written.
 	PartitionEpoch PartitionEpoch
 	// ControllerEpoch is the epoch of the controller that decided this value.
@@ -111,7 +114,7 @@ func (l LeaderAndISR) Clone() LeaderAndISR {
 	return l
 }
 
-// Equal compares all fields, the ISR as an ordered list.
+// Equal compares all fields except Left, the ISR as an ordered list.
 func (l LeaderAndISR) Equal(o LeaderAndISR) bool {
 	return slices.Equal(l.ISR, o.ISR) && l.Leader == o.Leader && l.LeaderEpoch == o.LeaderEpoch && l.Recovery == o.Recovery && l.Restored == o.Restored &&
 		l.PartitionEpoch == o.PartitionEpoch && l.ControllerEpoch == o.ControllerEpoch

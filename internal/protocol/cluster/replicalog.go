@@ -12,8 +12,8 @@ type MissingRecords int8
 const (
 	// NothingMissing: the log has every record that the replica acknowledged.
 	NothingMissing MissingRecords = iota
-	// EndUnproven: the process ended without closing the log. The operating system kept running, so nothing should be
-	// missing.
+	// EndUnproven: the process ended without closing the log, and its former end is unknown. The operating system kept
+	// running, so nothing should be missing.
 	EndUnproven
 	// EndMissing: the machine stopped before everything was on disk, or the log is an older copy. The last records may
 	// be missing.
@@ -48,6 +48,27 @@ type ReplicaLog struct {
 	Epoch LeaderEpoch
 	// End is the log end offset.
 	End int64
+	// CompleteTo is a state of the partition. The log has every record that was acknowledged before it.
+	CompleteTo StateEpochs
+	// MinISR is the min.insync.replicas that the broker applies, or 0 if it is unknown.
+	MinISR int
+}
+
+// StateEpochs is a position in the history of a partition's states. Partition is 0 for the beginning of a leader epoch.
+type StateEpochs struct {
+	Leader    LeaderEpoch
+	Partition PartitionEpoch
+}
+
+// Before reports whether s is earlier than o.
+func (s StateEpochs) Before(o StateEpochs) bool {
+	return s.Leader < o.Leader || s.Leader == o.Leader && s.Partition < o.Partition
+}
+
+// Departure says that a replica has not been in the ISR since a state of its partition.
+type Departure struct {
+	Replica BrokerID
+	At      StateEpochs
 }
 
 // Has reports whether the log reaches as far as another one. A log whose records were all deleted has no epoch, but
@@ -71,6 +92,8 @@ const (
 	// ChosenLeaderTag, in a partition of the request, tells the leader to lead although its log may lack records. Its
 	// value is ignored.
 	ChosenLeaderTag uint32 = 10_102
+	// ReplicaProofTag, beside ReplicaLogTag, carries CompleteTo and MinISR. Earlier releases neither send nor read it.
+	ReplicaProofTag uint32 = 10_110
 )
 
 const replicaLogSize = 1 + 4 + 8
@@ -92,4 +115,20 @@ func DecodeReplicaLog(b []byte) (ReplicaLog, bool) {
 		Epoch:   LeaderEpoch(binary.BigEndian.Uint32(b[1:])),
 		End:     int64(binary.BigEndian.Uint64(b[5:])),
 	}, true
+}
+
+// EncodeReplicaProof returns the value of a ReplicaProofTag.
+func EncodeReplicaProof(l ReplicaLog) []byte {
+	b := binary.BigEndian.AppendUint32(nil, uint32(l.CompleteTo.Leader))
+	b = binary.BigEndian.AppendUint32(b, uint32(l.CompleteTo.Partition))
+	return binary.BigEndian.AppendUint32(b, uint32(l.MinISR))
+}
+
+// DecodeProof reads the value of a ReplicaProofTag into l. It ignores a short value, and later additions.
+func (l *ReplicaLog) DecodeProof(b []byte) {
+	if len(b) < 12 {
+		return
+	}
+	l.CompleteTo = StateEpochs{LeaderEpoch(binary.BigEndian.Uint32(b)), PartitionEpoch(binary.BigEndian.Uint32(b[4:]))}
+	l.MinISR = int(int32(binary.BigEndian.Uint32(b[8:])))
 }

@@ -19,8 +19,9 @@ import (
 )
 
 // Recovery keeps the records that it cuts off a log. It creates a directory in the partition's directory, named after
-// logfile.CutPrefix and the time. That holds the bytes as segment files, and logfile.About. Kafka ignores such directories. They
-// are deleted with the partition, or earlier when one of the limits below is reached, the oldest first.
+// logfile.CutPrefix and the time. That holds the bytes as segment files, and logfile.About. Kafka ignores such
+// directories. They are deleted with the partition, or earlier when one of the limits below is reached, the oldest
+// first.
 //
 // A leader that gives up lost segments creates such a directory with logfile.LostPrefix. It only holds logfile.About.
 const (

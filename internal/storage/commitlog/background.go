@@ -237,6 +237,9 @@ func (m *Manager) serveLate(ctx context.Context) {
 		for l := range m.queue.takeLate() {
 			m.report(l, "cannot write leader-epoch-checkpoint", l.ioError(l.saveLater()))
 		}
+		for _, d := range m.dirs {
+			d.writeLeaderships()
+		}
 	}
 }
 

@@ -59,7 +59,7 @@ func (l *Log) breakDown(err error) *StorageError {
 		return l.broken.Load()
 	}
 	l.brokeInUse.Store(true)
-	l.incomplete.Store(true)
+	l.learn(isInDoubt)
 	l.m.queue.mu.Lock()
 	l.m.queue.broken = append(l.m.queue.broken, l)
 	l.m.queue.mu.Unlock()

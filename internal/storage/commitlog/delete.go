@@ -69,6 +69,9 @@ func (m *Manager) takeAway(l *Log, renamed map[*logDir]int, hold bool) error {
 	}
 	defer m.forget(l) // last, so that Inventory finds either the log or its held directory
 	if !onDisk {
+		if hold && !l.future.Load() {
+			m.untraced.noteDeleted(l)
+		}
 		return nil
 	}
 	renamed[l.dir]++
@@ -239,15 +242,10 @@ func (r *removals) retry(x *removal, err error) time.Duration {
 }
 
 // removeLater queues a "-delete" directory.
-func (m *Manager) removeLater(d *logDir, name string) { m.queueRemoval(d, name, false) }
-
-// queueRemoval queues a "-delete" directory. unproven is set if a start after an unclean shutdown has found the
-// directory.
-func (m *Manager) queueRemoval(d *logDir, name string, unproven bool) {
+func (m *Manager) removeLater(d *logDir, name string) {
 	now := time.Now()
 	x := &removal{dir: d, name: name, since: now, due: now.Add(m.o.DeleteDelay())}
 	if h, ok := parseHeldName(name); ok && m.o.HoldDeleted {
-		h.unproven = unproven
 		x.held = &h
 	}
 	m.removal.add(x)

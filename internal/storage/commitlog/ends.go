@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 )
 
 // A log dir whose volume was rolled back by a moment looks like that of a killed process. So the end of each log is
@@ -22,6 +23,10 @@ const (
 	endEpoch         // leader epoch of the last record, or NoLeaderEpoch
 	endWords  = 4    // divides the size of a page
 )
+
+// endRegister is the size of the register in the first entry, or 0. A replica that was created or deleted after a
+// snapshot may leave no other sign of a rollback.
+const endRegister = 1
 
 type endEntry [endWords]atomic.Int64
 
@@ -56,23 +61,24 @@ func (d *logDir) tableOfEnds(logs []*Log) []int64 {
 	return table
 }
 
-// checkEnds compares the logs with the table of the previous start, and marks those that lack records. It returns false
-// if any replica of the dir may lack records.
-func (d *logDir) checkEnds(logs []*Log) bool {
-	if d.history.Clean {
-		table := d.endsAtStop
-		d.endsAtStop = nil
-		return table == nil || d.compareEnds(table, logs)
+// checkEnds compares the logs with the table of the previous start, and notes which ones are too short.
+func (d *logDir) checkEnds(logs []*Log) integrity.Ends {
+	table := d.endsAtStop
+	d.endsAtStop = nil
+	if d.history.Clean && table == nil || !d.history.Clean && d.m.o.Shared == nil {
+		return integrity.EndsNotKept
 	}
-	if d.m.o.Shared == nil {
-		return true
+	if !d.history.Clean {
+		table, _ = d.m.o.Shared.Read(d.endsName()) // a table that cannot be read is lost
 	}
-	table, err := d.m.o.Shared.Read(d.endsName())
-	return err == nil && d.compareEnds(table, logs)
+	if d.compareEnds(table, logs) {
+		return integrity.EndsKnown
+	}
+	return integrity.EndsLost
 }
 
-// compareEnds marks the replicas that end before their entries in a table. It returns false if the table is not that of
-// the previous start, or if the dir does not know one of its partitions.
+// compareEnds notes which logs end before their entries in a table. It returns false if the table is not that of the
+// previous start, or if the dir does not know all replicas that it had then.
 func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 	if len(table) < endWords || len(table)%endWords != 0 || table[endKey] != endKeyOf(d.history.Before) {
 		return false
@@ -88,7 +94,7 @@ func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 		if entry := entries[key]; entry != nil && !l.reaches(entry[endOffset], cluster.LeaderEpoch(entry[endEpoch])) {
 			d.m.log.Warn("a log lacks records that it had when the broker stopped; it leads again after catching up, or if no other replica has more",
 				"partition", l.tp.String(), "dir", d.path, "offset", l.LogEndOffset(), "before", entry[endOffset])
-			l.incomplete.Store(true)
+			l.learn(isShort)
 		}
 		delete(entries, key)
 	}
@@ -99,7 +105,7 @@ func (d *logDir) compareEnds(table []int64, logs []*Log) bool {
 			delete(entries, endKeyOf(tp)) // its missing directory is known already
 		}
 	}
-	return len(entries) == 0
+	return len(entries) == 0 && d.register.sizeFound >= table[endRegister]
 }
 
 // reaches reports whether the log has the record before an offset, from this leader epoch.
@@ -126,10 +132,22 @@ func (d *logDir) startEnds() {
 		l.noteEnd(l.LogEndOffset())
 		l.mu.Unlock()
 	}
+	d.register.mu.Lock()
+	d.noteRegisterSize(d.register.size)
+	d.register.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.header != nil {
 		t.header[endKey].Store(endKeyOf(d.history.Start)) // only a complete table is valid
+	}
+}
+
+// noteRegisterSize stores the size of the register in the table. The caller holds the register's mu.
+func (d *logDir) noteRegisterSize(size int64) {
+	d.ends.mu.Lock()
+	defer d.ends.mu.Unlock()
+	if d.ends.header != nil {
+		d.ends.header[endRegister].Store(size)
 	}
 }
 

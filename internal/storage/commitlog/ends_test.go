@@ -66,7 +66,7 @@ func (w endsBroker) wantIncomplete(want func(p int32) bool) {
 	w.t.Helper()
 	w.start()
 	for _, l := range w.liveLogs() {
-		if got := !l.Complete(); got != want(l.tp.Partition) {
+		if got := l.Missing() != cluster.NothingMissing; got != want(l.tp.Partition) {
 			w.t.Errorf("%v counts as incomplete: %v", l.tp, got)
 		}
 	}
@@ -127,6 +127,10 @@ func TestARollbackAfterAKillIsNoticed(t *testing.T) {
 			w.write(0, 2, 1)
 		}, firstPartition},
 		"to before a partition existed": {func(w endsBroker) { w.write(endsLogs, 1, 1) }, everyPartition},
+		"to before a topic was deleted and created again": {func(w endsBroker) {
+			w.Delete([]cluster.TopicPartition{tp("t", 0)})
+			w.write(0, 1, 1) // the old log reaches further
+		}, everyPartition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newEndsBroker(t)

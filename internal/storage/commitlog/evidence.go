@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
-// This file collects the evidence at a start for records that may be missing.
+// This file collects the facts at a start from which integrity.Judge concludes which records may be missing.
 
 // Witness holds the names of the log dirs' last starts (DirHistory.Start), stored outside of the log dirs. It is nil
 // at the first start.
@@ -19,12 +20,8 @@ type Witness []string
 // older: the broker has run without it.
 const replacedPrefix = "replaced:"
 
-// JudgeStart compares the log dirs with the witness and durably marks replicas that may lack records:
-//
-//   - all replicas in a dir whose machine stopped before everything was on disk
-//   - all replicas in a dir that was replaced by an older copy
-//   - replicas that end earlier than at the last stop or kill; all replicas of the dir if their former ends are lost
-//   - if a dir is missing, replicas without a trace in any dir; they are marked when the controller names them
+// JudgeStart compares the log dirs with the witness and with the former ends of their logs. It durably marks the
+// replicas that may lack records. Those without a trace in any dir are judged when the controller names them.
 //
 // It returns the names to store outside of the log dirs. They include those of missing dirs until SettledStart, because
 // a start that ends before a controller has named the replicas must leave the evidence to the next one.
@@ -34,6 +31,7 @@ const replacedPrefix = "replaced:"
 func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 	var now Witness
 	var errs []error
+	var start integrity.Facts
 	gone := slices.Clone(known)
 	for _, d := range m.dirs {
 		// A dir that fails keeps its former name in the witness, so that a later start misses it or judges it again.
@@ -49,41 +47,61 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 			d.startEnds()
 		}
 		gone = slices.DeleteFunc(gone, func(name string) bool { return strings.TrimPrefix(name, replacedPrefix) == d.history.Before })
-		now = append(now, d.history.Start)
+		now, start.Dir = append(now, d.history.Start), integrity.Worst(start.Dir, d.facts)
 	}
-	for _, start := range gone {
+	for _, name := range gone {
 		if !m.HasOfflineDir() { // otherwise it may be that dir's name
-			start = replacedPrefix + strings.TrimPrefix(start, replacedPrefix)
+			name = replacedPrefix + strings.TrimPrefix(name, replacedPrefix)
 		}
-		now = append(now, start)
+		now, start.Dirs = append(now, name), integrity.DirsMissing
 	}
-	m.allDirsHere.Store(len(gone) == 0)
-	m.dirsMissing.Store(len(gone) > 0)
+	m.untraced.mu.Lock()
+	m.untraced.start = start
+	m.untraced.mu.Unlock()
 	if len(gone) > 0 && !m.HasOfflineDir() {
 		m.log.Warn("log dirs of this broker's last start are missing or empty, their replicas have to copy the records from a leader", "dirs_gone", len(gone))
 	}
 	return now, errors.Join(errs...)
 }
 
-// judge durably marks the dir's replicas that may lack records.
+// judge adds the facts about the dir to those about its replicas, and makes the verdicts durable.
 func (d *logDir) judge(known Witness) error {
 	h, logs := d.history, d.m.logsIn(d)
-	// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
-	older := known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0)
-	unproven := !h.New && !h.PowerCut && !older && !d.checkEnds(logs)
-	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() }) // the register does not list copies
-	if !h.PowerCut && !older && !unproven {
-		return d.enter(slices.DeleteFunc(logs, (*Log).Complete)) // the next checkpoints replace the evidence
+	d.facts = integrity.Dir{
+		Stop: h.stop(),
+		Ends: d.checkEnds(logs),
+		// A dir without a name whose logs exist was filled by hand, perhaps from an old backup.
+		OlderCopy: known != nil && !slices.Contains(known, h.Before) && (h.Before != "" || len(logs) > 0),
 	}
-	d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
-		"dir", d.path, "power_cut", h.PowerCut, "older_copy", older, "ends_unknown", unproven)
-	return d.markAllIncomplete(logs)
+	if v := integrity.Judge(integrity.Facts{Dir: d.facts}); v.Missing >= cluster.EndMissing {
+		d.m.log.Warn("the last records of a log dir may be missing: its replicas lead again after catching up, or if no other replica has more",
+			"dir", d.path, "reason", v.Reason)
+	}
+	for _, l := range logs {
+		l.learn(func(f *integrity.Facts) { f.Dir = d.facts })
+	}
+	if err := d.judgeHeld(); err != nil {
+		return d.ioError(err)
+	}
+	return d.noteVerdicts(slices.DeleteFunc(logs, func(l *Log) bool { return l.future.Load() })) // the register lists no copies
+}
+
+func (h DirHistory) stop() integrity.Stop {
+	switch {
+	case h.Clean:
+		return integrity.Clean
+	case h.New:
+		return integrity.Unknown
+	case h.PowerCut:
+		return integrity.PowerCut
+	}
+	return integrity.Killed
 }
 
 // SettledStart returns the names to store after a controller has named all replicas of this broker, because the lost
 // ones are marked by then. It returns nil if no controller has done so yet, or if a log dir is offline.
 func (m *Manager) SettledStart() Witness {
-	if !m.told.Load() || m.HasOfflineDir() {
+	if !m.named.Load() || m.HasOfflineDir() {
 		return nil
 	}
 	var now Witness
@@ -93,95 +111,109 @@ func (m *Manager) SettledStart() Witness {
 	return now
 }
 
-// markAllIncomplete marks all replicas in the dir.
-func (d *logDir) markAllIncomplete(logs []*Log) error {
-	for _, l := range logs {
-		l.incomplete.Store(true)
-	}
-	d.doubted = true
+// noteVerdicts durably writes the doubts about the dir's replicas to its register, because this run replaces their
+// evidence: the checkpoints, the table of ends and the boot.
+func (d *logDir) noteVerdicts(logs []*Log) error {
 	r := &d.register
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, l := range logs {
-		r.held[l.tp] = l.entry()
-	}
-	if d.history.PowerCut { // it may remove a new directory, like any other recent write
-		for _, tp := range d.vanished {
-			if h, ok := r.held[tp]; ok {
-				r.held[tp] = logfile.Registered{ID: h.ID}
-			}
+	changed := false
+	for tp, entry := range r.held {
+		f, absent := d.absent[tp]
+		if !absent {
+			f = integrity.Facts{Files: integrity.NeverWritten, Noted: entry.Missing}
+		}
+		f.Dir = d.facts
+		if missing := integrity.Lasting(f); missing != entry.Missing {
+			r.held[tp], changed = logfile.Registered{ID: entry.ID, Missing: missing}, true
 		}
 	}
-	for tp, h := range r.held {
-		h.Missing = max(h.Missing, cluster.EndMissing)
-		r.held[tp] = h
+	d.absent = nil
+	for _, l := range logs {
+		if entry := l.entry(); entry.Missing != cluster.NothingMissing && entry != r.held[l.tp] {
+			r.held[l.tp], changed = entry, true
+		}
 	}
-	if err := r.rewrite(d); err != nil {
+	if changed {
+		if err := r.rewrite(d); err != nil {
+			return d.ioError(err)
+		}
+	}
+	if err := r.noteBoot(d); err != nil {
 		return d.ioError(err)
 	}
-	return r.noteBoot(d)
+	return nil
 }
 
-// judgeWithoutFiles determines which records a replica may have lost that is not new and has no directory. It may never
-// have had any. The arguments are the results of Manager.home.
-func (l *Log) judgeWithoutFiles(home *logDir, held logfile.Registered, whole bool) {
-	dirs := []*logDir{home}
-	lost, incomplete := held.Missing == cluster.AllMissing, held.Missing != cluster.NothingMissing
-	if home == nil {
-		dirs = l.m.dirs
-		lost = whole && !l.m.allDirsHere.Load()
-		incomplete = lost || l.m.dirsMissing.Load()
+// judgeHeld adds the facts about the dir to its held directories. A doubt goes into their names, so that it lasts and
+// concerns no directory that is deleted later.
+func (d *logDir) judgeHeld() error {
+	inDoubt := integrity.Lasting(integrity.Facts{Dir: d.facts}) != cluster.NothingMissing
+	var marked []*removal
+	d.m.removal.mu.Lock()
+	for _, x := range d.m.removal.list {
+		if x.dir != d || x.held == nil {
+			continue
+		}
+		if inDoubt && x.held.facts.Noted == cluster.NothingMissing {
+			marked = append(marked, x)
+		}
+		x.held.facts.Dir = d.facts
 	}
-	l.lost.Store(lost)
-	l.incomplete.Store(incomplete)
-	// Only the checkpoints of a clean shutdown list every directory. Without one, the dir may also be a copy that was
-	// made before the first record.
-	l.unproven.Store(slices.ContainsFunc(dirs, func(d *logDir) bool { return !d.history.Clean && !d.history.New }))
-}
-
-// Missing returns which records the log may have lost before this start of the broker.
-func (l *Log) Missing() cluster.MissingRecords {
-	switch lost := l.lostEntries(); {
-	case len(lost) > 0 && lost[0].Base < l.active().base: // otherwise only the end is missing
-		return cluster.SegmentsMissing
-	case l.lost.Load() && l.incomplete.Load() && l.LogEndOffset() == l.LogStartOffset():
-		return cluster.AllMissing
-	case l.incomplete.Load():
-		return cluster.EndMissing
-	case l.unproven.Load():
-		return cluster.EndUnproven
+	d.m.removal.mu.Unlock()
+	if len(marked) == 0 {
+		return nil
 	}
-	return cluster.NothingMissing
-}
-
-// SetLost records that the replica has lost all records that this broker acknowledged for it.
-func (l *Log) SetLost() {
-	l.lost.Store(true)
-	l.incomplete.Store(true)
-}
-
-// SetProven records that the log has caught up with a leader since this start, or leads.
-func (l *Log) SetProven() { l.unproven.Store(false) }
-
-// LastRecord returns the leader epoch of the last record and the log end offset. The epoch is NoLeaderEpoch if there is
-// no record.
-func (l *Log) LastRecord() (cluster.LeaderEpoch, int64) {
-	end := l.LogEndOffset()
-	if end == l.LogStartOffset() {
-		return cluster.NoLeaderEpoch, end
+	for _, x := range marked {
+		name := logfile.WithDoubt(x.name)
+		if err := d.fs.Rename(x.name, name); err != nil {
+			return err
+		}
+		d.m.removal.mu.Lock()
+		x.name = name
+		d.m.removal.mu.Unlock()
 	}
-	epoch, _ := l.epochs.forOffset(end - 1)
-	return epoch, end
+	return d.fs.SyncDir(".")
+}
+
+// miss finds the replicas without a directory that had files according to a checkpoint, or may have had some because
+// there are no checkpoints. It marks them at once, because loading removes them from the checkpoints.
+func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[cluster.TopicPartition]int64, hasCheckpoints bool) error {
+	r := &d.register
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	files := integrity.Unrecorded
+	if hasCheckpoints {
+		files = integrity.Vanished
+	} else if d.history.New && len(found) == 0 { // rm -r DIR/* leaves the register
+		files = integrity.Removed
+	}
+	d.absent = map[cluster.TopicPartition]integrity.Facts{}
+	var changed []cluster.TopicPartition
+	for tp, had := range r.held {
+		_, flushed := points[tp]
+		_, committed := marks[tp]
+		if found[tp] || hasCheckpoints && !flushed && !committed {
+			continue
+		}
+		d.absent[tp] = integrity.Facts{Files: files, Noted: had.Missing}
+		if missing := integrity.Lasting(d.absent[tp]); missing != had.Missing {
+			r.held[tp], changed = logfile.Registered{ID: had.ID, Missing: missing}, append(changed, tp)
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	d.m.log.Warn("partitions that may have had records have no directory, the replicas have to copy the records from a leader",
+		"dir", d.path, "partitions", len(changed), "first", slices.MinFunc(changed, cluster.TopicPartition.Compare).String())
+	return r.rewrite(d)
 }
 
 // checkEnd compares the end of a loaded log with the checkpoints.
 func (ld *loader) checkEnd(end int64) {
 	l := ld.l
-	if !ld.stopped {
-		l.unproven.Store(true)
-	}
 	if known := max(ld.at.highWatermark, ld.at.recoveryPoint); known > end {
 		l.m.log.Warn("a log ends before its last checkpoint, records are missing", "partition", l.tp.String(), "offset", end, "checkpoint", known)
-		l.incomplete.Store(true)
+		l.learn(isShort)
 	}
 }

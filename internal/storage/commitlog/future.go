@@ -212,7 +212,7 @@ func (m *Manager) keepBoth(a, b *Log) error {
 	for _, l := range []*Log{a, b} {
 		l.release()
 		l.broken.Store(&StorageError{Dir: l.dir.path, Err: err})
-		l.incomplete.Store(true)
+		l.learn(isInDoubt)
 		if err := l.dir.enter([]*Log{l}); err != nil && l.dir.online() {
 			return err
 		}
@@ -277,8 +277,9 @@ func differ(a, b *Log) bool {
 	return a.TopicID() != b.TopicID() && !a.TopicID().IsZero() && !b.TopicID().IsZero()
 }
 
-// markMovedHere creates logfile.MovedHere durably. It exists from just before the copy gets the partition's name until the
-// old directory has lost it. After a crash in between, the start finds both directories. (Kafka refuses to start then.)
+// markMovedHere creates logfile.MovedHere durably. It exists from just before the copy gets the partition's name until
+// the old directory has lost it. After a crash in between, the start finds both directories. (Kafka refuses to start
+// then.)
 func (l *Log) markMovedHere() error {
 	return l.markDurably(logfile.MovedHere)
 }

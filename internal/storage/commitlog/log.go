@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -58,15 +59,14 @@ type Log struct {
 	flushedMs   atomic.Int64
 	cleaned     atomic.Int64 // all records below are compacted
 	uncleanable atomic.Bool  // compaction failed
-	incomplete  atomic.Bool  // see Complete
+	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.
+	found atomic.Pointer[integrity.Facts]
 	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline
 	// while the dir works. Only its deletion uses its files.
 	broken     atomic.Pointer[StorageError]
 	brokeInUse atomic.Bool  // the log was loaded before
 	emptied    atomic.Int64 // the log start while the log is being emptied, otherwise noOffset
 	kept       atomic.Bool  // see Keep
-	lost       atomic.Bool  // the replica's dir or directory is missing; incomplete is set, too
-	unproven   atomic.Bool  // the log was not closed cleanly, and has not followed a leader since
 
 	onDisk atomic.Bool // the partition's directory exists; set while mu is held
 	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock

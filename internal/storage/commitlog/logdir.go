@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -30,8 +31,9 @@ type logDir struct {
 
 	register register
 	ends     endTable
-	history  DirHistory // written while the dir is opened
-	doubted  bool       // this start has marked all its replicas as incomplete; written before the broker registers
+	history  DirHistory    // written while the dir is opened
+	facts    integrity.Dir // written by JudgeStart, before the broker registers
+	led      leaderships
 
 	// endsAtStop is the table of ends from the mark of a clean shutdown, until the dir is judged. Kafka writes none.
 	endsAtStop []int64
@@ -40,8 +42,8 @@ type logDir struct {
 	// a person may remove the other one. It is written while the dir is opened.
 	unplaced []*Log
 
-	// vanished has the replicas whose directories this start has missed, although a checkpoint lists them.
-	vanished []cluster.TopicPartition
+	// absent has the facts about registered replicas whose directories are missing, until the dir is judged.
+	absent map[cluster.TopicPartition]integrity.Facts
 
 	probing sync.Mutex // held while logfile.Probe exists
 

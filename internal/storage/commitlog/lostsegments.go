@@ -64,7 +64,7 @@ func (ld *loader) checkSegments() error {
 	if len(lost) > 0 {
 		slices.SortFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
 		l.lostSegments.Store(&lost)
-		l.incomplete.Store(true)
+		l.learn(isShort)
 		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
 			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
 	}

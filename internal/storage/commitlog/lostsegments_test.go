@@ -85,7 +85,7 @@ func TestAFollowerSetsTheRecordsAfterALostSegmentAside(t *testing.T) {
 func TestALeaderServesTheRecordsAroundALostSegment(t *testing.T) {
 	withLostSegment(t, func(t *testing.T, b *broker, from, to int64) {
 		l := b.returned("t", 0)
-		if err := errors.Join(l.GiveUpLostSegments(), b.SetComplete([]*Log{l}, true)); err != nil {
+		if err := errors.Join(l.GiveUpLostSegments(), b.SetComplete([]*Log{l})); err != nil {
 			t.Fatal(err)
 		}
 		got := slices.DeleteFunc(readAll(t, l, l.LogStartOffset()), func(o int64) bool { return from <= o && o < to })
@@ -201,7 +201,7 @@ func TestRetentionWorksIfTheSegmentListCannotBeWritten(t *testing.T) {
 	if _, err := l.applyRetention(nowMs); err != nil || l.LogStartOffset() != bases[1] {
 		t.Fatalf("the log starts at %d, want %d: %v", l.LogStartOffset(), bases[1], err)
 	}
-	b.kill().open().wantMissing(cluster.EndUnproven)
+	b.kill().open().wantMissing(cluster.NothingMissing)
 }
 
 // A power cut can keep a segment and lose the last batches of the one before. In a log that may have gaps, the replica

@@ -17,6 +17,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -35,19 +36,17 @@ type Manager struct {
 	loaded    []*Log                            // filled by Open, emptied by placeLoaded
 
 	closed atomic.Bool
-	told   atomic.Bool    // a controller has named replicas of this broker
+	named  atomic.Bool    // a controller has named replicas of this broker
 	ahead  sync.WaitGroup // the syncs that SyncAhead has started
 	// steady measures the inactivity of producers. With the wall clock, a jump forward would remove their state, and
 	// repeated batches would be written twice.
-	steady  clock.Steady
-	age     *clock.Settled // see AgeMillis
-	queue   workQueue
-	removal removals
-	files   openFiles
-	small   smallSegments
-	// allDirsHere is set if no log dir is missing. A replica without a trace is then one that no controller had named
-	// before. dirsMissing is set otherwise. Neither is set before JudgeStart.
-	allDirsHere, dirsMissing atomic.Bool
+	steady   clock.Steady
+	age      *clock.Settled // see AgeMillis
+	queue    workQueue
+	removal  removals
+	files    openFiles
+	small    smallSegments
+	untraced untraced
 }
 
 // Millis returns the time of the clock that measures the inactivity of producers.
@@ -153,8 +152,10 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	}
 	delete(m.preferred, tp)
 	l = newLog(m, best, tp, id, cfg)
-	if !isNew {
-		l.judgeWithoutFiles(home, held, whole)
+	if isNew {
+		best.led.forget(tp)
+	} else {
+		l.learn(func(f *integrity.Facts) { *f = m.factsWithoutFiles(replicaID{id, tp.Partition}, home, held, whole) })
 	}
 	m.addLocked(l)
 	return l, nil
@@ -416,6 +417,7 @@ func (m *Manager) closeDir(ctx context.Context, d *logDir) error {
 	for _, l := range sound {
 		l.listSegments()
 	}
+	d.writeLeaderships()
 	if err := errors.Join(m.checkpointAll(d, logs), d.setWhole()); err != nil {
 		return err
 	}

@@ -219,8 +219,8 @@ func (mv *Move) Finish() error {
 }
 
 // swap replaces the log. The copy is durable before its directory gets the partition's name, and the old directory
-// loses that name afterwards. So a crash leaves either the log alone, or both directories with logfile.MovedHere in the one
-// to keep.
+// loses that name afterwards. So a crash leaves either the log alone, or both directories with logfile.MovedHere in the
+// one to keep.
 func (mv *Move) swap() error {
 	from, to, m := mv.from, mv.to, mv.from.m
 	from.mu.Lock()
@@ -258,9 +258,7 @@ func (mv *Move) swap() error {
 // takeOver copies the state that cannot be read from the batches. The caller holds mu of both logs.
 func (l *Log) takeOver(from *Log, compacted int64) {
 	l.topicID.Store(from.topicID.Load())
-	l.incomplete.Store(from.incomplete.Load())
-	l.lost.Store(from.lost.Load())
-	l.unproven.Store(from.unproven.Load())
+	l.found.Store(from.found.Load())
 	if end := from.LogEndOffset(); l.LogEndOffset() < end { // it ends in a gap left by compaction, without records up to the log's end
 		s := l.active()
 		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.base, Position: s.size.Load()})

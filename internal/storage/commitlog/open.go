@@ -18,6 +18,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -35,6 +36,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		m.log.Warn("the clock of this machine was set forward. If it is wrong, set it back within a day: until then no records are deleted earlier because of it", "step", step)
 	})
 	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}
+	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[replicaID]cluster.MissingRecords{}
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {
@@ -102,8 +104,9 @@ func (m *Manager) openDirs(ctx context.Context) error {
 	return m.placeLoaded()
 }
 
-// refuseUnknown returns an error if the dir has something that a start would destroy or take for lost: a file of a later
-// release, or a symbolic link in the place of a partition's directory. It leaves other errors to those who use the files.
+// refuseUnknown returns an error if the dir has something that a start would destroy or take for lost: a file of a
+// later release, or a symbolic link in the place of a partition's directory. It leaves other errors to those who use
+// the files.
 func (d *logDir) refuseUnknown() error {
 	if !d.online() {
 		return nil
@@ -174,6 +177,7 @@ func (m *Manager) loadDir(ctx context.Context, d *logDir) error {
 	if err != nil {
 		return m.orOffline(d, err)
 	}
+	d.readLeaderships()
 	points, pointKnown := m.readCheckpoint(d, logfile.RecoveryPoints)
 	starts, _ := m.readCheckpoint(d, logfile.LogStarts)
 	marks, marksKnown := m.readCheckpoint(d, logfile.HighWatermarks)
@@ -236,7 +240,7 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 				l := newLog(m, d, u.tp, cluster.TopicID{}, m.o.LogConfig(u.tp.Topic))
 				l.name.Store(&u.name)
 				l.future.Store(u.future)
-				l.incomplete.Store(d.register.held[u.tp].Missing != cluster.NothingMissing)
+				l.learn(func(f *integrity.Facts) { f.Noted = d.register.held[u.tp].Missing })
 				if err := m.loadLog(l, u.at); err != nil {
 					return err
 				}
@@ -254,7 +258,7 @@ func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartiti
 		return tp, false, false
 	}
 	if strings.HasSuffix(name, logfile.DeleteDirSuffix) && logfile.IsSpecialDir(name, logfile.DeleteDirSuffix) {
-		m.queueRemoval(d, name, !d.history.Clean)
+		m.removeLater(d, name)
 		return tp, false, false
 	}
 	if tp, future = logfile.ParseFutureDir(name); future {

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -21,23 +22,19 @@ const registerSlack = 1000
 
 // entry returns the log's entry for the register.
 func (l *Log) entry() logfile.Registered {
-	h := logfile.Registered{ID: l.TopicID()}
-	if l.incomplete.Load() {
-		if h.Missing = cluster.EndMissing; l.lost.Load() {
-			h.Missing = cluster.AllMissing
-		}
-	}
-	return h
+	return logfile.Registered{ID: l.TopicID(), Missing: integrity.Lasting(l.foundFacts())}
 }
 
 // register is the logfile.Replicas of one log dir.
 type register struct {
-	mu    sync.Mutex // guards the fields below, and is held while the file is written; a leaf lock
+	mu    sync.Mutex // guards the fields below, and is held while the file is written; only endTable.mu is taken after it
 	start logfile.RegisterStart
 	held  map[cluster.TopicPartition]logfile.Registered
 	file  vfs.File
 	size  int64
 	lines int // number of lines in the file
+	// sizeFound is the size of the file that the previous start has left.
+	sizeFound int64
 	// unfinished is set if the last rewrite has failed, for instance because of too many open files.
 	unfinished bool
 }
@@ -73,7 +70,7 @@ func (d *logDir) openRegister(isNew bool) error {
 	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // crypto/rand.Read never fails
-	r.held = held
+	r.held, r.sizeFound = held, int64(len(data))
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
 	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: last.ID, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
@@ -122,6 +119,7 @@ func (r *register) rewrite(d *logDir) error {
 		b.WriteString(r.held[tp].Line(tp))
 	}
 	r.unfinished = true
+	d.noteRegisterSize(0) // the new file may be shorter
 	if err := errors.Join(r.closeFile(), vfs.WriteFileAtomic(d.fs, logfile.Replicas, b.Bytes())); err != nil {
 		return err
 	}
@@ -130,6 +128,7 @@ func (r *register) rewrite(d *logDir) error {
 		return err
 	}
 	r.file, r.size, r.lines, r.unfinished = f, int64(b.Len()), len(tps)+1, false
+	d.noteRegisterSize(r.size)
 	return nil
 }
 
@@ -155,6 +154,7 @@ func (r *register) add(d *logDir, text string, lines int, durably bool) error {
 	}
 	r.size += int64(len(text))
 	r.lines += lines
+	d.noteRegisterSize(r.size)
 	if durably {
 		return r.file.Sync()
 	}
@@ -196,6 +196,7 @@ func (d *logDir) enter(logs []*Log) error {
 // leave records that the dir does not hold the partitions any more. It need not be durable: a power cut can only
 // restore the entry of a deleted topic, or of a replica that the controller will assign to this broker as a new one.
 func (d *logDir) leave(tps []cluster.TopicPartition) error {
+	d.led.forget(tps...)
 	if err := d.usable(); err != nil {
 		return err
 	}
@@ -220,46 +221,13 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 	return nil
 }
 
-// miss marks replicas without a directory that had files according to a checkpoint, or may have had some because there
-// are no checkpoints. It is called while the dir is loaded.
-func (d *logDir) miss(found map[cluster.TopicPartition]bool, points, marks map[cluster.TopicPartition]int64, hasCheckpoints bool) error {
-	r := &d.register
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	emptied := d.history.New && !hasCheckpoints && len(found) == 0 // rm -r DIR/* leaves the register
-	var missing []cluster.TopicPartition
-	for tp, had := range r.held {
-		_, flushed := points[tp]
-		_, committed := marks[tp]
-		if found[tp] || hasCheckpoints && !flushed && !committed {
-			continue
-		}
-		h := logfile.Registered{ID: had.ID, Missing: max(had.Missing, cluster.EndMissing)}
-		if emptied || hasCheckpoints {
-			h.Missing = cluster.AllMissing
-		}
-		if hasCheckpoints && had.Missing != cluster.AllMissing {
-			d.vanished = append(d.vanished, tp)
-		}
-		if h != had {
-			r.held[tp], missing = h, append(missing, tp)
-		}
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	d.m.log.Warn("partitions that may have had records have no directory, the replicas have to copy the records from a leader",
-		"dir", d.path, "partitions", len(missing), "first", slices.MinFunc(missing, cluster.TopicPartition.Compare).String())
-	return r.rewrite(d)
-}
-
 // setWhole records that the register lists every replica of the dir. The controller names all replicas of a broker when
 // that has registered. So this is true when the broker has served for a while after that.
 func (d *logDir) setWhole() error {
 	r := &d.register
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.start.Whole || !d.m.told.Load() || !d.online() {
+	if r.start.Whole || !d.m.named.Load() || !d.online() {
 		return nil
 	}
 	r.start.Whole = true
@@ -311,7 +279,7 @@ func (m *Manager) MayLieOffline(tp cluster.TopicPartition) bool {
 // distinguished from one that was lost with its log dir (see Log.Complete). The call is cheap for logs that are already
 // recorded. The error names a log dir that has failed.
 func (m *Manager) RecordReplicas(logs []*Log) error {
-	m.told.Store(true)
+	m.named.Store(true)
 	var errs []error
 	for _, d := range m.dirs {
 		var here []*Log
@@ -326,21 +294,3 @@ func (m *Manager) RecordReplicas(logs []*Log) error {
 	}
 	return errors.Join(errs...)
 }
-
-// SetComplete durably records whether replicas have every record that this broker acknowledged for them. That is true
-// when a replica has caught up with a leader, and false when there is proof that records are missing.
-func (m *Manager) SetComplete(logs []*Log, complete bool) error {
-	for _, l := range logs {
-		l.incomplete.Store(!complete)
-		l.lost.Store(l.lost.Load() && !complete)
-	}
-	return m.RecordReplicas(logs)
-}
-
-// Complete reports whether the log has every record that this broker acknowledged for the replica, according to its log
-// dirs. It is false for a replica that is not new and has no trace in any log dir, because its dir was emptied or
-// replaced. It stays false until SetComplete, also after restarts.
-//
-// A partition looks the same if its controller died before it notified any broker. Then no replica is complete, and
-// none has ever had a record.
-func (l *Log) Complete() bool { return !l.incomplete.Load() }

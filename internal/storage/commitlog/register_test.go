@@ -101,7 +101,7 @@ func TestAReplicaWhoseLogDirWasEmptiedIsNotCompleteUntilItHasCaughtUp(t *testing
 	if l, err = b.again("t", 0); err != nil || l.Complete() {
 		t.Fatalf("complete after a restart, %v", err)
 	}
-	if err := b.SetComplete([]*Log{l}, true); err != nil {
+	if err := b.SetComplete([]*Log{l}); err != nil {
 		t.Fatal(err)
 	}
 	b.kill().open()
@@ -279,10 +279,11 @@ func TestTheRegisterIsReplacedWhenMostOfItIsOutOfDate(t *testing.T) {
 		}
 	}
 	for range 2 * registerSlack {
-		if err := b.SetComplete([]*Log{b.log("t", 0)}, false); err != nil {
+		b.log("t", 0).SetLost()
+		if err := b.RecordReplicas([]*Log{b.log("t", 0)}); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.SetComplete([]*Log{b.log("t", 0)}, true); err != nil {
+		if err := b.SetComplete([]*Log{b.log("t", 0)}); err != nil {
 			t.Fatal(err)
 		}
 	}

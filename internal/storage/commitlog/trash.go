@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
 
@@ -21,7 +22,7 @@ type heldName struct {
 	partition int32
 	sinceMs   int64 // by the wall clock
 	at        loadState
-	unproven  bool  // see Log.unproven
+	facts     integrity.Facts
 	bytes     int64 // size of the files; 0 until HeldBytes has counted them
 }
 
@@ -34,6 +35,7 @@ func (l *Log) heldDirName() string {
 	return logfile.TrashedDir{
 		TopicPartition: l.tp, ID: l.TopicID(), SinceMs: time.Now().UnixMilli(),
 		Start: start, HighWatermark: l.HighWatermark(), RecoveryPoint: l.RecoveryPoint(), Cleaned: max(l.cleaned.Load(), 0),
+		InDoubt: !l.Complete(),
 	}.Name()
 }
 
@@ -41,7 +43,11 @@ func (l *Log) heldDirName() string {
 func parseHeldName(name string) (h heldName, ok bool) {
 	t, ok := logfile.ParseTrashedDir(name)
 	at := loadState{start: t.Start, highWatermark: t.HighWatermark, recoveryPoint: t.RecoveryPoint, pointKnown: true, cleaned: t.Cleaned}
-	return heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at}, ok
+	h = heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at}
+	if t.InDoubt {
+		isInDoubt(&h.facts)
+	}
+	return h, ok
 }
 
 // HeldLog is the directory of a deleted topic's replica that waits for LetGo.
@@ -51,8 +57,10 @@ type HeldLog struct {
 	Partition int32
 	// HighWatermark is the high watermark of the log when it was deleted.
 	HighWatermark int64
-	Dir           string // path of the log dir
-	of            *removal
+	// Missing tells which acknowledged records it may lack, as far as that is known without loading it.
+	Missing cluster.MissingRecords
+	Dir     string // path of the log dir
+	of      *removal
 }
 
 // DeleteForTopic does the same as Delete for replicas of deleted topics. If Options.HoldDeleted is set, their
@@ -73,7 +81,8 @@ func (m *Manager) Held() []HeldLog {
 	var out []HeldLog
 	for _, x := range m.removal.list {
 		if x.held != nil && x.dir.online() {
-			out = append(out, HeldLog{Topic: x.held.topic, TopicID: x.held.id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark, Dir: x.dir.path, of: x})
+			out = append(out, HeldLog{Topic: x.held.topic, TopicID: x.held.id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark,
+				Missing: integrity.Judge(x.held.facts).Missing, Dir: x.dir.path, of: x})
 		}
 	}
 	m.removal.mu.Unlock()
@@ -229,12 +238,9 @@ const outOfFilesRetries = 3
 func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 	l := newLog(m, x.dir, tp, x.held.id, m.o.LogConfig(tp.Topic))
 	l.name.Store(&x.name)
+	l.learn(func(f *integrity.Facts) { *f = x.held.facts })
 	err := l.load(x.held.at)
 	if err == nil {
-		l.unproven.Store(x.held.unproven)
-		if x.dir.doubted {
-			l.incomplete.Store(true)
-		}
 		m.mu.Lock()
 		m.addLocked(l)
 		m.mu.Unlock()
@@ -251,9 +257,14 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 	return err
 }
 
-// giveName renames a held directory to the partition's name. It makes the start offset durable before, so that deleted
-// records do not return after a crash.
+// giveName renames a held directory to the partition's name. It makes the start offset and a doubt durable before, so
+// that deleted records do not return after a crash, and the log does not pass for a complete one.
 func (m *Manager) giveName(l *Log) error {
+	if !l.Complete() {
+		if err := l.dir.enter([]*Log{l}); err != nil {
+			return err
+		}
+	}
 	if l.LogStartOffset() > (*l.segments.Load())[0].base {
 		if err := m.checkpointLogStarts(l.dir, m.logsIn(l.dir)); err != nil {
 			return err

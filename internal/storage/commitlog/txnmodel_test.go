@@ -20,7 +20,8 @@ type txnModel struct {
 	// loaded is the end when the producers' state was read from the disk the last time. Snapshots do not show which
 	// markers were replicated. Earlier markers may count at once, because a coordinator's decision does not change.
 	loaded int64
-	// decided has the outcome of transactions whose marker was truncated: their coordinator writes the same marker again.
+	// decided has the outcome of transactions whose marker was truncated: their coordinator writes the same marker
+	// again.
 	decided map[int64]bool
 }
 

@@ -1,5 +1,5 @@
-// Package logfile has the names and formats of the files in a log dir. The broker, the doctor and the tools share it. It
-// opens no file, and has no locks or goroutines. docs/internals/formats.md lists the files.
+// Package logfile has the names and formats of the files in a log dir. The broker, the doctor and the tools share it.
+// It opens no file, and has no locks or goroutines. docs/internals/formats.md lists the files.
 package logfile
 
 // Kafka's files in a log dir.
@@ -17,6 +17,8 @@ const (
 const (
 	// Replicas is the register of the dir's replicas; see DecodeRegister.
 	Replicas = ".klamm_replicas"
+	// Leaderships tells how far logs are known to be complete; see Leadership.
+	Leaderships = ".klamm_leaderships"
 	// Store has the latest change of the coordination store that the broker has seen.
 	Store = ".klamm_store"
 	// Retention has the settings that decide which records the broker deletes.

@@ -124,8 +124,8 @@ func EncodeCleanShutdown(ends []int64) []byte {
 	return data
 }
 
-// DecodeCleanShutdown returns the table of ends in the mark, or nil if there is none. Kafka writes none, and a power cut
-// may leave an incomplete file after the logs were synced.
+// DecodeCleanShutdown returns the table of ends in the mark, or nil if there is none. Kafka writes none, and a power
+// cut may leave an incomplete file after the logs were synced.
 func DecodeCleanShutdown(data []byte) (ends []int64) {
 	var mark cleanMark
 	if json.Unmarshal(data, &mark) != nil || len(mark.Ends)%8 != 0 {

@@ -21,9 +21,15 @@ type TrashedDir struct {
 	SinceMs                int64 // by the wall clock
 	// These are the log's values in the checkpoints of its log dir.
 	Start, HighWatermark, RecoveryPoint, Cleaned int64
+	// InDoubt is set if the log may lack records. The last character of <random> is doubtMark then. Earlier releases
+	// ignore that field.
+	InDoubt bool
 }
 
-const trashedFields = 7
+const (
+	trashedFields = 7
+	doubtMark     = "x"
+)
 
 // Name returns a new unique name of the directory.
 func (t TrashedDir) Name() string {
@@ -35,7 +41,15 @@ func (t TrashedDir) Name() string {
 	}
 	fields = append(fields, hex.EncodeToString(unique[:]))
 	tail := "-" + strconv.Itoa(int(t.Partition)) + "." + strings.Join(fields, "_") + DeleteDirSuffix
+	if t.InDoubt {
+		tail = WithDoubt(tail)
+	}
 	return t.Topic[:min(len(t.Topic), MaxName-len(tail))] + tail
+}
+
+// WithDoubt returns the name of a directory in the trash with InDoubt set. Its length is the same.
+func WithDoubt(name string) string {
+	return name[:len(name)-len(doubtMark+DeleteDirSuffix)] + doubtMark + DeleteDirSuffix
 }
 
 // deletedFields splits the name of a deleted directory at its last dot. fields is nil for other names.
@@ -52,7 +66,7 @@ func deletedFields(name string) (partition string, fields []string) {
 func ParseTrashedDir(name string) (t TrashedDir, ok bool) {
 	tp, fields := deletedFields(name)
 	dash := strings.LastIndexByte(tp, '-')
-	if len(fields) != trashedFields || dash < 0 || len(fields[0]) != 2*len(t.ID) {
+	if len(fields) != trashedFields || dash < 0 || len(fields[0]) != 2*len(t.ID) || fields[trashedFields-1] == "" {
 		return t, false
 	}
 	partition, err := strconv.ParseInt(tp[dash+1:], 10, 32)
@@ -62,7 +76,7 @@ func ParseTrashedDir(name string) (t TrashedDir, ok bool) {
 	if _, err := hex.Decode(t.ID[:], []byte(fields[0])); err != nil || t.ID.IsZero() {
 		return t, false
 	}
-	t.Topic, t.Partition = tp[:dash], int32(partition)
+	t.Topic, t.Partition, t.InDoubt = tp[:dash], int32(partition), strings.HasSuffix(fields[trashedFields-1], doubtMark)
 	for i, to := range []*int64{&t.SinceMs, &t.Start, &t.HighWatermark, &t.RecoveryPoint, &t.Cleaned} {
 		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
 			return t, false

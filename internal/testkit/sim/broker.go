@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 )
 
 // broker is the part of a node that carries out the requests of controllers. It has partitions in memory, logs on disk
@@ -25,6 +26,7 @@ type broker struct {
 	// Disk.
 	logs    map[cluster.TopicPartition]diskLog
 	badDirs [2]bool
+	disk    diskState
 	held    map[stray]diskLog // logs of deleted topics, by topic id and partition; the other fields of the key are empty
 }
 
@@ -34,6 +36,11 @@ type diskLog struct {
 	// records has the leader epoch of each record. The slice is immutable.
 	records []cluster.LeaderEpoch
 	missing cluster.MissingRecords
+	// shortened is set if a fault has removed records since the last start.
+	shortened bool
+	// led is the last state in which the broker led while replicas were out of the ISR, and ledWith its records then.
+	led     cluster.StateEpochs
+	ledWith []cluster.LeaderEpoch
 }
 
 // hosted is a partition in memory.
@@ -195,6 +202,8 @@ func (n *Node) leaderAndISR(tp cluster.TopicPartition, id cluster.TopicID, p con
 		}
 		h.outOfSync = !slices.Contains(p.State.ISR, n.id)
 		h.state, h.replicas, h.proposed = p.State.Clone(), p.Assignment.Replicas, nil
+		n.noteLeadership(tp)
+		n.w.checks.leads(n, tp)
 	} else if !n.isKafka() {
 		h.state.Leader, h.proposed = cluster.NoBroker, nil // the epochs stay
 	}
@@ -212,8 +221,8 @@ func (n *Node) createLog(tp cluster.TopicPartition, id cluster.TopicID, isNew bo
 			}
 			n.w.checks.logCreated(n, tp, id)
 			log := diskLog{id: id, dir: dir}
-			if !isNew && n.lostDisk {
-				log.missing = cluster.AllMissing
+			if !isNew {
+				log.missing = integrity.Judge(n.disk.untraced).Missing
 			}
 			if back, ok := n.held[heldAs(id, tp)]; ok && !id.IsZero() {
 				log = back

@@ -25,6 +25,7 @@ type checks struct {
 	// acked has the acknowledged records by partition and topic id. The broker of the key is 0.
 	acked    map[stray][]cluster.LeaderEpoch
 	restored map[stray]bool // replicas that a broker brought back with an old disk
+	members  memberships    // see check_waiting.go
 	// writers has the process whose writes were applied, by controller epoch.
 	writers map[cluster.ControllerEpoch]*controller.Core
 }
@@ -47,6 +48,7 @@ type stray struct {
 func newChecks(w *World) *checks {
 	return &checks{w: w, incarnations: map[int64]*incarnation{}, byID: map[cluster.TopicID]*incarnation{},
 		touchedByHand: map[string]bool{}, uncleanTopics: map[string]bool{}, handedOut: map[int64]bool{}, lastID: -1, strays: map[stray]bool{}, restored: map[stray]bool{}, acked: map[stray][]cluster.LeaderEpoch{},
+		members: memberships{acked: map[stray][]cluster.LeaderEpoch{}, until: map[stray]cluster.LeaderEpoch{}, premature: map[election]string{}},
 		writers: map[cluster.ControllerEpoch]*controller.Core{}}
 }
 
@@ -75,10 +77,12 @@ func (k *checks) state(tp cluster.TopicPartition, t *topicNode, old *cluster.Lea
 		if old.Restored {
 			waitedFor = k.w.everybody()
 		}
+		k.waitedEnough(tp, t, *old, s)
 		k.electing(tp, t.id, waitedFor)
 	}
 	k.leader(tp, t, old, s)
 	k.counted(tp, old, s)
+	k.noteMembers(tp, t, old, s)
 }
 
 // topicWritten checks a topic node that is being written.
@@ -117,6 +121,7 @@ func (w *World) Degraded() {
 		return
 	}
 	w.checks.noLeaderInFailedDir()
+	w.checks.noNeedlessWait()
 	w.CheckMetrics()
 }
 

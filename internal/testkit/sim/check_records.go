@@ -38,7 +38,7 @@ func (k *checks) damaged() {
 
 // electing checks before an election whether a replica that the controller must wait for has all records. Such a
 // replica is in the ISR, or it is running and has lost nothing. The controller waits for other replicas only if
-// it learns that the in-sync ones lack records.
+// it learns that the in-sync ones lack records, and not for one that only copied the records from outside of the ISR.
 func (k *checks) electing(tp cluster.TopicPartition, id cluster.TopicID, isr []cluster.BrokerID) {
 	at := stray{tp: tp, id: id}
 	acked, ok := k.acked[at]
@@ -47,7 +47,8 @@ func (k *checks) electing(tp cluster.TopicPartition, id cluster.TopicID, isr []c
 	}
 	complete := slices.ContainsFunc(k.w.sorted, func(n *Node) bool {
 		log, ok := n.copyOf(at)
-		return ok && hasAll(log.records, acked) && (slices.Contains(isr, n.id) || n.up && log.missing <= cluster.EndUnproven)
+		known := hasAll(k.members.acked[stray{n.id, tp, id}], acked) || !n.isUnseen() && !n.frozen && !n.missed
+		return ok && hasAll(log.records, acked) && (slices.Contains(isr, n.id) || n.up && known && log.missing <= cluster.EndUnproven)
 	})
 	if !complete {
 		k.w.tracef(nil, "no replica of %s that is waited for has all records any more", tp)

@@ -270,7 +270,7 @@ func (w *World) WriteISR(tp cluster.TopicPartition, isr ...cluster.BrokerID) boo
 		return false
 	}
 	s = s.Clone()
-	s.ISR = isr
+	s.ISR, s.Left = isr, nil
 	s.PartitionEpoch++
 	w.store.putState(tp, s)
 	n.hosted[tp].state = s.Clone()

@@ -122,6 +122,11 @@ func (w *World) proposalAnswered(leader cluster.BrokerID, token controller.Reply
 		h.proposed = nil
 	case p.Err == cluster.None && p.State.LeaderEpoch == h.state.LeaderEpoch && p.State.PartitionEpoch >= h.state.PartitionEpoch:
 		h.state, h.proposed = p.State.Clone(), nil
+		for tp, other := range w.nodes[leader].hosted {
+			if other == h {
+				w.nodes[leader].noteLeadership(tp)
+			}
+		}
 	}
 }
 

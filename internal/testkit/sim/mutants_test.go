@@ -44,6 +44,7 @@ var coreTests = map[string][]string{
 	"security/authorizer": {"security/authorizer"},
 	"security/kerberos":   {"security/kerberos"},
 	"storage/commitlog":   {"storage/commitlog", "broker/txn"},
+	"storage/integrity":   {"storage/integrity"},
 	"tools/clientprops":   {"tools/clientprops"},
 	"tools/console":       {"tools/console"},
 	"tools/kafkatool":     {"tools/kafkatool", "node"},

@@ -46,7 +46,7 @@ func produce(t *testing.T, w *World, tp cluster.TopicPartition, records int) {
 }
 
 func restartLeader(w *World) {
-	w.Kill(2)
+	w.CrashContainer(2)
 	w.Start(2)
 	w.Settle()
 }
@@ -58,7 +58,8 @@ func TestALogThatWasReportedBeforeTheLastElectionIsReportedAgain(t *testing.T) {
 func TestAReportThatArrivesAfterTheElectionIsIgnored(t *testing.T) {
 	var late controller.Event
 	secondComparison(t, func(w *World) {
-		dies(2)(w)
+		w.CrashContainer(2)
+		w.ExpireDead()
 		w.Settle()
 		w.Start(2)
 		w.SettleUntil(func() bool {

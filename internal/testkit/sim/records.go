@@ -8,6 +8,7 @@ import (
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/integrity"
 )
 
 // A log is a list of leader epochs, one for each record. The epoch and the offset identify a record, because an epoch
@@ -37,6 +38,9 @@ func (w *World) Produce(tp cluster.TopicPartition) bool {
 		}
 	}
 	w.checks.acked[stray{tp: tp, id: h.id}] = log.records
+	for _, id := range h.state.ISR {
+		w.checks.members.acked[stray{id, tp, h.id}] = log.records
+	}
 	return true
 }
 
@@ -51,7 +55,7 @@ func (w *World) SetMinISR(entity string, n int) {
 
 // minISR returns the min.insync.replicas that a broker applies.
 func (w *World) minISR(id cluster.BrokerID) int {
-	return cmp.Or(w.storedMinISR[strconv.Itoa(int(id))], w.storedMinISR[coord.DefaultEntity], w.opts.MinISR, 1)
+	return cmp.Or(w.storedMinISR[strconv.Itoa(int(id))], w.storedMinISR[coord.DefaultEntity], w.nodes[id].disk.minISRInFile, w.opts.MinISR, 1)
 }
 
 // servingLeader returns the broker that considers itself the partition's leader in the latest epoch, or nil if there is
@@ -110,61 +114,6 @@ func (w *World) Replicate() {
 	}
 }
 
-// PowerCut ends a broker's process and removes the last half of each of its logs, which was not on disk yet.
-func (w *World) PowerCut(id cluster.BrokerID) {
-	n := w.nodes[id]
-	if n.up {
-		w.Kill(id)
-	}
-	w.tracef(nil, "broker %d had a power cut", id)
-	for tp, log := range n.logs {
-		log.records = slices.Clone(log.records[:len(log.records)/2])
-		log.missing = max(log.missing, cluster.EndMissing)
-		n.logs[tp] = log
-	}
-	w.checks.damaged()
-}
-
-// RollBack removes the last half of each log of a killed broker, as the rollback of its volume to a recent snapshot
-// does. To the broker it looks like the kill alone.
-func (w *World) RollBack(id cluster.BrokerID) {
-	n := w.nodes[id]
-	w.tracef(nil, "the volume of broker %d was rolled back", id)
-	for tp, log := range n.logs {
-		log.records = slices.Clone(log.records[:len(log.records)/2])
-		n.logs[tp] = log
-	}
-	w.checks.damaged()
-}
-
-// lostRecord takes the place of a record in a lost segment.
-const lostRecord cluster.LeaderEpoch = -2
-
-// LoseSegments removes the first record from each longer log of a stopped broker. The logs keep their ends.
-func (w *World) LoseSegments(id cluster.BrokerID) {
-	n := w.nodes[id]
-	w.tracef(nil, "broker %d lost segments", id)
-	for tp, log := range n.logs {
-		if len(log.records) > 1 {
-			log.records = append([]cluster.LeaderEpoch{lostRecord}, log.records[1:]...)
-			log.missing = cluster.SegmentsMissing
-			n.logs[tp] = log
-		}
-	}
-	w.checks.damaged()
-}
-
-// checkLogs records which logs may lack records, as klamm's brokers do at start.
-func (n *Node) checkLogs() {
-	for tp, log := range n.logs {
-		if !n.closed {
-			log.missing = max(log.missing, cluster.EndUnproven)
-		}
-		n.logs[tp] = log
-	}
-	n.closed = false
-}
-
 // mustRefuse reports whether the broker must refuse to lead, because its log may lack records.
 func (n *Node) mustRefuse(log diskLog, p controller.LeaderAndISRPartition) bool {
 	if n.isKafka() || p.State.Leader != n.id || p.Chosen || p.IsNew {
@@ -184,6 +133,9 @@ func (n *Node) logReport(tp cluster.TopicPartition, p controller.LeaderAndISRPar
 		return nil
 	}
 	out := &cluster.ReplicaLog{Missing: log.missing, Epoch: cluster.NoLeaderEpoch, End: int64(len(log.records))}
+	if !n.disk.earlierRelease {
+		out.CompleteTo, out.MinISR = integrity.Judge(log.facts()).CompleteTo, n.w.minISR(n.id)
+	}
 	if len(log.records) > 0 {
 		out.Epoch = log.records[len(log.records)-1]
 	}
@@ -209,15 +161,11 @@ func (w *World) GiveUpRecords() {
 	}
 }
 
-// hasAssigned reports whether the broker has a log for each of its assigned replicas. Until then it remembers that a
-// disk is gone.
-func (n *Node) hasAssigned() bool {
-	for name, t := range n.w.store.topics {
-		for p, a := range t.partitions {
-			if _, ok := n.logs[cluster.TopicPartition{Topic: name, Partition: p}]; !ok && slices.Contains(a.Replicas, n.id) {
-				return false
-			}
-		}
+// noteLeadership notes the end of a leader's log if replicas are out of the ISR.
+func (n *Node) noteLeadership(tp cluster.TopicPartition) {
+	h := n.hosted[tp]
+	if log, ok := n.logs[tp]; ok && h.state.Leader == n.id && len(h.state.ISR) < len(h.replicas) && !log.id.IsZero() {
+		log.led, log.ledWith = cluster.StateEpochs{Leader: h.state.LeaderEpoch, Partition: h.state.PartitionEpoch}, log.records
+		n.logs[tp] = log
 	}
-	return true
 }

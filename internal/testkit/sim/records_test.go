@@ -119,6 +119,9 @@ func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *W
 			w.Produce(tps[w.rng.IntN(len(tps))])
 		}
 	}
+	if seed%3 != 0 { // otherwise all brokers start in the middle of things
+		w.CheckLeadersWithoutTheDead()
+	}
 	clear(w.cutLinks)
 	for range 2 { // a broker may be about to stop
 		w.Calm()
@@ -219,6 +222,13 @@ func (w *World) loseSomething(n *Node) {
 		w.Start(n.id)
 	case k < 16 && len(w.deadSessions) > 0:
 		w.expireDead(w.rng.IntN(len(w.deadSessions)))
+	case k == 98 && n.up:
+		if w.CrashContainer(n.id); w.rng.IntN(4) == 0 {
+			w.RollBack(n.id)
+		}
+	case k == 99 && n.up && w.rng.IntN(3) == 0:
+		w.Kill(n.id)
+		w.RollBack(n.id)
 	case len(p) > 0:
 		p[w.rng.IntN(len(p))]()
 	default:

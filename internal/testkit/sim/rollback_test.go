@@ -9,6 +9,7 @@ import (
 )
 
 // killedWithRecords returns a cluster whose brokers were all killed after a partition on all three had got records.
+// The brokers keep no ends of their logs, so they cannot tell a rollback from a kill.
 func killedWithRecords(t *testing.T) (*World, cluster.TopicPartition) {
 	w := New(Options{MinISR: 2})
 	t.Cleanup(w.Close)
@@ -24,6 +25,7 @@ func killedWithRecords(t *testing.T) (*World, cluster.TopicPartition) {
 	}
 	for _, id := range brokers(1, 2, 3) {
 		w.Kill(id)
+		w.nodes[id].disk.earlierRelease = true
 	}
 	w.ExpireDead()
 	return w, tp
