@@ -96,6 +96,9 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, change := range cfg.Translated {
+		log.Info("translated the configuration", "change", change)
+	}
 	ctx, stop := stopOnSignal()
 	defer stop()
 	ready := func(at node.Endpoint) {

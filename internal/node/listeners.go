@@ -45,6 +45,7 @@ func (b *entrance) bindListeners(ctx context.Context) error {
 	for i := range b.bound {
 		b.bound[i].advertised = b.advertisedEndpoint(&b.bound[i])
 		b.warnOpenListener(&b.bound[i])
+		b.access.takeShortcut(&b.bound[i])
 	}
 	return nil
 }
@@ -166,7 +167,7 @@ type dialFunc func(ctx context.Context, addr string) (*wire.ClientConn, error)
 // dialer returns a function that connects to a listener of any broker, with the security settings of this broker's
 // listener. The client id is the broker's id, as between Kafka's brokers.
 func (b *entrance) dialer(listener string) dialFunc {
-	cfg := b.access.listeners[listener].client(wire.ClientConfig{ClientID: strconv.Itoa(int(b.cfg.ID)), Dial: wire.DialTCP, Proof: b.access.proof})
+	cfg := b.access.listeners[listener].client(wire.ClientConfig{ClientID: strconv.Itoa(int(b.cfg.ID)), Proof: b.access.proof})
 	cfg.Dial = wire.NewConnectLimit(b.cfg.SocketConnectionSetupTimeout, b.cfg.SocketConnectionSetupTimeoutMax).Bound(cfg.Dial)
 	return func(ctx context.Context, addr string) (*wire.ClientConn, error) { return wire.Dial(ctx, addr, cfg) }
 }

@@ -21,8 +21,9 @@ const (
 )
 
 // aclAuthorizers are the class names of the built-in authorizer: in Kafka 2.4 to 3.9, and in earlier releases, which
-// use the same nodes.
-var aclAuthorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
+// use the same nodes. KRaft's authorizer has the same rules.
+var aclAuthorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
+	"org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 
 // DelegationTokens has the delegation.token.* settings. If Secret is empty, there are no tokens.
 type DelegationTokens struct {
@@ -38,8 +39,6 @@ func (c *checker) checkAuthorizer(b *Broker) {
 	switch {
 	case class == "":
 		return
-	case class == "org.apache.kafka.metadata.authorizer.StandardAuthorizer":
-		c.fault("authorizer.class.name", "keeps its rules in KRaft's log, which klamm does not have: use %s", aclAuthorizers[0])
 	case !slices.Contains(aclAuthorizers, class):
 		c.fault("authorizer.class.name", "klamm loads no Java classes: use %s, which is built in, or remove the key to run without authorization", aclAuthorizers[0])
 	}

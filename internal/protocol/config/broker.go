@@ -30,6 +30,7 @@ type Broker struct {
 	WebChanges               bool            `key:"web.access" default:"read" oneof:"read,full" true:"full" is:"string own" doc:"What the console permits: read permits no changes; full permits the changes that the user's ACLs allow."`
 	LogDirs                  []string        // log.dirs, else log.dir; absolute or relative to the working directory
 	ClusterID                string          // CLUSTER_ID of the environment; "" for the one the data has, or a new one
+	Translated               []string        // what Load has made of the keys of KRaft and the variables of images, for the log
 	InterBrokerProtocol      ProtocolVersion `key:"inter.broker.protocol.version" default:"3.9-IV0" check:"protocolVersion" doc:"Kafka release whose protocol brokers use with each other."`
 
 	// Listeners.

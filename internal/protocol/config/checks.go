@@ -99,8 +99,8 @@ func (c *checker) parse(d *Definition) {
 // differently, or be open.
 func (c *checker) refuse() {
 	given := func(key string) bool { return strings.TrimSpace(c.set[key]) != "" }
-	if given("process.roles") {
-		c.fault("process.roles", "klamm's brokers are not KRaft's and have no roles: remove process.roles and the controller.* keys that go with it; every broker can become controller")
+	if given(rolesKey) { // Load has translated it
+		c.fault(rolesKey, "can only be set in the file, the environment or --override of klamm serve")
 	}
 	if c.values["remote.log.storage.system.enable"] == true {
 		c.fault("remote.log.storage.system.enable", "remote storage is not supported: must be false")

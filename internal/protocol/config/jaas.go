@@ -199,8 +199,11 @@ func (s *jaasScanner) skip(keepSlash bool) {
 			comment, _, _ := strings.Cut(rest[2:], "*/")
 			n = min(len(comment)+4, len(rest))
 		case rest[0] == '/' && !keepSlash, rest[0] == '#' && s.lenient && s.isFile && !keepSlash:
-			if n = strings.IndexAny(rest, "\r\n"); n < 0 {
-				n = len(rest)
+			if rest[0] == '/' && !s.lenient {
+				n = min(2, len(rest)) // Java passes the next character, even if it ends the line
+			}
+			for n < len(rest) && rest[n] != '\r' && rest[n] != '\n' {
+				n++
 			}
 		default:
 			return

@@ -120,24 +120,14 @@ func (c *checker) checkListeners(b *Broker) {
 	c.chooseAdvertised(b, protocols)
 }
 
-// isKRaftListener reports whether a file of Kafka 4 has a listener for its controllers only. A file for ZooKeeper can
-// have a listener of the same name, as control.plane.listener.name.
-func (c *checker) isKRaftListener(name string, known bool) bool {
-	if slices.Contains(splitList(c.set["controller.listener.names"]), name) {
-		return true
-	}
-	kraft := strings.TrimSpace(c.set["process.roles"]) != "" || !known && !strings.EqualFold(c.text("control.plane.listener.name"), name)
-	return name == "CONTROLLER" && kraft
-}
-
 // checkProtocols fills in the protocol of each listener.
 func (c *checker) checkProtocols(listeners []Endpoint, protocols map[string]string) {
 	for i := range listeners {
 		l := &listeners[i]
 		p, known := protocols[l.Name]
 		switch {
-		case c.isKRaftListener(l.Name, known):
-			c.fault("listeners", "%s is for KRaft's controllers, which klamm does not have: remove this listener", l.Name)
+		case !known && l.Name == "CONTROLLER" && !strings.EqualFold(c.text("control.plane.listener.name"), l.Name):
+			c.fault("listeners", "%s is for KRaft's controllers: remove this listener, or set %s and %s", l.Name, rolesKey, votersKey)
 		case !known:
 			c.fault("listeners", "no security protocol defined for listener %s: add %s:PLAINTEXT to listener.security.protocol.map", l.Name, l.Name)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/base/spelling"
+	"klamm/internal/base/textfile"
 )
 
 // Fault is one error in a configuration.
@@ -95,43 +96,58 @@ func FromProperties(props map[string]string) (*Broker, []Warning, error) {
 // cluster of at least three brokers, internal topics still have Kafka's number of replicas. env has entries
 // "NAME=value", of which KAFKA_*, KLAMM_* and CLUSTER_ID are used. The error is a *Faults with all errors in the
 // configuration, or the reason why the file cannot be read.
+// The keys of KRaft and the variables of Kafka's images are translated, and Broker.Translated has the changes.
 func Load(path string, overrides, env []string) (*Broker, []Warning, error) {
-	s := settings{}
-	var faults []Fault
-	var open []Warning
+	return load(path, overrides, env, thisMachine())
+}
+
+func thisMachine() machine {
+	m := machine{read: textfile.Read, exists: func(path string) bool { _, err := os.Stat(path); return err == nil }}
+	m.name, _ = os.Hostname() // without a name, no voter has it
+	m.isContainer = m.exists("/.dockerenv") || m.exists("/run/.containerenv") || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+	return m
+}
+
+func load(path string, overrides, env []string, on machine) (*Broker, []Warning, error) {
+	t := &translation{settings: settings{}, machine: on, hasFile: path != ""}
 	if path == "" {
 		for k, v := range noFileDefaults {
-			s[k] = setting{value: v}
+			t.settings[k] = setting{value: v}
 		}
-	} else if doubts, err := s.addFile(path); err != nil {
+	} else if doubts, err := t.addFile(path); err != nil {
 		return nil, nil, err
 	} else {
-		open = append(doubts, openSecret(path, s)...)
+		t.doubts = append(doubts, openSecret(path, t.settings)...)
 	}
-	warnings, clusterID := s.addEnvironment(env)
-	warnings = append(open, warnings...)
+	t.addEnvironment(env)
+	var faults []Fault
 	for _, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" {
 			faults = append(faults, Fault{Key: o, Source: "--override", Problem: "must be of the form key=value"})
 			continue
 		}
-		s[key] = setting{strings.TrimSpace(value), "--override"}
+		t.settings[key] = setting{strings.TrimSpace(value), "--override"}
 	}
+	unresolved, secrets := t.resolve()
+	clusterID := t.clusterID()
+	if t.kraft(); t.faults != nil { // other faults would only follow from these
+		return nil, t.doubts, &Faults{slices.Concat(faults, unresolved, t.faults)}
+	}
+	t.images()
 	if path == "" {
-		s.replicate()
+		t.replicate()
 	}
-	unresolved, secrets := s.resolve()
-	faults, warnings = append(faults, unresolved...), append(warnings, secrets...)
-	faults = append(faults, s.addSystemProperties(systemPropertiesOf(env))...)
-	b, more, err := s.build(clusterID)
+	faults = slices.Concat(faults, unresolved, t.faults, t.addSystemProperties(systemPropertiesOf(env)))
+	b, more, err := t.build(clusterID)
 	if found, ok := err.(*Faults); ok {
 		faults = append(faults, found.List...)
 	}
-	warnings = append(warnings, more...)
+	warnings := slices.Concat(t.doubts, secrets, more)
 	if len(faults) > 0 {
 		return nil, warnings, &Faults{faults}
 	}
+	b.Translated = t.notes
 	return b, warnings, nil
 }
 
@@ -176,54 +192,6 @@ func openSecret(path string, s settings) []Warning {
 		}
 	}
 	return nil
-}
-
-// notSettings are variables that are not settings of the broker. Kafka's scripts and images and klamm's commands use
-// them.
-var notSettings = lazy.Regexp(`^KLAMM_(BROKERS|CONTEXT|PASSWORD|REGISTRY|KAFKA_TOOLS)$|^KAFKA_(VERSION|HOME|OPTS|HEAP_OPTS|GC_LOG_OPTS|LOG4J_.*|TOOLS_LOG4J_.*|JMX_.*|JVM_PERFORMANCE_OPTS|CLUSTER_ID|DEBUG.*|MODE|GID|UID|USER|DATA|SCALA_VERSION)$`)
-
-// environmentKeys finds the key by the name that its variable has: without prefix, lower case, every separator a dot.
-var environmentKeys = func() map[string]string {
-	m := map[string]string{}
-	for _, d := range brokerDefinitions {
-		m[strings.ToLower(d.Name)] = d.Name
-	}
-	for _, k := range pluginKeys {
-		m[strings.ToLower(k)] = k
-	}
-	return m
-}()
-
-// addEnvironment takes KAFKA_* (the official image's mapping: _ is a dot, __ an underscore, ___ a dash) and KLAMM_* for
-// klamm's own keys.
-func (s settings) addEnvironment(env []string) (warnings []Warning, clusterID string) {
-	for _, e := range slices.Sorted(slices.Values(env)) {
-		name, value, _ := strings.Cut(e, "=")
-		if name == "CLUSTER_ID" {
-			clusterID = value
-			continue
-		}
-		rest, kafka := strings.CutPrefix(name, "KAFKA_")
-		if !kafka {
-			var ours bool
-			if rest, ours = strings.CutPrefix(name, "KLAMM_"); !ours {
-				continue
-			}
-		}
-		key := keyOfVariable(rest)
-		if known, ok := environmentKeys[key]; ok {
-			s[known] = setting{value, "environment " + name}
-		} else if kafka && (listenerKey().MatchString(key) || strings.HasPrefix(key, providersKey)) {
-			s[key] = setting{value, "environment " + name}
-		} else if !notSettings().MatchString(name) {
-			warnings = append(warnings, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
-		}
-	}
-	return warnings, clusterID
-}
-
-func keyOfVariable(name string) string {
-	return strings.ToLower(strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(name))
 }
 
 // listenerKey is a key of one listener only, like listener.name.internal.ssl.keystore.location.

@@ -120,12 +120,8 @@ func TestSettingsThatCannotBeIgnoredAreRefused(t *testing.T) {
 		{"two engines", "zookeeper.connect=zk:2181\netcd.endpoints=e:2379", []string{"not both"}},
 		{"owned nodes without a login", "zookeeper.connect=zk:2181\nzookeeper.set.acl=true", []string{"zookeeper.sasl.jaas.config"}},
 		{"another login at ZooKeeper", "zookeeper.connect=zk:2181\nzookeeper.sasl.jaas.config=Krb5LoginModule required password=geheim;", []string{"no other login"}},
-		{"kraft", "process.roles=broker,controller", []string{"process.roles", "not KRaft"}},
 		{"authorizer of one's own", "authorizer.class.name=com.example.Authorizer", []string{"kafka.security.authorizer.AclAuthorizer"}},
-		{"kraft with its own listener", "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n" +
-			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT", []string{"process.roles", "CONTROLLER is for KRaft's controllers", "remove this listener"}},
 		{"the listener that is left of kraft", "listeners=PLAINTEXT://:9092,CONTROLLER://:9093", []string{"CONTROLLER is for KRaft's controllers", "remove this listener"}},
-		{"authorizer of KRaft", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", []string{"kafka.security.authorizer.AclAuthorizer"}},
 		{"replica selector of one's own", "replica.selector.class=com.example.Selector", []string{"replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"}},
 		{"super users", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=admin", []string{"User:admin"}},
 		{"tiered storage", "remote.log.storage.system.enable=true", []string{"remote storage is not supported"}},

@@ -15,7 +15,7 @@ func isPEM(data []byte) bool {
 }
 
 var (
-	pemBorder = lazy.Regexp(`-+(BEGIN|END)\s+([A-Z0-9 ]+?)\s*-+`)
+	pemBorder = lazy.Regexp(`-+(BEGIN|END)\s+([A-Z0-9 ]+?)\s*-{1,5}`)
 	pemHeader = lazy.Regexp(`(?m)^[ \t]*[A-Za-z-]+:.*$`)
 )
 
@@ -40,7 +40,7 @@ func parsePEM(data []byte) ([]pem.Block, error) {
 		if len(borders) == 1 || text[borders[1][2]] != 'E' {
 			return nil, fault("has no END line (in a properties file, each line of a value but the last ends with a backslash)")
 		}
-		body := text[begin[1]:borders[1][0]]
+		body := strings.TrimLeft(text[begin[1]:borders[1][0]], "-")
 		if strings.Contains(body, "Proc-Type:") {
 			return nil, fault("has the old encryption of OpenSSL: convert it with openssl pkcs8 -topk8")
 		}

@@ -34,6 +34,7 @@ func TestStoresAsPeopleHaveThemServeBothSides(t *testing.T) {
 	}{
 		"PEM on one line": {inline, func(c *config.TLS) {
 			c.Key, c.Trusted = strings.ReplaceAll(c.Key, "\n", " "), strings.ReplaceAll(c.Trusted, "\n", `\n`)
+			c.Certificates = strings.ReplaceAll(c.Certificates+pemOf("CERTIFICATE", ca.cert.Raw), "\n", "")
 		}, ""},
 		"PEM with a mark": {inline, func(c *config.TLS) { c.Trusted, c.TrustStore.Location = "", must([]byte("\uFEFF"+c.Trusted), nil) }, ""},
 		"PEM in UTF-16": {inline, func(c *config.TLS) {

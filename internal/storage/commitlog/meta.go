@@ -20,7 +20,11 @@ type MetaMismatchError struct {
 
 // Error returns a message with the file and both values.
 func (e *MetaMismatchError) Error() string {
-	return fmt.Sprintf("%s: stored %s %q does not match the configured %q", e.File, e.Key, e.Stored, e.Wanted)
+	text := fmt.Sprintf("%s: stored %s %q does not match the configured %q", e.File, e.Key, e.Stored, e.Wanted)
+	if e.Key == "version" && e.Stored == "1" {
+		text += ": this log dir belongs to a cluster of KRaft, whose data klamm cannot take over. Set log.dirs to an empty folder, without kafka-storage.sh format"
+	}
+	return text
 }
 
 // readMetaOf reads one dir's file. found is false if there is none.

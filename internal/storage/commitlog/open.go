@@ -18,6 +18,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
 )
@@ -254,7 +255,7 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 // deleted directories for removal.
 func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartition, future, ok bool) {
 	name := e.Name()
-	if !e.IsDir() {
+	if !e.IsDir() || name == config.EtcdInLogDir {
 		return tp, false, false
 	}
 	if strings.HasSuffix(name, logfile.DeleteDirSuffix) && logfile.IsSpecialDir(name, logfile.DeleteDirSuffix) {
