@@ -1,6 +1,6 @@
 //go:build interop
 
-// Package config compares klamm's table of configuration keys with that of Apache Kafka's own classes.
+// Package config compares klamm's table of keys, and its readers of files and values, with Apache Kafka's own classes.
 package config
 
 import (
