@@ -48,6 +48,7 @@ func TestSessions(t *testing.T) {
 func useCluster(e *testscript.Env, cluster node.DevCluster) {
 	e.Setenv("KLAMM_BROKERS", cluster.BootstrapServers())
 	e.Setenv("ONE_BROKER", cluster.Bootstrap[0])
+	e.Setenv("PRINCIPAL", "User:ANONYMOUS")
 	e.Setenv("WEB", cluster.Web[len("http://"):])
 	e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
 }
@@ -61,6 +62,11 @@ func devCluster(t *testing.T, settings map[string]string) node.DevCluster {
 
 func devClusterWithDir(t *testing.T, settings map[string]string) (node.DevCluster, string) {
 	t.Helper()
+	return adjustedCluster(t, settings, nil)
+}
+
+func adjustedCluster(t *testing.T, settings map[string]string, adjust func(int, map[string]string)) (node.DevCluster, string) {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "klamm-sessions-") // not t.TempDir: the brokers' directories go in the background
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +74,7 @@ func devClusterWithDir(t *testing.T, settings map[string]string) (node.DevCluste
 	ctx, stop := context.WithCancel(context.Background())
 	ready, ended := make(chan node.DevCluster, 1), make(chan error, 1)
 	go func() {
-		ended <- node.RunDev(ctx, node.DevOptions{Brokers: 3, Dir: dir, Web: "127.0.0.1:0", Settings: settings, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		ended <- node.RunDev(ctx, node.DevOptions{Brokers: 3, Dir: dir, Web: "127.0.0.1:0", Settings: settings, Adjust: adjust, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 			LogLevel: slog.LevelError, Version: "test", Ready: func(c node.DevCluster) { ready <- c }})
 	}()
 	t.Cleanup(func() {

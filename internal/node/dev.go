@@ -24,6 +24,8 @@ type DevOptions struct {
 	Port     int               // of the first broker; the others use the following ports. 0 for free ports
 	Web      string            // web address of the first broker; the others use free ports. "" for none
 	Settings map[string]string // for every broker; they override the defaults of a dev cluster
+	// Adjust may change the settings of one broker, also its listeners and log dirs. It may be nil.
+	Adjust   func(broker int, settings map[string]string)
 	Log      *slog.Logger
 	LogLevel slog.Level // initial level of each broker's loggers; it can be changed to any level that Log writes
 	Version  string
@@ -146,6 +148,9 @@ func (o DevOptions) configs() ([]*config.Broker, error) {
 		s["web.listen"] = o.Web
 		if i > 0 && o.Web != "" {
 			s["web.listen"] = "127.0.0.1:0" // the web of the first broker asks the controller, whichever broker that is
+		}
+		if o.Adjust != nil {
+			o.Adjust(i+1, s)
 		}
 		c, warnings, err := config.FromProperties(s)
 		if err != nil {

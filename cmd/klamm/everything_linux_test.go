@@ -1,0 +1,176 @@
+package main
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"html"
+	"io"
+	"math/big"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"klamm/internal/testkit/testsize"
+	"klamm/internal/tools/cli"
+)
+
+// sessionsAboutAddresses choose their clusters themselves, so they cannot run in a context with a login.
+var sessionsAboutAddresses = []string{"completion", "connect", "context", "meant", "setup"}
+
+// Features that pass their own tests have failed together: any quota of request time made klamm's own requests panic.
+// So the sessions and the console run once more, with TLS, a login, rules, every kind of quota, racks and two log dirs.
+func TestEverythingSwitchedOn(t *testing.T) {
+	testsize.SkipInSample(t, "it repeats the sessions")
+	t.Parallel()
+	dir := t.TempDir()
+	store := writeKeyAndCertificate(t, dir)
+	const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="secret"`
+	var plain string // for Kafka's tools, and for the commands that name a broker
+	cluster, _ := adjustedCluster(t, map[string]string{
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:admin;User:ANONYMOUS",
+		"inter.broker.listener.name": "BROKERS", "listener.security.protocol.map": "SASL_SSL:SASL_SSL,BROKERS:SASL_SSL,PLAINTEXT:PLAINTEXT",
+		"listener.name.brokers.plain.sasl.jaas.config": login + ` user_admin="secret";`,
+		"sasl.enabled.mechanisms":                      "PLAIN,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+		"listener.name.sasl_ssl.plain.sasl.jaas.config": login + ` user_admin="secret";`, "max.connection.creation.rate": "10000",
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": store, "ssl.truststore.type": "PEM", "ssl.truststore.location": store + ".crt",
+	}, func(broker int, s map[string]string) {
+		address := unusedAddress(t, broker)
+		if broker == 1 {
+			plain = address
+		}
+		s["listeners"] = "SASL_SSL://127.0.0.1:0,BROKERS://127.0.0.1:0,PLAINTEXT://" + address
+		s["log.dirs"] += "," + s["log.dirs"] + "-second"
+		s["broker.rack"] = fmt.Sprint("rack-", broker)
+	})
+	properties := filepath.Join(dir, "client.properties")
+	must(t, os.WriteFile(properties, []byte("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config="+login+";\n"+
+		"ssl.truststore.type=PEM\nssl.truststore.location="+store+".crt\n"), 0o600))
+	run := func(configDir string, lines ...string) {
+		for _, line := range lines {
+			var out strings.Builder
+			env := cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Now: time.Now, Getenv: func(string) string { return "" }, ConfigDir: configDir}
+			if code := cli.Main(t.Context(), strings.Fields(line), env, "test", commands()...); code != 0 {
+				t.Errorf("klamm %s: exit code %d\n%s", line, code, &out)
+			}
+		}
+	}
+	useContext := []string{"context add secure -b " + cluster.BootstrapServers() + " --command-config " + properties, "context use secure"}
+	run(dir, useContext...)
+	run(dir, "quota set user=admin produce=1GB/s consume=1GB/s requests=10000 changes=100000",
+		"quota set user=ANONYMOUS produce=1GB/s consume=1GB/s requests=10000 changes=100000",
+		"quota set ip=127.0.0.1 connections=10000")
+
+	files, err := filepath.Glob(filepath.Join("testdata", "sessions", "*.txtar"))
+	must(t, err)
+	t.Run("sessions", func(t *testing.T) {
+		running := make(chan struct{}, 4)
+		testscript.Run(t, testscript.Params{
+			Files: slices.DeleteFunc(files, func(file string) bool {
+				return slices.Contains(sessionsAboutAddresses, strings.TrimSuffix(filepath.Base(file), ".txtar"))
+			}),
+			Setup: func(e *testscript.Env) error {
+				running <- struct{}{}
+				e.Defer(func() { <-running })
+				useCluster(e, cluster)
+				e.Setenv("KLAMM_BROKERS", "")
+				e.Setenv("ONE_BROKER", plain)
+				e.Setenv("PRINCIPAL", "User:admin")
+				run(filepath.Join(e.Getenv("XDG_CONFIG_HOME"), "klamm"), useContext...)
+				return nil
+			},
+		})
+	})
+	t.Run("console", func(t *testing.T) { visitEveryKindOfPage(t, cluster.Web) })
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// unusedAddress returns a free port on a loopback address that no other test uses.
+func unusedAddress(t *testing.T, broker int) string {
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.45.%d:0", broker))
+	must(t, err)
+	defer l.Close()
+	return l.Addr().String()
+}
+
+// writeKeyAndCertificate returns a PEM file with both. The certificate alone has the same name with ".crt".
+func writeKeyAndCertificate(t *testing.T, dir string) string {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotAfter: time.Now().AddDate(1, 0, 0)}
+	signed, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	must(t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	must(t, err)
+	file, certificate := filepath.Join(dir, "broker.pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})
+	must(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...), 0o600))
+	must(t, os.WriteFile(file+".crt", certificate, 0o600))
+	return file
+}
+
+var pageLink = regexp.MustCompile(`href="(/[^"#]*)`)
+
+// visitEveryKindOfPage signs in and follows the links, at most three of each kind.
+func visitEveryKindOfPage(t *testing.T, web string) {
+	jar, err := cookiejar.New(nil)
+	must(t, err)
+	browser := &http.Client{Jar: jar}
+	read := func(resp *http.Response, err error) string {
+		must(t, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		// The audit links to topics and groups that were deleted later.
+		if must(t, err); resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNotFound {
+			t.Errorf("%s: %s\n%.2000s", resp.Request.URL, resp.Status, body)
+		}
+		return string(body)
+	}
+	pages := []string{read(browser.PostForm(web+"/login", url.Values{"user": {"admin"}, "password": {"secret"}, "to": {"/"}}))}
+	if !strings.Contains(pages[0], "Sign out") {
+		t.Fatalf("admin is not signed in:\n%.2000s", pages[0])
+	}
+	seen, kinds := map[string]bool{}, map[string]int{}
+	for ; len(pages) > 0; pages = pages[1:] {
+		for _, m := range pageLink.FindAllStringSubmatch(pages[0], -1) {
+			link, err := url.Parse(html.UnescapeString(m[1]))
+			must(t, err)
+			parts := strings.Split(link.EscapedPath(), "/")
+			if len(parts) > 2 && parts[1] != "access" {
+				parts[2] = "NAME"
+			}
+			kind := strings.Join(parts, "/")
+			for key := range link.Query() {
+				kind = max(kind, strings.Join(parts, "/")+"?"+key)
+			}
+			if !seen[link.String()] && kinds[kind] < 3 {
+				seen[link.String()] = true
+				kinds[kind]++
+				pages = append(pages, read(browser.Get(web+link.String())))
+			}
+		}
+	}
+	if len(kinds) < 20 {
+		t.Errorf("only these kinds of pages were found: %v", kinds)
+	}
+}
