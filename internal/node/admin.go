@@ -11,7 +11,7 @@ import (
 
 func (b *service) adminOptions() admin.Options {
 	c := b.cfg
-	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
+	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, Registered: b.registration.Alive, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
 		Web: b.webAdvertised(), ConsoleURL: b.consoleURL(), APIs: b.table}
 	for _, l := range b.bound {
 		self.Listeners = append(self.Listeners, admin.Listener{Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
@@ -21,6 +21,7 @@ func (b *service) adminOptions() admin.Options {
 		Coordination: admin.Coordination{
 			Name:    b.coordination.Name,
 			Status:  b.storeStatus,
+			Voters:  b.coordination.Voters,
 			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
 		},
 		Config:      b.dynamic,

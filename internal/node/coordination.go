@@ -33,6 +33,8 @@ type Coordination struct {
 	// SteppedAside reports whether this broker's etcd member has stopped because of its full disk, and the broker uses
 	// the other members. It is nil for other engines.
 	SteppedAside func() bool
+	// Voters asks the members of etcd.cluster that vote whether they run. It is nil unless one runs in this process.
+	Voters func(context.Context) (reached, missing []int32)
 	// Database returns the state of the database of an engine in this process. It is nil for other engines.
 	Database func() etcdstore.Database
 	// ZooKeeper counts connections and measures the latency of requests. It is nil for other engines.
@@ -172,7 +174,7 @@ func (b *base) etcdElsewhere() (etcdstore.ClientConfig, bool) {
 
 func ofEngine(e *etcdstore.Engine, name string) *Coordination {
 	return &Coordination{Store: e.Store(), Name: name, Close: e.Close, Stopped: e.Stopped(), Reason: e.Err, Full: e.Full,
-		SteppedAside: e.SteppedAside, Database: e.Database}
+		SteppedAside: e.SteppedAside, Database: e.Database, Voters: e.Voters}
 }
 
 func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordination, error) {

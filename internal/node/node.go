@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/budget"
@@ -45,6 +46,7 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/web"
 )
 
 // stopTimeout limits a clean stop. After it the broker stops waiting and reports an error. stopReserve is the part of
@@ -100,6 +102,7 @@ type base struct {
 	parts     *supervisor
 	close     cleanup
 	later     *cycles
+	doing     atomic.Pointer[admin.Health] // see nowDoing
 }
 
 // entrance has the addresses of the broker, and the parts that limit clients.
@@ -108,6 +111,7 @@ type entrance struct {
 	access      *access
 	bound       []boundListener
 	webListener net.Listener   // nil when web.listen is empty
+	webAddress  *web.Address   // likewise
 	memory      *budget.Budget // of all clients
 }
 
@@ -210,6 +214,7 @@ func (b *broker) start(ctx context.Context) error {
 	if err := b.openDirs(); err != nil {
 		return err
 	}
+	b.waitsForStore()
 	entrance, err := openEntrance(ctx, b.base)
 	if err != nil {
 		return err
@@ -217,6 +222,7 @@ func (b *broker) start(ctx context.Context) error {
 	if b.state, err = openState(ctx, entrance); err != nil {
 		return err
 	}
+	b.nowDoing("opens and checks its logs", "wait; after a crash this takes longer, and the log of the broker shows the progress")
 	if b.member, err = join(ctx, b.state); err != nil {
 		return err
 	}
@@ -327,6 +333,7 @@ func (b *member) checkLogs(ctx context.Context) error {
 }
 
 func (b *member) register(ctx context.Context) error {
+	b.nowDoing("registers with the coordination store", "wait; after a crash its former session has to end first")
 	var err error
 	b.registration, err = lifecycle.Register(ctx, lifecycle.RegistrationOptions{
 		Config: b.cfg, Store: b.store, Log: b.log, Endpoints: b.endpoints(), Web: b.webAdvertised(), Files: b.files(),

@@ -9,12 +9,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )
 
-// bindWeb opens web.listen, if it is set. It runs before the registration, which contains the address.
+// bindWeb opens web.listen, if it is set, and answers probes there. It runs before any step that can take long.
 func (b *entrance) bindWeb(ctx context.Context) error {
 	if b.cfg.WebListen == "" {
 		return nil
@@ -25,7 +26,31 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 	}
 	b.webListener = l
 	b.close.add("web listener", func() error { _ = l.Close(); return nil })
-	return nil
+	b.webAddress, err = web.Open(web.AddressOptions{Listener: l, Log: b.log, CertFile: b.cfg.WebSite.CertFile, KeyFile: b.cfg.WebSite.KeyFile,
+		Starting: func() admin.Health { return *b.doing.Load() }})
+	if err == nil {
+		b.close.add("web address", b.webAddress.Close)
+	}
+	return err
+}
+
+// nowDoing sets the reason that probes get until the broker has all its parts, and the next step for a person.
+func (b *base) nowDoing(what, next string) {
+	b.doing.Store(&admin.Health{Problem: "the broker " + what, Next: next})
+}
+
+// waitsForStore is nowDoing for the connection to the coordination store.
+func (b *base) waitsForStore() {
+	switch c := b.cfg; {
+	case c.ZooKeeper.Connect != "":
+		b.nowDoing("waits for ZooKeeper", "check that the servers in zookeeper.connect run, have a majority, and can be reached from here")
+	case len(c.Etcd.Endpoints) > 0:
+		b.nowDoing("waits for etcd", "check that the servers in etcd.endpoints run, have a majority, and can be reached from here")
+	case len(c.Etcd.Cluster) > 0:
+		b.nowDoing("waits for a majority of the members in etcd.cluster", "start the other brokers in etcd.cluster; the log of this broker names the missing ones")
+	default:
+		b.nowDoing("starts its etcd", "wait a few seconds")
+	}
 }
 
 // webURL returns the URL of the web address, or "" if there is none.
@@ -73,8 +98,8 @@ func (b *service) startWeb() error {
 		return nil
 	}
 	o := web.Options{
-		Listener: b.webListener, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof, CertFile: b.cfg.WebSite.CertFile, KeyFile: b.cfg.WebSite.KeyFile,
-		Health: b.admin.Health, Metrics: b.metrics(), Admin: b.admin,
+		Address: b.webAddress, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
+		Health: b.admin.Health, CaughtUp: b.admin.CaughtUp, Metrics: b.metrics(), Admin: b.admin,
 		Console: b.consoleClient(), Memory: b.memory,
 	}
 	if b.access.rules != nil {

@@ -39,7 +39,7 @@ func TestTheWebAddressFollowsTheAccessRules(t *testing.T) {
 		s.access.allows = func(_, _ string, _ acl.Operation, kind acl.ResourceType, name string) bool {
 			return seesAll || kind != acl.Cluster && name != "secret"
 		}
-		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.serveMetrics, "/readyz": s.serveReady, "/api/v1/names": s.json(route)} {
+		for path, serve := range map[string]http.HandlerFunc{"/metrics": s.serveMetrics, "/readyz": s.probes()["/readyz"], "/api/v1/names": s.json(route)} {
 			rec := httptest.NewRecorder()
 			serve(rec, httptest.NewRequest(http.MethodGet, path, http.NoBody))
 			if body := rec.Body.String(); rec.Code != http.StatusOK || strings.Contains(body, "secret") != seesAll {

@@ -37,7 +37,7 @@ type Console struct {
 // newConsole returns nil if people cannot log in although there are access rules. The console would give them the
 // rights of the broker's own address.
 func (s *Server) newConsole() (*console.Server, error) {
-	c, addr := s.o.Console, s.o.Listener.Addr().String()
+	c, addr := s.o.Console, s.o.Address.o.Listener.Addr().String()
 	shared := !s.access.loopback || c.URL != "" // other machines reach the console
 	if !c.NeedsLogin && s.access.allows != nil && shared {
 		s.o.Log.Info("the console is off: access rules are on, but people cannot log in without a SASL listener", "web", addr)

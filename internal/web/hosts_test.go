@@ -3,7 +3,10 @@ package web
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+
+	"klamm/internal/broker/admin"
 )
 
 // A foreign page can point its own name to the broker's address, and then use the pages that need no login.
@@ -31,6 +34,25 @@ func TestAConsoleWithoutALoginOnlyAnswersForNamesThatNoOtherSiteCanHave(t *testi
 		c.access.forOurHosts(console).ServeHTTP(rec, r)
 		if rec.Code != c.want {
 			t.Errorf("%s: status %d, want %d", c.host, rec.Code, c.want)
+		}
+	}
+}
+
+// A proxy on this machine passes on the name that it was asked for.
+func TestProbesGiveTheirStatusToAnyHostNameButNoDetails(t *testing.T) {
+	for _, h := range []admin.Health{{Notes: []admin.Note{{Text: "detail"}}}, {Problem: "detail"}} {
+		check := func() admin.Health { return h }
+		s := &Server{o: Options{Health: check, CaughtUp: check}, access: access{loopback: true}}
+		for path := range s.probes() {
+			want := http.StatusOK
+			if h.Problem != "" && path != "/healthz" {
+				want = http.StatusServiceUnavailable
+			}
+			rec := httptest.NewRecorder()
+			s.withProbes(http.NotFoundHandler()).ServeHTTP(rec, httptest.NewRequest(http.MethodGet, "http://kafka1.example.net"+path, http.NoBody))
+			if rec.Code != want || strings.Contains(rec.Body.String(), "detail") {
+				t.Errorf("%s: status %d, want %d: %s", path, rec.Code, want, rec.Body)
+			}
 		}
 	}
 }

@@ -3,9 +3,7 @@ package web
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,50 +12,44 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/base/budget"
-	"klamm/internal/base/connlimit"
 	"klamm/internal/base/panics"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/security/acl"
 	"klamm/internal/tools/console"
 )
 
 // Options configures a Server.
 type Options struct {
-	Listener net.Listener
-	Log      *slog.Logger
-	Hosts    []string // additional host names of the address; "*" for all
-	// CertFile and KeyFile are web.tls.cert and web.tls.key; "" for no TLS.
-	CertFile, KeyFile string
-	Pprof             bool // serve Go's profiles, on a loopback address only
+	Address *Address
+	Log     *slog.Logger
+	Hosts   []string // additional host names of the address; "*" for all
+	Pprof   bool     // serve Go's profiles, on a loopback address only
 	// Allows reports whether a principal may see a resource; nil without access rules.
 	Allows Authorizer
-	// Health returns the state of the broker. It is called for each readiness probe.
-	Health  func() admin.Health
-	Metrics prometheus.Gatherer
-	Admin   *admin.Server
-	Console Console
-	Memory  *budget.Budget // of all clients
+	// Health and CaughtUp answer /readyz and /insyncz.
+	Health, CaughtUp func() admin.Health
+	Metrics          prometheus.Gatherer
+	Admin            *admin.Server
+	Console          Console
+	Memory           *budget.Budget // of all clients
 }
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.
 type Server struct {
-	o           Options
-	access      access
-	certificate *certificate // nil without TLS
+	o      Options
+	access access
 	// Console is nil if it would have more rights than its visitors. It has to run while the Server runs.
 	Console *console.Server
 }
 
-// New returns a server for an open listener.
+// New returns a server for an open address.
 func New(o Options) (*Server, error) {
-	at := o.Listener.Addr().(*net.TCPAddr)
+	at := o.Address.o.Listener.Addr().(*net.TCPAddr)
 	s := &Server{o: o, access: access{allows: o.Allows, hosts: o.Hosts, own: ownNames(o.Admin.Broker), loopback: at.IP.IsLoopback()}}
 	if o.Pprof && !s.access.loopback {
 		return nil, fmt.Errorf("--pprof exposes the memory of the process, so web.listen must be a loopback address, not %s", at)
@@ -69,11 +61,6 @@ func New(o Options) (*Server, error) {
 		s.access.proxy = hostOf(public.Host)
 	}
 	var err error
-	if o.CertFile != "" {
-		if s.certificate, err = openCertificate(o.CertFile, o.KeyFile, o.Log); err != nil {
-			return nil, err
-		}
-	}
 	s.Console, err = s.newConsole()
 	return s, err
 }
@@ -89,33 +76,13 @@ func ownNames(b admin.Broker) (names []string) {
 	return names
 }
 
-// Run serves requests until ctx ends.
-func (s *Server) Run(ctx context.Context) error {
-	srv := &http.Server{Handler: s.recovering(s.routes()), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
-	srv.ErrorLog = slog.NewLogLogger(s.o.Log.Handler(), slog.LevelDebug) // mostly browsers that do not trust the certificate
-	served := make(chan error, 1)
-	go func() { served <- s.certificate.serve(srv, connlimit.New(s.o.Listener, connectionsMax, perAddressMax)) }()
-	select {
-	case err := <-served:
-		return err
-	case <-ctx.Done():
-	}
-	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
-	defer cancel()
-	err := srv.Shutdown(stop)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = srv.Close()
-	}
-	<-served
-	return err
-}
-
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	answers, lists := newAnswers(s.o.Memory), wait.NewTurns(busyMax)
 	limited := func(build http.HandlerFunc) http.HandlerFunc { return answers.limited(lists, build) }
-	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprintln(rw, "ok") })
-	mux.HandleFunc("GET /readyz", s.serveReady)
+	for path, probe := range s.probes() { // also below the path of web.url
+		mux.HandleFunc("GET "+path, probe)
+	}
 	mux.HandleFunc("GET /metrics", answers.limited(wait.NewTurns(1), s.serveMetrics))
 	for _, route := range s.o.Admin.Routes() {
 		mux.HandleFunc("GET "+apiRoot+route.Path, limited(s.json(route)))
@@ -128,7 +95,7 @@ func (s *Server) routes() http.Handler {
 		if !s.o.Console.NeedsLogin {
 			pages = s.access.forOurHosts(pages)
 		}
-		if s.certificate != nil {
+		if s.o.Address.certificate != nil {
 			pages = withTLSOnly(pages)
 		}
 		streams := newStreams().limited(pages)
@@ -150,7 +117,7 @@ func (s *Server) routes() http.Handler {
 	if s.Console != nil && s.Console.Path() != "" {
 		all = withoutPath(s.Console.Path(), mux)
 	}
-	return timed(secured(s.access.forHosts(all)))
+	return s.withProbes(s.access.forHosts(all))
 }
 
 // withoutPath removes the path of web.url from requests. A proxy may have done that already, and probes do not have it.
@@ -196,21 +163,6 @@ func secured(next http.Handler) http.Handler {
 	})
 }
 
-func (s *Server) serveReady(rw http.ResponseWriter, r *http.Request) {
-	h := s.o.Health()
-	if h.Problem != "" {
-		http.Error(rw, "not ready: "+h.Problem+"\nnext: "+h.Next, http.StatusServiceUnavailable)
-		return
-	}
-	fmt.Fprintln(rw, "ready")
-	for _, note := range h.Notes {
-		if note.WithoutNames != "" && !s.access.mayDescribe(r, acl.Cluster, acl.ClusterName) {
-			note.Text = note.WithoutNames
-		}
-		fmt.Fprintln(rw, note.Text)
-	}
-}
-
 // serveIndex lists the pages of the web API.
 func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
 	var pages strings.Builder
@@ -225,7 +177,7 @@ func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
 <h1>klamm broker %d</h1>
 <ul>
 %s<li><a href="/metrics">/metrics</a> for Prometheus
-<li><a href="/healthz">/healthz</a>, <a href="/readyz">/readyz</a> for probes
+<li><a href="/healthz">/healthz</a>, <a href="/readyz">/readyz</a>, <a href="/insyncz">/insyncz</a> for probes
 </ul></html>
 `, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, pages.String())
 }

@@ -56,6 +56,8 @@ type Options struct {
 type Coordination struct {
 	Name   string
 	Status func() klammapi.StoreStatus
+	// Voters asks the members that vote whether they run. It is nil unless one runs in this process.
+	Voters func(context.Context) (reached, missing []int32)
 	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
 	Members func(context.Context) ([]klammapi.EtcdMember, error)
 }
@@ -68,12 +70,14 @@ type Server struct {
 	groups    trashedGroups
 	counted   atomic.Pointer[countedImage]
 	trashTurn *wait.Turns
+	voters    recentVoters
+	caughtUp  atomic.Bool
 }
 
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, trashTurn: wait.NewTurns(1)}
-	s.examiner = &examiner{server: s, status: s.ownStatus, groups: o.Trends.Behind, held: s.heldTopics,
+	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, groups: o.Trends.Behind, held: s.heldTopics,
 		trashRules: func() klammapi.TrashRules {
 			return klammapi.TrashRules{Percent: float64(o.Config.Broker().TrashDiskPercent)}
 		}}

@@ -16,6 +16,7 @@ import (
 type Broker struct {
 	ID         cluster.BrokerID
 	Epoch      func() cluster.BrokerEpoch // of the present registration
+	Registered func() bool                // reports whether its session with the store has not ended
 	ClusterID  string
 	Version    string
 	Started    time.Time

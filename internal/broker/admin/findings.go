@@ -22,6 +22,7 @@ const findingsTimeout = time.Second
 type examiner struct {
 	server     *Server
 	status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
+	standing   func() klammapi.Standing
 	trashRules func() klammapi.TrashRules
 	groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
 	held       func(sees func(topic string) bool) klammapi.HeldTopics
@@ -70,6 +71,10 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	}
 	own.SetStatus(status)
 	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.trashRules(), Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
+	// Every broker reports that it has lost the store. The rest about the cluster is reported once.
+	if standing := x.standing(); in.whole || standing.CutOff() || standing.NotReady != "" {
+		state.Standings = []klammapi.Standing{standing}
+	}
 	if in.files {
 		state.Noted = []klammapi.NotedLogs{s.Notes.Report(in.topic)}
 	}

@@ -51,6 +51,7 @@ func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T
 	x := &examiner{
 		server:     New(Options{Broker: Broker{ID: 2}, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()}),
 		status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
+		standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
 		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
 		groups: func(seesGroup, _ func(string) bool) []klammapi.Group {
 			return slices.DeleteFunc([]klammapi.Group{{Name: "g", Behind: 20_000}}, func(g klammapi.Group) bool { return !seesGroup(g.Name) })

@@ -41,6 +41,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 			Strays: func() []replica.StrayReplica {
 				return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
 			}}}),
+		standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
 		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{} },
 		groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
 		held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },

@@ -7,6 +7,7 @@ var requests = []row{
 	{web, "/broker", anyClient, (*Server).describeBroker, "this broker: listeners, log dirs, versions"},
 	{kafka, "/brokers", anyClient, (*Server).klammBrokers, "the brokers that run klamm"},
 	{kafka, "/status", describesCluster, (*Server).status, "disks, traffic and throttle of this broker"},
+	{kafka, "/standing", anyClient, (*Server).standing, "whether this broker reaches the store and the etcd members"},
 	{kafka, "/console", anyClient, (*Server).consoleAddress, "the web address of this broker"},
 	{kafka, "/etcd-members", describesCluster, (*Server).etcdMembers, "the members of etcd.cluster"},
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},

@@ -39,6 +39,12 @@ func (k kind) spelling(s source) string {
 // catalogue has every kind of finding. Its tests compare it with the rules and write the reference page.
 func catalogue() []kind {
 	return []kind{
+		{"store-without-majority", from{brokers: {Error}},
+			"the etcd of the brokers has lost its majority, with the brokers to start. Brokers, leaders and copies are shown as they were before"},
+		{"store-unreachable", from{brokers: {Error}}, "no broker that answers has a session with the coordination store, so their metadata is old"},
+		{"store-at-risk", from{brokers: {Warning}}, "members of `etcd.cluster` are missing, and the next failure of one stops the cluster"},
+		{"store-member-down", from{brokers: {Warning}}, "members of `etcd.cluster` are missing, but a further one may fail"},
+		{"broker-not-ready", from{brokers: {Warning}}, "a broker answers, but its metadata may be old or incomplete, with the reason of `/readyz`"},
 		{"no-controller", from{brokers: {Error}, tree: {Error}}, "no broker is the controller"},
 		{"no-leader", from{brokers: {Error}, tree: {Error}}, "partitions that cannot be read or written, and the brokers that they wait for"},
 		{"log-dir-failed", from{brokers: {Error}, treeAndBrokers: {Error}}, "a log dir of a broker has failed"},
@@ -113,7 +119,7 @@ func catalogue() []kind {
 		{"not-permitted", from{tree: {Warning}}, "nodes that this user may not read"},
 		{"kraft-migration", from{tree: {Warning}}, "the cluster migrates to KRaft"},
 		{"controller-silent", from{treeAndBrokers: {Error}}, "the controller does not answer within 5 s"},
-		{"broker-cut-off", from{treeAndBrokers: {Error}}, "a bootstrap server answers clients but is not registered"},
+		{"broker-cut-off", from{brokers: {Error}, treeAndBrokers: {Error}}, "a broker answers clients with old metadata, because it has lost the store"},
 		{"controller-zombie", from{treeAndBrokers: {Error}},
 			"like `broker-cut-off`, and it believes that it is the controller. The other brokers no longer know it, so name all brokers in `--bootstrap-server` to find it"},
 		{"brokers-of-another-cluster", from{treeAndBrokers: {Error}},

@@ -14,11 +14,6 @@ func (s State) diskFindings() []Finding {
 	var out []Finding
 	for _, b := range s.Brokers {
 		subject := fmt.Sprintf("broker %d", b.ID)
-		if b.Silent {
-			out = append(out, Finding{Code: "broker-silent", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d does not answer.", b.ID),
-				Means: "It is registered, but too slow or stuck. Clients of the partitions that it leads wait.", Ends: "If it stays silent, other brokers lead its partitions within seconds.",
-				Next: "klamm broker list"})
-		}
 		if b.Dirs != "" {
 			out = append(out, Finding{Code: "log-dir-failed", Severity: Error, Subject: subject, What: fmt.Sprintf("Broker %d has a failed log dir: %s.", b.ID, b.Dirs),
 				Means: "Other brokers lead its partitions. Partitions without another copy are offline.", Ends: "It does not end by itself. Repair the disk and restart the broker.", Next: "klamm broker list"})

@@ -8,15 +8,6 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-func (s State) controllerFindings() []Finding {
-	if slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.Controller }) {
-		return nil
-	}
-	return []Finding{{Code: "no-controller", Severity: Error, Subject: "cluster", What: "No broker is the controller.",
-		Means: "Topics cannot be created or deleted, and partitions of a broker that fails get no new leader.",
-		Ends:  "An election normally ends this within seconds. If it lasts, the brokers cannot reach the coordination store. Their logs have the reason.", Next: "klamm broker list"}}
-}
-
 func (s State) partitionFindings() []Finding {
 	if s.Partitions == nil {
 		return nil

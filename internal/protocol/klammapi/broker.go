@@ -26,7 +26,7 @@ type Broker struct {
 	Out        Rate      `json:"outPerSecond,omitempty" col:"OUT,drop=3"`
 	Started    time.Time `json:"started,omitzero"`
 	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
-	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer in time
+	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
 	Throttle Bytes `json:"throttle,omitempty"`
 

@@ -5,7 +5,7 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(),
-		clusterCommands(), brokerCommands(), reassignCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
+		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -22,7 +22,7 @@ var nounHelp = map[string]string{
 	"reassign":   "Move partitions between brokers",
 	"broker":     "Show brokers, change their log levels, and remove one that will not return",
 	"partition":  "Find partitions with problems, and elect leaders",
-	"cluster":    "Show the cluster, manage the members of its etcd, back up its state",
+	"cluster":    "Show and check the cluster, manage the members of its etcd, back up its state",
 	"controller": "Show the controller's work, and move it to another broker",
 	"log":        "Show the directories of partitions, move partitions, and read their files",
 	"context":    "Name clusters, and choose one",

@@ -160,8 +160,10 @@ func (in *input) connect() (*ops.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in.secret, err = in.loginPassword(at); err != nil {
-		return nil, err
+	if in.secret == "" { // a further attempt does not ask again
+		if in.secret, err = in.loginPassword(at); err != nil {
+			return nil, err
+		}
 	}
 	security, err := clientprops.OptionsWithPassword(at.CommandConfig, in.secret)
 	if err != nil {

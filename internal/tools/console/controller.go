@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -27,6 +28,7 @@ type controllerView struct {
 	Leaders       []leaderRow
 	MostLeads     int
 	Terms         []term
+	Succession    string                 // what happens if the controller stops; "" if that is not known
 	LastLoss      *klammapi.MemberChange // the last broker that left; nil for none
 }
 
@@ -37,7 +39,7 @@ type leaderRow struct {
 
 func controllerPage(r *request) builder {
 	report := begin(r, "report", func() (*ops.ControllerReport, error) { return r.client.Controller(r.part) })
-	t := r.beginTraffic()
+	t, standings := r.beginTraffic(), r.beginStandings()
 	cluster, unknown := r.client.Cluster(r)
 	return func() (any, error) {
 		counts, err := r.counts.get()
@@ -51,10 +53,25 @@ func controllerPage(r *request) builder {
 			p.Controller, p.Problem = cluster.Controller, sentence(err)
 		}
 		p.addMembers(t.value().members, r.o.Now())
+		p.Succession = succession(finding.State{Standings: standings.value()}, len(cluster.Brokers))
 		p.measure()
 		p.addLeaders()
 		return p, nil
 	}
+}
+
+func succession(s finding.State, brokers int) string {
+	switch v := s.Voters(); {
+	case len(s.Standings) == 0:
+		return ""
+	case s.StoreLost():
+		return "No broker can take over, because the coordination store is lost."
+	case brokers < 2:
+		return "It is the only broker that runs."
+	case v.All() > 0 && v.Spare() == 0:
+		return "No further broker with an etcd member may stop: no broker could take over without a majority of them."
+	}
+	return "If it stops, another broker takes over."
 }
 
 // addMembers adds the former controllers, and the last broker that left.

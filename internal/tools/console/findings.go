@@ -46,6 +46,8 @@ func linked(all []finding.Finding) []Finding {
 			out[i].Link, out[i].Act = "/deletions", "See why"
 		case f.Code == "throttle-left":
 			out[i].Link, out[i].Act = "/moves", "Reassignments"
+		case strings.HasPrefix(f.Code, "store-") && kind == "cluster":
+			out[i].Link, out[i].Act = "/brokers", "Brokers"
 		case f.Code == "no-controller":
 			out[i].Link, out[i].Act = "/controller", "Controller"
 		case kind == "broker":

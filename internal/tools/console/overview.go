@@ -43,6 +43,7 @@ func overview(r *request) builder {
 	groups := begin(r, "groups", func() ([]ops.Group, error) { return r.client.Groups(r.part, "") }) // users without the permission still see the rest
 	changes := r.beginChanges(r.part, klammapi.ChangeQuery{Last: changesShown})
 	brokers, err := r.beginBrokers()
+	standings := r.beginStandings()
 	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
 	recoveries := optional(r, "recoveries", func() []ops.Recovery {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
@@ -63,7 +64,7 @@ func overview(r *request) builder {
 			p.Traffic.Behind = append(p.Traffic.Behind[:n-1:n-1], float64(counts.NotInSync))
 		}
 		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
-		p.judge(r, finding.State{Brokers: brokers.list(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
+		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value()})
 		return p, nil
 	}
@@ -84,8 +85,12 @@ func (p *overviewPage) judge(r *request, state finding.State) {
 	} else if p.Partitions.All == 0 {
 		p.Lead = "The brokers are ready for the first topic."
 	}
-	if slices.ContainsFunc(p.Findings, Finding.Bad) {
+	if state.StoreLost() {
+		p.Lead = "This broker has lost the coordination store. The brokers and partitions below are shown as they were before."
+	} else if slices.ContainsFunc(p.Findings, Finding.Bad) {
 		p.Lead = "Some data cannot be read or written now."
+	} else if slices.ContainsFunc(state.Brokers, func(b ops.Broker) bool { return b.Silent }) {
+		p.Lead = "The partitions of a broker that does not answer may be offline."
 	} else if len(p.Findings) > 0 {
 		p.Lead = "No partition is offline."
 	}
@@ -129,6 +134,11 @@ func (t traffic) rows(topics []ops.Topic) []topicRow {
 		rows[i] = topicRow{topic, t.topicWritten[topic.Name], t.topicRead[topic.Name]}
 	}
 	return rows
+}
+
+// beginStandings asks the console's broker whether it reaches the coordination store.
+func (r *request) beginStandings() *part[[]klammapi.Standing] {
+	return optional(r, "standings", func() []klammapi.Standing { return r.client.Standings(r.part, nil) })
 }
 
 // beginTraffic asks all brokers for their last hour.

@@ -126,7 +126,7 @@ func (c *Client) WithStatus(ctx context.Context, b Broker) Broker {
 		ctx, cancel := c.soon(ctx)
 		defer cancel()
 		s, err := c.status(ctx, b.ID)
-		b.Silent = timedOut(err)
+		b.Silent = timedOut(err) || disconnected(err)
 		b.SetStatus(s)
 	}
 	return b

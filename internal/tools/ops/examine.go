@@ -45,12 +45,8 @@ func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 // Examine asks the brokers for the state of the cluster. Only a klamm controller reports deletions; the rest works with
 // Kafka's brokers, too.
 func (c *Client) Examine(ctx context.Context) (finding.State, error) {
-	var s finding.State
-	var err error
-	if s.Brokers, err = c.BrokerList(ctx); err != nil {
-		return s, err
-	}
-	if s.Partitions, err = c.Counts(ctx); err != nil {
+	s, err := c.examineBrokers(ctx)
+	if err != nil || s.StoreLost() { // the other questions would wait in vain
 		return s, err
 	}
 	if s.Partitions.Leaderless > 0 {

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -23,6 +24,12 @@ var errSilent = errors.New("the broker does not answer")
 // timedOut reports whether a request failed because a broker did not answer in time.
 func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, errSilent)
+}
+
+// disconnected reports whether a request failed because nothing listens at a broker's address, or the connection ended.
+func disconnected(err error) bool {
+	_, network := errors.AsType[*net.OpError](err)
+	return network && !errors.Is(err, context.Canceled) || errors.Is(err, io.EOF)
 }
 
 // onlySomeAreSilent reports whether a request to all brokers has answers, and lacks only those of silent brokers.

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+)
+
+// votersLife is how long the answers of the etcd members are used again, so that clients cannot flood them.
+const votersLife = 500 * time.Millisecond
+
+// recentVoters has the last answers of the etcd members.
+type recentVoters struct {
+	sync.Mutex
+	at time.Time
+	klammapi.Voters
+}
+
+func (s *Server) standing(*request) (any, error) { return s.ownStanding(), nil }
+
+func (s *Server) ownStanding() klammapi.Standing {
+	out := klammapi.Standing{Broker: int32(s.Broker.ID), Voters: s.askVoters()}
+	out.Session, out.Controller = s.Broker.Registered(), int32(s.Controller.ActiveControllerID())
+	out.NotReady, out.Next = s.Presence.Problem()
+	return out
+}
+
+func (s *Server) askVoters() klammapi.Voters {
+	if s.Coordination.Voters == nil {
+		return klammapi.Voters{}
+	}
+	s.voters.Lock()
+	defer s.voters.Unlock()
+	if time.Since(s.voters.at) > votersLife {
+		// The members have a time limit of their own. A client that leaves must not make them look missing.
+		s.voters.Reached, s.voters.Missing = s.Coordination.Voters(context.Background())
+		s.voters.at = time.Now()
+	}
+	return s.voters.Voters
+}
+
+// CaughtUp reports as a problem that the broker has not yet been in all its in-sync sets since its start. After that
+// it never has a problem again, so that the failure of another broker cannot fail a probe of this one.
+func (s *Server) CaughtUp() (h Health) {
+	if s.caughtUp.Load() {
+		return h
+	}
+	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
+		return h
+	}
+	if n := behindLeaders(s.Topics.Image(), s.Broker.ID); n > 0 {
+		return Health{Problem: "the broker is not in sync yet with " + klammapi.Plural(n, "partition"), Next: "wait; klamm partition list --behind shows them"}
+	}
+	s.caughtUp.Store(true)
+	return h
+}
+
+// behindLeaders counts the partitions in which a broker is not in sync. It cannot catch up in those without a leader,
+// so they do not count.
+func behindLeaders(image *metadata.Image, broker cluster.BrokerID) (n int) {
+	for t := range image.Topics() {
+		for _, p := range t.Partitions {
+			if image.HasBroker(p.Leader) && slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker) {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/tools/ops"
+)
+
+func healthCommands() []Command {
+	waits := func(f *pflag.FlagSet) {
+		f.Bool("wait", false, "ask again until the answer is yes, for at most --timeout")
+	}
+	return []Command{
+		{Path: "cluster health", Short: "Check that every broker is there and in sync", Example: "klamm cluster health --wait --timeout 10m",
+			Long:  "The exit code is 0 if so, 1 if not, and 6 if --wait has given up. klamm doctor also checks disks, groups and deletions.",
+			Local: true, Flags: waits, Run: clusterHealth},
+		{Path: "broker can-stop", Args: "BROKER", Min: 1, Max: 1, Short: "Check that a broker can stop now without stopping writes", Example: "klamm broker can-stop 2",
+			Long: `It can stop if no partition falls below min.insync.replicas, and the etcd of the brokers keeps its majority. The exit code is 0 if so,
+1 if not, and 6 if --wait has given up. Only topics that you may describe are checked.`,
+			Local: true, Complete: brokerIDs, Run: brokerCanStop,
+			Flags: func(f *pflag.FlagSet) {
+				waits(f)
+				f.Bool("accept-unavoidable", false, "accept the harm that no waiting prevents, as for topics with one copy")
+			}},
+	}
+}
+
+func clusterHealth(in *input) (*result, error) {
+	return in.check("the cluster is not healthy", func() (*result, bool, error) {
+		h, err := in.client.Health(in)
+		if err != nil {
+			return nil, false, err
+		}
+		if h.Healthy {
+			return said(h, "The cluster is healthy: every copy on %s is in sync.", h.Brokers.Named()), true, nil
+		}
+		r := said(h, "The cluster is not healthy. For the next steps: klamm doctor")
+		for _, f := range h.Findings {
+			r.head = append(r.head, "  "+clean(f.What))
+		}
+		return r, false, nil
+	})
+}
+
+func brokerCanStop(in *input) (*result, error) {
+	id, err := brokerID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return in.check(fmt.Sprintf("broker %d cannot stop", id), func() (*result, bool, error) {
+		c, err := in.client.CanStop(in, id, in.on("accept-unavoidable"))
+		if err != nil {
+			return nil, false, err
+		}
+		r := said(c, "Broker %d cannot stop now.", id)
+		if c.CanStop {
+			r = said(c, "Broker %d can stop now.", id)
+		}
+		for _, o := range c.Obstacles {
+			r.head = append(r.head, "  "+clean(o.Reason))
+		}
+		if !c.CanStop && !slices.ContainsFunc(c.Obstacles, func(o ops.Obstacle) bool { return !o.Unavoidable }) {
+			r.tail = []string{"Waiting does not change this. To accept it, add --accept-unavoidable."}
+		}
+		return r, c.CanStop, nil
+	})
+}
+
+// checkPause is the time between two questions of --wait.
+const checkPause = 500 * time.Millisecond
+
+// check prints the answer to a question, and ends with exit code 1 if it is no. With --wait it asks until the answer is
+// yes. It also waits for a broker that does not listen yet, as after its restart.
+func (in *input) check(no string, ask func() (r *result, yes bool, err error)) (*result, error) {
+	var last *result
+	var failed error
+	for {
+		r, yes, err := (*result)(nil), false, error(nil)
+		if in.client == nil {
+			var disconnect func()
+			if in.client, disconnect, err = in.Connect(); err == nil {
+				defer disconnect()
+			}
+		}
+		if err == nil {
+			r, yes, err = ask()
+		}
+		if in.Err() == nil { // brokers look silent to a question that was cut short
+			last, failed = r, err
+		} else if last == nil {
+			failed = cmp.Or(failed, err)
+		}
+		switch {
+		case yes && in.Err() == nil:
+			return r, nil
+		case ops.Usage.Is(err), ops.Denied.Is(err), ops.NotFound.Is(err):
+			return nil, err
+		case !in.on("wait") && in.Err() == nil:
+			return nil, cmp.Or(err, in.Print(r), error(exit(1)))
+		case wait.Sleep(in, checkPause):
+			continue
+		case in.untimed.Err() != nil:
+			return nil, exit(1)
+		}
+		gaveUp := &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("%s after %v", no, in.timeout), Next: "To wait longer, use --timeout."}
+		if last == nil {
+			gaveUp.Text = fmt.Sprintf("no answer within %v: %v", in.timeout, strings.TrimSuffix(cmp.Or(failed, in.Err()).Error(), "."))
+		}
+		return nil, cmp.Or(in.Print(last), error(gaveUp))
+	}
+}

@@ -1,0 +1,233 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
+)
+
+// standingTimeout leaves a broker the second for which it waits for a frozen etcd member.
+const standingTimeout = 3 * time.Second
+
+// Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka and of
+// earlier releases are left out. The console only asks its own broker, whose metadata it shows.
+func (c *Client) Standings(ctx context.Context, of []Broker) []klammapi.Standing {
+	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
+	defer cancel()
+	if c.forConsole() {
+		var own klammapi.Standing
+		if c.askSeed(ctx, &klammapi.Request{Path: "/standing"}, &own) != nil {
+			return nil
+		}
+		return []klammapi.Standing{own}
+	}
+	answers := make([]klammapi.Standing, len(of))
+	var all sync.WaitGroup
+	for i, b := range of {
+		all.Go(func() {
+			if b.Away() || b.Silent || c.AskBroker(ctx, b.ID, "/standing", &answers[i]) != nil {
+				answers[i].Broker = -1
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(answers, func(s klammapi.Standing) bool { return s.Broker < 0 })
+}
+
+// examineBrokers returns the part of the state that needs neither the controller nor the store.
+func (c *Client) examineBrokers(ctx context.Context) (s finding.State, err error) {
+	if s.Brokers, err = c.BrokerList(ctx); err != nil {
+		return s, err
+	}
+	s.Standings = c.Standings(ctx, s.Brokers)
+	s.Partitions, err = c.Counts(ctx)
+	return s, err
+}
+
+// examineWithVoters is examineBrokers for a decision. If all brokers run an earlier release, it asks the controller for
+// the etcd members, and fails without them.
+func (c *Client) examineWithVoters(ctx context.Context) (finding.State, error) {
+	s, err := c.examineBrokers(ctx)
+	if err != nil || len(s.Standings) > 0 {
+		return s, err
+	}
+	members, err := c.EtcdMembers(ctx)
+	if isNotKlamm(err) {
+		return s, nil
+	}
+	view := klammapi.Standing{Session: true}
+	for _, m := range members {
+		switch id, unnamed := strconv.ParseInt(m.Broker, 10, 32); {
+		case unnamed != nil || m.Role == "learner":
+		case m.Bytes >= 0:
+			view.Voters.Reached = append(view.Voters.Reached, int32(id))
+		default:
+			view.Voters.Missing = append(view.Voters.Missing, int32(id))
+		}
+	}
+	s.Standings = []klammapi.Standing{view}
+	return s, err
+}
+
+// Health is the output of `cluster health`.
+type Health struct {
+	Healthy  bool              `json:"healthy"`
+	Brokers  Brokers           `json:"brokers"` // that answer
+	Findings []finding.Finding `json:"findings"`
+}
+
+// Health reports whether every broker and every etcd member is there, and every copy is in sync.
+func (c *Client) Health(ctx context.Context) (*Health, error) {
+	s, err := c.examineWithVoters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
+	for _, f := range s.Findings() {
+		if f.Code != "disk-nearly-full" { // waiting does not end it, and a restart does not make it worse
+			h.Findings = append(h.Findings, f)
+		}
+	}
+	h.Healthy = len(h.Findings) == 0
+	return h, nil
+}
+
+func answering(brokers []Broker) Brokers {
+	ids := Brokers{}
+	for _, b := range brokers {
+		if !b.Away() && !b.Silent {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// StopCheck is the output of `broker can-stop`.
+type StopCheck struct {
+	Broker    int32      `json:"broker"`
+	CanStop   bool       `json:"canStop"`
+	Obstacles []Obstacle `json:"obstacles"`
+}
+
+// Obstacle is a reason why a broker cannot stop without harm.
+type Obstacle struct {
+	Reason string `json:"reason"`
+	// Unavoidable is set if it also exists when all brokers run and are in sync, so that waiting does not help.
+	Unavoidable bool `json:"unavoidable"`
+}
+
+// CanStop reports whether a broker can stop now without taking a partition below min.insync.replicas, or the etcd of
+// the brokers below its majority. With accept, unavoidable obstacles are listed, but do not count.
+func (c *Client) CanStop(ctx context.Context, id int32, accept bool) (*StopCheck, error) {
+	s, err := c.examineWithVoters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id }) && !slices.Contains(s.Voters().Missing, id) {
+		return nil, noBroker(id, s.Brokers)
+	}
+	parts, err := c.Partitions(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	check := &StopCheck{Broker: id, Obstacles: storeObstacles(s, id)}
+	if !s.StoreLost() {
+		parts = slices.DeleteFunc(parts, func(p PartitionState) bool { return p.Leader < 0 || !slices.Contains(p.InSync, id) })
+		minimums, err := c.minInSync(ctx, parts)
+		if err != nil {
+			return nil, err
+		}
+		check.Obstacles = append(check.Obstacles, partitionObstacles(parts, minimums, answering(s.Brokers), id)...)
+	}
+	check.CanStop = !slices.ContainsFunc(check.Obstacles, func(o Obstacle) bool { return !accept || !o.Unavoidable })
+	return check, nil
+}
+
+// minInSync returns min.insync.replicas of the topics of some partitions.
+func (c *Client) minInSync(ctx context.Context, parts []PartitionState) (map[string]int, error) {
+	const key = "min.insync.replicas"
+	out := map[string]int{}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, p := range parts {
+		if _, asked := out[p.Topic]; !asked {
+			out[p.Topic] = 0
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Topic, ConfigNames: []string{key}})
+		}
+	}
+	if len(out) == 0 {
+		return out, nil
+	}
+	resp, err := req.RequestWith(ctx, c.conn)
+	if err != nil {
+		return nil, c.failed("read "+key, err)
+	}
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, refused("read the settings of", "topic "+r.ResourceName, err, deref(r.ErrorMessage))
+		}
+		for _, setting := range r.Configs {
+			if setting.Name == key {
+				out[r.ResourceName], _ = strconv.Atoi(deref(setting.Value)) // 0 is refused below
+			}
+		}
+	}
+	for topic, n := range out {
+		if n < 1 {
+			return nil, &Error{Text: fmt.Sprintf("the brokers do not report %s of topic %s", key, topic)}
+		}
+	}
+	return out, nil
+}
+
+// storeObstacles returns the obstacles in the coordination store. Without it or a controller, the metadata is old, and
+// no other broker would take over.
+func storeObstacles(s finding.State, id int32) []Obstacle {
+	out := []Obstacle{}
+	for _, f := range s.Findings() {
+		if slices.Contains([]string{"store-without-majority", "store-unreachable", "no-controller", "broker-cut-off"}, f.Code) && f.Subject != fmt.Sprint("broker ", id) {
+			out = append(out, Obstacle{Reason: f.What})
+		}
+	}
+	if v := s.Voters(); v.Spare() == 0 && slices.Contains(v.Reached, id) {
+		out = append(out, Obstacle{Reason: fmt.Sprintf("etcd would lose its majority: %d of %d members would remain.", len(v.Reached)-1, v.All()), Unavoidable: len(v.Missing) == 0})
+	}
+	return out
+}
+
+// partitionObstacles returns the obstacles in partitions in which a broker is in sync. Copies on brokers that do not
+// answer do not count.
+func partitionObstacles(parts []PartitionState, minInSync map[string]int, answering Brokers, id int32) (out []Obstacle) {
+	var behind, tooFew []string
+	for _, p := range parts {
+		left := 0
+		for _, other := range p.InSync {
+			if other != id && slices.Contains(answering, other) {
+				left++
+			}
+		}
+		// Where the minimum cannot be kept, all other copies should at least be in sync.
+		if needs := minInSync[p.Topic]; left < min(needs, len(p.Copies)-1) {
+			behind = append(behind, p.Name)
+		} else if left < needs {
+			tooFew = append(tooFew, p.Name)
+		}
+	}
+	if behind != nil {
+		out = append(out, Obstacle{Reason: fmt.Sprintf("%s would fall below min.insync.replicas, because other copies are not in sync: %s.",
+			Plural(len(behind), "partition"), klammapi.Some(behind))})
+	}
+	if tooFew != nil {
+		out = append(out, Obstacle{Unavoidable: true, Reason: fmt.Sprintf("%s would fall below min.insync.replicas, for lack of a further copy: %s.",
+			Plural(len(tooFew), "partition"), klammapi.Some(tooFew))})
+	}
+	return out
+}

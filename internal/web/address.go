@@ -1,0 +1,88 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/connlimit"
+	"klamm/internal/broker/admin"
+)
+
+// AddressOptions configures an Address.
+type AddressOptions struct {
+	Listener net.Listener
+	Log      *slog.Logger
+	// CertFile and KeyFile are web.tls.cert and web.tls.key; "" for no TLS.
+	CertFile, KeyFile string
+	// Starting returns what the broker does or waits for, until a Server runs. It must not name topics.
+	Starting func() admin.Health
+}
+
+// Address is the web address of a broker. It answers probes from the first moment of the process, and everything else
+// while a Server runs.
+type Address struct {
+	o           AddressOptions
+	certificate *certificate // nil without TLS
+	http        *http.Server
+	routes      atomic.Pointer[http.Handler] // of the Server; nil before it runs
+	ended       chan struct{}
+	err         error // valid once ended is closed
+}
+
+// Open serves an open listener until Close.
+func Open(o AddressOptions) (*Address, error) {
+	a := &Address{o: o, ended: make(chan struct{})}
+	if o.CertFile != "" {
+		var err error
+		if a.certificate, err = openCertificate(o.CertFile, o.KeyFile, o.Log); err != nil {
+			return nil, err
+		}
+	}
+	a.http = &http.Server{Handler: timed(secured(http.HandlerFunc(a.serve))), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	a.http.ErrorLog = slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug) // mostly browsers that do not trust the certificate
+	go func() {
+		defer close(a.ended)
+		a.err = a.certificate.serve(a.http, connlimit.New(o.Listener, connectionsMax, perAddressMax))
+	}()
+	return a, nil
+}
+
+func (a *Address) serve(rw http.ResponseWriter, r *http.Request) {
+	switch routes := a.routes.Load(); {
+	case routes != nil:
+		(*routes).ServeHTTP(rw, r)
+	case r.URL.Path == "/healthz":
+		serveAlive(rw, r)
+	default:
+		notReady(rw, a.o.Starting())
+	}
+}
+
+// Close waits a moment for running requests, and closes all connections. It may be called twice.
+func (a *Address) Close() error {
+	stop, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	err := a.http.Shutdown(stop)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = a.http.Close()
+	}
+	<-a.ended
+	return err
+}
+
+// Run serves all routes until ctx ends. Then it closes the address, because requests use parts that stop next.
+func (s *Server) Run(ctx context.Context) error {
+	a, routes := s.o.Address, s.recovering(s.routes())
+	a.routes.Store(&routes)
+	select {
+	case <-a.ended:
+		return a.err
+	case <-ctx.Done():
+		return a.Close()
+	}
+}
