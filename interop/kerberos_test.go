@@ -158,3 +158,31 @@ func TestBrokersAndCommandsLogInWithKerberos(t *testing.T) {
 		t.Errorf("with an address instead of the principal's host: %+v", got)
 	}
 }
+
+// The file has what Fedora ships and what guides add, and the broker's login is in a JAAS file.
+func TestCommandsLogInWithTheFilesThatKinitReads(t *testing.T) {
+	r := startRealm(t)
+	keytab, more, jaas := r.keytab("kafka/localhost"), filepath.Join(r.dir, "krb5.conf.d"), filepath.Join(r.dir, "jaas.conf")
+	stock, client := filepath.Join(r.dir, "stock.conf"), filepath.Join(r.dir, "client.properties")
+	if err := os.Mkdir(more, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for file, text := range map[string]string{
+		filepath.Join(more, "ours"): "include " + os.Getenv("KRB5_CONFIG") + "\n",
+		stock: "[libdefaults]\ndns_canonicalize_hostname = fallback\nnoaddresses = false\nextra_addresses = 127.0.0.1\n" +
+			"default_tkt_enctypes = aes256-cts,aes128-cts\ndefault_tgs_enctypes = DEFAULT\nincludedir " + more + "\n",
+		jaas:   "KafkaServer {\n  " + keytabModule + `keyTab="` + keytab + `" principal="kafka/localhost@` + realmName + "\";\n};\n",
+		client: "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	alice := r.keytab("alice")
+	t.Setenv("KRB5_CONFIG", stock)
+	t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.auth.login.config="+jaas)
+	_, port, _ := net.SplitHostPort(process.ReserveAddress(t))
+	newBroker(t, "broker.id=1", "listeners=SASL_PLAINTEXT://localhost:"+port, "security.inter.broker.protocol=SASL_PLAINTEXT").start()
+	command(t, "kinit", "-k", "-t", alice, "alice").ok(t)
+	command(t, klammBinary, "topic", "create", "t", "-b", "localhost:"+port, "--command-config", client).ok(t)
+}

@@ -135,6 +135,11 @@ const tokenCheckTimeout = 15 * time.Second
 // secureListeners reads the certificates and prepares the authentication of each listener. It runs early in the start,
 // so that the operator sees an error about a wrong file or password at once.
 func (a *access) secureListeners(parts *supervisor) error {
+	for _, file := range []string{a.cfg.Etcd.CAFile, a.cfg.Etcd.CertFile, a.cfg.Etcd.KeyFile} {
+		if err := certs.CheckPlainPEM(file); err != nil {
+			return fmt.Errorf("etcd.tls: %w", err)
+		}
+	}
 	a.listeners = map[string]*listenerSecurity{}
 	for _, l := range a.cfg.Listeners {
 		c := a.cfg.Security[l.Name]

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/pem"
+	"os"
 	"strings"
 
 	"klamm/internal/base/lazy"
@@ -90,4 +91,24 @@ func ReadPEM(path string) ([]byte, error) {
 		out = append(out, pem.EncodeToMemory(&b)...)
 	}
 	return out, nil
+}
+
+// CheckPlainPEM returns an error if a library would overlook a block of the file, as etcd does after a byte order mark.
+// The library reports a file that cannot be read.
+func CheckPlainPEM(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil
+	}
+	blocks, err := parsePEM(data)
+	if err != nil {
+		return &textfile.Error{Name: path, Err: err}
+	}
+	for i, b := range blocks {
+		var plain *pem.Block
+		if plain, data = pem.Decode(data); plain == nil || !bytes.Equal(plain.Bytes, b.Bytes) {
+			return textfile.Errorf(path, 0, "block %d is not in the plain form of PEM: save the file as UTF-8 without a byte order mark, with BEGIN and END at the start of their own lines", i+1)
+		}
+	}
+	return nil
 }

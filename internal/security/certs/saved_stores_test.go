@@ -115,3 +115,13 @@ func TestDamagedPEMNamesTheLine(t *testing.T) {
 		}
 	}
 }
+
+func TestPEMThatALibraryWouldMisreadIsNamed(t *testing.T) {
+	ca := newAuthority(t)
+	one := pemOf("CERTIFICATE", ca.cert.Raw)
+	for text, plain := range map[string]bool{"# ours\n" + one + one: true, strings.ReplaceAll(one, "\n", "\r\n"): true, "\uFEFF" + one + one: false} {
+		if err := CheckPlainPEM(ca.write("ca.pem", []byte(text))); (err == nil) != plain {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

@@ -36,6 +36,8 @@ func readStore(prefix string, file config.Store) (*store, error) {
 	}
 	var s *store
 	switch _, notDER := x509.ParseCertificate(data); {
+	case len(data) == 0:
+		err = errors.New("it is empty")
 	case notDER == nil:
 		s = &store{trusted: [][]byte{data}}
 	case isJKS(data):

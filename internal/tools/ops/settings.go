@@ -257,6 +257,7 @@ func plan(before []Setting, set map[string]string, unset []string) ([]Change, []
 
 var (
 	durationText = lazy.Regexp(`^(\d+(?:\.\d+)?)\s*(ms|s|m|min|h|d|w|days?|hours?|minutes?|seconds?|weeks?)$`)
+	hasUnit      = lazy.Regexp(`^\d.*\pL`)
 	bytesText    = lazy.Regexp(`^(\d+(?:\.\d+)?)\s*([kKMGT]i?)?B$`)
 )
 
@@ -320,12 +321,21 @@ func Raw(key, value string) (string, error) {
 		}
 		if durationText().MatchString(strings.TrimSpace(value)) {
 			d, err := ParseDuration(value)
+			if err == nil && d%unit >= time.Millisecond {
+				err = &Error{Kind: Usage, Text: fmt.Sprintf("%s cannot hold %s without rounding", key, value), Next: "Write a whole number of its unit."}
+			}
 			return strconv.FormatInt(int64(d/unit), 10), err
+		}
+		if hasUnit().MatchString(value) {
+			return "", &Error{Kind: Usage, Text: fmt.Sprintf("%s=%s is not a duration", key, value), Next: "Write one number with ms, s, m, h, d or w, such as 90m or 365d."}
 		}
 	}
 	if strings.HasSuffix(key, "bytes") && bytesText().MatchString(strings.TrimSpace(value)) {
 		n, err := ParseBytes(value)
 		return strconv.FormatInt(n, 10), err
+	}
+	if strings.HasSuffix(key, "bytes") && hasUnit().MatchString(value) {
+		return "", &Error{Kind: Usage, Text: fmt.Sprintf("%s=%s is not an amount of data", key, value), Next: "Write a number with B, kB, MB, GB, TB, KiB, MiB, GiB or TiB."}
 	}
 	return value, nil // the broker checks the value
 }

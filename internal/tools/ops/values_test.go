@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"strings"
 	"testing"
 
 	"klamm/internal/base/spelling"
@@ -72,6 +73,17 @@ func TestTypedValuesMeanTheSame(t *testing.T) {
 	for value, want := range map[string]string{"604800000": "7d", "5400000": "90m", "1500": "1500", "-1": "-1", "9223372036854775807": "9223372036854775807"} {
 		if got := Typed("retention.ms", value); got != want {
 			t.Errorf("%s is typed as %s, want %s", value, got, want)
+		}
+	}
+}
+
+func TestAValueWithAnotherUnitGetsTheUnitsThatThereAre(t *testing.T) {
+	for _, c := range [][3]string{
+		{"retention.bytes", "1G", "GiB"}, {"retention.ms", "1h30m", "90m"}, {"retention.ms", "1y", "365d"}, {"log.retention.hours", "90m", "whole number"},
+	} {
+		_, err := Raw(c[0], c[1])
+		if e, ok := err.(*Error); !ok || !strings.Contains(e.Next, c[2]) {
+			t.Errorf("%q: %v", c, err)
 		}
 	}
 }
