@@ -206,6 +206,10 @@ func (p *planner) place(now []int32, copies int) []int32 {
 	}
 	if len(now) > 0 && len(to) > 0 && to[0] != now[0] {
 		p.leads[now[0]]--
+		if slices.Contains(p.live, now[0]) { // else a new broker would lead every partition that it gets
+			next := slices.Index(to, slices.MinFunc(to, func(a, b int32) int { return cmp.Compare(p.leads[a], p.leads[b]) }))
+			to[0], to[next] = to[next], to[0]
+		}
 		p.leads[to[0]]++
 	}
 	return to
