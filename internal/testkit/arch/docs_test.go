@@ -40,7 +40,7 @@ func TestFilesAndTestsInTheDocumentationExist(t *testing.T) {
 		}
 		checkQuotedFiles(t, name, string(text))
 		for _, m := range append(namedTest.FindAllStringSubmatch(string(text), -1), namedScript.FindAllStringSubmatch(string(text), -1)...) {
-			if _, exists := known[m[1]]; !exists && name != othersTests {
+			if _, exists := known[m[1]]; !exists && !writtenFiles[m[1]] && name != othersTests {
 				t.Errorf("%s names %s, which does not exist", name, m[1])
 			}
 		}
