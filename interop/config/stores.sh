@@ -33,7 +33,7 @@ openssl pkcs8 -topk8 -in broker.key -passout pass:changeit | cat - chain.pem >ke
 openssl pkcs8 -topk8 -in broker.key -passout pass:changeit -scrypt | cat - chain.pem >key-encrypted-scrypt.pem
 
 for type in p12:PKCS12 jks:JKS jceks:JCEKS; do
-  at() { echo "${@:2} -noprompt -storetype ${type#*:} -keystore $1.${type%:*} -storepass changeit"; }
+  at() { echo "${*:2} -noprompt -storetype ${type#*:} -keystore $1.${type%:*} -storepass changeit"; }
   at trust-two -importcert -alias root -file root.pem
   at trust-two -importcert -alias negative -file negative.pem
   at both-authority-first -importcert -alias root -file root.pem
