@@ -144,7 +144,8 @@ func describeTLS(text string) (facts []string, err error) {
 		facts = append(facts, "key "+strings.Join(names, " < "))
 	}
 	if c.RootCAs != nil {
-		for _, raw := range c.RootCAs.Subjects() { //lint:ignore SA1019 the pool is not that of the system
+		//lint:ignore SA1019 the pool is not that of the system
+		for _, raw := range c.RootCAs.Subjects() {
 			name, _ := certs.Subject(&x509.Certificate{RawSubject: raw})
 			facts = append(facts, "trust "+name)
 		}
