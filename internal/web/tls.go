@@ -13,9 +13,9 @@ import (
 	"github.com/soheilhy/cmux"
 )
 
-// With a certificate, the web address serves HTTPS and plain HTTP on the same port. So probes, Prometheus, other brokers
-// and earlier releases need no change. What they read has no login, so TLS would hide it from nobody who can connect.
-// The console has passwords and cookies, and is served to other machines only with TLS.
+// With a certificate, the web address serves HTTPS and plain HTTP on the same port. So probes, Prometheus, other
+// brokers and earlier releases need no change. What they read has no login, so TLS would hide it from nobody who can
+// connect. The console has passwords and cookies, and is served to other machines only with TLS.
 
 // certificateCheck is the shortest time between two readings of the certificate's files.
 const certificateCheck = 5 * time.Second

@@ -69,7 +69,7 @@ func (e *Engine) stepAside(ctx context.Context) error {
 	for _, p := range others {
 		c.Endpoints = append(c.Endpoints, c.TLS.URL(p.Addr))
 	}
-	client, err := newClient(context.WithoutCancel(ctx), c)
+	client, err := newClient(c)
 	if err != nil {
 		return err
 	}

@@ -17,12 +17,14 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"klamm/internal/coord"
 )
@@ -94,6 +96,60 @@ func TestRenewalsLogInOnlyWhenTheTokenHasExpired(t *testing.T) {
 		t.Fatalf("a watch after the token has expired: %v", err)
 	}
 	_ = other.Close()
+}
+
+// forgetfulEtcd answers like etcd 3.4, which forgets its tokens at a restart and refuses even a login that has one of
+// them.
+type forgetfulEtcd struct {
+	pb.UnimplementedAuthServer
+	pb.UnimplementedKVServer
+	starts atomic.Int32
+}
+
+func (f *forgetfulEtcd) check(ctx context.Context) error {
+	if sent := metadata.ValueFromIncomingContext(ctx, rpctypes.TokenFieldNameGRPC); len(sent) > 0 && sent[0] != fmt.Sprint(f.starts.Load()) {
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return nil
+}
+
+func (f *forgetfulEtcd) Authenticate(ctx context.Context, _ *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	return &pb.AuthenticateResponse{Token: fmt.Sprint(f.starts.Load())}, f.check(ctx)
+}
+
+func (f *forgetfulEtcd) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeResponse, error) {
+	return &pb.RangeResponse{}, f.check(ctx)
+}
+
+func TestAUserLogsInAgainAfterARestartOfEtcd(t *testing.T) {
+	t.Parallel()
+	etcd, server, l := &forgetfulEtcd{}, grpc.NewServer(), bind(t, "127.0.0.1:0")
+	pb.RegisterAuthServer(server, etcd)
+	pb.RegisterKVServer(server, etcd)
+	go func() { _ = server.Serve(l) }()
+	defer server.Stop()
+	client, err := newClient(ClientConfig{Endpoints: []string{"http://" + l.Addr().String()}, User: "klamm", Password: "secret", Log: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = client.Close() }()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	for range 2 {
+		if _, err := client.Get(ctx, probeKey); err != nil {
+			t.Errorf("after %d restarts: %v", etcd.starts.Load(), err)
+		}
+		etcd.starts.Add(1)
+	}
+}
+
+func TestAWrongPasswordEndsTheWaitForEtcd(t *testing.T) {
+	t.Parallel()
+	_, d := dialAsUser(t)
+	_, err := Dial(t.Context(), ClientConfig{Endpoints: d.client.Endpoints(), User: "klamm", Password: "a guess", Log: quiet()})
+	if !errors.Is(err, rpctypes.ErrAuthFailed) {
+		t.Errorf("error %v", err)
+	}
 }
 
 func TestAFullExternalEtcdIsNoticedWithoutRightsOfRoot(t *testing.T) {

@@ -44,8 +44,8 @@ type MemberInfo struct {
 const statusTimeout = 2 * time.Second
 
 // OpenMembership connects to the members. They may be down.
-func OpenMembership(ctx context.Context, c ClientConfig) (*Membership, error) {
-	client, err := newClient(ctx, c)
+func OpenMembership(_ context.Context, c ClientConfig) (*Membership, error) {
+	client, err := newClient(c)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ type Client struct {
 // Dial connects and waits until etcd answers or ctx ends. Meanwhile it logs the reason. Permanent errors, such as a
 // wrong password, end the wait at once.
 func Dial(ctx context.Context, c ClientConfig) (*Client, error) {
-	client, err := newClient(ctx, c)
+	client, err := newClient(c)
 	if err != nil {
 		return nil, err
 	}
@@ -79,12 +79,13 @@ func (c ClientConfig) ofClient() (clientv3.Config, error) {
 		return clientv3.Config{}, err
 	}
 	config := clientv3.Config{
-		Endpoints: c.Endpoints, TLS: secured, Username: c.User, Password: c.Password,
+		Endpoints: c.Endpoints, TLS: secured,
 		DialTimeout: remoteDialTimeout, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
 		MaxCallSendMsgSize: remoteSendMax, Logger: newZapLogger(c.Log).logger(),
-		DialOptions: []grpc.DialOption{
-			grpc.WithNoProxy(), grpc.WithConnectParams(reconnecting), grpc.WithStreamInterceptor(withLastLogin),
-		},
+		DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithConnectParams(reconnecting)},
+	}
+	if c.User != "" {
+		config.DialOptions = append(config.DialOptions, (&login{user: c.User, password: c.Password}).dialOptions()...)
 	}
 	if secured != nil && len(c.Endpoints) > 0 && strings.HasPrefix(c.Endpoints[0], "https://") { // clientv3 decides by the first, too
 		config.DialOptions = append(config.DialOptions, grpc.WithTransportCredentials(renewing{credentials.NewTLS(secured), c.TLS}))
@@ -92,27 +93,17 @@ func (c ClientConfig) ofClient() (clientv3.Config, error) {
 	return config, nil
 }
 
-// newClient returns a client. With a user it logs in, and waits for etcd if necessary.
-func newClient(ctx context.Context, c ClientConfig) (*clientv3.Client, error) {
+// newClient returns a client. It connects and logs in at its first request.
+func newClient(c ClientConfig) (*clientv3.Client, error) {
 	config, err := c.ofClient()
 	if err != nil {
 		return nil, err
 	}
-	for notice := time.Duration(0); ; notice += remoteDialTimeout {
-		client, err := clientv3.New(config)
-		if err == nil {
-			return client, nil
-		}
-		if isPermanent(err) || c.User == "" {
-			return nil, fmt.Errorf("connect to etcd at %s: %w", strings.Join(c.Endpoints, ", "), err)
-		}
-		if notice%quorumNoticeEvery == 0 {
-			c.Log.Warn("waiting for etcd", "endpoints", strings.Join(c.Endpoints, ","), "err", c.reason(ctx, err))
-		}
-		if !wait.Sleep(ctx, promoteEvery) {
-			return nil, c.unanswered(ctx, err)
-		}
+	client, err := clientv3.New(config)
+	if err != nil {
+		return nil, fmt.Errorf("connect to etcd at %s: %w", strings.Join(c.Endpoints, ", "), err)
 	}
+	return client, nil
 }
 
 // reconnecting tries a member that is down every second. gRPC's default pause grows to two minutes, and a broker would
@@ -120,13 +111,6 @@ func newClient(ctx context.Context, c ClientConfig) (*clientv3.Client, error) {
 var reconnecting = grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 	MinConnectTimeout: 5 * time.Second,
-}
-
-// withLastLogin opens a stream with the token of the last login. It replaces clientv3's interceptor, which logs in for
-// each stream. A login costs etcd a check of the password with bcrypt and an entry in its log, and each renewal of a
-// session is a stream. See remote.renewLogin for tokens that have expired.
-func withLastLogin(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	return open(ctx, desc, conn, method, opts...)
 }
 
 // isPermanent reports whether an error is permanent.
@@ -262,12 +246,8 @@ func (r remote) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.Leas
 	return r.Client.Revoke(clientv3.WithRequireLeader(ctx), id)
 }
 
-// renewLogin logs in again if etcd no longer accepts the token of the last login. clientv3 does that for every request
-// that is not a stream.
+// renewLogin logs in again if etcd no longer accepts the token of the last login. Streams do not do that by themselves.
 func (r remote) renewLogin(ctx context.Context) error {
-	if r.Username == "" {
-		return nil
-	}
 	_, err := r.Do(ctx, clientv3.OpGet(probeKey, clientv3.WithSerializable()))
 	return err
 }
@@ -276,7 +256,7 @@ func (r remote) renewLogin(ctx context.Context) error {
 // without a pause until ctx ends.
 func (r remote) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
 	resp, err := r.renew(ctx, id)
-	if isPermanent(err) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
+	if refusesToken(err) || errors.Is(err, rpctypes.ErrPermissionDenied) {
 		if err = r.renewLogin(ctx); err == nil {
 			resp, err = r.renew(ctx, id)
 		}

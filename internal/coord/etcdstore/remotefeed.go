@@ -53,7 +53,7 @@ func (r remote) subscribe(ctx context.Context) (feed, error) {
 }
 
 // errStrange reports that a member does not know the login yet. The client logged in at another member, and this one is
-// behind.
+// behind. Or the token has expired.
 var errStrange = errors.New("etcd does not know the login")
 
 // watchRefused returns the error for a watch that a member has refused.
@@ -81,9 +81,6 @@ func (f *remoteFeed) open(ctx context.Context) error {
 }
 
 func (f *remoteFeed) create() (err error) {
-	if err := f.remote.renewLogin(f.life); err != nil {
-		return err
-	}
 	if f.stream, err = pb.NewWatchClient(f.remote.ActiveConnection()).Watch(f.life); err != nil {
 		return err
 	}
@@ -101,12 +98,12 @@ func (f *remoteFeed) create() (err error) {
 		return err
 	case resp.CompactRevision != 0:
 		return errGap
-	case resp.Header.Revision < f.revision:
+	case resp.Header.GetRevision() < f.revision && !resp.Canceled:
 		// The member is behind, or etcd was restored to an earlier state. The watch would report nothing until the
 		// member has caught up.
 		return errGap
 	case !resp.Created || resp.Canceled:
-		return watchRefused(resp.CancelReason)
+		return errors.Join(watchRefused(resp.CancelReason), f.remote.renewLogin(f.life)) // for the next attempt
 	case f.revision == 0:
 		f.revision = resp.Header.Revision
 	}

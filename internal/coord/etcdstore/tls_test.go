@@ -117,7 +117,7 @@ func TestMembersAndClientsKnowEachOtherByTheirCertificates(t *testing.T) {
 		}
 		c := g.clientConfig()
 		c.TLS = tls
-		client, err := newClient(t.Context(), c)
+		client, err := newClient(c)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -257,7 +257,7 @@ func TestOnlyCertificatesOfMembersAndNamedOnesMayEnter(t *testing.T) {
 	for name, served := range map[string]bool{"127.0.0.1": true, "tool": true, "client": false} {
 		c := g.clientConfig()
 		c.TLS = files(name)
-		client, err := newClient(t.Context(), c)
+		client, err := newClient(c)
 		if err != nil {
 			t.Fatal(err)
 		}

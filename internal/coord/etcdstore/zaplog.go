@@ -30,6 +30,7 @@ var noise = []string{
 	"setting up serving from embedded etcd failed", "stopped", "stopping", "server has been stop", // at every Close
 	"Failed to detect schema version", "failed to update storage version", // at the first start
 	"check file permission",     // the owner of klamm's directories chooses their modes
+	"retrying of unary invoker", // for each attempt of a client; its caller reports the result
 	"simple token is not ",      // authentication is off
 	"failed to find", "bbolt: ", // peers of a single member; progress of the database
 	// The message "peer became inactive" reports an absent member once. These repeat it, some of them every few
