@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/config"
+	"klamm/internal/tools/ops"
 )
 
 func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS(t *testing.T) {
@@ -51,5 +52,13 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 	r := start(t, settings("false"))
 	if _, findings := r.get(t, "/api/v1/findings"); !strings.Contains(findings, "store-unprotected") || !strings.Contains(r.log.String(), "members have no TLS") {
 		t.Errorf("findings %s\n%s", findings, r.log)
+	}
+	client, err := ops.Open(t.Context(), []string{r.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if h, err := client.Health(t.Context()); err != nil || !h.Healthy { // a rolling upgrade waits for this
+		t.Errorf("health %+v, %v", h, err)
 	}
 }

@@ -93,7 +93,8 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
-		if f.Code != "disk-nearly-full" { // waiting does not end it, and a restart does not make it worse
+		// Waiting does not end these, and a restart does not make them worse.
+		if f.Code != "disk-nearly-full" && f.Code != "store-unprotected" {
 			h.Findings = append(h.Findings, f)
 		}
 	}
