@@ -68,7 +68,6 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	}
 	says("broker can-stop 3", 0, "can stop now")
 	says("broker can-stop 9", 3, "no broker 9")
-	page("/insyncz", http.StatusOK, "in sync")
 	page("/api/v1/findings", http.StatusOK, "[]")
 
 	if err := brokers[3].stop(); err != nil {

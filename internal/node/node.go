@@ -544,6 +544,7 @@ func (b *service) awaitReady(ctx context.Context) error {
 	}
 	b.parts.start("presence in the cluster", b.presence.Run)
 	b.parts.start("standstill", b.presence.Gate().Run)
+	b.parts.start("first catch-up", b.admin.WatchCatchUp)
 	return nil
 }
 

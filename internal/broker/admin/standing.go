@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -58,6 +59,20 @@ func (s *Server) CaughtUp() (h Health) {
 	}
 	s.caughtUp.Store(true)
 	return h
+}
+
+// catchUpCheck is the time between two checks of WatchCatchUp.
+const catchUpCheck = 250 * time.Millisecond
+
+// WatchCatchUp notices the first catch-up also if no probe asks at that time. It returns when ctx ends.
+func (s *Server) WatchCatchUp(ctx context.Context) error {
+	for s.CaughtUp().Problem != "" {
+		if !wait.Sleep(ctx, catchUpCheck) {
+			break
+		}
+	}
+	<-ctx.Done()
+	return nil
 }
 
 // behindLeaders counts the partitions in which a broker is not in sync. It cannot catch up in those without a leader,

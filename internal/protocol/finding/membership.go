@@ -82,6 +82,13 @@ func (s State) standingFindings() (out []Finding) {
 				Means: "Its metadata may be old or incomplete.", Ends: "It normally ends by itself within seconds.", Next: b.Next})
 		}
 	}
+	for _, id := range s.Voters().Reached { // a broker without copies is known only by its member
+		if s.Partitions != nil && !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id }) {
+			out = append(out, Finding{Code: "broker-not-ready", Severity: Warning, Subject: fmt.Sprintf("broker %d", id),
+				What:  fmt.Sprintf("Broker %d runs its etcd member, but is not registered.", id),
+				Means: "It serves no clients.", Ends: "It ends by itself when the broker has started.", Next: "Ask /readyz of its web address."})
+		}
+	}
 	return out
 }
 

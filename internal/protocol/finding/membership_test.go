@@ -62,3 +62,19 @@ func TestOldMetadataIsNotTakenForHealth(t *testing.T) {
 		}
 	}
 }
+
+// A client learns of brokers, partitions and members one after the other, while a broker starts.
+func TestABrokerThatIsNotRegisteredIsNeverTakenForHealthy(t *testing.T) {
+	inSync := &klammapi.PartitionCounts{}
+	klammapi.AddPartition(inSync, 1, []int32{1, 2}, []int32{1, 2})
+	one := klammapi.Broker{ID: 1, Controller: true}
+	for want, s := range map[string]State{
+		"broker-down": {Brokers: []klammapi.Broker{one, {ID: 2, Address: klammapi.AwayAddress}}, Partitions: inSync},
+		"broker-not-ready": {Brokers: []klammapi.Broker{one}, Partitions: &klammapi.PartitionCounts{},
+			Standings: []klammapi.Standing{{Broker: 1, Session: true, Controller: 1, Voters: klammapi.Voters{Reached: klammapi.Brokers{1, 2}}}}},
+	} {
+		if found := s.Findings(); len(found) != 1 || found[0].Code != want {
+			t.Errorf("%+v, want %s", found, want)
+		}
+	}
+}

@@ -20,9 +20,13 @@ func (s State) partitionFindings() []Finding {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Partitions.Brokers)) {
 		missing, subject := s.Partitions.Brokers[id].Behind, fmt.Sprintf("broker %d", id)
+		away := slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Away() })
+		if away && missing == 0 && s.Partitions.Leaderless == 0 { // the partitions were counted at another moment
+			missing = s.Partitions.Brokers[id].Copies
+		}
 		switch {
 		case missing == 0:
-		case slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.ID == id && b.Address == klammapi.AwayAddress }):
+		case away:
 			out = append(out, Finding{Code: "broker-down", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d is away.", id),
 				Means: "It has copies of " + klammapi.Plural(missing, "partition") + "." + others, Ends: "It ends by itself when the broker returns and its copies have caught up.", Next: fmt.Sprintf("klamm broker show %d", id)})
 		default:

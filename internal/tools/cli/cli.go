@@ -226,7 +226,7 @@ func report(env Env, root *cobra.Command, err error, code int) {
 		writeJSON(env.Stderr, map[string]any{"error": e.Text, "next": env.aimed(e.Next), "exitCode": code}, false)
 		return
 	}
-	env.note("%s", strings.TrimSpace("klamm: "+e.Text+". "+e.Next))
+	env.note("%s", strings.Replace(strings.TrimSpace("klamm: "+e.Text+". "+e.Next), ". \n", ".\n", 1))
 }
 
 const rootLong = `klamm is a Kafka broker, its controller and its tools in one binary.

@@ -276,7 +276,7 @@ func (f *frame) Health() string {
 		return "off"
 	case f.counts.Leaderless > 0:
 		return "bad"
-	case f.counts.NotInSync > 0 || f.Waiting > 0:
+	case f.counts.NotInSync > 0 || f.Waiting > 0 || len(f.Silent) > 0:
 		return "warn"
 	case f.Late["deletions"]:
 		return "off"

@@ -19,7 +19,8 @@ import (
 const standingTimeout = 3 * time.Second
 
 // Standings asks the brokers that answer for their own place in the cluster, by id. Brokers of Apache Kafka and of
-// earlier releases are left out. The console only asks its own broker, whose metadata it shows.
+// earlier releases are left out. It marks a broker as silent if it does not answer now. The console only asks its own
+// broker, whose metadata it shows.
 func (c *Client) Standings(ctx context.Context, of []Broker) []klammapi.Standing {
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
@@ -34,8 +35,10 @@ func (c *Client) Standings(ctx context.Context, of []Broker) []klammapi.Standing
 	var all sync.WaitGroup
 	for i, b := range of {
 		all.Go(func() {
-			if b.Away() || b.Silent || c.AskBroker(ctx, b.ID, "/standing", &answers[i]) != nil {
+			if b.Away() || b.Silent {
 				answers[i].Broker = -1
+			} else if err := c.AskBroker(ctx, b.ID, "/standing", &answers[i]); err != nil {
+				answers[i].Broker, of[i].Silent = -1, timedOut(err) || disconnected(err)
 			}
 		})
 	}
