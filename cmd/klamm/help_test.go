@@ -26,6 +26,9 @@ func TestHelpFitsTheTerminalAndKeepsItsWords(t *testing.T) {
 		}
 	}
 	for _, e := range append(cli.Examples(commands()...), cli.Example{}, cli.Example{Args: []string{"topic"}}) {
+		if at := slices.Index(e.Args, "--"); at >= 0 { // --help would go to another program, and that would run
+			e.Args = e.Args[:at]
+		}
 		check(func(width int) string {
 			var out strings.Builder
 			cli.Main(t.Context(), append(slices.Clone(e.Args), "--help"), cli.Env{Stdout: &out, Stderr: &out, Width: width}, "test", commands()...)

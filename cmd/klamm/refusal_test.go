@@ -20,7 +20,8 @@ func TestARefusalNamesTheRuleThatDenies(t *testing.T) {
 		for {
 			var out strings.Builder
 			got := run(append(strings.Fields(line), "-b", cluster.BootstrapServers()), &out, &out)
-			if got == code && strings.Contains(strings.Join(strings.Fields(out.String()), " "), says) {
+			text := strings.ReplaceAll(strings.Join(strings.Fields(out.String()), " "), " -b "+cluster.BootstrapServers(), "") // hints repeat it
+			if got == code && strings.Contains(text, says) {
 				return
 			}
 			if !wait.Sleep(ctx, 20*time.Millisecond) {

@@ -22,6 +22,7 @@ const (
 // coreTests are the packages whose tests look for faults in a core.
 var coreTests = map[string][]string{
 	"base/budget":         {"base/budget", "tools/ops"},
+	"broker/admin":        {"broker/admin"},
 	"broker/api":          {"broker/api"},
 	"broker/group":        {"broker/txn"},
 	"broker/replica":      {"broker/replica"},
