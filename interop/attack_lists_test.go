@@ -53,8 +53,8 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 	}
 	for name, create := range states {
 		t.Run(name, func(t *testing.T) {
-			// Without delays, more lists are in work at the same time. The web API has no login.
-			x := startTarget(t, "klamm.client.lists.cpu.percent=0", "super.users=User:broker;User:alice;User:ANONYMOUS")
+			// The web API has no login.
+			x := startTarget(t, "super.users=User:broker;User:alice;User:ANONYMOUS")
 			adm := x.createWideTopic(partitions)
 			x.writeToWideTopic()
 			create(x, adm)

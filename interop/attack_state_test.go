@@ -23,7 +23,7 @@ func isLongAttack() bool { return os.Getenv("KLAMM_ATTACK") == "long" }
 // Small requests create state that stays after the attack. The broker limits it and stays within its memory, also after
 // a restart. The long form reaches the default limits, and the short form sets lower ones.
 func TestLastingStateIsLimited(t *testing.T) {
-	limits := []string{"klamm.partitions.max=1000", "klamm.small.segments.max=300"}
+	limits := []string{"klamm.partitions.max=1000", "klamm.small.segments.max=300", "klamm.state.memory.max=10000000"}
 	if isLongAttack() {
 		limits = nil
 	}
@@ -32,6 +32,7 @@ func TestLastingStateIsLimited(t *testing.T) {
 		"small topics":   func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, x.partitionsMax()/10, 1, false) },
 		"deleted topics": func(x *target, adm *kadm.Client) { x.createUntilRefused(adm, 1, x.partitionsMax()/4, true) },
 		"settings":       (*target).rewriteLargeSettings,
+		"offsets":        (*target).commitUntilRefused,
 		"segments":       (*target).startSegments,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,8 +92,7 @@ func (x *target) createUntilRefused(adm *kadm.Client, topics, partitions int, th
 	x.t.Error("no creation was refused")
 }
 
-// rewriteLargeSettings writes a long list until the broker delays the client. In the long form, an administrator
-// continues, whose limit is higher.
+// rewriteLargeSettings writes a long list again and again, in the long form until the broker delays the client.
 func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 	const partitions = 800
 	if _, err := adm.CreateTopic(x.t.Context(), partitions, 1, nil, "mallory-large"); err != nil {
@@ -105,17 +105,28 @@ func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 			x.t.Fatal(err, got)
 		}
 	}
-	for n := 0; !x.stderr.contains("delaying requests of a client"); n++ {
-		if rewrite(adm); n == 1000 {
+	for n := 0; n < 150 || isLongAttack() && !x.stderr.contains("delaying requests of a client"); n++ {
+		if rewrite(adm); n == 20_000 {
 			x.t.Fatal("the client is not delayed")
 		}
 	}
-	if isLongAttack() {
-		administrator := kadm.NewClient(x.client("alice", "a"))
-		for range 1500 {
-			rewrite(administrator)
+}
+
+// commitUntilRefused commits offsets with long metadata for ever new groups.
+func (x *target) commitUntilRefused(adm *kadm.Client) {
+	offsets := kadm.Offsets{}
+	for p := range int32(100) {
+		offsets.Add(kadm.Offset{Topic: "mallory", Partition: p, Metadata: strings.Repeat("m", 4000)})
+	}
+	for i := range 10_000 {
+		if err := adm.CommitAllOffsets(x.t.Context(), fmt.Sprint("mallory-", i), offsets); errors.Is(err, kerr.PolicyViolation) {
+			x.wantReached("klamm.state.memory.max")
+			return
+		} else if err != nil {
+			x.t.Fatal(err)
 		}
 	}
+	x.t.Error("no commit was refused")
 }
 
 // startSegments writes records whose timestamps are further apart than segment.ms.

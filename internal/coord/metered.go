@@ -3,7 +3,6 @@ package coord
 import (
 	"context"
 	"errors"
-	"time"
 )
 
 // ErrTooManyWrites reports that the Meter of a context has refused a write. Nothing was applied.
@@ -59,21 +58,4 @@ func mayWrite(ctx context.Context, ops []Op) bool {
 		}
 	}
 	return Spend(ctx, max(notifications, 1)+bytes/writeUnitBytes)
-}
-
-// nodeWork is the approximate processor time to read and decode a node. The list of 1,000 deleted topics reads 2,000
-// nodes, and takes about 30 ms.
-const nodeWork = 15 * time.Microsecond
-
-type readMeterKey struct{}
-
-// WithReadMeter returns a context whose Reads pass their estimated processor time to spend.
-func WithReadMeter(ctx context.Context, spend func(time.Duration)) context.Context {
-	return context.WithValue(ctx, readMeterKey{}, spend)
-}
-
-func meterReads(ctx context.Context, nodes int) {
-	if spend, ok := ctx.Value(readMeterKey{}).(func(time.Duration)); ok {
-		spend(time.Duration(nodes) * nodeWork)
-	}
 }

@@ -72,7 +72,6 @@ func (r *Reads) Do(ctx context.Context, s Store) error {
 	if len(r.paths) == 0 {
 		return nil
 	}
-	meterReads(ctx, len(r.paths))
 	results, err := s.GetMany(ctx, r.paths)
 	if err != nil {
 		return err

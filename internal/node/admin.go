@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 
 	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
@@ -44,15 +43,6 @@ func (b *service) adminOptions() admin.Options {
 		Held:        b.heldTopics,
 		Connections: func() []*wire.Conn { return b.server.Connections() },
 		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
-		Limits:      b.limitsReached,
+		Limits:      func() []klammapi.Limit { return b.limits.now() },
 	}
-}
-
-func (b *service) limitsReached() (reached []string) {
-	for _, l := range b.limits.now() {
-		if l.reached {
-			reached = append(reached, fmt.Sprintf("%s (%s)", l.effect, l.setting))
-		}
-	}
-	return reached
 }

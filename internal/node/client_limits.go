@@ -4,174 +4,195 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"os"
-	"path"
-	"runtime"
-	"runtime/debug"
-	"strconv"
+	"slices"
 	"strings"
-	"sync"
-	"syscall"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/topics"
+	"klamm/internal/broker/api"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
 
 const (
-	// clientMemoryShare is the divisor for the memory that clients may use. Go's collector lets the heap grow to twice
-	// the live data, and logs, metadata and coordination need memory too.
-	clientMemoryShare = 4
-	clientMemoryMin   = 64 << 20
+	// The default parts of the process's memory. The heap may have heapPercent, and also holds logs and metadata.
+	requestsPercent = 25
+	statePercent    = 40
+	clientMemoryMin = 64 << 20
+
+	// The memory of an idle connection.
+	connectionMemory    = 24 << 10
+	tlsConnectionMemory = 48 << 10
+
+	// partitionMemory is the memory that the process needs for each partition. A partition keeps a fraction of it, but
+	// elections need more for a moment, and the garbage collector and clients need room.
+	partitionMemory = 32 << 10
 
 	limitCheckInterval = 5 * time.Second
 )
 
-// clientMemory returns the number of bytes that all clients together may use.
-func clientMemory(c *config.Broker) int64 {
-	if c.ClientMemoryMax > 0 {
-		return c.ClientMemoryMax
+// memoryLimits are the limits that follow from the settings and the memory of the process.
+type memoryLimits struct {
+	requests    int64 // of all clients together
+	oneRequest  int64
+	state       int64
+	connections int
+}
+
+func memoryLimitsOf(c *config.Broker, process int64) memoryLimits {
+	m := memoryLimits{requests: c.ClientMemoryMax, state: c.StateMemoryMax}
+	if m.requests == 0 {
+		m.requests = max(process/100*requestsPercent, clientMemoryMin)
 	}
-	return max(ownMemory()/clientMemoryShare, clientMemoryMin)
+	// A record within the configured sizes passes if the process can hold it.
+	m.oneRequest = max(m.requests, min(wire.FrameMemory(c.SocketRequestMaxBytes), process/2))
+	if m.state == 0 {
+		m.state = max(process/100*statePercent, m.requests/2) // earlier releases took it from klamm.client.memory.max
+	}
+	each := int64(connectionMemory)
+	if slices.ContainsFunc(c.Listeners, func(l config.Endpoint) bool { return strings.HasSuffix(l.Protocol, "SSL") }) {
+		each = tlsConnectionMemory
+	}
+	m.connections = int(min(max(process/2/each, 1), math.MaxInt32))
+	return m
 }
 
-// clientBudget returns the limits for the memory and the processor time of clients.
-func clientBudget(c *config.Broker) *budget.Budget {
-	b := budget.New(clientMemory(c))
-	b.Work().SetShare(float64(runtime.GOMAXPROCS(0)*c.ClientListsCPUPercent) / 100)
-	return b
+// limitMemory applies the settings for the memory of clients, now and after each change.
+func (b *state) limitMemory() {
+	apply := func(c *config.Broker) {
+		m := memoryLimitsOf(c, ownMemory())
+		b.memory.SetMax(m.requests, m.oneRequest)
+		b.stateMemory.SetMax(m.state)
+		warnOfLargeRecords(b.log, c, m)
+	}
+	apply(b.dynamic.Broker())
+	if b.cfg.ClientListsCPUPercent > 0 {
+		b.log.Warn("klamm.client.lists.cpu.percent has no effect any more. Set the quota request_percentage instead")
+	}
+	b.dynamic.OnBroker(func(changed []string, now *config.Broker) {
+		if slices.ContainsFunc(changed, func(key string) bool { return strings.HasSuffix(key, ".memory.max") || key == "message.max.bytes" }) {
+			apply(now)
+		}
+	})
 }
 
-// connectionMemory is the approximate memory of an idle connection with TLS.
-const connectionMemory = 64 << 10
+func warnOfLargeRecords(log *slog.Logger, c *config.Broker, m memoryLimits) {
+	if need := wire.FrameMemory(min(c.LogDefaults.MaxMessageBytes, c.SocketRequestMaxBytes)); need > m.oneRequest {
+		log.Warn("the memory cannot hold a record of message.max.bytes, so producers of such records get MESSAGE_TOO_LARGE. Give the process more memory",
+			"needed", klammapi.Bytes(2*need).String(), "has", klammapi.Bytes(ownMemory()).String())
+	}
+}
 
 // maxConnections returns the limit on open connections. The default is half of the open files that the system allows,
-// so that logs can open theirs, and no more than fit into the clients' memory.
+// so that logs can open theirs, and no more than fit into half of the memory.
 func maxConnections(c *config.Broker) int {
 	if _, set := c.Explicit()["max.connections"]; set {
 		return c.MaxConnections
 	}
-	most := clientMemory(c) / connectionMemory
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil {
-		most = min(most, int64(min(files.Cur, math.MaxInt32))/2)
+	most := memoryLimitsOf(c, ownMemory()).connections
+	if files := openFilesLimit(); files > 0 {
+		most = min(most, max(files/2, 1))
 	}
-	return int(min(max(most, 1), math.MaxInt32))
+	return most
 }
-
-// partitionMemory is the memory that the process needs for each partition. A partition keeps a fraction of it, but
-// elections need more for a moment, and the garbage collector and clients need room.
-const partitionMemory = 32 << 10
 
 // maxPartitions returns the default of klamm.partitions.max.
 func maxPartitions() int { return int(min(ownMemory()/partitionMemory, math.MaxInt32)) }
 
-// heapPercent is the part of the process's memory for the Go runtime. The rest is for the binary and etcd's database,
-// which are mapped files.
-const heapPercent = 80
-
-// ownMemory returns processMemory as it was before limitHeap.
-var ownMemory = sync.OnceValue(func() int64 { return processMemory(debug.SetMemoryLimit(-1), os.ReadFile) })
-
-// limitHeap makes the collector run more often near the limit of the process. Go does not read the memory limit of a
-// container, and lets the heap grow to twice its live data. Only Linux reports the limit.
-func limitHeap() {
-	if runtime.GOOS == "linux" {
-		debug.SetMemoryLimit(ownMemory() / 100 * heapPercent)
-	}
-}
-
-// processMemory returns the memory that this process may use: the smallest of the machine's memory, its cgroup limits
-// and GOMEMLIMIT. If none is known, it returns 4 GiB.
-func processMemory(goLimit int64, read func(string) ([]byte, error)) int64 {
-	least := goLimit
-	consider := func(n int64, err error) {
-		if err == nil && n > 0 {
-			least = min(least, n)
-		}
-	}
-	if info, err := read("/proc/meminfo"); err == nil {
-		if f := strings.Fields(string(info)); len(f) > 1 && f[0] == "MemTotal:" {
-			kib, err := strconv.ParseInt(f[1], 10, 64)
-			consider(kib<<10, err)
-		}
-	}
-	groups, _ := read("/proc/self/cgroup")
-	for line := range strings.Lines(string(groups)) {
-		root, file := "/sys/fs/cgroup", "memory.max"
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		switch {
-		case len(parts) != 3:
-			continue
-		case parts[1] == "memory": // cgroup v1
-			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		case parts[1] != "":
-			continue
-		}
-		for at := path.Clean("/" + parts[2]); ; at = path.Dir(at) {
-			if text, err := read(path.Join(root, at, file)); err == nil {
-				consider(strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)) // "max" is no limit
-			}
-			if at == "/" {
-				break
-			}
-		}
-	}
-	if least == math.MaxInt64 {
-		return 4 << 30
-	}
-	return least
-}
-
-// clientLimit is a limit on clients, as the log and /readyz report it.
-type clientLimit struct {
-	setting string
-	effect  string // the consequence for clients when it is reached
-	reached bool
-	used    int64
-	max     int64
-}
-
 // clientLimits watches the limits on clients.
 type clientLimits struct {
-	server       *wire.Server
-	memory       *budget.Budget
-	logs         *commitlog.Manager
-	partitions   func() topics.PartitionUsage
-	listsPercent int64
-	log          *slog.Logger
+	server   *wire.Server
+	memory   *budget.Budget
+	state    *budget.State
+	logs     *commitlog.Manager
+	handlers *api.Handlers
+	log      *slog.Logger
+
+	refused atomic.Bool // the state's limit has refused a request since the check before the last
 }
 
-// now returns all limits, and whether each is reached.
-func (c *clientLimits) now() []clientLimit {
+// now returns all limits.
+func (c *clientLimits) now() []klammapi.Limit {
 	open, most := c.server.ConnectionsFull()
-	partitions, segments := c.partitions(), c.logs.SmallSegments()
-	return append(fileLimits(c.logs), []clientLimit{
-		{"max.connections", "new connections wait, or replace idle ones", open >= most, int64(open), int64(most)},
-		{"klamm.client.memory.max", "clients wait for memory", c.memory.Waiting() > 0, c.memory.Used(), c.memory.Max()},
-		{"klamm.client.lists.cpu.percent", "large requests of a client wait", c.memory.Work().Ahead() > 0, c.listsPercent, c.listsPercent},
-		{"klamm.partitions.max", "new topics and partitions are refused", partitions.Reached, int64(partitions.Used), int64(partitions.Max)},
-		{"klamm.small.segments.max", "logs start new segments later than their settings say", segments.Reached, int64(segments.Count), int64(segments.Max)},
-	}...)
+	partitions, segments, changes := c.handlers.PartitionUsage(), c.logs.SmallSegments(), c.handlers.ChangeUsage()
+	return append(fileLimits(c.logs), stateLimit(c.state, c.refused.Load()), klammapi.Limit{
+		Name: "max.connections", Used: int64(open), Max: int64(most), Reached: open >= most, Client: c.server.LargestAddress(),
+		Effect: "new connections wait, or replace idle ones",
+		Remedy: "Close unused clients, or raise max.connections and the limit of open files.",
+	}, klammapi.Limit{
+		Name: "klamm.client.memory.max", Used: c.memory.Used(), Max: c.memory.Max(), InBytes: true, Reached: c.memory.Waiting() > 0,
+		Kind: "requests and responses", Client: c.memory.LargestClient(),
+		Effect: "clients wait for memory",
+		Remedy: "Give the broker more memory, raise klamm.client.memory.max, or set a quota for the client.",
+	}, klammapi.Limit{
+		Name: "klamm.partitions.max", Used: int64(partitions.Used), Max: int64(partitions.Max), Reached: partitions.Reached,
+		Effect: "new topics and partitions are refused",
+		Remedy: "Delete topics and purge the trash, or give the brokers more memory, or raise klamm.partitions.max.",
+	}, klammapi.Limit{
+		Name: "klamm.small.segments.max", Used: int64(segments.Count), Max: int64(segments.Max), Reached: segments.Reached,
+		Effect: "logs start new segments later than their settings say",
+		Remedy: "Raise segment.ms and segment.bytes of the topics, or raise klamm.small.segments.max.",
+	}, klammapi.Limit{
+		Name: "the changes of one client", Used: changes.Used, Max: changes.Max, Reached: changes.Used >= changes.Max, Client: changes.Client,
+		Effect: "its changes of topics, settings, rules, users and tokens wait",
+		Remedy: "Check the client for a loop.",
+	})
 }
 
-// watch logs a line when a limit is reached and another when it no longer is.
+// stateRemedies has the way to free each kind of state.
+var stateRemedies = [budget.Kinds]string{
+	budget.Producers:        "Reuse producers, or lower producer.id.expiration.ms.",
+	budget.Offsets:          "Delete unused groups with klamm group delete, or lower offsets.retention.minutes.",
+	budget.Members:          "Stop unused consumers.",
+	budget.TransactionalIDs: "Reuse transactional ids, or lower transactional.id.expiration.ms.",
+}
+
+func stateLimit(s *budget.State, hasRefused bool) klammapi.Limit {
+	var largest budget.Kind
+	for k := range budget.Kinds {
+		if s.Of(k) > s.Of(largest) {
+			largest = k
+		}
+	}
+	return klammapi.Limit{
+		Name: "klamm.state.memory.max", Used: s.Used(), Max: s.Max(), InBytes: true, Reached: hasRefused || s.Used() >= s.Max(),
+		Kind: largest.String(), Client: s.LargestClient(),
+		Effect: "new groups, producers and transactional ids are refused",
+		Remedy: stateRemedies[largest] + " Or give the broker more memory, or raise klamm.state.memory.max.",
+	}
+}
+
+// watch counts the producers. It logs a line when a limit comes near, when it is reached, and when that has ended.
 func (c *clientLimits) watch(ctx context.Context) error {
-	told := map[string]bool{}
+	producers := keptProducers{logs: c.logs, state: c.state, started: time.Now(), log: c.log}
+	producers.check()
+	before, refusals := map[string]klammapi.Limit{}, int64(0)
 	wait.Every(ctx, limitCheckInterval, func(time.Time) {
+		producers.check()
+		n := c.state.Refusals()
+		c.refused.Store(n > refusals)
+		refusals = n
 		for _, l := range c.now() {
-			switch {
-			case l.reached && !told[l.setting]:
-				c.log.Warn("limit reached: "+l.effect, "setting", l.setting, "used", l.used, "max", l.max)
-			case !l.reached && told[l.setting]:
-				c.log.Info("limit no longer reached", "setting", l.setting, "used", l.used, "max", l.max)
-			}
-			told[l.setting] = l.reached
+			logLimit(c.log, before[l.Name], l)
+			before[l.Name] = l
 		}
 	})
 	return nil
+}
+
+func logLimit(log *slog.Logger, before, l klammapi.Limit) {
+	args := []any{"setting", l.Name, "used", l.Used, "max", l.Max}
+	why := slices.Concat(args, []any{"kind", l.Kind, "client", l.Client, "next", l.Remedy})
+	switch {
+	case l.Reached && !before.Reached:
+		log.Warn("limit reached: "+l.Effect, why...)
+	case !l.Reached && before.Reached:
+		log.Info("limit no longer reached", args...)
+	case l.IsNear() && !before.IsNear():
+		log.Warn("limit almost reached, at which "+l.Effect, why...)
+	}
 }

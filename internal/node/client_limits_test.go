@@ -2,9 +2,11 @@ package node
 
 import (
 	"errors"
+	"log/slog"
 	"math"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -54,19 +56,31 @@ func TestConnectionsLeaveFilesForLogs(t *testing.T) {
 		t.Fatal(err)
 	}
 	load := func(extra ...string) int {
-		c, _, err := config.Load("", append([]string{"broker.id=1", "klamm.client.memory.max=1099511627776"}, extra...), nil)
+		c, _, err := config.Load("", append([]string{"broker.id=1"}, extra...), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return maxConnections(c)
 	}
-	if got := load(); got != int(min(files.Cur, math.MaxInt32)/2) {
-		t.Errorf("%d connections with %d open files, want half", got, files.Cur)
-	}
-	if got := load("klamm.client.memory.max=67108864"); got != 1024 {
-		t.Errorf("%d connections with 64 MiB, want 1024", got)
+	if got := load(); got > int(min(files.Cur, math.MaxInt32)/2) {
+		t.Errorf("%d connections with %d open files, want at most half", got, files.Cur)
 	}
 	if got := load("max.connections=7"); got != 7 {
 		t.Errorf("%d connections where 7 are set", got)
+	}
+}
+
+func TestASmallBrokerHoldsAnOrdinaryFleetAndTheRecordsThatItsSettingsAllow(t *testing.T) {
+	for process, warns := range map[int64]bool{512 << 20: false, 256 << 20: false, 128 << 20: true} {
+		c, _, err := config.Load("", []string{"broker.id=1", "message.max.bytes=104857600"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		m := memoryLimitsOf(c, process)
+		warnOfLargeRecords(slog.New(slog.NewTextHandler(&log, nil)), c, m)
+		if strings.Contains(log.String(), "message.max.bytes") != warns || !warns && m.connections < 5000 {
+			t.Errorf("%d MiB: %+v, and the log is %q", process>>20, m, &log)
+		}
 	}
 }

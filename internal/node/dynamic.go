@@ -26,6 +26,7 @@ func (b *state) loadConfigs(ctx context.Context) error {
 	if err := b.settings.LoadAll(ctx); err != nil {
 		return fmt.Errorf("load configs: %w", err)
 	}
+	b.limitMemory()
 	return nil
 }
 

@@ -1,36 +1,39 @@
 package node
 
 import (
-	"context"
+	"log/slog"
 	"time"
 
 	"klamm/internal/base/budget"
-	"klamm/internal/base/wait"
 )
 
-// unownedProducerBytes is the approximate memory of a producer that counts for no client. It needs no timers, which are
-// about half of budget.ProducerBytes.
-const unownedProducerBytes = budget.ProducerBytes / 2
+// retryWindow is the time after its last batch in which a producer may still repeat it. Clients give up after two to
+// five minutes by default.
+const retryWindow = 15 * time.Minute
 
-// countProducers counts the producers in the logs that count for no client, now and after each round of expiry. They
-// come from snapshots and from other leaders, or have written for longer than producer.id.expiration.ms.
-func (b *member) countProducers() {
-	keeper := b.memory.Keeper()
-	keeper.Count(b.producerItems, 0)
-	b.parts.start("memory of producers", func(ctx context.Context) error {
-		wait.Every(ctx, b.cfg.ProducerIDExpirationCheckInterval, func(time.Time) { keeper.Count(b.producerItems, 0) })
-		return nil
-	})
+// producerLogs has the producers of a broker; commitlog.Manager implements it.
+type producerLogs interface {
+	ProducerMemory() int64
+	DropIdleProducers(bytes int64, idle time.Duration) int
 }
 
-func (b *member) producerItems(yield func(budget.Item) bool) {
-	for _, l := range b.logs.Logs() {
-		tp := l.TopicPartition()
-		for _, p := range l.ActiveProducers() {
-			item := budget.ProducerItem(p.ProducerID, tp.Topic, tp.Partition, "")
-			if item.Bytes = unownedProducerBytes; !yield(item) {
-				return
-			}
-		}
+// keptProducers reports the size of the producers in the logs, and drops idle ones before the state reaches its limit.
+type keptProducers struct {
+	logs    producerLogs
+	state   *budget.State
+	started time.Time
+	log     *slog.Logger
+}
+
+func (k *keptProducers) check() {
+	k.state.Set(budget.Producers, k.logs.ProducerMemory())
+	used, most := k.state.Used(), k.state.Max()
+	// Producers may have retried for as long as the broker was down.
+	if used < most-most/16 || time.Since(k.started) < retryWindow {
+		return
+	}
+	if n := k.logs.DropIdleProducers(used-(most-most/8), retryWindow); n > 0 {
+		k.state.Set(budget.Producers, k.logs.ProducerMemory())
+		k.log.Info("dropped the state of the producers that were idle for the longest time", "producers", n, "setting", "klamm.state.memory.max")
 	}
 }

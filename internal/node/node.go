@@ -112,7 +112,8 @@ type entrance struct {
 	bound       []boundListener
 	webListener net.Listener   // nil when web.listen is empty
 	webAddress  *web.Address   // likewise
-	memory      *budget.Budget // of all clients
+	memory      *budget.Budget // of all requests
+	stateMemory *budget.State
 }
 
 // state has the coordination store, and the broker's view of it.
@@ -249,7 +250,7 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 }
 
 func openEntrance(ctx context.Context, from *base) (*entrance, error) {
-	b := &entrance{base: from, memory: clientBudget(from.cfg), access: &access{cfg: from.cfg, log: from.log, users: users.New()}}
+	b := &entrance{base: from, memory: budget.New(0), stateMemory: budget.NewState(0), access: &access{cfg: from.cfg, log: from.log, users: users.New()}}
 	if err := b.access.secureListeners(b.parts); err != nil {
 		return nil, err
 	}
@@ -382,11 +383,11 @@ func newCoordinators(from *storage) *coordinators {
 	b := &coordinators{storage: from}
 	c := b.cfg
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
-	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
+	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
 		TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
-	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory,
+	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
 		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, Creations: known.Creations,
 		KeepMarker: b.trash.KeepMarker, BrokerEpoch: b.registration.Epoch, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
@@ -437,7 +438,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,
 		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
-		Memory: b.memory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
+		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 	})
 	b.later.audit = b.audit
@@ -521,9 +522,8 @@ func (b *service) serve(context.Context) error {
 		b.parts.start("transaction version", b.txnVersion.Run)
 	}
 	b.parts.start("cluster version", func(ctx context.Context) error { return b.version.Run(ctx, b.changeClusterVersion) })
-	b.countProducers()
+	b.limits = &clientLimits{server: server, memory: b.memory, state: b.stateMemory, logs: b.logs, handlers: b.handlers, log: b.log}
 	b.parts.start("request server", server.Run)
-	b.limits = &clientLimits{listsPercent: int64(b.cfg.ClientListsCPUPercent), server: server, memory: b.memory, logs: b.logs, partitions: b.handlers.PartitionUsage, log: b.log}
 	b.parts.start("limits of clients", b.limits.watch)
 	b.parts.start("transaction coordinator", b.txns.Run)
 	b.parts.start("group coordinator", b.groups.Run)        // ends before the server, so that waiting joins are answered and requests drain

@@ -4,6 +4,7 @@ import (
 	"os"
 	"syscall"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -50,15 +51,18 @@ func openFiles() int {
 }
 
 // fileLimits returns the limits on open files: the one for logs, and the reserve for connections and etcd.
-func fileLimits(logs *commitlog.Manager) []clientLimit {
-	const setting = "the limit of open files (ulimit -n, LimitNOFILE=)"
+func fileLimits(logs *commitlog.Manager) []klammapi.Limit {
+	const remedy = "Raise the limit of open files (ulimit -n, LimitNOFILE=)."
 	limit := openFilesLimit()
 	if limit == 0 {
 		return nil
 	}
 	files, all := logs.OpenFiles(), openFiles()
-	return []clientLimit{
-		{setting + ", of which log files may use a part", "the broker closes log files and opens them again, which slows producers and consumers", files.Reached, int64(files.Open), int64(files.Max)},
-		{setting, "connections may be refused", all > limit-limit/filesReserve, int64(all), int64(limit)},
-	}
+	return []klammapi.Limit{{
+		Name: "the open files for logs", Used: int64(files.Open), Max: int64(files.Max), Reached: files.Reached, Remedy: remedy,
+		Effect: "the broker closes log files and opens them again, which slows producers and consumers",
+	}, {
+		Name: "the open files of the process", Used: int64(all), Max: int64(limit), Reached: all > limit-limit/filesReserve, Remedy: remedy,
+		Effect: "connections may be refused",
+	}}
 }

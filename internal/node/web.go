@@ -159,6 +159,7 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.FetchSessions(b.handlers.FetchSessions),
 		metrics.Network(b.server, b.memory),
+		metrics.Limits(b.limits.now, b.stateMemory, func() int64 { return b.handlers.ChangeUsage().Delays }),
 		metrics.PartitionLimit(func() (int, int) { u := b.handlers.PartitionUsage(); return u.Used, u.Max }),
 		metrics.Software(b.server.ConnectionsBySoftware),
 		metrics.Requests(b.server, b.table),

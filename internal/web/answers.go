@@ -7,14 +7,12 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/klauspost/compress/gzip"
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
 	"klamm/internal/base/wait"
-	"klamm/internal/coord"
 	"klamm/internal/tools/console"
 )
 
@@ -39,7 +37,6 @@ func (a *answers) limited(turns *wait.Turns, build http.HandlerFunc) http.Handle
 		give := a.own.Take(ctx, client)
 		if give != nil {
 			defer give()
-			wait.Sleep(ctx, a.memory.Work().Delay(client))
 		}
 		if give == nil || !turns.Take(ctx, client) {
 			http.Error(rw, "the web address is busy with other requests: try again", http.StatusServiceUnavailable)
@@ -47,7 +44,6 @@ func (a *answers) limited(turns *wait.Turns, build http.HandlerFunc) http.Handle
 		}
 		out := &packedAnswer{ResponseWriter: rw, status: http.StatusOK, account: a.memory.Client(client)}
 		defer out.account.GiveAllAndClose()
-		out.spend = func(d time.Duration) { a.memory.Work().Charge(client, d) }
 		func() {
 			defer turns.Give()
 			out.fill(build, r)
@@ -86,7 +82,6 @@ type packedAnswer struct {
 	http.ResponseWriter
 	status  int
 	account *budget.Account
-	spend   func(time.Duration)
 	packer  *gzip.Writer
 	packed  bytes.Buffer
 }
@@ -94,7 +89,7 @@ type packedAnswer struct {
 func (p *packedAnswer) fill(build http.HandlerFunc, r *http.Request) {
 	p.packer = packers.Get().(*gzip.Writer)
 	p.packer.Reset(&p.packed)
-	build(p, r.WithContext(coord.WithReadMeter(r.Context(), p.spend)))
+	build(p, r)
 	_ = p.packer.Close() // a buffer takes everything
 	p.packer.Reset(nil)
 	packers.Put(p.packer)
@@ -108,13 +103,9 @@ func (p *packedAnswer) WriteHeader(status int) { p.status = status }
 // Write implements http.ResponseWriter.
 func (p *packedAnswer) Write(b []byte) (int, error) { return p.packer.Write(b) }
 
-// builtByteWork is the processor time to collect, encode and compress a byte of the data for a response.
-const builtByteWork = 10 * time.Nanosecond
-
 // countBuilt counts the data that a response is made from, until its handler returns.
 func countBuilt(rw http.ResponseWriter, bytes int) {
 	if p, ok := rw.(*packedAnswer); ok {
 		p.account.AddEstimate(int64(bytes))
-		p.spend(time.Duration(bytes) * builtByteWork)
 	}
 }

@@ -84,7 +84,7 @@ func TestSlowReadersKeepOnlyCountedMemory(t *testing.T) {
 		if got := askFrom("192.0.2.99", handle); !bytes.Equal(got.Body.Bytes(), body) || memory.Used() < readers<<20 {
 			t.Errorf("another client gets status %d, and %d bytes count", got.Code, memory.Used())
 		}
-		memory.SetMax(0)
+		memory.SetMax(0, 0)
 		if got := askFrom("192.0.2.99", handle); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "klamm.client.memory.max") {
 			t.Errorf("without memory, one more client gets status %d", got.Code)
 		}

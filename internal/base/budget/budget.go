@@ -1,157 +1,170 @@
-// Package budget limits the total memory of a broker's clients. Work limits their processor time.
+// Package budget limits the memory of a broker's clients. A Budget counts requests and responses, and a State counts
+// what outlives them.
 //
-// A Budget has one maximum. Each connection has an Account to reserve memory, and the accounts of a client form a
-// group. There are no fixed shares: an account may hold half as much as is free, and a group twice as much as is free.
-// So one connection may use a third of the budget, and one client two thirds, while the others are idle. The more is in
-// use, the less each may add. Network switches share their buffers between ports in this way (Choudhury and Hahne,
-// "Dynamic queue length thresholds for shared-memory packet switches").
-//
-// An account that holds little may get more until its group has eight times as much as is free. So the ordinary
-// connections of a client do not wait for its greedy ones, and many connections still leave room for other clients.
-// Every account may hold a few kilobytes while any memory is free.
+// Neither has shares: as long as there is room, one client may use it all. Only the last part is kept for clients that
+// use little, so that the largest user waits or is refused first.
 package budget
 
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// littleShare is the divisor of the budget that yields the memory that counts as little for an account, between
-	// littleMin and littleMax.
-	littleShare = 1024
-	littleMin   = 64 << 10
-	littleMax   = 1 << 20
-	// littleFactor is the multiple of the free memory up to which the accounts of a group may hold little.
-	littleFactor = 8
-	// least is the memory that an account may hold whatever its group has.
+	// Little is the memory of a connection with ordinary requests, such as heartbeats and commits.
+	Little = 64 << 10
+	// least is the memory that an account may hold whatever its client has.
 	least = 4 << 10
-
-	// strangerShare is the divisor of the free memory that yields the limit for all clients together that have not
-	// logged in.
-	strangerShare = 16
 )
 
 var (
 	// ErrFull is returned if a client has waited too long for memory.
 	ErrFull = errors.New("clients use all the memory that klamm.client.memory.max allows")
-	// ErrTooMuch is returned if a request needs more memory than a connection may have.
-	ErrTooMuch = errors.New("the request needs more memory than klamm.client.memory.max allows one connection")
+	// ErrTooMuch is returned if a request would not fit on an idle broker.
+	ErrTooMuch = errors.New("the request needs more memory than klamm.client.memory.max allows")
 )
 
 // Budget is a memory limit that accounts share. It is safe for concurrent use.
+//
+// Requests grow while they hold memory, so all of them could wait for each other. To prevent that, one connection at a
+// time may overdraw the budget. Small overdrafts, such as those of waiting fetches, do not keep the next one from it.
 type Budget struct {
-	max     atomic.Int64
-	used    atomic.Int64
-	waiting atomic.Int64
-	stalls  atomic.Int64
+	max       atomic.Int64
+	largest   atomic.Int64 // the most that one connection may hold
+	used      atomic.Int64
+	overdrawn atomic.Int64 // the part of used that is beyond the limit; changed under mu
+	waiting   atomic.Int64
+	stalls    atomic.Int64
 
-	strangers *group
-	sessions  group
-
-	state   atomic.Pointer[Budget] // used by Lend; nil until then
-	whole   *Budget                // the budget whose state this one counts; nil for that one
-	unowned atomic.Int64           // counted by keepers, and not part of used
-	ledger  Ledger
-	work    Work
+	strangers, sessions client
 
 	mu struct {
 		sync.Mutex
-		clients map[string]*group
-		freed   chan struct{} // closed when memory is returned while an account waits
+		clients map[string]*client
+		queue   []*waiter // the oldest first
 	}
 }
 
-// group is a client. Its accounts share a limit.
-type group struct {
+// client has the sum of the accounts of a principal or an address.
+type client struct {
 	name     string
 	used     atomic.Int64
 	accounts int // guarded by Budget.mu
 }
 
+type waiter struct {
+	account *Account
+	bytes   int64
+	held    int64 // by the same request
+	since   time.Time
+	granted chan struct{}
+}
+
 // New returns a budget of max bytes.
 func New(max int64) *Budget {
-	b := &Budget{strangers: &group{}}
-	b.max.Store(max)
-	b.mu.clients = map[string]*group{}
-	b.mu.freed = make(chan struct{})
+	b := &Budget{}
+	b.mu.clients = map[string]*client{}
+	b.SetMax(max, max)
 	return b
 }
 
 // Max returns the number of bytes that clients may use.
 func (b *Budget) Max() int64 { return b.max.Load() }
 
-// SetMax changes the maximum. It does not affect memory that is in use.
-func (b *Budget) SetMax(max int64) {
+// SetMax changes the maximum, and the most that one connection may hold. It does not affect memory that is in use.
+func (b *Budget) SetMax(max, largest int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.max.Store(max)
-	b.wake()
+	b.largest.Store(largest)
+	b.grantLocked()
 }
 
 // Used returns the number of bytes in use.
-func (b *Budget) Used() int64 { return b.used.Load() + b.unowned.Load() }
+func (b *Budget) Used() int64 { return b.used.Load() }
 
-// ForRequests returns the bytes that state and sessions leave for requests and pages. Work that must succeed while a
-// client has filled these takes its share of this number instead of Max.
-func (b *Budget) ForRequests() int64 {
-	most := b.Max()
-	return max(most-b.stateBudget().Used()-b.unownedForRequests(most)-b.sessions.used.Load(), little(most))
-}
+// ForRequests returns the bytes that sessions leave for requests and pages.
+func (b *Budget) ForRequests() int64 { return max(b.Max()-b.sessions.used.Load(), Little) }
 
 // Waiting returns the number of accounts that are waiting for memory.
-func (b *Budget) Waiting() int64 {
-	if state := b.state.Load(); state != nil {
-		return b.waiting.Load() + state.Waiting()
+func (b *Budget) Waiting() int64 { return b.waiting.Load() }
+
+// LongestWait returns the time for which the first of them has waited.
+func (b *Budget) LongestWait() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.mu.queue) == 0 {
+		return 0
 	}
-	return b.waiting.Load()
+	return time.Since(b.mu.queue[0].since)
 }
 
 // Stalls returns how often a client had to wait for memory or did not get it.
-func (b *Budget) Stalls() int64 {
-	if state := b.state.Load(); state != nil {
-		return b.stalls.Load() + state.Stalls()
+func (b *Budget) Stalls() int64 { return b.stalls.Load() }
+
+// LargestClient returns the name of the client that holds the most, or "".
+func (b *Budget) LargestClient() (name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	most := int64(0)
+	for _, c := range b.mu.clients {
+		if used := c.used.Load(); used > most {
+			name, most = c.name, used
+		}
 	}
-	return b.stalls.Load()
+	return name
 }
 
-// Account counts the memory of one connection. It is safe for concurrent use.
+// Account counts the memory of one connection or page. It is safe for concurrent use.
 type Account struct {
-	b     *Budget
-	group *group
-	used  atomic.Int64
-	lent  bool // created by Lend
+	b            *Budget
+	client       *client
+	mayOverdraw  bool
+	used         atomic.Int64
+	overdrawn    atomic.Int64 // changed under Budget.mu
+	waitingCalls atomic.Int32
 }
 
-// Stranger returns an account for a connection whose client has not logged in.
-func (b *Budget) Stranger() *Account { return &Account{b: b, group: b.strangers} }
+// Stranger returns an account for a connection whose client has not logged in. All of these share a sixteenth.
+func (b *Budget) Stranger() *Account { return &Account{b: b, client: &b.strangers} }
 
 // Sessions returns an account for sessions, which outlive their requests. The caller limits it, and never closes it.
-func (b *Budget) Sessions() *Account { return &Account{b: b, group: &b.sessions} }
+func (b *Budget) Sessions() *Account { return &Account{b: b, client: &b.sessions} }
 
-// Client returns an account for a connection of the named client. Close it when the connection is closed.
+// Connection returns an account for a connection of the named client. Close it when the connection is closed.
+func (b *Budget) Connection(name string) *Account {
+	a := b.Client(name)
+	a.mayOverdraw = true
+	return a
+}
+
+// Client returns an account for a page of the named client. Pages give up instead of overdrawing the budget, and their
+// sizes are only estimates, so one may hold a third of it. Close the account after the page.
 func (b *Budget) Client(name string) *Account {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g := b.mu.clients[name]
-	if g == nil {
-		g = &group{name: name}
-		b.mu.clients[name] = g
+	c := b.mu.clients[name]
+	if c == nil {
+		c = &client{name: name}
+		b.mu.clients[name] = c
 	}
-	g.accounts++
-	return &Account{b: b, group: g}
+	c.accounts++
+	return &Account{b: b, client: c}
 }
 
-// Close removes the account from its group. The memory that it still holds can be returned afterwards.
+// Close removes the account from its client. The memory that it still holds can be returned afterwards.
 func (a *Account) Close() {
-	if a.group == a.b.strangers {
+	if a.client == &a.b.strangers {
 		return
 	}
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
-	if a.group.accounts--; a.group.accounts == 0 {
-		delete(a.b.mu.clients, a.group.name)
+	if a.client.accounts--; a.client.accounts == 0 {
+		delete(a.b.mu.clients, a.client.name)
 	}
 }
 
@@ -164,10 +177,25 @@ func (a *Account) GiveAllAndClose() {
 // Used returns the number of bytes that the account holds.
 func (a *Account) Used() int64 { return a.used.Load() }
 
+// Waits reports whether the account waits for memory.
+func (a *Account) Waits() bool { return a.waitingCalls.Load() > 0 }
+
+// CanHold reports whether the account could have n bytes while all others are idle.
+func (a *Account) CanHold(n int64) bool {
+	switch most := a.b.Max(); {
+	case a.mayOverdraw:
+		return n <= a.b.largest.Load()
+	case a.client == &a.b.strangers:
+		return n <= max(most/16, least)
+	default:
+		return n <= max(most/3, Little)
+	}
+}
+
 // Add reserves n bytes even if there is no room, for memory that is already in use.
 func (a *Account) Add(n int64) {
 	a.b.used.Add(n)
-	a.group.used.Add(n)
+	a.client.used.Add(n)
 	a.used.Add(n)
 }
 
@@ -175,28 +203,24 @@ func (a *Account) Add(n int64) {
 // much memory free as the account holds.
 func (a *Account) AddEstimate(n int64) { a.Add(min(n, max(a.b.Max()-a.b.Used()-a.Used(), 0)/2)) }
 
-// Give returns n bytes.
+// Give returns n bytes. They pay back an overdraft first.
 func (a *Account) Give(n int64) {
-	a.used.Add(-n)
-	a.group.used.Add(-n)
-	a.b.used.Add(-n)
-	if a.b.waiting.Load() > 0 {
-		a.b.wake()
+	b := a.b
+	a.Add(-n)
+	if b.waiting.Load() == 0 && a.overdrawn.Load() == 0 {
+		return
 	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	paid := min(max(n, 0), a.overdrawn.Load())
+	a.overdrawn.Add(-paid)
+	b.overdrawn.Add(-paid)
+	b.grantLocked()
 }
 
-// Take reserves n bytes if the account may have them, and reports whether it did.
+// Take reserves n bytes if they are free, and reports whether it did. It checks before it adds, so concurrent calls may
+// exceed the maximum a little. In the other order, calls could fail because of memory that no client uses.
 func (a *Account) Take(n int64) bool {
-	if a.take(n) {
-		return true
-	}
-	a.b.stalls.Add(1)
-	return false
-}
-
-// take checks before it adds, so concurrent calls may exceed the maximum a little. In the other order, calls could fail
-// because of memory that no client uses.
-func (a *Account) take(n int64) bool {
 	if !a.fits(n) {
 		return false
 	}
@@ -204,131 +228,102 @@ func (a *Account) take(n int64) bool {
 	return true
 }
 
+// fits keeps the last eighth for small requests, and half of that for small clients.
 func (a *Account) fits(n int64) bool {
 	b := a.b
-	most := b.max.Load()
-	free := most - b.used.Load() - b.unownedForRequests(most) - n
-	own := a.used.Load() + n
+	most, total := b.Max(), b.used.Load()-b.overdrawn.Load()+n
+	own, isSmallClient := a.used.Load()+n, a.client.used.Load()+n <= most/16
 	switch {
-	case free < 0:
+	case total > most || !a.CanHold(own):
 		return false
-	case a.group == b.strangers:
-		return own <= least || a.group.used.Load()+n <= free/strangerShare
+	case own <= least || isSmallClient:
+		return true
+	case a.client == &b.strangers:
+		return false
 	}
-	all := a.group.used.Load() + n
-	if a.lent { // a client may have any number of such accounts
-		return b.fitsState(n, all)
-	}
-	return own <= least || own <= little(most) && all/littleFactor <= free || own <= free/2 && all <= 2*free
+	return total <= most-most/8 || own <= Little && total <= most-most/16
 }
 
-// little returns the memory that counts as little for an account.
-func little(most int64) int64 { return min(max(most/littleShare, littleMin), littleMax) }
-
-// Wait reserves n bytes, and waits until the account may have them. It returns ErrFull after the timeout, and the
-// context's error if that ends first. It returns ErrTooMuch at once if the account could not have n bytes even while
-// all others are idle.
+// Wait reserves n bytes, and waits until the account may have them. It returns ErrFull after the timeout, which may be
+// 0, and the context's error if that ends first. It returns ErrTooMuch at once if n bytes can never fit.
 func (a *Account) Wait(ctx context.Context, n int64, timeout time.Duration) error {
 	return a.WaitBeside(ctx, n, 0, timeout)
 }
 
-// WaitBeside is like Wait, for a caller that keeps held bytes of the account while it waits. It returns ErrTooMuch at
-// once if the account could never have both.
+// WaitBeside is like Wait, for a request that holds some bytes of the account already. It only overdraws the budget
+// when the other requests of its connection have ended, and their responses were read.
 func (a *Account) WaitBeside(ctx context.Context, n, held int64, timeout time.Duration) error {
-	if a.take(n) {
+	if a.Take(n) {
 		return nil
 	}
-	a.b.stalls.Add(1)
+	b := a.b
+	b.stalls.Add(1)
 	if !a.CanHold(held + n) {
 		return ErrTooMuch
 	}
-	a.b.waiting.Add(1)
-	defer a.b.waiting.Add(-1)
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	for {
-		freed := a.b.freed()
-		if a.take(n) {
-			return nil
-		}
+	w := &waiter{account: a, bytes: n, held: held, since: time.Now(), granted: make(chan struct{})}
+	a.waitingCalls.Add(1)
+	defer a.waitingCalls.Add(-1)
+	b.mu.Lock()
+	b.mu.queue = append(b.mu.queue, w)
+	b.waiting.Add(1)
+	b.grantLocked()
+	b.mu.Unlock()
+	err := ErrFull
+	if timeout > 0 {
+		timer := time.NewTimer(timeout)
+		defer timer.Stop()
 		select {
-		case <-freed:
+		case <-w.granted:
+			return nil
 		case <-timer.C:
-			return ErrFull
 		case <-ctx.Done():
-			return ctx.Err()
+			err = ctx.Err()
 		}
 	}
-}
-
-// CanHold reports whether the account could have n bytes while all others are idle.
-func (a *Account) CanHold(n int64) bool {
-	most := a.b.max.Load()
-	if a.group == a.b.strangers {
-		return n <= max(most/(strangerShare+1), least)
-	}
-	return n <= max(most/3, little(most))
-}
-
-func (b *Budget) freed() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.mu.freed
-}
-
-func (b *Budget) wake() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	close(b.mu.freed)
-	b.mu.freed = make(chan struct{})
-}
-
-// stateShare is the divisor of the budget that yields the limit for state that outlives its connection.
-const stateShare = 2
-
-// Lend reserves n bytes for state that the broker keeps for a client, such as a member of a group. It releases them
-// after keep. If isKept is not nil, Lend calls it then, and keeps the reservation for another such time if the answer
-// is true. It waits like Wait. All such state may use half of the budget, so that requests still get memory when that
-// is exhausted. One client may use two thirds of what the keepers leave of that half.
-func (b *Budget) Lend(ctx context.Context, client string, n int64, keep time.Duration, isKept func(answer func(bool)), timeout time.Duration) error {
-	a := b.stateBudget().Client(client)
-	a.lent = true
-	if err := a.Wait(ctx, n, timeout); err != nil {
-		a.Close()
-		return err
-	}
-	b.used.Add(n)
-	release := func() {
-		a.Give(n)
-		a.Close()
-		b.used.Add(-n)
-		if b.waiting.Load() > 0 {
-			b.wake()
-		}
-	}
-	if isKept == nil {
-		time.AfterFunc(keep, release)
+	at := slices.Index(b.mu.queue, w)
+	if at < 0 {
 		return nil
 	}
-	var check func()
-	check = func() {
-		isKept(func(still bool) {
-			if still {
-				time.AfterFunc(keep, check)
-			} else {
-				release()
-			}
-		})
-	}
-	time.AfterFunc(keep, check)
-	return nil
+	b.mu.queue = slices.Delete(b.mu.queue, at, at+1)
+	b.waiting.Add(-1)
+	return err
 }
 
-func (b *Budget) stateBudget() *Budget {
-	if b.state.Load() == nil {
-		state := New(b.max.Load() / stateShare)
-		state.whole = b
-		b.state.CompareAndSwap(nil, state)
+// grantLocked serves the waiters that fit, in their order, and then those that may overdraw the budget.
+func (b *Budget) grantLocked() {
+	b.mu.queue = slices.DeleteFunc(b.mu.queue, func(w *waiter) bool {
+		if !w.account.Take(w.bytes) {
+			return false
+		}
+		close(w.granted)
+		return true
+	})
+	for at := b.nextOverdraftLocked(); at >= 0; at = b.nextOverdraftLocked() {
+		w := b.mu.queue[at]
+		b.mu.queue = slices.Delete(b.mu.queue, at, at+1)
+		w.account.overdrawn.Add(w.bytes)
+		b.overdrawn.Add(w.bytes)
+		w.account.Add(w.bytes)
+		close(w.granted)
 	}
-	return b.state.Load()
+	b.waiting.Store(int64(len(b.mu.queue)))
+}
+
+// nextOverdraftLocked returns the oldest waiter of the smallest client that may overdraw the budget, or -1. The account
+// that did so last can always continue, because the overdrafts of the others have not grown since.
+func (b *Budget) nextOverdraftLocked() int {
+	next, smallest := -1, int64(0)
+	for i, w := range b.mu.queue {
+		a := w.account
+		if !a.mayOverdraw || b.overdrawn.Load()-a.overdrawn.Load() > b.Max()/32 || a.Used()-w.held > least {
+			continue
+		}
+		if used := a.client.used.Load(); next < 0 || used < smallest {
+			next, smallest = i, used
+		}
+	}
+	return next
 }

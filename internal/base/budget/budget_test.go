@@ -3,7 +3,6 @@ package budget
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,43 +17,70 @@ func takeAll(a *Account, step int64) (taken int64) {
 	return taken
 }
 
-func TestOneConnectionLeavesRoomForTheOthers(t *testing.T) {
-	b := New(300 * mib)
-	greedy := b.Client("User:greedy")
-	if got := takeAll(greedy, mib); got != 100*mib {
-		t.Errorf("one connection took %d MiB of 300, want a third", got/mib)
+func TestOneConnectionMayUseAllButTheReserve(t *testing.T) {
+	b := New(320 * mib)
+	if got := takeAll(b.Connection("User:greedy"), mib); got != 280*mib {
+		t.Errorf("one connection took %d MiB of 320, want seven eighths", got/mib)
 	}
-	for range 1000 {
-		takeAll(b.Client("User:greedy"), mib)
+	if got := takeAll(b.Connection("User:other"), mib); got != 20*mib {
+		t.Errorf("another client took %d MiB, want a sixteenth", got/mib)
 	}
-	if got := greedy.group.used.Load(); got > 201*mib+1000*little(300*mib) {
-		t.Errorf("one client took %d MiB of 300 with 1,000 connections, want two thirds and a little each", got/mib)
-	}
-	if b.Used() > b.Max() {
-		t.Errorf("%d bytes are used, more than %d", b.Used(), b.Max())
-	}
+}
+
+func TestOneConnectionAtATimeMayOverdrawTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(320 * mib)
+		first, second, small := b.Connection("a"), b.Connection("a"), b.Connection("b")
+		first.Add(140 * mib)
+		second.Add(140 * mib)
+		for range 2 {
+			if err := first.WaitBeside(t.Context(), 50*mib, first.Used(), 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !small.Take(mib) {
+			t.Error("the overdraft has used up the reserve")
+		}
+		order := make(chan *Account, 2)
+		for _, a := range []*Account{second, small} {
+			go func() {
+				_ = a.WaitBeside(t.Context(), 50*mib, a.Used(), time.Hour)
+				order <- a
+			}()
+			synctest.Wait()
+		}
+		if b.Waiting() != 2 {
+			t.Errorf("%d wait, want 2", b.Waiting())
+		}
+		first.Give(100 * mib)
+		if synctest.Wait(); len(order) != 1 || <-order != small {
+			t.Error("the smaller client is not the only next one")
+		}
+		small.Give(small.Used())
+		<-order
+	})
 }
 
 func TestAClientBesideAGreedyOneGetsSmallAmounts(t *testing.T) {
 	b := New(300 * mib)
 	for range 50 {
-		takeAll(b.Client("User:greedy"), mib)
+		takeAll(b.Connection("User:greedy"), mib)
 	}
 	if !b.Client("User:other").Take(64 << 10) {
 		t.Error("a small request was refused beside 50 greedy connections")
 	}
-	if !b.Client("User:greedy").Take(64 << 10) {
+	if !b.Connection("User:greedy").Take(64 << 10) {
 		t.Error("a small request of another connection of the greedy client was refused")
 	}
 }
 
 func TestStrangersShareASmallPart(t *testing.T) {
-	b := New(170 * mib)
+	b := New(160 * mib)
 	for range 1000 {
 		takeAll(b.Stranger(), 64<<10)
 	}
 	if got := b.Used(); got > 10*mib {
-		t.Errorf("clients that have not logged in took %d MiB of 170, want a seventeenth", got/mib)
+		t.Errorf("clients that have not logged in took %d MiB of 160, want a sixteenth", got/mib)
 	}
 	if !b.Stranger().Take(1 << 10) {
 		t.Error("a client cannot send the few bytes of a log-in beside others")
@@ -133,57 +159,12 @@ func BenchmarkTakeAndGive(b *testing.B) {
 	})
 }
 
-func TestStateLeavesHalfOfTheBudgetToRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := New(120 * mib)
-		lend := func(client string) (n int) {
-			for b.Lend(t.Context(), client, mib, time.Hour, nil, time.Millisecond) == nil {
-				n++
-			}
-			return n
-		}
-		if greedy, other := lend("greedy"), lend("other"); greedy != 40 || other < 10 {
-			t.Errorf("one client has %d MiB of state and another %d, of 60", greedy, other)
-		}
-		a := b.Client("third")
-		if !a.Take(15 * mib) {
-			t.Error("no memory for a request beside state")
-		}
-		a.Give(15 * mib)
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
-		if b.Used() != 0 || len(b.state.Load().mu.clients) != 0 {
-			t.Errorf("%d bytes are used after the state has gone", b.Used())
-		}
-	})
-}
-
-func TestStateCountsForAsLongAsItIsKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, checks := New(100<<20), new(atomic.Int32)
-		isKept := func(answer func(bool)) {
-			answer(checks.Add(1) < 3)
-		}
-		if err := b.Lend(t.Context(), "c", 5, time.Minute, isKept, 0); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(3*time.Minute - time.Second)
-		if b.Used() != 5 || checks.Load() != 2 {
-			t.Errorf("%d bytes are used after %d checks", b.Used(), checks.Load())
-		}
-		time.Sleep(2 * time.Second)
-		if b.Used() != 0 || checks.Load() != 3 {
-			t.Errorf("%d bytes are used after the last of %d checks", b.Used(), checks.Load())
-		}
-	})
-}
-
 // A client can open many connections, and begin a request of a few hundred kilobytes on each.
 func TestManySmallRequestsOfOneClientLeaveRoomForOthers(t *testing.T) {
 	const most = 1024 * mib
 	b := New(most)
-	for range most / (64 << 10) { // the default of max.connections
-		a := b.Client("User:greedy")
+	for range 10_000 {
+		a := b.Connection("User:greedy")
 		for n := int64(mib); n >= 1<<10; n /= 2 {
 			a.Take(n)
 		}

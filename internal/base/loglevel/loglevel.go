@@ -66,7 +66,7 @@ func nameOf(level slog.Level) string {
 // Levels holds the loggers of one broker. It is safe for concurrent use.
 type Levels struct {
 	to      slog.Handler
-	floods  *floods
+	floods  *Limiter[string]
 	root    slog.LevelVar
 	loggers []*logger // by name, root included
 }
@@ -88,7 +88,7 @@ func (l *logger) Level() slog.Level {
 
 // New returns loggers that write to a handler. Levels below that of the handler have no effect.
 func New(to slog.Handler, root slog.Level) *Levels {
-	l := &Levels{to: to, floods: newFloods()}
+	l := &Levels{to: to, floods: &Limiter[string]{Burst: linesAtOnce, Every: time.Second / linesPerSecond}}
 	l.root.Set(root)
 	for _, name := range []string{Root, Authorizer, Controller, StateChange} {
 		l.loggers = append(l.loggers, &logger{name: name, root: &l.root})
@@ -139,11 +139,18 @@ func (l *Levels) Set(name string, level slog.Level) {
 // exist.
 func (l *Levels) Unset(name string) { l.find(name).own.Store(nil) }
 
+// Some lines report the work of clients, such as the changes of a group. So the number of lines with the same message is
+// limited. Lines below the level INFO are not limited: somebody asked for them.
+const (
+	linesAtOnce    = 1000
+	linesPerSecond = 10 // after that
+)
+
 // handler drops lines below the level of its logger.
 type handler struct {
 	slog.Handler
 	at     slog.Leveler
-	floods *floods
+	floods *Limiter[string]
 }
 
 // Enabled implements slog.Handler.
@@ -154,13 +161,13 @@ func (h handler) Enabled(ctx context.Context, level slog.Level) bool {
 // Handle implements slog.Handler.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelInfo {
-		suppressed, ok := h.floods.take(r.Message, time.Now())
+		suppressed, ok := h.floods.Allow(r.Message, time.Now())
 		if !ok {
 			return nil
 		}
-		if suppressed > 0 {
+		if suppressed != nil {
 			r = r.Clone()
-			r.AddAttrs(slog.Int("suppressed", suppressed))
+			r.Add(suppressed...)
 		}
 	}
 	return h.Handler.Handle(ctx, clipAll(r))

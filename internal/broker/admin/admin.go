@@ -49,7 +49,7 @@ type Options struct {
 	Held        func() (unknown, earlier []string) // see settings.Follower.Held
 	Connections func() []*wire.Conn
 	Writers     func(topic string) []klammapi.Writer
-	Limits      func() []string // describes the limits for clients that are reached
+	Limits      func() []klammapi.Limit
 }
 
 // Coordination describes the coordination store.

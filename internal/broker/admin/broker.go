@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,6 +66,7 @@ func (s *Server) ownStatus() klammapi.BrokerStatus {
 	status.Throttle, status.Runs, status.Started = klammapi.Bytes(s.Throttle()), "klamm "+release, s.Broker.Started
 	status.In, status.Out = s.History.Rates()
 	status.Store = s.Coordination.Status()
+	status.Limits = slices.DeleteFunc(s.Limits(), func(l klammapi.Limit) bool { return !l.IsNear() })
 	return status
 }
 

@@ -70,6 +70,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		status.Store = klammapi.StoreStatus{}
 	}
 	own.SetStatus(status)
+	if !in.files {
+		own.Limits = nil // they name other clients
+	}
 	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.trashRules(), Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
 	// Every broker reports that it has lost the store. The rest about the cluster is reported once.
 	if standing := x.standing(); in.whole || standing.CutOff() || standing.NotReady != "" {

@@ -30,7 +30,9 @@ func (s *Server) Health() Health {
 		return h
 	}
 	for _, limit := range s.Limits() {
-		h.Notes = append(h.Notes, Note{Text: "limit reached: " + limit})
+		if limit.Reached {
+			h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("limit reached: %s (%s)", limit.Effect, limit.Name)})
+		}
 	}
 	if n := s.Leftovers.Kept(); n > 0 {
 		h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("%d logs are kept although the coordination store does not assign them to this broker: see its log and %s", n, lifecycle.RestoreHelp)})

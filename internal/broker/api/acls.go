@@ -53,7 +53,7 @@ func (h *Handlers) handleDescribeACLs(_ context.Context, r *wire.Request) {
 		r.Respond(resp, 0)
 		return
 	}
-	if rules, text := h.d.Authorizer.Measure(f); !r.AwaitMemory(rules*describedRuleBytes + text) {
+	if rules, text := h.d.Authorizer.Measure(f); !r.Work().Await(rules*describedRuleBytes + text) {
 		return
 	}
 	for _, b := range h.d.Authorizer.Find(f) {

@@ -24,10 +24,10 @@ import (
 //	v2  PRODUCER_FENCED
 //	v3  flexible
 //	v5  TRANSACTION_ABORTABLE for partitions that are not in the transaction; INVALID_TXN_STATE before
-func (h *Handlers) handleAddPartitionsToTxn(ctx context.Context, r *wire.Request) {
+func (h *Handlers) handleAddPartitionsToTxn(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version < 4 {
-		h.addClientPartitions(ctx, r, req)
+		h.addClientPartitions(r, req)
 		return
 	}
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
@@ -101,7 +101,7 @@ func (h *Handlers) unknownPartitions(parts []txn.Partition) (codes []cluster.Err
 }
 
 // addClientPartitions serves v0-3.
-func (h *Handlers) addClientPartitions(ctx context.Context, r *wire.Request, req *kmsg.AddPartitionsToTxnRequest) {
+func (h *Handlers) addClientPartitions(r *wire.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	var parts []txn.Partition
 	var codes []cluster.ErrorCode // parallel to parts
 	mayWrite := h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID)
@@ -142,12 +142,6 @@ func (h *Handlers) addClientPartitions(ctx context.Context, r *wire.Request, req
 	}
 	if isRefused {
 		answer(cluster.OperationNotAttempted)
-		return
-	}
-	if code, isClosed := h.awaitOpenPartitions(ctx, r, req.TransactionalID, parts); isClosed {
-		return
-	} else if code != cluster.None {
-		answer(code)
 		return
 	}
 	h.d.TxnCoordinator.Ask(r.Conn.Client(), txn.AddPartitions{ID: req.TransactionalID, Conn: r.Conn.ID(), ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Partitions: parts},

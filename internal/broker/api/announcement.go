@@ -13,17 +13,9 @@ import (
 // than the request timeout of every known client, and longer than a start usually takes.
 const announcementWait = 5 * time.Second
 
-// asksThisBroker are the requests that need only this broker's own state or the coordination store.
-var asksThisBroker = map[kmsg.Key]bool{
-	kmsg.DescribeConfigs: true, kmsg.AlterConfigs: true, kmsg.IncrementalAlterConfigs: true, kmsg.DescribeLogDirs: true, kmsg.AlterReplicaLogDirs: true,
-	kmsg.DescribeACLs: true, kmsg.CreateACLs: true, kmsg.DeleteACLs: true, kmsg.DescribeClientQuotas: true, kmsg.AlterClientQuotas: true,
-	kmsg.DescribeUserSCRAMCredentials: true, kmsg.AlterUserSCRAMCredentials: true, kmsg.CreateDelegationToken: true, kmsg.RenewDelegationToken: true,
-	kmsg.ExpireDelegationToken: true, kmsg.DescribeDelegationToken: true,
-}
-
 // needsAnnouncement reports whether the answer depends on the controller's UpdateMetadata. Controllers and followers do
 // not wait, because their requests bring the broker up to date.
-func needsAnnouncement(r *wire.Request) bool {
+func (a *servedAPI) needsAnnouncement(r *wire.Request) bool {
 	switch req := r.Msg.(type) {
 	case *kmsg.FetchRequest:
 		return req.ReplicaID < 0 && req.ReplicaState.ID < 0 || !r.Conn.InterBroker()
@@ -31,21 +23,17 @@ func needsAnnouncement(r *wire.Request) bool {
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
-	case *kmsg.LeaderAndISRRequest, *kmsg.StopReplicaRequest, *kmsg.UpdateMetadataRequest, *kmsg.AlterPartitionRequest,
-		*kmsg.AllocateProducerIDsRequest, *kmsg.ControlledShutdownRequest:
-		return false
 	}
-	return !asksThisBroker[kmsg.Key(r.Key)]
+	return !a.has(local)
 }
 
 // awaitAnnouncement waits on the connection's reader, so later requests of the connection stay in the network. If it
 // returns false, it has closed the connection, and the client tries this or another broker.
 func (h *Handlers) awaitAnnouncement(ctx context.Context, r *wire.Request) bool {
-	defer r.PauseTurn()()
+	defer r.Work().Pause()()
 	if !h.d.Gate.Wait(ctx, announcementWait) {
 		r.Close("this broker has no metadata from a controller yet; /readyz has the reason", nil)
 		return false
 	}
-	r.Working() // the client is not charged for the wait
 	return true
 }

@@ -41,36 +41,8 @@ type changeItem struct {
 // that lists the changes once the answer is known.
 type describeChange func(h *Handlers, r *wire.Request) func(answer wire.Response) []changeItem
 
-// changeRequests returns the reported requests.
-func changeRequests() map[kmsg.Key]describeChange {
-	return map[kmsg.Key]describeChange{
-		kmsg.CreateTopics:              topicsCreated,
-		kmsg.DeleteTopics:              topicsDeleted,
-		kmsg.CreatePartitions:          partitionsCreated,
-		kmsg.DeleteRecords:             recordsDeleted,
-		kmsg.AlterConfigs:              configsReplaced,
-		kmsg.IncrementalAlterConfigs:   configsAltered,
-		kmsg.CreateACLs:                rulesCreated,
-		kmsg.DeleteACLs:                rulesDeleted,
-		kmsg.AlterClientQuotas:         quotasAltered,
-		kmsg.AlterUserSCRAMCredentials: usersAltered,
-		kmsg.DeleteGroups:              groupsDeleted,
-		kmsg.OffsetCommit:              offsetsMoved,
-		kmsg.AlterPartitionAssignments: partitionsMoved,
-		kmsg.ElectLeaders:              leadersElected,
-		kmsg.OffsetDelete:              offsetsDeleted,
-		kmsg.AlterReplicaLogDirs:       replicasMoved,
-		kmsg.WriteTxnMarkers:           transactionsEnded,
-		kmsg.InitProducerID:            producerFenced,
-		kmsg.CreateDelegationToken:     tokenCreated,
-		kmsg.RenewDelegationToken:      tokenRenewed,
-		kmsg.ExpireDelegationToken:     tokenExpired,
-	}
-}
-
 // audited returns a handler that also reports the changes of its requests.
-func (h *Handlers) audited(key kmsg.Key, handle func(context.Context, *wire.Request)) func(context.Context, *wire.Request) {
-	describe := changeRequests()[key]
+func (h *Handlers) audited(describe describeChange, handle handler) handler {
 	if h.d.Audit == nil || describe == nil {
 		return handle
 	}
@@ -496,7 +468,7 @@ func (h *Handlers) quotasBefore(r *wire.Request, req *kmsg.AlterClientQuotasRequ
 			before[owner] = map[string]float64{}
 		}
 	}
-	ctx, cancel := formerStateContext(r)
+	ctx, cancel := formerStateContext()
 	defer cancel()
 	found, e := h.settings.QuotasOf(ctx, slices.Collect(maps.Keys(before)))
 	if e.Failed() {

@@ -20,9 +20,9 @@ import (
 // formerStateTimeout limits the wait for former settings and quotas. Without them, a change has no undo.
 const formerStateTimeout = 2 * time.Second
 
-// formerStateContext returns the context for the audit's reads. The client pays for them as for those of the handler.
-func formerStateContext(r *wire.Request) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(coord.WithReadMeter(context.Background(), r.Spend), formerStateTimeout)
+// formerStateContext returns the context for the audit's reads.
+func formerStateContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), formerStateTimeout)
 }
 
 // formerSettings has the settings of topics before a request, by name. Topics with unknown settings are missing.
@@ -39,7 +39,7 @@ func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (
 	if len(names) == 0 {
 		return nil
 	}
-	ctx, cancel := formerStateContext(r)
+	ctx, cancel := formerStateContext()
 	defer cancel()
 	found, _ := topics.Read(ctx, h.d.Store, names) // the changes are then reported without their undo
 	before := formerSettings{}
@@ -63,7 +63,7 @@ func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluste
 	if len(ids) == 0 {
 		return nil
 	}
-	ctx, cancel := formerStateContext(r)
+	ctx, cancel := formerStateContext()
 	defer cancel()
 	if err := reads.Do(ctx, h.d.Store); err != nil {
 		return nil

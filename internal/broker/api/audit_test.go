@@ -2,10 +2,8 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,8 +16,8 @@ func audited(b *testBroker) *[]klammapi.Change {
 	told := &[]klammapi.Change{}
 	b.h.d.Audit = func(c klammapi.Change) { *told = append(*told, c) }
 	for _, a := range b.h.apis() {
-		if changeRequests()[a.key] != nil {
-			b.h.serve[a.key.Int16()] = b.h.handlerOf(a)
+		if a.describe != nil {
+			b.h.add(a)
 		}
 	}
 	return told
@@ -81,7 +79,7 @@ func TestAnUndoRestoresTheValueOfTheRequestBefore(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
 		told, arrived := audited(b), make(chan struct{})
 		// The first request holds back the others until all have arrived.
-		b.h.serve[kmsg.DescribeClientQuotas.Int16()] = b.h.inOrder(func(ctx context.Context, r *wire.Request) {
+		b.h.served[kmsg.DescribeClientQuotas].handle = b.h.onWorker(func(ctx context.Context, r *wire.Request) {
 			<-arrived
 			b.h.handleDescribeClientQuotas(ctx, r)
 		})
@@ -102,9 +100,9 @@ func TestRepeatedEntriesAreAuditedOnce(t *testing.T) {
 	inGroupBubble(t, func(b *testBroker) {
 		items := -1
 		count := func(key kmsg.Key) {
-			handle := b.h.serve[key.Int16()]
-			b.h.serve[key.Int16()] = func(ctx context.Context, r *wire.Request) {
-				list := changeRequests()[key](b.h, r)
+			handle := b.h.served[key].handle
+			b.h.served[key].handle = func(ctx context.Context, r *wire.Request) {
+				list := b.h.served[key].describe(b.h, r)
 				r.OnAnswer = func(answer wire.Response) { items = len(list(answer)) }
 				handle(ctx, r)
 			}
@@ -150,27 +148,4 @@ func TestChangesOfProtectionAndTrashRetentionAreRecorded(t *testing.T) {
 			"delete topic t",
 		}, whats(told))
 	})
-}
-
-// The request is refused before its handler reads anything, so only the audit reads the store.
-func TestReadsForTheAuditAreChargedToTheClient(t *testing.T) {
-	req := &kmsg.IncrementalAlterConfigsRequest{}
-	for i := range 10 {
-		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: fmt.Sprint("unknown-", i/2)})
-	}
-	for _, audits := range []bool{false, true} {
-		inBubble(t, nil, func(b *testBroker) {
-			if audits {
-				audited(b)
-			}
-			b.memory.Work().SetShare(0.002)
-			began := time.Now()
-			for range 200 {
-				b.memory.Work().NoteActive("another client")
-				b.do(1, req)
-			}
-			same(t, audits, time.Since(began) > 0)
-		})
-	}
 }

@@ -3,13 +3,11 @@ package api
 import (
 	"context"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/base/clock"
+	"klamm/internal/base/loglevel"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
@@ -76,7 +74,6 @@ func (h *Handlers) betweenBrokers(handle func(ctx context.Context, r *wire.Reque
 			handle(ctx, r)
 			return
 		}
-		r.SpendAsClient()
 		r.Respond(refusedBetweenBrokers(r.Msg), 0)
 	}
 }
@@ -104,53 +101,22 @@ func refusedBetweenBrokers(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// denialLog logs refusals at a limited rate, because a client without permission often retries in a loop.
-type denialLog struct {
-	log    *slog.Logger
-	budget logBudget
+// newRefusalLimiter limits the log lines about a client, because one without permission often retries in a loop.
+func newRefusalLimiter() *loglevel.Limiter[string] {
+	return &loglevel.Limiter[string]{Burst: denialsAtOnce, Every: time.Second}
 }
 
-const (
-	denialsPerSecond       = 10
-	deniedClientsPerSecond = 100
-)
+const denialsAtOnce = 10
+
+// denialLog logs refusals at a limited rate.
+type denialLog struct {
+	log   *slog.Logger
+	lines *loglevel.Limiter[string]
+}
 
 func (d *denialLog) note(r *wire.Request, op acl.Operation, t acl.ResourceType, name string) {
-	suppressed, write := d.budget.take(r.Conn.Client(), time.Now())
-	if !write {
-		return
+	if more, ok := d.lines.Allow(r.Conn.Client(), time.Now()); ok {
+		d.log.Info("access denied", append([]any{"principal", r.Conn.Principal(), "operation", op.String(), "remote", r.Conn.RemoteHost(),
+			"resource", t.String(), "name", name, "api", wire.APIName(r.Key)}, more...)...)
 	}
-	args := []any{"principal", r.Conn.Principal(), "operation", op.String(), "remote", r.Conn.RemoteHost(),
-		"resource", t.String(), "name", name, "api", wire.APIName(r.Key)}
-	if suppressed > 0 {
-		args = append(args, "suppressed", suppressed)
-	}
-	d.log.Info("access denied", args...)
-}
-
-// logBudget allows denialsPerSecond log lines each second, and then one for each further client. So the refusals of
-// one client do not hide those of another. It is safe for concurrent use.
-type logBudget struct {
-	mu struct {
-		sync.Mutex
-		second     int64 // by clock.NanosAt
-		suppressed int
-		clients    []string // of the lines of this second
-	}
-}
-
-// take reports whether a line may be logged now, and how many were suppressed since the last one.
-func (b *logBudget) take(client string, now time.Time) (suppressed int, write bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if second := clock.NanosAt(now) / int64(time.Second); b.mu.second != second {
-		b.mu.second, b.mu.clients = second, nil
-	}
-	suppressed = b.mu.suppressed
-	if n := len(b.mu.clients); n >= deniedClientsPerSecond || n >= denialsPerSecond && slices.Contains(b.mu.clients, client) {
-		b.mu.suppressed++
-		return suppressed, false
-	}
-	b.mu.suppressed, b.mu.clients = 0, append(b.mu.clients, client)
-	return suppressed, true
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -272,7 +271,7 @@ func TestNoServedRequestIsLeftOutOfAuthorization(t *testing.T) {
 			guarded[g.req.Key()] = true
 		}
 		for _, a := range b.h.apis() {
-			if key := a.key.Int16(); a.scope != wire.InterBrokerOnly && !guarded[key] && elsewhere[key] == "" {
+			if key := a.key.Int16(); a.scope() != wire.InterBrokerOnly && !guarded[key] && elsewhere[key] == "" {
 				t.Errorf("%s: which permission does it need?", a.key.Name())
 			}
 		}
@@ -494,19 +493,6 @@ func TestRulesAreJudgedOneByOne(t *testing.T) {
 			t.Errorf("left are %+v", left)
 		}
 	})
-}
-
-func TestTheRefusalsOfOneClientDoNotHideThoseOfAnother(t *testing.T) {
-	var b logBudget
-	now, lines := time.Now(), map[string]int{}
-	for _, client := range []string{"mallory", "alice"} {
-		for range 1000 {
-			if _, write := b.take(client, now); write {
-				lines[client]++
-			}
-		}
-	}
-	same(t, map[string]int{"mallory": denialsPerSecond, "alice": 1}, lines)
 }
 
 // A script with an unset variable sends such filters. Kafka 3.9.1 deletes nothing.

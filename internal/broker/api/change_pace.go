@@ -2,66 +2,124 @@ package api
 
 import (
 	"context"
+	"log/slog"
+	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"klamm/internal/base/loglevel"
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/wire"
-	"klamm/internal/security/acl"
 )
 
-// changePaces limit the writes of each client to the coordination store. Every broker depends on the store, and a
-// client needs no permission to renew its delegation token in a loop. For the costs, see coord.Metered.
-type changePaces struct {
-	clients        wire.Pace
-	administrators wire.Pace // clients with ALTER on the cluster
+const (
+	// A client may make changeBurst changes at once, and then one in each changeInterval. For the cost of a large
+	// change, see coord.Metered.
+	changeBurst    = 100_000
+	changeInterval = 5 * time.Millisecond
+	// changeDelayMax is well below the timeouts of clients.
+	changeDelayMax = 5 * time.Second
+	// pacedMax limits the number of remembered clients.
+	pacedMax = 4096
+)
+
+// changePace limits the writes of each client to the coordination store, which could otherwise fill its disk. A client
+// needs no permission to renew its delegation token in a loop. It is the only delay of clients besides their quotas.
+// It is safe for concurrent use.
+type changePace struct {
+	burst    int
+	interval time.Duration
+	log      *slog.Logger
+	lines    loglevel.Limiter[string]
+	delayed  atomic.Int64
+
+	mu     sync.Mutex
+	paidAt map[string]time.Time // by client: when its changes so far no longer count
 }
 
-func newChangePaces() *changePaces {
-	const what = "changes of topics, settings, rules, users and tokens"
-	return &changePaces{
-		clients:        wire.Pace{What: what, Burst: 10_000, PerSecond: 20},
-		administrators: wire.Pace{What: what, Burst: 100_000, PerSecond: 200},
+func newChangePace(log *slog.Logger) *changePace {
+	return &changePace{burst: changeBurst, interval: changeInterval, log: log,
+		lines: loglevel.Limiter[string]{Burst: 1, Every: 10 * time.Second}, paidAt: map[string]time.Time{}}
+}
+
+// owed returns the time until the changes of a client no longer count.
+func (p *changePace) owed(client string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(time.Until(p.paidAt[client]), 0)
+}
+
+// delaying returns a handler that waits first if the client has used up its burst.
+func (p *changePace) delaying(handle handler) handler {
+	return func(ctx context.Context, r *wire.Request) {
+		client := r.Conn.Client()
+		if delay := min(p.owed(client)-time.Duration(p.burst)*p.interval, changeDelayMax); delay > 0 {
+			p.delayed.Add(1)
+			if more, ok := p.lines.Allow(client, time.Now()); ok {
+				p.log.Warn("delaying requests of a client, because it changes topics, settings, rules, users or tokens very often. Check it for a loop",
+					append([]any{"client", client, "remote", r.Conn.RemoteHost()}, more...)...)
+			}
+			resume := r.Work().Pause()
+			wait.Sleep(ctx, delay)
+			resume()
+		}
+		handle(ctx, r)
 	}
 }
 
-func (h *Handlers) changePace(r *wire.Request) *wire.Pace {
-	if h.allowedQuietly(r, acl.Alter, acl.Cluster, acl.ClusterName) {
-		return &h.changes.administrators
+// charge counts n changes. If the client is further ahead than the longest delay, it counts nothing and returns false.
+// So the rate also holds for a client with many connections. The comparison ignores some earlier changes.
+func (p *changePace) charge(client string, n, ignored int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	owed := max(p.paidAt[client].Sub(now), 0)
+	if owed-time.Duration(p.burst+ignored)*p.interval > changeDelayMax {
+		return false
 	}
-	return &h.changes.clients
+	if len(p.paidAt) >= pacedMax {
+		maps.DeleteFunc(p.paidAt, func(_ string, at time.Time) bool { return at.Sub(now) < changeDelayMax })
+		if len(p.paidAt) >= pacedMax/2 {
+			clear(p.paidAt) // a client that continues is delayed again after one burst
+		}
+	}
+	p.paidAt[client] = now.Add(owed + time.Duration(n)*p.interval)
+	return true
 }
 
-// changeWork is the processor time that a write costs a client that is no administrator.
-const changeWork = 2 * time.Millisecond
-
-// metered returns a context whose reads and writes are charged to the client of a request.
-func (h *Handlers) metered(ctx context.Context, r *wire.Request) context.Context {
-	pace, client := h.changePace(r), r.Conn.Client()
-	ctx = coord.WithReadMeter(ctx, r.Spend)
+// metered returns a context whose writes are charged to a client.
+func (p *changePace) metered(ctx context.Context, client string) context.Context {
 	var charged atomic.Int64
 	return coord.WithMeter(ctx, func(cost int) bool {
 		// The charge for the assignment of a large topic must not be the reason that its write is refused.
-		if !pace.Charge(client, cost, min(int(charged.Load()), topics.AssignmentCostMax)) {
+		if !p.charge(client, cost, min(int(charged.Load()), topics.AssignmentCostMax)) {
 			return false
 		}
 		charged.Add(int64(cost))
-		if pace == &h.changes.clients {
-			r.Spend(changeWork)
-		}
 		return true
 	})
 }
 
-// mayChange reports whether a request for the workers can write to the store. klamm's own changes are few, so they are
-// only charged.
-func mayChange(r *wire.Request) bool {
-	switch kmsg.Key(r.Key) {
-	case kmsg.DescribeConfigs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.Key(wire.KeyOwn):
-		return false
+// ChangeUsage describes the client that has changed the store most often.
+type ChangeUsage struct {
+	Client    string
+	Used, Max int64 // changes of its burst
+	Delays    int64 // of all clients since the start
+}
+
+// ChangeUsage returns the state of the limit on changes.
+func (h *Handlers) ChangeUsage() ChangeUsage {
+	p := h.changes
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	u := ChangeUsage{Max: int64(p.burst), Delays: p.delayed.Load()}
+	for client, at := range p.paidAt {
+		if n := int64(time.Until(at) / p.interval); n > u.Used {
+			u.Client, u.Used = client, n
+		}
 	}
-	return true
+	return u
 }

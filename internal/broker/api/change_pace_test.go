@@ -16,7 +16,7 @@ import (
 func TestAClientThatMakesManyChangesWaitsAndIsThenRefused(t *testing.T) {
 	inBubble(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}, func(b *testBroker) {
 		b.grant(acl.All, acl.Topic, "*")
-		b.h.changes.clients.Burst, b.h.changes.clients.PerSecond = 10, 1
+		b.h.changes.burst, b.h.changes.interval = 10, time.Second
 		var all []kmsg.IncrementalAlterConfigsRequestResource
 		for i := range 20 {
 			b.topic(fmt.Sprint("t", i), []cluster.BrokerID{0})
@@ -39,9 +39,6 @@ func TestAClientThatMakesManyChangesWaitsAndIsThenRefused(t *testing.T) {
 			t.Error("an auto-creation passes the limit")
 		}
 
-		b.grant(acl.Alter, acl.Cluster, acl.ClusterName)
-		same(t, []string{"NONE"}, b.alter(1, all[0]))
-		b.revoke(acl.Alter)
 		time.Sleep(time.Minute) // advances synctest's clock
 		same(t, []string{"NONE"}, b.alter(1, all[0]))
 	})
@@ -49,7 +46,7 @@ func TestAClientThatMakesManyChangesWaitsAndIsThenRefused(t *testing.T) {
 
 func TestAClientAtItsRateCreatesALargeTopicAndReadsWithoutDelay(t *testing.T) {
 	inBubble(t, nil, func(b *testBroker) {
-		b.h.changes.administrators.Burst, b.h.changes.administrators.PerSecond = 0, 1
+		b.h.changes.burst, b.h.changes.interval = 0, time.Second
 		b.do(7, createRequest(0, newTopic("large", 1000, 1)))
 		if _, exists := b.inStore("large"); !exists {
 			t.Error("the topic was not created")

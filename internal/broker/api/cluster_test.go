@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -144,19 +143,6 @@ func TestProducerIDsAreUniqueAcrossBlocks(t *testing.T) {
 		}
 		if n := b.ctl.blocks.Load(); n != 3 {
 			t.Errorf("%d blocks were allocated", n)
-		}
-	})
-}
-
-func TestAClientThatTakesVeryManyProducerIDsIsDelayed(t *testing.T) {
-	inBubble(t, nil, func(b *testBroker) {
-		b.do(4, kmsg.NewPtrInitProducerIDRequest()) // fetches the first block
-		began := time.Now()
-		for range 4999 + 250 {
-			b.do(4, kmsg.NewPtrInitProducerIDRequest())
-		}
-		if took := time.Since(began); took != 100*time.Millisecond {
-			t.Errorf("250 ids beyond the burst took %v, want 100ms", took)
 		}
 	})
 }

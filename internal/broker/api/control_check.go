@@ -347,7 +347,6 @@ func (h *Handlers) confirmed(handle func(ctx context.Context, r *wire.Request)) 
 			handle(ctx, r)
 		case errors.As(err, &no):
 			h.refusedControl(r, no.reason)
-			r.SpendAsClient()
 			r.Respond(refusedControlRequest(r.Msg, no.code), 0)
 		default:
 			r.Close(storeSilent, err)
@@ -491,16 +490,13 @@ func dropStops(req *kmsg.StopReplicaRequest, drop func(topic string, partition i
 
 // refusedControl logs a control request that the store contradicts.
 func (h *Handlers) refusedControl(r *wire.Request, reason string) {
-	suppressed, write := h.controlLog.take(r.Conn.Client(), time.Now())
+	suppressed, write := h.controlLog.Allow(r.Conn.Client(), time.Now())
 	if !write {
 		return
 	}
 	args := []any{"api", wire.APIName(r.Key), "remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(),
 		"listener", r.Conn.Listener(), "client", r.ClientID, "reason", reason}
-	if suppressed > 0 {
-		args = append(args, "suppressed", suppressed)
-	}
-	h.d.Log.Warn("refused a request in the controller's name that contradicts the coordination store", args...)
+	h.d.Log.Warn("refused a request in the controller's name that contradicts the coordination store", append(args, suppressed...)...)
 }
 
 // refusedControlRequest returns an answer with one code for the whole request.

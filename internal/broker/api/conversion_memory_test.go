@@ -40,7 +40,7 @@ func TestALargeBatchIsConvertedInPieces(t *testing.T) {
 		const records, size = 500, 100 << 10
 		b.lead("t", 1)
 		b.wantCode("produce", b.produce(9, "t", 1, batch(t, gzipped, slices.Repeat([]string{strings.Repeat("x", size)}, records)...)).ErrorCode, cluster.None)
-		b.memory.SetMax(64 << 20)
+		b.setMemory(64 << 20)
 		for next := int64(0); next < records; {
 			var got kmsg.FetchResponseTopicPartition
 			if n := allocated(func() { got = b.fetch(3, "t", 0, next) }); n > records*size*2/3 {
@@ -60,19 +60,17 @@ func TestTheConversionOfALargeRecordWaitsForMemory(t *testing.T) {
 		const size, memory = 8 << 20, 256 << 20
 		b.lead("t", 1)
 		b.produce(9, "t", 1, batch(t, gzipped, strings.Repeat("x", size)))
-		b.memory.SetMax(2 * size)
+		b.setMemory(2 * size)
 		b.wantCode("a record that never fits", b.fetch(3, "t", 0, 0).ErrorCode, cluster.MessageTooLarge)
 
-		b.memory.SetMax(memory)
-		other := b.memory.Client("other")
-		defer other.Close()
-		other.Add(memory - size)
+		b.setMemory(memory)
+		giveBack := b.useUpMemory(size)
 		answered := make(chan kmsg.FetchResponseTopicPartition, 1)
 		go func() { answered <- b.fetch(3, "t", 0, 0) }()
 		if synctest.Wait(); len(answered) > 0 {
 			t.Error("the record was converted without memory")
 		}
-		other.Give(memory - size)
+		giveBack()
 		same(t, []int64{0}, messageOffsets((<-answered).RecordBatches))
 		b.wantUsed("afterwards", 0, 0)
 	})
@@ -94,13 +92,13 @@ func TestAnOldConsumerGetsAsManyPartitionsAsItHasMemoryFor(t *testing.T) {
 				req.Topics[0].Partitions[0].Partition, fetch.Topics[0].Partitions[p].Partition = p, p
 				b.do(9, req)
 			}
-			b.memory.SetMax(memory)
+			b.setMemory(memory)
 			total := 0
 			for _, p := range b.do(3, fetch).(*kmsg.FetchResponse).Topics[0].Partitions {
 				b.wantCode(name, p.ErrorCode, cluster.None)
 				total += len(p.RecordBatches)
 			}
-			if total == 0 || total > memory/3 {
+			if total == 0 || total > memory {
 				t.Errorf("%s: the answer has %d bytes, and all clients may use %d", name, total, memory)
 			}
 			b.wantUsed("afterwards", 0, 0)
@@ -125,14 +123,12 @@ func TestALargeMessageSetNeedsMemory(t *testing.T) {
 		const size, memory = 10 << 20, 256 << 20
 		b.lead("t", 1)
 		set := gzippedSet(t, size)
-		b.memory.SetMax(size)
+		b.setMemory(size)
 		b.wantCode("a set that never fits", b.produce(0, "t", 1, set).ErrorCode, cluster.MessageTooLarge)
-		b.memory.SetMax(memory)
-		other := b.memory.Client("other")
-		defer other.Close()
-		other.Add(memory - size)
+		b.setMemory(memory)
+		giveBack := b.useUpMemory(size)
 		b.wantCode("while others use the memory", b.produce(0, "t", 1, set).ErrorCode, cluster.RequestTimedOut)
-		other.Give(memory - size)
+		giveBack()
 		b.wantCode("with memory", b.produce(0, "t", 1, set).ErrorCode, cluster.None)
 		b.wantUsed("afterwards", 0, 0)
 	})

@@ -169,8 +169,8 @@ func (h *Handlers) createTopicsResponse(r *wire.Request, request *createTopics) 
 			t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		} else if req.Version >= 5 {
 			t.Configs = createdConfigs(h.d.Config.DescribeTopicWith(c.Name, c.Own, nil))
-			if !r.Take(len(t.Configs) * createdConfigBytes) {
-				t.ConfigErrorCode, t.Configs = int16(cluster.RequestTimedOut), []kmsg.CreateTopicsResponseTopicConfig{}
+			if code := take(r, len(t.Configs)*createdConfigBytes, cluster.RequestTimedOut); code != cluster.None {
+				t.ConfigErrorCode, t.Configs = int16(code), []kmsg.CreateTopicsResponseTopicConfig{}
 			}
 		}
 		resp.Topics = append(resp.Topics, t)

@@ -138,7 +138,7 @@ func (h *Handlers) handleDescribeTokens(_ context.Context, r *wire.Request) {
 		owners[o.PrincipalType+":"+o.PrincipalName] = true
 	}
 	tokens := h.d.Tokens.List(func(t *token.Token) bool { return h.seesToken(r, t, owners) })
-	if !r.AwaitMemory(tokensBytes(tokens)) {
+	if !r.Work().Await(tokensBytes(tokens)) {
 		return
 	}
 	for _, t := range tokens {

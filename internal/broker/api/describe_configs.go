@@ -36,6 +36,7 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 	if err != nil {
 		h.d.Log.Error("cannot read settings in the coordination store", "err", err)
 	}
+	full := cluster.None // the code for the rest, once the memory is used up
 	for _, res := range resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = res.ResourceType, res.ResourceName
@@ -57,26 +58,37 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 		default:
 			e = cluster.Errorf(cluster.InvalidRequest, "Unsupported resource type: %s", resourceTypeName(res.ResourceType))
 		}
-		if !r.Take(configsBytes(entries)) {
-			entries, e = nil, cluster.Errorf(cluster.RequestTimedOut, "The broker has no memory for the answer now.")
-		}
-		out.ErrorCode, out.ErrorMessage = int16(e.Code), &e.Message // Kafka: no text is empty here, not null
 		out.Configs = slices.Grow(out.Configs, len(entries))
 		for i := range entries {
 			out.Configs = append(out.Configs, describedConfig(req, &entries[i]))
 		}
+		if full == cluster.None {
+			full = take(r, configsBytes(out.Configs), cluster.RequestTimedOut)
+		}
+		if full != cluster.None && !e.Failed() {
+			out.Configs = []kmsg.DescribeConfigsResponseResourceConfig{}
+			e = cluster.Errorf(full, "The answer exceeds klamm.client.memory.max. Ask for fewer resources at once.")
+		}
+		out.ErrorCode, out.ErrorMessage = int16(e.Code), new(e.Message) // Kafka: no text is empty here, not null
 		resp.Resources = append(resp.Resources, out)
 	}
 	r.Respond(resp, 0)
 }
 
-// configEntryBytes is the approximate size of a setting with synonyms and documentation in the answer.
-const configEntryBytes = 1000
+// The memory of a setting and of a synonym in the answer, with the numbers of their encoding.
+const (
+	configEntryBytes = 130
+	synonymBytes     = 60
+)
 
-// configsBytes returns the approximate size of settings in the answer. A value is repeated as its first synonym.
-func configsBytes(entries []config.Entry) (n int) {
-	for i := range entries {
-		n += configEntryBytes + 2*len(text(entries[i].Value))
+// configsBytes returns the approximate memory of settings in the answer. Their texts are copied when it is encoded.
+func configsBytes(configs []kmsg.DescribeConfigsResponseResourceConfig) (n int) {
+	for i := range configs {
+		c := &configs[i]
+		n += configEntryBytes + len(c.Name) + 2*len(text(c.Value)) + len(text(c.Documentation))
+		for _, s := range c.ConfigSynonyms {
+			n += synonymBytes + len(s.Name) + len(text(s.Value))
+		}
 	}
 	return n
 }
@@ -164,7 +176,7 @@ func describedConfig(req *kmsg.DescribeConfigsRequest, e *config.Entry) kmsg.Des
 		}
 	}
 	if req.IncludeDocumentation {
-		out.Documentation = &e.Doc
+		out.Documentation = new(e.Doc) // a pointer into the entry would keep all entries
 	}
 	return out
 }

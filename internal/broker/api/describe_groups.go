@@ -36,8 +36,8 @@ func (h *Handlers) handleDescribeGroups(_ context.Context, r *wire.Request) {
 	askGroups(h.d.Groups, r.Conn.Client(), asks, func(results []group.Description) {
 		resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 		for i := range results {
-			if !r.Take(descriptionBytes(&results[i])) {
-				results[i] = group.Description{Group: results[i].Group, Err: cluster.CoordinatorNotAvailable} // clients ask again
+			if code := take(r, descriptionBytes(&results[i]), cluster.CoordinatorNotAvailable); code != cluster.None {
+				results[i] = group.Description{Group: results[i].Group, Err: code}
 			}
 			out[at[i]] = h.describedGroup(r, req, &results[i])
 		}

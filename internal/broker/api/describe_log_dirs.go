@@ -63,10 +63,12 @@ func logDirTopics(replicas []replica.LogDirReplica) []kmsg.DescribeLogDirsRespon
 // describedReplicaBytes is the memory for one replica while the answer is built.
 const describedReplicaBytes = 250
 
-// admitDescribeLogDirs waits for the memory of an answer about all replicas, which a worker must not do.
-func (h *Handlers) admitDescribeLogDirs(_ context.Context, r *wire.Request) {
-	all := r.Msg.(*kmsg.DescribeLogDirsRequest).Topics == nil
-	if !all || r.AwaitMemory(h.d.Cache.Image().PartitionCount()*describedReplicaBytes) {
-		h.onWorker(r, h.bounded(h.handleDescribeLogDirs, r))
+// listingReplicas returns a handler that first waits for the memory of an answer about all replicas.
+func (h *Handlers) listingReplicas(handle handler) handler {
+	return func(ctx context.Context, r *wire.Request) {
+		all := r.Msg.(*kmsg.DescribeLogDirsRequest).Topics == nil
+		if !all || r.Work().Await(h.d.Cache.Image().PartitionCount()*describedReplicaBytes) {
+			handle(ctx, r)
+		}
 	}
 }

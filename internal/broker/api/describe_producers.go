@@ -34,8 +34,8 @@ func (h *Handlers) handleDescribeProducers(_ context.Context, r *wire.Request) {
 			}
 			described[tp] = true
 			part := h.describeProducers(tp)
-			if !r.Take(len(part.ActiveProducers) * activeProducerBytes) {
-				part.ActiveProducers, part.ErrorCode = nil, int16(cluster.RequestTimedOut) // clients ask again
+			if code := take(r, len(part.ActiveProducers)*activeProducerBytes, cluster.RequestTimedOut); code != cluster.None {
+				part.ActiveProducers, part.ErrorCode = nil, int16(code)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}

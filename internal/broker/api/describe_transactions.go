@@ -25,8 +25,8 @@ func (h *Handlers) handleDescribeTransactions(_ context.Context, r *wire.Request
 			out := &resp.TransactionStates[i]
 			*out = kmsg.NewDescribeTransactionsResponseTransactionState()
 			out.TransactionalID = ids[i]
-			if !r.Take(describedBytes(found[i].Partitions)) {
-				found[i] = txn.Description{Err: cluster.CoordinatorNotAvailable} // clients ask again
+			if code := take(r, describedBytes(found[i].Partitions), cluster.CoordinatorNotAvailable); code != cluster.None {
+				found[i] = txn.Description{Err: code}
 			}
 			h.fillTransaction(r, out, found[i])
 		}

@@ -39,9 +39,6 @@ import (
 //	v17  directory ids, v18 the consumer's high watermark: not used
 func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.FetchRequest)
-	if req.Version >= 7 && req.SessionEpoch == replica.InitialFetchEpoch && !r.Conn.FromBroker() && h.sessions.Abandons(r.Conn.Client()) {
-		r.Pace(&h.newSessions)
-	}
 	im := h.d.Cache.Image()
 	nameOf := func(id cluster.TopicID) (string, bool) { return h.d.Replicas.TopicName(im, id) }
 	replicaID, replicaEpoch := cluster.BrokerID(req.ReplicaID), cluster.NoBrokerEpoch
@@ -68,7 +65,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		Forgotten:  forgottenPartitions(req, nameOf),
 		TopicName:  nameOf,
 		Changes:    changes,
-		Memory:     r,
+		Memory:     r.Work(),
 	})
 	if session == nil {
 		return
@@ -78,7 +75,6 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		return
 	}
 	f := &fetchAnswer{h: h, r: r, version: req.Version, session: session, partitions: session.Partitions()}
-	r.AwaitWork((len(f.partitions) - len(named)) * sessionPartitionBytes)
 	f.results = make([]replica.FetchResult, len(f.partitions))
 	ask := replica.FetchRequest{
 		ReplicaID:    replicaID,
@@ -128,9 +124,6 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 		f.endWith(ctx, hurry)
 	}
 }
-
-// sessionPartitionBytes is the memory for reading a partition of a session that the request does not name.
-const sessionPartitionBytes = 300
 
 // fetchPartitions returns the request's partitions in order. The topic's name is empty if its id is unknown.
 func fetchPartitions(req *kmsg.FetchRequest, nameOf func(cluster.TopicID) (string, bool)) []replica.FetchPartition {

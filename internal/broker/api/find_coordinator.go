@@ -36,7 +36,7 @@ func (h *Handlers) handleFindCoordinator(_ context.Context, r *wire.Request) {
 		h.answerFindCoordinator(r, req)
 		return
 	}
-	h.onWorker(r, func(ctx context.Context) {
+	h.queue(r, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		h.autoCreate(ctx, r, []string{kind.topic}, func(map[string]cluster.ErrorCode) {

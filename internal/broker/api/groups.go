@@ -79,9 +79,12 @@ func newMemberID(clientID, instanceID string) string {
 // rebalances while other clients use all memory.
 const usualMemberBytes = 16 << 10
 
-// takeForMember reserves the memory for an answer with the metadata or the assignment of members, see Request.Take.
-func takeForMember(r *wire.Request, bytes int) bool {
-	return bytes <= usualMemberBytes || r.Take(bytes)
+// takeForMember reserves the memory for an answer with the metadata or the assignment of members, like take.
+func takeForMember(r *wire.Request, bytes int) cluster.ErrorCode {
+	if bytes <= usualMemberBytes {
+		return cluster.None
+	}
+	return take(r, bytes, cluster.CoordinatorNotAvailable) // clients join again
 }
 
 // text returns the string, or "" for nil.

@@ -416,8 +416,8 @@ func TestTheStateOfAMemberCountsUntilItLeaves(t *testing.T) {
 		if used := b.usedMemory(); used < size*3/2 || used > size*2 {
 			t.Errorf("a member with %d bytes counts as %d", size*3/2, used)
 		}
-		time.Sleep(2 * time.Minute) // advances synctest's clock
-		if used := b.usedMemory(); used > 1000 {
+		time.Sleep(2 * time.Minute)              // advances synctest's clock
+		if used := b.usedMemory(); used > 4000 { // the empty group stays
 			t.Errorf("%d bytes count after the end of its session", used)
 		}
 	})
@@ -456,7 +456,7 @@ func TestSmallRequestsDoNotHideTheStateOfAMember(t *testing.T) {
 				GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: make([]byte, size)}}}
 			b.wantCode("sync", b.do(3, sync).(*kmsg.SyncGroupResponse).ErrorCode, cluster.None)
 			small(b, j)
-			time.Sleep(3 * memberCheck) // advances synctest's clock
+			time.Sleep(30 * second) // advances synctest's clock
 			if used := b.usedMemory(); used < 2*size {
 				t.Errorf("after %s, a member with %d bytes counts as %d", what, 2*size, used)
 			}
@@ -476,7 +476,7 @@ func TestAMemberThatJoinsAgainCountsOnce(t *testing.T) {
 					join.MemberID = j.MemberID
 				}
 			}
-			time.Sleep(3 * memberCheck) // advances synctest's clock
+			time.Sleep(30 * second) // advances synctest's clock
 			if used := b.usedMemory(); used < size || used > size*3/2 {
 				t.Errorf("a member with %d bytes counts as %d", size, used)
 			}
@@ -491,7 +491,7 @@ func TestAPendingMemberCountsUntilItsTimeIsOver(t *testing.T) {
 		join.SessionTimeoutMillis = 100_000
 		b.wantCode("join", b.do(4, join).(*kmsg.JoinGroupResponse).ErrorCode, cluster.MemberIDRequired)
 		time.Sleep(90 * time.Second) // advances synctest's clock
-		if used := b.usedMemory(); used < memberStateBytes {
+		if used := b.usedMemory(); used < 2000 {
 			t.Errorf("a pending member counts as %d bytes", used)
 		}
 		time.Sleep(30 * time.Second) // advances synctest's clock

@@ -1,8 +1,8 @@
 // Package api translates requests of the Kafka protocol: a handler checks permissions, calls the package that does the
 // work, and builds the answer (Kafka: KafkaApis).
 //
-// Each request has a file, which begins with its behaviour and versions. New enters these versions in wire's table,
-// from which package wire answers ApiVersions (0-4).
+// Each request has a file, which begins with its behaviour and versions. Its row in requests.go enters them in
+// wire's table, from which package wire answers ApiVersions (0-4).
 //
 // Goroutines:
 //
@@ -30,6 +30,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/quota"
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
@@ -75,6 +76,8 @@ type Deps struct {
 	LogLevels      *loglevel.Levels  // of this broker
 	// Memory limits the memory of all clients together; nil for no limit.
 	Memory *budget.Budget
+	// State limits the producers in the logs; nil for no limit.
+	State *budget.State
 	// Partitions is optional. It limits the partitions that clients create.
 	Partitions topics.PartitionLimit
 	// Authorizer is optional: without one, every client may do everything.
@@ -125,7 +128,7 @@ const (
 // Handlers serves the Kafka protocol of one broker. It is safe for concurrent use.
 type Handlers struct {
 	d           Deps
-	serve       map[int16]func(ctx context.Context, r *wire.Request)
+	served      [wire.KeyCount]servedAPI
 	topics      *topics.Manager
 	adminLanes  *lanes
 	deferral    *deferral // of requests on adminLanes
@@ -136,15 +139,11 @@ type Handlers struct {
 	allTopics   allTopicsCache
 	denials     denialLog
 	writers     writers
-	kept        *budget.Ledger
-	members     *memberStates
-	newMembers  wire.Pace
-	producerIDs wire.Pace
-	newSessions wire.Pace
-	changes     *changePaces
+	surveys     *wait.Turns
+	changes     *changePace
 	control     *controlCheck
 	registered  *registrations
-	controlLog  logBudget // of refused requests in the controller's name
+	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
 	convertedUp, convertedDown atomic.Int64 // messages
 }
@@ -161,144 +160,51 @@ func (h *Handlers) FetchSessions() replica.FetchSessionStats { return h.sessions
 // New returns the handlers and enters the served versions in d.Table. It starts no goroutine.
 func New(d Deps) *Handlers {
 	h := &Handlers{
-		// Each new member causes a rebalance and a record. Each thousand ids cause a write to the coordination store.
-		newMembers:  wire.Pace{What: "JoinGroup of new members", Burst: 2000, PerSecond: 1000},
-		producerIDs: wire.Pace{What: "InitProducerId", Burst: 5000, PerSecond: 2500},
-		newSessions: wire.Pace{What: "Fetch with new sessions that it does not use", Burst: 100, PerSecond: 100},
-		changes:     newChangePaces(),
-
 		d:           d,
-		serve:       map[int16]func(context.Context, *wire.Request){},
 		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
-		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer)},
+		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
 		registered:  newRegistrations(d.Store, d.Log),
-		kept:        new(budget.Ledger),
-		members:     &memberStates{groups: d.Groups},
+		surveys:     wait.NewTurns(surveysMax),
+		changes:     newChangePace(d.Log),
+		controlLog:  newRefusalLimiter(),
 		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
 	}
 	h.control = &controlCheck{store: d.Store, broker: d.BrokerID, epoch: d.BrokerEpoch, cache: d.Cache,
 		hosted: d.Replicas.Hosted, topicID: d.Replicas.TopicID}
 	if d.Memory != nil {
 		h.sessions.CountIn(d.Memory)
-		h.kept = d.Memory.Ledger()
 	}
 	h.deferral = newDeferral(h.adminLanes)
 	h.autoTopics = topics.NewAutoCreation(h.topics)
 	h.autoTopics.OnCreated = h.auditAutoCreation
 	for _, a := range h.apis() {
-		h.serve[a.key.Int16()] = h.handlerOf(a)
+		h.add(a)
 		d.serve(a)
 	}
 	if d.Own != nil {
-		h.serve[wire.KeyOwn] = h.inOrder(h.handleOwn)
-		d.Table.ServeOwn()
+		h.addOwn()
 	}
 	return h
 }
 
-// servedAPI is one row of the table of served requests.
-type servedAPI struct {
-	key      kmsg.Key
-	min, max int16
-	scope    wire.Scope
-	handle   func(ctx context.Context, r *wire.Request)
-}
-
-// handlerOf returns the complete handler of a request. The audit runs on the same worker as the change, so that it
-// reads the former state after earlier requests have changed it.
-func (h *Handlers) handlerOf(a servedAPI) func(context.Context, *wire.Request) {
-	handle := h.audited(a.key, a.handle)
-	switch {
-	case a.scope == wire.InterBrokerOnly:
-		return h.betweenBrokers(handle)
-	case effects[a.key] == administers && a.key != kmsg.DescribeLogDirs: // DescribeLogDirs waits for memory first
-		return h.inOrder(handle)
-	}
-	return handle
-}
-
-// apis returns the served requests.
-func (h *Handlers) apis() []servedAPI {
-	return []servedAPI{
-		{kmsg.Produce, 0, 13, wire.AllListeners, h.handleProduce},
-		{kmsg.Fetch, 0, 18, wire.AllListeners, h.handleFetch},
-		{kmsg.ListOffsets, 0, 11, wire.AllListeners, h.handleListOffsets},
-		{kmsg.Metadata, 0, 13, wire.AllListeners, h.handleMetadata},
-		{kmsg.OffsetCommit, 1, 9, wire.AllListeners, h.handleOffsetCommit},
-		{kmsg.OffsetFetch, 1, 9, wire.AllListeners, h.handleOffsetFetch},
-		{kmsg.FindCoordinator, 0, 6, wire.AllListeners, h.handleFindCoordinator},
-		{kmsg.JoinGroup, 0, 9, wire.AllListeners, h.handleJoinGroup},
-		{kmsg.Heartbeat, 0, 4, wire.AllListeners, h.handleHeartbeat},
-		{kmsg.LeaveGroup, 0, 5, wire.AllListeners, h.handleLeaveGroup},
-		{kmsg.SyncGroup, 0, 5, wire.AllListeners, h.handleSyncGroup},
-		{kmsg.DescribeGroups, 0, 5, wire.AllListeners, h.handleDescribeGroups},
-		{kmsg.ListGroups, 0, 5, wire.AllListeners, h.handleListGroups},
-		{kmsg.DeleteGroups, 0, 2, wire.AllListeners, h.handleDeleteGroups},
-		{kmsg.OffsetDelete, 0, 0, wire.AllListeners, h.handleOffsetDelete},
-		{kmsg.OffsetForLeaderEpoch, 0, 4, wire.AllListeners, h.handleOffsetForLeaderEpoch},
-		{kmsg.CreateTopics, 0, 7, wire.AllListeners, h.handleCreateTopics},
-		{kmsg.DeleteTopics, 0, 6, wire.AllListeners, h.handleDeleteTopics},
-		{kmsg.DeleteRecords, 0, 2, wire.AllListeners, h.handleDeleteRecords},
-		{kmsg.InitProducerID, 0, 5, wire.AllListeners, h.handleInitProducerID},
-		{kmsg.CreatePartitions, 0, 3, wire.AllListeners, h.handleCreatePartitions},
-		{kmsg.DescribeConfigs, 0, 4, wire.AllListeners, h.handleDescribeConfigs},
-		{kmsg.AlterConfigs, 0, 2, wire.AllListeners, h.handleAlterConfigs},
-		{kmsg.IncrementalAlterConfigs, 0, 1, wire.AllListeners, h.handleIncrementalAlterConfigs},
-		{kmsg.DescribeClientQuotas, 0, 1, wire.AllListeners, h.handleDescribeClientQuotas},
-		{kmsg.AlterClientQuotas, 0, 1, wire.AllListeners, h.handleAlterClientQuotas},
-		{kmsg.AlterReplicaLogDirs, 0, 2, wire.AllListeners, h.handleAlterReplicaLogDirs},
-		{kmsg.DescribeLogDirs, 0, 5, wire.AllListeners, h.admitDescribeLogDirs},
-		{kmsg.DescribeUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleDescribeUserSCRAM},
-		{kmsg.AlterUserSCRAMCredentials, 0, 0, wire.AllListeners, h.handleAlterUserSCRAM},
-		{kmsg.CreateDelegationToken, 0, 3, wire.AllListeners, h.handleCreateToken},
-		{kmsg.RenewDelegationToken, 0, 2, wire.AllListeners, h.handleRenewToken},
-		{kmsg.ExpireDelegationToken, 0, 2, wire.AllListeners, h.handleExpireToken},
-		{kmsg.DescribeDelegationToken, 0, 3, wire.AllListeners, h.handleDescribeTokens},
-		{kmsg.DescribeACLs, 0, 3, wire.AllListeners, h.handleDescribeACLs},
-		{kmsg.CreateACLs, 0, 3, wire.AllListeners, h.handleCreateACLs},
-		{kmsg.DeleteACLs, 0, 3, wire.AllListeners, h.handleDeleteACLs},
-		{kmsg.DescribeCluster, 0, 2, wire.AllListeners, h.handleDescribeCluster},
-		{kmsg.DescribeProducers, 0, 0, wire.AllListeners, h.handleDescribeProducers},
-		{kmsg.DescribeTopicPartitions, 0, 0, wire.AllListeners, h.handleDescribeTopicPartitions},
-		{kmsg.AddPartitionsToTxn, 0, 5, wire.AllListeners, h.handleAddPartitionsToTxn},
-		{kmsg.AddOffsetsToTxn, 0, 4, wire.AllListeners, h.handleAddOffsetsToTxn},
-		{kmsg.TxnOffsetCommit, 0, 5, wire.AllListeners, h.handleTxnOffsetCommit},
-		{kmsg.EndTxn, 0, 5, wire.AllListeners, h.handleEndTxn},
-		{kmsg.DescribeTransactions, 0, 0, wire.AllListeners, h.handleDescribeTransactions},
-		{kmsg.ListTransactions, 0, 1, wire.AllListeners, h.handleListTransactions},
-		{kmsg.WriteTxnMarkers, 0, 2, wire.AllListeners, h.handleWriteTxnMarkers},
-		{kmsg.ElectLeaders, 0, 2, wire.AllListeners, h.handleElectLeaders},
-		{kmsg.UpdateFeatures, 0, 1, wire.AllListeners, h.handleUpdateFeatures},
-		{kmsg.AlterPartitionAssignments, 0, 0, wire.AllListeners, h.handleAlterPartitionReassignments},
-		{kmsg.ListPartitionReassignments, 0, 0, wire.AllListeners, h.handleListPartitionReassignments},
-
-		{kmsg.LeaderAndISR, 0, 7, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleLeaderAndISR))},
-		{kmsg.StopReplica, 0, 4, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleStopReplica))},
-		{kmsg.UpdateMetadata, 0, 8, wire.InterBrokerOnly, h.controlInOrder(h.confirmed(h.handleUpdateMetadata))},
-		{kmsg.AlterPartition, 0, 3, wire.InterBrokerOnly, h.bySender(h.handleAlterPartition)},
-		{kmsg.AllocateProducerIDs, 0, 0, wire.InterBrokerOnly, h.bySender(h.handleAllocateProducerIDs)},
-		{kmsg.ControlledShutdown, 0, 3, wire.InterBrokerOnly, h.bySender(h.handleControlledShutdown)},
-	}
-}
-
 // Handle is the wire.Handler of a broker.
 func (h *Handlers) Handle(ctx context.Context, r *wire.Request) {
-	serve := h.serve[r.Key]
-	if serve == nil {
+	a := &h.served[r.Key]
+	if a.handle == nil {
 		r.Close("api key in the table has no handler", nil)
 		return
 	}
-	if h.d.Gate != nil && !h.d.Gate.IsOpen(r.Received) && needsAnnouncement(r) && !h.awaitAnnouncement(ctx, r) {
+	if h.d.Gate != nil && !h.d.Gate.IsOpen(r.Received) && a.needsAnnouncement(r) && !h.awaitAnnouncement(ctx, r) {
 		return
 	}
-	if !r.AwaitEarlier(mustPrecede) {
+	if !r.AwaitEarlier(h.mustPrecede) {
 		r.Close("connection ended while its request waited", nil)
 		return
 	}
-	serve(ctx, r)
+	a.handle(ctx, r)
 }
 
 // Run runs queued requests until the context ends, and then answers those that are left. It must be called once, before
@@ -332,37 +238,28 @@ func (h *Handlers) autoCreate(ctx context.Context, r *wire.Request, names []stri
 	h.autoTopics.Create(ctx, client, names, charging(h.d.Quotas.MutationQuota(clientOf(r), false)), done)
 }
 
-// inOrder returns a handler that runs on the workers, for requests that use the store. Its context ends with the broker
+// onWorker returns a handler that runs on the workers, for requests that use the store. Its context ends with the broker
 // or after storeTimeout, but not with the connection: a request is completed even if the client has disconnected.
-func (h *Handlers) inOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
-	return func(_ context.Context, r *wire.Request) {
-		if mayChange(r) {
-			r.AwaitPace(h.changePace(r))
-		}
-		h.onWorker(r, h.bounded(handle, r))
-	}
+func (h *Handlers) onWorker(handle handler) handler {
+	return func(_ context.Context, r *wire.Request) { h.queue(r, h.bounded(handle, r)) }
 }
 
-// onWorker runs a request on the workers and charges its time there to the client.
-func (h *Handlers) onWorker(r *wire.Request, run func(context.Context)) {
-	r.Queued()
-	h.adminLanes.submit(r, func(ctx context.Context) {
-		r.Working()
-		run(ctx)
-		r.Waiting()
-	})
+// queue runs the rest of a handler on the workers, and charges its time there to the client.
+func (h *Handlers) queue(r *wire.Request, rest func(context.Context)) {
+	run := r.Work().Queue()
+	h.adminLanes.submit(r, func(ctx context.Context) { run(func() { rest(ctx) }) })
 }
 
 // bounded limits the time and the writes of a handler.
-func (h *Handlers) bounded(handle func(ctx context.Context, r *wire.Request), r *wire.Request) func(context.Context) {
+func (h *Handlers) bounded(handle handler, r *wire.Request) func(context.Context) {
 	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(h.metered(ctx, r), storeTimeout)
+		ctx, cancel := context.WithTimeout(h.changes.metered(ctx, r.Conn.Client()), storeTimeout)
 		defer cancel()
 		handle(ctx, r)
 	}
 }
 
-// controlInOrder is inOrder for the controller's requests.
+// controlInOrder is onWorker for the controller's requests.
 func (h *Handlers) controlInOrder(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
 	return func(_ context.Context, r *wire.Request) {
 		h.controlLane.submit(r, func(ctx context.Context) { handle(ctx, r) })

@@ -59,6 +59,7 @@ type testBroker struct {
 	client       *wire.ClientConn // client id "tester", on listener PLAINTEXT
 	calls        atomic.Int64     // store calls of the handlers
 	memory       *budget.Budget
+	state        *budget.State
 
 	background []func(context.Context) error // run beside the handlers
 	closers    []*wire.ClientConn            // closed at the end
@@ -97,7 +98,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	}
 	log := slog.New(slog.DiscardHandler)
 	b := &testBroker{t: t, ctx: ctx, engine: memstore.New(), cache: metadata.New(log), config: config.NewDynamic(static), users: users.New(), net: wiretest.NewNet()}
-	b.memory = budget.New(1 << 30)
+	b.memory, b.state = budget.New(1<<30), budget.NewState(1<<30)
 	b.store = b.engine.Client()
 	b.store.SetHook(func(memstore.Call) memstore.Fault { b.calls.Add(1); return memstore.Fault{} })
 	b.ctl = &testController{store: b.engine.Client(), cache: b.cache, alterPartition: controller.AlterPartitionResult{Err: cluster.StaleBrokerEpoch}}
@@ -109,13 +110,13 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.put(coord.Create(coord.ControllerPath, coord.EncodeController(coord.ControllerNode{BrokerID: 0, KRaftEpoch: coord.NoKRaftEpoch})),
 		coord.Create(coord.ControllerEpochPath, coord.EncodeControllerEpoch(1)))
 	replicas := newTestReplicas(t, ctx, b, log)
-	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory,
+	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory, State: b.state,
 		TopicsGone: func(context.Context, []string) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
 		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial, Proof: func() []byte { return []byte(testProof) }})
 	}
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
-	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, Memory: b.memory,
+	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, State: b.state,
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Creations:   lifecycle.Topics{Store: b.store}.Creations,
 		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
@@ -132,7 +133,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		Log: log, BrokerID: 0, ClusterID: "test-cluster", BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: coord.Metered{Store: b.store},
 		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Link: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
-		Memory: b.memory, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
+		Memory: b.memory, State: b.state, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
 	})
 	b.background = append(b.background, b.h.d.Features.(*lifecycle.FinalizedFeatures).Run)
 	b.h.topics.Intn = func(int) int { return 0 } // assignments start at the first broker
@@ -245,7 +246,19 @@ func (b *testBroker) put(ops ...coord.Op) {
 // was sent.
 func (b *testBroker) usedMemory() int64 {
 	synctest.Wait()
-	return b.memory.Used()
+	return b.memory.Used() + b.state.Used()
+}
+
+func (b *testBroker) setMemory(bytes int64) { b.memory.SetMax(bytes, bytes) }
+
+// useUpMemory leaves only the given memory for requests, and no overdraft.
+func (b *testBroker) useUpMemory(left int64) (giveBack func()) {
+	other := b.memory.Connection("other")
+	synctest.Wait()
+	free := b.memory.Max() - b.memory.Used()
+	b.must(other.Wait(b.ctx, b.memory.Max(), 0))
+	other.Add(free - left)
+	return other.GiveAllAndClose
 }
 
 // inStore reads a topic. It returns false if there is none.

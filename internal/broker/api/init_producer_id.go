@@ -34,7 +34,6 @@ func (h *Handlers) handleInitProducerID(_ context.Context, r *wire.Request) {
 		answer(-1, -1, cluster.TransactionalIDAuthorizationFailed)
 	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
 		answer(-1, -1, cluster.InvalidRequest)
-	case req.TransactionalID != nil && !h.awaitTransactionalID(r, *req.TransactionalID):
 	case req.TransactionalID != nil:
 		h.d.TxnCoordinator.Ask(r.Conn.Client(), txn.InitProducer{ID: *req.TransactionalID, Conn: r.Conn.ID(), TimeoutMs: req.TransactionTimeoutMillis, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch},
 			func(v any) {
@@ -44,7 +43,6 @@ func (h *Handlers) handleInitProducerID(_ context.Context, r *wire.Request) {
 	case !h.mayProduceIdempotently(r):
 		answer(-1, -1, cluster.ClusterAuthorizationFailed)
 	default:
-		r.Pace(&h.producerIDs)
 		h.d.ProducerIDs.Next(func(id int64, code cluster.ErrorCode) { answer(id, 0, code) })
 	}
 }

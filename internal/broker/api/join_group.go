@@ -1,7 +1,7 @@
 package api
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,26 +35,15 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 		r.Respond(joinAnswer(req, &group.JoinResult{Err: cluster.InconsistentGroupProtocol, Generation: -1, MemberID: req.MemberID}), 0)
 		return
 	}
-	if req.MemberID == "" {
-		r.Pace(&h.newMembers)
-	}
 	instance := text(req.InstanceID)
-	// The metadata aliases the request, so the group keeps all of its bytes, and copies of the names.
-	size := memberStateBytes + r.Size + len(req.Group) + len(req.ProtocolType) + 3*(len(r.ClientID)+len(instance)) // member ids contain them
 	var protocols []group.Protocol
 	for _, p := range req.Protocols {
-		size += protocolBytes + len(p.Name)
-		protocols = append(protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
-	}
-	size += group.SubscriptionBytes(req.ProtocolType, protocols)
-	newID := newMemberID(r.ClientID, instance)
-	state := h.members.await(r, req.Group, cmp.Or(req.MemberID, newID), size)
-	if state == nil {
-		return
+		// Without a copy, the group would keep all bytes of the request.
+		protocols = append(protocols, group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
 	}
 	e := group.Join{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: instance, ClientID: r.ClientID, ClientHost: "/" + r.Conn.RemoteHost(),
-		NewMemberID: newID, Claim: state.holds.Claim, SessionTimeoutMs: int64(req.SessionTimeoutMillis),
+		NewMemberID: newMemberID(r.ClientID, instance), SessionTimeoutMs: int64(req.SessionTimeoutMillis),
 		RebalanceTimeoutMs: int64(req.RebalanceTimeoutMillis), ProtocolType: req.ProtocolType, Protocols: protocols,
 		Reason: reason(req.Reason), RequireKnownMember: req.Version >= 4 && instance == "", SupportsSkippingAssignment: req.Version >= 9,
 	}
@@ -62,9 +51,8 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 		e.RebalanceTimeoutMs = e.SessionTimeoutMs
 	}
 	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.JoinResult) {
-		state.answered.Store(true)
-		if !takeForMember(r, joinedBytes(&res)) {
-			res = group.JoinResult{Err: cluster.CoordinatorNotAvailable, Generation: -1, MemberID: req.MemberID} // clients join again
+		if code := takeForMember(r, joinedBytes(&res)); code != cluster.None {
+			res = group.JoinResult{Err: code, Generation: -1, MemberID: req.MemberID}
 		}
 		r.Respond(joinAnswer(req, &res), 0)
 	})
@@ -73,12 +61,6 @@ func (h *Handlers) handleJoinGroup(_ context.Context, r *wire.Request) {
 // protocolsMax is the number of protocols that a member may support. Consumers have one for each of their assignors.
 // The coordinator compares the protocols of all members for each generation.
 const protocolsMax = 100
-
-// protocolBytes is the approximate memory of a member's protocol, without its name and metadata.
-const protocolBytes = 100
-
-// memberStateBytes is the approximate memory of a group with one member, without the member's metadata.
-const memberStateBytes = 4500
 
 // joinedBytes returns the approximate size of the members in the answer to a leader.
 func joinedBytes(res *group.JoinResult) (n int) {

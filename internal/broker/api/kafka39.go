@@ -18,11 +18,11 @@ func (d *Deps) serve(a servedAPI) {
 	top, newer := kafka39[a.key]
 	switch more, ok := transactions2[a.key]; {
 	case !newer || !d.LikeKafka39:
-		d.Table.Serve(a.key.Int16(), a.min, a.max, a.scope)
+		d.Table.Serve(a.key.Int16(), a.min, a.max, a.scope())
 	case ok:
-		d.Table.Serve(a.key.Int16(), a.min, more, a.scope)
+		d.Table.Serve(a.key.Int16(), a.min, more, a.scope())
 		d.Table.Withhold(a.key.Int16(), top)
 	case top >= 0:
-		d.Table.Serve(a.key.Int16(), a.min, top, a.scope)
+		d.Table.Serve(a.key.Int16(), a.min, top, a.scope())
 	}
 }

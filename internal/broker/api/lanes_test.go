@@ -50,13 +50,13 @@ func (b *testBroker) connFrom(host string) (conn *wire.Conn) {
 		b.t.Fatal(err)
 	}
 	b.closers = append(b.closers, c)
-	serve := b.h.serve[kmsg.DescribeCluster.Int16()]
-	b.h.serve[kmsg.DescribeCluster.Int16()] = func(ctx context.Context, r *wire.Request) {
+	serve := b.h.served[kmsg.DescribeCluster].handle
+	b.h.served[kmsg.DescribeCluster].handle = func(ctx context.Context, r *wire.Request) {
 		conn = r.Conn
 		serve(ctx, r)
 	}
 	b.doOn(c, 0, kmsg.NewPtrDescribeClusterRequest())
-	b.h.serve[kmsg.DescribeCluster.Int16()] = serve
+	b.h.served[kmsg.DescribeCluster].handle = serve
 	return conn
 }
 

@@ -31,7 +31,7 @@ func TestAGroupAdmitsOnlyMembersWithWhichItCanFinishItsRebalance(t *testing.T) {
 		sizes         []int
 		admitted      string // a letter for each member
 	}{
-		{"many members", memory, []int{500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10}, "yyynnnnnnn"},
+		{"many members", memory, []int{500 << 10, 500 << 10, 500 << 10, 500 << 10, 500 << 10}, "yyynn"},
 		{"a large member last", record, []int{small, small, 2 << 20}, "yyn"},
 		{"a large member first", record, []int{1<<20 - small, small, small}, "nyy"},
 		{"a member that leaves no room for assignments", record, []int{small, 1<<20 - 2*small, small}, "yny"},
@@ -43,7 +43,9 @@ func TestAGroupAdmitsOnlyMembersWithWhichItCanFinishItsRebalance(t *testing.T) {
 				properties["message.max.bytes"] = "100000000"
 			}
 			inBubble(t, properties, func(b *testBroker) {
-				b.memory.SetMax(16 << 20)
+				if c.setting == memory {
+					b.setMemory(6 << 20)
+				}
 				b.lead(cluster.GroupOffsetsTopic, 5)
 				b.settle()
 				var joins []<-chan *kmsg.JoinGroupResponse

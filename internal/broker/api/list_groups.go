@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,11 +29,7 @@ const listedBytes = 150
 func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListGroupsRequest)
 	seesAll := h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName)
-	if !r.Survey() {
-		return
-	}
 	h.d.Groups.List(knownStates(req.StatesFilter), func(res group.ListResult) {
-		r.Spend(time.Duration(len(res.Groups)) * listedWork)
 		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
 		res.Groups = slices.DeleteFunc(res.Groups, func(g group.Overview) bool {
 			return !wanted || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
@@ -43,8 +38,8 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		for _, g := range res.Groups {
 			size += listedBytes + len(g.Group) + len(g.ProtocolType)
 		}
-		if !r.Take(size) {
-			res = group.ListResult{Err: cluster.CoordinatorNotAvailable} // clients ask again
+		if code := take(r, size, cluster.CoordinatorNotAvailable); code != cluster.None {
+			res = group.ListResult{Err: code}
 		}
 		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 		resp.ErrorCode = int16(res.Err)
@@ -56,9 +51,6 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		r.Respond(resp, 0)
 	})
 }
-
-// listedWork is the processor time to collect and sort an entry of a list, even one that the client may not see.
-const listedWork = 600 * time.Nanosecond
 
 // knownStates returns the states that groups can be in. Each coordinator compares them with every group, and a client
 // may name any number. If no state is known, it returns one unknown state, which matches no group.

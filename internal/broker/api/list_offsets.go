@@ -96,9 +96,9 @@ func (h *Handlers) listOffsets(r *wire.Request, id cluster.BrokerID, isolation r
 		known, again := found[p]
 		if !again {
 			if searchesTime(p) {
-				r.TakeTurn()
+				r.Work().Turn()
 			}
-			known = h.d.Replicas.ListOffsets(id, isolation, ask[i:i+1], r.TakeLongTurn)[0]
+			known = h.d.Replicas.ListOffsets(id, isolation, ask[i:i+1], r.Work().LongTurn)[0]
 			found[p] = known
 		}
 		out[i] = known

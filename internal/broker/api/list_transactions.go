@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,12 +37,8 @@ func (h *Handlers) handleListTransactions(_ context.Context, r *wire.Request) {
 		r.Respond(resp, 0)
 		return
 	}
-	if !r.Survey() {
-		return
-	}
 	h.d.TxnCoordinator.List(ask, func(res txn.ListResult) {
 		resp.ErrorCode = int16(res.Err)
-		r.Spend(time.Duration(len(res.Transactions)) * listedWork)
 		size := 0
 		for _, t := range res.Transactions {
 			if !h.allowedQuietly(r, acl.Describe, acl.TransactionalID, t.ID) {
@@ -54,8 +49,8 @@ func (h *Handlers) handleListTransactions(_ context.Context, r *wire.Request) {
 			out.TransactionalID, out.ProducerID, out.TransactionState = t.ID, t.ProducerID, t.State.String()
 			resp.TransactionStates = append(resp.TransactionStates, out)
 		}
-		if !r.Take(size) {
-			resp.ErrorCode, resp.TransactionStates = int16(cluster.CoordinatorNotAvailable), nil // clients ask again
+		if code := take(r, size, cluster.CoordinatorNotAvailable); code != cluster.None {
+			resp.ErrorCode, resp.TransactionStates = int16(code), nil
 		}
 		r.Respond(resp, 0)
 	})

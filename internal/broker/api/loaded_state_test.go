@@ -56,7 +56,6 @@ func TestLoadedMembersCountWhileTheirGroupKeepsThem(t *testing.T) {
 		const size = 200 << 10
 		j := b.largeMember("g", size, size)
 		b.resign(cluster.GroupOffsetsTopic, 5)()
-		time.Sleep(2 * memberCheck) // fake time
 		b.wantUsed("after a load", 2*size, 2*size+20<<10)
 
 		resume := b.resign(cluster.GroupOffsetsTopic, 5)
@@ -88,11 +87,11 @@ func TestOffsetsCountOnceForAsLongAsTheyAreKept(t *testing.T) {
 		}
 		commit()
 		b.resign(cluster.GroupOffsetsTopic, 5)()
-		b.wantUsed("after a load of offsets that count for their client", size, size*5/4)
+		b.wantUsed("after a load", size, size*5/4)
 		time.Sleep(7 * time.Minute) // fake time
 		b.wantUsed("after the retention", size, size*5/4)
 		b.resign(cluster.GroupOffsetsTopic, 5)()
-		b.wantUsed("after a load of offsets that count for no client", size, size*5/4)
+		b.wantUsed("after another load", size, size*5/4)
 		commit()
 		b.wantUsed("after another commit", size, size*5/4)
 	})

@@ -36,7 +36,7 @@ func (h *Handlers) handleMetadata(_ context.Context, r *wire.Request) {
 	m := metadataAnswer{h: h, r: r, im: im, listener: r.Conn.Listener(), version: req.Version}
 	resp := h.metadataHead(req, &m)
 	if req.Version == 0 && len(req.Topics) == 0 || req.Version > 0 && req.Topics == nil {
-		if !r.AwaitMemory(im.TopicCount()*metadataTopicBytes + im.PartitionCount()*metadataPartitionBytes) {
+		if !r.Work().Await(im.TopicCount()*metadataTopicBytes + im.PartitionCount()*metadataPartitionBytes) {
 			return
 		}
 		resp.Topics = h.describable(r, h.allTopics.get(&m))
@@ -65,7 +65,7 @@ func (h *Handlers) handleMetadata(_ context.Context, r *wire.Request) {
 				h.respondMetadata(r, req, resp)
 			})
 		}
-		h.onWorker(r, h.bounded(create, r))
+		h.queue(r, h.bounded(create, r))
 		return
 	}
 	for _, name := range missing {
@@ -205,7 +205,7 @@ func (m *metadataAnswer) addTopics(asked []kmsg.MetadataRequestTopic) (missing [
 	for _, t := range found {
 		partitions += len(t.Partitions)
 	}
-	if partitions > fewPartitions && !m.r.AwaitMemory(partitions*namedPartitionBytes) {
+	if partitions > fewPartitions && !m.r.Work().Await(partitions*namedPartitionBytes) {
 		return nil, false
 	}
 	m.reserve(found)

@@ -94,12 +94,11 @@ func (h *Handlers) checkExists(tp cluster.TopicPartition, refused cluster.ErrorC
 	return refused
 }
 
-// proceeds reports whether there are offsets for the coordinator, and memory for them. If not, it has answered the
-// request or closed it.
+// proceeds reports whether there are offsets for the coordinator. If not, it has answered the request.
 func (c *offsetCommit) proceeds(resp wire.Response) bool {
 	if len(c.Offsets) == 0 {
 		c.r.Respond(resp, 0)
 		return false
 	}
-	return c.h.awaitOffsets(c.r, &c.Commit)
+	return true
 }

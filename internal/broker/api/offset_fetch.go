@@ -45,8 +45,8 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 			if isFromTool(r) {
 				dropMetadata(&results[i])
 			}
-			if !r.Take(offsetsBytes(&results[i])) {
-				results[i] = group.FetchOffsetsResult{Err: cluster.CoordinatorLoadInProgress} // clients ask again
+			if code := take(r, offsetsBytes(&results[i]), cluster.CoordinatorLoadInProgress); code != cluster.None {
+				results[i] = group.FetchOffsetsResult{Err: code}
 			}
 			h.hideOffsets(r, g, &results[i])
 			answers[g.at] = fetchedGroup(g.group.Group, &results[i])

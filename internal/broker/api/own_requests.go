@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"time"
 
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -16,14 +15,12 @@ const (
 	ownBodyMax = 1 << 20
 	// ownBodyCost is the most memory that a byte of JSON takes while it is decoded, as in a list of empty objects.
 	ownBodyCost = 32
-	// jsonByteWork is the processor time to encode a byte.
-	jsonByteWork = 6 * time.Nanosecond
 )
 
 // handleOwn serves klamm's own requests, version 0. The answer has the topics that the client may DESCRIBE.
 func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*klammapi.Request)
-	if len(req.Body) > ownBodyMax || !r.Take(ownBodyCost*len(req.Body)) {
+	if len(req.Body) > ownBodyMax || r.Work().Take(ownBodyCost*len(req.Body)) != nil {
 		r.Respond(&klammapi.Response{Status: 413, Body: []byte(`{"error":"the request is too large for this broker"}`)}, 0)
 		return
 	}
@@ -37,9 +34,8 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		Deletes:         func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
 		Alters:          func() bool { return h.allowedOnCluster(r, acl.Alter) },
 	})
-	r.Spend(time.Duration(len(json)) * jsonByteWork)
-	if !r.Take(len(json)) {
-		status, json = 503, []byte(`{"error":"the broker has no memory for the answer now"}`)
+	if err := r.Work().Take(len(json)); err != nil {
+		status, json = 503, []byte(`{"error":"`+err.Error()+`"}`)
 	}
 	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
-	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
 
@@ -38,7 +37,7 @@ func TestOwnRequestsFollowTheClientsPermissions(t *testing.T) {
 			return 404, []byte(r.Path)
 		}
 		b.h.d.Table.ServeOwn()
-		b.h.serve[wire.KeyOwn] = b.h.inOrder(b.h.handleOwn)
+		b.h.addOwn()
 		got := b.do(0, &klammapi.Request{Path: "/x"}).(*klammapi.Response)
 		same(t, klammapi.Response{Status: 404, Body: []byte("/x")}, *got)
 	})
@@ -60,7 +59,7 @@ func TestTheAuditRevealsNoMoreThanOtherRequests(t *testing.T) {
 			return 200, nil
 		}
 		b.h.d.Table.ServeOwn()
-		b.h.serve[wire.KeyOwn] = b.h.inOrder(b.h.handleOwn)
+		b.h.addOwn()
 		for _, step := range []struct {
 			op   acl.Operation
 			kind acl.ResourceType

@@ -65,9 +65,6 @@ func (h *Handlers) handleListPartitionReassignments(_ context.Context, r *wire.R
 			asked.Partitions = append(asked.Partitions, cluster.TopicPartition{Topic: t.Topic, Partition: p})
 		}
 	}
-	if !r.Survey() {
-		return
-	}
 	askController(h, asked, func(result controller.ListPartitionReassignmentsResult) {
 		resp.ErrorCode = int16(result.Err)
 		for _, o := range result.Partitions {

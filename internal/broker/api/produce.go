@@ -48,7 +48,7 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		Acks:                  req.Acks,
 		Timeout:               time.Duration(req.TimeoutMillis) * time.Millisecond,
 		Origin:                record.Client,
-		Pace:                  r.TakeLongTurn,
+		Pace:                  r.Work().LongTurn,
 		Flush:                 r.Flush,
 		InternalTopicsAllowed: h.mayChangeInternalTopics(r),
 	}
@@ -93,18 +93,14 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 		h.answerProduce(r, req, resp)
 		return
 	}
-	// Wait instead of failing a batch, because waiting keeps the order of the producer's batches.
-	a.AdmitProducer = func(part *replica.AppendPartition) bool { return h.awaitProducer(r, part) }
+	a.AdmitProducer = func(part *replica.AppendPartition) bool { return h.admitProducer(r, part) }
 	if batches := transactionalBatches(a.Partitions); len(batches) > 0 {
 		if !isOneProducer(batches) {
 			refuseProduce(resp, cluster.InvalidProducerIDMapping)
 			h.answerProduce(r, req, resp)
 			return
 		}
-		codes, open := h.verifyTransaction(ctx, r, req, a.Partitions, batches)
-		if !open {
-			return
-		}
+		codes := h.verifyTransaction(ctx, r, req, a.Partitions, batches)
 		confirmed := 0
 		for i, code := range codes {
 			if code != cluster.None {
@@ -156,6 +152,9 @@ func (h *Handlers) checkProduced(r *wire.Request, im *metadata.Image, tp cluster
 	if !h.d.Replicas.Exists(im, tp) {
 		return nil, cluster.UnknownTopicOrPartition
 	}
+	if r.TooLarge {
+		return nil, cluster.MessageTooLarge
+	}
 	if r.Version < 3 {
 		return h.convertUp(r, tp.Topic, records)
 	}
@@ -165,7 +164,7 @@ func (h *Handlers) checkProduced(r *wire.Request, im *metadata.Image, tp cluster
 // convertUp converts a message set to a batch. The request keeps its batches until it is answered. A batch can be a
 // thousand times as large as its set, if the messages of the set have different codecs.
 func (h *Handlers) convertUp(r *wire.Request, topic string, set []byte) ([]byte, cluster.ErrorCode) {
-	r.TakeTurn() // the records are decompressed, converted and compressed
+	r.Work().Turn() // the records are decompressed, converted and compressed
 	batch, n, err := fromMessageSet(r, set)
 	h.convertedUp.Add(int64(n))
 	switch {
@@ -177,7 +176,7 @@ func (h *Handlers) convertUp(r *wire.Request, topic string, set []byte) ([]byte,
 		return batch, record.Code(err)
 	case len(batch) > h.d.Config.LogConfig(topic).MaxMessageBytes:
 		return nil, cluster.MessageTooLarge
-	case !r.Take(len(batch)):
+	case r.Work().Take(len(batch)) != nil:
 		return nil, cluster.RequestTimedOut // clients send it again
 	}
 	return batch, cluster.None
@@ -196,12 +195,11 @@ const (
 func fromMessageSet(r *wire.Request, set []byte) (batch []byte, messages int, err error) {
 	batch, messages, err = record.FromMessageSet(set, usualSetBytes)
 	for most := 2 * usualSetBytes; record.Code(err) == cluster.MessageTooLarge && most <= record.DefaultMaxDecompressed; most *= 2 {
-		giveBack, refused := r.Borrow(largeSetMemory * most)
-		if refused != nil {
+		if refused := r.Work().Take(largeSetMemory * most); refused != nil {
 			return nil, 0, refused
 		}
 		batch, messages, err = record.FromMessageSet(set, most)
-		giveBack()
+		r.Work().Give(largeSetMemory * most)
 	}
 	return batch, messages, err
 }

@@ -56,14 +56,19 @@ func isOneProducer(batches []txnBatch) bool {
 }
 
 // verifyTransaction sets the guards of the partitions to append. It returns a code for each partition, None for those
-// to append, or nil if all can be appended. It returns false if the request was closed.
-func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) ([]cluster.ErrorCode, bool) {
+// to append, or nil if all can be appended.
+func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *kmsg.ProduceRequest, parts []replica.AppendPartition, batches []txnBatch) []cluster.ErrorCode {
 	q := verifier.Question{TransactionalID: *req.TransactionID, ProducerID: batches[0].ProducerID, ProducerEpoch: batches[0].ProducerEpoch, Add: req.Version >= 12}
 	if !q.Add && !h.d.Config.Broker().TransactionPartitionVerification {
 		for _, b := range batches {
 			parts[b.at].Guard = commitlog.Unverified
 		}
-		return nil, true
+		return nil
+	}
+	for _, b := range batches {
+		if !h.admitGuard(r, parts[b.at].TP, q.TransactionalID, b.ProducerID) {
+			return slices.Repeat([]cluster.ErrorCode{cluster.PolicyViolation}, len(parts))
+		}
 	}
 	var asked []int // places of q.Partitions
 	for _, b := range batches {
@@ -79,12 +84,9 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 		}
 	}
 	if len(asked) == 0 {
-		return nil, true
+		return nil
 	}
-	if !h.awaitGuards(r, &q) {
-		return nil, false
-	}
-	resume := r.PauseTurn()
+	resume := r.Work().Pause()
 	answer := h.awaitVerification(ctx, q)
 	resume()
 	codes := make([]cluster.ErrorCode, len(parts))
@@ -98,7 +100,7 @@ func (h *Handlers) verifyTransaction(ctx context.Context, r *wire.Request, req *
 			parts[at].Guard = commitlog.Unverified
 		}
 	}
-	return codes, true
+	return codes
 }
 
 func (h *Handlers) awaitVerification(ctx context.Context, q verifier.Question) verifier.Answer {

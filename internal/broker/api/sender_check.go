@@ -54,11 +54,7 @@ func (h *Handlers) followerOf(r *wire.Request, replicaID int32) senderKind {
 	if replicaID < 0 || !h.hasBrokerRights(r) {
 		return clientSender
 	}
-	kind := h.senderOf(r, cluster.BrokerID(replicaID))
-	if kind == brokerSender {
-		r.Conn.Replicates()
-	}
-	return kind
+	return h.senderOf(r, cluster.BrokerID(replicaID))
 }
 
 // isFromCoordinator reports whether the sender of transaction markers counts as a broker. The request names no broker,
@@ -80,11 +76,7 @@ func (h *Handlers) bySender(handle func(ctx context.Context, r *wire.Request)) f
 		case *kmsg.ControlledShutdownRequest:
 			sender = cluster.BrokerID(req.BrokerID)
 		}
-		kind := h.senderOf(r, sender)
-		if kind != brokerSender {
-			r.SpendAsClient()
-		}
-		if kind == clientSender {
+		if h.senderOf(r, sender) == clientSender {
 			h.refusedControl(r, fmt.Sprintf("the connection is not from broker %d", sender))
 			r.Respond(refusedBetweenBrokers(r.Msg), 0)
 			return

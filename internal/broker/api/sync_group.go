@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,8 +21,8 @@ import (
 func (h *Handlers) handleSyncGroup(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.SyncGroupRequest)
 	answer := func(res group.SyncResult) {
-		if !takeForMember(r, len(res.Assignment)) {
-			res = group.SyncResult{Err: cluster.CoordinatorNotAvailable} // clients join again
+		if code := takeForMember(r, len(res.Assignment)); code != cluster.None {
+			res = group.SyncResult{Err: code}
 		}
 		resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
 		resp.ErrorCode = int16(res.Err)
@@ -43,19 +44,7 @@ func (h *Handlers) handleSyncGroup(_ context.Context, r *wire.Request) {
 		ProtocolType: text(req.ProtocolType), ProtocolName: text(req.Protocol),
 	}
 	for _, a := range req.GroupAssignment {
-		e.Assignments = append(e.Assignments, group.Assignment{MemberID: a.MemberID, Data: a.MemberAssignment})
+		e.Assignments = append(e.Assignments, group.Assignment{MemberID: a.MemberID, Data: bytes.Clone(a.MemberAssignment)})
 	}
-	if len(e.Assignments) == 0 {
-		askGroup(h.d.Groups, r.Conn.Client(), e, answer)
-		return
-	}
-	state := h.members.await(r, req.Group, "", r.Size) // the assignments alias the request
-	if state == nil {
-		return
-	}
-	e.Claim = state.holds.Claim
-	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.SyncResult) {
-		state.answered.Store(true)
-		answer(res)
-	})
+	askGroup(h.d.Groups, r.Conn.Client(), e, answer)
 }

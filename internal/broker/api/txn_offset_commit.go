@@ -60,7 +60,7 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 		}
 		r.Respond(resp, 0)
 	}
-	h.verifyOffsets(req, txn, func(code cluster.ErrorCode) {
+	h.verifyOffsets(r, req, txn, func(code cluster.ErrorCode) {
 		if code != cluster.None {
 			answer(code)
 			return
@@ -70,7 +70,7 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 }
 
 // verifyOffsets sets the producer's guard for the group's partition. It calls done with the code to answer, or None.
-func (h *Handlers) verifyOffsets(req *kmsg.TxnOffsetCommitRequest, txn *group.Producer, done func(cluster.ErrorCode)) {
+func (h *Handlers) verifyOffsets(r *wire.Request, req *kmsg.TxnOffsetCommitRequest, txn *group.Producer, done func(cluster.ErrorCode)) {
 	add := req.Version >= 5
 	if !add && !h.d.Config.Broker().TransactionPartitionVerification {
 		txn.Guard = commitlog.Unverified
@@ -78,6 +78,10 @@ func (h *Handlers) verifyOffsets(req *kmsg.TxnOffsetCommitRequest, txn *group.Pr
 		return
 	}
 	tp := cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: h.d.Groups.PartitionFor(req.Group)}
+	if !h.admitGuard(r, tp, req.TransactionalID, req.ProducerID) {
+		done(cluster.PolicyViolation)
+		return
+	}
 	guard, needed, code := h.d.Replicas.GuardTxn(tp, req.TransactionalID, req.ProducerID, req.ProducerEpoch, record.NoSequence)
 	if code != cluster.None || !needed { // the group's shard answers
 		done(cluster.None)

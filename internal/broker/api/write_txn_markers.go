@@ -98,10 +98,10 @@ func (h *Handlers) withoutFencing(r *wire.Request, resp *kmsg.WriteTxnMarkersRes
 // On ZooKeeper the sender may be a Kafka broker whose registration was not read yet. It would give up the transaction
 // after INVALID_PRODUCER_EPOCH (Kafka: TransactionMarkerRequestCompletionHandler), so it gets a code that it retries.
 func (h *Handlers) refuseRaisedEpoch(r *wire.Request, m *marker, last int16) cluster.ErrorCode {
-	if suppressed, write := h.controlLog.take(r.Conn.Client(), time.Now()); write {
+	if suppressed, write := h.controlLog.Allow(r.Conn.Client(), time.Now()); write {
 		h.d.Log.Warn("refused a transaction marker, because only a coordinator may raise the producer epoch. Use the partition's epoch",
-			"topic", m.tp.Topic, "partition", m.tp.Partition, "producer", m.ProducerID, "epoch", m.ProducerEpoch, "want", last,
-			"remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(), "suppressed", suppressed)
+			append([]any{"topic", m.tp.Topic, "partition", m.tp.Partition, "producer", m.ProducerID, "epoch", m.ProducerEpoch, "want", last,
+				"remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal()}, suppressed...)...)
 	}
 	if h.d.Audit != nil {
 		h.auditChange(r, changeItem{what: fmt.Sprintf("raise the epoch of producer %d to %d in topic %s", m.ProducerID, m.ProducerEpoch, m.tp.Topic),

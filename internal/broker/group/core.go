@@ -49,6 +49,10 @@ type Core struct {
 	unusedBytes int
 
 	senders senders
+
+	size    Size
+	touched []*group // in this step
+	room    func(Growth) bool
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.
@@ -65,7 +69,7 @@ func New(cfg Config) *Core {
 // of partitions that were deleted in the meantime, because that is not part of the records.
 func (c *Core) Again() *Core {
 	n := New(c.cfg)
-	n.deleted = c.deleted
+	n.deleted, n.room = c.deleted, c.room
 	return n
 }
 
@@ -76,9 +80,14 @@ func (c *Core) SetShift(by Time) { c.shift = by }
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
 	c.now, c.effects = now, nil
+	defer c.recount()
 	if c.loading {
 		c.stepLoading(ev)
 		return c.effects
+	}
+	if r, ok := ev.(Request); ok {
+		c.touch(c.groups[r.GroupID()])
+		defer func() { c.touch(c.groups[r.GroupID()]) }() // it may be new
 	}
 	switch e := ev.(type) {
 	case Join:
@@ -101,8 +110,6 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.handleDeleteGroup(e)
 	case DeleteOffsets:
 		c.handleDeleteOffsets(e)
-	case Holds:
-		c.reply(e.Token, ErrorResult{c.holds(e)})
 	case CollectStats:
 		c.reply(e.Token, c.stats())
 	case PartitionsDeleted:
@@ -175,6 +182,7 @@ func (c *Core) startTimer(t Timer, at Time) { c.effects = append(c.effects, Star
 
 // unload replies to all waiting requests and removes all groups.
 func (c *Core) unload() {
+	c.touchAll()
 	for _, g := range c.groups {
 		g.state = Dead // before the appends fail, so that their callbacks do not continue
 	}
@@ -207,6 +215,7 @@ func (c *Core) handleTimer(t Timer) {
 	if g == nil {
 		return
 	}
+	c.touch(g)
 	switch t.Kind {
 	case TimerMember:
 		c.memberTimer(g, t.Member)
@@ -236,7 +245,7 @@ func (c *Core) Needs(t Timer) bool {
 const (
 	// unusedGroupBytes is the approximate memory of a group without members and offsets, besides its names.
 	unusedGroupBytes = 2 << 10
-	// unusedBytesMax limits the memory of such groups, because it counts for no client.
+	// unusedBytesMax limits the memory of such groups, which would otherwise take the room of others.
 	unusedBytesMax = 256 << 10
 )
 

@@ -276,8 +276,37 @@ func (s *script) reload(t *testing.T) {
 	s.step(Loaded{})
 }
 
+// checkSize panics if the Size differs from that of the groups that exist.
+func (c *Core) checkSize() {
+	var sum Size
+	for id, g := range c.groups {
+		offsets, members := 0, 0
+		for tp, o := range g.offsets {
+			offsets += offsetMemory(tp, o)
+		}
+		for _, staged := range g.txn {
+			for tp, all := range staged {
+				for _, o := range all {
+					offsets += offsetMemory(tp, o.offset)
+				}
+			}
+		}
+		for _, m := range g.members {
+			members += m.memory
+		}
+		if offsets != g.bytes || members != g.membersMemory {
+			panic(fmt.Sprintf("group %s counts %d and %d bytes, but has %d and %d", id, g.bytes, g.membersMemory, offsets, members))
+		}
+		sum.Offsets, sum.Members = sum.Offsets+g.memory().Offsets, sum.Members+g.memory().Members
+	}
+	if !c.loading && sum != c.Size() {
+		panic(fmt.Sprintf("the core counts %+v, but has %+v", c.Size(), sum))
+	}
+}
+
 // check panics if an invariant of Core is violated.
 func (s *script) check() {
+	s.core.checkSize()
 	for id, g := range s.core.groups {
 		if g.id != id || g.order.Len() != len(g.members) {
 			panic(fmt.Sprintf("group %s: %d in order, %d members", id, g.order.Len(), len(g.members)))

@@ -82,6 +82,7 @@ func (e TopicsReplaced) outdates(topic string, o offset) bool {
 func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*group) []cluster.TopicPartition) {
 	var records []Record
 	var dropped []DroppedOffset
+	c.touchAll()
 	for _, name := range sortedKeys(c.groups) {
 		g := c.groups[name]
 		for _, tp := range selected(g) {

@@ -49,7 +49,6 @@ type (
 		Reason             string // reason given by the client (v8+, KIP-800), for the log
 		// SupportsSkippingAssignment allows a returning static leader to keep the assignment (v9+, KIP-814).
 		SupportsSkippingAssignment bool
-		Claim                      Claim
 	}
 
 	// Sync requests a member's assignment for a generation. The leader's Sync contains all assignments. Result:
@@ -63,7 +62,6 @@ type (
 		ProtocolType string // empty below v5: do not check
 		ProtocolName string // empty below v5: do not check
 		Assignments  []Assignment
-		Claim        Claim
 	}
 
 	// Heartbeat keeps a member alive. Result: ErrorResult.
@@ -133,15 +131,6 @@ type (
 		Token      Token
 		Group      string
 		Partitions []cluster.TopicPartition
-	}
-
-	// Holds asks whether a group still keeps the memory of a Join or a Sync. Result: ErrorResult, without an error if it
-	// does.
-	Holds struct {
-		Token    Token
-		Group    string
-		MemberID string // that the Join had, or would have got
-		Claim    Claim
 	}
 
 	// CollectStats counts the contents of the core. Result: Stats.
@@ -260,7 +249,6 @@ func (Describe) event()          {}
 func (List) event()              {}
 func (DeleteGroup) event()       {}
 func (DeleteOffsets) event()     {}
-func (Holds) event()             {}
 func (CollectStats) event()      {}
 func (PartitionsDeleted) event() {}
 func (TopicsReplaced) event()    {}

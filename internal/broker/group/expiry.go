@@ -15,11 +15,12 @@ import (
 // after their commit. A group without members and offsets is removed.
 func (c *Core) expireOffsets(behind Time) {
 	c.unusedBytes = 0
+	c.touchAll()
 	records := c.repeatOwed()
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
 		for _, tp := range c.expired(g, behind) {
-			delete(g.offsets, tp)
+			g.drop(tp)
 			records = append(records, offsetTombstone(id, tp))
 		}
 		records = append(records, c.maybeEnd(g)...)

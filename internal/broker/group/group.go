@@ -53,12 +53,14 @@ type group struct {
 	// Sync phase.
 	pendingSync  map[string]bool
 	syncDeadline Time
-	storing      bool           // the leader's assignment is being written
-	assigned     Claim          // of the members' assignments
-	replaced     map[Claim]bool // of static members that return if their successors cannot be stored
+	storing      bool // the leader's assignment is being written
 
 	// subscribed contains the topics of the generation's members. It is nil if they are unknown.
 	subscribed map[string]bool
+
+	// The parts of its Size, and the Size as the core has counted it.
+	membersMemory, assignedBytes, subscribedBytes int
+	counted                                       Size
 
 	committed
 }
@@ -70,8 +72,8 @@ type member struct {
 	sessionTimeoutMs     int64
 	rebalanceTimeoutMs   int64
 	protocols            []Protocol
-	claim                Claim // of the protocols
-	size                 int   // as counted in group.size
+	memory               int // as counted in group.membersMemory
+	size                 int // as counted in group.size
 	assignment           []byte
 	isNew                bool          // was never in a generation
 	deadline             Time          // end of the session; 0 while a waiting join or sync keeps the member alive
@@ -82,7 +84,7 @@ type member struct {
 
 func newGroup(id string, now Time) *group {
 	return &group{id: id, stateSince: now, members: map[string]*member{}, static: map[string]string{}, pending: map[string]Time{},
-		pendingSync: map[string]bool{}, replaced: map[Claim]bool{}, committed: newCommitted()}
+		pendingSync: map[string]bool{}, committed: newCommitted()}
 }
 
 func (g *group) is(states ...State) bool { return slices.Contains(states, g.state) }
@@ -124,8 +126,10 @@ func (g *group) count(m *member, by int) {
 	}
 	if by > 0 {
 		m.size = sizeOf(m.protocols, m.id, m.instance, m.clientID, m.clientHost)
+		m.memory = memberMemory(m.protocols, m.id, m.instance, m.clientID, m.clientHost)
 	}
 	g.size += by * m.size
+	g.membersMemory += by * m.memory
 	if g.supporters == nil {
 		g.supporters = map[string]int{}
 	}
@@ -141,6 +145,7 @@ func (g *group) count(m *member, by int) {
 	}
 	if len(g.members) == 0 {
 		g.supporters = nil // an empty group stays for days, and a map does not shrink
+		g.assignedBytes = 0
 	}
 }
 

@@ -120,26 +120,6 @@ func TestARepeatedPartitionIsCommittedOnce(t *testing.T) {
 	}
 }
 
-func TestAStaticMemberIsHeldUntilItsSuccessorIsStored(t *testing.T) {
-	for code, want := range map[cluster.ErrorCode][2]bool{cluster.None: {false, true}, cluster.MessageTooLarge: {true, false}} {
-		s := newScript(t)
-		s.step(Loaded{})
-		held := func() [2]bool {
-			return [2]bool{s.core.holds(Holds{Group: "g", MemberID: "old", Claim: 1}) == cluster.None, s.core.holds(Holds{Group: "g", MemberID: "new", Claim: 2}) == cluster.None}
-		}
-		join := Join{Token: 1, Group: "g", InstanceID: "i", NewMemberID: "old", Claim: 1, SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000, ProtocolType: "t", Protocols: []Protocol{{Name: "p"}}}
-		s.ask(1, "join", join)
-		s.advance(3000)
-		s.ask(2, "sync", Sync{Token: 2, Group: "g", MemberID: "old", Generation: 1})
-		s.hold, join.Token, join.NewMemberID, join.Claim = true, 3, "new", 2
-		s.ask(3, "join", join)
-		during := held()
-		if s.release(code); during != [2]bool{true, true} || held() != want {
-			t.Errorf("the old and the new member are held: %v during the append, %v after %v", during, held(), code)
-		}
-	}
-}
-
 // The cost of a join and of a removal does not depend on the size of the group. Otherwise this test takes many minutes.
 func TestManyMembersJoinAndLeave(t *testing.T) {
 	const members = 50_000

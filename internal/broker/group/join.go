@@ -35,6 +35,8 @@ func (c *Core) handleJoin(e Join) {
 		c.turnAway(g, e)
 	case !g.supports(e.ProtocolType, e.Protocols):
 		c.reply(e.Token, joinError(cluster.InconsistentGroupProtocol, e.MemberID))
+	case !c.hasRoomToJoin(g, &e):
+		c.reply(e.Token, joinError(cluster.PolicyViolation, e.MemberID))
 	default:
 		c.admit(g, e)
 	}
@@ -162,7 +164,7 @@ func (g *group) joinMembers() (ms []JoinMember) {
 
 func (c *Core) addMember(g *group, e Join, id string) {
 	m := &member{id: id, instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, sessionTimeoutMs: e.SessionTimeoutMs,
-		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, claim: e.Claim, isNew: true, join: &e}
+		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, isNew: true, join: &e}
 	if g.state == PreparingRebalance && g.generation == 0 {
 		g.newMemberAdded = true
 	}
@@ -200,7 +202,7 @@ func because(why, client string) string {
 // update stores the member's fields of a join.
 func (g *group) update(m *member, e Join) {
 	m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.SessionTimeoutMs, e.RebalanceTimeoutMs
-	m.clientID, m.clientHost, m.claim = e.ClientID, e.ClientHost, e.Claim
+	m.clientID, m.clientHost = e.ClientID, e.ClientHost
 	g.setProtocols(m, e.Protocols) // last, because it counts the names, too
 }
 
@@ -221,17 +223,16 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 	}
 	// The generation does not change. Only store the new id, and restore the old one if that fails.
 	generation := g.generation
-	g.replaced[before.claim] = true
 	c.append([]Record{groupRecord(g, g.assignments(), c.shift)}, func(code cluster.ErrorCode) {
-		delete(g.replaced, before.claim)
+		c.touch(g)
 		current := g.state != Dead && g.members[e.NewMemberID] == m
 		switch {
 		case code != cluster.None:
 			if current {
 				c.rename(g, m, before.id)
-				g.setProtocols(m, before.protocols)
 				m.sessionTimeoutMs, m.rebalanceTimeoutMs = before.sessionTimeoutMs, before.rebalanceTimeoutMs
-				m.clientID, m.clientHost, m.claim = before.clientID, before.clientHost, before.claim
+				m.clientID, m.clientHost = before.clientID, before.clientHost
+				g.setProtocols(m, before.protocols)
 				c.keepAlive(g, m, m.sessionTimeoutMs)
 			}
 			c.reply(e.Token, joinError(groupAppendError(code), ""))
@@ -338,7 +339,8 @@ func (c *Core) completeJoin(g *group) {
 	g.joinDeadline = 0
 	g.generation++
 	if len(g.members) == 0 {
-		g.protocol, g.leader, g.subscribed = "", "", map[string]bool{}
+		g.protocol, g.leader = "", ""
+		g.subscribe(map[string]bool{})
 		c.transition(g, Empty, "")
 		// A failure is harmless: the next load restores the previous generation, and its members time out.
 		c.append([]Record{groupRecord(g, nil, c.shift)}, func(cluster.ErrorCode) {})
@@ -346,7 +348,7 @@ func (c *Core) completeJoin(g *group) {
 		return
 	}
 	g.protocol = g.selectProtocol()
-	g.subscribed = g.subscribedTopics()
+	g.subscribe(g.subscribedTopics())
 	c.transition(g, CompletingRebalance, "")
 	for _, m := range g.inOrder() {
 		m.isNew = false

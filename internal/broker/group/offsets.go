@@ -42,6 +42,9 @@ type committed struct {
 	removed map[cluster.TopicPartition]AppendID
 	// txn holds the offsets of open transactions per producer id.
 	txn map[int64]map[cluster.TopicPartition][]staged
+
+	bytes int // the memory of offsets and txn
+	most  int // entries that the maps have had
 }
 
 // staged is an offset of an open transaction. A partition has several while appends are in flight: a client that got no
@@ -77,7 +80,19 @@ func (o *committed) undecided(tp cluster.TopicPartition) bool {
 // put stores an offset unless there is a later one.
 func (o *committed) put(tp cluster.TopicPartition, v offset) {
 	if old, ok := o.offsets[tp]; !ok || old.order <= v.order {
+		if ok {
+			o.bytes -= offsetMemory(tp, old)
+		}
 		o.offsets[tp] = v
+		o.bytes += offsetMemory(tp, v)
+	}
+}
+
+// drop removes the offset of a partition, if it has one.
+func (o *committed) drop(tp cluster.TopicPartition) {
+	if old, ok := o.offsets[tp]; ok {
+		o.bytes -= offsetMemory(tp, old)
+		delete(o.offsets, tp)
 	}
 }
 
@@ -87,11 +102,17 @@ func (o *committed) stage(producer *Producer, tp cluster.TopicPartition, v offse
 		o.txn[producer.ID] = map[cluster.TopicPartition][]staged{}
 	}
 	o.txn[producer.ID][tp] = append(o.txn[producer.ID][tp], staged{v, producer.Epoch})
+	o.bytes += offsetMemory(tp, v)
 }
 
 // unstage removes the selected offsets of an open transaction.
 func (o *committed) unstage(producer int64, tp cluster.TopicPartition, selected func(staged) bool) {
 	of := o.txn[producer]
+	for _, v := range of[tp] {
+		if selected(v) {
+			o.bytes -= offsetMemory(tp, v.offset)
+		}
+	}
 	left := slices.DeleteFunc(of[tp], selected)
 	if len(left) > 0 {
 		of[tp] = left
@@ -116,7 +137,7 @@ func (s staged) compare(other staged) int {
 func (o *committed) forget(tp cluster.TopicPartition, last AppendID) bool {
 	_, stored := o.offsets[tp]
 	stored = stored || o.undecided(tp)
-	delete(o.offsets, tp)
+	o.drop(tp)
 	for producer := range o.txn {
 		o.unstage(producer, tp, func(staged) bool { return true })
 	}
@@ -164,7 +185,11 @@ func (c *Core) handleCommit(e Commit) {
 		c.groups[e.Group] = g
 	}
 	if !e.Restored {
-		if code := c.mayCommit(g, e); code != cluster.None {
+		code := c.mayCommit(g, e)
+		if code == cluster.None && !c.hasRoomToCommit(g, &e) {
+			code = cluster.PolicyViolation
+		}
+		if code != cluster.None {
 			c.reply(e.Token, commitError(e, code))
 			c.maybeForget(g)
 			return
@@ -209,6 +234,7 @@ func (c *Core) handleCommit(e Commit) {
 		return
 	}
 	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
+		c.touch(g)
 		for _, i := range accepted {
 			errs[i] = commitAppendError(code)
 		}
@@ -307,6 +333,9 @@ func (c *Core) endTxn(e TxnEnded) {
 		if g == nil {
 			delete(c.staged[e.ProducerID], id)
 			continue
+		}
+		if !c.loading {
+			c.touch(g)
 		}
 		for tp, all := range g.txn[e.ProducerID] {
 			ended := slices.DeleteFunc(slices.Clone(all), ofNext)

@@ -170,6 +170,7 @@ func (g *group) restore(v *kmsg.GroupMetadataValue, shift Time) {
 		}
 		if g.members[m.id] == nil && (m.instance == "" || g.static[m.instance] == "") { // defends against duplicates, which no broker writes
 			g.add(m)
+			g.assignedBytes += len(m.assignment)
 		}
 	}
 	if v.Leader != nil && g.members[*v.Leader] != nil {
@@ -182,12 +183,13 @@ func (g *group) restore(v *kmsg.GroupMetadataValue, shift Time) {
 	if v.Version >= 2 {
 		g.stateSince = Time(v.CurrentStateTimestamp) - shift
 	}
-	g.subscribed = g.subscribedTopics()
+	g.subscribe(g.subscribedTopics())
 }
 
 // finishLoading ends the load. Members then have the length of their session to send a request.
 func (c *Core) finishLoading() {
 	c.loading = false
+	c.touchAll()
 	for _, id := range sortedKeys(c.groups) {
 		g := c.groups[id]
 		for _, m := range g.inOrder() {
@@ -228,18 +230,12 @@ func (g *group) subscribedTopics() map[string]bool {
 // subscribedTopicBytes is the approximate memory of a topic in group.subscribed, without its name.
 const subscribedTopicBytes = 40
 
-// SubscriptionBytes returns the approximate memory for the set of a member's topics. It can be several times the size
-// of the metadata. Any of the protocols may be selected.
-func SubscriptionBytes(protocolType string, protocols []Protocol) (bytes int) {
-	for _, p := range protocols {
-		if protocolType != consumerProtocol || len(p.Metadata) < 6 {
-			continue
-		}
-		if topics := min(int64(binary.BigEndian.Uint32(p.Metadata[2:])), int64(len(p.Metadata)/2)); topics > 0 {
-			bytes = max(bytes, int(topics)*subscribedTopicBytes+len(p.Metadata))
-		}
+// subscribe replaces the topics of the members, which can take several times the memory of their metadata.
+func (g *group) subscribe(topics map[string]bool) {
+	g.subscribed, g.subscribedBytes = topics, 0
+	for name := range topics {
+		g.subscribedBytes += subscribedTopicBytes + len(name)
 	}
-	return bytes
 }
 
 // addSubscription adds a member's topics. All versions of the consumer protocol begin with the fields of version 0. It

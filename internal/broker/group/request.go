@@ -14,7 +14,7 @@ func Refusal(r Request, code cluster.ErrorCode) any {
 		return joinError(code, e.MemberID)
 	case Sync:
 		return SyncResult{Err: code}
-	case Heartbeat, DeleteGroup, Holds:
+	case Heartbeat, DeleteGroup:
 		return ErrorResult{code}
 	case Leave:
 		return LeaveResult{Err: code}
@@ -70,8 +70,6 @@ func tokenOf(r Request) Token {
 	case DeleteGroup:
 		return e.Token
 	case DeleteOffsets:
-		return e.Token
-	case Holds:
 		return e.Token
 	case CollectStats:
 		return e.Token
@@ -132,12 +130,6 @@ func (e DeleteOffsets) GroupID() string { return e.Group }
 
 // WithToken implements Request.
 func (e DeleteOffsets) WithToken(t Token) Request { e.Token = t; return e }
-
-// GroupID implements Request.
-func (e Holds) GroupID() string { return e.Group }
-
-// WithToken implements Request.
-func (e Holds) WithToken(t Token) Request { e.Token = t; return e }
 
 // GroupID implements Request.
 func (List) GroupID() string { return "" }

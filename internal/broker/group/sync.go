@@ -77,12 +77,20 @@ func (g *group) assignments() map[string][]byte {
 // storeAssignment writes the leader's assignment. Members receive it when it is stored.
 func (c *Core) storeAssignment(g *group, e Sync) {
 	given := map[string][]byte{}
+	size := 0
 	for _, a := range e.Assignments {
 		given[a.MemberID] = a.Data
+		size += len(a.Data)
+	}
+	if size > g.assignedBytes && !c.hasRoom(LargerMember) {
+		c.failSyncs(g, cluster.PolicyViolation)
+		c.maybeRebalance(g, "no memory for a larger assignment")
+		return
 	}
 	generation := g.generation
 	g.storing = true
 	c.append([]Record{groupRecord(g, given, c.shift)}, func(code cluster.ErrorCode) {
+		c.touch(g)
 		if g.state != CompletingRebalance || g.generation != generation {
 			return // another rebalance has started and replied to the waiting syncs
 		}
@@ -93,7 +101,7 @@ func (c *Core) storeAssignment(g *group, e Sync) {
 			return
 		}
 		c.transition(g, Stable, "")
-		g.assigned = e.Claim
+		g.assignedBytes = size
 		for _, m := range g.inOrder() {
 			m.assignment = given[m.id]
 			if m.sync != nil {

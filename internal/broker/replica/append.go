@@ -23,8 +23,8 @@ type AppendRequest struct {
 	FromTrash bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
 	Pace func()
-	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held. It may block.
-	// If it returns false, Append leaves the remaining partitions alone and does not call done.
+	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held.
+	// If it returns false, the partition gets POLICY_VIOLATION.
 	AdmitProducer func(*AppendPartition) bool
 	// Flush, if set, may be called after done and before Append returns. It sends the producer's response, and reports
 	// whether the goroutine is then free to send those of consumers. See deliver.
@@ -103,7 +103,6 @@ type appended struct {
 	ledSince cluster.LeaderEpoch // the first epoch of the leadership that appended
 	hwMoved  bool
 	acksLeft bool
-	barred   bool // AdmitProducer returned false
 }
 
 // explainedMax is the number of refused records of a request that the results describe. A request can have thousands of
@@ -130,9 +129,6 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 	for i := range req.Partitions {
 		var note appended
 		results[i], note = m.appendOne(&req, &req.Partitions[i])
-		if note.barred {
-			break
-		}
 		if explained += len(results[i].RecordErrors); explained > explainedMax {
 			results[i].RecordErrors, results[i].ErrMessage = nil, ""
 		}
@@ -146,12 +142,10 @@ func (m *Manager) Append(req AppendRequest, done func([]AppendResult)) {
 		}
 		notes = append(notes, note)
 	}
-	switch {
-	case len(notes) < len(results): // a producer was not admitted
-	case waiting == 0:
+	if waiting == 0 {
 		done(results)
 		m.deliver(&req, notes)
-	default:
+	} else {
 		m.waitForAcks(&req, results, notes, waiting, done)
 	}
 	for i := 1; i < len(notes); i++ {
@@ -194,9 +188,6 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 		}
 	}
 	info, note, code, err := p.appendAsLeader(req, part)
-	if note.barred {
-		return AppendResult{}, note
-	}
 	if code != cluster.None {
 		r := m.appendError(p, code, err)
 		r.CurrentLeader = m.leaderHint(code, part.TP)
@@ -261,6 +252,19 @@ func (p *Partition) refusesAppendLocked(acks int16) cluster.ErrorCode {
 	return cluster.None
 }
 
+// errNoRoom is not an error that producers retry: their next batch could be admitted first, and change the order.
+var errNoRoom = &commitlog.Error{Code: cluster.PolicyViolation, Message: "The broker has no room for another producer: klamm.state.memory.max is reached."}
+
+// KnowsProducer reports whether the log of a partition has the state of a producer.
+func (m *Manager) KnowsProducer(tp cluster.TopicPartition, producerID int64) (known bool) {
+	if p, code := m.lookup(tp); code == cluster.None {
+		if log, _ := p.logToAppend(1); log != nil {
+			_, known = log.Producer(producerID)
+		}
+	}
+	return known
+}
+
 // appendAsLeader appends records if this broker is the leader. With acks -1 it fails if too few replicas are in sync.
 func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (info commitlog.AppendInfo, note appended, code cluster.ErrorCode, err error) {
 	o := commitlog.AppendOptions{Origin: req.Origin, APIVersion: req.APIVersion, TopicID: part.TopicID, Guard: part.Guard,
@@ -281,7 +285,7 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 		return info, note, code, err
 	}
 	if !req.AdmitProducer(part) {
-		return info, appended{barred: true}, code, err
+		return info, note, errNoRoom.Code, errNoRoom
 	}
 	o.KnownProducersOnly = false
 	return p.appendChecked(log, moves, &checked, req.Acks, &o)

@@ -230,10 +230,10 @@ type FetchSessionRequest struct {
 	Memory RequestMemory
 }
 
-// RequestMemory reserves memory until a request is answered. *wire.Request implements it.
+// RequestMemory reserves memory until a request is answered. wire.Work implements it.
 type RequestMemory interface {
-	// AwaitMemory waits for memory. If it returns false, the request is closed.
-	AwaitMemory(bytes int) bool
+	// Await waits for memory. If it returns false, the request is closed.
+	Await(bytes int) bool
 }
 
 // ForgottenPartition names a partition that leaves the session.
@@ -277,7 +277,7 @@ func (c *FetchSessionCache) Begin(req FetchSessionRequest) *FetchContext {
 		return ctx
 	}
 	// Followers do not wait, because they would leave the ISR.
-	if size > fewFetchedPartitions && !s.follower && req.Memory != nil && !req.Memory.AwaitMemory(size*fetchedPartitionMemory) {
+	if size > fewFetchedPartitions && !s.follower && req.Memory != nil && !req.Memory.Await(size*fetchedPartitionMemory) {
 		return nil
 	}
 	s.mu.Lock()

@@ -8,12 +8,10 @@ const (
 	// unusedSessionLife is the life of a consumer's session that has had no second request.
 	unusedSessionLife = 20 * time.Second
 	idleSessionLife   = 10 * time.Minute
-	// fewUnusedSessions is the number of such sessions that a client has while many of its consumers start.
-	fewUnusedSessions = 100
 )
 
 // sessionShare is the part of the cache that the consumers of one client have.
-type sessionShare struct{ sessions, partitions, unused int }
+type sessionShare struct{ sessions, partitions int }
 
 // countLocked adds a session to the share of its client, or removes it if sign is -1.
 func (c *FetchSessionCache) countLocked(s *fetchSession, sign int) {
@@ -24,19 +22,9 @@ func (c *FetchSessionCache) countLocked(s *fetchSession, sign int) {
 	share := c.mu.shares[s.client]
 	share.sessions += sign
 	share.partitions += sign * s.size
-	if !s.used {
-		share.unused += sign
-	}
 	if c.mu.shares[s.client] = share; share.sessions == 0 {
 		delete(c.mu.shares, s.client)
 	}
-}
-
-// Abandons reports whether a client has started many sessions without using them.
-func (c *FetchSessionCache) Abandons(client string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.shares[client].unused > fewUnusedSessions
 }
 
 // expire removes a consumer's session if its time is over, and otherwise sets its timer again.

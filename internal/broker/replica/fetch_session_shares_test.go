@@ -32,9 +32,6 @@ func TestOneClientCannotKeepAllSessions(t *testing.T) {
 				t.Errorf("%s got %d sessions, want %d", turn.client, got, turn.want)
 			}
 		}
-		if !c.Abandons("mallory") || c.Abandons("alice") {
-			t.Errorf("the shares are %+v", c.mu.shares)
-		}
 	})
 }
 

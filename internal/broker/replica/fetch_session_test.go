@@ -360,7 +360,7 @@ func TestSessionsDoNotKeepLongNames(t *testing.T) {
 // requestMemory counts the memory that a request reserves.
 type requestMemory struct{ left int }
 
-func (m *requestMemory) AwaitMemory(n int) bool {
+func (m *requestMemory) Await(n int) bool {
 	if n > m.left {
 		return false
 	}

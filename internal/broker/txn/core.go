@@ -36,6 +36,8 @@ type Core struct {
 	effects      []Effect
 	nextAppend   AppendID
 	appends      map[AppendID]func(cluster.ErrorCode)
+	size         int
+	room         func(continues bool) bool
 }
 
 // New returns a core that waits for its records: LoadRecord events, followed by Loaded.
@@ -48,7 +50,9 @@ func New(cfg Config) *Core {
 func (c *Core) Again() *Core {
 	cfg := c.cfg
 	cfg.Version = c.version
-	return New(cfg)
+	again := New(cfg)
+	again.room = c.room
+	return again
 }
 
 // SetShift tells the core how far the time of day is ahead of the time in its events, which does not follow changes of
@@ -183,6 +187,7 @@ func (c *Core) change(e *entry, next status) {
 		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: next.state, ProducerID: next.producerID, Epoch: next.epoch, Reason: reasonTexts[e.reason]})
 	}
 	e.status, e.reason = next, noReason
+	c.recount(e)
 	delete(c.unchecked, e.id) // only an abort can precede the check
 }
 
@@ -196,6 +201,7 @@ func (c *Core) unload() {
 	}
 	c.appends, c.entries, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*entry{}, true
 	clear(c.unchecked)
+	c.size = 0
 }
 
 // fireTimer processes a timer. It does nothing if the timer is not needed any more.

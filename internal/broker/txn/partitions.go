@@ -80,7 +80,10 @@ func (c *Core) addPartitions(e *entry, w *waiter, r AddPartitions) bool {
 	if !c.identifyTopics(e, w, r, &next) {
 		return false
 	}
-	next = next.with(r.Partitions)
+	if next = next.with(r.Partitions); !c.hasRoomFor(e, &next) {
+		c.answer(w, ErrorResult{cluster.PolicyViolation})
+		return true
+	}
 	next.version = r.Version
 	begins := e.state != Ongoing
 	requests := append([]*waiter{w}, c.takeSimilar(e, w, r, &next)...)

@@ -32,6 +32,9 @@ type entry struct {
 	completeTry       int8   // number of failed attempts to write the completion
 	reason            reason // for the transition in progress
 
+	counted        int32 // its part of the Size
+	lastPartitions int32 // of the last transaction that has ended
+
 	freshID int64 // an unused producer id, or NoProducerID
 
 	sender cluster.Sender
@@ -106,9 +109,14 @@ func (c *Core) receive(r Request, token Token, conn uint64) {
 			c.refuseID(init)
 			return
 		}
+		if !c.hasRoom(false) {
+			c.reply(token, Refusal(r, cluster.PolicyViolation))
+			return
+		}
 		c.isFull = false
 		e = newEntry(init.ID)
 		c.entries[e.id] = e
+		c.recount(e)
 	}
 	switch {
 	case e.unreadable:
@@ -177,7 +185,7 @@ func (c *Core) serveQueue(e *entry) {
 // maybeForget removes an entry that was never stored.
 func (c *Core) maybeForget(e *entry) {
 	if !e.stored && !e.writing && !e.takingID && len(e.queue) == 0 && c.entries[e.id] == e {
-		delete(c.entries, e.id)
+		c.remove(e)
 	}
 }
 

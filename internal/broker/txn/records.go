@@ -223,6 +223,9 @@ func (c *Core) load(r LoadRecord) {
 
 // finishLoading ends the load. It sends the markers of decided transactions again.
 func (c *Core) finishLoading(epoch cluster.LeaderEpoch) {
+	for _, e := range c.entries {
+		c.recount(e)
+	}
 	c.loading, c.epoch = false, epoch
 	var open []*entry
 	for _, e := range c.entries {

@@ -23,7 +23,7 @@ func (c *Core) expire(behind Time) {
 		return e.state != Ongoing && now-e.updatedMs >= c.cfg.ExpirationMs
 	}, func(e *entry) Record { return Record{Key: recordKey(e.id)} }, func(e *entry) {
 		c.effects = append(c.effects, StateChange{ID: e.id, From: e.state, To: e.state, ProducerID: e.producerID, Epoch: e.epoch, Reason: "expired"})
-		delete(c.entries, e.id)
+		c.remove(e)
 		// Requests that arrived in the meantime get a new entry.
 		for _, w := range e.queue {
 			c.receive(w.request, w.token, 0)

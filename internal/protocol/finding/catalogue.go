@@ -66,6 +66,8 @@ func catalogue() []kind {
 		{"disk-nearly-full", from{brokers: {Warning}}, "records take more than 85 % of a broker's space"},
 		{"store-full", from{brokers: {Warning, Error}}, "etcd has no space, so [the cluster's state cannot change](../guide/cluster.md). A warning if a member has stopped instead"},
 		{"store-unprotected", from{brokers: {Warning}}, "the members of `etcd.cluster` have no TLS, although clients must identify themselves"},
+		{"limit-near", from{brokers: {Warning}}, "a broker uses 80 % of a [limit](../guide/limits.md)"},
+		{"limit-reached", from{brokers: {Warning}}, "clients wait or are refused because of such a limit"},
 		{"trash-gives-way", from{brokers: {Warning}}, "a disk is almost so full that [deleted topics](../guide/topics.md) are removed from it"},
 		{"settings-unknown", from{brokers: {Warning}}, "topics whose settings cannot be read. Brokers neither delete nor compact their records"},
 		{"retention-in-doubt", from{brokers: {Warning}},

@@ -28,7 +28,8 @@ type Broker struct {
 	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
 	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
-	Throttle Bytes `json:"throttle,omitempty"`
+	Throttle Bytes   `json:"throttle,omitempty"`
+	Limits   []Limit `json:"limits,omitempty"` // that are near or reached
 
 	fullest float64 // see BrokerStatus.Fullest
 	store   StoreStatus
@@ -47,7 +48,7 @@ func (b Broker) FullestDisk() float64 { return max(b.fullest, usedPercent(b.Free
 // SetStatus copies the figures that a broker has reported.
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
-	b.Runs, b.Started, b.In, b.Out = s.Runs, s.Started, s.In, s.Out
+	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
 	b.Dirs, b.fullest, b.store = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store
 }
 
@@ -66,6 +67,7 @@ type BrokerStatus struct {
 	// Fullest is the used share of the fullest disk, in percent.
 	Fullest float64     `json:"fullest,omitempty"`
 	Store   StoreStatus `json:"store,omitzero"`
+	Limits  []Limit     `json:"limits,omitempty"` // that are near or reached
 }
 
 // StoreStatus is what a broker knows about the etcd with the cluster's state.

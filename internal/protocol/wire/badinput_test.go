@@ -184,7 +184,7 @@ func TestMemoryOfAFrameGrowsWithItsBytes(t *testing.T) {
 	const size = 64 << 20
 	sent := 0
 	r := readerFunc(func(p []byte) (int, error) {
-		if len(p) > max(2*sent, trustedStart) {
+		if len(p) > max(frameGrowth*sent, trustedStart) {
 			t.Fatalf("%d bytes were made room for when %d had arrived", len(p), sent)
 		}
 		sent += len(p)
@@ -242,40 +242,6 @@ func TestDecodingTakesMemoryInProportionToTheReceivedBytes(t *testing.T) {
 	if worst > 150 { // some 90, more under the race detector
 		t.Errorf("decoding %s takes %d times the bytes that arrived", worstName, worst)
 	}
-}
-
-func TestStructureOfClientRequestsIsBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		sizes := map[int16]int{}
-		h := start(t, func(_ context.Context, r *Request) {
-			sizes[r.Key] = r.Size
-			respondEmpty(r)
-		}, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Listeners[0].InterBroker = true })
-		big := structureBytesMax + 1000
-		records := h.dial()
-		records.send(produceFrame(1, 1, make([]byte, big)))
-		records.correlations(1)
-		metadata := kmsg.NewPtrMetadataRequest()
-		metadata.Version = 1
-		topics := make([]kmsg.MetadataRequestTopic, big/1000)
-		for i := range topics {
-			topics[i].Topic = kmsg.StringPtr(strings.Repeat("x", 1000))
-		}
-		metadata.Topics = topics
-		structure := h.dial()
-		structure.send(AppendRequest(nil, metadata, 2, nil))
-		structure.expectClosed()
-		brokers := h.dial()
-		isr := kmsg.NewPtrLeaderAndISRRequest()
-		isr.Version = 0
-		isr.LiveLeaders = make([]kmsg.LeaderAndISRRequestLiveLeader, big/10)
-		brokers.send(AppendRequest(nil, isr, 3, nil))
-		brokers.correlations(1)
-		if len(sizes) != 2 || sizes[keyProduce] < big || sizes[4] < big {
-			t.Errorf("handled were %v", sizes)
-		}
-		h.end()
-	})
 }
 
 func TestFramesBeforeAuthenticationAreSmall(t *testing.T) {

@@ -22,6 +22,7 @@ type buffer struct {
 
 	account *budget.Account // the account that counts the memory; may be nil
 	counted int64
+	dropped int // bytes of the frame that skimProduce has not kept
 }
 
 // count charges the buffer's memory to an account until the last release, without waiting for room.
@@ -49,6 +50,14 @@ func getBuffer(n int) *buffer {
 	return buf
 }
 
+// capacityFor returns the capacity of the buffer for n bytes.
+func capacityFor(n int) int {
+	if n > 1<<maxClassBits {
+		return n
+	}
+	return 1 << max(bits.Len(uint(max(n, 1)-1)), minClassBits)
+}
+
 // retain adds a reference.
 func (b *buffer) retain() {
 	if b.refs.Add(1) <= 1 {
@@ -72,15 +81,35 @@ func (b *buffer) release() {
 	if class < minClassBits || class > maxClassBits {
 		return
 	}
-	b.b = b.b[:0]
+	b.b, b.dropped = b.b[:0], 0
 	pools[class-minClassBits].Put(b)
 }
 
 // unboundedBuffer allocates memory whose size no client can influence.
 func unboundedBuffer(n int, _ int64) (*buffer, error) { return getBuffer(n), nil }
 
-// readFrame reads exactly n bytes. It begins with at most trusted bytes of memory and doubles them when they are full.
-// So a false length costs at most twice the memory of the bytes that have arrived. trusted is at least 1. allocate
+// frameGrowth is the factor by which the buffer of a frame may grow when it is full.
+const frameGrowth = 8
+
+// nextSize returns the size of the next buffer for a frame of n bytes. The sizes are chosen from the end, so that the
+// last two buffers together are only an eighth larger than the frame.
+func nextSize(have, n int) int {
+	for n > have*frameGrowth {
+		n = (n + frameGrowth - 1) / frameGrowth
+	}
+	return n
+}
+
+// FrameMemory returns the most memory that a frame of n bytes needs while it arrives.
+func FrameMemory(n int) int64 {
+	if n <= trustedStart {
+		return int64(capacityFor(n))
+	}
+	return int64(capacityFor(n) + max(capacityFor(n/frameGrowth+1), min(capacityFor(n)/2, trustedMax)))
+}
+
+// readFrame reads exactly n bytes. It begins with at most trusted bytes of memory, and takes more when they are full.
+// So a false length costs at most frameGrowth times the bytes that have arrived. trusted is at least 1. allocate
 // returns the memory.
 func readFrame(r io.Reader, n, trusted int, allocate func(n int, held int64) (*buffer, error)) (*buffer, error) {
 	buf, err := allocate(min(n, trusted), 0)
@@ -98,7 +127,7 @@ func readFrame(r io.Reader, n, trusted int, allocate func(n int, held int64) (*b
 		if want == n {
 			return buf, nil
 		}
-		grown, err := allocate(min(n, 2*want), buf.counted)
+		grown, err := allocate(nextSize(want, n), buf.counted)
 		if err != nil {
 			buf.release()
 			return nil, err

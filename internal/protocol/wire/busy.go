@@ -24,17 +24,8 @@ type busyTime struct {
 	nanos    atomic.Int64 // 0 while the handler runs
 }
 
-// Queued reports that the handler is about to pass the request to a worker. The handler calls it on the reader's
-// goroutine.
-func (r *Request) Queued() { r.busy.queued = true }
-
-// Working reports that a worker has started to process the request.
-func (r *Request) Working() {
-	r.busy.from = time.Now()
-}
-
-// Waiting reports that the handler has returned. The time until the response counts as waiting.
-func (r *Request) Waiting() {
+// handled notes that the handler has returned. The time until the response counts as waiting.
+func (r *Request) handled() {
 	if !r.answered.Load() {
 		r.busy.nanos.CompareAndSwap(0, max(1, int64(r.busySoFar())))
 	}

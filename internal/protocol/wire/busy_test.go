@@ -34,11 +34,12 @@ func TestTheTimeOfARequestIsChargedWithoutItsWaiting(t *testing.T) {
 			case 2:
 				waiting = r
 			case 3:
-				r.Queued()
+				run := r.Work().Queue()
 				time.AfterFunc(time.Second, func() {
-					r.Working()
-					time.Sleep(5 * time.Millisecond)
-					respondEmpty(r)
+					run(func() {
+						time.Sleep(5 * time.Millisecond)
+						respondEmpty(r)
+					})
 				})
 			case 4:
 				r.Exempt = true

@@ -46,11 +46,10 @@ type Conn struct {
 	muteUntil  atomic.Int64 // by clock.Nanos; 0 if the connection is not muted
 	began      time.Time
 	greeted    atomic.Bool            // the TLS handshake is complete
-	frameDue   atomic.Int64           // deadline of the frame that is being received, by clock.Nanos; 0 if there is none
+	receiving  atomic.Int64           // start of the frame that is being received, by clock.Nanos; 0 if there is none
+	frameDue   atomic.Int64           // its deadline
 	ofProducer atomic.Bool            // a producer has sent a request whose version depends on transaction.version
-	replicates atomic.Bool            // see Replicates
 	ending     atomic.Bool            // no more requests are read
-	violated   atomic.Bool            // closed because of the client's behaviour
 	fromBroker atomic.Bool            // see FromBroker
 	proof      atomic.Pointer[[]byte] // of a broker, as long as it was not accepted
 	writing    atomic.Int64           // start of the present write, by clock.Nanos; 0 if there is none
@@ -165,18 +164,12 @@ func (c *Conn) Done() <-chan struct{} { return c.ctx.Done() }
 
 // serve runs the connection until it is closed and both goroutines have ended. It runs on the reader goroutine.
 func (c *Conn) serve() {
-	defer func() {
-		c.memory().Close()
-		if c.violated.Load() || !c.loggedIn() {
-			c.srv.reconnects.fail(c.origin(), time.Now())
-		}
-	}()
+	defer func() { c.memory().Close() }()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		c.write()
 	}()
-	c.awaitStart()
 	c.read()
 	// Reading has ended. Send the remaining responses, with the same time limit as when the server stops.
 	c.seal()
@@ -325,11 +318,17 @@ func (c *Conn) mute(d time.Duration) {
 // touch records activity of the client.
 func (c *Conn) touch(now time.Time) { c.lastActive.Store(clock.NanosAt(now)) }
 
+// logSubject identifies similar log lines. The reason is one of a few constants and never contains data of a client.
+// Clients may share an address, and the errors of one must not hide those of another.
+type logSubject struct{ host, listener, reason string }
+
+// logInterval is the time between two lines about a subject.
+const logInterval = 10 * time.Second
+
 // logClose logs that a connection is closed because of the client's behaviour.
 func (c *Conn) logClose(reason string, err error, key, version int16, clientID string) {
-	c.violated.Store(true)
 	c.srv.stats.ProtocolErrors.Add(1)
-	suppressed, ok := c.srv.logs.allow(logSubject{c.network, c.listener.Name, reason}, time.Now())
+	suppressed, ok := c.srv.logs.Allow(logSubject{c.network, c.listener.Name, reason}, time.Now())
 	if !ok {
 		return
 	}
@@ -340,10 +339,7 @@ func (c *Conn) logClose(reason string, err error, key, version int16, clientID s
 	if err != nil {
 		args = append(args, "err", err)
 	}
-	if suppressed > 0 {
-		args = append(args, "suppressed", suppressed)
-	}
-	c.srv.log.Warn("connection closed", args...)
+	c.srv.log.Warn("connection closed", append(args, suppressed...)...)
 }
 
 // logPanic logs a recovered panic.

@@ -3,6 +3,7 @@ package wire
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
@@ -37,12 +39,10 @@ type connReader struct {
 	trusted int           // bytes that a frame may allocate before it arrives
 	current *Request      // the request in the handler, for logging a panic
 	hasTurn bool          // see turns
-	streak  int           // requests handled since the last read from the network
 	early   int           // requests before the authentication
 	sasl    saslState
 
-	endLongWork func()    // see TakeLongTurn; nil without such work
-	notedActive time.Time // see noteActive
+	endLongWork func() // see Work.LongTurn; nil without such work
 }
 
 // read handles frames until the connection ends or must end. Requests in flight still get their responses afterwards,
@@ -65,7 +65,6 @@ func (c *Conn) read() {
 		if err == nil {
 			frame, err = c.in.next()
 		}
-		c.in.streak++
 		switch {
 		case err != nil:
 		case c.in.sasl.raw:
@@ -84,18 +83,6 @@ func (c *Conn) read() {
 			c.close()
 		}
 		return
-	}
-}
-
-// streakMax is the number of consecutive requests of a connection that are handled without a read from the network.
-// Further ones take turns with other clients, because so many small requests in one segment come from a flood.
-const streakMax = 8
-
-// paceStreak takes a turn for a request beyond streakMax. The request must have its memory already. If it waited
-// for memory during its turn, other clients would wait, too.
-func (c *Conn) paceStreak() {
-	if c.in.streak > streakMax {
-		c.takeTurn()
 	}
 }
 
@@ -138,9 +125,9 @@ func (in *connReader) next() (*buffer, error) {
 	}
 	if in.buf.Buffered() < n {
 		c.expectFrame(n)
-		defer c.frameDue.Store(0)
+		defer c.receiving.Store(0)
 	}
-	frame, err := readFrame(in.buf, n, in.trusted, c.allocate)
+	frame, err := in.readFrame(n)
 	if err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, io.ErrUnexpectedEOF
@@ -154,6 +141,28 @@ func (in *connReader) next() (*buffer, error) {
 		frame.release()
 		return nil, err
 	}
+	return frame, nil
+}
+
+// readFrame reads a frame of n bytes. If it is a Produce request that can never fit, its records are dropped.
+func (in *connReader) readFrame(n int) (*buffer, error) {
+	c := in.c
+	if n <= trustedStart || c.memory().CanHold(FrameMemory(n)) {
+		return readFrame(in.buf, n, in.trusted, c.allocate)
+	}
+	refusal := &violation{reason: "no memory for a request", err: fmt.Errorf("%d bytes: %w", n, budget.ErrTooMuch), key: -1}
+	if key, err := in.buf.Peek(2); err != nil || in.sasl.raw || binary.BigEndian.Uint16(key) != keyProduce {
+		return nil, cmp.Or[error](err, refusal)
+	}
+	kept, err := skimProduce(in.buf, n)
+	if err != nil {
+		return nil, refusal
+	}
+	if more, ok := c.srv.logs.Allow(logSubject{c.Client(), c.listener.Name, refusal.reason}, time.Now()); ok {
+		c.srv.log.Warn("refused records with MESSAGE_TOO_LARGE", append([]any{"remote", c.host, "err", refusal.err}, more...)...)
+	}
+	frame := getBuffer(len(kept))
+	frame.b, frame.dropped = append(frame.b, kept...), n-len(kept)
 	return frame, nil
 }
 
@@ -211,7 +220,6 @@ func (in *connReader) awaitUnmuted() error {
 func (in *connReader) Read(p []byte) (int, error) {
 	c := in.c
 	for {
-		in.streak = 0
 		n, err := c.nc.Read(p)
 		if n > 0 {
 			c.touch(time.Now())
@@ -270,7 +278,6 @@ func (c *Conn) dispatch(frame *buffer) error {
 		frame.release()
 		return v
 	}
-	c.noteActive(received)
 	table := c.srv.cfg.API
 	if h.key == klammapi.Key && table.own {
 		return c.dispatchOwn(h, frame, received)
@@ -280,7 +287,6 @@ func (c *Conn) dispatch(frame *buffer) error {
 	case h.key == keyAPIVersions && (h.version < lo || h.version > hi):
 		r := &Request{Key: h.key, Version: h.version, CorrelationID: h.correlationID, Conn: c, Received: received, Size: len(frame.b), account: c.memory()}
 		frame.release()
-		c.paceStreak()
 		c.count(r)
 		c.enqueue(r)
 		r.answered.Store(true)
@@ -306,7 +312,11 @@ func (c *Conn) dispatch(frame *buffer) error {
 			v.key, v.version, v.clientID = h.key, h.version, h.clientID
 			return v
 		}
-		return &violation{reason: "malformed request", err: err, key: h.key, version: h.version, clientID: h.clientID}
+		reason := "malformed request"
+		if errors.Is(err, errLimit) {
+			reason = "request too large"
+		}
+		return &violation{reason: reason, err: err, key: h.key, version: h.version, clientID: h.clientID}
 	}
 	r.Conn, r.Received = c, received
 	c.count(r)
@@ -335,7 +345,7 @@ func (c *Conn) handle(r *Request) {
 	}
 	c.srv.cfg.Handler(c.ctx, r)
 	if !r.busy.queued {
-		r.Waiting()
+		r.handled()
 	}
 	if sendsNow {
 		c.sendNow(r)
@@ -354,32 +364,18 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		c.proof.Store(&proof)
 	}
 	betweenBrokers := c.srv.cfg.API.apis[h.key].Scope == InterBrokerOnly
-	if h.key != keyProduce && !betweenBrokers && len(body) > structureBytesMax {
-		return nil, fmt.Errorf("%w: %d bytes, more than %d", ErrMalformed, len(body), structureBytesMax)
-	}
 	cost, err := weighRequest(msg, body, betweenBrokers)
 	if err != nil {
 		return nil, err
 	}
-	expected, work := c.expectedWork(h.key), workOf(cost, 0)
-	if betweenBrokers {
-		work = 0 // see SpendAsClient
-	}
-	isBusy := c.awaitWork(expected + work)
 	account := c.memory()
 	// Wait even if the request needs no memory. Its response may be large, and a client must read its responses before it
 	// gets more.
 	if err := c.awaitMemory(account, cost, frame.counted); err != nil {
 		return nil, err
 	}
-	if c.in.streak > streakMax && h.key != keyProduce && h.key != keyFetch && !betweenBrokers {
-		c.pace(&c.srv.series)
-	}
-	expensive := cost >= expensiveMemory && !betweenBrokers
-	if expensive || isBusy {
+	if cost >= expensiveMemory && !betweenBrokers {
 		c.takeTurn()
-	} else {
-		c.paceStreak()
 	}
 	r, err := newRequest(h, body, msg, frame)
 	if err != nil {
@@ -387,10 +383,9 @@ func (c *Conn) decode(h header, msg kmsg.Request, frame *buffer) (*Request, erro
 		return nil, err
 	}
 	if c.in.hasTurn {
-		r.Working() // do not charge the wait to the client
+		r.busy.from = time.Now() // do not charge the wait to the client
 	}
 	r.account, r.counted = account, int64(cost)
-	r.work.paidBytes, r.work.expected = int64(cost), expected
 	r.cost = max(cost, r.Size)
 	return r, nil
 }

@@ -20,6 +20,9 @@ const flushBytes = 1 << 20
 // shorter ones and write them together with the surrounding bytes.
 const sendFileBytes = 64 << 10
 
+// scarcePiece is the size of the pieces in which records are copied while memory is scarce.
+const scarcePiece = 16 << 10
+
 // connWriter is the state of the writer goroutine. It collects output in vecs. The buffers that vecs alias are in held
 // until the output is written.
 type connWriter struct {
@@ -104,14 +107,6 @@ func (w *connWriter) add(r *Request) bool {
 	return w.size < flushBytes || w.flush()
 }
 
-// logNoMemory logs that a connection is closed because its client may not use the memory for a response.
-func (w *connWriter) logNoMemory(err error) {
-	var refused *violation
-	if errors.As(err, &refused) {
-		w.c.logClose("no memory for a response", refused.err, -1, 0, "")
-	}
-}
-
 // addFetch collects a fetch response, and reads its records one after another.
 func (w *connWriter) addFetch(f *fetchFrame) bool {
 	head := f.head.b
@@ -135,12 +130,12 @@ func (w *connWriter) addFetch(f *fetchFrame) bool {
 
 // addRecords sends or collects the records of one partition. left is the size of these and all later ones.
 func (w *connWriter) addRecords(f *fetchFrame, cut *recordCut, left int) bool {
-	if b, inMemory := cut.src.(BytesSource); inMemory && f.isPrepared {
-		w.gather(b) // a copy would wait for the memory that this response holds
+	if b, inMemory := cut.src.(BytesSource); inMemory {
+		w.gather(b[cut.sent:])
 		return true
 	}
 	sent, ok := w.sendRecords(f, cut)
-	return ok && (sent || w.readRecords(cut, left))
+	return ok && (sent || w.readRecords(f, cut, left))
 }
 
 // holdHead retains the head of a fetch response, because vecs alias it after f is released.
@@ -189,29 +184,50 @@ func (w *connWriter) sendRecords(f *fetchFrame, cut *recordCut) (sent, ok bool) 
 	return true, false
 }
 
-// readRecords reads and collects the records of one partition, and releases their source.
-func (w *connWriter) readRecords(cut *recordCut, left int) bool {
+// readRecords reads and sends the records of one partition in pieces, and releases their source. So a response of any
+// size needs little memory, and never waits for it.
+func (w *connWriter) readRecords(f *fetchFrame, cut *recordCut, left int) bool {
 	src := cut.src
 	cut.src = nil
 	defer src.Release()
-	if cut.n == 0 {
-		return true
-	}
-	if w.chunk == nil || cap(w.chunk.b)-len(w.chunk.b) < cut.n {
-		chunk, err := w.c.allocate(max(cut.n, min(left, flushBytes)), 0)
-		if err != nil {
-			w.logNoMemory(err)
+	pieces, hasPieces := src.(io.ReaderAt)
+	if !hasPieces {
+		w.makeRoom(cut.n, cut.n)
+		start := len(w.chunk.b)
+		if cut.n > 0 && !w.c.appendRecords(w.chunk, src, cut.n) {
 			return false
 		}
-		w.chunk = chunk
-		w.hold(w.chunk)
+		w.gather(w.chunk.b[start+cut.sent:])
+		return true
 	}
-	start := len(w.chunk.b)
-	if !w.c.appendRecords(w.chunk, src, cut.n) {
-		return false
+	for at := cut.sent; at < cut.n; {
+		if w.chunk != nil && len(w.chunk.b) == cap(w.chunk.b) && !w.flushHead(f) {
+			return false
+		}
+		w.makeRoom(1, min(left-at, flushBytes))
+		b := w.chunk.b
+		piece := b[len(b):min(len(b)+cut.n-at, cap(b))]
+		if n, err := pieces.ReadAt(piece, int64(at)); n < len(piece) {
+			w.c.logShort(at+n, cut.n, cmp.Or(err, io.ErrUnexpectedEOF))
+			return false
+		}
+		w.chunk.b, at = b[:len(b)+len(piece)], at+len(piece)
+		w.gather(piece)
 	}
-	w.gather(w.chunk.b[start+cut.sent:])
 	return true
+}
+
+// makeRoom makes sure that w.chunk has room for least bytes. A new one has room for want bytes if these are free.
+func (w *connWriter) makeRoom(least, want int) {
+	if w.chunk != nil && cap(w.chunk.b)-len(w.chunk.b) >= least {
+		return
+	}
+	var ok bool
+	if w.chunk, ok = w.c.allocateNow(want); !ok {
+		w.chunk = getBuffer(max(least, scarcePiece))
+		w.chunk.count(w.c.memory())
+	}
+	w.hold(w.chunk)
 }
 
 // appendRecords reads the records of a source into the free part of buf. It returns false if there are fewer bytes than

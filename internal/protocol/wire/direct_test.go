@@ -152,7 +152,7 @@ func TestFlushSendsAResponseUnlessTheReaderHasOtherWork(t *testing.T) {
 			handled := make(chan *Request)
 			nc := dialFetchHandler(t, func(_ context.Context, r *Request) {
 				if tc.turn {
-					r.TakeTurn()
+					r.Work().Turn()
 				}
 				r.Respond(directAnswer(BytesSource("a")), 0)
 				if got := r.Flush(); got != tc.want {

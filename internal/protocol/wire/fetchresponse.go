@@ -17,7 +17,8 @@ const (
 	fetchNodeEndpointsVersion = 16
 )
 
-// RecordSource is a sequence of record batches, usually in a segment file. Its length never changes.
+// RecordSource is a sequence of record batches, usually in a segment file. Its length never changes. If it is an
+// io.ReaderAt, long ones are read in pieces instead of by ReadInto.
 type RecordSource interface {
 	// Len returns the number of bytes.
 	Len() int
@@ -139,11 +140,10 @@ func (c *recordCut) file() (file syscall.Conn, position int64, ok bool) {
 
 // fetchFrame is an encoded fetch response: all bytes except the records, and the positions of these.
 type fetchFrame struct {
-	head       *buffer
-	cuts       []recordCut
-	records    int  // number of bytes of all cuts
-	sent       int  // bytes of head that the reader has sent
-	isPrepared bool // head counts for the records in memory, too
+	head    *buffer
+	cuts    []recordCut
+	records int // number of bytes of all cuts
+	sent    int // bytes of head that the reader has sent
 }
 
 // size returns the bytes of the frame with its records.

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/base/clock"
 )
 
 const (
-	// memoryTimeout is the time that a client waits for memory before its connection is closed. Its memory is then free
-	// until it reconnects.
-	memoryTimeout = 30 * time.Second
+	// memoryTimeout is the time after which a client that waits for memory has given up. Its connection is then closed.
+	memoryTimeout = 2 * time.Minute
 
 	// ownFrameBytes is the size up to which frames are not counted, because a connection has only one at a time.
 	ownFrameBytes = 4 << 10
@@ -34,6 +34,17 @@ const (
 	// ones, but older responses and the records of coordinators cannot.
 	nameMax = math.MaxInt16
 )
+
+// errLimit marks a valid request that exceeds a limit.
+var errLimit = errors.New("the request exceeds a limit")
+
+// checkEntries refuses a request with too many entries.
+func checkEntries(n int) error {
+	if n > entriesMax {
+		return fmt.Errorf("%w: %d entries, more than %d. Send several requests", errLimit, n, entriesMax)
+	}
+	return nil
+}
 
 var errLongName = fmt.Errorf("a string has more than %d bytes", nameMax)
 
@@ -58,18 +69,17 @@ func (c *Conn) Client() string {
 // joinBudget assigns the connection to the account of its client. That is the principal, or the address for anonymous
 // clients.
 func (c *Conn) joinBudget() {
-	if old := c.account.Swap(c.srv.budget.Client(c.Client())); old != nil {
+	if old := c.account.Swap(c.srv.budget.Connection(c.Client())); old != nil {
 		old.Close()
 	}
 }
 
-// allocate returns a buffer for the bytes of a frame. It waits for memory if necessary. For held, see
-// budget.Account.WaitBeside.
+// allocate returns a buffer for the bytes of a frame. It waits for memory if necessary. held is as for reserve.
 func (c *Conn) allocate(n int, held int64) (*buffer, error) {
 	if n <= ownFrameBytes {
 		return getBuffer(n), nil
 	}
-	account := c.memory()
+	account, n := c.memory(), capacityFor(n)
 	if err := c.awaitMemory(account, n, held); err != nil {
 		return nil, err
 	}
@@ -81,7 +91,7 @@ func (c *Conn) allocateNow(n int) (*buffer, bool) {
 	if n <= ownFrameBytes {
 		return getBuffer(n), true
 	}
-	account := c.memory()
+	account, n := c.memory(), capacityFor(n)
 	if !account.Take(int64(n)) {
 		return nil, false
 	}
@@ -95,23 +105,37 @@ func countedBuffer(account *budget.Account, n int) *buffer {
 	return buf
 }
 
+// reserve reserves n bytes for a request that holds some already. Brokers never wait, because the requests that have
+// the memory may wait for them.
+func (c *Conn) reserve(account *budget.Account, n, held int64, timeout time.Duration) error {
+	switch {
+	case account.Take(n):
+		return nil
+	case c.FromBroker() && account.CanHold(account.Used()+n):
+		account.Add(n)
+		return nil
+	}
+	return account.WaitBeside(c.ctx, n, held, timeout)
+}
+
 // awaitMemory reserves memory. If it fails, the connection must be closed.
 func (c *Conn) awaitMemory(account *budget.Account, n int, held int64) error {
-	err := account.WaitBeside(c.ctx, int64(n), held, memoryTimeout)
+	if account.Take(int64(n)) {
+		return nil
+	}
+	if since := c.receiving.Swap(0); since != 0 { // the wait is not the client's fault
+		began := clock.Nanos()
+		defer func() {
+			waited := clock.Nanos() - began
+			c.frameDue.Add(waited)
+			c.receiving.Store(since + waited)
+		}()
+	}
+	err := c.reserve(account, int64(n), held, memoryTimeout)
 	if errors.Is(err, budget.ErrFull) || errors.Is(err, budget.ErrTooMuch) {
 		return &violation{reason: "no memory for a request", err: fmt.Errorf("%d bytes: %w", n, err), key: -1}
 	}
 	return err
-}
-
-// Take reserves n bytes for the response, until the request is answered. It returns false if the client may not use
-// that much now. The handler must then respond with an error that clients retry.
-func (r *Request) Take(n int) bool {
-	if !r.account.Take(int64(n)) {
-		return false
-	}
-	r.counted += int64(n)
-	return true
 }
 
 // held returns the bytes that are reserved until the request is answered.
@@ -122,47 +146,6 @@ func (r *Request) held() int64 {
 	return r.counted + r.frame.counted
 }
 
-// Borrow reserves n bytes for a part of the handler's work, until it calls giveBack. It returns budget.ErrFull if the
-// client may not use that much now, and budget.ErrTooMuch if it never may.
-func (r *Request) Borrow(n int) (giveBack func(), err error) {
-	switch {
-	case r.account.Take(int64(n)):
-		return func() { r.account.Give(int64(n)) }, nil
-	case r.account.CanHold(r.held() + int64(n)):
-		return nil, budget.ErrFull
-	}
-	return nil, budget.ErrTooMuch
-}
-
-// AwaitMemory does the same as Take for handlers that run on the connection's reader, but waits until the client may
-// use the bytes. It returns false if that takes too long or the client has closed the connection. The request is then
-// closed.
-func (r *Request) AwaitMemory(n int) bool {
-	if r.Key != keyFetch { // its handler charges the partitions of a session, without those that the request has paid for
-		r.AwaitWork(n)
-	}
-	defer r.Conn.pauseTurn()()
-	r.work.paidBytes += int64(n)
-	if err := r.account.WaitBeside(r.Conn.ctx, int64(n), r.held(), memoryTimeout); err != nil {
-		r.Close("no memory for a response", err)
-		return false
-	}
-	r.counted += int64(n)
-	return true
-}
-
-// AwaitState reserves n bytes for state that the broker keeps for the client after the response, see budget.Lend.
-// Otherwise it is like AwaitMemory.
-func (r *Request) AwaitState(n int, keep time.Duration, isKept func(answer func(bool))) bool {
-	c := r.Conn
-	defer c.pauseTurn()()
-	if err := c.srv.budget.Lend(c.ctx, c.Client(), int64(n), keep, isKept, memoryTimeout); err != nil {
-		r.Close("no memory for the state that the broker keeps for the client", err)
-		return false
-	}
-	return true
-}
-
 // fewEntries is the number of topics and partitions of a Produce request that need no memory of their own.
 const fewEntries = 64
 
@@ -171,7 +154,7 @@ const fewEntries = 64
 func weighProduce(version int16, body []byte) int {
 	size, err := measureProduce(version, body)
 	if entries := size.topics + size.partitions; err == nil && entries > fewEntries {
-		return entries * entryMemory
+		return entries*entryMemory + size.names
 	}
 	return 0
 }
@@ -192,8 +175,6 @@ func weighRequest(msg kmsg.Request, body []byte, betweenBrokers bool) (int, erro
 		return w.memory, nil
 	case w.longest > nameMax && !hasSettings(msg.Key()):
 		return 0, fmt.Errorf("%w: %w", ErrMalformed, errLongName)
-	case w.entries > entriesMax:
-		return 0, fmt.Errorf("%w: %d entries, more than %d", ErrMalformed, w.entries, entriesMax)
 	}
-	return w.memory + w.entries*entryMemory + w.numbers*numberMemory, nil
+	return w.memory + w.entries*entryMemory + w.numbers*numberMemory, checkEntries(w.entries + w.numbers/8)
 }

@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -46,7 +45,7 @@ func TestMillionsOfEmptyNamesAreRefusedBeforeTheyAreDecoded(t *testing.T) {
 	})
 }
 
-func TestARequestBeyondTheSharePerConnectionIsRefused(t *testing.T) {
+func TestARequestBeyondTheMemoryIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, answerNow, withMemory(3<<20))
 		p := h.dial()
@@ -85,8 +84,8 @@ func TestAGreedyClientWaitsAndOthersDoNot(t *testing.T) {
 			go func() { _, _ = greedy.nc.Read(make([]byte, 1<<20)) }()
 		}
 		synctest.Wait()
-		if used := h.srv.budget.Used(); used < 10<<20 || used > 30<<20 {
-			t.Errorf("%d MiB are used by a client that would take 200, want most of 30", used>>20)
+		if used := h.srv.budget.Used(); used < 10<<20 || used > 60<<20 {
+			t.Errorf("%d MiB are used by a client that would take 200, want most of 30 and an overdraft", used>>20)
 		}
 		if h.srv.budget.Waiting() == 0 {
 			t.Error("no connection waits")
@@ -118,60 +117,15 @@ func TestAClientThatDoesNotReadGetsNoMoreResponses(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if used, most := h.srv.budget.Used(), int64(3<<20+connections*2*response); used > most {
+		if used, most := h.srv.budget.Used(), int64(2*3<<20+connections*2*response); used > most {
 			t.Errorf("responses use %d bytes, want at most %d", used, most)
 		}
 		h.end()
 	})
 }
 
-func TestSurveysTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var running atomic.Int32
-		finish := make(chan struct{})
-		h := start(t, func(_ context.Context, r *Request) {
-			if !r.Survey() {
-				return
-			}
-			running.Add(1)
-			go func() {
-				<-finish
-				respondEmpty(r)
-			}()
-		})
-		var greedy []*peer
-		for range 10 {
-			p := h.dialFrom("192.0.2.1", testAddr)
-			p.send(metadataFrame(1))
-			synctest.Wait()
-			greedy = append(greedy, p)
-		}
-		if n := running.Load(); n != surveysMax {
-			t.Errorf("%d surveys run at the same time, want %d", n, surveysMax)
-		}
-		gone := h.dialFrom("192.0.2.3", testAddr)
-		gone.send(metadataFrame(1))
-		synctest.Wait()
-		_ = gone.nc.Close()
-		other := h.dialFrom("192.0.2.2", testAddr)
-		other.send(metadataFrame(7))
-		synctest.Wait()
-		finish <- struct{}{}
-		finish <- struct{}{}
-		synctest.Wait()
-		close(finish)
-		if ids := other.correlations(1); ids[0] != 7 {
-			t.Errorf("another client got answer %d", ids[0])
-		}
-		for _, p := range greedy {
-			p.correlations(1)
-		}
-		h.end()
-	})
-}
-
 func TestThePartitionsOfAProduceRequestNeedMemory(t *testing.T) {
-	for partitions, want := range map[int]int{1: 0, 1000: 1001 * entryMemory} {
+	for partitions, want := range map[int]int{1: 0, 1000: 1001*entryMemory + len("orders")} {
 		req := kmsg.NewPtrProduceRequest()
 		req.Version = 9
 		if got, err := weighRequest(req, producedBody(9, partitions, nil), false); err != nil || got != want {
@@ -261,17 +215,16 @@ func TestARequestThatCannotFitBesideItsOwnMemoryIsRefusedAtOnce(t *testing.T) {
 	names := kmsg.NewPtrDescribeGroupsRequest()
 	names.Version, names.Groups = 5, slices.Repeat([]string{strings.Repeat("g", 30_000)}, 20)
 	for name, frame := range map[string][]byte{
-		"a frame that grows":       produceFrame(1, 1, make([]byte, share-1000)),
 		"a frame and its entries":  AppendRequest(nil, names, 1, &testClientID),
 		"entries and the response": describeGroupsFrame(1000),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := start(t, func(_ context.Context, r *Request) {
-					if r.AwaitMemory(share - 1000) {
+					if r.Work().Await(share - 1000) {
 						respondEmpty(r)
 					}
-				}, withMemory(3*share))
+				}, withMemory(share))
 				p := h.dial()
 				go func() { _, _ = p.nc.Write(frame) }()
 				synctest.Wait()

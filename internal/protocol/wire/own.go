@@ -32,9 +32,6 @@ func tableKey(key int16) int16 {
 
 // dispatchOwn decodes one of klamm's own requests and passes it to the handler. It owns the frame.
 func (c *Conn) dispatchOwn(h header, frame *buffer, received time.Time) error {
-	expected := c.expectedWork(KeyOwn)
-	c.awaitWork(expected)
-	c.paceStreak()
 	size := len(frame.b)
 	msg := &klammapi.Request{}
 	body, err := parseHeaderRest(&h, frame.b, false)
@@ -53,7 +50,6 @@ func (c *Conn) dispatchOwn(h header, frame *buffer, received time.Time) error {
 	}
 	r := &Request{Key: KeyOwn, CorrelationID: h.correlationID, ClientID: h.clientID, Msg: msg, Size: size, cost: size,
 		account: c.memory(), Conn: c, Received: received}
-	r.work.expected = expected
 	c.count(r)
 	c.enqueue(r)
 	c.handle(r)

@@ -31,7 +31,6 @@ func (w *connWriter) prepare(a *answer) bool {
 		return false
 	}
 	a.fetch, a.unprepared = resp.mustEncode(a.correlationID), nil
-	a.fetch.isPrepared = true
 	a.fetch.head.account, a.fetch.head.counted, p.held = p.account, p.held, 0
 	return true
 }
@@ -67,7 +66,8 @@ func (p *Preparation) Await(n int) error {
 	}
 	p.c.srv.turns.Give()
 	p.hasTurn = false
-	if err := p.account.Wait(p.c.ctx, int64(n), memoryTimeout); err != nil {
+	// Later requests of the connection keep their memory until this response is written.
+	if err := p.account.WaitBeside(p.c.ctx, int64(n), max(p.held, p.account.Used()), memoryTimeout); err != nil {
 		if errors.Is(err, budget.ErrFull) {
 			p.c.logClose("no memory for a response", err, -1, 0, "")
 		}

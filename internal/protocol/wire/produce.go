@@ -1,15 +1,6 @@
 package wire
 
-import (
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// structureBytesMax limits the bytes of a client's request without its records. An array element can take one or two
-// bytes in the message and a hundred in memory, so 100 MiB of empty topics would need 9 GB. Kafka has no such limit.
-// Real clients need far less (a reassignment of 200,000 partitions has 4 MB).
-const structureBytesMax = 8 << 20
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // decodeProduce decodes a Produce request of any version. It does the same as kmsg with fewer allocations, and
 // allocates nothing before it has checked the whole message. It omits topics without partitions, because the response
@@ -66,7 +57,7 @@ func decodeProduce(req *kmsg.ProduceRequest, body []byte) error {
 // produceSize holds the sizes of a Produce request.
 type produceSize struct {
 	topics, partitions int // without topics that have no partitions
-	records            int // number of bytes
+	names              int // bytes in the names of the topics
 }
 
 // measureProduce checks a Produce request and returns its sizes. It allocates nothing.
@@ -94,6 +85,8 @@ func measureProduce(version int16, body []byte) (produceSize, error) {
 			return size, errShort
 		} else if len(name) > nameMax {
 			return size, errLongName
+		} else {
+			size.names += len(name)
 		}
 		parts := r.arrayLen(compact, partitionMin)
 		if parts > 0 {
@@ -102,7 +95,7 @@ func measureProduce(version int16, body []byte) (produceSize, error) {
 		}
 		for ; parts > 0 && !r.bad; parts-- {
 			r.span(4)
-			size.records += len(r.nullableBytes(compact))
+			r.nullableBytes(compact)
 			if compact {
 				r.skipTags()
 			}
@@ -117,11 +110,5 @@ func measureProduce(version int16, body []byte) (produceSize, error) {
 	if r.bad {
 		return size, errShort
 	}
-	if entries := size.topics + size.partitions; entries > entriesMax {
-		return size, fmt.Errorf("%d topics and partitions, more than %d", entries, entriesMax)
-	}
-	if structure := len(body) - size.records; structure > structureBytesMax {
-		return size, fmt.Errorf("%d bytes beside the records, more than %d", structure, structureBytesMax)
-	}
-	return size, nil
+	return size, checkEntries(size.topics + size.partitions)
 }

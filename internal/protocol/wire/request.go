@@ -41,6 +41,8 @@ type Request struct {
 	Msg      kmsg.Request
 	Received time.Time // when the frame had arrived completely
 	Size     int       // size of the frame in bytes, without its length field
+	// TooLarge is set for a Produce request that does not fit into the memory of the broker. It has no records.
+	TooLarge bool
 	// Exempt requests are not charged for their processing time. Handlers set it before the response, for fetches of
 	// followers and for requests without a response. Requests between brokers are always exempt.
 	Exempt bool
@@ -49,9 +51,7 @@ type Request struct {
 
 	account  *budget.Account // the connection's account when the request arrived
 	counted  int64           // bytes reserved for the decoded request and its response
-	surveys  bool            // see Survey
 	busy     busyTime
-	work     requestWork
 	cost     int     // cost of the request for Limits.InFlightBytes
 	frame    *buffer // nil after its release, or if the message does not alias it
 	answered atomic.Bool
@@ -95,7 +95,7 @@ func (r *Request) AwaitEarlier(mustPrecede func(earlier, later int16) bool) bool
 	if !r.Conn.hasUnanswered(r, mustPrecede) {
 		return true
 	}
-	defer r.Conn.pauseTurn()()
+	defer r.Work().Pause()()
 	for r.Conn.hasUnanswered(r, mustPrecede) {
 		select {
 		case <-r.Conn.room:
@@ -103,7 +103,6 @@ func (r *Request) AwaitEarlier(mustPrecede func(earlier, later int16) bool) bool
 			return false
 		}
 	}
-	r.Working() // do not charge the wait to the client
 	return true
 }
 
@@ -217,14 +216,9 @@ func (r *Request) finish(a answer) {
 	if a.fetch != nil {
 		a.fetch.head.count(r.account)
 	}
-	r.settleWork()
 	if r.counted > 0 {
 		r.account.Give(r.counted)
 		r.counted = 0
-	}
-	if r.surveys {
-		r.surveys = false
-		r.Conn.srv.surveys.Give()
 	}
 	k := r.stats()
 	k.Answers.Add(1)
@@ -243,7 +237,8 @@ func newRequest(h header, body []byte, msg kmsg.Request, frame *buffer) (*Reques
 	if err := DecodeRequestBody(msg, body); err != nil {
 		return nil, err
 	}
-	r := &Request{Key: h.key, Version: h.version, CorrelationID: h.correlationID, ClientID: h.clientID, Msg: msg, Size: len(frame.b)}
+	r := &Request{Key: h.key, Version: h.version, CorrelationID: h.correlationID, ClientID: h.clientID, Msg: msg, Size: len(frame.b) + frame.dropped,
+		TooLarge: frame.dropped > 0}
 	if h.key == keyProduce {
 		r.frame = frame
 	} else {

@@ -83,7 +83,7 @@ func TestTheRecordsOfAShortFetchCountAsMemoryOfTheClient(t *testing.T) {
 	}
 	c.memory().Give(most)
 	a := c.withRecords(f)
-	if used := c.memory().Used(); used != int64(len(a.encoded.b)) {
+	if used := c.memory().Used(); used != int64(cap(a.encoded.b)) {
 		t.Errorf("%d bytes count for a response of %d", used, len(a.encoded.b))
 	}
 	a.release()

@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
+	"klamm/internal/base/loglevel"
 	"klamm/internal/base/wait"
 )
 
@@ -89,18 +90,15 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	quotas    *quotas
 	budget    *budget.Budget
-	logs      *logLimiter
+	logs      *loglevel.Limiter[logSubject]
 	turns     *wait.Turns   // see newTurns
-	surveys   *wait.Turns   // see Request.Survey
-	series    Pace          // of requests beyond streakMax
 	longWork  *wait.Places  // see newLongWork
 	draining  chan struct{} // closed when the server stops reading
 	nextID    atomic.Uint64
 	held      atomic.Int64 // number of connections in holdAndClose
 	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 
-	reconnects reconnects
-	created    time.Time
+	created time.Time
 
 	conns sync.WaitGroup
 	mu    struct {
@@ -115,14 +113,14 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("wire server: %w", err)
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, stats: cfg.Stats, quotas: newQuotas(), logs: newLogLimiter(), turns: newTurns(), longWork: newLongWork(), surveys: wait.NewTurns(surveysMax), draining: make(chan struct{})}
+	s := &Server{cfg: cfg, log: cfg.Log, stats: cfg.Stats, quotas: newQuotas(), turns: newTurns(), longWork: newLongWork(),
+		logs: &loglevel.Limiter[logSubject]{Burst: 1, Every: logInterval}, draining: make(chan struct{})}
 	if s.budget = cfg.Memory; s.budget == nil {
 		s.budget = budget.New(math.MaxInt64 / 4)
 	}
 	if s.stats == nil {
 		s.stats = &Stats{}
 	}
-	s.series = Pace{What: "long series of small requests", Burst: 10_000, PerSecond: 10_000}
 	s.created, s.mu.turnover = time.Now(), map[*Listener]*turnover{}
 	for i := range cfg.Listeners {
 		l := cfg.Listeners[i]
@@ -328,8 +326,8 @@ func (s *Server) place(ctx, connCtx context.Context, l *Listener, nc net.Conn, h
 func (s *Server) refuse(l *Listener, nc net.Conn, host, reason string) {
 	_ = nc.Close()
 	s.stats.ConnectionsRefused.Add(1)
-	if suppressed, ok := s.logs.allow(logSubject{connlimit.Network(host), l.Name, reason}, time.Now()); ok {
-		s.log.Warn("connection refused", "reason", reason, "remote", nc.RemoteAddr().String(), "listener", l.Name, "suppressed", suppressed)
+	if suppressed, ok := s.logs.Allow(logSubject{connlimit.Network(host), l.Name, reason}, time.Now()); ok {
+		s.log.Warn("connection refused", append([]any{"reason", reason, "remote", nc.RemoteAddr().String(), "listener", l.Name}, suppressed...)...)
 	}
 }
 

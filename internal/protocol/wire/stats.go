@@ -14,7 +14,6 @@ type Stats struct {
 	ConnectionsThrottled atomic.Int64 // closed after a delay because their address has too many
 	ConnectionsIdled     atomic.Int64 // closed by connections.max.idle.ms
 	ConnectionsEvicted   atomic.Int64 // closed to make room for a broker's connection, or for one of another address
-	ConnectionsDelayed   atomic.Int64 // started late because many connections of their address failed
 	ConnectionsOverdue   atomic.Int64 // closed because the login, a request or a response took too long
 	Authenticated        atomic.Int64 // successful authentications, including repeated ones
 	AuthenticationFailed atomic.Int64 // connections closed because of a failed authentication

@@ -21,14 +21,14 @@ const (
 	frameGrace = time.Minute
 	frameRate  = 16 << 10 // bytes per second
 
-	// answerGrace is the time for which a write may block while other clients wait for memory.
-	answerGrace = 30 * time.Second
+	// holdGrace is the time for which a client may sit on memory that others wait for.
+	holdGrace = 10 * time.Second
 )
 
 // sweep closes connections that take too long, until ctx ends.
 func (s *Server) sweep(ctx context.Context) {
 	wait.Every(ctx, sweepInterval, func(now time.Time) {
-		login, short := s.limits.Load().LoginTimeout, s.budget.Waiting() > 0
+		login, short := s.limits.Load().LoginTimeout, s.budget.LongestWait() > holdGrace
 		for _, c := range s.Connections() {
 			if reason := c.overdue(now, login, short); reason != "" && c.ctx.Err() == nil {
 				s.stats.ConnectionsOverdue.Add(1)
@@ -39,16 +39,25 @@ func (s *Server) sweep(ctx context.Context) {
 	})
 }
 
-// overdue returns the reason why a connection must be closed now, or "". short is set if clients wait for memory.
+// overdue returns the reason why a connection must be closed now, or "". short is set if clients starve.
 func (c *Conn) overdue(now time.Time, login time.Duration, short bool) string {
-	if due := c.frameDue.Load(); due != 0 && clock.NanosAt(now) > due {
+	if c.receiving.Load() != 0 && clock.NanosAt(now) > c.frameDue.Load() {
 		return "the request arrived too slowly"
 	}
 	if login > 0 && now.Sub(c.began) > login && !c.loggedIn() {
 		return "the client did not log in within klamm.login.timeout.ms"
 	}
-	if since := c.writing.Load(); short && since != 0 && clock.NanosAt(now)-since > int64(answerGrace) && c.memory().Used() > ownFrameBytes {
+	if !short {
+		return ""
+	}
+	isLate := func(since int64) bool { return since != 0 && clock.NanosAt(now)-since > int64(holdGrace) }
+	switch used := c.memory().Used(); {
+	case isLate(c.writing.Load()) && used > ownFrameBytes:
 		return "the client does not read its responses while others wait for memory"
+	case isLate(c.receiving.Load()) && used > ownFrameBytes:
+		return "the request arrives slowly while others wait for memory"
+	case isLate(c.lastActive.Load()) && used > c.srv.budget.Max()/32 && !c.memory().Waits():
+		return "its requests keep much memory while others wait for it"
 	}
 	return ""
 }
@@ -65,6 +74,7 @@ func (c *Conn) loggedIn() bool {
 // expectFrame sets the deadline for receiving n bytes.
 func (c *Conn) expectFrame(n int) {
 	c.frameDue.Store(clock.Nanos() + int64(frameGrace+time.Duration(n/frameRate)*time.Second))
+	c.receiving.Store(clock.Nanos())
 }
 
 // replaceable returns the connection that a new one from host replaces if max.connections is reached. It selects the
@@ -121,4 +131,17 @@ func (s *Server) ConnectionsByListener() map[string]int {
 		out[l.Name] += n
 	}
 	return out
+}
+
+// LargestAddress returns the address with the most connections, or "".
+func (s *Server) LargestAddress() (name string) {
+	s.quotas.mu.Lock()
+	defer s.quotas.mu.Unlock()
+	most := 0
+	for address, n := range s.quotas.mu.networks {
+		if n.total > most {
+			name, most = address, n.total
+		}
+	}
+	return name
 }

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/protocol/wire/wiretest"
@@ -82,7 +84,7 @@ func TestAClientThatReadsNoAnswersLosesItsMemoryToWaitingClients(t *testing.T) {
 		other := memory.Client("other")
 		other.Add(30 << 20)
 		waited := make(chan error)
-		go func() { waited <- memory.Client("third").Wait(t.Context(), 1<<20, 10*time.Second) }()
+		go func() { waited <- memory.Client("third").Wait(t.Context(), 1<<20, 2*holdGrace) }()
 		p.expectClosed()
 		if err := <-waited; err == nil {
 			t.Error("there was memory, so nobody had to wait")
@@ -169,20 +171,6 @@ func TestTheAddressesOfAnIPv6NetworkAreOneClient(t *testing.T) {
 			t.Errorf("another network waited for a place for %v", took)
 		}
 	})
-	synctest.Test(t, func(t *testing.T) {
-		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Listeners[0].SASL = &SASL{Mechanisms: []string{"PLAIN"}} })
-		defer h.end()
-		for i := range failureBurst + 1 {
-			_ = h.dialFrom(inNetwork(i), testAddr).nc.Close()
-			synctest.Wait()
-		}
-		if _, took := h.firstAnswer(inNetwork(1000)); took == 0 {
-			t.Error("a network with many failed connections does not wait")
-		}
-		if _, took := h.firstAnswer("2001:db8:0:1::1"); took > 0 {
-			t.Errorf("another network waited for %v", took)
-		}
-	})
 }
 
 // Many machines can share an IPv6 network, too.
@@ -201,4 +189,12 @@ func TestAnAddressCannotTakeAllPlacesOfItsNetwork(t *testing.T) {
 			}
 		}
 	})
+}
+
+// firstAnswer returns a new connection and the time until its first response.
+func (h *harness) firstAnswer(from string) (*peer, time.Duration) {
+	began, p := time.Now(), h.dialFrom(from, testAddr)
+	p.send(AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1, &testClientID))
+	p.correlations(1)
+	return p, time.Since(began)
 }

@@ -36,40 +36,16 @@ func (c *Conn) endTurn() {
 	}
 }
 
-// pauseTurn ends the turn during a wait. The returned function takes a new one.
-func (c *Conn) pauseTurn() func() {
-	if !c.in.hasTurn {
-		return func() {}
-	}
+// newLongWork limits the requests of a client that keep memory between their turns. The check of a large batch keeps
+// about 12 MiB, and its request may have 4 KB. Without a limit, all connections of a client would begin one. More than
+// one for each processor could not run at the same time anyway.
+func newLongWork() *wait.Places { return wait.NewPlaces(runtime.GOMAXPROCS(0)) }
+
+// endWork ends the turn and the long work of a request, when its handler has returned.
+func (c *Conn) endWork() {
 	c.endTurn()
-	return c.takeTurn
-}
-
-// TakeTurn waits until the client may do expensive work. Handlers on the connection's reader call it before work that
-// keeps a processor busy for more than some milliseconds, and repeatedly during that work. The caller must not hold
-// locks that other requests need.
-func (r *Request) TakeTurn() {
-	r.Conn.takeTurn()
-}
-
-// PauseTurn ends the turn of a request, if it has one. Handlers on the connection's reader call it before they wait for
-// another goroutine or broker, and the returned function afterwards.
-func (r *Request) PauseTurn() (resume func()) { return r.Conn.pauseTurn() }
-
-// surveysMax limits the number of surveys at the same time.
-const surveysMax = 2
-
-// Survey waits until the client may run a survey: a request that reads all groups, transactional ids or reassignments.
-// The goroutines that own this state build the response, and serve no other client in the meantime. The survey ends
-// with the response. Only handlers on the connection's reader may call Survey. It returns false if the client closes
-// the connection first. The request is then closed.
-func (r *Request) Survey() bool {
-	defer r.Conn.pauseTurn()()
-	if !r.Conn.srv.surveys.Take(r.Conn.ctx, r.Conn.Client()) {
-		r.Close("connection ended while its request waited", nil)
-		return false
+	if c.in.endLongWork != nil {
+		c.in.endLongWork()
+		c.in.endLongWork = nil
 	}
-	r.surveys = true
-	r.Working() // do not charge the wait to the client
-	return true
 }

@@ -34,38 +34,19 @@ func (h *harness) turnIsFree() bool {
 	return true
 }
 
-// streak returns small requests after which the next one of the same segment takes a turn, and that one.
-func streak(last []byte) (segment []byte) {
-	for range streakMax {
-		segment = AppendRequest(segment, kmsg.NewPtrApiVersionsRequest(), 1, &testClientID)
-	}
-	return append(segment, last...)
-}
-
 func TestARequestThatWaitsForMemoryHasNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := budget.New(30 << 20)
 		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.Memory = memory }).withOneTurn()
 		defer h.end()
-		other := memory.Client("other")
-		other.Add(30<<20 - 100<<10)
-		defer other.Give(30<<20 - 100<<10)
-		h.dial().send(streak(describeGroupsFrame(1000)))
+		other := memory.Connection("other")
+		other.Add(20 << 20)
+		_ = other.WaitBeside(t.Context(), 8<<20, 20<<20, 0) // overdraws the budget
+		other.Add(10 << 20)
+		defer other.Give(38 << 20)
+		h.dial().send(describeGroupsFrame(3000))
 		if !h.turnIsFree() || memory.Waiting() != 1 {
 			t.Errorf("%d requests wait for memory, and other clients for their turn", memory.Waiting())
-		}
-	})
-}
-
-func TestTheDelayAfterAFailedLoginHasNoTurn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) {
-			cfg.Listeners[0].SASL = &SASL{Mechanisms: []string{"PLAIN"}, FailureDelay: time.Second}
-		}).withOneTurn()
-		defer h.end()
-		h.dial().send(streak(AppendRequest(nil, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OTHER"}, 1, &testClientID)))
-		if !h.turnIsFree() {
-			t.Error("a client that has not logged in keeps the turn during its delay")
 		}
 	})
 }
@@ -76,7 +57,7 @@ func TestWorkForAClosedConnectionTakesTurns(t *testing.T) {
 		worked := make(chan struct{}, 1)
 		h := start(t, func(_ context.Context, r *Request) {
 			r.Conn.close()
-			r.TakeTurn()
+			r.Work().Turn()
 			worked <- struct{}{}
 			respondEmpty(r)
 		}).withOneTurn()
@@ -118,11 +99,11 @@ func TestFewRequestsOfAClientKeepMemoryBetweenTheirTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun, most atomic.Int64
 		h := start(t, func(_ context.Context, r *Request) {
-			r.TakeLongTurn()
+			r.Work().LongTurn()
 			most.Store(max(most.Load(), begun.Add(1))) // there is one turn
 			for range 3 {
 				time.Sleep(time.Millisecond) // advances synctest's clock
-				r.TakeLongTurn()
+				r.Work().LongTurn()
 			}
 			begun.Add(-1)
 			respondEmpty(r)

@@ -12,12 +12,11 @@
 //
 // The memory for a frame grows as its bytes arrive, whatever length it claims, and a message is only decoded when it is
 // complete. Frames and responses are in pooled buffers. The Records of a Produce request alias the frame until the
-// response. The record bytes of a fetch response come from files. They are sent by the kernel, or read once into a
-// pooled buffer, when the response is written.
+// response. The record bytes of a fetch response come from files. They are sent by the kernel, or read in pieces
+// into pooled buffers, when the response is written.
 //
 // # Locks
 //
-// Conn.mu guards a connection's queue of requests, quotas.mu the connection counts, logLimiter.mu the times of the last
-// log lines, and Server.mu the set of connections. No lock is held while another one is taken, nor during IO, a
-// channel operation or a callback.
+// Conn.mu guards a connection's queue of requests, quotas.mu the connection counts, and Server.mu the set of
+// connections. No lock is held while another one is taken, nor during IO, a channel operation or a callback.
 package wire

@@ -1,96 +1,107 @@
 package wire
 
 import (
-	"sync/atomic"
+	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"klamm/internal/base/budget"
 )
 
-// freeWork is the processor time up to which a request is not charged. It is enough for about 15 partitions.
-const freeWork = 24 * time.Microsecond
+// Work gives the handler of a request its memory and its processor time. Memory is reserved until the response. Await,
+// Turn, LongTurn, Pause and Queue may only be called by the handler, on the connection's reader.
+type Work struct{ r *Request }
 
-// requestWork is the processor time that a request costs its client, see budget.Work.
-type requestWork struct {
-	paidBytes int64         // the part of Request.counted that was charged in advance
-	expected  time.Duration // charged in advance for the rest
-	spent     atomic.Int64  // see Spend
+// Work returns the memory and the processor time of the request.
+func (r *Request) Work() Work { return Work{r} }
+
+// Take reserves n bytes without waiting. It logs a refusal, and returns budget.ErrFull if a retry may succeed and
+// budget.ErrTooMuch if not.
+func (w Work) Take(n int) error {
+	r, c := w.r, w.r.Conn
+	err := w.reserve(n, 0)
+	if err != nil {
+		if more, ok := c.srv.logs.Allow(logSubject{c.Client(), c.listener.Name, err.Error()}, time.Now()); ok {
+			c.srv.log.Warn("refused a request or a part of it. Ask for less at once, or raise the setting", append([]any{
+				"api", APIName(r.Key), "client", r.ClientID, "remote", c.host, "bytes", r.held() + int64(n), "err", err}, more...)...)
+		}
+	}
+	return err
 }
 
-// workOf returns the charge for lists of some bytes, and for other work.
-func workOf(bytes int, other time.Duration) time.Duration {
-	if work := time.Duration(bytes)*budget.ByteWork + other; work > freeWork {
-		return work
+// Await reserves n bytes, and waits for them. If it returns false, it has closed the request.
+func (w Work) Await(n int) bool {
+	r := w.r
+	if r.account.Take(int64(n)) {
+		r.counted += int64(n)
+		return true
 	}
-	return 0
+	defer w.Pause()()
+	err := w.reserve(n, memoryTimeout)
+	if err != nil {
+		r.Close("no memory for a response", fmt.Errorf("%d bytes: %w", n, err))
+	}
+	return err == nil
 }
 
-// Replicates reports that a follower uses the connection. Its requests are never delayed for their work.
-func (c *Conn) Replicates() {
-	if !c.replicates.Load() {
-		c.replicates.Store(true)
+func (w Work) reserve(n int, timeout time.Duration) error {
+	r := w.r
+	err := r.Conn.reserve(r.account, int64(n), r.held(), timeout)
+	switch {
+	case err == nil:
+		r.counted += int64(n)
+	case !errors.Is(err, budget.ErrTooMuch):
+		err = budget.ErrFull
+	}
+	return err
+}
+
+// Give returns n of the reserved bytes before the response.
+func (w Work) Give(n int) {
+	w.r.counted -= int64(n)
+	w.r.account.Give(int64(n))
+}
+
+// Turn waits until the client may do expensive work. Call it before work that keeps a processor busy for more than some
+// milliseconds, and repeatedly during that work. The caller must not hold locks that other requests need.
+func (w Work) Turn() { w.r.Conn.takeTurn() }
+
+// LongTurn is Turn for work that keeps megabytes until the handler returns. The first call also waits until few
+// requests of the client do such work.
+func (w Work) LongTurn() {
+	c := w.r.Conn
+	if c.in.endLongWork == nil {
+		c.endTurn() // the requests that have the places need turns
+		c.in.endLongWork = c.srv.longWork.Take(context.Background(), c.Client())
+	}
+	c.takeTurn()
+}
+
+// Pause begins a wait for another goroutine or broker, and resume ends it. Other clients have the turn in the meantime,
+// and the wait does not count for the client's quota.
+func (w Work) Pause() (resume func()) {
+	r := w.r
+	before, hadTurn := r.busySoFar(), r.Conn.in.hasTurn
+	r.Conn.endTurn()
+	return func() {
+		if hadTurn {
+			r.Conn.takeTurn()
+		}
+		if !r.answered.Load() {
+			r.busy.from = time.Now().Add(-before)
+		}
 	}
 }
 
-func (c *Conn) paysForWork() bool { return !c.replicates.Load() && !c.FromBroker() }
-
-// noteActive tells the budget about once a second that the client sends requests.
-func (c *Conn) noteActive(now time.Time) {
-	if now.Sub(c.in.notedActive) >= time.Second && c.authenticated() && c.paysForWork() {
-		c.in.notedActive = now
-		c.srv.budget.Work().NoteActive(c.Client())
-	}
-}
-
-// expectedWork returns the cost of a request that its size does not show.
-func (c *Conn) expectedWork(key int16) time.Duration {
-	if key == keyProduce || key == keyFetch {
-		return 0
-	}
-	return c.srv.budget.Work().Expect(c.Client(), key)
-}
-
-// awaitWork waits if the client has exceeded its share of the processors. It reports whether the work needs a turn.
-// Only the reader's goroutine may call it.
-func (c *Conn) awaitWork(cost time.Duration) bool {
-	if cost == 0 || !c.paysForWork() {
-		return false
-	}
-	delay, isBusy := c.srv.budget.Work().Spend(c.Client(), cost)
-	if delay == 0 {
-		return isBusy
-	}
-	if suppressed, ok := c.srv.logs.allow(logSubject{c.Client(), c.listener.Name, "long lists"}, time.Now()); ok {
-		c.srv.log.Warn("delaying large requests of a client, because they use its share of the processors. Check the client for a loop, or raise the setting",
-			"setting", "klamm.client.lists.cpu.percent", "client", c.Client(), "remote", c.host, "suppressed", suppressed)
-	}
-	c.pause(delay)
-	return true
-}
-
-// AwaitWork charges the client for a list of n bytes, and waits if it has exceeded its share of the processors. Only
-// handlers on the connection's reader may call it.
-func (r *Request) AwaitWork(n int) {
-	if r.Conn.awaitWork(workOf(n, 0)) {
-		r.TakeTurn()
-		r.Working() // do not charge the wait to the client
-	}
-}
-
-// Spend charges the client for work that the memory of the request does not show. It is safe for concurrent use.
-func (r *Request) Spend(d time.Duration) { r.work.spent.Add(int64(d)) }
-
-// SpendAsClient charges the decoding of a request between brokers. It is for senders that are no brokers.
-func (r *Request) SpendAsClient() { r.Spend(time.Duration(r.cost) * budget.ByteWork) }
-
-// settleWork charges the work that was not known in advance.
-func (r *Request) settleWork() {
-	if r.Key == keyProduce || r.Key == keyFetch { // their further memory is for records
-		return
-	}
-	w, c := &r.work, r.Conn
-	cost := workOf(int(r.counted-w.paidBytes), time.Duration(w.spent.Load()))
-	if (cost > 0 || w.expected > 0) && c.paysForWork() {
-		c.srv.budget.Work().Settle(c.Client(), r.Key, w.expected, cost)
+// Queue prepares to pass the request to a worker. The worker calls run with the rest of the handler, whose time then
+// counts for the client's quota.
+func (w Work) Queue() (run func(handle func())) {
+	r := w.r
+	r.busy.queued = true
+	return func(handle func()) {
+		r.busy.from = time.Now()
+		handle()
+		r.handled()
 	}
 }

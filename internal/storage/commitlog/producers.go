@@ -290,6 +290,9 @@ func (p *producerState) commit(nowMs int64) {
 				n.txnID = g.transactionalID
 			}
 		}
+		if n.txnFirst < 0 {
+			n.txnID = ""
+		}
 		// If a marker has raised the epoch, a guard with the new epoch belongs to the next transaction, which waits for
 		// this marker.
 		if g := p.guards[n.id]; g != nil && n.inTxn && !(n.raised && g.epoch >= n.epoch) {
@@ -356,16 +359,8 @@ func (p *producerState) firstUnstable() int64 {
 
 // expire removes the state of producers that were inactive for that time and have no ongoing transaction.
 func (p *producerState) expire(nowMs int64, after time.Duration) {
-	for id, e := range p.entries {
-		if e.expired(nowMs, after) {
-			delete(p.entries, id)
-		}
-	}
-	for id, g := range p.guards {
-		if nowMs-g.seenMs >= after.Milliseconds() {
-			delete(p.guards, id)
-		}
-	}
+	p.entries = without(p.entries, func(e *producerEntry) bool { return e.expired(nowMs, after) })
+	p.guards = without(p.guards, func(g *txnGuard) bool { return nowMs-g.seenMs >= after.Milliseconds() })
 }
 
 // lastActive returns the time of the producer's last activity. Kafka only uses the timestamps of the records. So it

@@ -39,7 +39,7 @@ var allowedImports = map[string][]string{
 	"base/connlimit":             {},
 	"protocol/klammapi":          {},
 	"protocol/finding":           {"protocol/klammapi"},
-	"protocol/wire":              {"base/budget", "protocol/cluster", "base/connlimit", "protocol/klammapi"},
+	"protocol/wire":              {"base/budget", "base/loglevel", "protocol/cluster", "base/connlimit", "protocol/klammapi"},
 	"protocol/record/recordtest": {"protocol/record"},
 	"protocol/wire/wiretest":     {},
 	"testkit/testdisk":           {},
@@ -90,7 +90,7 @@ var allowedImports = map[string][]string{
 	"web":                        {"base/budget", "base/connlimit", "broker/admin", "coord", "protocol/klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops"},
 	"broker/admin":               {"base/budget", "base/loglevel", "base/quota", "broker/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "broker/trash", "controller", "controller/driver", "coord", "protocol/cluster", "protocol/config", "protocol/finding", "protocol/klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
 	"broker/lag":                 {"protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "protocol/klammapi", "protocol/wire"},
-	"web/metrics":                {"base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
+	"web/metrics":                {"protocol/klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
 
 	"security/acl":        {},

@@ -403,7 +403,6 @@ func (s *Server) newFrame(v view, asked request) *frame {
 func (s *Server) fill(ctx context.Context, v view, asked request, f *frame) {
 	defer s.sessions.weigh(asked.session)
 	busy := s.pages.run(ctx, asked.visitor, func() {
-		asked.session.client.AwaitShare(ctx)
 		ctx, f.lists = asked.session.client.Hold(ctx)
 		s.fillNow(ctx, v, asked, f)
 	})

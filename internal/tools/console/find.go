@@ -39,7 +39,6 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 		}
 	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
 	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
-		se.client.AwaitShare(ctx)
 		var lists *ops.Hold
 		ctx, lists = se.client.Hold(ctx)
 		defer lists.Release()

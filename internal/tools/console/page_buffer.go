@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"sync"
-	"time"
 
 	"klamm/internal/tools/ops"
 )
@@ -15,8 +14,6 @@ const (
 	pooledMax = 1 << 20
 	// bufferCopies covers a buffer that has just doubled its size.
 	bufferCopies = 2
-	// renderedByteWork is the processor time that a template takes for a byte.
-	renderedByteWork = 50 * time.Nanosecond
 )
 
 // cover reserves the memory for some copies of a text.
@@ -53,7 +50,6 @@ func (b *pageBuffer) Write(p []byte) (int, error) {
 func (b *pageBuffer) render(page, part string, f *frame) ([]byte, error) {
 	b.text.Reset()
 	err := render(b, page, part, f)
-	b.meter.Spend(time.Duration(b.text.Len()) * renderedByteWork)
 	return b.text.Bytes(), err
 }
 

@@ -24,8 +24,6 @@ const (
 	// structs and maps of kmsg and kadm.
 	answerCost = 10
 	jsonCost   = 3
-	// listByteWork is the processor time for a byte of that memory. A page decodes, copies and sorts its lists.
-	listByteWork = 3 * budget.ByteWork
 	// groupsShare is the divisor of the memory for requests that limits the list of groups. Answers about many groups
 	// count for at most as much again. Larger ones consist of long texts, which cost far less than answerCost.
 	groupsShare = 5
@@ -148,7 +146,6 @@ func (cs *charges) add(ctx context.Context, n int) error {
 	if err := cs.meter.Load().reserve(ctx, n, errListsTooLarge); err != nil {
 		return err
 	}
-	cs.meter.Load().Spend(time.Duration(n) * listByteWork)
 	c := &charge{bytes: n, holds: 1}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

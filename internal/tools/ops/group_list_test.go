@@ -6,12 +6,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"klamm/internal/base/budget"
 )
 
 func TestLargeGroupsDoNotHideOthersInTheList(t *testing.T) {
@@ -48,27 +45,13 @@ func TestAListWithTooManyNamesFails(t *testing.T) {
 	}
 }
 
-// The list and its answers once took their shares of the whole budget, and waited for memory that the groups had.
-func TestTheListOfGroupsFitsBesideStateAndSessions(t *testing.T) {
-	for name, fill := range map[string]func(*testing.T, *budget.Budget){
-		"state of a client": func(t *testing.T, b *budget.Budget) {
-			if err := b.Lend(t.Context(), "mallory", b.Max()/3, time.Hour, nil, 0); err != nil {
-				t.Fatal(err)
-			}
-		},
-		"loaded state and sessions": func(_ *testing.T, b *budget.Budget) {
-			b.Keeper().Count(func(func(budget.Item) bool) {}, int(b.Max()))
-			b.Sessions().Add(b.Max() / 4)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, _, _ := countedClient(t)
-				fill(t, c.memory)
-				listLargeGroups(t, c)
-			})
-		})
-	}
+// The list and its answers once took their shares of the whole budget, and waited for memory that sessions had.
+func TestTheListOfGroupsFitsBesideSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := countedClient(t)
+		c.memory.Sessions().Add(c.memory.Max() / 4)
+		listLargeGroups(t, c)
+	})
 }
 
 func listLargeGroups(t *testing.T, c *Client) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"klamm/internal/base/budget"
-	"klamm/internal/base/wait"
 )
 
 // meterTimeout is the longest time that a read waits for memory. It leaves a page the time to report that.
@@ -80,19 +79,6 @@ func (m *Meter) reserve(ctx context.Context, n int, tooLarge Error) error {
 			Cause: errors.Join(budget.ErrFull, err)}
 	}
 	return err
-}
-
-// Spend charges the user for processor time.
-func (m *Meter) Spend(d time.Duration) { m.budget.Work().Charge(m.name, d) }
-
-// AwaitShare waits while the user is ahead of their share of the processors.
-func (c *Client) AwaitShare(ctx context.Context) {
-	if c.memory == nil {
-		return
-	}
-	if d := c.memory.Work().Delay(c.countedAs); d > 0 {
-		wait.Sleep(ctx, d)
-	}
 }
 
 // Err returns the error of an earlier Reserve that has waited in vain, or nil.

@@ -23,14 +23,14 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, TopicIDs, TopicsReplaced and KeepOffsets are required.
+// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced and KeepOffsets are required.
 type Options struct {
 	Log      *slog.Logger
 	Config   *config.Dynamic
 	Cache    *metadata.Cache
 	Replicas *replica.Manager
-	// Memory counts the state that counts for no client, such as loaded groups.
-	Memory *budget.Budget
+	Memory   *budget.Budget // limits the answer to a leader
+	State    *budget.State  // counts and limits offsets and members
 	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
 	// store. It may block until ctx ends.
 	TopicsGone func(ctx context.Context, topics []string) ([]string, error)
@@ -147,11 +147,6 @@ func (c *Coordinator) Ask(client string, r group.Request, done func(any)) {
 		return
 	}
 	s, code := c.shards.FindServing(c.PartitionFor(r.GroupID()))
-	if _, isHolds := r.(group.Holds); isHolds && code != cluster.None {
-		if s, code = c.shards.Find(c.PartitionFor(r.GroupID())); code != cluster.None { // a shard in doubt keeps its members
-			code = cluster.UnknownMemberID
-		}
-	}
 	if code != cluster.None {
 		done(group.Refusal(r, code))
 		return

@@ -21,7 +21,6 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
-
 	_ "klamm/internal/testkit/testsize" // fewer garbage collections
 )
 
@@ -629,26 +628,4 @@ func TestDamagedOffsetsAreLeftToAnotherReplica(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Its caller takes COORDINATOR_NOT_AVAILABLE for a busy coordinator, and would ask again for ever.
-func TestAStoppedCoordinatorHoldsNoMemoryOfMembers(t *testing.T) {
-	inBubble(t, nil, func(b *testBroker) {
-		b.stop()
-		b.wantCode("holds", ask[group.ErrorResult](b, group.Holds{Group: "g", Claim: 1}).Err, cluster.UnknownMemberID)
-	})
-}
-
-// The memory of a member counts until the coordinator says that the member has gone.
-func TestACoordinatorInDoubtStillHoldsItsMembers(t *testing.T) {
-	inBubble(t, nil, func(b *testBroker) {
-		b.lead([]int32{1})
-		holds := group.Holds{Group: "m", MemberID: b.member("m").MemberID}
-		b.lead([]int32{1, 2}) // broker 2 does not fetch
-		b.expired.Store(true)
-		time.Sleep(2 * second) // fake time
-		b.wantCode("in doubt", ask[group.ErrorResult](b, holds).Err, cluster.None)
-		b.follow()
-		b.wantCode("as a follower", ask[group.ErrorResult](b, holds).Err, cluster.UnknownMemberID)
-	})
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"klamm/internal/base/budget"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
@@ -18,21 +17,22 @@ import (
 // group.Core. The shard's goroutine owns the fields.
 type groups struct {
 	*shard.Shard
-	c           *Coordinator
-	core        *group.Core
-	requests    shard.Requests[group.Token]
-	timers      *shard.Timers[group.Timer]
-	codec       record.Codec
-	keeper      *budget.Keeper
-	answerLimit group.SizeLimit
+	c        *Coordinator
+	core     *group.Core
+	requests shard.Requests[group.Token]
+	timers   *shard.Timers[group.Timer]
+	codec    record.Codec
+	reported group.Size
+	client   string // of the request in work; "" for other events
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()), keeper: c.o.Memory.Keeper(), answerLimit: c.answerLimit(),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
+	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g
 }
@@ -52,7 +52,9 @@ func (s *groups) ask(client string, r group.Request, done func(any)) {
 		if _, isJoin := r.(group.Join); isJoin {
 			s.core.SetSizeLimit(s.sizeLimit())
 		}
+		s.client = client
 		s.step(r.WithToken(s.requests.Add(done)))
+		s.client = ""
 	}, func(code cluster.ErrorCode) { done(group.Refusal(r, code)) })
 }
 
@@ -83,7 +85,6 @@ func (s *groups) RunTimers() time.Duration {
 // Tick implements shard.Machine.
 func (s *groups) Tick() {
 	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
-	s.count()
 }
 
 // Reelected implements shard.Machine. Groups do not use leader epochs.
@@ -92,13 +93,14 @@ func (s *groups) Reelected(cluster.LeaderEpoch) {}
 // End implements shard.Machine.
 func (s *groups) End() {
 	s.step(group.Unload{})
-	s.keeper.Close()
 }
 
 // step passes an event to the core and carries out the effects, in order.
 func (s *groups) step(ev group.Event) {
 	s.core.SetShift(group.Time(s.ShiftMs()))
-	for _, e := range s.core.Step(group.Time(s.NowMs()), ev) {
+	effects := s.core.Step(group.Time(s.NowMs()), ev)
+	s.report()
+	for _, e := range effects {
 		switch e := e.(type) {
 		case group.Reply:
 			s.requests.Reply(e.Token, e.Value)

@@ -37,7 +37,6 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		if len(ids)+len(replaced) > 0 {
 			s.step(group.TopicsReplaced{IDs: ids, Deleted: replaced})
 		}
-		s.count()
 	})
 }
 

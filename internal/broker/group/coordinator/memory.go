@@ -9,25 +9,26 @@ import (
 	"klamm/internal/protocol/record"
 )
 
-// count counts the state that counts for no client.
-func (s *groups) count() { s.keeper.Count(s.items, s.core.Unclaimed()) }
+// report reports the change in the size of the groups.
+func (s *groups) report() {
+	now := s.core.Size()
+	s.c.o.State.Change(s.client, budget.Offsets, int64(now.Offsets-s.reported.Offsets))
+	s.c.o.State.Change(s.client, budget.Members, int64(now.Members-s.reported.Members))
+	s.reported = now
+}
 
-// items returns the offsets and their groups.
-func (s *groups) items(yield func(budget.Item) bool) {
-	for o := range s.core.Offsets() {
-		item := budget.OffsetItem(o.Group, o.Topic, o.Partition, o.Metadata)
-		if o.IsStaged {
-			item = budget.StagedOffsetItem(o.Producer, o.Group, o.Topic, o.Partition, o.Metadata)
-		}
-		if !yield(item) || !yield(budget.GroupItem(o.Group)) {
-			return
-		}
+// hasRoom reports whether the client of the present request may add state.
+func (s *groups) hasRoom(g group.Growth) bool {
+	kind := budget.Offsets
+	if g == group.NewMember || g == group.LargerMember {
+		kind = budget.Members
 	}
+	return s.c.o.State.Admits(s.client, kind, g == group.LargerMember || g == group.MoreOffsets)
 }
 
 // answerShare is the divisor of the clients' memory that yields the limit for the members of a group. The leader's
-// connection can get a sixth for its answer while state fills its half.
-const answerShare = 8
+// answer is copied while it is encoded.
+const answerShare = 3
 
 // answerLimit returns the limit for the members in the answer to a leader.
 func (c *Coordinator) answerLimit() group.SizeLimit {
@@ -40,8 +41,8 @@ func (c *Coordinator) answerLimit() group.SizeLimit {
 // sizeLimit returns the limit for the members of a group. The size of a compressed record is not known in advance.
 func (s *groups) sizeLimit() group.SizeLimit {
 	most := s.c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes
-	if s.codec != record.None || s.answerLimit.Bytes != 0 && s.answerLimit.Bytes < most {
-		return s.answerLimit
+	if answer := s.c.answerLimit(); s.codec != record.None || answer.Bytes != 0 && answer.Bytes < most {
+		return answer
 	}
 	return group.SizeLimit{Bytes: most, Setting: "max.message.bytes of topic " + cluster.GroupOffsetsTopic}
 }

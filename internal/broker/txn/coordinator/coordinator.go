@@ -29,7 +29,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory and SharedWithKafka are required.
+// Options configure a Coordinator. All fields except State and SharedWithKafka are required.
 type Options struct {
 	Log         *slog.Logger
 	Config      *config.Dynamic
@@ -38,8 +38,8 @@ type Options struct {
 	ProducerIDs *producerid.Manager
 	// BrokerEpoch returns the epoch of this broker's registration. It must not block.
 	BrokerEpoch func() cluster.BrokerEpoch
-	// Memory counts the transactional ids that count for no client, such as loaded ones.
-	Memory *budget.Budget
+	// State counts and limits the transactional ids.
+	State *budget.State
 	// Dial connects to a broker on the inter-broker listener.
 	Dial func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
 	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is

@@ -23,16 +23,18 @@ type ids struct {
 	epoch    cluster.LeaderEpoch
 	requests shard.Requests[txn.Token]
 	timers   *shard.Timers[txn.Timer]
-	keeper   *budget.Keeper
+	reported int    // the size of the core
+	client   string // of the request in work; "" for other events
 }
 
 func (c *Coordinator) newIDs(s *shard.Shard) *ids {
 	b := c.o.Config.Broker()
-	i := &ids{Shard: s, c: c, epoch: s.FirstEpoch(), keeper: c.o.Memory.Keeper(), core: txn.New(txn.Config{
+	i := &ids{Shard: s, c: c, epoch: s.FirstEpoch(), core: txn.New(txn.Config{
 		MaxTimeoutMs: b.TransactionMaxTimeout.Milliseconds(), ExpirationMs: b.TransactionalIDExpiration.Milliseconds(), Version: c.currentVersion(),
 		SharedWithKafka: c.o.SharedWithKafka, MaxIDs: b.TransactionalIDsMax, CommitVisible: b.TransactionCommitVisible,
 		NoTopicIDs: !b.InterBrokerProtocol.TopicIDs(),
 	})}
+	i.core.SetRoom(func(continues bool) bool { return c.o.State.Admits(i.client, budget.TransactionalIDs, continues) })
 	i.timers = shard.NewTimers(func(t txn.Timer) bool { return i.core.Needs(t) })
 	return i
 }
@@ -44,7 +46,9 @@ func (s *ids) ask(client string, r txn.Request, done func(any)) {
 			end.Replaced = s.core.HasReplacedTopic(end.ID, s.c.o.Cache.Image().TopicID)
 			r = end
 		}
+		s.client = client
 		s.step(r.WithToken(s.requests.Add(done)))
+		s.client = ""
 	}, func(code cluster.ErrorCode) { done(txn.Refusal(r, code)) })
 }
 
@@ -69,10 +73,7 @@ func (s *ids) Load(b record.Batch, from int64) error {
 
 // FinishLoad implements shard.Machine. The core refuses requests until the followers have all records. FinishLoad does
 // not wait for that, because it may take for ever, and only a few partitions are loaded at a time.
-func (s *ids) FinishLoad(_ context.Context, run func(func()) error) error {
-	if err := run(s.count); err != nil {
-		return err
-	}
+func (s *ids) FinishLoad(context.Context, func(func()) error) error {
 	s.c.o.Replicas.AwaitCommit(s.TP(), func(outcome replica.CommitOutcome) {
 		if outcome != replica.Committed {
 			s.Abandon()
@@ -91,27 +92,6 @@ func (s *ids) RunTimers() time.Duration {
 // Tick implements shard.Machine.
 func (s *ids) Tick() {
 	s.step(txn.Expire{Behind: txn.Time(s.BehindMs())})
-	s.count()
-}
-
-// count counts the transactional ids that count for no client.
-func (s *ids) count() { s.keeper.Count(s.items, 0) }
-
-// items returns the transactional ids, and the partitions of transactions that have many.
-func (s *ids) items(yield func(budget.Item) bool) {
-	for id, partitions := range s.core.IDs() {
-		if !yield(budget.TransactionalIDItem(id)) {
-			return
-		}
-		if len(partitions) <= budget.FewOpenPartitions {
-			continue
-		}
-		for _, tp := range partitions {
-			if !yield(budget.OpenPartitionItem(id, tp.Topic, tp.Partition)) {
-				return
-			}
-		}
-	}
 }
 
 // Reelected implements shard.Machine.
@@ -123,14 +103,16 @@ func (s *ids) Reelected(epoch cluster.LeaderEpoch) {
 // End implements shard.Machine.
 func (s *ids) End() {
 	s.step(txn.Unload{})
-	s.keeper.Close()
 }
 
 // step passes an event to the core and carries out the effects, in order.
 func (s *ids) step(ev txn.Event) {
 	var markers []txn.Marker // sent together, so that each leader gets one request for a transaction
 	s.core.SetShift(txn.Time(s.ShiftMs()))
-	for _, e := range s.core.Step(txn.Time(s.NowMs()), ev) {
+	effects := s.core.Step(txn.Time(s.NowMs()), ev)
+	s.c.o.State.Change(s.client, budget.TransactionalIDs, int64(s.core.Size()-s.reported))
+	s.reported = s.core.Size()
+	for _, e := range effects {
 		switch e := e.(type) {
 		case txn.Reply:
 			s.requests.Reply(e.Token, e.Value)

@@ -1,0 +1,158 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/wire"
+)
+
+// handler serves one kind of request.
+type handler = func(ctx context.Context, r *wire.Request)
+
+// servedAPI is all that this package knows about a kind of request.
+type servedAPI struct {
+	key      kmsg.Key
+	min, max int16 // versions
+	effect   effect
+	traits   traits
+	handle   handler
+	describe describeChange // for the audit; nil if the request changes nothing for other clients
+}
+
+// traits are the costs and needs of a request.
+type traits uint8
+
+const (
+	// ofBrokers requests are only served on inter-broker listeners, and need CLUSTER_ACTION.
+	ofBrokers traits = 1 << iota
+	// local requests need only this broker's own state or the store, so they do not wait for a controller's metadata.
+	local
+	// writes requests change the store, and are delayed if a client sends very many.
+	writes
+	// surveys requests read all groups, transactional ids or reassignments, so only a few run at a time.
+	surveys
+	// listsReplicas requests wait for the memory of an answer about all replicas, which a worker must not do.
+	listsReplicas
+)
+
+func (a *servedAPI) has(t traits) bool { return a.traits&t != 0 }
+
+func (a *servedAPI) scope() wire.Scope {
+	if a.has(ofBrokers) {
+		return wire.InterBrokerOnly
+	}
+	return wire.AllListeners
+}
+
+// apis returns the served requests.
+func (h *Handlers) apis() []servedAPI {
+	return []servedAPI{
+		{kmsg.Produce, 0, 13, appendsRecords, 0, h.handleProduce, nil},
+		{kmsg.Fetch, 0, 18, hasNone, 0, h.handleFetch, nil},
+		{kmsg.ListOffsets, 0, 11, hasNone, 0, h.handleListOffsets, nil},
+		{kmsg.Metadata, 0, 13, hasEffect, 0, h.handleMetadata, nil},
+		{kmsg.OffsetCommit, 1, 9, commitsOffsets, 0, h.handleOffsetCommit, offsetsMoved},
+		{kmsg.OffsetFetch, 1, 9, hasNone, 0, h.handleOffsetFetch, nil},
+		{kmsg.FindCoordinator, 0, 6, hasNone, 0, h.handleFindCoordinator, nil},
+		{kmsg.JoinGroup, 0, 9, hasNone, 0, h.handleJoinGroup, nil},
+		{kmsg.Heartbeat, 0, 4, hasNone, 0, h.handleHeartbeat, nil},
+		{kmsg.LeaveGroup, 0, 5, hasEffect, 0, h.handleLeaveGroup, nil},
+		{kmsg.SyncGroup, 0, 5, hasNone, 0, h.handleSyncGroup, nil},
+		{kmsg.DescribeGroups, 0, 5, hasNone, 0, h.handleDescribeGroups, nil},
+		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
+		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, groupsDeleted},
+		{kmsg.OffsetDelete, 0, 0, hasEffect, 0, h.handleOffsetDelete, offsetsDeleted},
+		{kmsg.OffsetForLeaderEpoch, 0, 4, hasNone, 0, h.handleOffsetForLeaderEpoch, nil},
+		{kmsg.CreateTopics, 0, 7, administers, writes, h.handleCreateTopics, topicsCreated},
+		{kmsg.DeleteTopics, 0, 6, administers, writes, h.handleDeleteTopics, topicsDeleted},
+		{kmsg.DeleteRecords, 0, 2, hasEffect, 0, h.handleDeleteRecords, recordsDeleted},
+		{kmsg.InitProducerID, 0, 5, hasEffect, 0, h.handleInitProducerID, producerFenced},
+		{kmsg.CreatePartitions, 0, 3, administers, writes, h.handleCreatePartitions, partitionsCreated},
+		{kmsg.DescribeConfigs, 0, 4, administers, local, h.handleDescribeConfigs, nil},
+		{kmsg.AlterConfigs, 0, 2, administers, local | writes, h.handleAlterConfigs, configsReplaced},
+		{kmsg.IncrementalAlterConfigs, 0, 1, administers, local | writes, h.handleIncrementalAlterConfigs, configsAltered},
+		{kmsg.DescribeClientQuotas, 0, 1, administers, local, h.handleDescribeClientQuotas, nil},
+		{kmsg.AlterClientQuotas, 0, 1, administers, local | writes, h.handleAlterClientQuotas, quotasAltered},
+		{kmsg.AlterReplicaLogDirs, 0, 2, administers, local | writes, h.handleAlterReplicaLogDirs, replicasMoved},
+		{kmsg.DescribeLogDirs, 0, 5, administers, local | listsReplicas, h.handleDescribeLogDirs, nil},
+		{kmsg.DescribeUserSCRAMCredentials, 0, 0, administers, local, h.handleDescribeUserSCRAM, nil},
+		{kmsg.AlterUserSCRAMCredentials, 0, 0, administers, local | writes, h.handleAlterUserSCRAM, usersAltered},
+		{kmsg.CreateDelegationToken, 0, 3, administers, local | writes, h.handleCreateToken, tokenCreated},
+		{kmsg.RenewDelegationToken, 0, 2, administers, local | writes, h.handleRenewToken, tokenRenewed},
+		{kmsg.ExpireDelegationToken, 0, 2, administers, local | writes, h.handleExpireToken, tokenExpired},
+		{kmsg.DescribeDelegationToken, 0, 3, hasNone, local, h.handleDescribeTokens, nil},
+		{kmsg.DescribeACLs, 0, 3, hasNone, local, h.handleDescribeACLs, nil},
+		{kmsg.CreateACLs, 0, 3, administers, local | writes, h.handleCreateACLs, rulesCreated},
+		{kmsg.DeleteACLs, 0, 3, administers, local | writes, h.handleDeleteACLs, rulesDeleted},
+		{kmsg.DescribeCluster, 0, 2, hasNone, 0, h.handleDescribeCluster, nil},
+		{kmsg.DescribeProducers, 0, 0, hasNone, 0, h.handleDescribeProducers, nil},
+		{kmsg.DescribeTopicPartitions, 0, 0, hasNone, 0, h.handleDescribeTopicPartitions, nil},
+		{kmsg.AddPartitionsToTxn, 0, 5, hasEffect, 0, h.handleAddPartitionsToTxn, nil},
+		{kmsg.AddOffsetsToTxn, 0, 4, hasEffect, 0, h.handleAddOffsetsToTxn, nil},
+		{kmsg.TxnOffsetCommit, 0, 5, hasEffect, 0, h.handleTxnOffsetCommit, nil},
+		{kmsg.EndTxn, 0, 5, hasEffect, 0, h.handleEndTxn, nil},
+		{kmsg.DescribeTransactions, 0, 0, hasNone, 0, h.handleDescribeTransactions, nil},
+		{kmsg.ListTransactions, 0, 1, hasNone, surveys, h.handleListTransactions, nil},
+		{kmsg.WriteTxnMarkers, 0, 2, hasEffect, 0, h.handleWriteTxnMarkers, transactionsEnded},
+		{kmsg.ElectLeaders, 0, 2, hasEffect, 0, h.handleElectLeaders, leadersElected},
+		{kmsg.UpdateFeatures, 0, 1, hasEffect, 0, h.handleUpdateFeatures, nil},
+		{kmsg.AlterPartitionAssignments, 0, 0, hasEffect, 0, h.handleAlterPartitionReassignments, partitionsMoved},
+		{kmsg.ListPartitionReassignments, 0, 0, hasNone, surveys, h.handleListPartitionReassignments, nil},
+
+		// Brokers send many of these over one connection, for different partitions. Epochs protect their order.
+		{kmsg.LeaderAndISR, 0, 7, hasNone, ofBrokers | local, h.controlInOrder(h.confirmed(h.handleLeaderAndISR)), nil},
+		{kmsg.StopReplica, 0, 4, hasNone, ofBrokers | local, h.controlInOrder(h.confirmed(h.handleStopReplica)), nil},
+		{kmsg.UpdateMetadata, 0, 8, hasNone, ofBrokers | local, h.controlInOrder(h.confirmed(h.handleUpdateMetadata)), nil},
+		{kmsg.AlterPartition, 0, 3, hasNone, ofBrokers | local, h.bySender(h.handleAlterPartition), nil},
+		{kmsg.AllocateProducerIDs, 0, 0, hasNone, ofBrokers | local, h.bySender(h.handleAllocateProducerIDs), nil},
+		{kmsg.ControlledShutdown, 0, 3, hasNone, ofBrokers | local, h.bySender(h.handleControlledShutdown), nil},
+	}
+}
+
+// add enters a request, with the steps that its row asks for around its handler. The audit runs on the same worker as
+// the change, so that it reads the former state after earlier requests have changed it.
+func (h *Handlers) add(a servedAPI) {
+	a.handle = h.audited(a.describe, a.handle)
+	if a.effect == administers {
+		a.handle = h.onWorker(a.handle)
+	}
+	if a.has(writes) {
+		a.handle = h.changes.delaying(a.handle)
+	}
+	if a.has(surveys) {
+		a.handle = h.surveying(a.handle)
+	}
+	if a.has(listsReplicas) {
+		a.handle = h.listingReplicas(a.handle)
+	}
+	if a.has(ofBrokers) {
+		a.handle = h.betweenBrokers(a.handle)
+	}
+	h.served[a.key] = a
+}
+
+// addOwn enters klamm's own requests. Few of them change something, so their writes are counted but not delayed.
+func (h *Handlers) addOwn() {
+	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: h.onWorker(h.handleOwn)})
+	h.d.Table.ServeOwn()
+}
+
+// surveysMax limits the surveys at the same time. The goroutines that own the state build the answer, and serve no
+// other client in the meantime. Its memory is only known afterwards.
+const surveysMax = 2
+
+// surveying returns a handler that waits for a turn, and keeps it until the answer.
+func (h *Handlers) surveying(handle handler) handler {
+	return func(ctx context.Context, r *wire.Request) {
+		resume := r.Work().Pause()
+		if !h.surveys.Take(ctx, r.Conn.Client()) {
+			r.Close("connection ended while its request waited", nil)
+			return
+		}
+		resume()
+		r.OnAnswer = func(wire.Response) { h.surveys.Give() }
+		handle(ctx, r)
+	}
+}

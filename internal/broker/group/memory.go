@@ -1,0 +1,143 @@
+package group
+
+import (
+	"maps"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// The approximate memory of the parts of a group, without names and metadata.
+const (
+	groupBytes    = 2000
+	offsetBytes   = 240
+	stagingBytes  = 600 // for each producer with offsets in an open transaction
+	memberBytes   = 700
+	pendingBytes  = 1200 // with the longest member id
+	protocolBytes = 100
+)
+
+// Size is the approximate memory of groups. A group with members counts as part of them, because it runs.
+type Size struct{ Offsets, Members int }
+
+// Size returns the memory of all groups. It does not include those of a load that has not ended.
+func (c *Core) Size() Size { return c.size }
+
+// Growth is a way in which a request adds to the Size.
+type Growth uint8
+
+// The ways to grow.
+const (
+	NewMember    Growth = iota
+	LargerMember        // it joins again with more metadata, or the assignments have grown
+	NewGroup            // the first offsets of a group without members
+	MoreOffsets
+)
+
+// SetRoom sets the function that decides whether a request may add to the Size. Refused requests get POLICY_VIOLATION.
+// Requests that only replace state need no room.
+func (c *Core) SetRoom(has func(Growth) bool) { c.room = has }
+
+func (c *Core) hasRoom(g Growth) bool { return c.room == nil || c.room(g) }
+
+// hasRoomToJoin compares the member with the one that it replaces.
+func (c *Core) hasRoomToJoin(g *group, e *Join) bool {
+	m := g.members[e.MemberID]
+	if e.MemberID == "" && e.InstanceID != "" {
+		m = g.members[g.static[e.InstanceID]]
+	}
+	if m == nil {
+		return c.hasRoom(NewMember)
+	}
+	return memberMemory(e.Protocols, m.id, m.instance, e.ClientID, e.ClientHost) <= m.memory || c.hasRoom(LargerMember)
+}
+
+// hasRoomToCommit reports whether the commit only replaces offsets, or may add some. A transaction may replace them,
+// too, so a partition can have two.
+func (c *Core) hasRoomToCommit(g *group, e *Commit) bool {
+	for _, o := range e.Offsets {
+		old, has := g.offsets[o.TopicPartition]
+		if has && len(o.Metadata) <= len(old.metadata)+metadataSlack(old.metadata) && (e.Txn == nil || !g.stagedByOthers(e.Txn.ID, o.TopicPartition)) {
+			continue
+		}
+		if len(g.offsets)+len(g.members) == 0 {
+			return c.hasRoom(NewGroup)
+		}
+		return c.hasRoom(MoreOffsets)
+	}
+	return true
+}
+
+// metadataSlack lets short metadata vary, such as the timestamps that Kafka Streams commits.
+func metadataSlack(old string) int { return max(100-len(old), 0) }
+
+func (o *committed) stagedByOthers(producer int64, tp cluster.TopicPartition) bool {
+	for other, staged := range o.txn {
+		if other != producer && len(staged[tp]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func memberMemory(protocols []Protocol, names ...string) int {
+	n := memberBytes
+	for _, p := range protocols {
+		n += protocolBytes + len(p.Name) + len(p.Metadata)
+	}
+	for _, name := range names {
+		n += len(name)
+	}
+	return n
+}
+
+func offsetMemory(tp cluster.TopicPartition, v offset) int {
+	return offsetBytes + len(tp.Topic) + len(v.metadata)
+}
+
+// memory returns the size of a group from its counts, so that a request costs the same in a group of any size.
+func (g *group) memory() Size {
+	own := groupBytes + len(g.id) + len(g.protocolType) + len(g.protocol)
+	s := Size{Offsets: g.bytes + len(g.inFlight)*offsetBytes + len(g.txn)*stagingBytes}
+	if len(g.members)+len(g.pending) == 0 {
+		s.Offsets += own
+		return s
+	}
+	s.Members = own + g.membersMemory + g.assignedBytes + g.subscribedBytes + len(g.pending)*pendingBytes
+	return s
+}
+
+// touch notes that the present step may change the size of a group.
+func (c *Core) touch(g *group) {
+	if g != nil {
+		c.touched = append(c.touched, g)
+	}
+}
+
+func (c *Core) touchAll() {
+	for _, g := range c.groups {
+		c.touch(g)
+	}
+}
+
+// recount updates the Size after a step.
+func (c *Core) recount() {
+	for _, g := range c.touched {
+		var now Size
+		if c.groups[g.id] == g {
+			g.shrink()
+			now = g.memory()
+		}
+		c.size.Offsets += now.Offsets - g.counted.Offsets
+		c.size.Members += now.Members - g.counted.Members
+		g.counted = now
+	}
+	c.touched = nil
+}
+
+// shrink replaces maps that have lost most of their entries, because a map keeps its memory.
+func (o *committed) shrink() {
+	n := max(len(o.offsets), len(o.inFlight))
+	if o.most = max(o.most, n); o.most > 2*n+8 {
+		o.offsets, o.inFlight, o.most = maps.Collect(maps.All(o.offsets)), maps.Collect(maps.All(o.inFlight)), n
+	}
+}
