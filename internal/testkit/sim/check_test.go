@@ -57,6 +57,10 @@ func TestEveryCheckerCanFail(t *testing.T) {
 			delete(w.store.topics, "a")
 			w.checks.markerRemoved(controller.Marker{Topic: "a"})
 		}, "before its configuration"},
+		{"a complete replica does not wait", func(w *World) {
+			w.store.putState(tp, state(-1, 4, 1, 2))
+			w.checks.noNeedlessWait()
+		}, "broker 1 is provably complete"},
 		{"a topic keeps its id", func(w *World) { w.checks.topicID("a", w.TopicID("a"), cluster.TopicID{9}) }, "changes its id"},
 		{"wanted topics exist", func(w *World) { delete(w.store.topics, "a"); w.Final() }, "exists: false, wanted: true"},
 		{"configurations go with their topic", func(w *World) { w.SetUnclean("ghost", true); w.Final() }, "configuration of topic ghost is left"},
