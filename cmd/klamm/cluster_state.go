@@ -175,6 +175,9 @@ func (c *stateCommand) restore(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", to.Name, err)
 	}
+	if state, err = b.RestorableOnto(now); err != nil {
+		return err
+	}
 	missing, err := migrate.Missing(state, now)
 	if err != nil {
 		return fmt.Errorf("%s is not empty: %w. Move that state away first: etcd.data.dir of an embedded etcd, or the tree below the chroot of zookeeper.connect", to.Name, err)

@@ -108,7 +108,7 @@ func (m topicDeletionManager) deletedTopic(d *topicDeletion) DeletedTopic {
 			s = p.first // the topic was restored, and is deleted before all its partitions have a state
 		}
 		if s != nil {
-			one.Leader, one.LeaderEpoch, one.ISR = s.Leader, s.LeaderEpoch, s.ISR
+			one.DeletedPartition = cluster.DeletedAs(one.Replicas, *s)
 		}
 		t.Partitions = append(t.Partitions, one)
 	}

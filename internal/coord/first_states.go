@@ -22,16 +22,21 @@ type FirstStates struct {
 }
 
 type firstStatesJSON struct {
-	Version int32                      `json:"version"`
-	TopicID string                     `json:"topic_id"`
-	States  map[int32]trashedStateJSON `json:"partitions"`
+	Version int32                    `json:"version"`
+	TopicID string                   `json:"topic_id"`
+	States  map[int32]firstStateJSON `json:"partitions"`
+}
+
+type firstStateJSON struct {
+	trashedStateJSON
+	Recovery cluster.LeaderRecoveryState `json:"leader_recovery_state,omitempty"`
 }
 
 // EncodeFirstStates returns the data of the parent of the partitions.
 func EncodeFirstStates(f FirstStates) []byte {
-	j := firstStatesJSON{Version: 1, TopicID: f.TopicID.String(), States: make(map[int32]trashedStateJSON, len(f.States))}
+	j := firstStatesJSON{Version: 1, TopicID: f.TopicID.String(), States: make(map[int32]firstStateJSON, len(f.States))}
 	for n, s := range f.States {
-		j.States[n] = trashedStateJSON{Leader: s.Leader, LeaderEpoch: s.LeaderEpoch, ISR: s.ISR}
+		j.States[n] = firstStateJSON{trashedStateJSON{Leader: s.Leader, LeaderEpoch: s.LeaderEpoch, ISR: s.ISR}, s.Recovery}
 	}
 	return compress(mustJSON(j))
 }
@@ -51,7 +56,7 @@ func DecodeFirstStates(data []byte) (FirstStates, error) {
 	}
 	f := FirstStates{TopicID: id, States: make(map[int32]cluster.LeaderAndISR, len(j.States))}
 	for n, s := range j.States {
-		f.States[n] = cluster.LeaderAndISR{Leader: s.Leader, LeaderEpoch: s.LeaderEpoch, ISR: s.ISR}
+		f.States[n] = cluster.LeaderAndISR{Leader: s.Leader, LeaderEpoch: s.LeaderEpoch, ISR: s.ISR, Recovery: s.Recovery}
 	}
 	return f, nil
 }

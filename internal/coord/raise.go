@@ -52,14 +52,21 @@ func RaisedControllerEpoch(e cluster.ControllerEpoch, known InLogs) cluster.Cont
 	return aboveAll(e, cluster.ControllerEpoch(known.LeaderEpoch), epochRise)
 }
 
-// RaiseEpochs adapts a store that was restored to an earlier state. It raises the leader epochs of all partitions and
-// the controller epoch above those that any broker can have seen, skips producer ids, and writes RestoredPath. Then it
+// RaiseEpochs adapts a store that was restored to an earlier state. It raises the leader epochs of all partitions, also
+// in the trash, and the controller epoch above those that any broker can have seen, skips producer ids, and writes RestoredPath. Then it
 // ends the controller's term, so that the next controller reads the new epochs and announces them. It is safe to call
 // it twice. It returns the number of partitions.
 //
 // known is the evidence in the caller's logs. lost are brokers whose machines will not return. A partition that has a
 // replica on one other broker only has no logs to compare. That replica leads if it is in the ISR.
 func RaiseEpochs(ctx context.Context, s Store, note Restored, known InLogs, lost ...cluster.BrokerID) (int, error) {
+	// The note comes first: from then on, brokers do not take a missing record in the trash for a purge.
+	if err := noteRestored(ctx, s, note); err != nil {
+		return 0, fmt.Errorf("write %s: %w", RestoredPath, err)
+	}
+	if err := raiseTrash(ctx, s, note.TimestampMs, known, lost); err != nil {
+		return 0, err
+	}
 	states, replicas, err := partitionStates(ctx, s)
 	if err != nil {
 		return 0, err
@@ -75,9 +82,6 @@ func RaiseEpochs(ctx context.Context, s Store, note Restored, known InLogs, lost
 	raiseIDs := func(data []byte) []byte { return RaisedProducerIDs(data, known) }
 	if err := changeProducerIDs(ctx, s, raiseIDs); err != nil {
 		return raised, err
-	}
-	if err := EnsurePath(ctx, s, RestoredPath, EncodeRestored(note)); err != nil { // an earlier note stays
-		return raised, fmt.Errorf("write %s: %w", RestoredPath, err)
 	}
 	return raised, endTerm(ctx, s, known)
 }
@@ -272,11 +276,48 @@ type Restored struct {
 	TimestampMs int64            // when a broker noticed it, or when the backup was taken
 	Broker      cluster.BrokerID // the broker that noticed it; NoBroker if a person restored a backup
 	Reason      string           // for people
+	// AtMs is the time of the last restoration. The store does not know all that happened before. Earlier releases
+	// leave it 0.
+	AtMs int64
 }
 
 // EncodeRestored returns the data of RestoredPath.
 func EncodeRestored(r Restored) []byte {
 	b := appendInt([]byte(`{"version":1,"timestamp":`), r.TimestampMs)
 	b = appendInt(append(b, `,"broker":`...), r.Broker)
+	b = appendInt(append(b, `,"at":`...), r.AtMs)
 	return append(appendString(append(b, `,"reason":`...), r.Reason), '}')
+}
+
+// DecodeRestored decodes the data of RestoredPath.
+func DecodeRestored(data []byte) (Restored, error) {
+	var j struct {
+		TimestampMs int64            `json:"timestamp"`
+		Broker      cluster.BrokerID `json:"broker"`
+		Reason      string           `json:"reason"`
+		AtMs        int64            `json:"at"`
+	}
+	err := decodeJSON("note about a restored store", data, &j)
+	return Restored(j), err
+}
+
+// Restored adds RestoredPath.
+func (r *Reads) Restored() *Found[Restored] { return Read(r, RestoredPath, DecodeRestored) }
+
+// noteRestored writes RestoredPath for a restoration that was noticed just now. Of an earlier note only AtMs changes.
+func noteRestored(ctx context.Context, s Store, note Restored) error {
+	note.AtMs = note.TimestampMs
+	if err := EnsurePath(ctx, s, RestoredPath, EncodeRestored(note)); err != nil {
+		return err
+	}
+	var reads Reads
+	there := reads.Restored()
+	if err := reads.Do(ctx, s); err != nil || there.Value.AtMs >= note.AtMs {
+		return err
+	}
+	if there.Err == nil {
+		note.TimestampMs, note.Broker, note.Reason = there.Value.TimestampMs, there.Value.Broker, there.Value.Reason
+	}
+	_, err := s.Multi(ctx, Set(RestoredPath, EncodeRestored(note), AnyVersion))
+	return err
 }

@@ -251,3 +251,19 @@ func ReadTopics(ctx context.Context, s Store, names []string) (map[string]Topic,
 	}
 	return out, nil
 }
+
+// TopicNamesByID reads all topics, and returns the names of those with an id.
+func TopicNamesByID(ctx context.Context, s Store) (map[cluster.TopicID]string, error) {
+	names, err := List(ctx, s, TopicsPath)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	topics, err := ReadTopics(ctx, s, names)
+	byID := make(map[cluster.TopicID]string, len(topics))
+	for name, t := range topics {
+		if !t.ID.IsZero() {
+			byID[t.ID] = name
+		}
+	}
+	return byID, err
+}

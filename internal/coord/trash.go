@@ -44,21 +44,6 @@ type TrashedTopic struct {
 	Partitions map[int32]cluster.DeletedPartition
 }
 
-// TrashReport describes the data that a broker has of a deleted topic.
-type TrashReport struct {
-	// Marker is the marker of the TrashedTopic. Reports about earlier deletions are ignored.
-	Marker int64
-	// Whole reports whether all log dirs of the broker were online. Then it has no records of partitions that are not
-	// listed.
-	Whole bool
-	// Partitions are the high watermarks of the partitions with records.
-	Partitions map[int32]int64
-	// Lost are the partitions whose records the broker had at an earlier report, for example before somebody replaced a
-	// disk.
-	Lost  []int32
-	Bytes int64 // size of all data that the broker has of the topic
-}
-
 type trashedTopicJSON struct {
 	Version    int32                      `json:"version"`
 	Topic      string                     `json:"topic"`
@@ -78,15 +63,7 @@ type trashedStateJSON struct {
 	Leader      cluster.BrokerID    `json:"leader"`
 	LeaderEpoch cluster.LeaderEpoch `json:"leader_epoch"`
 	ISR         []cluster.BrokerID  `json:"isr"`
-}
-
-type trashReportJSON struct {
-	Version    int32           `json:"version"`
-	Marker     looseInt        `json:"marker,string"`
-	Whole      bool            `json:"whole"`
-	Partitions map[int32]int64 `json:"partitions"`
-	Lost       []int32         `json:"lost,omitempty"`
-	Bytes      int64           `json:"bytes"`
+	Restored    bool                `json:"klamm_restored,omitempty"`
 }
 
 // EncodeTrashedTopic returns the data of a deleted topic.
@@ -115,20 +92,6 @@ func DecodeTrashedTopic(data []byte) (TrashedTopic, error) {
 		t.Partitions[n] = cluster.DeletedPartition(p)
 	}
 	return t, nil
-}
-
-// EncodeTrashReport returns the data of a broker's report.
-func EncodeTrashReport(r TrashReport) []byte {
-	return mustJSON(trashReportJSON{Version: 1, Marker: looseInt(r.Marker), Whole: r.Whole, Partitions: r.Partitions, Lost: r.Lost, Bytes: r.Bytes})
-}
-
-// DecodeTrashReport decodes a broker's report.
-func DecodeTrashReport(data []byte) (TrashReport, error) {
-	var j trashReportJSON
-	if err := decodeJSON("report about a deleted topic", data, &j); err != nil {
-		return TrashReport{}, err
-	}
-	return TrashReport{Marker: int64(j.Marker), Whole: j.Whole, Partitions: j.Partitions, Lost: j.Lost, Bytes: j.Bytes}, nil
 }
 
 // trashOffsetsPrefix is the prefix of the nodes with the group offsets of a deleted topic, below the topic's node. The

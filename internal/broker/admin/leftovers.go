@@ -36,7 +36,7 @@ func (s *Server) leftovers(r *request) (any, error) {
 }
 
 // forgetLeftovers deletes the list of replicas that an absent broker must remove. If the broker returns later, it keeps
-// their files, because the store does not know their topics.
+// their files, because the store does not know their topics. Deleted topics can be restored without it afterwards.
 func (s *Server) forgetLeftovers(r *request) (any, error) {
 	id, err := r.broker()
 	if err != nil {
@@ -45,6 +45,9 @@ func (s *Server) forgetLeftovers(r *request) (any, error) {
 	if _, err := s.Store.Get(r, coord.BrokerPath(id)); err == nil {
 		return nil, &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("broker %d is running, and removes its leftovers by itself", id)}
 	} else if !errors.Is(err, coord.ErrNoNode) {
+		return nil, err
+	}
+	if err := coord.ForgetInTrash(r, s.Store, id); err != nil {
 		return nil, err
 	}
 	notes, err := coord.List(r, s.Store, coord.LeftoversOfPath(id))

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"time"
 
 	"klamm/internal/broker/trash"
+	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -31,9 +33,9 @@ func (s *Server) inTrash(ctx context.Context, sees func(topic string) bool) ([]k
 	err := coord.ScanTrash(ctx, s.Store, func(topics []coord.TrashNode) error {
 		topics = slices.DeleteFunc(topics, func(t coord.TrashNode) bool { return t.RestoredAs != "" || t.Purging || !sees(t.Topic) })
 		memory.AddEstimate(int64(deletedTopicCost * len(topics)))
-		sizes, err := s.trashSizes(ctx, topics)
+		of, err := s.trashReports(ctx, topics)
 		for _, t := range topics {
-			out = append(out, s.deletedTopic(t, sizes[t.TopicID]))
+			out = append(out, s.deletedTopic(t, of[t.TopicID]))
 		}
 		return err
 	})
@@ -44,50 +46,70 @@ func (s *Server) inTrash(ctx context.Context, sees func(topic string) bool) ([]k
 	return out, nil
 }
 
-func (s *Server) deletedTopic(t coord.TrashNode, sizes map[int32]klammapi.Bytes) klammapi.DeletedTopic {
-	out := klammapi.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy, On: sizes,
-		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC()}
-	_, out.NameTaken = s.Topics.Image().Topic(t.Topic)
-	for _, n := range sizes {
-		out.Bytes += n
+// reports are those about one deleted topic, by broker.
+type reports map[cluster.BrokerID]coord.TrashReport
+
+func (s *Server) deletedTopic(t coord.TrashNode, of reports) klammapi.DeletedTopic {
+	out := klammapi.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy,
+		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), On: map[int32]klammapi.Bytes{}, Absent: map[int32][]int32{}}
+	image := s.Topics.Image()
+	_, out.NameTaken = image.Topic(t.Topic)
+	for _, id := range t.Brokers() {
+		r, reported := of[id]
+		if reported && !r.Forgotten {
+			out.On[int32(id)] = klammapi.Bytes(r.Bytes)
+			out.Bytes += klammapi.Bytes(r.Bytes)
+		}
+		if !r.Forgotten && !image.HasBroker(id) {
+			out.Absent[int32(id)] = lostWithout(id, t.TrashedTopic, of, image.HasBroker)
+		}
 	}
 	return out
 }
 
-// trashSizes returns the size of the data that each broker has of deleted topics.
-func (s *Server) trashSizes(ctx context.Context, topics []coord.TrashNode) (map[cluster.TopicID]map[int32]klammapi.Bytes, error) {
-	type report struct {
-		topic  cluster.TopicID
-		broker cluster.BrokerID
-		*coord.Found[coord.TrashReport]
-	}
-	var reads coord.Reads
-	var reports []report
-	for _, t := range topics {
-		brokers := map[cluster.BrokerID]bool{}
-		for _, p := range t.Partitions {
-			for _, id := range p.Replicas {
-				if !brokers[id] {
-					brokers[id] = true
-					reports = append(reports, report{t.TopicID, id, reads.TrashReport(t.TopicID, id)})
-				}
-			}
+// lostWithout returns the partitions of a deleted topic that may lack records if a broker is forgotten.
+func lostWithout(gone cluster.BrokerID, t coord.TrashedTopic, of reports, isLive func(cluster.BrokerID) bool) []int32 {
+	lost := []int32{}
+	for n, p := range t.Partitions {
+		if !slices.Contains(p.Replicas, gone) {
+			continue
+		}
+		r := controller.RestorePartition(p, func(id cluster.BrokerID) cluster.HeldReplica {
+			h := of[id].Replica(n, cluster.NoBrokerEpoch)
+			h.Live, h.Forgotten = isLive(id), h.Forgotten || id == gone
+			return h
+		}, 0, []cluster.BrokerID{math.MaxInt32}) // any broker can take its place
+		if undecided := len(r.Silent)+len(r.Away) > 0; r.Incomplete || undecided && slices.Equal(p.ISR, []cluster.BrokerID{gone}) {
+			lost = append(lost, n)
 		}
 	}
-	sizes := map[cluster.TopicID]map[int32]klammapi.Bytes{}
+	slices.Sort(lost)
+	return lost
+}
+
+// trashReports returns the reports of the brokers about deleted topics.
+func (s *Server) trashReports(ctx context.Context, topics []coord.TrashNode) (map[cluster.TopicID]reports, error) {
+	var reads coord.Reads
+	found := make([]map[cluster.BrokerID]*coord.Found[coord.TrashReport], len(topics))
+	for i, t := range topics {
+		found[i] = map[cluster.BrokerID]*coord.Found[coord.TrashReport]{}
+		for _, id := range t.Brokers() {
+			found[i][id] = reads.TrashReport(t.TopicID, id)
+		}
+	}
 	if err := reads.Do(ctx, s.Store); err != nil {
 		return nil, err
 	}
-	for _, r := range reports {
-		if r.Err != nil {
-			continue
+	out := map[cluster.TopicID]reports{}
+	for i, t := range topics {
+		out[t.TopicID] = reports{}
+		for id, r := range found[i] {
+			if r.Err == nil && r.Value.Marker == t.Marker {
+				out[t.TopicID][id] = r.Value
+			}
 		}
-		if sizes[r.topic] == nil {
-			sizes[r.topic] = map[int32]klammapi.Bytes{}
-		}
-		sizes[r.topic][int32(r.broker)] = klammapi.Bytes(r.Value.Bytes)
 	}
-	return sizes, nil
+	return out, nil
 }
 
 // purge removes a deleted topic before its retention ends.

@@ -162,7 +162,7 @@ func (h *Handlers) createTopicsResponse(r *wire.Request, request *createTopics) 
 			continue
 		}
 		t := kmsg.NewCreateTopicsResponseTopic()
-		t.Topic, t.TopicID = c.Name, c.ID
+		t.Topic, t.TopicID, t.ErrorMessage = c.Name, c.ID, nullable(c.Note)
 		t.NumPartitions, t.ReplicationFactor = int32(len(c.Replicas)), int16(len(c.Replicas[0]))
 		if request.hideConfigs[i] {
 			t.NumPartitions, t.ReplicationFactor, t.ConfigErrorCode = -1, -1, int16(configError)

@@ -112,7 +112,21 @@ func (l *Leftovers) remove(ctx context.Context) error {
 	var errs []error
 	open := len(records)
 	defer func() { l.toRemove.Store(int64(open)) }()
+	if len(records) == 0 {
+		return nil
+	}
+	putBack, err := l.lastPutBack(ctx)
+	if err != nil {
+		return err
+	}
+	byID := groupByID(l.b.Logs.Logs())
 	for _, r := range records {
+		// A record in a backup says nothing about what was written after the backup.
+		doubted := r.TimestampMs <= putBack.Value.AtMs
+		if err := l.removeUnderOtherNames(ctx, r, byID[r.TopicID], doubted); err != nil {
+			errs = append(errs, err)
+			continue
+		}
 		before := l.replicas.Hosted(r.Topic, r.Partitions) // before the assignment is read
 		there, wanted, err := l.isWanted(ctx, r)
 		if wanted || err != nil {
@@ -124,7 +138,7 @@ func (l *Leftovers) remove(ctx context.Context) error {
 			partitions = l.notKept(r.Topic, partitions)
 		} else {
 			before = nil
-			if err := l.release(r); err != nil {
+			if err := l.release(r, doubted); err != nil {
 				errs = append(errs, err)
 				continue
 			}
@@ -184,19 +198,19 @@ func (l *Leftovers) removeUnassigned(ctx context.Context) error {
 		return err
 	}
 	var errs []error
+	var strangers []*commitlog.Log
 	for _, name := range names {
 		t := topics[name]
 		// The logs of a name can belong to different topics. AssignTopicID accepts the id if the log may have it.
-		var known, unknown []int32
+		var known []int32
 		for _, log := range logs[name] {
 			p := log.TopicPartition().Partition
 			if _, has := t.Partitions[p]; has && (log.TopicID() == t.ID || log.AssignTopicID(t.ID) == nil) {
 				known = append(known, p)
 			} else {
-				unknown = append(unknown, p)
+				strangers = append(strangers, log)
 			}
 		}
-		errs = append(errs, l.keepUnknown(name, unknown))
 		moved := slices.DeleteFunc(l.notKept(name, known), func(p int32) bool {
 			return slices.Contains(t.Partitions[p].Replicas, l.b.ID)
 		})
@@ -206,6 +220,10 @@ func (l *Leftovers) removeUnassigned(ctx context.Context) error {
 		n, err := l.replicas.RemoveLeftovers(name, t.ID, moved, before[name])
 		l.b.Log.Info("removed replicas that were moved to other brokers while this one was away", "topic", name, "replicas", n)
 		errs = append(errs, err)
+	}
+	errs = append(errs, l.trashFormerNames(ctx, strangers, topics))
+	for _, log := range strangers {
+		errs = append(errs, l.keepUnknown(log))
 	}
 	return errors.Join(errs...)
 }

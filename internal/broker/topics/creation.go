@@ -41,6 +41,7 @@ type Creation struct {
 	ID       cluster.TopicID
 	Replicas map[int32][]cluster.BrokerID // of each partition
 	Own      map[string]string            // the topic's own settings
+	Note     string                       // names the partitions that a restoration returns incomplete
 
 	marked  bool // Err reports that the name is marked for deletion
 	charged bool // an earlier attempt has called chargeAssignment
@@ -85,8 +86,8 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		var ops []coord.Op
 		if wanted, ok := c.restores(); ok {
 			ops = m.restore(ctx, &v, c, wanted)
-		} else {
-			c.Err = v.validate(ctx, c)
+		} else if c.Err = v.validate(ctx, c); !c.Err.Failed() {
+			c.Err = m.swapping.check(c.Name)
 			for key := range c.Own {
 				if !c.Err.Failed() {
 					c.Err = RequireSetting(ctx, &gate, key)
@@ -178,6 +179,7 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 		err := groups[i].Err
 		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), err)
 		if err == nil {
+			m.swapping.release(c.Name)
 			continue
 		}
 		if e, failed := c.restoreFailed(err); failed {

@@ -56,6 +56,7 @@ type Manager struct {
 	Intn     func(n int) int
 	waiting  openWaits
 	reserved reservations
+	swapping swapNames
 }
 
 // New returns a Manager. It has no goroutine of its own.

@@ -22,11 +22,13 @@ import (
 // as after a failover. The brokers find the directories that they kept. If the topic is too large for that, the write
 // has all states in one node, and the controller creates the state nodes from it.
 //
-// With trash.restore.swap=true, a request that only validates is checked as if the name were free.
+// With trash.restore.swap=true, a request that only validates is checked as if the name were free. The value "begin"
+// also reserves the name for the restoration.
 const (
 	restoreKey    = "trash.restore"
 	restoreLatest = "latest"
 	swapKey       = "trash.restore.swap"
+	swapBegins    = "begin"
 )
 
 // Rights report whether a client may do an operation on a topic.
@@ -44,9 +46,11 @@ func (c *Creation) restores() (value string, wanted bool) {
 	return "", false
 }
 
-// swaps reports whether the client set trash.restore.swap to true.
-func (c *Creation) swaps() bool {
-	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == swapKey && s.Value != nil && *s.Value == "true" })
+// swaps reports whether the client asks about a swap, or begins one.
+func (c *Creation) swaps() bool { return c.hasSwap("true") || c.hasSwap(swapBegins) }
+
+func (c *Creation) hasSwap(value string) bool {
+	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == swapKey && s.Value != nil && *s.Value == value })
 }
 
 // otherSettings returns the settings that are not about the restoration itself.
@@ -72,9 +76,12 @@ func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
 
 // restoration is a deleted topic with the data that was read for its restoration.
 type restoration struct {
-	topic     coord.TrashNode
-	states    map[int32]cluster.LeaderAndISR
-	leftovers []string // nodes that ask absent brokers to remove their replicas
+	topic    coord.TrashNode
+	states   map[int32]cluster.LeaderAndISR
+	replicas map[int32][]cluster.BrokerID
+	// incomplete are the partitions that may lack records, ascending.
+	incomplete []int32
+	leftovers  []string // nodes that ask absent brokers to remove their replicas
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
 }
@@ -128,10 +135,12 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 			return nil
 		}
 	}
-	c.ID = r.topic.TopicID
-	c.Replicas = make(map[int32][]cluster.BrokerID, len(r.topic.Partitions))
-	for n, p := range r.topic.Partitions {
-		c.Replicas[n] = p.Replicas
+	c.ID, c.Replicas, c.Note = r.topic.TopicID, r.replicas, cluster.IncompleteNote(r.incomplete)
+	if c.hasSwap(swapBegins) {
+		m.swapping.reserve(c.Name)
+	}
+	if len(r.incomplete) > 0 && !v.validateOnly {
+		m.Log.Warn("restoring a deleted topic from the best copies that are left; some partitions may lack records", "topic", c.Name, "partitions", len(r.incomplete), "first", r.incomplete[0])
 	}
 	return r.writes(c, v.found[c.Name])
 }
@@ -226,87 +235,6 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
 	return &restoration{topic: *t}, cluster.APIError{}
-}
-
-// findReplicas reads the brokers' reports about the replicas that they kept, and decides the first state of each
-// partition. again reports whether the error may pass by itself.
-func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *restoration, name string) (e cluster.APIError, again bool) {
-	brokers := map[cluster.BrokerID]cluster.HeldReplica{}
-	for _, p := range r.topic.Partitions {
-		for _, id := range p.Replicas {
-			brokers[id] = cluster.HeldReplica{Live: v.image.HasBroker(id)}
-		}
-	}
-	ids := slices.Sorted(maps.Keys(brokers))
-	var reads coord.Reads
-	old := reads.Topic(r.topic.Topic)
-	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[struct{}], len(ids))
-	registered := make([]*coord.Found[coord.BrokerNode], len(ids))
-	for i, id := range ids {
-		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
-		registered[i] = reads.Broker(id)
-	}
-	if err := reads.Do(ctx, m.Store); err != nil {
-		m.Log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
-		return coord.APIError(err), false
-	}
-	if old.Err == nil && old.Value.ID == r.topic.TopicID {
-		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is still being deleted.", r.topic.Topic), true
-	}
-	reports, isKafka := map[cluster.BrokerID]coord.TrashReport{}, map[cluster.BrokerID]bool{}
-	for i, id := range ids {
-		if kept[i].Err == nil && kept[i].Value.Marker == r.topic.Marker {
-			reports[id] = kept[i].Value
-		}
-		// Kafka's brokers never report. They remove the directories of deleted topics, also those that klamm has left.
-		if isKafka[id] = registered[i].Err == nil && registered[i].Value.Klamm == nil; isKafka[id] {
-			reports[id] = coord.TrashReport{Whole: true, Lost: slices.AppendSeq(reports[id].Lost, maps.Keys(reports[id].Partitions))}
-		}
-		// Under another name the leftover stays: the broker must remove its old replica before it can restore it.
-		if leftovers[i].Err == nil && r.topic.Topic == name {
-			r.leftovers = append(r.leftovers, leftovers[i].Path)
-		}
-	}
-	return m.decideStates(r, brokers, reports, isKafka)
-}
-
-// decideStates decides the first state of each partition. It returns the same as findReplicas.
-func (m *Manager) decideStates(r *restoration, brokers map[cluster.BrokerID]cluster.HeldReplica, reports map[cluster.BrokerID]coord.TrashReport,
-	isKafka map[cluster.BrokerID]bool,
-) (e cluster.APIError, again bool) {
-	r.states = map[int32]cluster.LeaderAndISR{}
-	var lost []int32
-	some := false // there are records
-	for _, n := range slices.Sorted(maps.Keys(r.topic.Partitions)) {
-		had, has, onlyKafka := false, false, len(r.topic.Partitions[n].ISR) > 0
-		s := r.topic.Partitions[n].RestoredState(func(id cluster.BrokerID) cluster.HeldReplica {
-			h, report := brokers[id], reports[id]
-			h.HighWatermark, h.HasRecords = report.Partitions[n]
-			h.Known = h.HasRecords || report.Whole
-			had, has, onlyKafka = had || slices.Contains(report.Lost, n), has || h.HasRecords, onlyKafka && isKafka[id]
-			return h
-		})
-		if some = some || has; (had || onlyKafka) && !has {
-			lost = append(lost, n)
-		}
-		switch {
-		case len(s.Silent) > 0:
-			return cluster.Errorf(cluster.ReplicaNotAvailable, "Brokers %s have not yet reported whether they have records of partition %d of the deleted topic '%s'. Try again soon. If one of their log dirs is offline, repair it.",
-				joinIDs(s.Silent), n, r.topic.Topic), true
-		case len(s.Away) > 0:
-			return cluster.Errorf(cluster.ReplicaNotAvailable, "No running broker has the records of partition %d of the deleted topic '%s', but one that is down may have them. "+
-				"Start it and restore the topic again. The brokers that are down: %s.", n, r.topic.Topic, joinIDs(s.Away)), false
-		case len(s.State.ISR) > 0:
-			r.states[n] = s.State
-		}
-	}
-	switch {
-	case len(lost) > 0 && !some:
-		return cluster.Errorf(cluster.InvalidConfig, "No broker has the records of the deleted topic '%s' any more: its data was removed from the disks.", r.topic.Topic), false
-	case len(lost) > 0:
-		m.Log.Error("restoring a deleted topic without the records of some partitions: no broker has them any more", "topic", r.topic.Topic, "partitions", len(lost), "first", lost[0])
-	}
-	return cluster.APIError{}, false
 }
 
 // onlyKlamm reports whether all running brokers run klamm. The controller of a Kafka broker would initialise partitions

@@ -89,7 +89,7 @@ func readReports(ctx context.Context, s coord.Store, t coord.TrashedTopic) (all,
 	}
 	var reads coord.Reads
 	var reports []*coord.Found[coord.TrashReport]
-	for id := range replicaBrokers(t) {
+	for _, id := range t.Brokers() {
 		reports = append(reports, reads.TrashReport(t.TopicID, id))
 	}
 	if err := reads.Do(ctx, s); err != nil {
@@ -107,14 +107,4 @@ func readReports(ctx context.Context, s coord.Store, t coord.TrashedTopic) (all,
 		all = all && r.Value.Whole
 	}
 	return all, all, nil
-}
-
-func replicaBrokers(t coord.TrashedTopic) map[cluster.BrokerID]bool {
-	ids := map[cluster.BrokerID]bool{}
-	for _, p := range t.Partitions {
-		for _, id := range p.Replicas {
-			ids[id] = true
-		}
-	}
-	return ids
 }

@@ -29,7 +29,7 @@ func TestRecordsAreLostOnlyIfTheirLogDirIsOnline(t *testing.T) {
 		"lost before, and a dir fails": {had([]int32{0}, 1), offline, []int32{0}},
 		"the disk is back":             {had([]int32{0}, 1), had(nil, 0, 1), nil},
 	} {
-		got := lostSince(tc.before, tc.now)
+		got := tc.now.After(tc.before).Lost
 		if len(got) == 0 {
 			got = nil
 		}

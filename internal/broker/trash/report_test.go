@@ -79,10 +79,10 @@ func TestRecordsThatWereRestoredDuringACheckAreNotReportedAsLost(t *testing.T) {
 	d := newDeletion(t)
 	d.deleteReplica()
 	before, _, err := new(coord.TrashCache).Read(t.Context(), d.store)
-	d.check(errors.Join(err, d.report(t.Context(), before, d.o.Logs.Inventory())))
+	d.check(errors.Join(err, d.report(t.Context(), before, d.o.Logs.Inventory(), 1)))
 	d.topic.RestoredAs = "t"
 	d.save()
 	d.o.Logs.LetGo(d.o.Logs.Held()) // as during a restoration, the directory is neither held nor a log
-	d.check(d.report(t.Context(), before, d.o.Logs.Inventory()))
+	d.check(d.report(t.Context(), before, d.o.Logs.Inventory(), 1))
 	d.wantRecordsReported()
 }

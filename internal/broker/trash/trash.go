@@ -5,9 +5,7 @@ package trash
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -63,6 +61,7 @@ type Trash struct {
 	dropped  droppedOffsets
 	cache    coord.TrashCache
 	reported map[cluster.TopicID]reported
+	vouched  vouched
 	empty    emptyTopics
 	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
 	crowded  bool            // a log dir is too full, so the next check is soon
@@ -96,7 +95,8 @@ func (t *Trash) Run(ctx context.Context) error {
 	w := t.o.Store.NewWatcher()
 	defer w.Close()
 	w.Add(coord.TrashPath, coord.WatchChildren)
-	w.Add(coord.TrashPath, coord.WatchNode) // written when a record changes
+	w.Add(coord.TrashPath, coord.WatchNode)              // written when a record changes
+	w.Add(coord.BrokerPath(t.o.Broker), coord.WatchNode) // reports name the registration
 	changed := wait.NewSignal()
 	go func() {
 		for {
@@ -149,7 +149,7 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 	}
 }
 
-// look removes the data of topics that no longer have a record, and reports the data of the others.
+// look removes the data that no restoration can need, and reports the rest.
 func (t *Trash) look(ctx context.Context) error {
 	t.elsewhere = nil
 	dropped := t.dropped.take()
@@ -159,6 +159,10 @@ func (t *Trash) look(ctx context.Context) error {
 	var restored []*restoredTopic
 	if err == nil {
 		restored, err = t.readRestored(ctx, topics, damaged)
+	}
+	var store storeState
+	if err == nil && len(held)+len(topics) > 0 {
+		store, err = t.readStoreState(ctx)
 	}
 	if err != nil {
 		// This error lasts until an operator acts, and must not stop the transactions of all topics for that long.
@@ -182,144 +186,14 @@ func (t *Trash) look(ctx context.Context) error {
 		here = t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
 	}
 	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
-	free, err := t.withoutTopic(ctx, slices.DeleteFunc(slices.Clone(held), isRecorded)) // nil after an error, which must not stop the rest
-	t.o.Logs.LetGo(free)
+	err = t.dispose(ctx, held, topics, damaged, store) // an error must not stop the rest
 	for id := range t.reported {
 		if !recorded[id] {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, here),
+	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, here, store.registration),
 		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
-}
-
-// withoutTopic returns the logs whose topic does not exist, or is being deleted. A store that was restored from a
-// backup may have a topic that was deleted later, and no record of the deletion. The replicas then need their logs
-// again.
-func (t *Trash) withoutTopic(ctx context.Context, held []commitlog.HeldLog) ([]commitlog.HeldLog, error) {
-	if len(held) == 0 {
-		return nil, nil
-	}
-	var reads coord.Reads
-	topics, markers := map[string]*coord.Found[coord.Topic]{}, map[string]*coord.Found[struct{}]{}
-	for _, h := range held {
-		if topics[h.Topic] == nil {
-			topics[h.Topic], markers[h.Topic] = reads.Topic(h.Topic), reads.DeletionMarker(h.Topic)
-		}
-	}
-	if err := reads.Do(ctx, t.o.Store); err != nil {
-		return nil, fmt.Errorf("read the topics of deleted logs: %w", err)
-	}
-	return slices.DeleteFunc(held, func(h commitlog.HeldLog) bool {
-		topic := topics[h.Topic]
-		if !topic.Exists() {
-			_, exists := t.o.Topics.Image().TopicByID(h.TopicID) // the name may be cut off
-			return exists
-		}
-		return !markers[h.Topic].Exists() && (topic.Err != nil || topic.Value.ID == h.TopicID)
-	}), nil
-}
-
-// reported identifies the last report about a topic. It changes whenever the report would, because the files of a held
-// directory do not change.
-type reported struct {
-	marker int64
-	whole  bool
-	held   int // number of directories
-}
-
-// report writes to the store which data this broker has of deleted topics with a replica here. It skips topics whose
-// replicas this broker has not deleted yet. here must be newer than topics.
-func (t *Trash) report(ctx context.Context, topics []coord.TrashNode, here commitlog.Inventory) error {
-	if len(topics) == 0 {
-		return nil
-	}
-	of := map[cluster.TopicID][]commitlog.HeldLog{}
-	for _, h := range here.Held {
-		of[h.TopicID] = append(of[h.TopicID], h)
-	}
-	var ops []coord.Op
-	var reports []coord.TrashReport
-	var about []coord.TrashNode
-	var fresh []reported
-	for _, topic := range topics {
-		now := reported{topic.Marker, here.Whole, len(of[topic.TopicID])}
-		if t.reported[topic.TopicID] == now || topic.RestoredAs != "" || here.Topics[topic.TopicID] || !hasReplica(topic.TrashedTopic, t.o.Broker) {
-			continue
-		}
-		r := coord.TrashReport{Marker: topic.Marker, Whole: here.Whole, Partitions: map[int32]int64{}}
-		for _, h := range of[topic.TopicID] {
-			r.Bytes += t.o.Logs.HeldBytes(h)
-			if _, later := r.Partitions[h.Partition]; !later {
-				r.Partitions[h.Partition] = h.HighWatermark
-			}
-		}
-		ops = append(ops, coord.Create(coord.TrashReportPath(topic.TopicID, t.o.Broker), coord.EncodeTrashReport(r)))
-		reports, about, fresh = append(reports, r), append(about, topic), append(fresh, now)
-	}
-	if len(ops) == 0 {
-		return nil
-	}
-	results, err := t.o.Store.Batch(ctx, nil, ops)
-	if err != nil {
-		return fmt.Errorf("report the data of deleted topics: %w", err)
-	}
-	var errs []error
-	for i, r := range results {
-		if errors.Is(r.Err, coord.ErrNodeExists) {
-			r.Err = t.reportAgain(ctx, about[i], reports[i])
-		}
-		switch {
-		case r.Err == nil:
-			t.reported[about[i].TopicID] = fresh[i]
-		case !errors.Is(r.Err, coord.ErrNoNode): // otherwise it was purged in the meantime
-			errs = append(errs, fmt.Errorf("report the data of a deleted topic: %w", r.Err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// reportAgain replaces the broker's earlier report. Records that are missing now are lost. Without this note, their
-// partition would look as if it had always been empty.
-func (t *Trash) reportAgain(ctx context.Context, topic coord.TrashNode, now coord.TrashReport) error {
-	var reads coord.Reads
-	found, record := reads.TrashReport(topic.TopicID, t.o.Broker), reads.TrashedTopic(topic.TopicID)
-	if err := reads.Do(ctx, t.o.Store); err != nil {
-		return err
-	}
-	if record.Err == nil && record.Value.RestoredAs != "" {
-		return nil // the restoration may have taken the directories that seem to be missing
-	}
-	if before := found.Value; found.Err == nil && before.Marker == now.Marker {
-		now.Lost = lostSince(before, now)
-		if len(now.Lost) > len(before.Lost) {
-			t.o.Log.Error("records of a deleted topic are no longer on this broker's disks, so that it can only restore them from other brokers",
-				"topic", topic.Topic, "id", topic.TopicID, "partitions", len(now.Lost), "first", now.Lost[0])
-		}
-	}
-	_, err := t.o.Store.Multi(ctx, coord.Set(coord.TrashReportPath(topic.TopicID, t.o.Broker), coord.EncodeTrashReport(now), coord.AnyVersion))
-	return err
-}
-
-// lostSince returns the partitions whose records a broker had before. Records in a log dir that is offline may return,
-// so they are not lost.
-func lostSince(before, now coord.TrashReport) []int32 {
-	lost := slices.Clone(before.Lost)
-	if now.Whole {
-		lost = slices.AppendSeq(lost, maps.Keys(before.Partitions))
-	}
-	lost = slices.DeleteFunc(lost, func(n int32) bool { _, here := now.Partitions[n]; return here })
-	slices.Sort(lost)
-	return slices.Compact(lost)
-}
-
-func hasReplica(t coord.TrashedTopic, id cluster.BrokerID) bool {
-	for _, p := range t.Partitions {
-		if slices.Contains(p.Replicas, id) {
-			return true
-		}
-	}
-	return false
 }
 
 // purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only

@@ -125,12 +125,14 @@ func TestOfTopicsWithoutRecordsTheLastStay(t *testing.T) {
 func TestNoDataIsRemovedWhileItsTopicCannotBeRead(t *testing.T) {
 	store := memstore.New().Client()
 	tr := New(Options{Broker: 1, Store: store, Topics: metadata.New(slog.New(slog.DiscardHandler)), Log: slog.New(slog.DiscardHandler)})
-	held := func() []commitlog.HeldLog { return []commitlog.HeldLog{{Topic: "t", TopicID: cluster.TopicID{1}}} }
-	if free, err := tr.withoutTopic(t.Context(), held()); err != nil || len(free) != 1 {
+	held := func() []commitlog.HeldLog {
+		return []commitlog.HeldLog{{Topic: "t", TopicID: cluster.TopicID{1}, SinceMs: 1}}
+	}
+	if free, err := tr.fates(t.Context(), held(), nil, nil, 0); err != nil || len(free[cluster.DirGoes]) != 1 {
 		t.Errorf("without the topic: %v, %v", free, err)
 	}
 	store.SetHook(func(memstore.Call) memstore.Fault { return memstore.Fault{Err: coord.ErrUnavailable} })
-	if free, err := tr.withoutTopic(t.Context(), held()); err == nil || len(free) != 0 {
+	if free, err := tr.fates(t.Context(), held(), nil, nil, 0); err == nil || len(free) != 0 {
 		t.Errorf("the store does not answer: %v, %v", free, err)
 	}
 }

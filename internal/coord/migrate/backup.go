@@ -142,11 +142,19 @@ func ReadBackup(r io.Reader) (Backup, error) {
 
 // Restorable returns the state to write to a store. Its leader epochs, controller epoch and producer ids are higher
 // than any that the cluster can have used since the backup.
-func (b Backup) Restorable() (Tree, error) {
+func (b Backup) Restorable() (Tree, error) { return b.RestorableOnto(Tree{}) }
+
+// RestorableOnto is Restorable for a store that may have a part of the result of an earlier call.
+func (b Backup) RestorableOnto(target Tree) (Tree, error) {
 	if err := coord.CheckClusterVersionOf(b.Tree.Nodes); err != nil {
 		return Tree{}, err
 	}
-	t := Tree{Bytes: b.Tree.Bytes}
+	t, nowMs := Tree{Bytes: b.Tree.Bytes}, time.Now().UnixMilli()
+	if i := slices.IndexFunc(target.Nodes, func(n coord.Node) bool { return n.Path == coord.RestoredPath }); i >= 0 {
+		if begun, err := coord.DecodeRestored(target.Nodes[i].Data); err == nil {
+			nowMs = begun.AtMs
+		}
+	}
 	for _, n := range b.Tree.Nodes {
 		if n.Path == coord.RestoredPath || n.Path == coord.StoreIDPath { // backups of earlier releases have the id
 			continue
@@ -154,6 +162,11 @@ func (b Backup) Restorable() (Tree, error) {
 		if _, isState := coord.ParsePartitionStatePath(n.Path); isState {
 			if state, err := coord.DecodePartitionState(n.Data, n.Stat.Version); err == nil {
 				n.Data = coord.EncodePartitionState(coord.PutBack(state, coord.InLogs{}))
+			}
+		}
+		if n.Path != "/" && coord.ParentPath(n.Path) == coord.TrashPath {
+			if deleted, err := coord.DecodeTrashedTopic(n.Data); err == nil {
+				n.Data = coord.EncodeTrashedTopic(coord.PutBackTrashed(deleted, nowMs, coord.InLogs{}))
 			}
 		}
 		switch n.Path {
@@ -168,7 +181,7 @@ func (b Backup) Restorable() (Tree, error) {
 		}
 		t.Nodes = append(t.Nodes, n)
 	}
-	note := coord.Restored{TimestampMs: b.Taken.UnixMilli(), Broker: cluster.NoBroker, Reason: "a backup of " + b.Taken.Format(time.RFC3339) + " was restored"}
+	note := coord.Restored{TimestampMs: b.Taken.UnixMilli(), Broker: cluster.NoBroker, Reason: "a backup of " + b.Taken.Format(time.RFC3339) + " was restored", AtMs: nowMs}
 	t.add(coord.Node{Path: coord.KlammPath})
 	t.add(coord.Node{Path: coord.RestoredPath, Data: coord.EncodeRestored(note)})
 	t.addLostStates()

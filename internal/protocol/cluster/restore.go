@@ -1,70 +1,128 @@
 package cluster
 
-import "slices"
+import (
+	"strconv"
+	"strings"
+)
 
 // DeletedPartition is the last state of a partition before the deletion of its topic.
 type DeletedPartition struct {
 	Replicas []BrokerID
-	// Leader, LeaderEpoch and ISR are from the partition's state. ISR is empty if the partition never had a state.
+	// Leader, LeaderEpoch, ISR and Restored are from the partition's state. ISR is empty if the partition never had a
+	// state.
 	Leader      BrokerID
 	LeaderEpoch LeaderEpoch
 	ISR         []BrokerID
+	Restored    bool
 }
 
-// HeldReplica is a broker's report about its replica of a deleted partition.
+// DeletedAs returns the record of a partition with a state.
+func DeletedAs(replicas []BrokerID, s LeaderAndISR) DeletedPartition {
+	return DeletedPartition{replicas, s.Leader, s.LeaderEpoch, s.ISR, s.Restored}
+}
+
+// State returns the state that the partition had.
+func (p DeletedPartition) State() LeaderAndISR {
+	return LeaderAndISR{Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, Restored: p.Restored}
+}
+
+// RestorationRise is added to the leader epoch of a restored partition. Its producers may have used their next sequence
+// numbers in another topic of the name. By this step every replica can tell that, also after a restart.
+const RestorationRise LeaderEpoch = 1000
+
+// HeldReplica describes a broker's replica of a deleted partition.
 type HeldReplica struct {
 	Live bool // the broker is registered
-	// Known is set if the broker has reported whether it has records of the partition.
-	Known      bool
-	HasRecords bool
-	// HighWatermark is the high watermark of the replica's log, if it has records.
+	// Forgotten is set if an operator has said that the broker will not return.
+	Forgotten bool
+	// Log is the broker's report, or nil if there is none. Its Epoch is NoLeaderEpoch if the report has only the high
+	// watermark, which then is its End.
+	Log           *ReplicaLog
 	HighWatermark int64
 }
 
-// Restored is the outcome of RestoredState.
-type Restored struct {
-	// State is the first state of the restored partition. Its ISR is empty if the partition never had a state, or
-	// cannot be restored now.
-	State LeaderAndISR
-	// Silent are live brokers that have not reported yet. Away are brokers that are not registered. If there are any,
-	// the partition cannot be restored without them.
-	Silent, Away []BrokerID
+// HeldDir are the facts about the directory of a deleted replica.
+type HeldDir struct {
+	// Assigned is set if the directory's topic, in the trash or restored, has this replica on this broker.
+	Assigned bool
+	// Unknown is set if the store cannot tell that now.
+	Unknown bool
+	// BeyondStore is set if the store was put back to an earlier state after the deletion, and has not assigned the
+	// replica since. The store's silence is then no proof of a purge.
+	BeyondStore bool
 }
 
-// RestoredState returns the state in which a deleted partition is restored. Every acknowledged record is on every
-// member of the last ISR, so a member that still has its records leads. A member without its records must not lead,
-// because the others would truncate their logs to match. It joins the ISR again after it has caught up. A partition
-// only begins without records if all members have reported that they have none. They need not be live for that.
-func (p DeletedPartition) RestoredState(held func(BrokerID) HeldReplica) Restored {
-	leader, best := NoBroker, int64(-1)
-	var isr, empty, silent, away, awayEmpty []BrokerID
-	for _, id := range p.ISR {
-		switch h := held(id); {
-		case !h.Live && h.Known && !h.HasRecords:
-			awayEmpty = append(awayEmpty, id)
-		case !h.Live:
-			away = append(away, id)
-		case !h.Known:
-			silent = append(silent, id)
-		case !h.HasRecords:
-			empty = append(empty, id)
-		default:
-			if isr = append(isr, id); h.HighWatermark > best || id == p.Leader {
-				leader, best = id, h.HighWatermark
-			}
+// DirFate is what a broker does with the directory of a deleted replica.
+type DirFate uint8
+
+// The fates of a directory.
+const (
+	DirStays    DirFate = iota // a restoration may need it
+	DirGoes                    // it is removed
+	DirSetAside                // it is kept until a person decides
+)
+
+// Fate returns what the broker does with the directory.
+func (d HeldDir) Fate() DirFate {
+	switch {
+	case d.Assigned || d.Unknown:
+		return DirStays
+	case d.BeyondStore:
+		return DirSetAside
+	}
+	return DirGoes
+}
+
+const (
+	incompleteNote = "These partitions may lack records: "
+	// noteMax keeps the note within a string of Kafka's protocol.
+	noteMax = 30_000
+)
+
+// IncompleteNote returns the message of a successful restoration for its ascending incomplete partitions, or "".
+func IncompleteNote(partitions []int32) string {
+	if len(partitions) == 0 {
+		return ""
+	}
+	b := []byte(incompleteNote)
+	for i := 0; i < len(partitions); i++ {
+		first := i
+		for i+1 < len(partitions) && partitions[i+1] == partitions[i]+1 {
+			i++
+		}
+		if len(b) > noteMax { // one range stands for all the rest
+			i = len(partitions) - 1
+		}
+		if first > 0 {
+			b = append(b, ", "...)
+		}
+		if b = strconv.AppendInt(b, int64(partitions[first]), 10); i > first {
+			b = strconv.AppendInt(append(b, '-'), int64(partitions[i]), 10)
 		}
 	}
-	if slices.Contains(isr, p.Leader) {
-		leader = p.Leader
+	return string(b)
+}
+
+// ParseIncompleteNote returns the partitions in the result of IncompleteNote, for a topic with that many partitions.
+func ParseIncompleteNote(note string, count int) (partitions []int32) {
+	list, ok := strings.CutPrefix(note, incompleteNote)
+	if !ok {
+		return nil
 	}
-	if len(isr) == 0 {
-		if len(silent)+len(away) > 0 {
-			return Restored{Silent: silent, Away: away}
+	next := 0
+	for span := range strings.SplitSeq(list, ", ") {
+		from, to, isRange := strings.Cut(span, "-")
+		if !isRange {
+			to = from
 		}
-		if isr = empty; len(isr) == 0 {
-			return Restored{Away: awayEmpty} // no member can lead, or the partition never had a state
+		first, err1 := strconv.Atoi(from)
+		last, err2 := strconv.Atoi(to)
+		if err1 != nil || err2 != nil {
+			break
 		}
-		leader = isr[0] // no member has records
+		for next = max(next, first); next <= last && next < count; next++ {
+			partitions = append(partitions, int32(next))
+		}
 	}
-	return Restored{State: LeaderAndISR{Leader: leader, LeaderEpoch: p.LeaderEpoch + 1, ISR: isr}}
+	return partitions
 }

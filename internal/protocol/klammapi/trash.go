@@ -13,8 +13,11 @@ type DeletedTopic struct {
 	// NameTaken: another topic has the name now.
 	NameTaken bool `json:"nameTaken" col:"NAME TAKEN,drop=3"`
 	// On is Bytes by broker.
-	On      map[int32]Bytes `json:"on,omitempty"`
-	TopicID string          `json:"topicId" col:"ID"`
+	On map[int32]Bytes `json:"on,omitempty"`
+	// Absent has the brokers with copies that are down and not forgotten, each with the partitions that may lack records
+	// without it.
+	Absent  map[int32][]int32 `json:"absent,omitempty"`
+	TopicID string            `json:"topicId" col:"ID"`
 }
 
 // TrashRules are the brokers' settings about deletions.

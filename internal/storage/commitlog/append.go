@@ -217,6 +217,7 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err er
 				return nil, err
 			}
 		}
+		l.allowJump(batch.ProducerID, o.LeaderEpoch)
 		if err := l.producers.check(l.tp, batch, o.Origin); err != nil {
 			return nil, err
 		}

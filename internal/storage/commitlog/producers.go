@@ -46,6 +46,7 @@ type producerEntry struct {
 	n                int    // number of batches in use
 	batches          [duplicateWindow]batchMeta
 	stamp            cluster.MarkerStamp // of the last marker that had one; it is in no file
+	markerOffset     int64               // of the last marker, or 0 if it is unknown; it is in no file
 }
 
 func unknownProducer(id int64) producerEntry {
@@ -122,6 +123,7 @@ type producerState struct {
 type preparedProducer struct {
 	producerEntry
 	unknown bool // there was no state before this append
+	resumed bool // the partition was restored since the producer's last batch, see allowJump
 	inTxn   bool // this append has a transactional batch or a marker of the producer
 	raised  bool // that marker has a later epoch than its transaction
 	started int64
@@ -200,6 +202,12 @@ func (e *preparedProducer) checkEpoch(tp cluster.TopicPartition, epoch int16, of
 
 func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.BatchHeader) error {
 	first := h.BaseSequence
+	if e.resumed {
+		if first <= e.lastSequence() {
+			e.n = 0 // the client counts anew, so its next batches are no repetitions of the old ones
+		}
+		return nil
+	}
 	if h.ProducerEpoch != e.epoch {
 		// KIP-360: a producer without state may start with any sequence number, since its state may have expired or
 		// been deleted with its records. A new epoch of a known producer starts at 0.
@@ -215,6 +223,22 @@ func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.Ba
 	}
 	return refuse(cluster.OutOfOrderSequenceNumber, "Out of order sequence number for producer %d at offset %d in partition %s: %d (incoming seq. number), %d (current end sequence number)",
 		e.id, h.BaseOffset, tp, first, last)
+}
+
+// allowJump lets the first batch of a producer after a restoration have any sequence number, like that of an unknown
+// producer. Clients count by the name of a topic, which another topic may have had meanwhile. Repeated batches are
+// recognized before. The caller holds mu.
+func (l *Log) allowJump(producerID int64, now cluster.LeaderEpoch) {
+	if now < cluster.RestorationRise {
+		return
+	}
+	e := l.producers.prepare(producerID)
+	last := e.markerOffset
+	if e.n > 0 {
+		last = e.batches[e.n-1].lastOffset
+	}
+	then, known := l.epochs.forOffset(max(last, l.LogStartOffset()))
+	e.resumed = known && now-then >= cluster.RestorationRise
 }
 
 func (p *producerState) checkMarker(tp cluster.TopicPartition, e *preparedProducer, b record.Batch, origin record.Origin) error {
@@ -237,6 +261,7 @@ func (p *producerState) checkMarker(tp cluster.TopicPartition, e *preparedProduc
 	}
 	e.setEpoch(b.ProducerEpoch)
 	e.coordinatorEpoch, e.txnFirst, e.lastTimestamp = marker.CoordinatorEpoch, -1, marker.TimestampMs
+	e.markerOffset = b.BaseOffset
 	return nil
 }
 

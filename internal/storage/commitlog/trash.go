@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"klamm/internal/protocol/cluster"
@@ -24,6 +25,10 @@ type heldName struct {
 	at        loadState
 	facts     integrity.Facts
 	bytes     int64 // size of the files; 0 until HeldBytes has counted them
+
+	report  *cluster.ReplicaLog // nil until the log's end is known, see Examine
+	taken   bool                // the directory has left the queue
+	loading *sync.Mutex         // held while the log is loaded
 }
 
 // heldDirName returns the name for the log's directory while it is held. The caller holds mu.
@@ -43,7 +48,7 @@ func (l *Log) heldDirName() string {
 func parseHeldName(name string) (h heldName, ok bool) {
 	t, ok := logfile.ParseTrashedDir(name)
 	at := loadState{start: t.Start, highWatermark: t.HighWatermark, recoveryPoint: t.RecoveryPoint, pointKnown: true, cleaned: t.Cleaned}
-	h = heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at}
+	h = heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at, loading: new(sync.Mutex)}
 	if t.InDoubt {
 		isInDoubt(&h.facts)
 	}
@@ -60,13 +65,20 @@ type HeldLog struct {
 	// Missing tells which acknowledged records it may lack, as far as that is known without loading it.
 	Missing cluster.MissingRecords
 	Dir     string // path of the log dir
+	SinceMs int64  // time of the deletion, by the wall clock
 	of      *removal
+	held    *heldName
 }
 
 // DeleteForTopic does the same as Delete for replicas of deleted topics. If Options.HoldDeleted is set, their
 // directories stay until LetGo. Logs without a topic id or without a directory are not held.
 func (m *Manager) DeleteForTopic(tps []cluster.TopicPartition) map[cluster.TopicPartition]error {
+	var logs []*Log
+	if m.o.HoldDeleted {
+		logs = m.prepareHold(tps)
+	}
 	failed := m.deleteAll(tps, m.o.HoldDeleted)
+	m.noteHeld(logs)
 	m.removal.holds.Set()
 	return failed
 }
@@ -82,7 +94,7 @@ func (m *Manager) Held() []HeldLog {
 	for _, x := range m.removal.list {
 		if x.held != nil && x.dir.online() {
 			out = append(out, HeldLog{Topic: x.held.topic, TopicID: x.held.id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark,
-				Missing: integrity.Judge(x.held.facts).Missing, Dir: x.dir.path, of: x})
+				Missing: integrity.Judge(x.held.facts).Missing, SinceMs: x.held.sinceMs, Dir: x.dir.path, of: x, held: x.held})
 		}
 	}
 	m.removal.mu.Unlock()
@@ -93,7 +105,7 @@ func (m *Manager) Held() []HeldLog {
 		if a.Partition != b.Partition {
 			return int(a.Partition) - int(b.Partition)
 		}
-		return int(min(max(b.of.held.sinceMs-a.of.held.sinceMs, -1), 1))
+		return int(min(max(b.SinceMs-a.SinceMs, -1), 1))
 	})
 	return out
 }
@@ -170,11 +182,20 @@ func (m *Manager) Inventory() Inventory {
 }
 
 // LetGo schedules the removal of held directories, like those of other deleted logs. It skips those that were restored
-// in the meantime.
+// in the meantime, and sets aside those with the mark of Keep.
 func (m *Manager) LetGo(logs []HeldLog) {
-	m.removal.mu.Lock()
+	var kept, free []HeldLog
 	for _, h := range logs {
-		if h.of.held != nil {
+		if h.Kept() {
+			kept = append(kept, h)
+		} else {
+			free = append(free, h)
+		}
+	}
+	m.SetHeldAside(kept)
+	m.removal.mu.Lock()
+	for _, h := range free {
+		if h.of.held != nil && !h.of.held.taken {
 			h.of.held = nil
 			m.removal.held.Add(-1)
 		}
@@ -194,8 +215,7 @@ func (r *removals) takeHeld(id cluster.TopicID, partition int32) *removal {
 		}
 	}
 	if latest != nil {
-		r.list = slices.DeleteFunc(r.list, func(x *removal) bool { return x == latest })
-		r.held.Add(-1)
+		r.take(latest)
 	}
 	return latest
 }
@@ -216,13 +236,15 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	if x == nil {
 		return nil
 	}
+	x.held.loading.Lock()
+	defer x.held.loading.Unlock()
 	err := m.loadHeld(x, tp)
 	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
 		m.files.suspendIdle()
 		err = m.loadHeld(x, tp)
 	}
 	if err != nil {
-		m.removal.add(x)
+		m.removal.putBack(x)
 		m.log.Error("cannot load the records of a restored partition, so it is offline on this broker. They stay in their directory: remove the cause and restart the broker", "partition", tp.String(), "dir", x.dir.path,
 			"name", x.name, "errno", errno(err), "err", err)
 		return &StorageError{Dir: x.dir.path, Err: fmt.Errorf("restore %s: %w", x.name, err)}
@@ -234,12 +256,20 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 // free descriptors first.
 const outOfFilesRetries = 3
 
-// loadHeld makes a held directory the log of a partition.
-func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
+// openHeld loads the log in a held directory. The caller must use or abandon the log, also after an error.
+func (m *Manager) openHeld(x *removal, tp cluster.TopicPartition) (*Log, error) {
 	l := newLog(m, x.dir, tp, x.held.id, m.o.LogConfig(tp.Topic))
 	l.name.Store(&x.name)
 	l.learn(func(f *integrity.Facts) { *f = x.held.facts })
-	err := l.load(x.held.at)
+	return l, l.load(x.held.at)
+}
+
+// loadHeld makes a held directory the log of a partition.
+func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
+	l, err := m.openHeld(x, tp)
+	if err == nil {
+		err = l.Release()
+	}
 	if err == nil {
 		m.mu.Lock()
 		m.addLocked(l)
@@ -249,10 +279,7 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 		}
 	}
 	if err != nil {
-		l.mu.Lock()
-		l.dropEnd()
-		l.mu.Unlock()
-		l.release()
+		l.abandon()
 	}
 	return err
 }

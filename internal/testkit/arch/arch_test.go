@@ -75,7 +75,7 @@ var allowedImports = map[string][]string{
 	"tools/doctor":               {"protocol/finding", "protocol/cluster", "coord", "base/loglevel", "storage/logfile"},
 	"coord/migrate":              {"protocol/cluster", "coord"},
 	"broker/replica":             {"base/budget", "protocol/cluster", "protocol/record", "protocol/wire", "broker/metadata", "storage/commitlog", "protocol/config", "base/quota"},
-	"broker/topics":              {"protocol/cluster", "protocol/config", "coord", "broker/metadata"},
+	"broker/topics":              {"protocol/cluster", "controller", "protocol/config", "coord", "broker/metadata"},
 	"broker/settings":            {"protocol/cluster", "protocol/config", "coord", "base/quota", "broker/topics", "security/scram", "security/users"},
 	"broker/api":                 {"base/budget", "protocol/cluster", "controller", "protocol/klammapi", "protocol/record", "protocol/wire", "protocol/config", "broker/metadata", "coord", "storage/commitlog", "broker/replica", "broker/group", "base/quota", "base/loglevel", "broker/shard", "broker/txn", "broker/txn/producerid", "broker/txn/verifier", "broker/settings", "broker/topics", "security/acl", "security/authorizer", "security/scram", "security/token", "security/users"},
 	"broker/txn":                 {"base/chunk", "protocol/cluster"},

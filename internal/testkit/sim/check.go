@@ -106,8 +106,10 @@ func (w *World) Final() {
 	k.states()
 	k.leaders()
 	k.records()
+	k.recordsInTrash()
 	for _, n := range w.Nodes() {
 		k.disk(n)
+		k.trashDirs(n)
 		k.cache(n)
 	}
 	k.finalMetrics()

@@ -57,7 +57,9 @@ func (n *Node) removeLeftovers() {
 		for _, p := range l.Partitions {
 			tp := cluster.TopicPartition{Topic: l.Name, Partition: p}
 			if log, onDisk := n.logs[tp]; onDisk && log.id == l.ID {
-				n.w.checks.logDeleted(n, tp, log.id)
+				if name, _ := n.w.store.topicByID(l.ID); name == "" || name == l.Name { // otherwise it is taken back
+					n.w.checks.logDeleted(n, tp, log.id)
+				}
 				if t := n.w.store.topics[l.Name]; t == nil || t.id != l.ID {
 					n.hold(tp, log)
 				}
@@ -67,6 +69,7 @@ func (n *Node) removeLeftovers() {
 				delete(n.hosted, tp)
 			}
 		}
+		n.trashFormerNames(func(id cluster.TopicID) bool { return id == l.ID })
 		n.w.store.remove(coord.LeftoverPath(n.id, l.ID))
 	}
 }

@@ -64,6 +64,7 @@ func (n *Node) start() {
 	n.watches = map[controller.Watched]bool{}
 	n.checkLogs()
 	n.removeUnassigned()
+	n.trashFormerNames(func(id cluster.TopicID) bool { _, recorded := n.w.store.trash[id]; return recorded })
 	n.w.store.register(n)
 	n.removeLeftovers() // before the first request of a controller, as klamm's brokers do
 	n.enqueue(controller.Startup{})

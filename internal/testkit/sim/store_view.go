@@ -206,15 +206,22 @@ func (s *store) observeSettings(c write, topic string) {
 	}
 }
 
-// observeTrash handles the record of a deleted topic. Nothing removes it in the simulator.
+// observeTrash handles the record of a deleted topic.
 func (s *store) observeTrash(c write) {
+	if c.deleted {
+		delete(s.trash, decoded(cluster.ParseTopicID(coord.BaseName(c.Path))))
+		return
+	}
 	r := decoded(coord.DecodeTrashedTopic(c.Data))
 	t := controller.DeletedTopic{TopicRef: controller.TopicRef{Name: r.Topic, ID: r.TopicID}, Marker: r.Marker,
 		At: controller.Time(r.DeletedMs), Until: controller.Time(r.UntilMs)}
 	for _, p := range slices.Sorted(maps.Keys(r.Partitions)) {
 		t.Partitions = append(t.Partitions, controller.DeletedPartition{Partition: p, DeletedPartition: r.Partitions[p]})
 	}
-	s.w.checks.recorded(t)
+	if c.byController {
+		s.w.checks.recorded(t)
+		delete(s.w.trash.restored, t.ID)
+	}
 	s.trash[t.ID] = t
 }
 

@@ -64,7 +64,8 @@ type World struct {
 	sorted []*Node // nodes by id
 
 	backup       StoreCopy // of the store, see CopyStore
-	names        []string  // names of the topics of random users
+	trash        trashState
+	names        []string // names of the topics of random users
 	protected    map[string]bool
 	cutLinks     map[[2]cluster.BrokerID]bool // by the lower and the higher id
 	faults       faults
@@ -124,7 +125,7 @@ func New(o Options) *World {
 		requests: map[controller.ReplyToken]request{}, replies: map[controller.ReplyToken]controller.Reply{},
 		unanswered: map[string]func(){}, now: 1_000_000, names: topicNames[:3], protected: map[string]bool{}, cutLinks: map[[2]cluster.BrokerID]bool{},
 	}
-	w.store = newStore(w)
+	w.store, w.trash = newStore(w), newTrashState()
 	w.checks = newChecks(w)
 	for id := cluster.BrokerID(1); int(id) <= o.Brokers; id++ {
 		w.nodes[id] = &Node{id: id, w: w, broker: broker{logs: map[cluster.TopicPartition]diskLog{}}}

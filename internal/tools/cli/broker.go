@@ -20,7 +20,8 @@ func brokerCommands() []Command {
 			Long: "LEVEL is TRACE, DEBUG, INFO, WARN or ERROR; default restores the level of the start.", Changes: true, Complete: brokerIDs, Run: logLevel},
 		{Path: "broker forget", Args: "BROKER", Min: 1, Max: 1, Short: "Remove a broker that will not return",
 			Long: `First it shows the effects. Then it moves the broker's copies to other brokers, and deletes the list of files that the broker had to
-remove. The broker's disk does not change. Records that no other broker has are lost; the command lists their partitions.`,
+remove. The broker's disk does not change. Records that no other broker has are lost; the command lists their partitions,
+also in the trash.`,
 			Example: "klamm broker forget 5", Changes: true, Complete: brokerIDs, Run: forgetBroker},
 	}
 }
@@ -125,6 +126,17 @@ func forgetBroker(in *input) (*result, error) {
 	}
 	for _, topic := range f.Deletions {
 		r.head = append(r.head, fmt.Sprintf("The deletion of %s no longer waits for broker %d.", topic, id))
+	}
+	var whole []string
+	for _, d := range f.Trash {
+		if len(d.Lost) == 0 {
+			whole = append(whole, d.Topic)
+			continue
+		}
+		r.head = append(r.head, fmt.Sprintf("The deleted topic %s can then be restored without broker %d. %s.", d.Topic, id, d.Note()))
+	}
+	if n := len(whole); n > 0 {
+		r.head = append(r.head, fmt.Sprintf("%s in the trash will be restored without broker %d, with all records: %s.", ops.Plural(n, "topic"), id, strings.Join(whole[:min(n, lostShown)], ", ")))
 	}
 	if len(r.head) == 0 {
 		r.head = append(r.head, fmt.Sprintf("All copies are already moving away from broker %d. Progress: klamm reassign status", id))

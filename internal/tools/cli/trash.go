@@ -70,6 +70,10 @@ func restoreTopic(in *input) (*result, error) {
 	if in.dryRun {
 		r, keep = said(t, "Would restore %s. Nothing has changed.", t.Name), "To keep them, add a longer retention to this command: retention.ms=forever"
 	}
+	if len(t.Swapped) == 1 {
+		r.head = append(r.head, "The topic that had the name is in the trash, with id "+t.Swapped[0]+".")
+	}
+	r.head = append(r.head, t.Warnings()...)
 	if t.Expiry != "" {
 		r.head = append(r.head, t.Expiry, keep)
 	}

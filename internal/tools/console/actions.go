@@ -247,6 +247,7 @@ func (r *request) restore(asked ops.Restore, name string) (said, next string, er
 		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
 	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
+	said = strings.Join(append([]string{said}, t.Warnings()...), " ")
 	if t.Expiry != "" {
 		said += " " + t.Expiry + " To keep them, raise retention.ms now."
 	}

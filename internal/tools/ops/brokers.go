@@ -166,12 +166,20 @@ func (c *Client) SetLogLevel(ctx context.Context, broker int32, logger, level st
 
 // BrokerRemoval describes the removal of a broker that will not return.
 type BrokerRemoval struct {
-	Broker    int32      `json:"broker"`
-	Plan      *Plan      `json:"plan"`      // moves its copies to other brokers
-	Bytes     Bytes      `json:"bytes"`     // to copy
-	Lost      []string   `json:"lost"`      // partitions of which only this broker has all records
-	Leftovers []Leftover `json:"leftovers"` // replicas that the broker would have to remove if it returned
-	Deletions []string   `json:"deletions"` // topics whose deletion waits for the broker
+	Broker    int32       `json:"broker"`
+	Plan      *Plan       `json:"plan"`      // moves its copies to other brokers
+	Bytes     Bytes       `json:"bytes"`     // to copy
+	Lost      []string    `json:"lost"`      // partitions of which only this broker has all records
+	Leftovers []Leftover  `json:"leftovers"` // replicas that the broker would have to remove if it returned
+	Deletions []string    `json:"deletions"` // topics whose deletion waits for the broker
+	Trash     []TrashLoss `json:"trash"`     // deleted topics with copies on the broker
+}
+
+// TrashLoss is a topic in the trash that will be restored without a broker.
+type TrashLoss struct {
+	Topic   string  `json:"topic"`
+	TopicID string  `json:"topicId"`
+	Lost    []int32 `json:"lost"` // partitions that may then lack records
 }
 
 // PlanBrokerRemoval returns the effects of removing a broker. It returns an error if the broker is running.
@@ -180,7 +188,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if err != nil {
 		return nil, err
 	}
-	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}, Deletions: []string{}}
+	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}, Deletions: []string{}, Trash: []TrashLoss{}}
 	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
 	if at >= 0 && !all[at].Away() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it first: klamm reassign plan --without %d", id)}
@@ -199,8 +207,17 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 			f.Deletions = append(f.Deletions, d.Topic)
 		}
 	}
+	trash, err := c.DeletedTopics(ctx)
+	if err != nil && !isNotKlamm(err) {
+		return nil, err
+	}
+	for _, d := range trash {
+		if lost, absent := d.Absent[id]; absent {
+			f.Trash = append(f.Trash, TrashLoss{d.Topic, d.TopicID, lost})
+		}
+	}
 	if at < 0 {
-		if len(f.Leftovers)+len(f.Deletions) == 0 {
+		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 {
 			return nil, noBroker(id, all)
 		}
 		return f, nil
@@ -224,15 +241,15 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	return f, nil
 }
 
-// Forget starts the moves of a broker's removal, deletes the list of the broker's leftovers, and ends the deletions
-// that wait for it.
+// Forget starts the moves of a broker's removal, deletes the list of the broker's leftovers, gives up its copies
+// in the trash, and ends the deletions that wait for it.
 func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
 	if len(f.Plan.Partitions) > 0 {
 		if _, err := c.StartPlan(ctx, f.Plan); err != nil {
 			return err
 		}
 	}
-	if len(f.Leftovers) > 0 {
+	if len(f.Leftovers)+len(f.Trash) > 0 {
 		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
 			return err
 		}

@@ -423,7 +423,7 @@ func (c *Client) CreateTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 }
 
 // createTopic also returns all settings of the topic, if the brokers report them.
-func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, map[string]kadm.Config, error) {
+func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic, *kadm.CreateTopicResponse, error) {
 	if t.Partitions > math.MaxInt32 || t.Copies > math.MaxInt16 {
 		return nil, nil, &Error{Kind: Usage, Text: fmt.Sprintf("a topic has at most %d copies and %d partitions", math.MaxInt16, math.MaxInt32)}
 	}
@@ -457,7 +457,7 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 	if r.ID != (kadm.TopicID{}) {
 		made.ID = idText(r.ID)
 	}
-	return made, r.Configs, nil
+	return made, &r, nil
 }
 
 // GrowTopic increases the number of partitions of a topic.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/cluster"
 )
 
 // restoreKey is the setting of CreateTopics that restores a topic, and swapKey validates that as if the name were free.
@@ -42,12 +43,12 @@ func (c *Client) GroupsOfDeleted(ctx context.Context) (map[string]int, error) {
 
 // controllerSettings returns some settings of the controller's broker by key, or none if it does not report them.
 func (c *Client) controllerSettings(ctx context.Context, keys ...string) map[string]string {
-	cluster, err := c.Cluster(ctx)
-	if err != nil || cluster.Controller < 0 {
+	now, err := c.Cluster(ctx)
+	if err != nil || now.Controller < 0 {
 		return nil
 	}
-	id := strconv.Itoa(int(cluster.Controller))
-	all, _ := settingsOf(ctx, c.conn.Broker(int(cluster.Controller)), kmsg.ConfigResourceTypeBroker, []string{id}, keys)
+	id := strconv.Itoa(int(now.Controller))
+	all, _ := settingsOf(ctx, c.conn.Broker(int(now.Controller)), kmsg.ConfigResourceTypeBroker, []string{id}, keys)
 	return all[id]
 }
 
@@ -103,9 +104,27 @@ type Restored struct {
 	Topic
 	// Expiry warns of records whose retention has passed in the trash. It is empty if there are none.
 	Expiry string `json:"expiry,omitempty"`
+	// Incomplete are the partitions that may lack records, because disks or brokers were lost.
+	Incomplete []int32 `json:"incomplete,omitempty"`
+	// Swapped are the ids of the topics that a swap has deleted. There are several if a client created the topic again.
+	Swapped []string `json:"swapped,omitempty"`
 
 	retention time.Duration // after which records are removed; negative for never, or if it is not known
 }
+
+// Warnings returns the sentences about incomplete partitions, and about a swap that has deleted several topics.
+func (t *Restored) Warnings() (out []string) {
+	if len(t.Incomplete) > 0 {
+		out = append(out, cluster.IncompleteNote(t.Incomplete)+". Their complete copies were lost with a disk or a broker, so the best remaining ones lead.")
+	}
+	if len(t.Swapped) > 1 {
+		out = append(out, fmt.Sprintf("A client created %s again during the swap, so the newer records are in %d topics in the trash: %s.", t.Name, len(t.Swapped), strings.Join(t.Swapped, ", ")))
+	}
+	return out
+}
+
+// Note returns the sentence that names the lost partitions, without its full stop.
+func (l TrashLoss) Note() string { return cluster.IncompleteNote(l.Lost) }
 
 // expiryNoticed is the time in the trash from which the loss of the oldest records is worth a warning.
 const expiryNoticed = time.Minute
@@ -204,9 +223,9 @@ const (
 
 func (c *Client) restore(ctx context.Context, request NewTopic, dry bool) (*Restored, error) {
 	for try := 1; ; try++ {
-		t, settings, err := c.createTopic(ctx, request, dry)
+		t, answer, err := c.createTopic(ctx, request, dry)
 		if err == nil {
-			return &Restored{Topic: *t, retention: retentionOf(settings)}, nil
+			return &Restored{Topic: *t, Incomplete: cluster.ParseIncompleteNote(answer.ErrMessage, t.Partitions), retention: retentionOf(answer.Configs)}, nil
 		}
 		if !errors.Is(err, kerr.ReplicaNotAvailable) || try == reportTries || !wait.Sleep(ctx, reportPause) {
 			return nil, err
@@ -230,11 +249,22 @@ func (c *Client) swap(ctx context.Context, request NewTopic, dry bool) (*Restore
 	if t, err := c.restore(ctx, trial, true); err != nil || dry {
 		return t, err
 	}
+	// This keeps producers from creating the topic again in between. Earlier releases refuse it.
+	trial.Settings[swapKey] = "begin"
+	_, _, _ = c.createTopic(ctx, trial, true)
+	var swapped []string
 	for try := 1; ; try++ {
+		id, _ := c.TopicID(ctx, name) // only for the answer
 		if _, err := c.DeleteTopics(ctx, []string{name}); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil, err
 		}
+		if id != "" && !slices.Contains(swapped, id) {
+			swapped = append(swapped, id)
+		}
 		t, err := c.restore(ctx, request, false)
+		if err == nil {
+			t.Swapped = swapped
+		}
 		if !errors.Is(err, kerr.TopicAlreadyExists) || try == swapTries {
 			return t, err
 		}

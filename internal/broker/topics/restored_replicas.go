@@ -1,0 +1,107 @@
+package topics
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"klamm/internal/controller"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+)
+
+// holder is a broker with replicas of a deleted topic.
+type holder struct {
+	registration cluster.BrokerEpoch // NoBrokerEpoch if it is not live
+	report       coord.TrashReport
+	isKafka      bool
+}
+
+// replica describes the broker's replica of a partition. Kafka's brokers never report. They remove the directories of
+// deleted topics, also those that klamm has left.
+func (h holder) replica(n int32) cluster.HeldReplica {
+	if h.isKafka {
+		return cluster.HeldReplica{Live: h.registration != cluster.NoBrokerEpoch, Log: &cluster.ReplicaLog{Missing: cluster.AllMissing, Epoch: cluster.NoLeaderEpoch}}
+	}
+	return h.report.Replica(n, h.registration)
+}
+
+// findReplicas reads the brokers' reports about the replicas that they kept, and decides the first state of each
+// partition. again reports whether the error may pass by itself.
+func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *restoration, name string) (e cluster.APIError, again bool) {
+	ids := r.topic.Brokers()
+	var reads coord.Reads
+	old := reads.Topic(r.topic.Topic)
+	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[struct{}], len(ids))
+	registered := make([]*coord.Found[coord.BrokerNode], len(ids))
+	for i, id := range ids {
+		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
+		registered[i] = reads.Broker(id)
+	}
+	if err := reads.Do(ctx, m.Store); err != nil {
+		m.Log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
+		return coord.APIError(err), false
+	}
+	if old.Err == nil && old.Value.ID == r.topic.TopicID {
+		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is still being deleted.", r.topic.Topic), true
+	}
+	holders := map[cluster.BrokerID]holder{}
+	for i, id := range ids {
+		h := holder{registration: cluster.NoBrokerEpoch, isKafka: registered[i].Err == nil && registered[i].Value.Klamm == nil}
+		if registered[i].Err == nil && v.image.HasBroker(id) {
+			h.registration = cluster.BrokerEpoch(registered[i].Stat.Czxid)
+		}
+		if kept[i].Err == nil && kept[i].Value.Marker == r.topic.Marker {
+			h.report = kept[i].Value
+		}
+		holders[id] = h
+		// Under another name the leftover stays: the broker must remove its old replica before it can restore it.
+		if leftovers[i].Err == nil && r.topic.Topic == name {
+			r.leftovers = append(r.leftovers, leftovers[i].Path)
+		}
+	}
+	var live []cluster.BrokerID
+	for _, b := range v.image.Brokers() {
+		live = append(live, b.ID)
+	}
+	return r.elect(holders, live)
+}
+
+// elect decides the replicas and the first state of each partition. It returns the same as findReplicas.
+func (r *restoration) elect(holders map[cluster.BrokerID]holder, live []cluster.BrokerID) (e cluster.APIError, again bool) {
+	r.states, r.replicas = map[int32]cluster.LeaderAndISR{}, map[int32][]cluster.BrokerID{}
+	minISR, _ := strconv.Atoi(r.topic.Config["min.insync.replicas"]) // the brokers' setting may have changed since
+	hasRecords, hadRecords, twice := false, false, slices.Concat(live, live)
+	for _, n := range slices.Sorted(maps.Keys(r.topic.Partitions)) {
+		p, spare := r.topic.Partitions[n], twice[int(n)%max(len(live), 1):][:len(live)]
+		s := controller.RestorePartition(p, func(id cluster.BrokerID) cluster.HeldReplica { return holders[id].replica(n) }, minISR, spare)
+		switch {
+		case len(s.Silent) > 0:
+			return cluster.Errorf(cluster.ReplicaNotAvailable, "Brokers %s have not yet reported whether they have records of partition %d of the deleted topic '%s'. Try again soon. If one of their log dirs is offline, repair it.",
+				joinIDs(s.Silent), n, r.topic.Topic), true
+		case len(s.Away) > 0 || len(s.Replicas) == 0:
+			return cluster.Errorf(cluster.ReplicaNotAvailable, "No running broker is known to have all records of partition %d of the deleted topic '%s', but one that is down may have them. "+
+				"Start it and restore the topic again. If it will not return, run `klamm broker forget` first. The brokers that are down: %s.", n, r.topic.Topic, joinIDs(s.Away)), false
+		case len(s.State.ISR) > 0:
+			r.states[n] = s.State
+			leader := holders[s.State.Leader].replica(n).Log
+			hasRecords = hasRecords || leader != nil && leader.End > 0
+		}
+		if r.replicas[n] = s.Replicas; s.Incomplete {
+			r.incomplete = append(r.incomplete, n)
+			hadRecords = hadRecords || slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return holders[id].had(n) })
+		}
+	}
+	if hadRecords && !hasRecords {
+		return cluster.Errorf(cluster.InvalidConfig, "No broker has the records of the deleted topic '%s' any more: its data was removed from the disks.", r.topic.Topic), false
+	}
+	return cluster.APIError{}, false
+}
+
+// had reports whether the broker has had records of a partition, as far as a restoration can tell.
+func (h holder) had(n int32) bool {
+	_, listed := h.report.Partitions[n]
+	_, lost := slices.BinarySearch(h.report.Lost, n)
+	return h.isKafka || listed || lost
+}

@@ -1,0 +1,155 @@
+package commitlog
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/logfile"
+)
+
+// This file describes held directories for a restoration, and keeps those that the coordination store cannot account
+// for.
+
+// prepareHold returns the logs of partitions that are about to be deleted. A log that may lack records gets a
+// directory even if it is empty, because only the directory's name keeps that doubt.
+func (m *Manager) prepareHold(tps []cluster.TopicPartition) (logs []*Log) {
+	for _, tp := range tps {
+		l, there := m.Get(tp)
+		if !there {
+			continue
+		}
+		if logs = append(logs, l); !l.Complete() {
+			l.mu.Lock()
+			if l.usable() == nil {
+				_ = l.materialize() // the deletion reports a failed dir
+			}
+			l.mu.Unlock()
+		}
+	}
+	return logs
+}
+
+// noteHeld remembers the ends of logs that were just deleted, so that Examine need not load them.
+func (m *Manager) noteHeld(logs []*Log) {
+	reports := make(map[string]cluster.ReplicaLog, len(logs))
+	for _, l := range logs {
+		if l.gone.Load() && l.broken.Load() == nil {
+			reports[*l.name.Load()] = l.Report()
+		}
+	}
+	m.removal.mu.Lock()
+	defer m.removal.mu.Unlock()
+	for _, x := range m.removal.list {
+		if report, ok := reports[x.name]; ok && x.held != nil {
+			x.held.report = &report
+		}
+	}
+}
+
+// Examine describes the log in a held directory, as a replica does for an election. The first call after a start loads
+// the log, because the directory may have lost records since it got its name.
+func (m *Manager) Examine(h HeldLog) (cluster.ReplicaLog, error) {
+	x, held := h.of, h.held
+	held.loading.Lock()
+	defer held.loading.Unlock()
+	m.removal.mu.Lock()
+	known, isHeld := held.report, x.held != nil && !held.taken
+	m.removal.mu.Unlock()
+	if known != nil {
+		return *known, nil
+	}
+	if !isHeld {
+		return cluster.ReplicaLog{}, fmt.Errorf("%s was restored or removed", x.name)
+	}
+	l, err := m.openHeld(x, cluster.TopicPartition{Topic: held.topic, Partition: held.partition})
+	defer l.abandon()
+	if err != nil {
+		return cluster.ReplicaLog{}, fmt.Errorf("load %s: %w", x.name, err)
+	}
+	report := l.Report()
+	m.removal.mu.Lock()
+	held.report = &report
+	m.removal.mu.Unlock()
+	return report, nil
+}
+
+// abandon closes a log that was loaded and is not used. Its files stay.
+func (l *Log) abandon() {
+	l.mu.Lock()
+	l.gone.Store(true)
+	l.dropEnd()
+	l.mu.Unlock()
+	l.release()
+}
+
+// KeepInTrash lets a log be held like that of any deleted topic, but with the mark of Keep. A restoration takes it back
+// and removes the mark. LetGo sets it aside.
+func (l *Log) KeepInTrash() error {
+	err := l.Keep()
+	if err == nil && l.m.o.HoldDeleted {
+		l.kept.Store(false)
+	}
+	return err
+}
+
+// Kept reports whether a held directory may have the mark of Keep.
+func (h HeldLog) Kept() bool {
+	if h.of == nil {
+		return false
+	}
+	_, err := h.of.dir.fs.Stat(path.Join(h.of.name, logfile.Keep))
+	return !isNotExist(err)
+}
+
+// SetHeldAside gives held directories a name that ends in "-stray", so that they stay until a person removes them. It
+// skips those that were restored in the meantime.
+func (m *Manager) SetHeldAside(logs []HeldLog) {
+	renamed := map[*logDir]bool{}
+	for _, h := range logs {
+		x := h.of
+		m.removal.mu.Lock()
+		isHeld := x.held != nil && !x.held.taken
+		if isHeld {
+			m.removal.take(x)
+		}
+		m.removal.mu.Unlock()
+		if !isHeld {
+			continue
+		}
+		tp := cluster.TopicPartition{Topic: h.Topic, Partition: h.Partition}
+		name := logfile.SuffixedDirName(tp, logfile.StrayDirSuffix)
+		if err := x.dir.fs.Rename(x.name, name); isNotExist(err) {
+			continue // removed by hand
+		} else if err != nil {
+			m.removal.putBack(x)
+			m.log.Warn("cannot set the log of a deleted topic aside, retrying later", "dir", x.dir.path, "name", x.name, "errno", errno(err), "err", err)
+			continue
+		}
+		renamed[x.dir] = true
+		x.dir.addStray(name)
+		m.log.Warn("kept the log of a deleted replica: the coordination store was restored to an earlier state, and cannot tell whether its records are still needed",
+			"partition", tp.String(), "id", h.TopicID, "dir", x.dir.path, "name", name)
+	}
+	for d := range renamed {
+		if err := d.fs.SyncDir("."); err != nil {
+			m.log.Error("cannot sync a log dir after setting logs aside", "dir", d.path, "err", d.ioError(err))
+		}
+	}
+}
+
+// take removes a held directory from the queue. The caller holds mu.
+func (r *removals) take(x *removal) {
+	r.list = slices.DeleteFunc(r.list, func(y *removal) bool { return x == y })
+	r.held.Add(-1)
+	x.held.taken = true
+}
+
+// putBack undoes take.
+func (r *removals) putBack(x *removal) {
+	r.mu.Lock()
+	x.held.taken = false
+	r.mu.Unlock()
+	r.add(x)
+}
