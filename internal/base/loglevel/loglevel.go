@@ -139,8 +139,8 @@ func (l *Levels) Set(name string, level slog.Level) {
 // exist.
 func (l *Levels) Unset(name string) { l.find(name).own.Store(nil) }
 
-// Some lines report the work of clients, such as the changes of a group. So the number of lines with the same message is
-// limited. Lines below the level INFO are not limited: somebody asked for them.
+// Some lines report the work of clients, such as the changes of a group. So the number of lines with the same message
+// is limited. Lines below the level INFO are not limited: somebody asked for them.
 const (
 	linesAtOnce    = 1000
 	linesPerSecond = 10 // after that

@@ -102,7 +102,7 @@ func TestRepeatedEntriesAreAuditedOnce(t *testing.T) {
 		count := func(key kmsg.Key) {
 			handle := b.h.served[key].handle
 			b.h.served[key].handle = func(ctx context.Context, r *wire.Request) {
-				list := b.h.served[key].describe(b.h, r)
+				list := b.h.served[key].describe(b.h.audit, r)
 				r.OnAnswer = func(answer wire.Response) { items = len(list(answer)) }
 				handle(ctx, r)
 			}

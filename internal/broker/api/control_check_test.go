@@ -51,7 +51,7 @@ func TestADeletionThatTheStoreDoesNotConfirmKeepsTheRecords(t *testing.T) {
 				b.lead("t", 1)
 				b.produce(9, "t", 1, batch(t, record.BuilderOptions{}, "v"))
 				var log bytes.Buffer
-				b.h.d.Log = slog.New(slog.NewTextHandler(&log, nil))
+				b.h.senders.Log = slog.New(slog.NewTextHandler(&log, nil))
 				forger := b.inner()
 				for version := int16(0); version <= 4; version++ {
 					got := b.doOn(forger, version, stopReplica(version, claim.controller, claim.epoch)).(*kmsg.StopReplicaResponse)

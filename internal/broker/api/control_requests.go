@@ -12,7 +12,7 @@ import (
 
 // This file serves the controller's requests to brokers, on the inter-broker listener only: LeaderAndIsr (key 4,
 // versions 0-7), StopReplica (key 5, 0-4) and UpdateMetadata (key 6, 0-8). The coordination store must confirm them,
-// see controlCheck. Package replica checks epochs and applies them.
+// see package senders. Package replica checks epochs and applies them.
 //
 // They run on workers of their own, in the order of the connection, because a broker must see LeaderAndIsr before the
 // UpdateMetadata that announces it.
@@ -67,7 +67,7 @@ func (h *Handlers) newTopics(req *kmsg.LeaderAndISRRequest) []string {
 // INVALID_REQUEST.
 func (h *Handlers) handleStopReplica(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.StopReplicaRequest)
-	kept, err := h.keepAssigned(ctx, r, req)
+	kept, err := h.senders.KeepAssigned(ctx, r, req)
 	if err != nil {
 		r.Close(storeSilent, err)
 		return

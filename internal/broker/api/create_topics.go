@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -194,4 +195,16 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 		out = append(out, c)
 	}
 	return out
+}
+
+// CreateOwnTopic creates a topic that the brokers themselves write to, if it does not exist. It returns once the topic
+// is in the store.
+func (h *Handlers) CreateOwnTopic(ctx context.Context, topic topics.NewTopic) error {
+	topic.Essential = true
+	item := &topics.Creation{NewTopic: topic}
+	h.topics.Create(ctx, []*topics.Creation{item}, false, nil)
+	if item.Err.Failed() && item.Err.Code != cluster.TopicAlreadyExists {
+		return fmt.Errorf("create topic %s: %s %s", topic.Name, item.Err.Code, item.Err.Message)
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/quota"
+	"klamm/internal/broker/api/senders"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -49,9 +50,9 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	if req.MinBytes > 1 {
 		changes = nil // the wait for several partitions needs the sizes of all
 	}
-	sender := h.followerOf(r, int32(replicaID))
-	isBroker := sender == brokerSender
-	if replicaID >= 0 && sender == clientSender {
+	sender := h.senders.FollowerOf(r, int32(replicaID))
+	isBroker := sender == senders.Broker
+	if replicaID >= 0 && sender == senders.Client {
 		h.denials.note(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	}
 	named := fetchPartitions(req, nameOf)
@@ -96,7 +97,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	}
 	r.Exempt = !f.limited
 	ask.MinBytes = min(req.MinBytes, ask.MaxBytes)
-	topic, mayRead := "", sender != clientSender
+	topic, mayRead := "", sender != senders.Client
 	for i := range f.partitions {
 		p := f.partitions[i]
 		if replicaID < 0 && p.TP.Topic != topic {

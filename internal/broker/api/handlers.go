@@ -31,6 +31,8 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/quota"
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/api/auditing"
+	"klamm/internal/broker/api/senders"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
@@ -42,6 +44,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/security/acl"
 	"klamm/internal/security/authorizer"
 	"klamm/internal/security/token"
 )
@@ -141,8 +144,8 @@ type Handlers struct {
 	writers     writers
 	surveys     *wait.Turns
 	changes     *changePace
-	control     *controlCheck
-	registered  *registrations
+	senders     *senders.Check
+	audit       *auditing.Broker
 	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
 	convertedUp, convertedDown atomic.Int64 // messages
@@ -166,14 +169,21 @@ func New(d Deps) *Handlers {
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
-		registered:  newRegistrations(d.Store, d.Log),
 		surveys:     wait.NewTurns(surveysMax),
 		changes:     newChangePace(d.Log),
 		controlLog:  newRefusalLimiter(),
 		sessions:    replica.NewFetchSessionCache(d.Config.Broker().MaxIncrementalFetchSessionCacheSlots, 2*time.Minute),
 	}
-	h.control = &controlCheck{store: d.Store, broker: d.BrokerID, epoch: d.BrokerEpoch, cache: d.Cache,
-		hosted: d.Replicas.Hosted, topicID: d.Replicas.TopicID}
+	h.senders = senders.New(senders.Options{
+		Log: d.Log, Lines: h.controlLog, Store: d.Store, Cache: d.Cache, Replicas: d.Replicas, Broker: d.BrokerID, Epoch: d.BrokerEpoch,
+		MayAct: func(r *wire.Request) bool {
+			return h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+		},
+	})
+	h.audit = &auditing.Broker{
+		ID: d.BrokerID, Cache: d.Cache, Config: d.Config, Store: d.Store, Settings: h.settings, Tokens: d.Tokens, AskGroup: d.Groups.Ask,
+		Allows: h.allowedQuietly, IsFromCoordinator: h.senders.IsFromCoordinator, QuotaOwner: quotaOwnerAsked,
+	}
 	if d.Memory != nil {
 		h.sessions.CountIn(d.Memory)
 	}
@@ -214,7 +224,7 @@ func (h *Handlers) Run(ctx context.Context) error {
 	all.Go(func() { h.adminLanes.run(ctx, adminWorkers) })
 	all.Go(func() { h.deferral.run(ctx) })
 	all.Go(func() { h.controlLane.run(ctx, controlWorkers) })
-	all.Go(func() { h.registered.run(ctx) })
+	all.Go(func() { h.senders.Run(ctx) })
 	all.Wait()
 	return nil
 }
@@ -238,8 +248,8 @@ func (h *Handlers) autoCreate(ctx context.Context, r *wire.Request, names []stri
 	h.autoTopics.Create(ctx, client, names, charging(h.d.Quotas.MutationQuota(clientOf(r), false)), done)
 }
 
-// onWorker returns a handler that runs on the workers, for requests that use the store. Its context ends with the broker
-// or after storeTimeout, but not with the connection: a request is completed even if the client has disconnected.
+// onWorker returns a handler that runs on the workers, for requests that use the store. Its context ends with the
+// broker or after storeTimeout, but not with the connection: a request is completed even if the client has gone.
 func (h *Handlers) onWorker(handle handler) handler {
 	return func(_ context.Context, r *wire.Request) { h.queue(r, h.bounded(handle, r)) }
 }

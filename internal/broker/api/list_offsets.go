@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/senders"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -39,7 +40,7 @@ const (
 // A negative timestamp that the version does not have is UNSUPPORTED_VERSION for that partition.
 func (h *Handlers) handleListOffsets(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListOffsetsRequest)
-	r.Exempt = h.followerOf(r, req.ReplicaID) == brokerSender
+	r.Exempt = h.senders.FollowerOf(r, req.ReplicaID) == senders.Broker
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	var ask []replica.ListOffsetsPartition
 	var where []*kmsg.ListOffsetsResponseTopicPartition

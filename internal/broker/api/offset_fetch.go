@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -42,7 +43,7 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 	}
 	askGroups(h.d.Groups, r.Conn.Client(), asks, func(results []group.FetchOffsetsResult) {
 		for i, g := range fetches {
-			if isFromTool(r) {
+			if auditing.IsFromTool(r) {
 				dropMetadata(&results[i])
 			}
 			if code := take(r, offsetsBytes(&results[i]), cluster.CoordinatorLoadInProgress); code != cluster.None {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/senders"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -22,7 +23,7 @@ func (h *Handlers) handleOffsetForLeaderEpoch(_ context.Context, r *wire.Request
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	var queries []replica.EpochQuery
 	isBroker := h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
-	r.Exempt = h.followerOf(r, req.ReplicaID) == brokerSender
+	r.Exempt = h.senders.FollowerOf(r, req.ReplicaID) == senders.Broker
 	may := make([]bool, len(req.Topics))
 	for i, t := range req.Topics {
 		if may[i] = isBroker || h.allowed(r, acl.Describe, acl.Topic, t.Topic); !may[i] {

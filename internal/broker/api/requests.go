@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/protocol/wire"
 )
 
@@ -18,7 +19,7 @@ type servedAPI struct {
 	effect   effect
 	traits   traits
 	handle   handler
-	describe describeChange // for the audit; nil if the request changes nothing for other clients
+	describe auditing.Describe // for the audit; nil if the request changes nothing for other clients
 }
 
 // traits are the costs and needs of a request.
@@ -53,7 +54,7 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.Fetch, 0, 18, hasNone, 0, h.handleFetch, nil},
 		{kmsg.ListOffsets, 0, 11, hasNone, 0, h.handleListOffsets, nil},
 		{kmsg.Metadata, 0, 13, hasEffect, 0, h.handleMetadata, nil},
-		{kmsg.OffsetCommit, 1, 9, commitsOffsets, 0, h.handleOffsetCommit, offsetsMoved},
+		{kmsg.OffsetCommit, 1, 9, commitsOffsets, 0, h.handleOffsetCommit, auditing.OffsetsMoved},
 		{kmsg.OffsetFetch, 1, 9, hasNone, 0, h.handleOffsetFetch, nil},
 		{kmsg.FindCoordinator, 0, 6, hasNone, 0, h.handleFindCoordinator, nil},
 		{kmsg.JoinGroup, 0, 9, hasNone, 0, h.handleJoinGroup, nil},
@@ -62,30 +63,30 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.SyncGroup, 0, 5, hasNone, 0, h.handleSyncGroup, nil},
 		{kmsg.DescribeGroups, 0, 5, hasNone, 0, h.handleDescribeGroups, nil},
 		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
-		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, groupsDeleted},
-		{kmsg.OffsetDelete, 0, 0, hasEffect, 0, h.handleOffsetDelete, offsetsDeleted},
+		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},
+		{kmsg.OffsetDelete, 0, 0, hasEffect, 0, h.handleOffsetDelete, auditing.OffsetsDeleted},
 		{kmsg.OffsetForLeaderEpoch, 0, 4, hasNone, 0, h.handleOffsetForLeaderEpoch, nil},
-		{kmsg.CreateTopics, 0, 7, administers, writes, h.handleCreateTopics, topicsCreated},
-		{kmsg.DeleteTopics, 0, 6, administers, writes, h.handleDeleteTopics, topicsDeleted},
-		{kmsg.DeleteRecords, 0, 2, hasEffect, 0, h.handleDeleteRecords, recordsDeleted},
-		{kmsg.InitProducerID, 0, 5, hasEffect, 0, h.handleInitProducerID, producerFenced},
-		{kmsg.CreatePartitions, 0, 3, administers, writes, h.handleCreatePartitions, partitionsCreated},
+		{kmsg.CreateTopics, 0, 7, administers, writes, h.handleCreateTopics, auditing.TopicsCreated},
+		{kmsg.DeleteTopics, 0, 6, administers, writes, h.handleDeleteTopics, auditing.TopicsDeleted},
+		{kmsg.DeleteRecords, 0, 2, hasEffect, 0, h.handleDeleteRecords, auditing.RecordsDeleted},
+		{kmsg.InitProducerID, 0, 5, hasEffect, 0, h.handleInitProducerID, auditing.ProducerFenced},
+		{kmsg.CreatePartitions, 0, 3, administers, writes, h.handleCreatePartitions, auditing.PartitionsCreated},
 		{kmsg.DescribeConfigs, 0, 4, administers, local, h.handleDescribeConfigs, nil},
-		{kmsg.AlterConfigs, 0, 2, administers, local | writes, h.handleAlterConfigs, configsReplaced},
-		{kmsg.IncrementalAlterConfigs, 0, 1, administers, local | writes, h.handleIncrementalAlterConfigs, configsAltered},
+		{kmsg.AlterConfigs, 0, 2, administers, local | writes, h.handleAlterConfigs, auditing.ConfigsReplaced},
+		{kmsg.IncrementalAlterConfigs, 0, 1, administers, local | writes, h.handleIncrementalAlterConfigs, auditing.ConfigsAltered},
 		{kmsg.DescribeClientQuotas, 0, 1, administers, local, h.handleDescribeClientQuotas, nil},
-		{kmsg.AlterClientQuotas, 0, 1, administers, local | writes, h.handleAlterClientQuotas, quotasAltered},
-		{kmsg.AlterReplicaLogDirs, 0, 2, administers, local | writes, h.handleAlterReplicaLogDirs, replicasMoved},
+		{kmsg.AlterClientQuotas, 0, 1, administers, local | writes, h.handleAlterClientQuotas, auditing.QuotasAltered},
+		{kmsg.AlterReplicaLogDirs, 0, 2, administers, local | writes, h.handleAlterReplicaLogDirs, auditing.ReplicasMoved},
 		{kmsg.DescribeLogDirs, 0, 5, administers, local | listsReplicas, h.handleDescribeLogDirs, nil},
 		{kmsg.DescribeUserSCRAMCredentials, 0, 0, administers, local, h.handleDescribeUserSCRAM, nil},
-		{kmsg.AlterUserSCRAMCredentials, 0, 0, administers, local | writes, h.handleAlterUserSCRAM, usersAltered},
-		{kmsg.CreateDelegationToken, 0, 3, administers, local | writes, h.handleCreateToken, tokenCreated},
-		{kmsg.RenewDelegationToken, 0, 2, administers, local | writes, h.handleRenewToken, tokenRenewed},
-		{kmsg.ExpireDelegationToken, 0, 2, administers, local | writes, h.handleExpireToken, tokenExpired},
+		{kmsg.AlterUserSCRAMCredentials, 0, 0, administers, local | writes, h.handleAlterUserSCRAM, auditing.UsersAltered},
+		{kmsg.CreateDelegationToken, 0, 3, administers, local | writes, h.handleCreateToken, auditing.TokenCreated},
+		{kmsg.RenewDelegationToken, 0, 2, administers, local | writes, h.handleRenewToken, auditing.TokenRenewed},
+		{kmsg.ExpireDelegationToken, 0, 2, administers, local | writes, h.handleExpireToken, auditing.TokenExpired},
 		{kmsg.DescribeDelegationToken, 0, 3, hasNone, local, h.handleDescribeTokens, nil},
 		{kmsg.DescribeACLs, 0, 3, hasNone, local, h.handleDescribeACLs, nil},
-		{kmsg.CreateACLs, 0, 3, administers, local | writes, h.handleCreateACLs, rulesCreated},
-		{kmsg.DeleteACLs, 0, 3, administers, local | writes, h.handleDeleteACLs, rulesDeleted},
+		{kmsg.CreateACLs, 0, 3, administers, local | writes, h.handleCreateACLs, auditing.RulesCreated},
+		{kmsg.DeleteACLs, 0, 3, administers, local | writes, h.handleDeleteACLs, auditing.RulesDeleted},
 		{kmsg.DescribeCluster, 0, 2, hasNone, 0, h.handleDescribeCluster, nil},
 		{kmsg.DescribeProducers, 0, 0, hasNone, 0, h.handleDescribeProducers, nil},
 		{kmsg.DescribeTopicPartitions, 0, 0, hasNone, 0, h.handleDescribeTopicPartitions, nil},
@@ -95,10 +96,10 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.EndTxn, 0, 5, hasEffect, 0, h.handleEndTxn, nil},
 		{kmsg.DescribeTransactions, 0, 0, hasNone, 0, h.handleDescribeTransactions, nil},
 		{kmsg.ListTransactions, 0, 1, hasNone, surveys, h.handleListTransactions, nil},
-		{kmsg.WriteTxnMarkers, 0, 2, hasEffect, 0, h.handleWriteTxnMarkers, transactionsEnded},
-		{kmsg.ElectLeaders, 0, 2, hasEffect, 0, h.handleElectLeaders, leadersElected},
+		{kmsg.WriteTxnMarkers, 0, 2, hasEffect, 0, h.handleWriteTxnMarkers, auditing.TransactionsEnded},
+		{kmsg.ElectLeaders, 0, 2, hasEffect, 0, h.handleElectLeaders, auditing.LeadersElected},
 		{kmsg.UpdateFeatures, 0, 1, hasEffect, 0, h.handleUpdateFeatures, nil},
-		{kmsg.AlterPartitionAssignments, 0, 0, hasEffect, 0, h.handleAlterPartitionReassignments, partitionsMoved},
+		{kmsg.AlterPartitionAssignments, 0, 0, hasEffect, 0, h.handleAlterPartitionReassignments, auditing.PartitionsMoved},
 		{kmsg.ListPartitionReassignments, 0, 0, hasNone, surveys, h.handleListPartitionReassignments, nil},
 
 		// Brokers send many of these over one connection, for different partitions. Epochs protect their order.

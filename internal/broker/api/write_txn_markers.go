@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
@@ -29,9 +30,9 @@ import (
 func (h *Handlers) handleWriteTxnMarkers(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.WriteTxnMarkersRequest)
 	resp, markers := markersOf(req)
-	isCoordinator := h.isFromCoordinator(r)
+	isCoordinator := h.senders.IsFromCoordinator(r)
 	r.Exempt = isCoordinator // consumers wait for its markers
-	if !isCoordinator && !h.hasBrokerRights(r) && !h.allowedOnCluster(r, acl.Alter) {
+	if !isCoordinator && !h.senders.HasBrokerRights(r) && !h.allowedOnCluster(r, acl.Alter) {
 		for _, m := range markers {
 			m.setCode(resp, cluster.ClusterAuthorizationFailed)
 		}
@@ -104,10 +105,10 @@ func (h *Handlers) refuseRaisedEpoch(r *wire.Request, m *marker, last int16) clu
 				"remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal()}, suppressed...)...)
 	}
 	if h.d.Audit != nil {
-		h.auditChange(r, changeItem{what: fmt.Sprintf("raise the epoch of producer %d to %d in topic %s", m.ProducerID, m.ProducerEpoch, m.tp.Topic),
-			topic: m.tp.Topic, refused: "only a transaction coordinator may do that"})
+		h.auditChange(r, auditing.Item{What: fmt.Sprintf("raise the epoch of producer %d to %d in topic %s", m.ProducerID, m.ProducerEpoch, m.tp.Topic),
+			Topic: m.tp.Topic, Refused: "only a transaction coordinator may do that"})
 	}
-	if h.d.Config.Broker().ZooKeeper.Connect != "" && h.hasBrokerRights(r) {
+	if h.d.Config.Broker().ZooKeeper.Connect != "" && h.senders.HasBrokerRights(r) {
 		return cluster.NotEnoughReplicas
 	}
 	return cluster.InvalidProducerEpoch

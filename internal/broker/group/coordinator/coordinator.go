@@ -23,7 +23,8 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced and KeepOffsets are required.
+// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced and KeepOffsets are
+// required.
 type Options struct {
 	Log      *slog.Logger
 	Config   *config.Dynamic

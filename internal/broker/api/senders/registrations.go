@@ -1,4 +1,4 @@
-package api
+package senders
 
 import (
 	"context"
@@ -19,12 +19,12 @@ type registrations struct {
 	log   *slog.Logger
 	// unproven has each broker that was registered since the start, with the kind of the senders that name it without a
 	// proof. The map is replaced and never changed.
-	unproven atomic.Pointer[map[cluster.BrokerID]senderKind]
+	unproven atomic.Pointer[map[cluster.BrokerID]Kind]
 }
 
 func newRegistrations(store coord.Store, log *slog.Logger) *registrations {
 	r := &registrations{store: store, log: log}
-	r.unproven.Store(&map[cluster.BrokerID]senderKind{})
+	r.unproven.Store(&map[cluster.BrokerID]Kind{})
 	return r
 }
 
@@ -40,17 +40,17 @@ func (r *registrations) run(ctx context.Context) {
 
 func (r *registrations) update(registered coord.Registrations) {
 	// A klamm broker that has left still needs its proof, because it may still be in an ISR.
-	next := map[cluster.BrokerID]senderKind{}
+	next := map[cluster.BrokerID]Kind{}
 	for id, kind := range *r.unproven.Load() {
-		if kind == brokerSender {
-			kind = unregisteredSender
+		if kind == Broker {
+			kind = Unregistered
 		}
 		next[id] = kind
 	}
 	for id, node := range registered {
-		next[id] = brokerSender
+		next[id] = Broker
 		if node.Err == nil && node.Value.Proves() {
-			next[id] = clientSender
+			next[id] = Client
 		}
 	}
 	r.unproven.Store(&next)
@@ -58,7 +58,7 @@ func (r *registrations) update(registered coord.Registrations) {
 
 // withoutProof returns the kind of a sender that names a broker and has no proof. It returns false if no registration
 // of the broker was read.
-func (r *registrations) withoutProof(broker cluster.BrokerID) (senderKind, bool) {
+func (r *registrations) withoutProof(broker cluster.BrokerID) (Kind, bool) {
 	kind, known := (*r.unproven.Load())[broker]
 	return kind, known
 }
@@ -66,7 +66,7 @@ func (r *registrations) withoutProof(broker cluster.BrokerID) (senderKind, bool)
 // allProve reports whether all registered brokers send proofs.
 func (r *registrations) allProve() bool {
 	for _, kind := range *r.unproven.Load() {
-		if kind == brokerSender {
+		if kind == Broker {
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-package api
+package auditing
 
 import (
 	"context"
@@ -29,10 +29,10 @@ func formerStateContext() (context.Context, context.CancelFunc) {
 type formerSettings map[string]map[string]string
 
 // settingsBefore reads the settings of those of n resources that are topics which the client may change.
-func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (kmsg.ConfigResourceType, string)) formerSettings {
+func (b *Broker) settingsBefore(r *wire.Request, n int, resource func(i int) (kmsg.ConfigResourceType, string)) formerSettings {
 	var names []string
 	for i := range n {
-		if kind, name := resource(i); kind == kmsg.ConfigResourceTypeTopic && h.allowedQuietly(r, acl.AlterConfigs, acl.Topic, name) {
+		if kind, name := resource(i); kind == kmsg.ConfigResourceTypeTopic && b.Allows(r, acl.AlterConfigs, acl.Topic, name) {
 			names = append(names, name)
 		}
 	}
@@ -41,7 +41,7 @@ func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (
 	}
 	ctx, cancel := formerStateContext()
 	defer cancel()
-	found, _ := topics.Read(ctx, h.d.Store, names) // the changes are then reported without their undo
+	found, _ := topics.Read(ctx, b.Store, names) // the changes are then reported without their undo
 	before := formerSettings{}
 	for name, t := range found {
 		if settings, err := t.Settings(); err == nil {
@@ -52,11 +52,11 @@ func (h *Handlers) settingsBefore(r *wire.Request, n int, resource func(i int) (
 }
 
 // keptTopics returns the ids of those topics that the client may delete, and that then go to the trash.
-func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluster.TopicID {
+func (b *Broker) keptTopics(r *wire.Request, names []string) map[string]cluster.TopicID {
 	var reads coord.Reads
-	ids, own, image := map[string]cluster.TopicID{}, map[string]*coord.Found[coord.TopicSettings]{}, h.d.Cache.Image()
+	ids, own, image := map[string]cluster.TopicID{}, map[string]*coord.Found[coord.TopicSettings]{}, b.Cache.Image()
 	for _, name := range names {
-		if t, exists := image.Topic(name); exists && own[name] == nil && h.allowedQuietly(r, acl.Delete, acl.Topic, name) {
+		if t, exists := image.Topic(name); exists && own[name] == nil && b.Allows(r, acl.Delete, acl.Topic, name) {
 			ids[name], own[name] = t.ID, reads.TopicSettings(name)
 		}
 	}
@@ -65,10 +65,10 @@ func (h *Handlers) keptTopics(r *wire.Request, names []string) map[string]cluste
 	}
 	ctx, cancel := formerStateContext()
 	defer cancel()
-	if err := reads.Do(ctx, h.d.Store); err != nil {
+	if err := reads.Do(ctx, b.Store); err != nil {
 		return nil
 	}
-	broker := h.d.Config.Broker()
+	broker := b.Config.Broker()
 	maps.DeleteFunc(ids, func(name string, id cluster.TopicID) bool {
 		return !own[name].Value.IsKept(id, broker.TrashRetention > 0, broker.TrashLocked)
 	})

@@ -1,8 +1,7 @@
-package api
+package senders
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -25,7 +24,7 @@ import (
 //
 // The controller, its epoch and the set of live brokers are compared when they change. Deletions are compared each
 // time, because they cannot be undone. So are new leaders of partitions that are served here, because records may be
-// truncated to match theirs. For new partitions and topic ids, see control_claims.go.
+// truncated to match theirs. For new partitions and topic ids, see claims.go.
 //
 // Connections of klamm's brokers begin with a proof. Requests in the name of such a broker are refused on all others,
 // and those with a proof need no comparison except before a deletion. This makes elections faster. Kafka's brokers have
@@ -72,23 +71,21 @@ const confirmTimeout = 2 * time.Second
 // liveBrokersMax limits the registrations that one request makes this broker read.
 const liveBrokersMax = 10_000
 
-// storeSilent is the reason for closing a connection when the store does not answer.
-const storeSilent = "the coordination store does not answer, so the controller's request cannot be confirmed; the controller sends it again"
-
-// contradiction is the refusal of a request that the store contradicts.
-type contradiction struct {
-	code   cluster.ErrorCode
+// Contradiction is the refusal of a request that the store contradicts.
+type Contradiction struct {
+	Code   cluster.ErrorCode
 	reason string
 }
 
-func (c *contradiction) Error() string { return c.reason }
+// Error returns the reason.
+func (c *Contradiction) Error() string { return c.reason }
 
 func contradicted(code cluster.ErrorCode, format string, args ...any) error {
-	return &contradiction{code, fmt.Sprintf(format, args...)}
+	return &Contradiction{code, fmt.Sprintf(format, args...)}
 }
 
 // origin checks the controller, its epoch, and the broker registration that a request is meant for. It returns a
-// *contradiction, or another error if the store does not answer.
+// *Contradiction, or another error if the store does not answer.
 func (c *controlCheck) origin(ctx context.Context, proven bool, claim controllerClaim, meantFor cluster.BrokerEpoch) error {
 	c.mu.Lock()
 	confirmed, needsProof := c.term, c.proof
@@ -169,7 +166,12 @@ func (c *controlCheck) brokers(ctx context.Context, req *kmsg.UpdateMetadataRequ
 	if len(named) < len(req.LiveBrokers) || len(named) > liveBrokersMax {
 		return nil, contradicted(cluster.InvalidRequest, "it names a broker twice, or more than %d brokers", liveBrokersMax)
 	}
-	ids := once(slices.AppendSeq(slices.Sorted(maps.Keys(named)), maps.Keys(known)))
+	ids := slices.Sorted(maps.Keys(named))
+	for id := range known {
+		if _, isNamed := named[id]; !isNamed {
+			ids = append(ids, id)
+		}
+	}
 	var reads coord.Reads
 	brokers := make([]*coord.Found[coord.BrokerNode], len(ids))
 	for i, id := range ids {
@@ -336,48 +338,30 @@ func (c *controlCheck) mayGo(t *coord.Topic, r removal, onlyHere bool) bool {
 	return onlyHere && (!slices.Contains(a.Replicas, c.broker) || slices.Contains(a.Removing, c.broker))
 }
 
-// confirmed serves control requests that the store confirms. It refuses and logs those that the store contradicts. If
-// the store does not answer, it closes the connection, and the controller sends the request again.
-func (h *Handlers) confirmed(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
-	return func(ctx context.Context, r *wire.Request) {
-		err := h.confirm(ctx, r)
-		var no *contradiction
-		switch {
-		case err == nil:
-			handle(ctx, r)
-		case errors.As(err, &no):
-			h.refusedControl(r, no.reason)
-			r.Respond(refusedControlRequest(r.Msg, no.code), 0)
-		default:
-			r.Close(storeSilent, err)
-		}
-	}
-}
-
-// confirm removes the unconfirmed parts of a request. It returns nil if the rest may be applied.
-func (h *Handlers) confirm(ctx context.Context, r *wire.Request) error {
+// Confirm removes the unconfirmed parts of a request. It returns nil if the rest may be applied.
+func (s *Check) Confirm(ctx context.Context, r *wire.Request) error {
 	asking, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	err := h.confirmWhole(asking, r)
+	err := s.confirmWhole(asking, r)
 	if err != nil || r.Conn.FromBroker() {
 		return err
 	}
 	var found falseClaims
 	switch req := r.Msg.(type) {
 	case *kmsg.LeaderAndISRRequest:
-		found, err = h.control.assignedReplicas(ctx, req)
+		found, err = s.control.assignedReplicas(ctx, req)
 	case *kmsg.UpdateMetadataRequest:
-		found, err = h.control.announcedPartitions(ctx, req)
+		found, err = s.control.announcedPartitions(ctx, req)
 	}
 	if len(found.all) > 0 {
-		h.refusedControl(r, fmt.Sprintf("ignored %d of its partitions, such as %s", len(found.all), found.reason))
+		s.LogRefusal(r, fmt.Sprintf("ignored %d of its partitions, such as %s", len(found.all), found.reason))
 	}
 	return err
 }
 
 // confirmWhole makes the checks that can refuse a whole request.
-func (h *Handlers) confirmWhole(ctx context.Context, r *wire.Request) error {
-	c := h.control
+func (s *Check) confirmWhole(ctx context.Context, r *wire.Request) error {
+	c := s.control
 	switch req := r.Msg.(type) {
 	case *kmsg.LeaderAndISRRequest:
 		err := c.origin(ctx, r.Conn.FromBroker(), claimOf(req.ControllerID, req.ControllerEpoch), cluster.BrokerEpoch(req.BrokerEpoch))
@@ -401,7 +385,7 @@ func (h *Handlers) confirmWhole(ctx context.Context, r *wire.Request) error {
 		}
 		strangers, err := c.brokers(ctx, req)
 		if len(strangers) > 0 {
-			h.refusedControl(r, fmt.Sprintf("ignored brokers %d, because they are not registered with the addresses in the request", strangers))
+			s.LogRefusal(r, fmt.Sprintf("ignored brokers %d, because they are not registered with the addresses in the request", strangers))
 		}
 		return err
 	}
@@ -430,23 +414,23 @@ func removedTopics(req *kmsg.UpdateMetadataRequest) (out []removal) {
 	return out
 }
 
-// keepAssigned removes deletions that the store does not confirm from a StopReplica request, and returns them.
-func (h *Handlers) keepAssigned(ctx context.Context, r *wire.Request, req *kmsg.StopReplicaRequest) ([]removal, error) {
+// KeepAssigned removes deletions that the store does not confirm from a StopReplica request, and returns them.
+func (s *Check) KeepAssigned(ctx context.Context, r *wire.Request, req *kmsg.StopReplicaRequest) ([]removal, error) {
 	var removals []removal
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for _, p := range stoppedPartitions(req, t) {
 			tp := cluster.TopicPartition{Topic: t.Topic, Partition: p}
-			removals = append(removals, removal{tp, h.control.topicID(tp)})
+			removals = append(removals, removal{tp, s.control.topicID(tp)})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	kept, err := h.control.unconfirmed(ctx, removals, true)
+	kept, err := s.control.unconfirmed(ctx, removals, true)
 	if err != nil || len(kept) == 0 {
 		return nil, err
 	}
-	h.refusedControl(r, fmt.Sprintf("kept %s and %d more replicas, because they are assigned to this broker and their topics are not marked for deletion",
+	s.LogRefusal(r, fmt.Sprintf("kept %s and %d more replicas, because they are assigned to this broker and their topics are not marked for deletion",
 		kept[0].TopicPartition, len(kept)-1))
 	keeps := map[cluster.TopicPartition]bool{}
 	for _, k := range kept {
@@ -488,27 +472,13 @@ func dropStops(req *kmsg.StopReplicaRequest, drop func(topic string, partition i
 	}
 }
 
-// refusedControl logs a control request that the store contradicts.
-func (h *Handlers) refusedControl(r *wire.Request, reason string) {
-	suppressed, write := h.controlLog.Allow(r.Conn.Client(), time.Now())
+// LogRefusal logs a control request that the store contradicts.
+func (s *Check) LogRefusal(r *wire.Request, reason string) {
+	suppressed, write := s.lines.Allow(r.Conn.Client(), time.Now())
 	if !write {
 		return
 	}
 	args := []any{"api", wire.APIName(r.Key), "remote", r.Conn.RemoteAddr().String(), "principal", r.Conn.Principal(),
 		"listener", r.Conn.Listener(), "client", r.ClientID, "reason", reason}
-	h.d.Log.Warn("refused a request in the controller's name that contradicts the coordination store", append(args, suppressed...)...)
-}
-
-// refusedControlRequest returns an answer with one code for the whole request.
-func refusedControlRequest(req kmsg.Request, code cluster.ErrorCode) kmsg.Response {
-	resp := req.ResponseKind()
-	switch resp := resp.(type) {
-	case *kmsg.LeaderAndISRResponse:
-		resp.ErrorCode = int16(code)
-	case *kmsg.StopReplicaResponse:
-		resp.ErrorCode = int16(code)
-	case *kmsg.UpdateMetadataResponse:
-		resp.ErrorCode = int16(code)
-	}
-	return resp
+	s.Log.Warn("refused a request in the controller's name that contradicts the coordination store", append(args, suppressed...)...)
 }

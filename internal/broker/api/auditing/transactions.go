@@ -1,4 +1,4 @@
-package api
+package auditing
 
 import (
 	"fmt"
@@ -11,40 +11,40 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// isFromTool reports whether the client identifies itself as one of klamm's tools.
-func isFromTool(r *wire.Request) bool {
+// IsFromTool reports whether the client identifies itself as one of klamm's tools.
+func IsFromTool(r *wire.Request) bool {
 	software, version := r.Conn.ClientSoftware()
 	return software == klammapi.Software && version == klammapi.ToolVersion
 }
 
-// producerFenced reports that one of klamm's tools aborts a transaction by taking over its id. It ignores producers,
+// ProducerFenced reports that one of klamm's tools aborts a transaction by taking over its id. It ignores producers,
 // which send the same request at each start.
-func producerFenced(_ *Handlers, r *wire.Request) func(wire.Response) []changeItem {
+func ProducerFenced(_ *Broker, r *wire.Request) func(wire.Response) []Item {
 	id := r.Msg.(*kmsg.InitProducerIDRequest).TransactionalID
-	if id == nil || !isFromTool(r) {
+	if id == nil || !IsFromTool(r) {
 		return nil
 	}
 	what := "abort transaction " + loglevel.Clip(*id, shownValueMax)
-	return func(answer wire.Response) []changeItem {
+	return func(answer wire.Response) []Item {
 		code := answer.(*kmsg.InitProducerIDResponse).ErrorCode
 		if cluster.ErrorCode(code) == cluster.ConcurrentTransactions { // the abort has begun
 			code = 0
 		}
-		return []changeItem{{what: what, code: code}}
+		return []Item{{What: what, Code: code}}
 	}
 }
 
-// transactionsEnded reports the markers of clients, and not the frequent ones of coordinators. Beside Kafka's
+// TransactionsEnded reports the markers of clients, and not the frequent ones of coordinators. Beside Kafka's
 // brokers, a client with the rights of a broker is only recognized if it is one of klamm's tools.
-func transactionsEnded(h *Handlers, r *wire.Request) func(wire.Response) []changeItem {
-	if !isFromTool(r) && h.isFromCoordinator(r) {
+func TransactionsEnded(b *Broker, r *wire.Request) func(wire.Response) []Item {
+	if !IsFromTool(r) && b.IsFromCoordinator(r) {
 		return nil
 	}
 	commits := map[int64]bool{}
 	for _, m := range r.Msg.(*kmsg.WriteTxnMarkersRequest).Markers {
 		commits[m.ProducerID] = commits[m.ProducerID] || m.Committed
 	}
-	return func(answer wire.Response) (out []changeItem) {
+	return func(answer wire.Response) (out []Item) {
 		for _, m := range answer.(*kmsg.WriteTxnMarkersResponse).Markers {
 			verb := "abort"
 			if commits[m.ProducerID] {
