@@ -354,9 +354,13 @@ func TestANewProducerMustBeAdmitted(t *testing.T) {
 		asked := 0
 		b.Append(AppendRequest{Acks: 1, Partitions: []AppendPartition{of(1, 5), of(1, 6), of(2, 0), of(1, 7)},
 			AdmitProducer: func(*AppendPartition) bool { asked++; return asked == 1 },
-		}, func([]AppendResult) { t.Error("the request was answered") })
+		}, func(results []AppendResult) {
+			if results[2].Err != cluster.PolicyViolation || results[3].Err != cluster.None {
+				t.Errorf("the new producer gets %v, and the known one %v", results[2].Err, results[3].Err)
+			}
+		})
 		log, _, _ := b.LeaderLog(tpT)
-		if _, known := log.Producer(2); known || asked != 2 || log.LogEndOffset() != 2 {
+		if _, known := log.Producer(2); known || asked != 2 || log.LogEndOffset() != 3 {
 			t.Errorf("asked %d times, the log ends at %d, it has the refused producer: %t", asked, log.LogEndOffset(), known)
 		}
 	})
