@@ -51,11 +51,14 @@ func kafkaTools(ctx context.Context, env cli.Env) (rows []cli.Command) {
 	return rows
 }
 
-// resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --list" is Kafka's
-// tool. "klamm topics list" and "klamm topics" are klamm's command.
+// resolvePlural decides whether a plural noun means klamm's command or Kafka's tool. "klamm topics --describe" is
+// Kafka's tool. "klamm topics list" and "klamm topics" are klamm's command.
 func resolvePlural(args []string) []string {
 	if len(args) < 2 || args[0] != "topics" && args[0] != "transactions" {
 		return args
+	}
+	if slices.Equal(args, []string{"topics", "--list"}) { // Kafka's tool would demand an address, and this knows contexts
+		return []string{"topic", "list", "-o", "name"}
 	}
 	own := []string{"-b", "--brokers", "-c", "--context", "-o", "--output", "--watch"}
 	if option, _, _ := strings.Cut(args[1], "="); strings.HasPrefix(option, "-") && !slices.Contains(own, option) {

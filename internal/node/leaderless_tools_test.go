@@ -66,7 +66,7 @@ func TestKafkasToolsReportAPartitionWithoutALeader(t *testing.T) {
 	c := startLeaderless(t)
 	c.toolPrints(t, "get-offsets --topic t", "", "t:0:1\nSkip getting offsets for topic-partition t-1")
 	c.toolPrints(t, "transactions find-hanging --topic t", "", "Failed to describe the producers")
-	c.toolPrints(t, "log-dirs --describe --broker-list 1,2", "", "do not answer: 2")
+	c.toolPrints(t, "log-dirs --describe --broker-list 1,2", "", "do not exist from --broker-list: 2.")
 	c.toolPrints(t, "reassign-partitions --generate --topics-to-move-json-file FILE --broker-list 1,2", `{"topics":[{"topic":"t"}]}`, `"partition":1,"replicas":[1]`)
 	c.toolPrints(t, "delete-records --offset-json-file FILE", `{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":1,"offset":1}]}`,
 		"t-0\tlow_watermark: 1\npartition: t-1\terror")

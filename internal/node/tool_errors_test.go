@@ -34,6 +34,6 @@ func TestToolsNameABrokerThatIsMissing(t *testing.T) {
 	r.toolPrints(t, "configs --describe --broker 7", "", "Broker 7 is not running")
 	r.toolPrints(t, "configs --alter --add-config log.retention.ms=1 --broker 7", "", "Broker 7 is not running")
 	down := &running{addr: "127.0.0.1:1"}
-	down.toolPrints(t, "consumer-groups --list", "", "Cannot reach a broker (dial tcp 127.0.0.1:1")
-	down.toolPrints(t, "reassign-partitions --list", "", "Cannot reach a broker (dial tcp 127.0.0.1:1")
+	down.toolPrints(t, "consumer-groups --list --command-config FILE", "default.api.timeout.ms=300", "Cannot reach a broker (dial tcp 127.0.0.1:1")
+	down.toolPrints(t, "reassign-partitions --list --command-config FILE", "default.api.timeout.ms=300", "Cannot reach a broker (dial tcp 127.0.0.1:1")
 }

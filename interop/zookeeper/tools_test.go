@@ -3,12 +3,9 @@
 package zookeeper
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,46 +17,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	core "klamm/internal/protocol/cluster"
+	"klamm/interop/jvm"
 )
 
 // toolbox is a JVM that runs Kafka's tools.
 type toolbox struct {
 	c      *cluster
-	asks   *json.Encoder
-	says   *bufio.Reader
+	java   *jvm.Tools
 	output strings.Builder
 }
 
 func (c *cluster) toolbox() *toolbox {
 	c.Helper()
-	c.write("silent.properties", "log4j.rootLogger=OFF\n")
-	cmd := exec.Command("java", java(c.T, kafka, "-Xmx400M", "-Dlog4j.configuration=file:"+filepath.Join(c.dir, "silent.properties"),
-		filepath.Join("testdata", "Tools.java"))...)
-	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		c.Fatal(err)
-	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		c.Fatal(err)
-	}
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		c.Fatal(err)
-	}
-	c.Cleanup(func() { _ = stdin.Close(); _ = cmd.Wait() })
-	return &toolbox{c: c, asks: json.NewEncoder(stdin), says: bufio.NewReader(stdout)}
-}
-
-// tools has the classes by the names of their scripts.
-var tools = map[string]string{
-	"kafka-topics": "org.apache.kafka.tools.TopicCommand", "kafka-configs": "kafka.admin.ConfigCommand", "kafka-acls": "kafka.admin.AclCommand",
-	"kafka-reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "kafka-leader-election": "org.apache.kafka.tools.LeaderElectionCommand",
-	"kafka-consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", "kafka-log-dirs": "org.apache.kafka.tools.LogDirsCommand",
-	"kafka-delete-records": "org.apache.kafka.tools.DeleteRecordsCommand", "kafka-get-offsets": "org.apache.kafka.tools.GetOffsetShell",
-	"kafka-broker-api-versions": "kafka.admin.BrokerApiVersionsCommand", "kafka-dump-log": "kafka.tools.DumpLogSegments",
-	"kafka-console-producer": "kafka.tools.ConsoleProducer", "kafka-console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
-	"kafka-cluster": "org.apache.kafka.tools.ClusterTool", "kafka-features": "org.apache.kafka.tools.FeatureCommand",
+	return &toolbox{c: c, java: jvm.StartTools(c.T, jvm.Jars(c.T, string(kafka)))}
 }
 
 // do runs a command line that must succeed. It must have the address of the broker.
@@ -74,21 +44,8 @@ func (b *toolbox) do(line string) {
 // call runs a tool.
 func (b *toolbox) call(name string, args []string, stdin string) (exit int, out string) {
 	b.c.Helper()
-	if err := b.asks.Encode(map[string]any{"class": tools[name], "args": args, "stdin": stdin}); err != nil {
-		b.c.Fatal(err)
-	}
-	answer, err := b.says.ReadBytes('\n')
-	if err != nil {
-		b.c.Fatalf("%s %v: the tools ended: %v", name, args, err)
-	}
-	var said struct {
-		Exit int
-		Out  string
-	}
-	if err := json.Unmarshal(answer, &said); err != nil {
-		b.c.Fatalf("%s %v: %v in %s", name, args, err, answer)
-	}
-	return said.Exit, said.Out
+	r := b.java.Run(b.c.T, jvm.ToolClasses[name], args, stdin)
+	return r.Exit, r.Out
 }
 
 // run runs a command line, whose words are separated by blanks, and adds its result to the output.

@@ -13,7 +13,7 @@ import (
 	"klamm/internal/security/acl"
 )
 
-var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access rules", check: checkAclOptions, run: runAcls, options: []option{
+var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access rules", check: checkAclOptions, report: reportAclsError, run: runAcls, options: []option{
 	{name: "add", help: "Add rules."}, {name: "allow-host", many: true, arg: "host", help: "Host from which the principals of --allow-principal are allowed."},
 	{name: "allow-principal", many: true, arg: "type:name", help: "Principal to allow."}, bootstrapOption, {name: "cluster", help: "Rules on the cluster."}, configOption,
 	{name: "consumer", help: "With --add or --remove: the rules that a consumer needs."},
@@ -24,6 +24,8 @@ var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access ru
 	{name: "producer", help: "With --add or --remove: the rules that a producer needs."}, {name: "remove", help: "Remove rules."},
 	{name: "resource-pattern-type", arg: "type", help: "literal, prefixed; for --list and --remove also any and match."},
 	{name: "topic", many: true, arg: "topic", help: "Rules on a topic."}, {name: "transactional-id", many: true, arg: "id", help: "Rules on a transactional id."}, {name: "user-principal", many: true, arg: "type:name", help: "Rules on a user."},
+	{name: "authorizer", arg: "class", instead: useBroker}, {name: "authorizer-properties", arg: "name=value", instead: useBroker},
+	{name: "zk-tls-config-file", arg: "file", instead: useBroker},
 }}
 
 // aclResource is a resource pattern, or a filter for some.
@@ -50,6 +52,8 @@ func (r aclRule) String() string {
 
 func checkAclOptions(a *arguments) error {
 	err := cmp.Or(
+		a.exactlyOne("Command must include exactly one action: --list, --add, --remove. ", "list", "add", "remove"),
+		a.excludes("list", "producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"),
 		a.needs("principal", "list"),
 		a.needs("idempotent", "producer"),
 		a.excludes("producer", "operation", "deny-principal", "deny-host"),
@@ -63,26 +67,26 @@ func checkAclOptions(a *arguments) error {
 	return a.excludes("consumer", "cluster", "transactional-id")
 }
 
+func reportAclsError(c *call, err error) {
+	c.printf("Error while executing ACL command: %s\n", errorText(err))
+}
+
 func runAcls(c *call) error {
-	action, err := c.exactlyOne("Command must include exactly one action: --list, --add, --remove. ", "list", "add", "remove")
-	if err != nil {
-		return err
-	}
 	resources, err := c.aclResources()
 	if err != nil {
 		return err
 	}
-	if action == "list" {
+	if c.has("list") {
 		return listAcls(c, resources)
 	}
 	if len(resources) == 0 {
-		return usage("You must specify at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>")
+		return usage("You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>")
 	}
 	rules, err := c.aclRules(resources)
 	if err != nil {
 		return err
 	}
-	if action == "add" {
+	if c.has("add") {
 		return addAcls(c, resources, rules)
 	}
 	return removeAcls(c, resources, rules)
@@ -103,17 +107,23 @@ func (c *call) aclResources() ([]aclResource, error) {
 	}{{"topic", kmsg.ACLResourceTypeTopic}, {"group", kmsg.ACLResourceTypeGroup}, {"transactional-id", kmsg.ACLResourceTypeTransactionalId},
 		{"delegation-token", kmsg.ACLResourceTypeDelegationToken}, {"user-principal", kmsg.ACLResourceTypeUser}} {
 		for _, name := range c.all(r.option) {
-			out = append(out, aclResource{r.kind, strings.TrimSpace(name), pattern})
+			if r.kind != kmsg.ACLResourceTypeTransactionalId { // the only name that Kafka's tool does not trim
+				name = strings.TrimSpace(name)
+			}
+			out = append(out, aclResource{r.kind, name, pattern})
 		}
 	}
-	if c.has("cluster") || c.has("idempotent") {
+	if c.has("cluster") && pattern != kmsg.ACLResourcePatternTypeLiteral {
+		c.errorf("Warning: --cluster is ignored, because it needs --resource-pattern-type literal.\n") // Kafka's tool is silent
+	}
+	if c.has("cluster") && pattern == kmsg.ACLResourcePatternTypeLiteral || c.has("idempotent") {
 		out = append(out, aclResource{kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral})
 	}
 	if c.has("producer") || c.has("consumer") {
 		// Without rules for a resource, --remove would remove all that it has.
 		out = slices.DeleteFunc(out, func(r aclResource) bool { return len(c.roleOperations(r.kind)) == 0 })
 	}
-	return out, nil
+	return distinct(out), nil
 }
 
 // aclRules returns the rules that the options describe for each resource. Without principals there are none: --remove
@@ -133,17 +143,19 @@ func (c *call) aclRules(resources []aclResource) (map[aclResource][]aclRule, err
 			if len(hosts) == 0 {
 				hosts = []string{"*"}
 			}
-			for _, principal := range c.all(side.name + "-principal") {
-				if !strings.Contains(principal, ":") {
-					return nil, fmt.Errorf("%s-principal: expected a string in format principalType:principalName but got %s", side.name, principal)
-				}
+			who, err := principals(c.all(side.name + "-principal"))
+			if err != nil {
+				return nil, err
+			}
+			for _, principal := range who {
 				for _, op := range ops {
 					for _, host := range hosts {
-						out[r] = append(out[r], aclRule{strings.TrimSpace(principal), strings.TrimSpace(host), op, side.permission})
+						out[r] = append(out[r], aclRule{principalText(principal), strings.TrimSpace(host), op, side.permission})
 					}
 				}
 			}
 		}
+		out[r] = distinct(out[r])
 	}
 	return out, nil
 }
@@ -159,7 +171,7 @@ func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 	}
 	var ops []kmsg.ACLOperation
 	for _, text := range c.all("operation") {
-		op, err := kmsg.ParseACLOperation(text)
+		op, err := kmsg.ParseACLOperation(strings.TrimSpace(text))
 		if err != nil || op == kmsg.ACLOperationAny {
 			return nil, usage("Cannot parse argument '%s' of option operation", text)
 		}
@@ -206,12 +218,16 @@ func (c *call) roleOperations(kind kmsg.ACLResourceType) (ops []kmsg.ACLOperatio
 	return slices.Compact(ops)
 }
 
-func (c *call) printAcls(title string, r aclResource, rules []aclRule) {
+func ruleLines(rules []aclRule) string {
 	lines := make([]string, len(rules))
 	for i, rule := range rules {
 		lines[i] = "\t" + rule.String()
 	}
-	c.printf("%s `%s`: \n %s \n\n", title, r, strings.Join(lines, "\n"))
+	return strings.Join(lines, "\n")
+}
+
+func (c *call) printAcls(title string, r aclResource, rules []aclRule) {
+	c.printf("%s `%s`: \n %s \n\n", title, r, ruleLines(rules))
 }
 
 func addAcls(c *call, resources []aclResource, rules map[aclResource][]aclRule) error {
@@ -237,7 +253,7 @@ func addAcls(c *call, resources []aclResource, rules map[aclResource][]aclRule) 
 	}
 	for _, r := range resp.Results {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return says("Error while executing ACL command: %s", exception(err, deref(r.ErrorMessage)))
+			return &refusal{exception(err, deref(r.ErrorMessage))}
 		}
 	}
 	return nil
@@ -249,14 +265,14 @@ func removeAcls(c *call, resources []aclResource, rules map[aclResource][]aclRul
 		if !c.has("force") {
 			question := fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", r)
 			if len(rules[r]) > 0 {
-				lines := make([]string, len(rules[r]))
-				for i, x := range rules[r] {
-					lines[i] = "\t" + x.String()
-				}
-				question = fmt.Sprintf("Are you sure you want to remove ACLs: \n %s \n from resource filter `%s`? (y/n)", strings.Join(lines, "\n "), r)
+				question = fmt.Sprintf("Are you sure you want to remove ACLs: \n %s \n from resource filter `%s`? (y/n)", ruleLines(rules[r]), r)
 			}
 			c.printf("%s\n", question)
-			if answer, _ := c.stdin.ReadString('\n'); !strings.EqualFold(strings.TrimSpace(answer), "y") {
+			answer, _ := c.stdin.ReadString('\n')
+			if answer == "" {
+				return says("Nothing was removed, because the input has no answer. In a script, add --force.")
+			}
+			if !strings.EqualFold(strings.TrimSpace(answer), "y") {
 				continue
 			}
 		}
@@ -281,13 +297,22 @@ func removeAcls(c *call, resources []aclResource, rules map[aclResource][]aclRul
 	}
 	for _, r := range resp.Results {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return says("Error while executing ACL command: %s", exception(err, deref(r.ErrorMessage)))
+			return &refusal{exception(err, deref(r.ErrorMessage))}
+		}
+		for _, rule := range r.MatchingACLs {
+			if err := kerr.ErrorForCode(rule.ErrorCode); err != nil {
+				return &refusal{exception(err, deref(rule.ErrorMessage))}
+			}
 		}
 	}
 	return nil
 }
 
 func listAcls(c *call, filters []aclResource) error {
+	who, err := principals(c.all("principal"))
+	if err != nil {
+		return err
+	}
 	if len(filters) == 0 {
 		filters = []aclResource{{kind: kmsg.ACLResourceTypeAny, pattern: kmsg.ACLResourcePatternTypeAny}}
 	}
@@ -299,11 +324,11 @@ func listAcls(c *call, filters []aclResource) error {
 			req.ResourceName = &f.name
 		}
 		resp, err := req.RequestWith(c, c.client())
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
 		if err != nil {
-			return says("Error while executing ACL command: %s", exception(err, ""))
+			return err
+		}
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return &refusal{exception(err, deref(resp.ErrorMessage))}
 		}
 		for _, r := range resp.Resources {
 			at := aclResource{r.ResourceType, r.ResourceName, r.ResourcePatternType}
@@ -312,12 +337,12 @@ func listAcls(c *call, filters []aclResource) error {
 			}
 		}
 	}
-	principals := c.all("principal")
-	if len(principals) == 0 {
+	if len(who) == 0 {
 		c.printRules(found, func(aclRule) bool { return true })
 		return nil
 	}
-	for _, p := range principals {
+	for _, principal := range distinct(who) {
+		p := principalText(principal)
 		c.printf("ACLs for principal `%s`\n", p)
 		c.printRules(found, func(r aclRule) bool { return r.principal == p })
 	}
@@ -329,7 +354,7 @@ func (c *call) printRules(found map[aclResource][]aclRule, keep func(aclRule) bo
 		return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.name, b.name), cmp.Compare(a.pattern, b.pattern))
 	})
 	for _, r := range resources {
-		rules := slices.DeleteFunc(slices.Clone(found[r]), func(x aclRule) bool { return !keep(x) })
+		rules := slices.DeleteFunc(distinct(found[r]), func(x aclRule) bool { return !keep(x) })
 		if len(rules) > 0 {
 			c.printAcls("Current ACLs for resource", r, rules)
 		}

@@ -1,19 +1,32 @@
 package kafkatool
 
-import "slices"
+import (
+	"slices"
+	"strings"
 
-// Tools that change a cluster refuse contradicting options. If they ignored one of them, they could change more than
-// the person has asked for.
+	"klamm/internal/base/textfile"
+)
 
-// checkOptions returns the first mistake in the options of a tool that changes a cluster.
+// The tools refuse contradicting options. If they ignored one of them, they could change or print more than the person
+// has asked for.
+
+// checkOptions returns the first mistake in the options of a tool.
 func (t *tool) checkOptions(a *arguments) error {
-	if t.check == nil {
-		return nil
+	if t.commands != nil && (len(a.words) != 1 || !slices.Contains(t.commands, a.words[0])) {
+		return usage("Name exactly one of these commands: %s", strings.Join(t.commands, ", "))
 	}
 	for _, o := range t.options {
-		if err := a.once(o.name); err != nil && !o.many {
+		if err := a.once(o.name); err != nil && !o.many && t.commands == nil && !t.lastCounts {
 			return err
 		}
+		for _, text := range a.all(o.name) {
+			if _, err := textfile.Int(text, o.bits); err != nil && o.bits != 0 {
+				return usage("Cannot parse argument '%s' of option %s", text, o.name)
+			}
+		}
+	}
+	if t.check == nil {
+		return nil
 	}
 	return t.check(a)
 }
@@ -39,6 +52,16 @@ func (a *arguments) needs(name string, others ...string) error {
 	for _, other := range others {
 		if a.has(name) && !a.has(other) {
 			return usage("The --%s option is only available if --%s is set", name, other)
+		}
+	}
+	return nil
+}
+
+// only returns an error if an option is given that is not among the names. what names the action.
+func (a *arguments) only(what string, names ...string) error {
+	for _, o := range a.order {
+		if !slices.Contains(names, o.name) {
+			return usage(`Option "[%s]" can't be used with %s`, o.name, what)
 		}
 	}
 	return nil

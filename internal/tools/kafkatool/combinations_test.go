@@ -35,7 +35,7 @@ func TestContradictingOptionsAreRefusedBeforeAnyRequest(t *testing.T) {
 	for command, want := range map[string]string{
 		alter + "--entity-type brokers":                "an entity-name or default entity must be specified",
 		alter + "--user a --entity-type clients":       "an entity-name or default entity must be specified",
-		alter + "--broker-defaults --broker 1":         "may be specified together",
+		alter + "--broker-defaults --broker 1":         "Duplicate entity type(s) specified: brokers",
 		alter + "--topic t --topic u":                  "multiple arguments for option topic",
 		remove + "--principal User:a":                  "only available if --list",
 		remove + "--idempotent":                        "only available if --producer",
@@ -47,7 +47,7 @@ func TestContradictingOptionsAreRefusedBeforeAnyRequest(t *testing.T) {
 		reset + "--to-latest --dry-run":                `with option "[execute]"`,
 		reset + "--to-offset 1 --to-offset 2":          "multiple arguments for option to-offset",
 		elect + "--all-topic-partitions --partition 0": "only available if --topic",
-		elect + "--topic t --partition 4294967296":     "option(s): partition",
+		elect + "--topic t --partition 4294967296":     "Cannot parse argument",
 
 		"consumer-groups --delete --group g --topic t":                   `with option "[topic]"`,
 		"consumer-groups --delete --group g --dry-run":                   `with option "[delete]"`,
@@ -75,6 +75,9 @@ func TestFaultyFilesAreRefusedBeforeAnyRequest(t *testing.T) {
 		{electFromFile, `{"topic":"t"}`, "`partition`"},
 		{move, `{"topic":"t","partition":0}`, "`replicas`"},
 		{move, `{"topic":"t","partition":0,"replicas":[1],"log_dirs":["/a","/b"]}`, "size of log dirs"},
+		{move, `{"topic":"t","partition":0,"replicas":[1,1]},{"topic":"t","partition":1,"replicas":[2,3]}`, "t-0 contains multiple entries for 1"},
+		{move, `{"topic":"t","partition":0,"replicas":[1,null]}`, "null where the id of a broker belongs"},
+		{move, `{"topic":"t","partition":"0","replicas":[1]}`, `line 1: "partition" has text in quotes`},
 	} {
 		if code, out := runOffline(t, tt.command, tt.partitions); code != 1 || !strings.Contains(out, tt.want) {
 			t.Errorf("%s with %s: exit code %d, want 1 and %q in:\n%s", tt.command, tt.partitions, code, tt.want, out)

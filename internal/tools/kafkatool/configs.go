@@ -4,24 +4,25 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/lazy"
-	"klamm/internal/protocol/config"
+	"klamm/internal/base/textfile"
+	"klamm/internal/tools/clientprops"
 )
 
-var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, brokers, users, clients and addresses", check: checkConfigOptions, run: runConfigs, options: []option{
+var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, brokers, users, clients and addresses", check: checkConfigOptions, report: reportConfigsError, run: runConfigs, options: []option{
 	{name: "add-config", many: true, arg: "k1=v1,k2=[v1,v2]", help: "Settings to add or change. Square brackets hold values with commas."},
 	{name: "add-config-file", arg: "file", help: "The same from a file of properties."},
 	{name: "all", help: "With --describe: all settings, also defaults."},
 	{name: "alter", help: "Change settings."},
-	bootstrapOption,
+	bootstrapOption, controllerOption,
 	{name: "broker", arg: "id", help: "The broker's id."},
 	{name: "broker-defaults", help: "The defaults of all brokers."},
 	{name: "broker-logger", arg: "id", help: "The broker whose log levels are meant."},
@@ -30,8 +31,8 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	configOption,
 	{name: "delete-config", many: true, arg: "k1,k2", help: "Settings to remove."},
 	{name: "describe", help: "List settings."},
-	{name: "entity-default", help: "The defaults of the entity type before it."},
-	{name: "entity-name", many: true, arg: "name", help: "Name of the entity type before it."},
+	{name: "entity-default", help: "Stands in place of an --entity-name, for the defaults."},
+	{name: "entity-name", many: true, arg: "name", help: "The name. The first belongs to the first --entity-type, and the second to the second."},
 	{name: "entity-type", many: true, arg: "type", help: "topics, clients, users, brokers, broker-loggers or ips."},
 	{name: "force", help: "Ask nothing."},
 	{name: "ip", arg: "address", help: "The address."},
@@ -39,7 +40,12 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "topic", arg: "name", help: "The topic."},
 	{name: "user", arg: "name", help: "The user's principal name."},
 	{name: "user-defaults", help: "The defaults of all users."},
+	{name: "zookeeper", arg: "host:port", instead: withoutZooKeeper},
+	{name: "zk-tls-config-file", arg: "file", instead: withoutZooKeeper},
 }}
+
+const withoutZooKeeper = useBroker + " For the first SCRAM user, log in with the name and password that the brokers use among " +
+	"themselves: their JAAS entry is valid until that user is stored."
 
 // entity is the owner of settings. A nil name stands for the default, or with describe for all.
 type entity struct {
@@ -48,56 +54,54 @@ type entity struct {
 	isDefault bool
 }
 
-var entityKinds = []string{"topics", "clients", "users", "brokers", "broker-loggers", "ips"}
+var entityKinds = []string{"topics", "clients", "users", "brokers", "ips", "broker-loggers", "client-metrics"}
 
-// entities reads --entity-type with its --entity-name or --entity-default, and the short forms.
-func (a *arguments) entities() ([]entity, error) {
-	var out []entity
-	for _, o := range a.order {
-		switch name := o.name; name {
-		case "entity-type":
-			kind := o.value
-			if !slices.Contains(entityKinds, kind) {
-				return nil, says("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
-					kind, strings.Join([]string{"topics", "clients", "users", "brokers", "ips", "client-metrics", "broker-loggers"}, ", "))
-			}
-			out = append(out, entity{kind: kind})
-		case "entity-name", "entity-default":
-			at := slices.IndexFunc(out, func(e entity) bool { return e.name == nil && !e.isDefault })
-			if at < 0 {
-				return nil, errors.New("--entity-name or --entity-default stands without its --entity-type")
-			}
-			if name == "entity-default" {
-				out[at].isDefault = true
-			} else {
-				out[at].name = kmsg.StringPtr(o.value)
-			}
-		case "topic", "client", "user", "broker", "broker-logger", "ip":
-			out = append(out, entity{kind: name + "s", name: kmsg.StringPtr(o.value)})
-		case "client-defaults", "user-defaults", "broker-defaults", "ip-defaults":
-			out = append(out, entity{kind: strings.TrimSuffix(name, "-defaults") + "s", isDefault: true})
+// entities pairs --entity-type with --entity-name or --entity-default by their positions, and reads the short forms.
+// An empty name stands for the default.
+func (a *arguments) entities() (out []entity, _ error) {
+	named := func(kind, name string) entity {
+		if name == "" {
+			return entity{kind: kind, isDefault: true}
+		}
+		return entity{kind: kind, name: &name}
+	}
+	for _, kind := range a.all("entity-type") {
+		out = append(out, entity{kind: kind})
+	}
+	names := slices.DeleteFunc(slices.Clone(a.order), func(o givenOption) bool { return o.name != "entity-name" && o.name != "entity-default" })
+	for i, o := range names[:min(len(names), len(out))] {
+		out[i] = named(out[i].kind, o.value)
+	}
+	for _, option := range []string{"topic", "client", "user", "broker", "broker-logger", "ip", "client-defaults", "user-defaults", "broker-defaults", "ip-defaults"} {
+		if a.has(option) {
+			out = append(out, named(strings.TrimSuffix(option, "-defaults")+"s", a.value(option)))
 		}
 	}
-	if len(out) == 0 {
+	switch {
+	case len(out) == 0:
 		return nil, says("At least one entity type must be specified")
+	case len(names) > len(a.all("entity-type")):
+		return nil, says("More entity names specified than entity types")
 	}
 	return out, nil
 }
 
 func checkConfigOptions(a *arguments) error {
-	if !a.has("alter") {
-		return nil
-	}
-	entities, err := a.entities()
+	entities, errEntities := a.entities()
+	err := cmp.Or(a.exactlyOne("Command must include exactly one action: --describe, --alter", "describe", "alter"),
+		a.excludes("describe", "add-config", "add-config-file", "delete-config"), errEntities)
 	if err != nil {
 		return err
 	}
 	var kinds []string
 	for _, e := range entities {
-		if e.name == nil && !e.isDefault { // the request would change the defaults
-			return says("an entity-name or default entity must be specified with --alter of %s", e.kind)
+		if err := e.check(a.has("alter")); err != nil {
+			return err
 		}
 		kinds = append(kinds, e.kind)
+	}
+	if twice := duplicates(kinds); len(twice) > 0 {
+		return says("Duplicate entity type(s) specified: %s", strings.Join(twice, ","))
 	}
 	if slices.Sort(kinds); len(kinds) > 1 && !slices.Equal(kinds, []string{"clients", "users"}) {
 		return says("Only 'users' and 'clients' entity types may be specified together")
@@ -105,16 +109,34 @@ func checkConfigOptions(a *arguments) error {
 	return nil
 }
 
-func runConfigs(c *call) error {
-	action, err := c.exactlyOne("Command must include exactly one action: --describe, --alter", "describe", "alter")
-	if err != nil {
-		return err
+func (e entity) check(alters bool) error {
+	_, errID := strconv.ParseInt(deref(e.name), 10, 32)
+	hasDefault := e.kind != "topics" && e.kind != "broker-loggers"
+	switch {
+	case !slices.Contains(entityKinds, e.kind):
+		return says("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
+			e.kind, strings.Join(entityKinds, ", "))
+	case e.kind == "client-metrics":
+		return says("klamm does not support the entity type client-metrics. %s", onlyKRaft)
+	case e.name != nil && strings.HasPrefix(e.kind, "broker") && errID != nil:
+		return says("The entity name for %s must be a valid integer broker id, but it is: %s", e.kind, *e.name)
+	case e.name != nil:
+	case alters && !hasDefault:
+		return says("an entity name must be specified with --alter of %s", e.kind)
+	case alters && !e.isDefault: // the request would change the defaults
+		return says("an entity-name or default entity must be specified with --alter of users, clients, brokers or ips")
+	case e.kind == "broker-loggers":
+		return says("an entity name must be specified with --describe of %s", e.kind)
 	}
+	return nil
+}
+
+func runConfigs(c *call) error {
 	entities, err := c.entities()
 	if err != nil {
 		return err
 	}
-	if action == "alter" {
+	if c.has("alter") {
 		err = alterConfigs(c, entities)
 	} else {
 		err = describeConfigs(c, entities)
@@ -122,13 +144,20 @@ func runConfigs(c *call) error {
 	if id := deref(entities[0].name); id != "" && strings.HasPrefix(entities[0].kind, "broker") && unknownBroker(err) {
 		return says("Broker %s is not running. kafka-broker-api-versions.sh lists the running brokers.", id)
 	}
-	var refusal *refusal
-	if errors.As(err, &refusal) {
-		c.errorf("Error while executing config command with args '%s'\njava.util.concurrent.ExecutionException: %s\n", strings.Join(c.raw, " "), refusal.text)
-		return exit(1)
-	}
 	return err
 }
+
+func reportConfigsError(c *call, err error) {
+	if _, ok := errors.AsType[*refusal](err); !ok {
+		c.errorf("%s\n", errorText(err))
+		return
+	}
+	// Kafka's tool repeats the passwords too, and CI systems keep this output.
+	args := secretValue().ReplaceAllString(strings.Join(c.raw, "\x00"), "${1}[hidden]")
+	c.errorf("Error while executing config command with args '%s'\njava.util.concurrent.ExecutionException: %s\n", strings.ReplaceAll(args, "\x00", " "), err)
+}
+
+var secretValue = lazy.Regexp(`((?:password|secret|jaas\.config|keystore\.key)\s*=)[^\x00]*`)
 
 // refusal is a broker's refusal in Java's words.
 type refusal struct{ text string }
@@ -144,21 +173,30 @@ func (c *call) changes() (add map[string]string, del []string, err error) {
 			if !ok {
 				return nil, nil, says("requirement failed: Invalid entity config: all configs to be added must be in the format \"key=val\".")
 			}
-			add[strings.TrimSpace(key)] = strings.Trim(strings.TrimSpace(value), "[]")
+			value = strings.TrimSpace(value)
+			if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+				value = strings.TrimSpace(value[1 : len(value)-1])
+			}
+			add[strings.TrimSpace(key)] = value
 		}
 	}
 	if file := c.value("add-config-file"); file != "" {
-		text, err := readFile(file)
+		props, err := clientprops.Read(file)
 		if err != nil {
 			return nil, nil, err
 		}
-		props, err := config.ParseProperties(string(text))
-		if err != nil {
-			return nil, nil, err
+		if len(props) == 0 && !c.has("delete-config") {
+			return nil, nil, textfile.Errorf(file, 0, "it has no settings; write one key=value on each line")
 		}
-		for k, v := range props {
-			add[k] = v
+		maps.Copy(add, props)
+	}
+	for key := range add {
+		if !configKey().MatchString(key) {
+			return nil, nil, says("Invalid character found for config key: %s", key)
 		}
+	}
+	if version, ok := add["message.format.version"]; ok && !likeKafka4() {
+		c.printf("WARNING: The configuration message.format.version=%s is specified. This configuration will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker or if the inter.broker.protocol.version is 3.0 or newer. This configuration is deprecated and it will be removed in Apache Kafka 4.0.\n", version)
 	}
 	for _, text := range c.all("delete-config") {
 		for _, key := range strings.Split(text, ",") {
@@ -170,27 +208,22 @@ func (c *call) changes() (add map[string]string, del []string, err error) {
 	if len(add)+len(del) == 0 {
 		return nil, nil, says("At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter")
 	}
-	return add, del, nil
+	return add, distinct(del), nil
 }
 
+var (
+	configKey = lazy.Regexp(`^[a-zA-Z0-9._-]*$`)
+	// The square brackets around a value end before a comma, so that a password or an address can have others.
+	firstConfig = lazy.Regexp(`(?s)^([^,=]*=\s*\[.*?\]\s*|[^,]*)(?:,|$)`)
+)
+
 // splitConfigs splits at commas outside of square brackets.
-func splitConfigs(text string) []string {
-	var parts []string
-	depth, begin := 0, 0
-	for i, r := range text {
-		switch r {
-		case '[':
-			depth++
-		case ']':
-			depth--
-		case ',':
-			if depth == 0 {
-				parts = append(parts, text[begin:i])
-				begin = i + 1
-			}
-		}
+func splitConfigs(text string) (parts []string) {
+	for strings.TrimRight(text, ", ") != "" || parts == nil {
+		m := firstConfig().FindStringSubmatch(text)
+		parts, text = append(parts, m[1]), text[len(m[0]):]
 	}
-	return append(parts, text[begin:])
+	return parts
 }
 
 func alterConfigs(c *call, entities []entity) error {
@@ -220,23 +253,20 @@ func alterConfigs(c *call, entities []entity) error {
 var resourceTypes = map[string]kmsg.ConfigResourceType{"topics": kmsg.ConfigResourceTypeTopic, "brokers": kmsg.ConfigResourceTypeBroker, "broker-loggers": kmsg.ConfigResourceTypeBrokerLogger}
 
 func alterResource(c *call, e entity, add map[string]string, del []string) error {
-	if e.name == nil && e.kind != "brokers" {
-		return fmt.Errorf("an entity name must be specified with --alter of %s", e.kind)
+	name, existing, text := deref(e.name), del, "Invalid config(s): %s"
+	if e.kind == "broker-loggers" {
+		existing, text = slices.Concat(del, slices.Sorted(maps.Keys(add))), "Invalid broker logger(s): %s"
 	}
-	name := ""
-	if e.name != nil {
-		name = *e.name
-	}
-	if len(del) > 0 {
-		present, err := describeResource(c, e.kind, name, false)
+	if len(existing) > 0 {
+		present, err := describeResource(c, e.kind, name, e.kind == "broker-loggers")
 		if err != nil {
 			return err
 		}
-		unknown := slices.DeleteFunc(slices.Clone(del), func(key string) bool {
+		unknown := slices.DeleteFunc(slices.Clone(existing), func(key string) bool {
 			return slices.ContainsFunc(present, func(x kmsg.DescribeConfigsResponseResourceConfig) bool { return x.Name == key })
 		})
 		if len(unknown) > 0 {
-			return says("Invalid config(s): %s", strings.Join(unknown, ","))
+			return says(text, strings.Join(unknown, ","))
 		}
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -271,114 +301,6 @@ func deref(s *string) string {
 		return ""
 	}
 	return *s
-}
-
-var quotaKeys = []string{"consumer_byte_rate", "producer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
-
-func isScram(key string) bool { return strings.HasPrefix(key, "SCRAM-SHA-") }
-
-// alterClients changes quotas and SCRAM credentials of users, clients and addresses.
-func alterClients(c *call, entities []entity, add map[string]string, del []string) error {
-	keys := slices.Clone(del)
-	for key := range add {
-		keys = append(keys, key)
-	}
-	scram := slices.ContainsFunc(keys, isScram)
-	if scram && slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(quotaKeys, key) }) {
-		return says("Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.")
-	}
-	if unknown := slices.DeleteFunc(keys, func(key string) bool {
-		return slices.Contains(quotaKeys, key) || isScram(key) && entities[0].kind == "users"
-	}); len(unknown) > 0 {
-		what := "quota"
-		if entities[0].kind == "users" && len(entities) == 1 {
-			what = "quota and SCRAM credential"
-		}
-		slices.Sort(unknown)
-		return says("Only %s configs can be added for '%s' using --bootstrap-server. Unexpected config names: Set(%s)", what, entities[0].kind, strings.Join(unknown, ", "))
-	}
-	if scram {
-		if len(entities) != 1 || entities[0].name == nil {
-			return says("SCRAM credentials belong to one user")
-		}
-		return alterScram(c, *entities[0].name, add, del)
-	}
-	entry := kadm.AlterClientQuotaEntry{Entity: quotaEntity(entities)}
-	for key, text := range add {
-		v, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return says("Cannot parse quota configuration value for %s: %s", key, text)
-		}
-		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Value: v})
-	}
-	for _, key := range del {
-		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
-	}
-	resp, err := c.adm.AlterClientQuotas(c, []kadm.AlterClientQuotaEntry{entry})
-	if err != nil {
-		return err
-	}
-	for _, r := range resp {
-		if r.Err != nil {
-			return &refusal{exception(r.Err, r.ErrMessage)}
-		}
-	}
-	return nil
-}
-
-var quotaTypes = map[string]string{"users": "user", "clients": "client-id", "ips": "ip"}
-
-func quotaEntity(entities []entity) kadm.ClientQuotaEntity {
-	var out kadm.ClientQuotaEntity
-	for _, e := range entities {
-		out = append(out, kadm.ClientQuotaEntityComponent{Type: quotaTypes[e.kind], Name: e.name})
-	}
-	return out
-}
-
-const (
-	defaultIterations = 4096
-	minIterations     = 4096
-)
-
-// scramCredential has the password at its end, because that may contain commas.
-var scramCredential = lazy.Regexp(`^\s*(?:iterations=(\d+),\s*)?password=(.*)$`)
-
-func alterScram(c *call, user string, add map[string]string, del []string) error {
-	mechanisms := map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
-	var deletes []kadm.DeleteSCRAM
-	for _, key := range del {
-		deletes = append(deletes, kadm.DeleteSCRAM{User: user, Mechanism: mechanisms[key]})
-	}
-	var upserts []kadm.UpsertSCRAM
-	for key, text := range add {
-		m := scramCredential().FindStringSubmatch(text)
-		if m == nil {
-			return says("Invalid credential property %s. Use [password=...] or [iterations=...,password=...]", key)
-		}
-		iterations, err := strconv.ParseInt(cmp.Or(m[1], strconv.Itoa(defaultIterations)), 10, 32)
-		if err != nil {
-			return err
-		}
-		u := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[key], Iterations: int32(iterations), Password: m[2]}
-		if u.Iterations < minIterations {
-			return says("Iterations %d is less than the minimum %d required for %s", u.Iterations, minIterations, key)
-		}
-		if u.Password == "" {
-			return fmt.Errorf("password must be specified for %s", key)
-		}
-		upserts = append(upserts, u)
-	}
-	resp, err := c.adm.AlterUserSCRAMs(c, deletes, upserts)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Sorted() {
-		if r.Err != nil {
-			return &refusal{exception(r.Err, r.ErrMessage)}
-		}
-	}
-	return nil
 }
 
 func describeConfigs(c *call, entities []entity) error {
@@ -435,7 +357,7 @@ func printResource(c *call, kind, name string) error {
 		}
 	}
 	what := "Dynamic"
-	if all {
+	if c.has("all") {
 		what = "All"
 	}
 	switch {
@@ -499,71 +421,4 @@ func describeResource(c *call, kind, name string, all bool) ([]kmsg.DescribeConf
 	}
 	slices.SortFunc(out, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
-}
-
-func describeQuotas(c *call, entities []entity) error {
-	var filter []kadm.DescribeClientQuotaComponent
-	for _, e := range entities {
-		f := kadm.DescribeClientQuotaComponent{Type: quotaTypes[e.kind], MatchName: e.name, MatchType: kmsg.QuotasMatchTypeExact}
-		switch {
-		case e.isDefault:
-			f.MatchType = kmsg.QuotasMatchTypeDefault
-		case e.name == nil:
-			f.MatchType = kmsg.QuotasMatchTypeAny
-		}
-		filter = append(filter, f)
-	}
-	quotas, err := c.adm.DescribeClientQuotas(c, true, filter)
-	if err != nil {
-		return err
-	}
-	for _, q := range quotas {
-		names := map[string]string{}
-		for _, e := range q.Entity {
-			kind := map[string]string{"user": "user-principal", "client-id": "client-id", "ip": "ip"}[e.Type]
-			if e.Name == nil {
-				names[e.Type] = "the default " + kind
-			} else {
-				names[e.Type] = fmt.Sprintf("%s '%s'", kind, *e.Name)
-			}
-		}
-		var who []string
-		for _, kind := range []string{"user", "client-id", "ip"} {
-			if names[kind] != "" {
-				who = append(who, names[kind])
-			}
-		}
-		values := slices.SortedFunc(slices.Values(q.Values), func(a, b kadm.ClientQuotaValue) int { return cmp.Compare(a.Key, b.Key) })
-		var limits []string
-		for _, v := range values {
-			limits = append(limits, v.Key+"="+config.RenderDouble(v.Value))
-		}
-		c.printf("Quota configs for %s are %s\n", strings.Join(who, ", "), strings.Join(limits, ", "))
-	}
-	return nil
-}
-
-func describeScram(c *call, user *string) error {
-	var names []string
-	if user != nil {
-		names = []string{*user}
-	}
-	users, err := c.adm.DescribeUserSCRAMs(c, names...)
-	if err != nil {
-		return err
-	}
-	for _, u := range users.Sorted() {
-		if errors.Is(u.Err, kerr.ResourceNotFound) {
-			continue
-		}
-		if u.Err != nil {
-			return &refusal{exception(u.Err, u.ErrMessage)}
-		}
-		var creds []string
-		for _, i := range u.CredInfos {
-			creds = append(creds, fmt.Sprintf("%s=iterations=%d", i.Mechanism, i.Iterations))
-		}
-		c.printf("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(creds, ", "))
-	}
-	return nil
 }

@@ -6,8 +6,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,12 +27,11 @@ func (c *call) connect(t *tool) error {
 	if err := c.readClientProperties(t.options); err != nil {
 		return err
 	}
-	seeds, err := c.seeds(t)
-	if err != nil {
-		return err
-	}
-	timeout, err := c.props.duration("default.api.timeout.ms", defaultTimeout)
-	if err != nil {
+	var errSeeds, errTimeout, errRequest error
+	c.seeds, errSeeds = c.bootstrapServers(t)
+	c.timeout, errTimeout = c.props.duration("default.api.timeout.ms", defaultTimeout)
+	c.requestTimeout, errRequest = c.props.duration("request.timeout.ms", defaultRequestTimeout)
+	if err := cmp.Or(errSeeds, errTimeout, errRequest); err != nil {
 		return err
 	}
 	login, dial, err := clientprops.Connection(c.props, func(addr string, err error) {
@@ -38,22 +40,30 @@ func (c *call) connect(t *tool) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", cmp.Or(c.clientFile(), "the client's properties"), err)
+		return fmt.Errorf("%s: %w", cmp.Or(c.clientFile, "the client's properties"), err)
 	}
 	if !t.waits && !t.probes {
-		dial = awaitingStart(dial, seeds, timeout, c.noteUnreachable)
+		dial = awaitingStart(dial, c.seeds, c.timeout, c.noteUnreachable)
 	}
 	c.clientOpts = append(login, kgo.ClientID(cmp.Or(c.props.trimmed("client.id", ""), t.clientID, "adminclient-1")),
-		kgo.SeedBrokers(seeds...), kgo.Dialer(dial), kgo.DisableClientMetrics(), kgo.RetryTimeout(timeout))
+		kgo.SeedBrokers(c.seeds...), kgo.Dialer(dial), kgo.DisableClientMetrics(), kgo.RetryTimeout(c.timeout), kgo.RetryBackoffFn(backoff),
+		kgo.RequestTimeoutOverhead(min(max(c.requestTimeout, time.Second), 15*time.Minute))) // the library has limits
+	if !t.probes {
+		c.clientOpts = append(c.clientOpts, kgo.RequestRetries(math.MaxInt32)) // only time limits Java's retries
+	}
 	if c.conn, err = c.newClient(); err != nil {
 		return err
 	}
 	c.adm = kadm.NewClient(c.conn)
+	c.adm.SetTimeoutMillis(c.requestTimeoutMs())
 	return nil
 }
 
-// seeds returns the addresses for the first connection. Only a tool without an option for them reads the property.
-func (c *call) seeds(t *tool) ([]string, error) {
+// requestTimeoutMs is the time that a broker may take for a request.
+func (c *call) requestTimeoutMs() int32 { return int32(c.requestTimeout.Milliseconds()) }
+
+// bootstrapServers returns the first addresses. Only a tool without an option for them reads the property.
+func (c *call) bootstrapServers(t *tool) ([]string, error) {
 	if _, err := lookup(t.options, bootstrapOption.name); err != nil {
 		return seedBrokers(c.props["bootstrap.servers"])
 	}
@@ -62,6 +72,34 @@ func (c *call) seeds(t *tool) ([]string, error) {
 		return nil, usage("Missing required argument \"[bootstrap-server]\"")
 	}
 	return seedBrokers(servers)
+}
+
+// backoff returns the pause after a failed attempt, like retry.backoff.ms and retry.backoff.max.ms.
+func backoff(attempt int) time.Duration {
+	return min(time.Duration(100<<min(attempt, 5))*time.Millisecond, time.Second)
+}
+
+// seedBrokers parses a list of host:port.
+func seedBrokers(text string) ([]string, error) {
+	var seeds []string
+	for _, part := range strings.Split(text, ",") {
+		part = strings.TrimSpace(part)
+		if part == "" {
+			continue
+		}
+		if _, addr, found := strings.Cut(part, "://"); found { // Kafka's clients ignore the name of a listener
+			part = addr
+		}
+		_, port, err := net.SplitHostPort(part)
+		if _, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil {
+			return nil, says("Invalid url in bootstrap.servers: %s", part)
+		}
+		seeds = append(seeds, part)
+	}
+	if len(seeds) == 0 {
+		return nil, says("No resolvable bootstrap urls given in bootstrap.servers")
+	}
+	return seeds, nil
 }
 
 // newClient returns another client for the cluster, with further options.

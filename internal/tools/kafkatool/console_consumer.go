@@ -19,25 +19,26 @@ var consoleConsumerTool = tool{name: "kafka-console-consumer.sh", does: "print t
 	check: checkConsumerOptions, run: consoleConsume, options: []option{
 		bootstrapOption,
 		{name: "consumer-property", arg: "name=value", many: true, help: "A property of the client. It overrides the file."},
-		{name: "consumer.config", arg: "file", help: "Properties of the client."},
+		{name: "consumer.config", client: true, arg: "file", help: "Properties of the client."},
 		{name: "enable-systest-events", help: noEffect},
-		{name: "formatter", arg: "class", help: "The default formatter, or Kafka's NoOpMessageFormatter."},
+		{name: "formatter", arg: "class", help: "Kafka's DefaultMessageFormatter, LoggingMessageFormatter, NoOpMessageFormatter or OffsetsMessageFormatter."},
 		{name: "formatter-config", arg: "file", help: "A file with the keys of --property."},
 		{name: "from-beginning", help: "Begin with the oldest record if the group has no offsets."},
 		{name: "group", arg: "group", property: "group.id", help: "The consumer group."},
 		{name: "include", arg: "expression", help: "Topics, as a regular expression."},
 		{name: "isolation-level", arg: "level", property: "isolation.level", help: "read_committed or read_uncommitted."},
 		{name: "key-deserializer", arg: "class", help: "One of Kafka's deserializers for strings and numbers."},
-		{name: "max-messages", arg: "n", help: "Stop after this many records."},
+		{name: "max-messages", arg: "n", bits: 64, help: "Stop after this many records."},
 		{name: "offset", arg: "offset", help: "With --partition: earliest, latest or a number."},
-		{name: "partition", arg: "id", help: "The partition."},
+		{name: "partition", arg: "id", bits: 32, help: "The partition."},
 		{name: "property", arg: "name=value", many: true, help: "print.timestamp, print.key, print.offset, print.partition, print.headers, print.value, " +
 			"key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer."},
 		{name: "skip-message-on-error", help: "Continue after a record that a deserializer refuses."},
-		{name: "timeout-ms", arg: "ms", help: "Stop when no record comes for this long."},
+		{name: "timeout-ms", arg: "ms", bits: 64, help: "Stop when no record comes for this long."},
 		{name: "topic", arg: "topic", help: "The topic."},
 		{name: "value-deserializer", arg: "class", help: "One of Kafka's deserializers for strings and numbers."},
 		{name: "whitelist", arg: "expression", help: "The old name of --include."},
+		zooKeeperOption,
 	}}
 
 const consoleConsumerClass = "org.apache.kafka.tools.consumer.ConsoleConsumer"
@@ -78,13 +79,17 @@ func (c *call) consoleConsumerConfig() (consumerConfig, error) {
 // subscription returns the client options that select the topics or the partition.
 func (a *arguments) subscription() ([]kgo.Opt, error) {
 	if include := a.includePattern(); include != "" {
-		return []kgo.Opt{kgo.ConsumeTopics("^(?:" + strings.ReplaceAll(include, ",", "|") + ")$"), kgo.ConsumeRegex()}, nil
+		pattern, err := includeList(include)
+		if err != nil {
+			return nil, err
+		}
+		return []kgo.Opt{kgo.ConsumeTopics(pattern.String()), kgo.ConsumeRegex()}, nil
 	}
 	if !a.has("partition") {
 		return []kgo.Opt{kgo.ConsumeTopics(a.value("topic"))}, nil
 	}
 	start := kgo.NewOffset().AtEnd()
-	switch text := strings.ToLower(a.value("offset")); {
+	switch text := strings.ToLower(strings.TrimSpace(a.value("offset"))); {
 	case text == "earliest", a.has("from-beginning"):
 		start = start.AtStart()
 	case text != "latest" && a.has("offset"):
@@ -94,8 +99,7 @@ func (a *arguments) subscription() ([]kgo.Opt, error) {
 		}
 		start = start.At(n)
 	}
-	partition, err := a.numberOfSize("partition", 0, 32)
-	return []kgo.Opt{kgo.ConsumePartitions(startOffsets{a.value("topic"): {int32(partition): start}})}, err
+	return []kgo.Opt{kgo.ConsumePartitions(startOffsets{a.value("topic"): {int32(a.number("partition", 0)): start}})}, nil
 }
 
 // consoleConsumer prints records.
@@ -112,9 +116,8 @@ func consoleConsume(c *call) error {
 	config, errConfig := c.consoleConsumerConfig()
 	opts, errTopics := c.subscription()
 	lines, errFormatter := c.formatter()
-	limit, errLimit := c.number("max-messages", -1)
-	ms, errTimeout := c.number("timeout-ms", -1)
-	if err := cmp.Or(errConfig, errTopics, errFormatter, errLimit, errTimeout); err != nil {
+	limit, ms := c.number("max-messages", -1), c.number("timeout-ms", -1)
+	if err := cmp.Or(errConfig, errTopics, errFormatter); err != nil {
 		return err
 	}
 	timeout := time.Duration(math.MaxInt64)
@@ -122,7 +125,7 @@ func consoleConsume(c *call) error {
 		timeout = time.Duration(ms) * time.Millisecond
 	}
 	// The markers of transactions are committed too. Otherwise the group would keep a lag.
-	opts = append(opts, kgo.KeepControlRecords(), kgo.FetchMaxWait(500*time.Millisecond))
+	opts = append(opts, kgo.KeepControlRecords())
 	client, err := c.newClient(append(opts, config.options()...)...)
 	if err != nil {
 		return err
@@ -161,7 +164,8 @@ func (p *consoleConsumer) printAll() error {
 		if p.processed > before {
 			lastRecord = time.Now()
 		} else if time.Since(lastRecord) >= p.timeout {
-			p.logged("ERROR", consoleConsumerClass, "Error processing message, terminating consumer process: \n%sTimeoutException", kafkaErrors)
+			p.logged("ERROR", consoleConsumerClass, "Error processing message, terminating consumer process: ")
+			p.errorf("%sTimeoutException\n", kafkaErrors)
 			break
 		}
 	}
@@ -178,7 +182,7 @@ func (p *consoleConsumer) print(records []*kgo.Record) (failure error) {
 		if p.processed == p.limit {
 			break
 		}
-		line, err := p.lines.format(records[done])
+		line, err := p.lines(records[done])
 		if err != nil && !p.has("skip-message-on-error") {
 			failure = says("%v. Choose another deserializer, or add --skip-message-on-error.", err)
 			break

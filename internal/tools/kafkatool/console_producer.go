@@ -14,27 +14,27 @@ import (
 
 var consoleProducerTool = tool{name: "kafka-console-producer.sh", does: "write lines of the input to a topic", clientID: "console-producer", waits: true,
 	check: func(a *arguments) error { return a.require("topic") }, run: consoleProduce, options: []option{
-		{name: "batch-size", arg: "bytes", property: "batch.size", help: "The size of a batch of several records (16384)."},
+		{name: "batch-size", arg: "bytes", bits: 64, property: "batch.size", help: "The size of a batch of several records (16384)."},
 		bootstrapOption,
 		{name: "broker-list", arg: "host:port", help: "The old name of --bootstrap-server."},
 		{name: "compression-codec", arg: "codec", optional: true, help: "none, gzip, snappy, lz4 or zstd; gzip without a value."},
 		{name: "line-reader", arg: "class", help: "Only the default reader is known."},
-		{name: "max-block-ms", arg: "ms", property: "max.block.ms", help: "The time to wait for a broker before the first record (60000)."},
-		{name: "max-memory-bytes", arg: "bytes", help: noEffect},
-		{name: "max-partition-memory-bytes", arg: "bytes", property: "batch.size", help: "Another name of --batch-size."},
-		{name: "message-send-max-retries", arg: "n", help: noEffect},
-		{name: "metadata-expiry-ms", arg: "ms", help: noEffect},
+		{name: "max-block-ms", arg: "ms", bits: 64, property: "max.block.ms", help: "The time to wait for a broker before the first record (60000)."},
+		{name: "max-memory-bytes", arg: "bytes", bits: 64, property: "buffer.memory", help: "The most bytes of records that wait to be sent (33554432)."},
+		{name: "max-partition-memory-bytes", arg: "bytes", bits: 64, property: "batch.size", help: "Another name of --batch-size."},
+		{name: "message-send-max-retries", arg: "n", bits: 64, help: noEffect},
+		{name: "metadata-expiry-ms", arg: "ms", bits: 64, help: noEffect},
 		{name: "producer-property", arg: "name=value", many: true, help: "A property of the client. It overrides the file."},
-		{name: "producer.config", arg: "file", help: "Properties of the client."},
+		{name: "producer.config", client: true, arg: "file", help: "Properties of the client."},
 		{name: "property", arg: "name=value", many: true,
 			help: "parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, ignore.error, null.marker."},
 		{name: "reader-config", arg: "file", help: "A file with the keys of --property."},
 		{name: "request-required-acks", arg: "acks", property: "acks", help: "all, 1 or 0."},
-		{name: "request-timeout-ms", arg: "ms", help: noEffect},
-		{name: "retry-backoff-ms", arg: "ms", help: noEffect},
-		{name: "socket-buffer-size", arg: "bytes", help: noEffect},
+		{name: "request-timeout-ms", arg: "ms", bits: 64, property: "request.timeout.ms", help: "The time that a broker may take for a batch (30000)."},
+		{name: "retry-backoff-ms", arg: "ms", bits: 64, help: noEffect},
+		{name: "socket-buffer-size", arg: "bytes", bits: 64, help: noEffect},
 		{name: "sync", help: "Wait for each record, and stop at the first failure."},
-		{name: "timeout", arg: "ms", property: "linger.ms", help: "The time to wait for more records of a batch (0)."},
+		{name: "timeout", arg: "ms", bits: 64, property: "linger.ms", help: "The time to wait for more records of a batch (0)."},
 		{name: "topic", arg: "topic", help: "REQUIRED: the topic."},
 	}}
 
@@ -51,7 +51,7 @@ func consoleProduce(c *call) error {
 	if c.has("compression-codec") {
 		c.props["compression.type"] = cmp.Or(c.value("compression-codec"), "gzip")
 	}
-	config, errConfig := c.producerConfig()
+	config, errConfig := c.producerConfig("")
 	reader, err := c.lineReader()
 	if err := errors.Join(errConfig, err); err != nil {
 		return err
@@ -71,12 +71,16 @@ func consoleProduce(c *call) error {
 
 func (p *consoleProducer) sendAll(reader *lineReader) error {
 	for !p.has("sync") || p.failed.Load() == 0 {
+		if p.interactive && isTerminal(p.stdout) {
+			p.printf(">")
+		}
 		r, err := reader.next()
 		if err == io.EOF {
 			break
 		}
 		if err == nil && reader.number == 1 {
-			err = p.config.awaitBroker(p, p.records)
+			p.warnAboutEncoding("the input", []byte(reader.line))
+			err = p.config.awaitBroker(p, p.records.Ping)
 		}
 		if err == nil {
 			err = p.send(r, reader.number)

@@ -48,7 +48,7 @@ func TestConsumersEndOnlyForErrorsThatStay(t *testing.T) {
 }
 
 func TestTimesOfThePerformanceTestHaveMilliseconds(t *testing.T) {
-	if got := perfTime(time.UnixMilli(1042).UTC()); got != "1970-01-01 00:00:01:042" {
+	if got := new(arguments).perfTime(time.UnixMilli(1042).UTC()); got != "1970-01-01 00:00:01:042" {
 		t.Error(got)
 	}
 }

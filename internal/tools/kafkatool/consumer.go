@@ -4,11 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/tools/producer"
 )
 
 // consumerConfig has the properties of a consumer.
@@ -16,7 +22,7 @@ type consumerConfig struct {
 	group                     string     // "" for none
 	reset                     kgo.Offset // the start in partitions without a committed offset
 	autoCommit, readCommitted bool
-	partitionBytes            int
+	opts                      []kgo.Opt // those that the tools need not know
 }
 
 func (p properties) consumerConfig() (consumerConfig, error) {
@@ -24,14 +30,68 @@ func (p properties) consumerConfig() (consumerConfig, error) {
 		"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(), "none": kgo.NewOffset().AtCommitted()})
 	autoCommit, errCommit := choose(p, "enable.auto.commit", "true", booleans)
 	readCommitted, errLevel := choose(p, "isolation.level", "read_uncommitted", map[string]bool{"read_committed": true, "read_uncommitted": false})
-	partitionBytes, errBytes := p.number("max.partition.fetch.bytes", 1<<20)
-	group := p.trimmed("group.id", "")
-	return consumerConfig{group, reset, autoCommit && group != "", readCommitted, partitionBytes}, errors.Join(errReset, errCommit, errLevel, errBytes)
+	fetching, errFetching := p.fetchOptions()
+	membership, errMembership := p.groupOptions()
+	c := consumerConfig{group: p.trimmed("group.id", ""), reset: reset, readCommitted: readCommitted, opts: fetching}
+	if c.group != "" {
+		c.autoCommit, c.opts = autoCommit, append(c.opts, membership...)
+	}
+	interval, errInterval := p.duration("auto.commit.interval.ms", 5*time.Second)
+	if c.autoCommit {
+		c.opts = append(c.opts, kgo.AutoCommitInterval(max(interval, shortestWait)))
+	}
+	return c, errors.Join(errReset, errCommit, errLevel, errFetching, errMembership, errInterval)
+}
+
+// shortestWait is the client library's lower limit for several times.
+const shortestWait = 100 * time.Millisecond
+
+// fetchOptions returns the options for reading, with the defaults of Java's consumer.
+func (p properties) fetchOptions() ([]kgo.Opt, error) {
+	partitionBytes, errPartition := p.number("max.partition.fetch.bytes", 1<<20)
+	maxBytes, errMax := p.number("fetch.max.bytes", 50<<20)
+	minBytes, errMin := p.number("fetch.min.bytes", 1)
+	maxWait, errWait := p.duration("fetch.max.wait.ms", 500*time.Millisecond)
+	maxAge, errAge := p.duration("metadata.max.age.ms", 5*time.Minute)
+	creates, errCreates := choose(p, "allow.auto.create.topics", "true", booleans)
+	maxAge = min(max(maxAge, shortestWait), time.Hour)
+	opts := []kgo.Opt{kgo.FetchMaxPartitionBytes(int32(partitionBytes)), kgo.FetchMaxBytes(int32(min(maxBytes, producer.MaxBytes))),
+		kgo.BrokerMaxReadBytes(producer.MaxBytes), kgo.FetchMinBytes(int32(minBytes)), kgo.FetchMaxWait(max(maxWait, shortestWait)),
+		kgo.MetadataMaxAge(maxAge), kgo.MetadataMinAge(min(maxAge, time.Second)), kgo.Rack(p.trimmed("client.rack", ""))}
+	if creates {
+		opts = append(opts, kgo.AllowAutoTopicCreation())
+	}
+	return opts, errors.Join(errPartition, errMax, errMin, errWait, errAge, errCreates)
+}
+
+// groupOptions returns the options of a group's member, with the defaults of Java's consumer.
+func (p properties) groupOptions() ([]kgo.Opt, error) {
+	const java = "org.apache.kafka.clients.consumer."
+	assignors := map[string]func() kgo.GroupBalancer{"RangeAssignor": kgo.RangeBalancer, "RoundRobinAssignor": kgo.RoundRobinBalancer,
+		"StickyAssignor": kgo.StickyBalancer, "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer}
+	var balancers []kgo.GroupBalancer
+	for _, class := range split(p.trimmed("partition.assignment.strategy", java+"RangeAssignor,"+java+"CooperativeStickyAssignor"), ",") {
+		balancer := assignors[kafkaClass(strings.TrimSpace(class))]
+		if balancer == nil && p.trimmed("group.id", "") != "" {
+			return nil, says("klamm does not have the partition.assignment.strategy '%s'. Use one of %s in the package %s", class,
+				strings.Join(slices.Sorted(maps.Keys(assignors)), ", "), strings.TrimSuffix(java, "."))
+		} else if balancer != nil {
+			balancers = append(balancers, balancer())
+		}
+	}
+	session, errSession := p.duration("session.timeout.ms", 45*time.Second)
+	heartbeat, errHeartbeat := p.duration("heartbeat.interval.ms", 3*time.Second)
+	rebalance, errRebalance := p.duration("max.poll.interval.ms", 5*time.Minute)
+	opts := []kgo.Opt{kgo.Balancers(balancers...), kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(max(rebalance, shortestWait))}
+	if id := p.trimmed("group.instance.id", ""); id != "" {
+		opts = append(opts, kgo.InstanceID(id))
+	}
+	return opts, errors.Join(errSession, errHeartbeat, errRebalance)
 }
 
 // options returns the options of a client. It commits only records that were marked.
 func (c consumerConfig) options() []kgo.Opt {
-	opts := []kgo.Opt{kgo.ConsumeResetOffset(c.reset), kgo.FetchMaxPartitionBytes(int32(c.partitionBytes))}
+	opts := append(slices.Clone(c.opts), kgo.ConsumeResetOffset(c.reset))
 	if c.readCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}

@@ -20,7 +20,7 @@ func TestToolsWaitForACoordinatorUntilTheirTimeout(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			_, _ = askCoordinator(t.Context(), func() (kadm.DescribedGroups, error) {
+			_, _ = askCoordinator(&call{Context: t.Context(), timeout: defaultTimeout}, func() (kadm.DescribedGroups, error) {
 				if time.Since(began) < c.lasts {
 					return kadm.DescribedGroups{"g": {Err: c.err}}, nil
 				}

@@ -16,19 +16,26 @@ import (
 	"klamm/internal/storage/logfile"
 )
 
-var dumpLogTool = tool{name: "kafka-dump-log.sh", does: "print what the files of a log hold; needs no cluster", local: true, run: dumpLog, options: []option{
-	{name: "deep-iteration", help: "Print each record, not only batches. Implied by --print-data-log."},
-	{name: "files", arg: "file1,file2", help: "REQUIRED: log segments, indexes and time indexes."},
-	{name: "max-bytes", arg: "bytes", help: "Stop after this much of each segment."}, {name: "max-message-size", arg: "bytes", help: noEffect},
-	{name: "index-sanity-check", help: "Check only the size and the last entry of indexes."}, {name: "verify-index-only", help: "Check that indexes lead to batches, without printing them."},
-	{name: "print-data-log", help: "Print keys and values."}, {name: "skip-record-metadata", help: "With --print-data-log: only keys and values."},
-}}
+var dumpLogTool = tool{name: "kafka-dump-log.sh", does: "print what the files of a log hold; needs no cluster", local: true,
+	check: func(a *arguments) error { return a.require("files") }, run: dumpLog, options: []option{
+		{name: "deep-iteration", help: "Print each record, not only batches. Implied by --print-data-log."},
+		{name: "files", arg: "file1,file2", help: "REQUIRED: log segments, indexes and time indexes."},
+		{name: "max-bytes", arg: "bytes", bits: 64, help: "Stop after this much of each segment."}, {name: "max-message-size", arg: "bytes", bits: 64, help: noEffect},
+		{name: "index-sanity-check", help: "Check only the size and the last entry of indexes."}, {name: "verify-index-only", help: "Check that indexes lead to batches, without printing them."},
+		{name: "print-data-log", help: "Print keys and values."}, {name: "skip-record-metadata", help: "With --print-data-log: only keys and values."},
+		{name: "offsets-decoder", help: "Print the records of __consumer_offsets."}, {name: "transaction-log-decoder", help: "Print the records of __transaction_state."},
+		{name: "key-decoder-class", arg: "class", optional: true, help: "Print keys with Kafka's StringDecoder, IntegerDecoder or LongDecoder."},
+		{name: "value-decoder-class", arg: "class", optional: true, help: "Print values with one of these."},
+		{name: "cluster-metadata-decoder", instead: onlyKRaft},
+		{name: "remote-log-metadata-decoder", instead: "klamm has no tiered storage. For Kafka's files, use Kafka's own tool."},
+	}}
 
 func dumpLog(c *call) error {
-	if err := c.require("files"); err != nil {
+	decode, err := c.recordDecoder()
+	if err != nil {
 		return err
 	}
-	for _, path := range strings.Split(c.value("files"), ",") {
+	for _, path := range split(c.value("files"), ",") {
 		c.printf("Dumping %s\n", path)
 		base, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), 10, 64)
 		if err != nil {
@@ -40,7 +47,7 @@ func dumpLog(c *call) error {
 		case logfile.TimeIndexSuffix:
 			err = dumpIndex(c, path, base, logfile.TimeEntryWidth)
 		case logfile.LogSuffix:
-			err = dumpSegment(c, path, base)
+			err = dumpSegment(c, path, base, decode)
 		default:
 			c.errorf("Ignoring unknown file %s\n", path)
 			err = nil
@@ -65,11 +72,8 @@ func openSegment(path string) (logfile.Segment, io.Closer, error) {
 	return logfile.Segment{File: f, Size: info.Size()}, f, nil
 }
 
-func dumpSegment(c *call, path string, base int64) error {
-	limit, err := c.number("max-bytes", math.MaxInt64)
-	if err != nil {
-		return err
-	}
+func dumpSegment(c *call, path string, base int64, decode recordDecoder) error {
+	limit := c.number("max-bytes", math.MaxInt64)
 	segment, file, err := openSegment(path)
 	if err != nil {
 		return err
@@ -77,7 +81,7 @@ func dumpSegment(c *call, path string, base int64) error {
 	defer func() { _ = file.Close() }() // only read
 	c.printf("Log starting offset: %d\n", base)
 	segment.Size = min(segment.Size, limit)
-	records := recordPrinter{call: c, last: -1}
+	records := recordPrinter{call: c, decode: decode, last: -1}
 	for position := int64(0); position < segment.Size; {
 		batch, err := segment.Read(position)
 		if errors.Is(err, logfile.ErrSegmentEnds) {
@@ -90,7 +94,7 @@ func dumpSegment(c *call, path string, base int64) error {
 			return err
 		}
 		printBatch(c, batch.BatchHeader, batch.Raw, position)
-		if c.has("print-data-log") || c.has("deep-iteration") {
+		if decode != nil || c.has("deep-iteration") {
 			if err := batch.ForEach(maxRecords, func(r *record.Record) error { return records.print(batch, r) }); err != nil {
 				return fmt.Errorf("offset %d: %w", batch.BaseOffset, err)
 			}
@@ -141,8 +145,9 @@ const maxRecords = 1 << 30
 // recordPrinter prints the records of one segment, and collects the gaps between their offsets.
 type recordPrinter struct {
 	*call
-	last int64 // -1 before the first record
-	gaps []string
+	decode recordDecoder // nil if keys and values are not printed
+	last   int64         // -1 before the first record
+	gaps   []string
 }
 
 func (p *recordPrinter) print(b record.Batch, r *record.Record) (err error) {
@@ -156,16 +161,20 @@ func (p *recordPrinter) print(b record.Batch, r *record.Record) (err error) {
 			return err
 		}
 	}
-	if p.has("print-data-log") && !b.IsControl() {
-		if r.Key != nil {
-			line += " key: " + string(r.Key)
+	var key, value *string
+	if p.decode != nil && !b.IsControl() {
+		if key, value, err = p.decode(r); err != nil {
+			return err
 		}
-		if r.Value != nil {
-			line += " payload: " + string(r.Value)
-		}
+	}
+	if key != nil {
+		line += " key: " + *key
 	}
 	if line != "" {
 		line = "|" + line
+	}
+	if value != nil {
+		line += " payload: " + *value
 	}
 	p.printf("%s\n", line)
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func decodeIndex(data []byte, entrySize int, base int64) (entries []indexEntry) 
 
 // dumpIndex prints an offset index or a time index, and compares it with its segment.
 func dumpIndex(c *call, path string, base int64, entrySize int) error {
-	data, err := readFile(path) // before the segment, which may be growing
+	data, err := os.ReadFile(path) // before the segment, which may be growing
 	if err != nil {
 		return err
 	}

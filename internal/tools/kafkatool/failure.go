@@ -31,6 +31,11 @@ func illegalArgument(format string, args ...any) error {
 	return &failure{class: "java.lang.IllegalArgumentException", message: fmt.Sprintf(format, args...)}
 }
 
+// refusedPlan returns the failure for a plan or a file that a tool does not carry out.
+func refusedPlan(format string, args ...any) error {
+	return &failure{class: serverError("AdminCommandFailedException"), message: fmt.Sprintf(format, args...)}
+}
+
 // asFailure converts an error to a failure with a class.
 func asFailure(err error) *failure {
 	var f *failure

@@ -13,8 +13,11 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// formatter converts records to text (Kafka: DefaultMessageFormatter). The zero value returns no text.
-type formatter struct {
+// formatter converts a record to text.
+type formatter func(*kgo.Record) (string, error)
+
+// fieldFormatter is Kafka's DefaultMessageFormatter. The zero value returns no text.
+type fieldFormatter struct {
 	fields         []func(*kgo.Record) (string, error)
 	separator, end string
 }
@@ -30,9 +33,13 @@ func kafkaClass(class string) string {
 func (c *call) formatter() (formatter, error) {
 	switch class := c.value("formatter"); {
 	case kafkaClass(class) == "NoOpMessageFormatter":
-		return formatter{}, nil
-	case class != "" && kafkaClass(class) != "DefaultMessageFormatter":
-		return formatter{}, says("klamm does not have the formatter %s. Omit --formatter, or use Kafka's own tool.", class)
+		return fieldFormatter{}.format, nil
+	case class == "kafka.coordinator.group.GroupMetadataManager$OffsetsMessageFormatter":
+		return formatOffsetAsText, nil
+	case kafkaClass(class) == "OffsetsMessageFormatter":
+		return func(r *kgo.Record) (string, error) { return formatOffsetAsJSON(r, !keepsMistakes(c.stdout)) }, nil
+	case class != "" && kafkaClass(class) != "DefaultMessageFormatter" && kafkaClass(class) != "LoggingMessageFormatter":
+		return nil, says("klamm does not have the formatter %s. Omit --formatter, or use Kafka's own tool.", class)
 	}
 	var words []string
 	for _, part := range []string{"key", "value"} {
@@ -42,9 +49,9 @@ func (c *call) formatter() (formatter, error) {
 	}
 	p, err := readProperties(c.value("formatter-config"), append(words, c.all("property")...))
 	if err != nil {
-		return formatter{}, err
+		return nil, err
 	}
-	f := formatter{separator: p.text("key.separator", "\t"), end: p.text("line.separator", "\n")}
+	f := fieldFormatter{separator: p.text("key.separator", "\t"), end: p.text("line.separator", "\n")}
 	add := func(name string, field func(*kgo.Record) (string, error)) {
 		if p.enabled("print."+name, name == "value") {
 			f.fields = append(f.fields, field)
@@ -57,11 +64,11 @@ func (c *call) formatter() (formatter, error) {
 	add("headers", func(r *kgo.Record) (string, error) { return headersText(r, header, p.text("headers.separator", ",")) })
 	add("key", func(r *kgo.Record) (string, error) { return key(r.Key) })
 	add("value", func(r *kgo.Record) (string, error) { return value(r.Value) })
-	return f, nil
+	return f.format, nil
 }
 
 // format returns the line for a record.
-func (f formatter) format(r *kgo.Record) (_ string, err error) {
+func (f fieldFormatter) format(r *kgo.Record) (_ string, err error) {
 	if len(f.fields) == 0 {
 		return "", nil
 	}
@@ -103,7 +110,7 @@ type deserializer func([]byte) (string, error)
 func (c *call) deserializer(p properties, part string) deserializer {
 	class, null := p.trimmed(part+".deserializer", ""), p.text("null.literal", "null")
 	number, numeric := numberFormats[kafkaClass(class)]
-	if !numeric && class != "" && kafkaClass(class) != "StringDeserializer" {
+	if !numeric && class != "" && kafkaClass(class) != "StringDeserializer" && kafkaClass(class) != "UUIDDeserializer" {
 		c.errorf("klamm does not have the deserializer %s, and prints the bytes unchanged.\n", class)
 	}
 	return func(b []byte) (string, error) {

@@ -17,22 +17,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/term"
 )
 
 // tool is one of Kafka's tools.
 type tool struct {
-	name     string // as its script is called
-	does     string // one line for the help
-	options  []option
-	local    bool   // needs no cluster
-	waits    bool   // tries for a long time to reach a broker, so it reports the first failure
-	probes   bool   // does not wait for a broker to start, because health checks use it
-	clientID string // the default of client.id, unless the tool is an admin client
-	run      func(*call) error
-	// check refuses contradicting options. With it, only options with many can be repeated. It may be nil.
-	check func(*arguments) error
-	// main replaces run for a tool that connects by itself.
-	main func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int
+	name       string // as its script is called
+	does       string // one line for the help
+	options    []option
+	commands   []string // the words of which one selects the action, or nil
+	lastCounts bool     // an option may be repeated, as in all tools with commands
+	local      bool     // needs no cluster
+	waits      bool     // tries for a long time to reach a broker, so it reports the first failure
+	probes     bool     // does not wait for a broker to start, because health checks use it
+	clientID   string   // the default of client.id, if it is not that of an admin client
+	run        func(*call) error
+
+	// These may be nil.
+	notes  func() string          // the end of the help
+	check  func(*arguments) error // refuses missing and contradicting options before the tool connects
+	report func(*call, error)     // prints an error of run in the way of Kafka's tool
 }
 
 // tools lists all tools.
@@ -70,9 +74,14 @@ type call struct {
 	stdin          *bufio.Reader
 	stdout, stderr io.Writer
 	stderrMu       sync.Mutex // clients report errors from their own goroutines
+	interactive    bool       // a person can answer questions
 	now            func() time.Time
+	timeout        time.Duration // of a request with its retries
+	requestTimeout time.Duration // of one attempt
+	seeds          []string
 	props          properties // of the client, from all sources
 	fileProps      properties // of the client, from its file
+	clientFile     string     // its path, or ""
 	clientOpts     []kgo.Opt
 	conn           *kgo.Client
 	adm            *kadm.Client
@@ -80,15 +89,24 @@ type call struct {
 
 func (c *call) printf(format string, args ...any) { fmt.Fprintf(c.stdout, format, args...) }
 
+func (c *call) client() *kgo.Client {
+	if c.conn == nil {
+		panic("a tool without a cluster asks one")
+	}
+	return c.conn
+}
+
 func (c *call) errorf(format string, args ...any) {
 	c.stderrMu.Lock()
 	defer c.stderrMu.Unlock()
 	fmt.Fprintf(c.stderr, format, args...)
 }
 
+const logTime = "2006-01-02 15:04:05,000"
+
 // logged prints a line as the log4j binding of Kafka's tools does.
 func (c *call) logged(level, class, format string, args ...any) {
-	c.errorf("[%s] %s %s (%s)\n", c.now().Format("2006-01-02 15:04:05,000"), level, fmt.Sprintf(format, args...), class)
+	c.errorf("[%s] %s %s (%s)\n", c.now().Format(logTime), level, fmt.Sprintf(format, args...), class)
 }
 
 // exit is an error that only sets the exit code. The tool has already printed its text.
@@ -103,7 +121,11 @@ func (w wrongUsage) Error() string { return string(w) }
 
 func usage(format string, args ...any) error { return wrongUsage(fmt.Sprintf(format, args...)) }
 
-const defaultTimeout = 60 * time.Second
+// Kafka's defaults of default.api.timeout.ms and request.timeout.ms.
+const (
+	defaultTimeout        = 60 * time.Second
+	defaultRequestTimeout = 30 * time.Second
+)
 
 // Main runs a tool with its arguments and returns the exit code.
 func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
@@ -112,11 +134,9 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 		return 1
 	}
 	t := find(name)
-	if t.main != nil {
-		return t.main(ctx, args, stdin, stdout, stderr)
-	}
 	parsed, err := parse(t.options, args)
-	c := &call{Context: ctx, arguments: parsed, stdin: bufio.NewReaderSize(stdin, 64<<10), stdout: stdout, stderr: stderr, now: time.Now}
+	c := &call{Context: ctx, arguments: parsed, stdin: bufio.NewReaderSize(stdin, 64<<10), stdout: stdout, stderr: stderr,
+		interactive: isTerminal(stdin), now: time.Now}
 	if err == nil && parsed.has("help") {
 		fmt.Fprint(stdout, t.help())
 		return 0
@@ -131,12 +151,17 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 	if err == nil && !t.local {
 		err = c.connect(t)
 	}
-	if err == nil {
-		err = t.run(c)
+	if err != nil {
+		return c.end(t, err, nil)
 	}
 	if c.adm != nil {
-		c.adm.Close()
+		defer c.adm.Close()
 	}
+	return c.end(t, t.run(c), t.report)
+}
+
+// end prints the error of a tool, with report if that is not nil, and returns the exit code.
+func (c *call) end(t *tool, err error, report func(*call, error)) int {
 	var wrong wrongUsage
 	var code exit
 	switch {
@@ -145,31 +170,20 @@ func Main(ctx context.Context, name string, args []string, stdin io.Reader, stdo
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &wrong):
-		fmt.Fprintf(stderr, "%s\n%s\n", t.help(), wrong)
+		c.errorf("%s\n%s\n", t.help(), wrong)
+	case report != nil:
+		report(c, err)
 	default:
 		c.errorf("%s\n", errorText(err))
+	}
+	if f, ok := errors.AsType[*failure](err); ok && f.cause != nil {
+		c.errorf("cause: %v\n", f.cause)
 	}
 	return 1
 }
 
-// help lists the options.
-func (t *tool) help() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n\nOption                                   Description\n------                                   -----------\n", t.name, t.does)
-	for _, o := range append(slices.Clone(t.options), common...) {
-		name := "--" + o.name
-		if o.arg != "" {
-			name += " <" + o.arg + ">"
-		}
-		fmt.Fprintf(&b, "%-40s %s\n", name, o.help)
-	}
-	return b.String()
-}
-
-func readFile(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	return text, nil
+// isTerminal reports whether a reader or writer is a terminal.
+func isTerminal(stream any) bool {
+	f, isFile := stream.(*os.File)
+	return isFile && term.IsTerminal(int(f.Fd()))
 }

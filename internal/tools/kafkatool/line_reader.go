@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +39,9 @@ func (c *call) lineReader() (*lineReader, error) {
 	between := p.text("headers.separator", ",")
 	if between == l.headersEnd || between == l.headerKeyEnd || l.headersEnd == l.headerKeyEnd {
 		return nil, says("headers.delimiter, headers.separator and headers.key.separator must differ from each other.")
+	}
+	if l.hasNull && slices.Contains([]string{l.keyEnd, between, l.headersEnd, l.headerKeyEnd}, l.null) {
+		return nil, says("null.marker must differ from key.separator and from the separators of headers.")
 	}
 	if l.betweenHeaders, err = regexp.Compile(between); err != nil {
 		return nil, says("headers.separator must be a regular expression: %v", err)
@@ -102,11 +106,7 @@ func (l *lineReader) cutField(text *string, separator, separatorName string) ([]
 }
 
 func (l *lineReader) parseHeaders(text string) (headers []kgo.RecordHeader, _ error) {
-	pairs := l.betweenHeaders.Split(text, -1)
-	for len(pairs) > 1 && pairs[len(pairs)-1] == "" { // Java's split omits these
-		pairs = pairs[:len(pairs)-1]
-	}
-	for _, pair := range pairs {
+	for _, pair := range withoutEmptyEnd(l.betweenHeaders.Split(text, -1)) {
 		switch key, value, found := strings.Cut(pair, l.headerKeyEnd); {
 		case !found && l.ignoreErrors:
 			headers = append(headers, kgo.RecordHeader{Key: key})

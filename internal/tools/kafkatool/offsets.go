@@ -2,10 +2,9 @@ package kafkatool
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,18 +12,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/lazy"
+	"klamm/internal/base/textfile"
 )
 
-func (c *call) client() *kgo.Client {
-	if c.conn == nil {
-		panic("a tool without a cluster asks one")
-	}
-	return c.conn
-}
-
-var getOffsetsTool = tool{name: "kafka-get-offsets.sh", does: "print the offsets of partitions", run: getOffsets, options: []option{
+var getOffsetsTool = tool{name: "kafka-get-offsets.sh", does: "print the offsets of partitions", clientID: "GetOffsetShell", check: checkGetOffsetsOptions, run: getOffsets, report: reportGetOffsetsError, options: []option{
 	bootstrapOption, configOption, {name: "broker-list", arg: "host:port", help: "The old name of --bootstrap-server."},
 	{name: "exclude-internal-topics", help: "Leave internal topics out."},
 	{name: "partitions", arg: "ids", help: "Partitions, separated by commas."},
@@ -33,10 +27,32 @@ var getOffsetsTool = tool{name: "kafka-get-offsets.sh", does: "print the offsets
 	{name: "topic-partitions", arg: "topic:p1-p2,...", help: "Topics with partitions."},
 }}
 
-var offsetNames = map[string]string{"latest": "-1", "earliest": "-2", "max-timestamp": "-3", "earliest-local": "-4", "latest-tiered": "-5"}
+// The times that stand for the ends of a log.
+const (
+	latestOffset   = -1
+	earliestOffset = -2
+)
+
+var offsetNames = map[string]int64{"latest": latestOffset, "earliest": earliestOffset, "max-timestamp": -3, "earliest-local": -4, "latest-tiered": -5}
+
+func checkGetOffsetsOptions(a *arguments) error {
+	if a.has("topic-partitions") && a.count("topic", "partitions") > 0 {
+		return says("Error occurred: --topic-partitions cannot be used with --topic or --partitions")
+	}
+	return nil
+}
+
+func reportGetOffsetsError(c *call, err error) { c.errorf("Error occurred: %s\n", errorText(err)) }
 
 func getOffsets(c *call) error {
-	match, err := c.partitionFilter()
+	when, named := offsetNames[strings.TrimSpace(cmp.Or(c.value("time"), "latest"))]
+	if !named {
+		var err error
+		if when, err = textfile.Int(c.value("time"), 64); err != nil {
+			return says("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered, or a specified long format timestamp", c.value("time"))
+		}
+	}
+	rules, err := c.partitionRules()
 	if err != nil {
 		return err
 	}
@@ -44,228 +60,119 @@ func getOffsets(c *call) error {
 	if err != nil {
 		return err
 	}
-	var topics []string
-	for name, d := range details {
-		if d.IsInternal && c.has("exclude-internal-topics") || !slices.ContainsFunc(d.Partitions.Numbers(), func(p int32) bool { return match(name, p) }) {
-			delete(details, name)
-			continue
+	var set kadm.TopicsSet
+	details.EachPartition(func(p kadm.PartitionDetail) {
+		matches := func(r partitionRule) bool {
+			return r.from <= p.Partition && p.Partition < r.to && r.topic.MatchString(p.Topic)
 		}
-		topics = append(topics, name)
-	}
-	if len(topics) == 0 {
+		if slices.ContainsFunc(rules, matches) && !(details[p.Topic].IsInternal && c.has("exclude-internal-topics")) {
+			set.Add(p.Topic, p.Partition)
+		}
+	})
+	if len(set) == 0 {
 		return says("Could not match any topic-partitions with the specified filters")
 	}
-	when := c.value("time")
-	if n, ok := offsetNames[when]; ok {
-		when = n
-	}
-	list := map[string]func() (kadm.ListedOffsets, error){
-		"": func() (kadm.ListedOffsets, error) { return c.adm.ListEndOffsets(c, topics...) }, "-1": func() (kadm.ListedOffsets, error) { return c.adm.ListEndOffsets(c, topics...) },
-		"-2": func() (kadm.ListedOffsets, error) { return c.adm.ListStartOffsets(c, topics...) }, "-3": func() (kadm.ListedOffsets, error) { return c.adm.ListMaxTimestampOffsets(c, topics...) },
-		"-4": func() (kadm.ListedOffsets, error) { return c.adm.ListLocalLogStartOffsets(c, topics...) }, "-5": func() (kadm.ListedOffsets, error) { return c.adm.ListLatestRemoteOffsets(c, topics...) },
-	}[when]
-	if list == nil {
-		ms, err := strconv.ParseInt(when, 10, 64)
-		if err != nil {
-			return says("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered, or a specified long format timestamp", when)
-		}
-		list = func() (kadm.ListedOffsets, error) { return c.adm.ListOffsetsAfterMilli(c, ms, topics...) }
-	}
-	offsets, err := list()
-	if err != nil && len(offsets) == 0 {
-		return err
-	}
-	for _, d := range details.Sorted() {
-		for _, p := range d.Partitions.Sorted() {
-			if !match(d.Topic, p.Partition) {
-				continue
-			}
-			o, ok := offsets.Lookup(d.Topic, p.Partition)
-			switch {
-			case !ok || o.Err != nil:
-				c.errorf("Skip getting offsets for topic-partition %s-%d due to error: %s\n", d.Topic, p.Partition, exception(cmp.Or(o.Err, err, errNoAnswer), ""))
-			case o.Offset < 0:
-				c.printf("%s:%d:\n", d.Topic, p.Partition)
-			default:
-				c.printf("%s:%d:%d\n", d.Topic, p.Partition, o.Offset)
-			}
+	byName := map[string]kadm.ListedOffset{} // Kafka's tool sorts by this name, so partition 10 comes before 2
+	c.listOffsets(set, when).Each(func(o kadm.ListedOffset) { byName[fmt.Sprintf("%s-%d", o.Topic, o.Partition)] = o })
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if o := byName[name]; o.Err != nil {
+			c.errorf("Skip getting offsets for topic-partition %s due to error: %s\n", name, exception(o.Err, ""))
+		} else if o.Offset >= 0 {
+			c.printf("%s:%d:%d\n", o.Topic, o.Partition, o.Offset)
 		}
 	}
 	return nil
 }
 
-// partitionFilter returns the choice that --topic, --partitions and --topic-partitions make.
-func (c *call) partitionFilter() (func(string, int32) bool, error) {
-	if list := c.value("topic-partitions"); list != "" {
-		type rule struct {
-			topic    *regexp.Regexp
-			from, to int64 // to is not included
+// listOffsets returns an entry for each partition of the set. Its offset is -1 after an error, and if the partition has
+// no record for the time. kadm would return the end of the log instead.
+func (c *call) listOffsets(set kadm.TopicsSet, when int64) kadm.ListedOffsets {
+	listed := kadm.ListedOffsets{}
+	req := kmsg.NewPtrListOffsetsRequest()
+	for _, t := range set.Sorted() {
+		listed[t.Topic] = map[int32]kadm.ListedOffset{}
+		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			listed[t.Topic][p] = kadm.ListedOffset{Topic: t.Topic, Partition: p, Offset: -1, Err: errNoAnswer}
+			partition := kmsg.NewListOffsetsRequestTopicPartition()
+			partition.Partition, partition.Timestamp = p, when
+			topic.Partitions = append(topic.Partitions, partition)
 		}
-		var rules []rule
-		for _, text := range strings.Split(list, ",") {
-			name, span, some := strings.Cut(text, ":")
-			if name == "" {
-				name = ".*"
+		req.Topics = append(req.Topics, topic)
+	}
+	if len(req.Topics) == 0 {
+		return listed
+	}
+	note := func(topic string, p int32, offset int64, err error) {
+		if _, asked := listed[topic][p]; asked {
+			listed[topic][p] = kadm.ListedOffset{Topic: topic, Partition: p, Offset: offset, Err: err}
+		}
+	}
+	for _, shard := range c.client().RequestSharded(c, req) {
+		if shard.Err != nil {
+			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
+				for _, p := range t.Partitions {
+					note(t.Topic, p.Partition, -1, shard.Err)
+				}
 			}
-			re, err := regexp.Compile("^(?:" + name + ")$")
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				note(t.Topic, p.Partition, p.Offset, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return listed
+}
+
+// partitionRule selects some partitions of the topics that match. to is not included.
+type partitionRule struct {
+	topic    *regexp.Regexp
+	from, to int32
+}
+
+// partitionRules returns the choice that --topic, --partitions and --topic-partitions make.
+func (c *call) partitionRules() (rules []partitionRule, _ error) {
+	if c.has("topic-partitions") {
+		for _, text := range split(c.value("topic-partitions"), ",") {
+			rule, err := parsePartitionRule(text)
 			if err != nil {
 				return nil, err
 			}
-			r := rule{re, 0, 1 << 31}
-			if some && span != "" {
-				from, to, isSpan := strings.Cut(span, "-")
-				if from != "" {
-					if r.from, err = strconv.ParseInt(from, 10, 32); err != nil {
-						return nil, err
-					}
-				}
-				if !isSpan {
-					r.to = r.from + 1
-				} else if to != "" {
-					if r.to, err = strconv.ParseInt(to, 10, 32); err != nil {
-						return nil, err
-					}
-				}
-			}
-			rules = append(rules, r)
+			rules = append(rules, rule)
 		}
-		return func(topic string, p int32) bool {
-			return slices.ContainsFunc(rules, func(r rule) bool { return r.topic.MatchString(topic) && int64(p) >= r.from && int64(p) < r.to })
-		}, nil
+		return rules, nil
 	}
-	re := regexp.MustCompile("")
-	if text := c.value("topic"); text != "" {
-		var err error
-		if re, err = regexp.Compile("^(?:" + strings.ReplaceAll(text, ",", "|") + ")$"); err != nil {
-			return nil, err
-		}
+	topic, err := c.topicFilter()
+	if err != nil || c.value("partitions") == "" {
+		return []partitionRule{{topic, 0, math.MaxInt32}}, err
 	}
-	var only []int32
-	for _, text := range strings.Split(c.value("partitions"), ",") {
-		if text == "" {
-			continue
-		}
-		p, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
-		if err != nil {
-			return nil, fmt.Errorf("--partitions expects a comma separated list of numeric partition ids, but received: %s", c.value("partitions"))
-		}
-		only = append(only, int32(p))
-	}
-	return func(topic string, p int32) bool {
-		return re.MatchString(topic) && (len(only) == 0 || slices.Contains(only, p))
-	}, nil
-}
-
-var deleteRecordsTool = tool{name: "kafka-delete-records.sh", does: "delete records of partitions up to an offset", check: checkDeleteRecordsOptions, run: deleteRecords, options: []option{
-	bootstrapOption, configOption, {name: "offset-json-file", arg: "file", help: `REQUIRED: {"partitions": [{"topic": "t", "partition": 0, "offset": 7}], "version": 1}`},
-}}
-
-func checkDeleteRecordsOptions(a *arguments) error {
-	return a.require("offset-json-file")
-}
-
-func deleteRecords(c *call) error {
-	in, err := readPlan(c.value("offset-json-file"), "offset")
+	partitions, err := numbers(c.value("partitions"))
 	if err != nil {
-		return err
+		return nil, says("--partitions expects a comma separated list of numeric partition ids, but received: %s", c.value("partitions"))
 	}
-	var offsets kadm.Offsets
-	for _, p := range in.Partitions {
-		offsets.AddOffset(p.Topic, p.Partition, p.Offset, -1)
+	for _, p := range partitions {
+		rules = append(rules, partitionRule{topic, p, p + 1})
 	}
-	c.printf("Executing records delete operation\n")
-	resp, err := c.adm.DeleteRecords(c, offsets)
-	if err != nil && len(resp) == 0 {
-		return err
-	}
-	for _, r := range resp.Sorted() {
-		var ke *kerr.Error
-		if errors.As(r.Err, &ke) {
-			c.logged("ERROR", "org.apache.kafka.clients.admin.internals.DeleteRecordsHandler",
-				"[AdminClient clientId=adminclient-1] DeleteRecords request for topic partition %s-%d failed due to an unexpected error %s", r.Topic, r.Partition, ke.Message)
-		}
-	}
-	c.printf("Records delete operation completed:\n")
-	for _, p := range offsets.Sorted() {
-		if r, answered := resp.Lookup(p.Topic, p.Partition); !answered || r.Err != nil {
-			c.printf("partition: %s-%d\terror: %s\n", p.Topic, p.Partition, exception(cmp.Or(r.Err, err, errNoAnswer), ""))
-		} else {
-			c.printf("partition: %s-%d\tlow_watermark: %d\n", r.Topic, r.Partition, r.LowWatermark)
-		}
-	}
-	if err != nil {
-		return exit(1)
-	}
-	return nil
+	return rules, nil
 }
 
-var logDirsTool = tool{name: "kafka-log-dirs.sh", does: "print the contents of the log dirs of brokers", run: describeLogDirs, options: []option{
-	bootstrapOption, configOption, {name: "describe", help: "Describe the log dirs."},
-	{name: "broker-list", arg: "ids", help: "Brokers, separated by commas."}, {name: "topic-list", arg: "topics", help: "Topics, separated by commas."},
-}}
+var partitionRuleForm = lazy.Regexp(`^([^:]*)(?::(\d{0,9})(-(\d{0,10}))?)?$`)
 
-type (
-	dirPartition struct {
-		Partition string `json:"partition"`
-		Size      int64  `json:"size"`
-		OffsetLag int64  `json:"offsetLag"`
-		IsFuture  bool   `json:"isFuture"`
+// parsePartitionRule reads topic, topic:1 or topic:1-3. Each part can be left out.
+func parsePartitionRule(text string) (partitionRule, error) {
+	m := partitionRuleForm().FindStringSubmatch(strings.TrimSpace(text))
+	if m == nil {
+		return partitionRule{}, says("Invalid rule specification: %s", text)
 	}
-	logDir struct {
-		Partitions []dirPartition `json:"partitions"`
-		Error      *string        `json:"error"`
-		LogDir     string         `json:"logDir"`
+	from, _ := strconv.ParseInt(m[2], 10, 32) // 0 if it is left out
+	to := int64(math.MaxInt32)
+	if m[4] != "" {
+		to, _ = strconv.ParseInt(m[4], 10, 32) // the highest number if it is too high
+	} else if m[3] == "" && m[2] != "" {
+		to = from + 1
 	}
-	brokerDirs struct {
-		Broker  int32    `json:"broker"`
-		LogDirs []logDir `json:"logDirs"`
-	}
-)
-
-func describeLogDirs(c *call) error {
-	if err := c.require("describe"); err != nil {
-		return err
-	}
-	var topics, brokers []string
-	if v := c.value("topic-list"); v != "" {
-		topics = strings.Split(v, ",")
-	}
-	if v := c.value("broker-list"); v != "" {
-		brokers = strings.Split(v, ",")
-	}
-	c.printf("Querying brokers for log directories information\n")
-	all, err := c.adm.DescribeAllLogDirs(c, nil)
-	if err != nil && (len(all) == 0 || len(brokers) == 0) {
-		return err
-	}
-	out := struct {
-		Brokers []brokerDirs `json:"brokers"`
-		Version int          `json:"version"`
-	}{Brokers: []brokerDirs{}, Version: 1}
-	var ids []string
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if len(brokers) > 0 && !slices.Contains(brokers, strconv.Itoa(int(id))) {
-			continue
-		}
-		ids = append(ids, strconv.Itoa(int(id)))
-		b := brokerDirs{Broker: id, LogDirs: []logDir{}}
-		for _, d := range all[id].Sorted() {
-			dir := logDir{LogDir: d.Dir, Partitions: []dirPartition{}}
-			if d.Err != nil {
-				dir.Error = kmsg.StringPtr(exception(d.Err, ""))
-			}
-			for _, p := range d.Topics.Sorted() {
-				if len(topics) == 0 || slices.Contains(topics, p.Topic) {
-					dir.Partitions = append(dir.Partitions, dirPartition{fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Size, p.OffsetLag, p.IsFuture})
-				}
-			}
-			b.LogDirs = append(b.LogDirs, dir)
-		}
-		out.Brokers = append(out.Brokers, b)
-	}
-	if missing := slices.DeleteFunc(brokers, func(id string) bool { return slices.Contains(ids, id) }); len(missing) > 0 {
-		return says("ERROR: These brokers of --broker-list do not exist or do not answer: %s", strings.Join(missing, ","))
-	}
-	c.printf("Received log directory information from brokers %s\n", strings.Join(ids, ","))
-	return json.NewEncoder(c.stdout).Encode(out)
+	topic, err := includeList(cmp.Or(m[1], ".*"))
+	return partitionRule{topic, int32(from), int32(to)}, err
 }

@@ -2,30 +2,46 @@ package kafkatool
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"klamm/internal/base/textfile"
 )
 
 // option is one option of a tool.
 type option struct {
 	name     string
+	short    string // the letter that stands for it, or ""
 	arg      string // the name of its argument; "" if it takes none
 	optional bool   // the argument may be missing
-	numeric  bool   // the argument is a number
+	bits     int    // if not 0, the argument is a whole number of this size
 	many     bool   // it may be given several times
+	client   bool   // it names the file with the properties of the client
 	property string // the property of the client that it sets, or ""
 	help     string
+	instead  string // if not "", the option is refused, and this is the next step
+}
+
+func (o option) withShort(letter string) option {
+	o.short = letter
+	return o
 }
 
 // noEffect is the help of an option that is only accepted so that scripts need no change.
 const noEffect = "Has no effect."
 
+const useBroker = "Give the address of a broker with --bootstrap-server."
+
 // common are the options that all tools have.
-var common = []option{{name: "help", help: "Print usage information."}, {name: "version", help: "Display Kafka version."}}
+var common = []option{{name: "help", short: "h", help: "Print usage information."}, {name: "version", short: "v", help: "Display Kafka version."}}
 
 var (
 	bootstrapOption = option{name: "bootstrap-server", arg: "server(s) to use for bootstrapping", help: "REQUIRED: host:port of one or more brokers, separated by commas."}
-	configOption    = option{name: "command-config", arg: "config file", help: "Properties of the client: security.protocol, sasl.*, ssl.*"}
+	configOption    = option{name: "command-config", client: true, arg: "config file", help: "Properties of the client: security.protocol, sasl.*, ssl.*"}
+	// The tools of Kafka 2.8 and older have --zookeeper, and many scripts still do.
+	zooKeeperOption  = option{name: "zookeeper", arg: "host:port", instead: useBroker}
+	controllerOption = option{name: "bootstrap-controller", arg: "host:port", instead: "klamm has no KRaft controllers. " + useBroker}
 )
 
 // arguments is a parsed command line.
@@ -58,6 +74,9 @@ func parse(table []option, args []string) (*arguments, error) {
 		if err != nil {
 			return a, err
 		}
+		if o.instead != "" {
+			return a, says("klamm does not support --%s. %s", o.name, o.instead)
+		}
 		if a.values[o.name] == nil {
 			a.values[o.name] = []string{}
 		}
@@ -66,7 +85,7 @@ func parse(table []option, args []string) (*arguments, error) {
 			continue
 		}
 		if !inline {
-			if i+1 == len(args) || strings.HasPrefix(args[i+1], "--") && !isNumber(args[i+1]) {
+			if i+1 == len(args) || !o.takes(table, args[i+1]) {
 				if o.optional {
 					continue
 				}
@@ -81,6 +100,17 @@ func parse(table []option, args []string) (*arguments, error) {
 	return a, nil
 }
 
+// takes reports whether the next word is the argument of the option. Kafka would take any word for an argument that is
+// required, so that --group $UNSET --dry-run would be no dry run.
+func (o option) takes(table []option, word string) bool {
+	if o.optional {
+		return !strings.HasPrefix(word, "-") || isNumber(word)
+	}
+	name, dashes := strings.CutPrefix(word, "--")
+	name, _, _ = strings.Cut(name, "=")
+	return !dashes || !slices.ContainsFunc(table, func(other option) bool { return name != "" && strings.HasPrefix(other.name, name) })
+}
+
 func isNumber(s string) bool {
 	_, err := strconv.ParseInt(s, 10, 64)
 	return err == nil
@@ -89,10 +119,10 @@ func isNumber(s string) bool {
 func lookup(table []option, name string) (option, error) {
 	var near []option
 	for _, o := range table {
-		if o.name == name {
+		if o.name == name || o.short == name && name != "" {
 			return o, nil
 		}
-		if strings.HasPrefix(o.name, name) && name != "" {
+		if strings.HasPrefix(o.name, name) && name != "" && o.instead == "" {
 			near = append(near, o)
 		}
 	}
@@ -115,36 +145,41 @@ func (a *arguments) value(name string) string {
 
 func (a *arguments) all(name string) []string { return a.values[name] }
 
-// number returns the argument of a numeric option, or def if the option is not given.
-func (a *arguments) number(name string, def int64) (int64, error) {
-	return a.numberOfSize(name, def, 64)
+// number returns the argument of an option with bits, or def if there is none. checkOptions has checked it.
+func (a *arguments) number(name string, def int64) int64 {
+	if n, err := textfile.Int(a.value(name), 64); err == nil {
+		return n
+	}
+	return def
 }
 
-// numberOfSize is like number, for an integer of that many bits.
-func (a *arguments) numberOfSize(name string, def int64, bits int) (int64, error) {
-	if !a.has(name) {
-		return def, nil
+// command returns the action of a tool that has commands. checkOptions has checked it.
+func (a *arguments) command() string { return a.words[0] }
+
+// oneOf returns the first of the options that was given, or "".
+func (a *arguments) oneOf(names ...string) string {
+	if at := slices.IndexFunc(names, a.has); at >= 0 {
+		return names[at]
 	}
-	text := a.value(name)
-	n, err := strconv.ParseInt(text, 10, bits)
-	if err != nil {
-		return 0, usage("Cannot parse argument '%s' of option %s", text, name)
-	}
-	return n, nil
+	return ""
 }
 
-// exactlyOne returns which of the actions was given.
-func (a *arguments) exactlyOne(message string, actions ...string) (string, error) {
-	var given []string
-	for _, name := range actions {
+// exactlyOne returns an error with the message unless exactly one of the options was given.
+func (a *arguments) exactlyOne(message string, names ...string) error {
+	if a.count(names...) != 1 {
+		return wrongUsage(message)
+	}
+	return nil
+}
+
+// count returns how many of the options were given.
+func (a *arguments) count(names ...string) (n int) {
+	for _, name := range names {
 		if a.has(name) {
-			given = append(given, name)
+			n++
 		}
 	}
-	if len(given) != 1 {
-		return "", wrongUsage(message)
-	}
-	return given[0], nil
+	return n
 }
 
 // require returns an error that names the first missing option.

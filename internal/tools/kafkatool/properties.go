@@ -1,9 +1,9 @@
 package kafkatool
 
 import (
-	"cmp"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,20 +41,28 @@ func (c *call) readClientProperties(table []option) (err error) {
 		words = append(words, c.words...)
 	}
 	for _, o := range table {
+		if o.client {
+			c.clientFile = c.value(o.name)
+		}
 		if o.property != "" && c.has(o.name) {
 			words = append(words, o.property+"="+c.value(o.name))
 		}
 	}
-	if c.fileProps, err = clientprops.Read(c.clientFile()); err != nil {
+	if c.fileProps, err = clientprops.Read(c.clientFile); err != nil {
 		return err
+	}
+	if isRegular(c.clientFile) { // a pipe cannot be read again
+		for _, warning := range clientprops.Warnings(c.clientFile) {
+			c.errorf("Warning: %s\n", warning)
+		}
 	}
 	c.props = c.fileProps.with(words)
 	return nil
 }
 
-// clientFile returns the path of the file with the client's properties, or "". Each tool has one of these options.
-func (a *arguments) clientFile() string {
-	return cmp.Or(a.value("command-config"), a.value("admin.config"), a.value("consumer.config"), a.value("producer.config"), a.value("config"))
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // text returns the value of a key, which may be empty, or def if the key is not set.
@@ -80,10 +88,10 @@ func (p properties) number(key string, def int) (int, error) {
 	// Kafka has 64 bits for some keys, and people use the largest value for "no limit". ParseInt then returns the
 	// largest value with 32 bits.
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return 0, badOption("Invalid value %s for configuration %s: Not a number of type INT", text, key)
+		return 0, says("Invalid value %s for configuration %s: Not a number of type INT", text, key)
 	}
 	if n < 0 {
-		return 0, badOption("Invalid value %s for configuration %s: Value must be at least 0", text, key)
+		return 0, says("Invalid value %s for configuration %s: Value must be at least 0", text, key)
 	}
 	return int(n), nil
 }
@@ -100,7 +108,7 @@ func choose[T any](p properties, key, def string, choices map[string]T) (T, erro
 	chosen, known := choices[strings.ToLower(name)]
 	if !known {
 		names := strings.Join(slices.Sorted(maps.Keys(choices)), ", ")
-		return chosen, badOption("Invalid value %s for configuration %s: String must be one of: %s", name, key, names)
+		return chosen, says("Invalid value %s for configuration %s: String must be one of: %s", name, key, names)
 	}
 	return chosen, nil
 }

@@ -5,7 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,8 +18,7 @@ import (
 	"klamm/internal/base/wait"
 )
 
-// A plan can name a log dir for each replica (KIP-113). The texts are those of Kafka 3.9.1, except for errors and
-// missing replicas.
+// A plan can name a log dir for each replica (KIP-113). The texts are those of Kafka 3.9.1, except for errors.
 
 const (
 	dirThrottleOption = "replica-alter-log-dirs-throttle"
@@ -41,6 +44,7 @@ func (p plan) dirMoves() (moves []dirMove) {
 			}
 		}
 	}
+	slices.SortStableFunc(moves, func(a, b dirMove) int { return cmp.Compare(a.broker, b.broker) })
 	return moves
 }
 
@@ -58,17 +62,25 @@ func (c *call) throttleDirMoves(moves []dirMove, rate int64) error {
 	return nil
 }
 
-func (a *arguments) dirMoveTimeout() (time.Duration, error) {
-	ms, err := a.numberOfSize("timeout", 10_000, 32)
-	return time.Duration(ms) * time.Millisecond, err
+// checkDirs returns an error if a broker does not have the log dir of a move. Kafka's tool finds that out after it has
+// started the reassignment. A user who may not list the dirs is not stopped.
+func (c *call) checkDirs(moves []dirMove) error {
+	dirs := map[int32][]string{}
+	for _, m := range moves {
+		if _, asked := dirs[m.broker]; !asked {
+			described, _ := c.adm.DescribeBrokerLogDirs(c, m.broker, m.set())
+			dirs[m.broker] = slices.Sorted(maps.Keys(described))
+		}
+		if known := dirs[m.broker]; len(known) > 0 && !slices.Contains(known, m.dir) {
+			return says("%sLogDirNotFoundException: Broker %d has no log dir %s. Use \"any\" or one of: %s", kafkaErrors, m.broker, m.dir, strings.Join(known, ", "))
+		}
+	}
+	return nil
 }
 
 // startDirMoves starts the moves. It retries until --timeout if a broker does not have its replica yet.
 func (c *call) startDirMoves(moves []dirMove) error {
-	timeout, err := c.dirMoveTimeout()
-	if err != nil {
-		return err
-	}
+	timeout := time.Duration(min(c.number("timeout", 10_000), math.MaxInt32)) * time.Millisecond
 	retrying, cancel := context.WithTimeout(c, timeout)
 	defer cancel()
 	for attempt := 0; len(moves) > 0; attempt++ {
@@ -119,7 +131,7 @@ func (c *call) verifyDirMoves(moves []dirMove) (copying bool, _ error) {
 		case current == m.dir:
 			c.printf("Reassignment of replica %s completed successfully.\n", m)
 		case current == "":
-			c.printf("%s is in no live log dir.\n", replica)
+			c.printf("Partition %s-%d is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", m.topic, m.partition, m.broker)
 		default:
 			c.printf("%s is not being moved from log dir %s to %s.\n", replica, current, m.dir)
 		}

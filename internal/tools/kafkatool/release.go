@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"golang.org/x/term"
 )
 
 // releaseVariable chooses the release of Kafka whose texts the tools print.
@@ -32,7 +30,4 @@ func byRelease(kafka3, kafka4 string) string {
 
 // keepsMistakes reports whether to repeat the mistakes in the output of Kafka 3.9, such as missing line ends. Scripts
 // may depend on them. People at a terminal get the corrected text of Kafka 4.
-func keepsMistakes(stdout io.Writer) bool {
-	f, isFile := stdout.(*os.File)
-	return !likeKafka4() && !(isFile && term.IsTerminal(int(f.Fd())))
-}
+func keepsMistakes(stdout io.Writer) bool { return !likeKafka4() && !isTerminal(stdout) }

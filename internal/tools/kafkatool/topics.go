@@ -1,40 +1,19 @@
 package kafkatool
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
 )
 
-var topicsCommand = tool{name: "kafka-topics.sh", does: "create, delete, describe and change topics", options: topicsOptionTable, main: runTopics}
-
-func runTopics(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	t := &topicsTool{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now}
-	if f, ok := stdin.(*os.File); ok {
-		t.interactive = isTerminal(f)
-	}
-	return t.main(ctx, args)
-}
-
-// isTerminal reports whether f is a terminal. The null device is a character device, too, but not a terminal.
-func isTerminal(f *os.File) bool {
-	st, err := f.Stat()
-	if err != nil || st.Mode()&os.ModeCharDevice == 0 {
-		return false
-	}
-	null, err := os.Stat(os.DevNull)
-	return err != nil || !os.SameFile(st, null)
-}
+var topicsCommand = tool{name: "kafka-topics.sh", does: "create, delete, describe and change topics", options: topicsOptionTable,
+	notes: topicsNotes, check: checkTopicsOptions, report: reportTopicsError,
+	run: func(c *call) error { return (&topicsTool{c, c.client()}).run() }}
 
 // requester sends a request to the right broker and returns the answer. *kgo.Client implements it.
 type requester interface {
@@ -43,77 +22,28 @@ type requester interface {
 
 // topicsTool is one run of the tool.
 type topicsTool struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer
-	interactive    bool // a person can answer questions
-	now            func() time.Time
-
-	opts    *topicsOptions
+	*call
 	brokers requester
 }
 
-func (t *topicsTool) main(ctx context.Context, args []string) int {
-	opts, err := parseTopicsOptions(args)
-	var usage *usageError
-	switch {
-	case errors.As(err, &usage):
-		fmt.Fprintf(t.stderr, "%s\n\n%s", usage.message, topicsHelp())
-		if t.interactive { // the first line has scrolled away
-			fmt.Fprintf(t.stderr, "\n%s\n", usage.message)
-		}
-		return 1
-	case err != nil:
-		fmt.Fprintln(t.stderr, err)
-		return 1
-	case opts.has("help"):
-		fmt.Fprint(t.stdout, topicsHelp())
-		return 0
-	case opts.has("version"):
-		fmt.Fprintln(t.stdout, kafkaVersion)
-		return 0
-	}
-	client, timeout, err := connect(opts, t.noteUnreachable)
-	if err != nil {
-		fmt.Fprintln(t.stderr, err)
-		return 1
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	t.opts, t.brokers = opts, client
-	return t.run(ctx)
+func (t *topicsTool) run() error {
+	actions := map[string]func() error{"create": t.create, "alter": t.alter, "delete": t.delete, "list": t.list, "describe": t.describe}
+	return t.withDeletions(actions[t.oneOf(topicsActions...)])
 }
 
-// noteUnreachable prints the reason for the wait, if a person uses the tool. Scripts get no text, as from Kafka's tool.
-func (t *topicsTool) noteUnreachable(addr string, err error) {
-	if t.interactive {
-		fmt.Fprintf(t.stderr, "%s cannot be reached yet (%v); retrying\n", addr, err)
-	}
-}
-
-// run executes the command. It prints an error like Kafka's tool: once for people, and once as a line of the log.
-func (t *topicsTool) run(ctx context.Context) int {
-	actions := map[string]func(context.Context) error{
-		"create": t.create, "alter": t.alter, "delete": t.delete, "list": t.list, "describe": t.describe,
-	}
-	err := actions[t.opts.action](ctx)
-	var code exit
-	if err == nil || errors.As(err, &code) {
-		return int(code)
-	}
+// reportTopicsError prints an error once for people, and once as a line of the log.
+func reportTopicsError(c *call, err error) {
 	f := asFailure(err)
-	fmt.Fprintf(t.stdout, "Error while executing topic command : %s\n", f.message)
-	fmt.Fprintf(t.stderr, "[%s] ERROR %s: %s\n (org.apache.kafka.tools.TopicCommand)\n", t.now().Format("2006-01-02 15:04:05,000"), f.class, f.message)
-	if f.cause != nil {
-		fmt.Fprintf(t.stderr, "cause: %v\n", f.cause)
-	}
-	return 1
+	c.printf("Error while executing topic command : %s\n", f.message)
+	c.errorf("[%s] ERROR %s: %s\n (org.apache.kafka.tools.TopicCommand)\n", c.now().Format(logTime), f.class, f.message)
 }
 
-// call sends a request.
-func ask[R kmsg.Response](ctx context.Context, brokers requester, name string, req kmsg.Request) (R, error) {
+// ask sends a request. name is that of the call in Java's admin client.
+func ask[R kmsg.Response](t *topicsTool, name string, req kmsg.Request) (R, error) {
 	var none R
-	resp, err := brokers.Request(ctx, req)
+	ctx, cancel := context.WithTimeout(t, t.timeout)
+	defer cancel()
+	resp, err := t.brokers.Request(ctx, req)
 	if tooOld(err) {
 		return none, refused(cluster.UnsupportedVersion, nil)
 	}
@@ -128,8 +58,8 @@ func ask[R kmsg.Response](ctx context.Context, brokers requester, name string, r
 }
 
 // allTopics lists the topics of the cluster, sorted by name.
-func (t *topicsTool) allTopics(ctx context.Context) ([]kmsg.MetadataResponseTopic, error) {
-	resp, err := ask[*kmsg.MetadataResponse](ctx, t.brokers, "listTopics", kmsg.NewPtrMetadataRequest())
+func (t *topicsTool) allTopics() ([]kmsg.MetadataResponseTopic, error) {
+	resp, err := ask[*kmsg.MetadataResponse](t, "listTopics", kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -139,19 +69,19 @@ func (t *topicsTool) allTopics(ctx context.Context) ([]kmsg.MetadataResponseTopi
 }
 
 // matching returns the topics that match --topic, which is a list of expressions. Without it, all topics match.
-func (t *topicsTool) matching(ctx context.Context) ([]string, error) {
-	all, err := t.allTopics(ctx)
+func (t *topicsTool) matching() ([]string, error) {
+	all, err := t.allTopics()
 	if err != nil {
 		return nil, err
 	}
-	include, err := t.opts.includeList()
+	include, err := t.topicFilter()
 	if err != nil {
 		return nil, err
 	}
 	var names []string
 	for _, m := range all {
 		internal := slices.Contains(internalTopics, *m.Topic)
-		if include(*m.Topic) && !(internal && t.opts.has("exclude-internal")) {
+		if include.MatchString(*m.Topic) && !(internal && t.has("exclude-internal")) {
 			names = append(names, *m.Topic)
 		}
 	}
@@ -159,10 +89,10 @@ func (t *topicsTool) matching(ctx context.Context) ([]string, error) {
 }
 
 // matchingOrFail is like matching, but returns an error if no topic matches, unless --if-exists is set.
-func (t *topicsTool) matchingOrFail(ctx context.Context) ([]string, error) {
-	names, err := t.matching(ctx)
-	if err == nil && len(names) == 0 && t.opts.value("topic") != "" && !t.opts.has("if-exists") {
-		name := t.opts.value("topic")
+func (t *topicsTool) matchingOrFail() ([]string, error) {
+	names, err := t.matching()
+	if err == nil && len(names) == 0 && t.value("topic") != "" && !t.has("if-exists") {
+		name := t.value("topic")
 		if keepsMistakes(t.stdout) {
 			name = "Optional[" + name + "]"
 		}
@@ -171,8 +101,8 @@ func (t *topicsTool) matchingOrFail(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-func (t *topicsTool) list(ctx context.Context) error {
-	names, err := t.matching(ctx)
+func (t *topicsTool) list() error {
+	names, err := t.matching()
 	if err != nil {
 		return err
 	}
@@ -183,31 +113,31 @@ func (t *topicsTool) list(ctx context.Context) error {
 const collisionWarning = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. " +
 	"To avoid issues it is best to use either, but not both."
 
-func (t *topicsTool) create(ctx context.Context) error {
+func (t *topicsTool) create() error {
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic = t.opts.value("topic")
+	topic.Topic = t.value("topic")
 	topic.NumPartitions, topic.ReplicationFactor = -1, -1
-	assignment, err := t.opts.assignment()
+	assignment, err := t.assignment()
 	if err != nil {
 		return err
 	}
-	if topic.Configs, err = t.opts.configs(); err != nil {
+	if topic.Configs, err = t.configs(); err != nil {
 		return err
 	}
 	if strings.ContainsAny(topic.Topic, "._") {
 		fmt.Fprintln(t.stdout, collisionWarning)
 	}
-	if rf, ok := t.opts.number("replication-factor"); ok {
+	if rf := t.number("replication-factor", 0); t.has("replication-factor") {
 		if rf < 1 || rf > 1<<15-1 {
 			return illegalArgument("The replication factor must be between 1 and 32767 inclusive")
 		}
 		topic.ReplicationFactor = int16(rf)
 	}
-	if n, ok := t.opts.number("partitions"); ok {
+	if n := t.number("partitions", 0); t.has("partitions") {
 		if n < 1 {
 			return illegalArgument("The partitions must be greater than 0")
 		}
-		topic.NumPartitions = n
+		topic.NumPartitions = int32(n)
 	}
 	if topic.Topic == "" {
 		return &failure{class: kafkaError("InvalidTopicException"), message: "The given topic name '' cannot be represented in a request."}
@@ -216,14 +146,14 @@ func (t *topicsTool) create(ctx context.Context) error {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.CreateTopicsRequestTopic{topic}, t.opts.requestTimeoutMs
-	resp, err := ask[*kmsg.CreateTopicsResponse](ctx, t.brokers, "createTopics", req)
+	req.Topics, req.TimeoutMillis = []kmsg.CreateTopicsRequestTopic{topic}, t.requestTimeoutMs()
+	resp, err := ask[*kmsg.CreateTopicsResponse](t, "createTopics", req)
 	if err != nil {
 		return err
 	}
 	for _, r := range resp.Topics {
 		code := cluster.ErrorCode(r.ErrorCode)
-		if code == cluster.TopicAlreadyExists && t.opts.has("if-not-exists") {
+		if code == cluster.TopicAlreadyExists && t.has("if-not-exists") {
 			return nil
 		}
 		if code != cluster.None {
@@ -234,32 +164,32 @@ func (t *topicsTool) create(ctx context.Context) error {
 	return nil
 }
 
-func (t *topicsTool) alter(ctx context.Context) error {
-	assignment, err := t.opts.assignment()
+func (t *topicsTool) alter() error {
+	assignment, err := t.assignment()
 	if err != nil {
 		return err
 	}
-	names, err := t.matchingOrFail(ctx)
+	names, err := t.matchingOrFail()
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	partitions, err := t.partitionCounts(ctx, names)
+	partitions, err := t.partitionCounts(names)
 	if err != nil {
 		return err
 	}
 	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis = t.opts.requestTimeoutMs
+	req.TimeoutMillis = t.requestTimeoutMs()
 	for _, name := range names {
 		topic := kmsg.NewCreatePartitionsRequestTopic()
 		topic.Topic = name
-		topic.Count, _ = t.opts.number("partitions")
+		topic.Count = int32(t.number("partitions", 0))
 		// The option describes the whole topic, so skip the partitions that exist.
 		for i := partitions[name]; i < len(assignment); i++ {
 			topic.Assignment = append(topic.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: assignment[i]})
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := ask[*kmsg.CreatePartitionsResponse](ctx, t.brokers, "createPartitions", req)
+	resp, err := ask[*kmsg.CreatePartitionsResponse](t, "createPartitions", req)
 	if err != nil {
 		return err
 	}
@@ -272,8 +202,8 @@ func (t *topicsTool) alter(ctx context.Context) error {
 }
 
 // partitionCounts returns the number of partitions of each topic.
-func (t *topicsTool) partitionCounts(ctx context.Context, names []string) (map[string]int, error) {
-	topics, err := t.metadataOf(ctx, names)
+func (t *topicsTool) partitionCounts(names []string) (map[string]int, error) {
+	topics, err := t.metadataOf(names)
 	counts := map[string]int{}
 	for _, m := range topics {
 		counts[*m.Topic] = len(m.Partitions)
@@ -281,25 +211,25 @@ func (t *topicsTool) partitionCounts(ctx context.Context, names []string) (map[s
 	return counts, err
 }
 
-func (t *topicsTool) delete(ctx context.Context) error {
-	names, err := t.matchingOrFail(ctx)
+func (t *topicsTool) delete() error {
+	names, err := t.matchingOrFail()
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	isPattern := len(names) > 1 || names[0] != t.opts.value("topic")
-	asked := isPattern && !t.opts.has("force") && t.interactive
+	isPattern := len(names) > 1 || names[0] != t.value("topic")
+	asked := isPattern && !t.has("force") && t.interactive
 	if asked && !t.confirmed(names) {
 		fmt.Fprintln(t.stderr, "Nothing was deleted.")
 		return exit(1)
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.TopicNames = t.opts.requestTimeoutMs, names
+	req.TimeoutMillis, req.TopicNames = t.requestTimeoutMs(), names
 	for _, name := range names {
 		topic := kmsg.NewDeleteTopicsRequestTopic()
 		topic.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := ask[*kmsg.DeleteTopicsResponse](ctx, t.brokers, "deleteTopics", req)
+	resp, err := ask[*kmsg.DeleteTopicsResponse](t, "deleteTopics", req)
 	if err != nil {
 		return err
 	}
@@ -330,7 +260,7 @@ func (t *topicsTool) confirmed(names []string) bool {
 	if len(names) == 1 {
 		matches, question = "1 topic", "Delete it?"
 	}
-	fmt.Fprintf(t.stderr, "'%s' matches %s:\n", t.opts.value("topic"), matches)
+	fmt.Fprintf(t.stderr, "'%s' matches %s:\n", t.value("topic"), matches)
 	for _, name := range names[:min(namesShown, len(names))] {
 		fmt.Fprintf(t.stderr, "  %s\n", name)
 	}
@@ -338,7 +268,7 @@ func (t *topicsTool) confirmed(names []string) bool {
 		fmt.Fprintf(t.stderr, "  ...%s\n", left)
 	}
 	fmt.Fprint(t.stderr, question+" [y/N] ")
-	answer, _ := bufio.NewReader(t.stdin).ReadString('\n')
+	answer, _ := t.stdin.ReadString('\n')
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
 		return true

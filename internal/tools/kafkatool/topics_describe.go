@@ -1,7 +1,6 @@
 package kafkatool
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -24,64 +23,64 @@ type description struct {
 // reassignment is a partition that is moving to other replicas.
 type reassignment struct{ replicas, adding, removing []int32 }
 
-func (t *topicsTool) describe(ctx context.Context) error {
-	names, err := t.topicsToDescribe(ctx)
+func (t *topicsTool) describe() error {
+	names, err := t.topicsToDescribe()
 	if err != nil || len(names) == 0 {
 		return err
 	}
 	d := description{}
-	if d.topics, err = t.metadataOf(ctx, names); err != nil {
+	if d.topics, err = t.metadataOf(names); err != nil {
 		return err
 	}
-	if d.configs, err = t.configsOf(ctx, names); err != nil {
+	if d.configs, err = t.configsOf(names); err != nil {
 		return err
 	}
-	if d.liveBrokers, err = t.brokersAlive(ctx); err != nil {
+	if d.liveBrokers, err = t.brokersAlive(); err != nil {
 		return err
 	}
-	if d.reassignments, err = t.reassignmentsOf(ctx, d.topics); err != nil {
+	if d.reassignments, err = t.reassignmentsOf(d.topics); err != nil {
 		return err
 	}
-	return d.print(t.stdout, t.opts)
+	return d.print(t.stdout, t.arguments)
 }
 
 // topicsToDescribe returns the topics of --topic-id, or else those of --topic.
-func (t *topicsTool) topicsToDescribe(ctx context.Context) ([]string, error) {
-	text := t.opts.value("topic-id")
+func (t *topicsTool) topicsToDescribe() ([]string, error) {
+	text := t.value("topic-id")
 	if text == "" {
-		return t.matchingOrFail(ctx)
+		return t.matchingOrFail()
 	}
 	id, err := cluster.ParseTopicID(text)
 	if err != nil {
 		return nil, illegalArgument("%s", err)
 	}
 	if id.IsZero() {
-		return t.matchingOrFail(ctx)
+		return t.matchingOrFail()
 	}
-	all, err := t.allTopics(ctx)
+	all, err := t.allTopics()
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range all {
-		if m.TopicID == id && !(t.opts.has("exclude-internal") && slices.Contains(internalTopics, *m.Topic)) {
+		if m.TopicID == id && !(t.has("exclude-internal") && slices.Contains(internalTopics, *m.Topic)) {
 			return []string{*m.Topic}, nil
 		}
 	}
-	if t.opts.has("if-exists") {
+	if t.has("if-exists") {
 		return nil, nil
 	}
 	return nil, illegalArgument("TopicId '%s' does not exist as expected", id)
 }
 
 // metadataOf reads the metadata of the named topics. It never creates a topic.
-func (t *topicsTool) metadataOf(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
+func (t *topicsTool) metadataOf(names []string) ([]kmsg.MetadataResponseTopic, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		topic := kmsg.NewMetadataRequestTopic()
 		topic.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, t.brokers, "describeTopics", req)
+	resp, err := ask[*kmsg.MetadataResponse](t, "describeTopics", req)
 	if err != nil {
 		return nil, err
 	}
@@ -100,12 +99,12 @@ func (t *topicsTool) metadataOf(ctx context.Context, names []string) ([]kmsg.Met
 
 const topicResource = kmsg.ConfigResourceTypeTopic
 
-func (t *topicsTool) configsOf(ctx context.Context, names []string) (map[string][]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func (t *topicsTool) configsOf(names []string) (map[string][]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: topicResource, ResourceName: name})
 	}
-	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, t.brokers, "describeConfigs", req)
+	resp, err := ask[*kmsg.DescribeConfigsResponse](t, "describeConfigs", req)
 	if err != nil {
 		return nil, err
 	}
@@ -127,10 +126,10 @@ func (t *topicsTool) configsOf(ctx context.Context, names []string) (map[string]
 	return out, nil
 }
 
-func (t *topicsTool) brokersAlive(ctx context.Context) (map[int32]bool, error) {
+func (t *topicsTool) brokersAlive() (map[int32]bool, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, t.brokers, "listNodes", req)
+	resp, err := ask[*kmsg.MetadataResponse](t, "listNodes", req)
 	if err != nil {
 		return nil, err
 	}
@@ -143,9 +142,9 @@ func (t *topicsTool) brokersAlive(ctx context.Context) (map[int32]bool, error) {
 
 // reassignmentsOf returns the running reassignments. It returns none if the cluster does not support the request, or if
 // the user lacks the permission.
-func (t *topicsTool) reassignmentsOf(ctx context.Context, topics []kmsg.MetadataResponseTopic) (map[cluster.TopicPartition]reassignment, error) {
+func (t *topicsTool) reassignmentsOf(topics []kmsg.MetadataResponseTopic) (map[cluster.TopicPartition]reassignment, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis = t.opts.requestTimeoutMs
+	req.TimeoutMillis = t.requestTimeoutMs()
 	for _, m := range topics {
 		topic := kmsg.NewListPartitionReassignmentsRequestTopic()
 		topic.Topic = *m.Topic
@@ -154,7 +153,7 @@ func (t *topicsTool) reassignmentsOf(ctx context.Context, topics []kmsg.Metadata
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](ctx, t.brokers, "listPartitionReassignments", req)
+	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](t, "listPartitionReassignments", req)
 	if err != nil && asFailure(err).class == kafkaError("UnsupportedVersionException") {
 		return nil, nil
 	}
@@ -179,7 +178,7 @@ func (t *topicsTool) reassignmentsOf(ctx context.Context, topics []kmsg.Metadata
 
 // print prints the description. Report options omit the lines of topics, and --topics-with-overrides those of
 // partitions.
-func (d *description) print(w io.Writer, o *topicsOptions) error {
+func (d *description) print(w io.Writer, o *arguments) error {
 	report := slices.ContainsFunc(reportOptions, o.has)
 	var b strings.Builder
 	for _, m := range d.topics {
@@ -261,7 +260,7 @@ func (d *description) minISR(topic string) (int, error) {
 }
 
 // reported reports whether one of the selected reports includes the partition.
-func (d *description) reported(topic string, p kmsg.MetadataResponseTopicPartition, o *topicsOptions, minISR int) bool {
+func (d *description) reported(topic string, p kmsg.MetadataResponseTopicPartition, o *arguments, minISR int) bool {
 	leads := p.Leader >= 0
 	return o.has("under-replicated-partitions") && len(p.ISR) < d.replicationFactor(topic, p) ||
 		o.has("unavailable-partitions") && !(leads && d.liveBrokers[p.Leader]) ||

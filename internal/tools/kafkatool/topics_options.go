@@ -1,22 +1,57 @@
 package kafkatool
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/protocol/config"
-	"klamm/internal/tools/clientprops"
 )
 
-// kafkaVersion is the release of Kafka whose tools these replace. --version prints it, because scripts may check it.
-const kafkaVersion = "3.9.1"
+// topicsOptionTable has all options, in the order of the help.
+var topicsOptionTable = []option{
+	{name: "list", help: "Print the names of all topics, or of those that --topic matches."},
+	{name: "create", help: "Create the topic --topic."},
+	{name: "describe", help: "Show topics with their partitions, replicas and settings."},
+	{name: "alter", help: "Add partitions, up to the number in --partitions."},
+	{name: "delete", help: "Delete the topics that --topic matches."},
+
+	bootstrapOption, configOption, zooKeeperOption,
+	{name: "web", arg: "host:port", help: "With --list and --describe: the web address of a broker. Topics that are being deleted are named too."},
+
+	{name: "topic", arg: "name", help: "The topic. Except with --create, a list of regular expressions for whole names, separated by commas (write a dot as '\\.')."},
+	{name: "topic-id", arg: "id", help: "With --describe: the topic by its id."},
+	{name: "exclude-internal", help: "With --list and --describe: leave internal topics out."},
+	{name: "if-exists", help: "With --alter, --delete and --describe: succeed if no topic matches."},
+	{name: "if-not-exists", help: "With --create: succeed if the topic exists."},
+	{name: "force", help: "With --delete: do not ask for confirmation if --topic matches several topics. Without a terminal there is no question."},
+
+	{name: "partitions", arg: "n", bits: 32, help: "Number of partitions; the default is the broker's. If you add some later, keys move to other partitions."},
+	{name: "replication-factor", arg: "n", bits: 32, help: "With --create: number of replicas of each partition; the default is the broker's."},
+	{name: "replica-assignment", arg: "a:b,c:d,...", help: "Brokers of each partition, the preferred leader first; by default the cluster chooses."},
+	{name: "config", arg: "name=value", many: true, help: "With --create: a setting of the topic; repeatable."},
+	{name: "delete-config", arg: "name", many: true, help: "Refused, as by Kafka's tool. Use kafka-configs.sh --alter --delete-config."},
+
+	{name: "under-replicated-partitions", help: "Only partitions with replicas out of sync."},
+	{name: "unavailable-partitions", help: "Only partitions without a live leader."},
+	{name: "under-min-isr-partitions", help: "Only partitions with fewer replicas in sync than min.insync.replicas."},
+	{name: "at-min-isr-partitions", help: "Only partitions with exactly min.insync.replicas in sync."},
+	{name: "topics-with-overrides", help: "Only topics with settings of their own, without their partitions."},
+	{name: "partition-size-limit-per-response", arg: "n", bits: 32, help: noEffect},
+}
+
+// topicsNotes ends the help.
+func topicsNotes() string {
+	var names []string
+	for _, d := range config.TopicKeys() {
+		names = append(names, d.Name)
+	}
+	return "Settings for --config: " + strings.Join(names, ", ")
+}
 
 var internalTopics = []string{"__consumer_offsets", "__transaction_state"}
 
@@ -25,101 +60,31 @@ var (
 	reportOptions = []string{"under-replicated-partitions", "unavailable-partitions", "under-min-isr-partitions", "at-min-isr-partitions"}
 )
 
-// topicsOptions is a parsed and checked command line.
-type topicsOptions struct {
-	*arguments
-	action           string // one of topicsActions
-	requestTimeoutMs int32
-}
-
-// number returns the argument of a numeric option.
-func (o *topicsOptions) number(name string) (int32, bool) {
-	if !o.has(name) {
-		return 0, false
+// checkTopicsOptions checks the options in the same order as Kafka's tool.
+func checkTopicsOptions(a *arguments) error {
+	const oneAction = "Command must include exactly one action: --list, --describe, --create, --alter or --delete"
+	if len(a.raw) == 0 {
+		return usage("Create, delete, describe, or change a topic.")
 	}
-	n, _ := strconv.ParseInt(o.value(name), 10, 32) // parseTopicsOptions has checked it
-	return int32(n), true
-}
-
-// usageError is an error in the options for which the tool prints the help.
-type usageError struct{ message string }
-
-func (e *usageError) Error() string { return e.message }
-
-func topicsUsage(format string, args ...any) error { return &usageError{fmt.Sprintf(format, args...)} }
-
-// optionError is an error in the options for which the tool prints only Kafka's text.
-type optionError struct{ message string }
-
-func (e *optionError) Error() string { return e.message }
-
-func badOption(format string, args ...any) error { return &optionError{fmt.Sprintf(format, args...)} }
-
-// parseTopicsOptions parses the arguments like Kafka's option parser, and checks them in the same order as Kafka's
-// tool.
-func parseTopicsOptions(args []string) (*topicsOptions, error) {
-	given, err := parse(topicsOptionTable, args)
-	var wrong wrongUsage
-	if errors.As(err, &wrong) {
-		return nil, explained(string(wrong))
+	if err := a.exactlyOne(oneAction, topicsActions...); err != nil {
+		return err
 	}
-	o := &topicsOptions{arguments: given, requestTimeoutMs: defaultRequestTimeoutMs}
-	if len(args) == 0 {
-		return nil, topicsUsage("Create, delete, describe, or change a topic.")
-	}
-	if o.has("help") || o.has("version") {
-		return o, nil
-	}
-	actions := slices.DeleteFunc(slices.Clone(topicsActions), func(a string) bool { return !o.has(a) })
-	if len(actions) != 1 {
-		return nil, topicsUsage("Command must include exactly one action: --list, --describe, --create, --alter or --delete")
-	}
-	o.action = actions[0]
-	if err := o.checkRequired(); err != nil {
-		return nil, err
-	}
-	if err := o.checkExclusive(); err != nil {
-		return nil, err
-	}
-	return o, o.checkValues()
-}
-
-// explained adds the next step to the error for an unknown option.
-func explained(text string) error {
 	switch {
-	case strings.HasPrefix(text, "zookeeper is not"):
-		text += "\nKafka's tools have not had it since 3.0: give the address of a broker with --bootstrap-server"
-	case strings.HasSuffix(text, "is not a recognized option"):
-		text += "\n'klamm topics --help' lists the options"
-	}
-	return &optionError{text}
-}
-
-func (o *topicsOptions) checkRequired() error {
-	if !o.has("bootstrap-server") {
-		return badOption("--bootstrap-server must be specified")
-	}
-	if o.action == "describe" && o.has("if-exists") && !o.has("topic") && !o.has("topic-id") {
-		return topicsUsage(`Missing required argument "[topic]"`)
-	}
-	if o.action != "list" && o.action != "describe" && !o.has("topic") {
-		return topicsUsage(`Missing required argument "[topic]"`)
-	}
-	if o.action != "alter" {
-		return nil
-	}
-	if o.has("config") {
-		return topicsUsage(`Option combination "[[bootstrap-server], [config]]" can't be used with option "[alter]" ` +
+	case !a.has("bootstrap-server"):
+		return says("--bootstrap-server must be specified\nAdd --bootstrap-server localhost:9092, or use 'klamm topic', which knows your contexts.")
+	case a.count("create", "alter", "delete") > 0 && !a.has("topic"), a.has("describe") && a.has("if-exists") && a.count("topic", "topic-id") == 0:
+		return a.require("topic")
+	case a.has("alter") && a.has("config"):
+		return usage(`Option combination "[[bootstrap-server], [config]]" can't be used with option "[alter]" ` +
 			`(the kafka-configs CLI supports altering topic configs with a --bootstrap-server option)`)
+	case a.has("alter") && !a.has("partitions"):
+		return a.require("partitions")
 	}
-	if !o.has("partitions") {
-		return topicsUsage(`Missing required argument "[partitions]"`)
-	}
-	return nil
+	return checkExclusiveTopicsOptions(a)
 }
 
-// checkExclusive returns an error for options that exclude each other (Kafka: TopicCommandOptions.checkInvalidArgs).
-func (o *topicsOptions) checkExclusive() error {
+// checkExclusiveTopicsOptions follows TopicCommandOptions.checkInvalidArgs.
+func checkExclusiveTopicsOptions(o *arguments) error {
 	allBut := func(keep ...string) []string {
 		return slices.DeleteFunc(slices.Clone(topicsActions), func(a string) bool { return slices.Contains(keep, a) })
 	}
@@ -134,7 +99,7 @@ func (o *topicsOptions) checkExclusive() error {
 		{"replication-factor", []string{"describe", "list", "delete", "alter"}},
 		{"replica-assignment", []string{"describe", "list", "delete"}},
 	}
-	if o.action == "create" {
+	if o.has("create") {
 		rules = append(rules, rule{"replica-assignment", []string{"partitions", "replication-factor"}})
 	}
 	for _, report := range reportOptions {
@@ -145,57 +110,32 @@ func (o *topicsOptions) checkExclusive() error {
 		rule{"if-exists", []string{"list", "create"}},
 		rule{"if-not-exists", allBut("create")},
 		rule{"exclude-internal", allBut("list", "describe")},
+		rule{"web", allBut("list", "describe")},
 	)
 	for _, r := range rules {
 		if err := o.excludes(r.option, r.not...); err != nil {
-			return topicsUsage("%s", err)
+			return err
 		}
 	}
 	return nil
 }
 
-// checkValues checks each argument by itself.
-func (o *topicsOptions) checkValues() error {
-	for _, x := range topicsOptionTable {
-		if err := o.once(x.name); err != nil && !x.many {
-			return badOption("%s", err)
-		}
-		if !x.numeric {
-			continue
-		}
-		if _, err := o.numberOfSize(x.name, 0, 32); err != nil {
-			return badOption("%s", err)
-		}
+// topicFilter returns the expression of --topic. Without the option, all topics match.
+func (a *arguments) topicFilter() (*regexp.Regexp, error) {
+	if !a.has("topic") {
+		return includeList(".*")
 	}
-	return nil
-}
-
-// includeList compiles --topic: expressions for whole names, separated by commas or bars (Kafka:
-// TopicFilter.IncludeList).
-func (o *topicsOptions) includeList() (func(string) bool, error) {
-	if !o.has("topic") {
-		return func(string) bool { return true }, nil
-	}
-	text := strings.NewReplacer(",", "|", " ", "").Replace(strings.TrimSpace(o.value("topic")))
-	text = strings.Trim(text, `"'`)
-	re, err := regexp.Compile(`^(?:` + text + `)$`)
-	if err != nil {
-		return nil, &failure{class: "java.lang.RuntimeException", message: text + " is an invalid regex.", cause: err}
-	}
-	return re.MatchString, nil
+	return includeList(a.value("topic"))
 }
 
 var configParts = lazy.Regexp(`\s*=\s*`)
 
 // configs parses --config, and checks names and values like the broker.
-func (o *topicsOptions) configs() ([]kmsg.CreateTopicsRequestTopicConfig, error) {
+func (t *topicsTool) configs() ([]kmsg.CreateTopicsRequestTopicConfig, error) {
 	set := map[string]*string{}
 	var out []kmsg.CreateTopicsRequestTopicConfig
-	for _, text := range o.values["config"] {
-		parts := configParts().Split(text, -1)
-		for len(parts) > 0 && parts[len(parts)-1] == "" {
-			parts = parts[:len(parts)-1]
-		}
+	for _, text := range t.all("config") {
+		parts := withoutEmptyEnd(configParts().Split(text, -1))
 		if len(parts) != 2 {
 			return nil, illegalArgument(`requirement failed: Invalid topic config: all configs to be added must be in the format "key=val".`)
 		}
@@ -219,25 +159,18 @@ func (o *topicsOptions) configs() ([]kmsg.CreateTopicsRequestTopicConfig, error)
 }
 
 // assignment parses --replica-assignment: the replicas of each partition in order, such as 0:1,1:2.
-func (o *topicsOptions) assignment() ([][]int32, error) {
-	if o.value("replica-assignment") == "" {
+func (t *topicsTool) assignment() ([][]int32, error) {
+	if t.value("replica-assignment") == "" {
 		return nil, nil
 	}
 	var out [][]int32
-	for i, list := range strings.Split(o.value("replica-assignment"), ",") {
-		var replicas, twice []int32
-		for _, text := range strings.Split(list, ":") {
-			id, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
-			if err != nil {
-				return nil, &failure{class: "java.lang.NumberFormatException", message: fmt.Sprintf("For input string: %q", strings.TrimSpace(text))}
-			}
-			if slices.Contains(replicas, int32(id)) && !slices.Contains(twice, int32(id)) {
-				twice = append(twice, int32(id))
-			}
-			replicas = append(replicas, int32(id))
+	for i, list := range split(t.value("replica-assignment"), ",") {
+		replicas, err := numbers(strings.ReplaceAll(list, ":", ","))
+		if err != nil {
+			return nil, err
 		}
-		if len(twice) > 0 {
-			return nil, &failure{class: serverError("AdminCommandFailedException"), message: "Partition replica lists may not contain duplicate entries: " + join(twice, ",")}
+		if twice := duplicates(replicas); len(twice) > 0 {
+			return nil, refusedPlan("Partition replica lists may not contain duplicate entries: %s", join(twice, ","))
 		}
 		out = append(out, replicas)
 		if len(replicas) != len(out[0]) {
@@ -245,17 +178,4 @@ func (o *topicsOptions) assignment() ([][]int32, error) {
 		}
 	}
 	return out, nil
-}
-
-func join(ids []int32, separator string) string {
-	parts := make([]string, len(ids))
-	for i, id := range ids {
-		parts[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(parts, separator)
-}
-
-// commandConfig reads the file of --command-config.
-func (o *topicsOptions) commandConfig() (map[string]string, error) {
-	return clientprops.Read(o.value("command-config"))
 }

@@ -1,11 +1,14 @@
 package kafkatool
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -117,17 +120,31 @@ type outcome struct {
 	stdout, stderr string
 }
 
-// runOn parses the arguments and runs against the fake, as TopicsMain does against real brokers.
+// runOn runs the tool like Main, against the fake.
 func runOn(t *testing.T, f *fakeCluster, args []string) outcome {
 	t.Helper()
+	return runAnswering(t, f, args, false, "")
+}
+
+func runAnswering(t *testing.T, f *fakeCluster, args []string, interactive bool, answer string) outcome {
+	t.Helper()
 	var stdout, stderr strings.Builder
-	opts, err := parseTopicsOptions(args)
+	given, err := parseTopicsOptions(args)
 	if err != nil {
 		t.Fatalf("%v: %v", args, err)
 	}
-	tool := &topicsTool{stdout: &stdout, stderr: &stderr, opts: opts, brokers: f, now: func() time.Time { return time.Unix(0, 0).UTC() }}
-	exit := tool.run(context.Background())
+	c := &call{Context: t.Context(), arguments: given, stdin: bufio.NewReader(strings.NewReader(answer)), stdout: &stdout, stderr: &stderr,
+		interactive: interactive, timeout: defaultTimeout, requestTimeout: defaultRequestTimeout, now: func() time.Time { return time.Unix(0, 0).UTC() }}
+	exit := c.end(&topicsCommand, (&topicsTool{c, f}).run(), topicsCommand.report)
 	return outcome{exit, stdout.String(), stderr.String()}
+}
+
+func parseTopicsOptions(args []string) (*arguments, error) {
+	given, err := parse(topicsCommand.options, args)
+	if err == nil {
+		err = topicsCommand.checkOptions(given)
+	}
+	return given, err
 }
 
 // want returns the recorded outcome with the time of the test's clock.
@@ -144,13 +161,13 @@ func TestMistakesInTheOptionsReadAsInKafka(t *testing.T) {
 		if !r.Usage && !strings.HasPrefix(r.Desc, "--") && !strings.HasPrefix(r.Desc, "no ") && r.Desc != "unknown option" {
 			continue
 		}
-		if r.Desc == "--help" || r.Desc == "command-config missing file" {
-			continue // our help is our own, and asking for it is no failure
+		if r.Desc == "--help" || r.Desc == "--zookeeper" {
+			continue // asking for help is no failure, and the refusal of --zookeeper names the next step
 		}
 		var stdout, stderr strings.Builder
-		exit := runTopics(context.Background(), r.Args, nil, &stdout, &stderr)
-		firstLine, rest, _ := strings.Cut(stderr.String(), "\n")
-		if exit != r.Exit || stdout.String() != r.Stdout || firstLine != r.Stderr || strings.Contains(rest, "Cluster:") != r.Usage {
+		exit := Main(t.Context(), "kafka-topics.sh", r.Args, nil, &stdout, &stderr)
+		reason, helps := strings.CutPrefix(stderr.String(), topicsCommand.help()+"\n")
+		if exit != r.Exit || stdout.String() != r.Stdout || strings.Split(reason, "\n")[0] != r.Stderr || r.Usage && !helps {
 			t.Errorf("%s: %d %q %q, Kafka has %d %q %q", r.Desc, exit, stdout.String(), stderr.String(), r.Exit, r.Stdout, r.Stderr)
 		}
 	}
@@ -164,14 +181,16 @@ func TestOptionsAreReadAsKafkasParserReadsThem(t *testing.T) {
 		{"--list --bootstrap-server a:1 --topic", "Option topic requires an argument"},
 		{"--list --bootstrap-server a:1 --topic a --topic b", "Found multiple arguments for option topic, but you asked for only one"},
 		{"--alter --bootstrap-server a:1 --topic a --partitions x", "Cannot parse argument 'x' of option partitions"},
-		{"--list --bootstrap-server a:1 --top x", "top is not a recognized option\n'klamm topics --help' lists the options"},
+		{"--list --bootstrap-server a:1 --top x", "top is not a recognized option"},
+		{"--list --zookeeper a:1", "klamm does not support --zookeeper. Give the address of a broker with --bootstrap-server."},
+		{"--list --bootstrap-server a:1 --topic --exclude-internal", "Option topic requires an argument"},
 		{"--list --bootstrap-server a:1 --topic=a=b", ""},
 		{"-list -bootstrap-server a:1 stray -topic a=b", ""},
 		{"--list --bootstrap-server a:1 --topic a=b -- --nonsense", ""},
 	} {
 		o, err := parseTopicsOptions(strings.Fields(c.args))
 		switch {
-		case c.want == "" && (err != nil || o.value("topic") != "a=b" || o.action != "list"):
+		case c.want == "" && (err != nil || o.value("topic") != "a=b" || !o.has("list")):
 			t.Errorf("%s: %v", c.args, err)
 		case c.want != "" && (err == nil || err.Error() != c.want):
 			t.Errorf("%s: %v", c.args, err)
@@ -420,18 +439,12 @@ func TestAPersonIsAskedBeforeSeveralTopicsGo(t *testing.T) {
 		{"force", "--topic c.* --force", "", true, false, true},
 		{"script", "--topic c.*", "", false, false, true},
 	} {
-		var stdout, stderr strings.Builder
-		opts, err := parseTopicsOptions(strings.Fields("--bootstrap-server a:1 --delete " + c.args))
-		if err != nil {
-			t.Fatal(err)
-		}
 		f := clusterOf(t, recording(t, "describe all").Stdout)
-		tool := &topicsTool{stdin: strings.NewReader(c.answer), stdout: &stdout, stderr: &stderr, interactive: c.interactive, opts: opts, brokers: f, now: time.Now}
-		exit := tool.run(context.Background())
-		asked := strings.Contains(stderr.String(), "'c.*' matches 4 topics:\n  c1\n  c2\n  c3\n  c5\nDelete all of them? [y/N] ") ||
-			strings.Contains(stderr.String(), "'c1.*' matches 1 topic:\n  c1\nDelete it? [y/N] ")
-		if asked != c.asked || (len(f.requests) == 1) != c.deleted || (exit == 0) != c.deleted {
-			t.Errorf("%s: exit %d, %d requests, %q", c.name, exit, len(f.requests), stderr.String())
+		got := runAnswering(t, f, strings.Fields("--bootstrap-server a:1 --delete "+c.args), c.interactive, c.answer)
+		asked := strings.Contains(got.stderr, "'c.*' matches 4 topics:\n  c1\n  c2\n  c3\n  c5\nDelete all of them? [y/N] ") ||
+			strings.Contains(got.stderr, "'c1.*' matches 1 topic:\n  c1\nDelete it? [y/N] ")
+		if asked != c.asked || (len(f.requests) == 1) != c.deleted || (got.exit == 0) != c.deleted {
+			t.Errorf("%s: exit %d, %d requests, %q", c.name, got.exit, len(f.requests), got.stderr)
 		}
 	}
 }
@@ -442,7 +455,7 @@ func TestBrokersOutOfReachEndWithKafkasText(t *testing.T) {
 	if err := os.WriteFile(file, []byte("default.api.timeout.ms=300\nclient.id=me"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	exit := runTopics(context.Background(), []string{"--bootstrap-server", "127.0.0.1:1", "--list", "--command-config", file}, nil, &stdout, &stderr)
+	exit := Main(t.Context(), "kafka-topics.sh", []string{"--bootstrap-server", "127.0.0.1:1", "--list", "--command-config", file}, nil, &stdout, &stderr)
 	if exit != 1 || stdout.String() != "Error while executing topic command : Timed out waiting for a node assignment. Call: listTopics\n" || !strings.Contains(stderr.String(), "cause: ") {
 		t.Errorf("%d %q %q", exit, stdout.String(), stderr.String())
 	}
@@ -470,34 +483,58 @@ func TestClientPropertiesThatCannotBeFollowedAreRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client, _, err := connect(o, func(string, error) {})
+		c := &call{arguments: o}
+		err = c.connect(&topicsCommand)
 		if want == "" && err == nil {
-			client.Close()
+			c.adm.Close()
 			continue
 		}
-		if err == nil || err.Error() != want {
+		if err == nil || strings.TrimPrefix(err.Error(), file+": ") != want {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 	var stdout, stderr strings.Builder
-	if exit := runTopics(context.Background(), recording(t, "command-config missing file").Args, nil, &stdout, &stderr); exit != 1 || !strings.Contains(stderr.String(), "/nonexistent") {
+	if exit := Main(t.Context(), "kafka-topics.sh", recording(t, "command-config missing file").Args, nil, &stdout, &stderr); exit != 1 || !strings.Contains(stderr.String(), "/nonexistent") {
 		t.Errorf("%d %q", exit, stderr.String())
 	}
 }
 
 func TestHelpFitsAndNamesEveryOption(t *testing.T) {
-	var stdout, stderr strings.Builder
-	if exit := runTopics(context.Background(), []string{"--help"}, nil, &stdout, &stderr); exit != 0 || stderr.String() != "" {
-		t.Errorf("exit %d %q", exit, stderr.String())
-	}
-	for _, o := range topicsOptionTable {
-		if !strings.Contains(stdout.String(), "--"+o.name) {
-			t.Errorf("--%s is not in the help", o.name)
+	for _, tool := range tools() {
+		var stdout, stderr strings.Builder
+		if exit := Main(t.Context(), tool.name, []string{"-h"}, nil, &stdout, &stderr); exit != 0 || stderr.String() != "" {
+			t.Errorf("%s: exit %d %q", tool.name, exit, stderr.String())
+		}
+		for _, o := range tool.options {
+			if !strings.Contains(stdout.String(), "\n--"+o.name) || o.help+o.instead == "" {
+				t.Errorf("%s: --%s is not explained in the help", tool.name, o.name)
+			}
+		}
+		for line := range strings.Lines(stdout.String()) {
+			if len(line) > helpWidth+1 {
+				t.Errorf("%s: too wide: %q", tool.name, line)
+			}
 		}
 	}
-	for line := range strings.Lines(stdout.String()) {
-		if len(line) > helpWidth+1 {
-			t.Errorf("too wide: %q", line)
+}
+
+// Release 0.1.0 printed these lines.
+func TestTheWebAddressAddsTopicsThatAreBeingDeleted(t *testing.T) {
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, map[string]string{
+			"/api/v1/deletions": `[{"topic":"old","queuedAt":"1969-12-31T23:59:00Z","reasons":[{"waitsFor":"broker-down","broker":2}]}]`,
+			"/api/v1/leftovers": `[{"topic":"older","topicId":"ID","broker":2,"partitions":[0],"since":"1969-12-31T23:00:00Z"}]`,
+		}[r.URL.Path])
+	}))
+	defer web.Close()
+	const waiting = "old - being deleted for 1m0s: broker 2: broker-down\n"
+	for args, want := range map[string]string{
+		"--describe --topic old":  waiting,
+		"--list --topic c1,old.*": "c1\n" + waiting + "older - deleted, broker 2 has 1 replica to remove when it, or their log dir, is back; for 1h0m0s now (id ID)\n",
+	} {
+		got := runOn(t, clusterOf(t, recording(t, "describe all").Stdout), strings.Fields(args+" --bootstrap-server a:1 --web "+web.Listener.Addr().String()))
+		if got != (outcome{stdout: want}) {
+			t.Errorf("%s: %+v", args, got)
 		}
 	}
 }

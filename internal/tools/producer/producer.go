@@ -25,17 +25,19 @@ type Producer struct {
 	batches, single *kgo.Client
 }
 
+// NewClient returns a client for batches up to a size.
+func NewClient(batchBytes int, opts ...kgo.Opt) (*kgo.Client, error) {
+	limit := max(min(batchBytes, MaxBytes), minBytes)
+	return kgo.NewClient(append(slices.Clone(opts), kgo.BrokerMaxWriteBytes(MaxBytes), kgo.ProducerBatchMaxBytes(int32(limit)))...)
+}
+
 // New returns a producer for batches up to batchBytes, and for single records up to recordBytes.
 func New(batchBytes, recordBytes int, opts ...kgo.Opt) (p *Producer, err error) {
-	open := func(limit int, more ...kgo.Opt) (*kgo.Client, error) {
-		limit = max(min(limit, MaxBytes), minBytes)
-		return kgo.NewClient(append(slices.Concat(opts, more), kgo.BrokerMaxWriteBytes(MaxBytes), kgo.ProducerBatchMaxBytes(int32(limit)))...)
-	}
 	p = &Producer{batchBytes: min(batchBytes, recordBytes)}
-	if p.batches, err = open(p.batchBytes); err != nil {
+	if p.batches, err = NewClient(p.batchBytes, opts...); err != nil {
 		return nil, err
 	}
-	if p.single, err = open(recordBytes, kgo.ProducerLinger(0)); err != nil {
+	if p.single, err = NewClient(recordBytes, append(slices.Clone(opts), kgo.ProducerLinger(0))...); err != nil {
 		p.batches.Close()
 		return nil, err
 	}

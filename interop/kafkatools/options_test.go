@@ -1,0 +1,109 @@
+//go:build interop
+
+package kafkatools
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/tools/kafkatool"
+	"klamm/interop/jvm"
+	"klamm/interop/process"
+)
+
+var klammBinary string
+
+func TestMain(m *testing.M) { process.Main(m, "../../cmd/klamm", &klammBinary) }
+
+func startJava(t *testing.T) *jvm.Tools {
+	return jvm.StartTools(t, jvm.Jars(t, "3.9.1"), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
+}
+
+func runKlamm(t *testing.T, tool string, args []string, stdin string) jvm.Result {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var stdout, stderr strings.Builder
+	exit := kafkatool.Main(ctx, tool, args, strings.NewReader(stdin), &stdout, &stderr)
+	return jvm.Result{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String(), Out: stdout.String() + stderr.String()}
+}
+
+var (
+	// The help of Kafka's tools lists options at the start of a line, or indented by two spaces with their short forms.
+	optionsInHelp = regexp.MustCompile(`(?m)^(?:  )?(--?[a-z][\w.-]*(?:(?: [A-Z_]+)?, --?[a-zA-Z][\w.-]*)*)`)
+	optionName    = regexp.MustCompile(`(?:^|, )(--?[a-zA-Z][\w.-]*)`)
+	// These tools have a further help for each command.
+	commands = map[string][]string{
+		"kafka-cluster":         {"cluster-id", "unregister"},
+		"kafka-features":        {"describe", "upgrade", "downgrade", "disable"},
+		"kafka-metadata-quorum": {"describe", "add-controller", "remove-controller"},
+		"kafka-transactions":    {"list", "describe", "describe-producers", "find-hanging", "abort"},
+	}
+)
+
+func optionsIn(help string) (names []string) {
+	for _, line := range optionsInHelp.FindAllStringSubmatch(help, -1) {
+		for _, m := range optionName.FindAllStringSubmatch(line[1], -1) {
+			names = append(names, m[1])
+		}
+	}
+	return names
+}
+
+func TestEveryOptionOfKafkasToolsIsKnownOrRefusedWithTheNextStep(t *testing.T) {
+	java := startJava(t)
+	for script := range kafkatool.Names() {
+		tool := strings.TrimSuffix(script, ".sh")
+		if tool == "kafka-groups" { // new in Kafka 4
+			continue
+		}
+		// Some tools check their required options before they print the help.
+		args := []string{"--help"}
+		if commands[tool] == nil && tool != "kafka-producer-perf-test" && tool != "kafka-dump-log" {
+			args = append(args, "--bootstrap-server", "127.0.0.1:1")
+		}
+		help := java.Run(t, jvm.ToolClasses[tool], args, "").Out
+		for _, command := range commands[tool] {
+			help += java.Run(t, jvm.ToolClasses[tool], []string{command, "--help"}, "").Out
+		}
+		theirs, ours := optionsIn(help), optionsIn(runKlamm(t, tool, []string{"--help"}, "").Stdout)
+		if len(theirs) < 3 {
+			t.Errorf("%s: no options in:\n%s", tool, help)
+		}
+		for _, name := range theirs {
+			if !slices.Contains(ours, name) {
+				t.Errorf("%s lacks %s", tool, name)
+			}
+			// --help ends the tool before it connects.
+			r := runKlamm(t, tool, []string{name, "1", "--help"}, "")
+			if _, next, _ := strings.Cut(r.Stderr, ". "); r.Exit != 0 && (!strings.HasPrefix(r.Stderr, "klamm does not support ") || next == "") {
+				t.Errorf("%s %s: %s", tool, name, r.Stderr)
+			}
+		}
+	}
+}
+
+func TestEveryOptionIsCompared(t *testing.T) {
+	used := map[string]bool{}
+	for _, file := range scripts(t) {
+		for _, s := range readScript(t, file).steps {
+			for _, word := range s.args {
+				name, _, _ := strings.Cut(word, "=")
+				used[s.tool+" "+name] = used[s.tool+" "+name] || !s.has("both")
+			}
+		}
+	}
+	// klamm adds --web. The others are in the test above, or are added to each step.
+	elsewhere := []string{"--help", "--version", "--bootstrap-server", "--web"}
+	for tool := range jvm.ToolClasses {
+		for _, entry := range strings.Split(runKlamm(t, tool, []string{"--help"}, "").Stdout, "\n--")[2:] {
+			name := optionsIn("--" + entry)[0]
+			if !used[tool+" "+name] && !slices.Contains(elsewhere, name) && !strings.Contains(entry, "Not supported.") {
+				t.Errorf("no script runs %s %s", tool, name)
+			}
+		}
+	}
+}
