@@ -54,6 +54,7 @@ func TestChoicesByLogsFollowTheirTable(t *testing.T) {
 		{"a member with lost segments is longer than one that was killed", logView{Replicas: []replicaView{member(1, log(segments, 5, 100)), member(2, log(unproven, 5, 90))}}, 2, ""},
 		{"a member with lost segments waits for one that is away", logView{Late: true, Replicas: []replicaView{member(1, log(segments, 5, 100)), away(2, true)}}, -1, waitsForMembers},
 		{"another replica reaches as far as the member with lost segments", logView{MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 100))}}, 2, ""},
+		{"a replica that is away may reach further than both", logView{Late: true, MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 100)), away(3, false)}}, -1, waitsForOthers},
 		{"no replica reaches as far as the member with lost segments", logView{MinISR: 1, Replicas: []replicaView{member(1, log(segments, 5, 100)), other(2, log(none, 5, 90))}}, -1, waitsForConsent},
 		{"the end of a replica outside the ISR proves nothing", logView{MinISR: 1, Replicas: []replicaView{member(1, log(all, -1, 0)), other(2, log(segments, 5, 90)), other(3, log(none, 5, 90))}}, -1, waitsForConsent},
 		{"lost segments are given up before the newest records", logView{Unclean: true, Replicas: []replicaView{other(1, log(none, 5, 90)), member(2, log(segments, 5, 100))}}, 2, ""},
