@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -12,23 +11,34 @@ import (
 type CommittedPartition struct {
 	cluster.TopicPartition
 	TopicID cluster.TopicID
+	Last    Time // time of day of the last commit
 }
 
 // Committed lists the partitions with committed offsets, including those of open transactions, in no particular order.
 // It may be called during a load.
 func (c *Core) Committed() []CommittedPartition {
-	all := map[CommittedPartition]struct{}{}
+	last := map[CommittedPartition]Time{}
+	note := func(g *group, tp cluster.TopicPartition) {
+		o := g.newest(tp).shifted(c.shift)
+		p := CommittedPartition{TopicPartition: tp, TopicID: o.topicID}
+		last[p] = max(last[p], o.committed)
+	}
 	for _, g := range c.groups {
 		for tp := range g.offsets {
-			all[CommittedPartition{tp, g.newest(tp).topicID}] = struct{}{}
+			note(g, tp)
 		}
 		for _, staged := range g.txn {
 			for tp := range staged {
-				all[CommittedPartition{tp, g.newest(tp).topicID}] = struct{}{}
+				note(g, tp)
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(all))
+	all := make([]CommittedPartition, 0, len(last))
+	for p, at := range last {
+		p.Last = at
+		all = append(all, p)
+	}
+	return all
 }
 
 // newest returns the offset of a partition with the last record, also if its transaction is open.

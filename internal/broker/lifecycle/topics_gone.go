@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -24,41 +25,58 @@ type Topics struct {
 // metadata.
 //
 // A topic with a deletion marker is gone as soon as the broker has any metadata: the controller has removed it from
-// there. Until then it may be one whose deletion the controller is about to reject. A store that was restored from a
-// backup lacks later topics, so there only a marker counts.
-func (t Topics) Gone(ctx context.Context, topics []string) (gone []string, err error) {
+// there. Until then it may be one whose deletion the controller is about to reject.
+func (t Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits) (gone []string, err error) {
 	var reads coord.Reads
-	nodes, markers := make([]*coord.Found[coord.Topic], len(topics)), make([]*coord.Found[struct{}], len(topics))
-	for i, name := range topics {
+	names := slices.Sorted(maps.Keys(topics))
+	nodes, markers := make([]*coord.Found[coord.Topic], len(names)), make([]*coord.Found[struct{}], len(names))
+	for i, name := range names {
 		nodes[i], markers[i] = reads.Topic(name), reads.DeletionMarker(name)
 	}
-	restored := reads.Presence(coord.RestoredPath)
 	if err := reads.Do(ctx, t.Store); err != nil {
 		return nil, fmt.Errorf("read topics: %w", err)
 	}
+	doubt, err := readStoreDoubt(ctx, t.Store, topics)
+	if err != nil {
+		return nil, fmt.Errorf("read whether the store was restored: %w", err)
+	}
 	informed := t.Known.Image().TopicCount() > 0
-	for i, name := range topics {
-		if !restored.Exists() && !nodes[i].Exists() || informed && markers[i].Err == nil {
+	for i, name := range names {
+		if !nodes[i].Exists() && !doubt.hidesTopic(topics[name], cluster.TopicID{}) || informed && markers[i].Err == nil {
 			gone = append(gone, name)
 		}
 	}
 	return gone, nil
 }
 
-// IDs returns the ids of those topics that exist and can be read. A store that was restored from a backup may have
-// earlier topics with the names, so the result is empty then.
-func (t Topics) IDs(ctx context.Context, topics []string) (map[string]cluster.TopicID, error) {
-	var reads coord.Reads
-	restored := reads.Presence(coord.RestoredPath)
-	if err := reads.Do(ctx, t.Store); err != nil || restored.Exists() {
+// IDs returns the ids of those topics that exist and can be read. It leaves out a topic that may be older than the
+// offsets with its name; see storeDoubt.
+func (t Topics) IDs(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
+	nodes, doubt, err := readWithDoubt(ctx, t.Store, topics)
+	if err != nil {
 		return nil, err
 	}
-	present, err := coord.ReadTopics(ctx, t.Store, topics)
-	ids := make(map[string]cluster.TopicID, len(present))
-	for name, topic := range present {
-		ids[name] = topic.ID
+	ids := make(map[string]cluster.TopicID, len(nodes))
+	for name, n := range nodes {
+		// A later commit is no proof here: it may be one for the present topic.
+		if n.Err == nil && !(doubt.concerns(n) && doubt.hidesTopic(cluster.TopicCommits{IDs: topics[name].IDs}, n.Value.ID)) {
+			ids[name] = n.Value.ID
+		}
 	}
-	return ids, err
+	return ids, nil
+}
+
+func readWithDoubt(ctx context.Context, s coord.Store, topics map[string]cluster.TopicCommits) (map[string]*coord.Found[coord.Topic], storeDoubt, error) {
+	var reads coord.Reads
+	nodes := make(map[string]*coord.Found[coord.Topic], len(topics))
+	for name := range topics {
+		nodes[name] = reads.Topic(name)
+	}
+	if err := reads.Do(ctx, s); err != nil {
+		return nil, storeDoubt{}, fmt.Errorf("read topics: %w", err)
+	}
+	doubt, err := readStoreDoubt(ctx, s, topics)
+	return nodes, doubt, err
 }
 
 // IsGone reports whether the topic with this id does not exist; with a zero id, whether no topic of the name exists.
@@ -140,8 +158,7 @@ type Predecessors struct {
 }
 
 // DeletedAt returns the time at which the last topic of the same name was deleted, for those of the sorted topics that
-// exist and had one. It only knows the topics in the trash. A store that was restored to an earlier state is no proof,
-// so the result is empty then.
+// exist and had one. It only knows the topics in the trash. It leaves out topics in doubt; see storeDoubt.
 func (p *Predecessors) DeletedAt(ctx context.Context, topics []string) (map[string]int64, error) {
 	p.mu.Lock()
 	deleted, _, err := p.trash.Read(ctx, p.Store)
@@ -156,23 +173,17 @@ func (p *Predecessors) DeletedAt(ctx context.Context, topics []string) (map[stri
 	if len(deleted) == 0 {
 		return nil, nil
 	}
-	var reads coord.Reads
-	restored := reads.Presence(coord.RestoredPath)
-	if err := reads.Do(ctx, p.Store); err != nil || restored.Exists() {
-		return nil, err
+	names := map[string]cluster.TopicCommits{}
+	for _, t := range deleted {
+		names[t.Topic] = cluster.TopicCommits{}
 	}
-	names := make([]string, len(deleted))
-	for i, t := range deleted {
-		names[i] = t.Topic
-	}
-	slices.Sort(names)
-	present, err := coord.ReadTopics(ctx, p.Store, slices.Compact(names))
+	nodes, doubt, err := readWithDoubt(ctx, p.Store, names)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]int64{}
 	for _, t := range deleted {
-		if now, exists := present[t.Topic]; exists && !now.ID.IsZero() && now.ID != t.TopicID { // otherwise it is being deleted
+		if now := nodes[t.Topic]; now.Err == nil && !doubt.concerns(now) && !now.Value.ID.IsZero() && now.Value.ID != t.TopicID { // otherwise it is being deleted
 			out[t.Topic] = max(out[t.Topic], t.DeletedMs)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,7 +32,7 @@ func TestTopicsAreGoneWithoutTheirNodeOrWithAMarker(t *testing.T) {
 	}
 	want := func(gone ...string) {
 		t.Helper()
-		got, err := topics.Gone(t.Context(), []string{"lives", "going", "gone"})
+		got, err := topics.Gone(t.Context(), commitsFor(cluster.TopicID{9}, 0, "lives", "going", "gone"))
 		if err != nil || !slices.Equal(got, gone) {
 			t.Errorf("gone: %v, %v, want %v", got, err, gone)
 		}
@@ -85,16 +87,56 @@ func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
 	if got, err := p.DeletedAt(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if got, err := (Topics{Store: store}).IDs(t.Context(), []string{"again", "gone"}); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
+	if got, err := (Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone")); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
 		t.Errorf("ids: %v, %v", got, err)
 	}
 	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := (Topics{Store: store}).IDs(t.Context(), asked); err != nil || len(got) > 0 {
+	if got, err := (Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, asked...)); err != nil || len(got) > 0 {
 		t.Errorf("ids in a restored store: %v, %v", got, err)
 	}
 	if got, err := p.DeletedAt(t.Context(), asked); err != nil || len(got) > 0 {
 		t.Errorf("in a restored store: %v, %v", got, err)
 	}
+}
+
+func commitsFor(id cluster.TopicID, lastMs int64, topics ...string) map[string]cluster.TopicCommits {
+	out := map[string]cluster.TopicCommits{}
+	for _, name := range topics {
+		out[name] = cluster.TopicCommits{IDs: []cluster.TopicID{id}, LastMs: lastMs}
+	}
+	return out
+}
+
+// After one restored backup the store proved no deletion any more, so new topics inherited offsets for ever.
+func TestTheDoubtAboutARestoredStoreHasLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New().Client()
+		topics := Topics{store, metadata.New(slog.New(slog.DiscardHandler))}
+		at, unknown, trashed := time.Now().UnixMilli(), cluster.TopicID{8}, cluster.TopicID{9}
+		if err := errors.Join(
+			coord.EnsurePath(t.Context(), store, coord.TopicPath("of-the-backup"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}})),
+			coord.EnsurePath(t.Context(), store, coord.RestoredPath, coord.EncodeRestored(coord.Restored{AtMs: at})),
+			coord.EnsurePath(t.Context(), store, coord.TopicPath("younger"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{2}})),
+			coord.EnsurePath(t.Context(), store, coord.TrashedTopicPath(trashed), nil),
+		); err != nil {
+			t.Fatal(err)
+		}
+		// want names the topics whose offsets are proven to be those of a deleted topic.
+		want := func(when string, id cluster.TopicID, lastMs int64, want ...string) {
+			t.Helper()
+			commits := commitsFor(id, lastMs, "absent", "of-the-backup", "younger")
+			got, err := topics.Gone(t.Context(), commits)
+			ids, idsErr := topics.IDs(t.Context(), commits)
+			if got = append(got, slices.Sorted(maps.Keys(ids))...); err != nil || idsErr != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: %v, want %v; %v, %v", when, got, want, err, idsErr)
+			}
+		}
+		want("committed before the restoration", unknown, at-1, "younger")
+		want("committed after it", unknown, at+1, "absent", "younger")
+		want("their topic is in the trash", trashed, at-1, "absent", "of-the-backup", "younger")
+		time.Sleep(storeDoubtLasts + time.Second) // advances synctest's clock
+		want("a week later", unknown, at-1, "absent", "of-the-backup", "younger")
+	})
 }

@@ -8,3 +8,9 @@ type TopicCreation struct {
 	Change     int64
 	Partitions int32 // their present number; 0 if it is unknown
 }
+
+// TopicCommits describes the offsets that groups have committed under a topic's name.
+type TopicCommits struct {
+	IDs    []TopicID // of their topics, each once; zero for offsets without one
+	LastMs int64     // time of day; the last commit was not earlier
+}

@@ -34,15 +34,16 @@ type Options struct {
 	State    *budget.State  // counts and limits offsets and members
 	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
 	// store. It may block until ctx ends.
-	TopicsGone func(ctx context.Context, topics []string) ([]string, error)
+	TopicsGone func(ctx context.Context, topics map[string]cluster.TopicCommits) ([]string, error)
 	// TopicIDs returns the ids of those topics that exist, according to the coordination store. It may block until ctx
 	// ends.
-	TopicIDs func(ctx context.Context, topics []string) (map[string]cluster.TopicID, error)
-	// TopicsReplaced returns those of the topics that had a predecessor of the same name, with the time of its deletion in
-	// milliseconds since 1970. It may block until ctx ends.
+	TopicIDs func(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error)
+	// TopicsReplaced returns those of the topics that had a predecessor of the same name, with the time of its deletion
+	// in milliseconds since 1970. It may block until ctx ends.
 	TopicsReplaced func(ctx context.Context, topics []string) (map[string]int64, error)
 	// KeepOffsets, if set, receives the offsets that are removed with a topic, and their partition of
-	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have them.
+	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have
+	// them.
 	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
 }
 

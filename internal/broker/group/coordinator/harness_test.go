@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -137,13 +139,13 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 		t.Fatal(err)
 	}
 	b.Coordinator = New(Options{Log: log, Config: dynamic, Cache: b.cache, Replicas: b.replicas,
-		TopicsGone: func(_ context.Context, topics []string) ([]string, error) {
+		TopicsGone: func(_ context.Context, topics map[string]cluster.TopicCommits) ([]string, error) {
 			if b.gone == nil {
 				return nil, nil
 			}
-			return b.gone(topics)
+			return b.gone(slices.Sorted(maps.Keys(topics)))
 		},
-		TopicIDs: func(context.Context, []string) (map[string]cluster.TopicID, error) {
+		TopicIDs: func(context.Context, map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
 			if b.ids == nil {
 				return nil, nil
 			}

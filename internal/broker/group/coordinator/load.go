@@ -58,7 +58,7 @@ func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPart
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	ids, err := s.c.o.TopicIDs(ctx, slices.Sorted(maps.Keys(names)))
+	ids, err := s.c.o.TopicIDs(ctx, commitsOf(committed, names))
 	switch {
 	case err != nil && disputed != "":
 		return nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w", disputed, err)
@@ -66,6 +66,22 @@ func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPart
 		s.Log().Warn(unknownPredecessors, "err", err)
 	}
 	return ids, nil
+}
+
+// commitsOf describes the offsets of the topics that are keys of names.
+func commitsOf(committed []group.CommittedPartition, names map[string]bool) map[string]cluster.TopicCommits {
+	out := make(map[string]cluster.TopicCommits, len(names))
+	for _, p := range committed {
+		if _, wanted := names[p.Topic]; !wanted {
+			continue
+		}
+		c := out[p.Topic]
+		if c.LastMs = max(c.LastMs, int64(p.Last-group.Time(clockSkew.Milliseconds()))); !slices.Contains(c.IDs, p.TopicID) {
+			c.IDs = append(c.IDs, p.TopicID)
+		}
+		out[p.Topic] = c
+	}
+	return out
 }
 
 const unknownPredecessors = "cannot read from the coordination store which topics were created again; they may have the committed offsets of their predecessors"
@@ -120,7 +136,7 @@ func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedP
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	names, err := s.c.o.TopicsGone(ctx, slices.Sorted(maps.Keys(asked)))
+	names, err := s.c.o.TopicsGone(ctx, commitsOf(committed, asked))
 	if err != nil {
 		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted topics until this partition's groups load again", "err", err)
 		return nil
