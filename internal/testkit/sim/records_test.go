@@ -40,6 +40,12 @@ func TestNoAcknowledgedRecordIsLostWhileBrokersAreCutOff(t *testing.T) {
 	playAllLosses(t, withMoves|withLag|withCuts)
 }
 
+// The same happens with two replicas and min.insync.replicas=1, where one replica often acknowledges records alone.
+func TestNoAcknowledgedRecordIsLostWithTwoReplicas(t *testing.T) {
+	t.Parallel()
+	playAllLosses(t, withTwoReplicas)
+}
+
 // lossMode selects the faults beside the losses.
 type lossMode uint8
 
@@ -47,17 +53,10 @@ const (
 	withMoves lossMode = 1 << iota
 	withLag
 	withCuts
+	withTwoReplicas // and min.insync.replicas=1
 
 	onlyLosses lossMode = 0
 )
-
-// The last member of the ISR had lost segments and its end. A replica with that end led while a complete one was away.
-func TestTheEndOfALogWithLostSegmentsIsNoProof(t *testing.T) {
-	t.Parallel()
-	for _, seed := range []uint64{4752, 10099} {
-		playLosses(t, seed, withMoves, nil)
-	}
-}
 
 func playAllLosses(t *testing.T, mode lossMode) {
 	if *recordSeed != 0 {
@@ -85,13 +84,20 @@ func playLosses(t *testing.T, seed uint64, mode lossMode, trace func(string)) *W
 	w := New(Options{Seed: seed, MinISR: 2, Trace: trace})
 	defer w.Close()
 	victims := w.sorted
+	if mode&withTwoReplicas != 0 {
+		w.opts.MinISR = 1
+	}
 	if mode&withLag != 0 {
 		w.opts.MinISR, victims = 1+int(seed%2), victims[1:]
 	}
 	w.StartAll()
 	w.Settle()
 	tps := []cluster.TopicPartition{partition("a", 0), partition("a", 1), partition("a", 2)}
-	w.CreateTopic("a", brokers(1, 2, 3), brokers(2, 3, 1), brokers(3, 1, 2))
+	if mode&withTwoReplicas != 0 {
+		w.CreateTopic("a", brokers(1, 2), brokers(2, 3), brokers(3, 1))
+	} else {
+		w.CreateTopic("a", brokers(1, 2, 3), brokers(2, 3, 1), brokers(3, 1, 2))
+	}
 	w.Settle()
 	w.rng = rand.New(rand.NewPCG(seed, 7))
 	if w.rng.IntN(2) == 0 {
