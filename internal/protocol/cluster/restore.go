@@ -27,7 +27,7 @@ func (p DeletedPartition) State() LeaderAndISR {
 }
 
 // RestorationRise is added to the leader epoch of a restored partition. Its producers may have used their next sequence
-// numbers in another topic of the name. By this step every replica can tell that, also after a restart.
+// numbers in another topic of the name. This step shows that to every replica, also after a restart.
 const RestorationRise LeaderEpoch = 1000
 
 // HeldReplica describes a broker's replica of a deleted partition.
@@ -45,7 +45,7 @@ type HeldReplica struct {
 type HeldDir struct {
 	// Assigned is set if the directory's topic, in the trash or restored, has this replica on this broker.
 	Assigned bool
-	// Unknown is set if the store cannot tell that now.
+	// Unknown is set if the store cannot be asked now.
 	Unknown bool
 	// BeyondStore is set if the store was put back to an earlier state after the deletion, and has not assigned the
 	// replica since. The store's silence is then no proof of a purge.

@@ -342,3 +342,17 @@ func TestATopicThatReplacedAMarkedOneStays(t *testing.T) {
 		t.Errorf("topic a has id %v, markers %v", id, w.store.markers)
 	}
 }
+
+// The raised epochs looked like the first writes of a deletion, so the topic was deleted without a record.
+func TestATopicIsRecordedIfTheStoreIsPutBackBeforeItsDeletion(t *testing.T) {
+	w, id := withADeletionAtTheChangeOfControllers(Options{})
+	defer w.Close()
+	w.PutStoreBack(w.CopyStore())
+	w.ExpireDead()
+	if w.Settle(); !w.RestoreTopic(id, "a") {
+		t.Fatalf("the topic cannot be restored: %v", w.Failures())
+	}
+	for _, f := range finish(w) {
+		t.Error(f)
+	}
+}
