@@ -94,6 +94,7 @@ var allowedImports = map[string][]string{
 	"broker/admin":               {"base/budget", "base/loglevel", "base/quota", "broker/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "broker/trash", "controller", "controller/driver", "coord", "protocol/cluster", "protocol/config", "protocol/finding", "protocol/klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
 	"broker/lag":                 {"protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "protocol/klammapi", "protocol/wire"},
 	"web/metrics":                {"protocol/klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
+	"testkit/upset":              {},
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
 
 	"security/acl":        {},

@@ -95,6 +95,7 @@ func (n *Node) handle(req controller.Effect, on connection) controller.Event {
 			for _, t := range req.Topics {
 				for _, p := range t.Partitions {
 					tp := cluster.TopicPartition{Topic: t.Name, Partition: p.Partition}
+					p.Chosen = p.Chosen || p.State.Recovery == cluster.Recovering // as for real brokers
 					answer := controller.PartitionError{TopicPartition: tp, Err: n.leaderAndISR(tp, t.ID, p)}
 					if answer.Err != cluster.InconsistentTopicID {
 						answer.Log = n.logReport(tp, p)

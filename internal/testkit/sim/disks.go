@@ -52,6 +52,10 @@ func (n *Node) halveLogs() {
 		log.records, log.shortened = slices.Clone(log.records[:len(log.records)/2]), log.shortened || len(log.records) > 0
 		n.logs[tp] = log
 	}
+	for at, log := range n.held {
+		log.records, log.shortened = slices.Clone(log.records[:len(log.records)/2]), log.shortened || len(log.records) > 0
+		n.held[at] = log
+	}
 	n.w.checks.damaged()
 }
 
@@ -76,6 +80,7 @@ func (w *World) LoseSegments(id cluster.BrokerID) {
 func (w *World) LoseDisk(id cluster.BrokerID) {
 	w.tracef(nil, "the disks of broker %d are replaced by empty ones", id)
 	w.nodes[id].logs, w.nodes[id].lostDisk = map[cluster.TopicPartition]diskLog{}, true
+	w.nodes[id].held = nil
 	w.checks.damaged()
 }
 
