@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,8 +29,11 @@ const defaultBroker = "127.0.0.1:9092"
 
 // contexts is the file contexts.yaml: clusters by name.
 type contexts struct {
+	Version  int                     `json:"version,omitempty"` // of the format; a file without one has version 1
 	Current  string                  `json:"current,omitempty"`
 	Contexts map[string]clusterEntry `json:"contexts"`
+
+	unknown map[string]any // fields of a later release that shares the file
 }
 
 type clusterEntry struct {
@@ -38,7 +42,8 @@ type clusterEntry struct {
 	PasswordCommand string `json:"passwordCommand,omitempty"` // prints the password of the login
 	Careful         bool   `json:"careful,omitempty"`         // the user types the name before data is lost
 
-	name string // of the context; "" for none
+	name    string         // of the context; "" for none
+	unknown map[string]any // as in contexts
 }
 
 func (e Env) contextsFile() string { return filepath.Join(e.ConfigDir, "contexts.yaml") }
@@ -52,13 +57,47 @@ func (e Env) readContexts() (contexts, error) {
 	if err != nil {
 		return c, err
 	}
-	if err := yaml.UnmarshalStrict([]byte(text), &c); err != nil {
+	var head struct{ Version int }
+	if yaml.Unmarshal([]byte(text), &head) == nil && head.Version > 1 {
+		return c, fmt.Errorf("%s has version %d, and this release of klamm reads version 1; use the later release that wrote it", e.contextsFile(), head.Version)
+	}
+	var entries struct{ Contexts map[string]map[string]any }
+	err = cmp.Or(yaml.Unmarshal([]byte(text), &c), yaml.UnmarshalStrict([]byte(text), &c.unknown), yaml.Unmarshal([]byte(text), &entries))
+	err = cmp.Or(err, keepUnknown(c.unknown, "version", "current", "contexts"))
+	for name, entry := range c.Contexts {
+		entry.unknown = entries.Contexts[name]
+		err = cmp.Or(err, keepUnknown(entry.unknown, "brokers", "commandConfig", "passwordCommand", "careful"))
+		c.Contexts[name] = entry
+	}
+	if err != nil {
 		return c, fmt.Errorf("%s cannot be read: %s", e.contextsFile(), yamlCause(err))
 	}
 	if c.Contexts == nil {
 		c.Contexts = map[string]clusterEntry{}
 	}
 	return c, nil
+}
+
+// keepUnknown removes the known fields. It returns an error for one that looks misspelt, because a command would then
+// act on another cluster, or without care.
+func keepUnknown(fields map[string]any, known ...string) error {
+	maps.DeleteFunc(fields, func(name string, _ any) bool {
+		return slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
+	})
+	for name := range fields {
+		if spelling.Nearest(name, known) != "" {
+			return fmt.Errorf("unknown field %q", name)
+		}
+	}
+	return nil
+}
+
+// withUnknown returns the fields of v, and the unknown ones that were read with it.
+func withUnknown(v any, unknown map[string]any) map[string]any {
+	fields := map[string]any{}
+	maps.Copy(fields, unknown)
+	_ = json.Unmarshal(must(json.Marshal(v)), &fields) // v is a plain struct
+	return fields
 }
 
 var wrongType = lazy.Regexp(`cannot unmarshal \w+ into Go (?:struct field \S*?(\w+)|value) of type (\S+)`)
@@ -79,7 +118,12 @@ func yamlCause(err error) string {
 }
 
 func (e Env) writeContexts(c contexts) error {
-	text, err := yaml.Marshal(c)
+	file, entries := withUnknown(c, c.unknown), map[string]any{}
+	for name, entry := range c.Contexts {
+		entries[name] = withUnknown(entry, entry.unknown)
+	}
+	file["contexts"] = entries
+	text, err := yaml.Marshal(file)
 	if err != nil {
 		return err
 	}
