@@ -93,6 +93,7 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	defer cancel()
 	if in.whole {
 		state.Deletions, _ = s.deletionsOf(ctx, in.local, in.topic)
+		state.Version, _ = s.readVersion(ctx)
 	}
 	if in.whole && !in.local && state.Partitions.Leaderless > 0 {
 		state.Recoveries, _ = s.recoveriesOf(ctx, in.topic) // other brokers than the controller leave them out

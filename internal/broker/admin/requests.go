@@ -6,6 +6,7 @@ var requests = []row{
 	{kafka, "/broker", anyClient, (*Server).release, "the release of this broker"},
 	{web, "/broker", anyClient, (*Server).describeBroker, "this broker: listeners, log dirs, versions"},
 	{kafka, "/brokers", anyClient, (*Server).klammBrokers, "the brokers that run klamm"},
+	{both, "/version", anyClient, (*Server).clusterVersion, "the version of the cluster, and those that its brokers support"},
 	{kafka, "/status", describesCluster, (*Server).status, "disks, traffic and throttle of this broker"},
 	{kafka, "/standing", anyClient, (*Server).standing, "whether this broker reaches the store and the etcd members"},
 	{kafka, "/console", anyClient, (*Server).consoleAddress, "the web address of this broker"},

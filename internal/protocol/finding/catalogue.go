@@ -75,6 +75,8 @@ func catalogue() []kind {
 		{"group-without-members", from{brokers: {Warning}}, "more than 10,000 records wait for a group without members"},
 		{"group-falls-behind", from{brokers: {Warning}},
 			"for five minutes, a group with members has committed less than 90 % of the new records, and it is more than two minutes behind. Needs a klamm broker as its coordinator"},
+		{"mixed-releases", from{brokers: {Info, Warning}},
+			"brokers run different releases of klamm, as during [an upgrade](../guide/upgrade.md). Information if the cluster's version only waits for absent brokers"},
 		{"throttle-left", from{brokers: {Warning}}, "copies between brokers are still throttled, although no partition is being moved"},
 		{"deletion-waits", from{brokers: {Warning}}, "the deletion of a topic waits, with the reason. Needs a klamm broker as controller"},
 		{"deletion-stuck", from{tree: {Error}}, "the deletion of a topic waits; [the reasons](#why-a-deletion-is-stuck)"},

@@ -19,6 +19,7 @@ type State struct {
 	Rules      klammapi.TrashRules
 	Held       klammapi.HeldTopics
 	Noted      []klammapi.NotedLogs
+	Version    klammapi.ClusterVersion // the zero value if unknown
 	// LeftThrottle is the rate in bytes a second to which brokers limit copies although no partition is being moved; 0 for
 	// none.
 	LeftThrottle klammapi.Bytes
@@ -43,7 +44,7 @@ func (s State) FindingsWithInfo() []Finding {
 				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends, Next: "klamm deletion why " + d.Topic})
 		}
 	}
-	out = append(out, s.groupFindings()...)
+	out = slices.Concat(out, s.releaseFindings(), s.groupFindings())
 	for _, n := range s.Noted {
 		out = append(out, notedFindings(n)...)
 	}

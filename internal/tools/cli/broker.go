@@ -124,6 +124,9 @@ func forgetBroker(in *input) (*result, error) {
 	if n := len(f.Leftovers); n > 0 {
 		r.head = append(r.head, fmt.Sprintf("Broker %d no longer has to remove its files of %s.", id, ops.Plural(n, "topic")))
 	}
+	if f.HoldsVersion {
+		r.head = append(r.head, fmt.Sprintf("The cluster's version no longer waits for broker %d.", id))
+	}
 	for _, topic := range f.Deletions {
 		r.head = append(r.head, fmt.Sprintf("The deletion of %s no longer waits for broker %d.", topic, id))
 	}

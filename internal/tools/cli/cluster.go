@@ -13,6 +13,7 @@ import (
 func clusterCommands() []Command {
 	return []Command{
 		{Path: "cluster show", Short: "Show the cluster: its id, brokers, topics and size", Example: "klamm cluster show", Run: showCluster},
+		{Path: "cluster version", Short: "Show the version of the cluster, and the releases of its brokers", Example: "klamm cluster version", Run: showClusterVersion},
 		{Path: "partition list", Args: "[TOPIC]", Max: 1, Short: "List partitions, or only those with problems", Example: "klamm partition list --behind",
 			Complete: topicNames, Run: listPartitions, Flags: func(f *pflag.FlagSet) {
 				f.Bool("behind", false, "only partitions with a copy that is not in sync")
@@ -144,6 +145,18 @@ func showCluster(in *input) (*result, error) {
 	}
 	if c.Problems > 0 {
 		add("problem", "%s with problems: klamm doctor", ops.Plural(c.Problems, "partition"))
+	}
+	return r, nil
+}
+
+func showClusterVersion(in *input) (*result, error) {
+	v, err := in.client.ClusterVersion(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: v, rows: v.Brokers, head: []string{fmt.Sprintf("The cluster has version %d. Its brokers need klamm %s or later.", v.Version, v.Release)}}
+	if newest := v.Newest().Supports; newest > v.Version {
+		r.tail = []string{fmt.Sprintf("It rises to %d when all brokers support that, unless klamm.cluster.version.max holds it.", newest)}
 	}
 	return r, nil
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // BrokerReport is the output of `broker show`.
@@ -76,6 +78,9 @@ func (c *Client) Runs(ctx context.Context, id int32) string {
 	var own Release
 	if c.AskBroker(ctx, id, "/broker", &own) == nil {
 		return strings.TrimSpace("klamm " + own.Version)
+	}
+	if old := c.firstRelease(ctx, id); old != "" {
+		return old
 	}
 	versions, _ := c.adm.ApiVersions(ctx) // a broker that does not answer has no version
 	if v, ok := versions[id]; ok && v.Err == nil {
@@ -173,6 +178,8 @@ type BrokerRemoval struct {
 	Leftovers []Leftover  `json:"leftovers"` // replicas that the broker would have to remove if it returned
 	Deletions []string    `json:"deletions"` // topics whose deletion waits for the broker
 	Trash     []TrashLoss `json:"trash"`     // deleted topics with copies on the broker
+	// HoldsVersion reports that the cluster's version waits for the broker, which last ran an older release.
+	HoldsVersion bool `json:"holdsVersion"`
 }
 
 // TrashLoss is a topic in the trash that will be restored without a broker.
@@ -216,8 +223,11 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 			f.Trash = append(f.Trash, TrashLoss{d.Topic, d.TopicID, lost})
 		}
 	}
+	if v, err := c.ClusterVersion(ctx); err == nil { // older releases and Kafka have none
+		f.HoldsVersion = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id && b.Supports < v.Newest().Supports })
+	}
 	if at < 0 {
-		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 {
+		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 && !f.HoldsVersion {
 			return nil, noBroker(id, all)
 		}
 		return f, nil
@@ -249,7 +259,7 @@ func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
 			return err
 		}
 	}
-	if len(f.Leftovers)+len(f.Trash) > 0 {
+	if len(f.Leftovers)+len(f.Trash) > 0 || f.HoldsVersion {
 		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func (c *Client) status(ctx context.Context, broker int32) (BrokerStatus, error)
 	if !isNotKlamm(err) {
 		return s, err
 	}
-	s.Runs = "Kafka"
+	s.Runs = cmp.Or(c.firstRelease(ctx, broker), "Kafka")
 	resp, err := c.readFrom(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return s, err

@@ -57,6 +57,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	}
 	s.Trash, _ = c.DeletedTopics(ctx) // Kafka's brokers have no trash
 	s.Rules = c.TrashRules(ctx)
+	s.Version, _ = c.ClusterVersion(ctx) // nor a version
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.notedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)

@@ -41,7 +41,8 @@ func (c *Client) Restorable(ctx context.Context, topics []string) Restorable {
 		err = c.Ask(ctx, "/brokers", &klamm)
 	}
 	if isNotKlamm(err) {
-		return Restorable{Why: fmt.Sprintf("broker %d, the controller, runs Apache Kafka, which keeps no deleted topics", now.Controller)}
+		return Restorable{Why: fmt.Sprintf("broker %d, the controller, runs %s, which keeps no deleted topics", now.Controller,
+			cmp.Or(c.firstRelease(ctx, now.Controller), "Apache Kafka"))}
 	}
 	if err != nil {
 		return Restorable{Unknown: err}
