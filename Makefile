@@ -3,7 +3,7 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 .PHONY: build install dist image test race check vulncheck sim sim-transactions mutants disasters fuzz bench
-.PHONY: workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
+.PHONY: upgrade record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
@@ -83,13 +83,21 @@ interop:
 	$(INTEROP) -count=1 -timeout 30m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
 # The same with the tests that call testsize.SkipUnlessLong. The targets below run some of those at a larger size.
-workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
+upgrade workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
 interop-long:
 	$(INTEROP) -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
 # Ordinary workloads with default limits, in 512 MiB and 1 GiB, on klamm and on Kafka. RUN selects them, such as klamm/terraform.
 workloads:
 	$(INTEROP) -count=1 -timeout 0 -v -run 'TestWorkloads/$(RUN)' ./interop/workloads
+
+# A rolling upgrade from each earlier release, and back, under load. It builds the releases from the history of this clone.
+upgrade:
+	go test -tags interop -count=1 -timeout 30m -v -run TestARollingUpgrade ./interop/releases
+
+# Records the data and the interface of a release, with which CI checks all later ones. RELEASE is its number.
+record-release: build
+	go test -tags interop -count=1 -run TestRecord ./interop/releases -args -release='$(RELEASE)' -binary='$(abspath $(BINARY))'
 
 # Random requests of every key to Kafka and klamm with the same random rules: both must refuse the same.
 authorization: export KLAMM_AUTHORIZATION_REQUESTS = 100000

@@ -1,0 +1,177 @@
+//go:build interop
+
+package releases
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A line of offered.txt is one of:
+//
+//	command topic list
+//	option topic list --all
+//	setting broker log.dirs
+//	route /api/v1/topics
+//	field /api/v1/topics .partitions.leader
+//	field topic list .name
+//	metric klamm_findings
+
+var (
+	routes = []string{"/healthz", "/readyz", "/metrics", "/api/v1/", "/api/v1/broker", "/api/v1/controller", "/api/v1/findings", "/api/v1/topics",
+		"/api/v1/topics/orders", "/api/v1/deletions", "/api/v1/leftovers", "/api/v1/trash", "/api/v1/transactions/open"}
+	jsonCommands = []string{"topic list", "topic show orders", "group list", "group show billing", "broker list", "broker show 1", "cluster show",
+		"controller show", "config show topic/orders", "acl list", "user list", "quota list", "trash list", "txn list", "audit", "doctor",
+		"context list", "consume orders --last 1", "topic delete payments --dry-run", "trash restore deleted --dry-run", "reassign plan"}
+
+	// listedCommand matches a command in the lists of the help, and usedCommand one in the lines of usage.
+	listedCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z.-]+) +[A-Z]`)
+	usedCommand   = regexp.MustCompile(`(?m)^(?:Usage:)? +klamm ((?:[a-z][a-z-]+ ?)+)`)
+	listedOption  = regexp.MustCompile(`(?m)^ *(?:-\w, )?(--[a-z][a-z.-]+)`)
+	metricName    = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
+)
+
+// offered returns the interface of a running broker that fill has filled, in order.
+func (b *broker) offered() []string {
+	lines := b.answers()
+	var visit func(command string)
+	visit = func(command string) {
+		help, err := b.command(strings.Fields(command + " --help")...).CombinedOutput()
+		if lines["command "+command] || command != "" && err != nil && !strings.HasSuffix(command, ".sh") {
+			return
+		}
+		lines["command "+command] = true
+		for _, m := range listedOption.FindAllStringSubmatch(string(help), -1) {
+			lines[strings.Join(strings.Fields("option "+command+" "+m[1]), " ")] = true
+		}
+		if _, list, ok := strings.Cut(string(help), "Commands:\n"); ok {
+			for _, m := range listedCommand.FindAllStringSubmatch(list, -1) {
+				visit(strings.TrimSpace(command + " " + m[1]))
+			}
+			return
+		}
+		for _, m := range usedCommand.FindAllStringSubmatch(string(help), -1) {
+			if used := strings.TrimSpace(m[1]); command == "" || strings.HasPrefix(used, command) && !strings.Contains(string(help), "Flags:") {
+				visit(used)
+			}
+		}
+	}
+	visit("")
+	delete(lines, "command ")
+	return slices.Sorted(maps.Keys(lines))
+}
+
+// answers returns the part of the interface that a running broker shows.
+func (b *broker) answers() map[string]bool {
+	lines := map[string]bool{}
+	for _, route := range routes {
+		body, ok := b.get(route)
+		if !ok {
+			continue
+		}
+		lines["route "+route] = true
+		addFields(lines, "field "+route+" ", body)
+		for _, m := range metricName.FindAllStringSubmatch(body, -1) {
+			if !strings.HasPrefix(m[1], "go_") { // those follow the release of Go
+				lines["metric "+m[1]] = true
+			}
+		}
+	}
+	for _, command := range jsonCommands {
+		out, _ := b.run(command + " -o json") // the first release has none of them
+		addFields(lines, "field "+command+" ", out)
+	}
+	_, admin := b.client()
+	ofBroker, err := admin.DescribeBrokerConfigs(b.Context(), 1)
+	b.must(err)
+	ofTopic, err := admin.DescribeTopicConfigs(b.Context(), "orders")
+	b.must(err)
+	for _, c := range ofBroker[0].Configs {
+		lines["setting broker "+c.Key] = true
+	}
+	for _, c := range ofTopic[0].Configs {
+		lines["setting topic "+c.Key] = true
+	}
+	return lines
+}
+
+var fieldName = regexp.MustCompile(`^[a-z][A-Za-z_]*$`) // other keys are data, such as the names of events
+
+// addFields adds the paths of the fields in a text, if it is JSON.
+func addFields(lines map[string]bool, prefix, text string) {
+	var add func(path string, v any)
+	add = func(path string, v any) {
+		switch v := v.(type) {
+		case []any:
+			for _, item := range v {
+				add(path, item)
+			}
+		case map[string]any:
+			for key, value := range v {
+				if fieldName.MatchString(key) {
+					lines[path+"."+key] = true
+					add(path+"."+key, value)
+				}
+			}
+		}
+	}
+	var v any
+	if json.Unmarshal([]byte(text), &v) == nil {
+		add(prefix, v)
+	}
+}
+
+func TestWhatEachReleaseHasOfferedIsStillOffered(t *testing.T) {
+	b := newBroker(t, current, 1)
+	b.start()
+	b.fill("")
+	b.mustRun("context add prod --careful -b " + b.addr)
+	// The web API leaves this field out if there are access rules, because it names topics.
+	now := map[string]bool{"field /api/v1/controller .events.detail": true}
+	for _, line := range b.offered() {
+		now[line] = true
+	}
+	for _, release := range releases(t) {
+		text, err := os.ReadFile(filepath.Join("testdata", release, "offered.txt"))
+		b.must(err)
+		for line := range strings.Lines(string(text)) {
+			if line = strings.TrimSpace(line); !now[line] && !b.acceptsUnlisted(line) {
+				t.Errorf("release %s has offered, and this one lacks: %s", release, line)
+			}
+		}
+	}
+}
+
+var refusal = regexp.MustCompile(`is not a command|is not an option|not a recognized option|unknown (flag|option)|has no option`)
+
+// acceptsUnlisted reports whether a command or an option works although the help no longer lists it.
+func (b *broker) acceptsUnlisted(line string) bool {
+	args := strings.Fields(line)
+	switch args[0] {
+	case "command":
+		help, err := b.command(append(args[1:], "--help")...).Output()
+		return err == nil && slices.Contains(strings.FieldsFunc(string(help), func(r rune) bool { return strings.ContainsRune(" \n|[]", r) }), args[len(args)-1])
+	case "option":
+		out, _ := b.command(append(args[1:], "1", "--help")...).CombinedOutput()
+		return !refusal.Match(out)
+	}
+	return false
+}
+
+func TestAMissingCommandOrOptionWouldBeNoticed(t *testing.T) {
+	b := newBroker(t, current, 1)
+	for line, want := range map[string]bool{
+		"command deletion watch": true, "option deletion list --web": true, "command deletion nosuch": false, "command nosuch": false,
+		"option topic list --nosuch": false, "option kafka-topics.sh --nosuch": false, "option serve --nosuch": false,
+	} {
+		if got := b.acceptsUnlisted(line); got != want {
+			t.Errorf("%s: accepted is %t", line, got)
+		}
+	}
+}

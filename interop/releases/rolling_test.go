@@ -1,0 +1,107 @@
+//go:build interop
+
+package releases
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"klamm/internal/testkit/testsize"
+	"klamm/interop/process"
+)
+
+// commits has the source of each release.
+var commits = map[string]string{"0.1.0": "25d9a0a", "0.2.0": "306c88c8"}
+
+func build(t *testing.T, commit string) string {
+	dir := t.TempDir()
+	cmd := exec.Command("bash", "-ec", `git -C ../.. archive "$1" | tar -x -C "$2"; cd "$2"; go build -o klamm ./cmd/klamm`, "build", commit, dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "klamm")
+}
+
+// The steps are those of docs/guide/upgrade.md. A producer writes all the time, and each record is read once, in order.
+func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
+	testsize.SkipUnlessLong(t, "it builds the earlier releases")
+	for release, commit := range commits {
+		t.Run(release, func(t *testing.T) {
+			old := build(t, commit)
+			var members []string
+			for id := range 3 {
+				members = append(members, fmt.Sprintf("%d@%s", id+1, process.ReserveAddress(t)))
+			}
+			var brokers []*broker
+			for id := range 3 {
+				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true", "klamm.cluster.version.max=3",
+					"offsets.topic.replication.factor=3", "min.insync.replicas=2")
+				b.launch()
+				brokers = append(brokers, b)
+			}
+			for _, b := range brokers {
+				b.awaitReady()
+			}
+			one := brokers[0]
+			producer, admin := one.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			_, err := admin.CreateTopic(t.Context(), 6, 3, nil, "orders")
+			one.must(err)
+			var written atomic.Int64
+			writing, stop := context.WithCancel(t.Context())
+			defer stop()
+			var load errgroup.Group
+			load.Go(func() error {
+				for ; writing.Err() == nil; written.Add(1) {
+					n := written.Load()
+					if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(n % 6), Value: fmt.Append(nil, n)}).FirstErr(); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+			for _, binary := range []string{current, old} {
+				for _, b := range brokers {
+					b.stop()
+					b.binary = binary
+					b.start()
+					before := written.Load()
+					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
+					if b == one && binary == current {
+						one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
+						one.wantIn("cluster version", "need klamm "+release)
+						if out := one.mustRun("broker list -o wide"); strings.Contains(out, "Kafka") {
+							t.Errorf("an older release is taken for Kafka:\n%s", out)
+						}
+					}
+				}
+			}
+			stop()
+			one.must(load.Wait())
+			next := []int{0, 1, 2, 3, 4, 5}
+			for _, value := range one.read("orders", int(written.Load())) {
+				if n, _ := strconv.Atoi(value); n != next[n%6] {
+					t.Fatalf("record %d comes where %d should", n, next[n%6])
+				} else {
+					next[n%6] += 6
+				}
+			}
+		})
+	}
+}
+
+func inSync(t *testing.T, admin *kadm.Client) bool {
+	topics, err := admin.ListTopics(t.Context(), "orders")
+	all := err == nil && len(topics["orders"].Partitions) > 0
+	topics.EachPartition(func(p kadm.PartitionDetail) { all = all && len(p.ISR) == 3 })
+	return all
+}
