@@ -165,7 +165,7 @@ func (d *logDir) judgeHeld() error {
 		return nil
 	}
 	for _, x := range marked {
-		name := logfile.WithDoubt(x.name)
+		name := logfile.WithDoubt(x.name, cluster.EndMissing)
 		if err := d.fs.Rename(x.name, name); err != nil {
 			return err
 		}

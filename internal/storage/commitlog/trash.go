@@ -37,10 +37,14 @@ func (l *Log) heldDirName() string {
 	if next := l.emptied.Load(); next != noOffset {
 		start = next
 	}
+	missing := integrity.Lasting(l.foundFacts())
+	if l.Missing() != cluster.AllMissing { // it may have copied some records
+		missing = min(missing, cluster.EndMissing)
+	}
 	return logfile.TrashedDir{
 		TopicPartition: l.tp, ID: l.TopicID(), SinceMs: time.Now().UnixMilli(),
 		Start: start, HighWatermark: l.HighWatermark(), RecoveryPoint: l.RecoveryPoint(), Cleaned: max(l.cleaned.Load(), 0),
-		InDoubt: !l.Complete(),
+		Missing: missing,
 	}.Name()
 }
 
@@ -49,8 +53,8 @@ func parseHeldName(name string) (h heldName, ok bool) {
 	t, ok := logfile.ParseTrashedDir(name)
 	at := loadState{start: t.Start, highWatermark: t.HighWatermark, recoveryPoint: t.RecoveryPoint, pointKnown: true, cleaned: t.Cleaned}
 	h = heldName{topic: t.Topic, id: t.ID, partition: t.Partition, sinceMs: t.SinceMs, at: at, loading: new(sync.Mutex)}
-	if t.InDoubt {
-		isInDoubt(&h.facts)
+	if h.facts.Noted = t.Missing; t.Missing == cluster.AllMissing {
+		h.facts.Files = integrity.Removed // the directory only carries the doubt
 	}
 	return h, ok
 }

@@ -66,7 +66,8 @@ func TestALostReplicaStaysLostInTheTrash(t *testing.T) {
 	b.kill().dirs[0] = vfs.NewMem()
 	b.start().expect(cluster.AllMissing)
 	b.deleteTopicOf(tp("t", 0))
-	b.EndDoubts()
+	b.kill().opts.BootID = "two"
+	b.start().EndDoubts()
 	b.expect(cluster.AllMissing)
 }
 

@@ -21,14 +21,17 @@ type TrashedDir struct {
 	SinceMs                int64 // by the wall clock
 	// These are the log's values in the checkpoints of its log dir.
 	Start, HighWatermark, RecoveryPoint, Cleaned int64
-	// InDoubt is set if the log may lack records. The last character of <random> is doubtMark then. Earlier releases
-	// ignore that field.
-	InDoubt bool
+	// Missing is NothingMissing, EndMissing or AllMissing. A doubt replaces the last character of <random> with a mark.
+	// Earlier releases ignore that field.
+	Missing cluster.MissingRecords
 }
 
+const trashedFields = 7
+
+// The marks of EndMissing and AllMissing. They are no hex digits.
 const (
-	trashedFields = 7
-	doubtMark     = "x"
+	endMissingMark = "x"
+	allMissingMark = "z"
 )
 
 // Name returns a new unique name of the directory.
@@ -41,15 +44,19 @@ func (t TrashedDir) Name() string {
 	}
 	fields = append(fields, hex.EncodeToString(unique[:]))
 	tail := "-" + strconv.Itoa(int(t.Partition)) + "." + strings.Join(fields, "_") + DeleteDirSuffix
-	if t.InDoubt {
-		tail = WithDoubt(tail)
-	}
-	return t.Topic[:min(len(t.Topic), MaxName-len(tail))] + tail
+	return WithDoubt(t.Topic[:min(len(t.Topic), MaxName-len(tail))]+tail, t.Missing)
 }
 
-// WithDoubt returns the name of a directory in the trash with InDoubt set. Its length is the same.
-func WithDoubt(name string) string {
-	return name[:len(name)-len(doubtMark+DeleteDirSuffix)] + doubtMark + DeleteDirSuffix
+// WithDoubt returns the name of a directory in the trash with the mark of a doubt, if there is one. Its length stays.
+func WithDoubt(name string, missing cluster.MissingRecords) string {
+	mark := endMissingMark
+	switch missing {
+	case cluster.NothingMissing:
+		return name
+	case cluster.AllMissing:
+		mark = allMissingMark
+	}
+	return name[:len(name)-len(mark+DeleteDirSuffix)] + mark + DeleteDirSuffix
 }
 
 // deletedFields splits the name of a deleted directory at its last dot. fields is nil for other names.
@@ -76,7 +83,12 @@ func ParseTrashedDir(name string) (t TrashedDir, ok bool) {
 	if _, err := hex.Decode(t.ID[:], []byte(fields[0])); err != nil || t.ID.IsZero() {
 		return t, false
 	}
-	t.Topic, t.Partition, t.InDoubt = tp[:dash], int32(partition), strings.HasSuffix(fields[trashedFields-1], doubtMark)
+	t.Topic, t.Partition = tp[:dash], int32(partition)
+	if random := fields[trashedFields-1]; strings.HasSuffix(random, endMissingMark) {
+		t.Missing = cluster.EndMissing
+	} else if strings.HasSuffix(random, allMissingMark) {
+		t.Missing = cluster.AllMissing
+	}
 	for i, to := range []*int64{&t.SinceMs, &t.Start, &t.HighWatermark, &t.RecoveryPoint, &t.Cleaned} {
 		if *to, err = strconv.ParseInt(fields[i+1], 36, 64); err != nil || *to < 0 {
 			return t, false

@@ -24,6 +24,7 @@ var coreTests = map[string][]string{
 	"base/budget":         {"base/budget", "tools/ops"},
 	"broker/admin":        {"broker/admin"},
 	"broker/api":          {"broker/api"},
+	"broker/api/senders":  {"broker/api"},
 	"broker/group":        {"broker/txn"},
 	"broker/replica":      {"broker/replica"},
 	"broker/settings":     {"broker/settings"},
