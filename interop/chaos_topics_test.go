@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -213,7 +214,9 @@ func (x *topicChaos) move(_ cluster.TopicID, s *subject) {
 func (x *topicChaos) loseDisk() (victim int) {
 	victim = x.r.IntN(3)
 	x.end(victim)
-	x.removeFiles(victim)
+	if err := os.RemoveAll(x.brokers[victim].logDir()); err != nil {
+		x.t.Fatal(err)
+	}
 	for _, s := range x.subjects {
 		for p, on := range s.copies {
 			if s.copies[p] = slices.DeleteFunc(slices.Clone(on), func(id int32) bool { return int(id) == victim+1 }); len(s.copies[p]) == 0 {

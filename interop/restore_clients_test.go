@@ -148,7 +148,7 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 	awaitProgress := func(after string, verbs ...string) {
 		t.Helper()
 		before, _ := c.now()
-		eventually(t, 60*time.Second, "the clients continue after "+after, func() (bool, string) {
+		eventually(t, 45*time.Second, "the clients continue after "+after, func() (bool, string) {
 			now, fatal := c.now()
 			if len(fatal) > 0 {
 				t.Fatalf("after %s: %q", after, fatal)
@@ -167,6 +167,10 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 
 	_, err = tools.DeleteTopics(ctx, topics)
 	check(err)
+	_, err = adm.CreateTopic(ctx, 1, 1, nil, "rdkafka-txn") // in a transaction, librdkafka does not ask for that
+	if !errors.Is(err, kerr.TopicAlreadyExists) {
+		check(err)
+	}
 	awaitProgress("the deletion", "wrote")
 	for _, topic := range topics {
 		swapped, err := tools.RestoreTopic(ctx, ops.Restore{Topic: topic, Swap: true}, false)

@@ -42,7 +42,7 @@ func (s Steady) Shift() int64 {
 
 // Wall translates a time of this clock to the wall clock as it is now, for people and other machines.
 func (s Steady) Wall(ms int64) int64 {
-	return Add(ms, time.Now().UnixMilli()-s.Millis())
+	return Add(Add(ms, -s.Millis()), time.Now().UnixMilli())
 }
 
 // Add returns the sum of times or durations. It stops at the ends of the range instead of overflowing, because settings

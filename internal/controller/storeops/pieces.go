@@ -45,42 +45,26 @@ func (p *PieceSize) failed(n int, err error) {
 	p.nodes, p.until = max(n/2, smallestPiece), time.Now().Add(piecesLast)
 }
 
-// piecewise is a store that splits large calls. It calls progress after each piece but the last.
+// piecewise is a store that splits large batches. It calls progress after each piece but the last.
 type piecewise struct {
 	coord.Store
 	size     *PieceSize
 	progress func()
 }
 
-// GetMany implements coord.Store.
-func (s piecewise) GetMany(ctx context.Context, paths []string) ([]coord.ReadResult, error) {
-	return inPieces(s, paths, func(some []string) ([]coord.ReadResult, error) { return s.Store.GetMany(ctx, some) })
-}
-
 // Batch implements coord.Store.
 func (s piecewise) Batch(ctx context.Context, guard *coord.Guard, ops []coord.Op) ([]coord.OpResult, error) {
-	results, err := inPieces(s, ops, func(some []coord.Op) ([]coord.OpResult, error) { return s.Store.Batch(ctx, guard, some) })
-	if len(results) > 0 && errors.Is(err, coord.ErrUnavailable) {
-		return nil, fmt.Errorf("%w: %d of %d operations were applied, then: %v", coord.ErrUnknownOutcome, len(results), len(ops), err)
-	}
-	return results, err
-}
-
-// inPieces makes a call for each piece of the items. With an error it returns the results of the earlier pieces.
-func inPieces[T, R any](s piecewise, items []T, call func([]T) ([]R, error)) (all []R, _ error) {
+	all := make([]coord.OpResult, 0, len(ops))
 	for {
-		n := s.size.of(len(items))
-		results, err := call(items[:n])
+		n := s.size.of(len(ops))
+		results, err := s.Store.Batch(ctx, guard, ops[:n])
 		if err != nil {
-			s.size.failed(n, err)
-			return all, err
+			if s.size.failed(n, err); len(all) > 0 && errors.Is(err, coord.ErrUnavailable) {
+				err = fmt.Errorf("%w: %d operations were applied, then: %v", coord.ErrUnknownOutcome, len(all), err)
+			}
+			return nil, err
 		}
-		if items = items[n:]; all == nil {
-			all = results
-		} else {
-			all = append(all, results...)
-		}
-		if len(items) == 0 {
+		if all, ops = append(all, results...), ops[n:]; len(ops) == 0 {
 			return all, nil
 		}
 		s.progress()
