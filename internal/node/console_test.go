@@ -60,7 +60,7 @@ func TestTheConsoleShowsAClusterAndEscapesTextsOfClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		"/": "All is well", "/brokers": "Broker 1 is the controller", "/topics": "orders", "/topics/orders": "&lt;script&gt;alert(1)", "/topics/orders?tab=partitions": "leads partition 1", "/topics/orders?filter=offset+%3D%3D+0": "1 record checked, up to", "/topics/orders?filter=offset+%3D%3D+7": "Checked 1 record: none matches.", "/topics/orders?filter=all%28tags,true%29": "does not evaluate all()",
+		"/": "All is well", "/brokers": "Broker 1 is the controller", "/topics": "orders", "/topics/orders": "&lt;script&gt;alert(1)", "/topics/orders?tab=partitions": "leads partition 1", "/topics/orders?filter=offset+%3D%3D+0": "1 record checked, 1 found. The search is complete.", "/topics/orders?filter=offset+%3D%3D+7": "Checked 1 record: none matches.", "/topics/orders?filter=all%28tags,true%29": "does not evaluate all()",
 		"/brokers/1": "0,1</td>", "/audit?filter=CREATE+topic+o": "create topic orders", "/audit?filter=orders&refused=1": "Nothing matches.",
 		"/topics/orders?tab=settings": "retention.ms", "/topics/orders?tab=groups": "&lt;script&gt;", "/topics/orders/delete": "Delete orders?", "/groups": "&lt;script&gt;",
 		"/groups/" + url.PathEscape(hostile): "1 record", "/deletions": "Nothing is being deleted", "/controller": "Broker 1 is the controller", "/moves": "No partition is being moved", "/access": "Every client may do everything.", "/topics/new": "New topic", "/audit": "move the offsets of group &lt;script&gt;", "/more": "Reassignments",

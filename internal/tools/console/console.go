@@ -63,21 +63,22 @@ type Login struct {
 
 // Server serves the console. It is an http.Handler.
 type Server struct {
-	o        Options
-	site     site
-	mux      *http.ServeMux
-	patterns []string // of mux
-	sessions sessions
-	links    links
-	levels   changedLevels
-	registry *schemas.Registry // nil for none
-	masks    []mask
-	tails    atomic.Int32 // open ones
-	logins   *turns.Turns // see logIn
-	pages    *pageTurns
-	provider *signIn // nil without an identity provider
-	assets   map[string][]byte
-	stamp    string // changes with the assets, so that browsers can cache them
+	o         Options
+	site      site
+	mux       *http.ServeMux
+	patterns  []string // of mux
+	sessions  sessions
+	links     links
+	levels    changedLevels
+	registry  *schemas.Registry // nil for none
+	masks     []mask
+	tails     atomic.Int32 // open ones
+	downloads atomic.Int32 // running ones
+	logins    *turns.Turns // see logIn
+	pages     *pageTurns
+	provider  *signIn // nil without an identity provider
+	assets    map[string][]byte
+	stamp     string // changes with the assets, so that browsers can cache them
 }
 
 // New returns a console. Run must run while the console serves.
@@ -149,14 +150,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // it.
 func (s *Server) Path() string { return s.site.path }
 
-// The patterns of the requests that last as long as a page is open.
+// The patterns of the requests that last as long as a page is open or a download runs.
 const (
-	livePattern = "GET /live"
-	tailPattern = "GET /topics/{topic}/tail"
+	livePattern     = "GET /live"
+	tailPattern     = "GET /topics/{topic}/tail"
+	downloadPattern = "GET /topics/{topic}/download"
 )
 
-// IsStream reports whether the requests of a pattern last as long as a page is open.
-func IsStream(pattern string) bool { return pattern == livePattern || pattern == tailPattern }
+// IsStream reports whether the requests of a pattern last as long as a page is open or a download runs.
+func IsStream(pattern string) bool {
+	return pattern == livePattern || pattern == tailPattern || pattern == downloadPattern
+}
 
 func (s *Server) routes() {
 	s.mux = http.NewServeMux()
@@ -176,6 +180,7 @@ func (s *Server) routes() {
 	handle("POST /logout", s.site.sameSite(http.HandlerFunc(s.logout)))
 	handle(livePattern, http.HandlerFunc(s.live))
 	handle(tailPattern, http.HandlerFunc(s.serveTail))
+	handle(downloadPattern, http.HandlerFunc(s.serveDownload))
 	handle("GET /find", http.HandlerFunc(s.serveFind))
 	for path, p := range views {
 		handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.page(w, r, p) }))
@@ -358,6 +363,9 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 		f.Typed, f.Live = f.Note.typed, "" // an update would empty the form
 	} else if form := se.draftedForm(r.URL.Query().Get("draft")); form != nil {
 		f.Typed, f.Live = form, ""
+	}
+	if p, ok := f.Page.(topicPage); ok && p.isStill() {
+		f.Live = ""
 	}
 	if v.template == "preview" {
 		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read

@@ -18,7 +18,7 @@ type shownRecord struct {
 	memory int       // reserved for the decoded key and value
 }
 
-// decode applies the schemas and the masks to a copy of a record. as is topicPage.As. The caller releases the
+// decode applies the schemas and the masks to a copy of a record. as is recordChoice.As. The caller releases the
 // memory of the result.
 func (s *Server) decode(ctx context.Context, meter *ops.Meter, rec *ops.Record, hidden hiddenFields, as string) *shownRecord {
 	out := &shownRecord{Record: *rec, size: ops.Bytes(len(rec.Key) + len(rec.Value))}

@@ -26,7 +26,7 @@ type tail struct {
 	meter *ops.Meter
 	mu    sync.Mutex
 	limit int
-	as    string // see topicPage.As
+	as    string // see recordChoice.As
 	seen  int    // records since the last take
 	kept  []*shownRecord
 }

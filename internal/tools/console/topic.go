@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"html/template"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -20,17 +19,12 @@ import (
 
 type topicPage struct {
 	*ops.TopicReport
+	recordChoice
+	scanProgress
 	Tab      string
 	Brokers  []int32
 	Messages []message
-	Filter   string
-	From     string    // newest, oldest, or a time
-	Part     string    // the partition with the messages; "" for all
-	As       string    // "text" or "hex" shows all values so; "" guesses
-	Hidden   bool      // web.mask hides fields
-	Reached  time.Time // of the last record that the filter has checked
-	Stopped  bool      // the filter took too long
-	Looked   int       // records that the filter has checked
+	Hidden   bool // web.mask hides fields
 	Settings []ops.Setting
 	Rules    []ops.Rule
 	Changes  []klammapi.Change
@@ -60,10 +54,6 @@ type message struct {
 }
 
 const (
-	messagesShown  = 50
-	messagesLooked = 5000     // records that a filter checks
-	messagesBytes  = 32 << 20 // of the newest records, which are in memory together
-	filterTime     = 3 * time.Second
 	valueShown     = 300       // letters in the table
 	valueOpened    = 64 << 10  // letters in an opened record
 	openedTogether = 256 << 10 // letters in all opened records of a page; the first ones come first
@@ -72,7 +62,7 @@ const (
 
 func topic(r *request) builder {
 	name := r.path("topic")
-	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, Filter: r.query("filter"), From: cmp.Or(r.query("from"), "newest"), Part: r.query("partition"), As: r.query("as")}
+	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, recordChoice: recordChoiceOf(r.url.Query())}
 	t := r.beginTraffic()
 	outline, err := r.client.TopicOutline(r, name)
 	if err != nil {
@@ -130,13 +120,6 @@ func (p *topicPage) addReaders() {
 func (p *topicPage) fillTab(r *request, name string) (err error) {
 	switch p.Tab {
 	case "messages":
-		p.Command = fmt.Sprintf("klamm consume %s --last %d", name, messagesShown)
-		if p.Filter != "" {
-			p.Command = fmt.Sprintf("klamm consume %s --last %d --filter %s", name, messagesLooked, ops.ShellWord(expressionOf(p.Filter)))
-		}
-		if p.Part != "" {
-			p.Command += " --partition " + ops.ShellWord(p.Part)
-		}
 		err = p.readMessages(r, name)
 	case "settings":
 		p.Command = "klamm config show topic/" + name
@@ -192,72 +175,6 @@ func (p topicPage) HasJSON() bool {
 	return len(p.Messages) > 0 && !slices.ContainsFunc(p.Messages, func(m message) bool { return !m.JSON && !m.Tombstone })
 }
 
-// readMessages reads the newest or the oldest records, or those from a time on. Filter is a text that the record must
-// contain.
-func (p *topicPage) readMessages(r *request, topic string) error {
-	read := ops.Read{Topic: topic, Partition: -1, Offset: -1, MaxBytes: messagesBytes, Outline: p.TopicReport}
-	if p.Part != "" {
-		id, err := strconv.ParseInt(p.Part, 10, 32)
-		if err != nil || id < 0 {
-			return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the number of a partition", p.Part), Next: "Choose one from the list."}
-		}
-		read.Partition = int32(id)
-	}
-	switch {
-	case p.From == "oldest":
-	case p.From == "newest" && p.Filter != "":
-		read.Last = messagesLooked
-	case p.From == "newest":
-		read.Last = messagesShown
-	default:
-		at, err := time.ParseInLocation(timeForm, p.From, time.Local)
-		if err != nil {
-			return &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", p.From), Next: "Write a time such as 2026-12-17T14:30."}
-		}
-		read.Since = at
-	}
-	keep, err := filterOf(p.Filter)
-	if err != nil {
-		return err
-	}
-	hidden := r.hiddenFields(r, r.session, topic)
-	p.Hidden = hidden != nil
-	read.Meter = r.client.Meter()
-	defer read.Meter.Close()
-	began, room := time.Now(), openedTogether
-	look := func(rec *ops.Record) bool { // returns false at a limit
-		p.Looked++
-		p.Reached = rec.Timestamp
-		shown := r.decode(r, read.Meter, rec, hidden, p.As)
-		defer read.Meter.Release(shown.memory)
-		if keep(&shown.Record) {
-			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
-			if r.o.Changes && !p.Hidden && shown.schema == "" {
-				m.Again = againOf(rec)
-			}
-			room -= len(m.Pretty)
-			p.Messages = append(p.Messages, m)
-		}
-		p.Stopped = p.Filter != "" && time.Since(began) > filterTime
-		return len(p.Messages) < messagesShown && p.Looked < messagesLooked && !p.Stopped && read.Meter.Err() == nil
-	}
-	if read.Last == 0 {
-		err = r.client.Consume(r, read, look)
-		return cmp.Or(err, read.Meter.Err())
-	}
-	var newest []*ops.Record
-	err = r.client.Consume(r, read, func(rec *ops.Record) bool {
-		newest = append(newest, rec)
-		return true
-	})
-	for _, rec := range slices.Backward(newest) {
-		if !look(rec) {
-			break
-		}
-	}
-	return cmp.Or(err, read.Meter.Err())
-}
-
 // filterOf returns the condition of a filter: one word is a text that the key or the value contains, everything else is
 // an expression as in klamm consume --filter.
 func filterOf(text string) (func(*ops.Record) bool, error) {
@@ -300,7 +217,7 @@ func isText(b []byte) bool {
 	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 }
 
-// messageOf returns a record with at most so many letters of its value. For as, see topicPage.As.
+// messageOf returns a record with at most so many letters of its value. For as, see recordChoice.As.
 func messageOf(rec *shownRecord, opened int, as string) message {
 	m := message{Time: rec.Timestamp, Partition: rec.Partition, Offset: ops.Count(rec.Offset), Key: cut(string(rec.Key), valueShown), Value: cut(string(rec.Value), valueShown),
 		Bytes: rec.size, Schema: rec.schema, Tombstone: rec.Value == nil}
@@ -355,13 +272,6 @@ func readBy(readers []ops.Reader, m message) string {
 	return text
 }
 
-// Address returns the address of the page with one parameter changed.
-func (p topicPage) Address(key, value string) string {
-	all := map[string]string{"filter": p.Filter, "from": p.From, "partition": p.Part, "as": p.As}
-	all[key] = value
-	return topicAddress(p.Name) + "?" + queryOf(all)
-}
-
 // Tail returns the address of the new records that pass the filter.
 func (p topicPage) Tail() string {
 	return "/topics/" + p.Name + "/tail?" + queryOf(map[string]string{"filter": p.Filter, "as": p.As})
@@ -393,7 +303,7 @@ func drawRecords(p topicPage) template.HTML {
 		}
 		text := at.Format("2 Jan 15:04") + ": " + ops.Plural(int(n), "record")
 		fmt.Fprintf(&bars, `<a href="%s" tabindex="-1" aria-label="%s"><rect class="pick" x="%.1f" width="%.1f" height="%d"/><rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></a>`,
-			template.HTMLEscapeString(p.Address("from", at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
+			template.HTMLEscapeString(p.Address(at.Format(timeForm))), text, float64(i)*width, width, chartHeight, class, float64(i)*width, chartHeight-height, width*.82, height)
 		if i > 0 {
 			values.WriteByte('|')
 		}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -41,6 +42,7 @@ type consoleFetch struct {
 	from  map[int32]int64 // the next offsets of the partitions that have not reached their end
 	until map[int32]int64 // nil if the read does not end
 	since time.Time       // for startByTime
+	bytes int             // the limit of a response
 	yield func(*Record) bool
 
 	// The outcome of the present round of requests.
@@ -50,7 +52,7 @@ type consoleFetch struct {
 	outOfRange bool
 }
 
-// fetch is like read, for the console.
+// fetch is like read, for the console. yield may lower an offset in until to end the read of that partition.
 func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from, until map[int32]int64, yield func(*Record) bool) error {
 	held := fetchPartitionCost * len(topic.Partitions)
 	if err := r.Meter.Reserve(ctx, held); err != nil {
@@ -58,6 +60,7 @@ func (c *Client) fetch(ctx context.Context, r Read, topic kadm.TopicDetail, from
 	}
 	defer r.Meter.Release(held)
 	f := &consoleFetch{c: c, meter: r.Meter, topic: topic, from: maps.Clone(from), until: until, since: r.Since, yield: yield}
+	f.bytes = r.Meter.share(min(cmp.Or(r.fetchBytes, consoleFetchBytes), consoleFetchBytes), fetchShare)
 	if r.Follow && r.Last == 0 {
 		f.until = nil
 	}
@@ -99,7 +102,7 @@ func (f *consoleFetch) run(ctx context.Context) error {
 func (f *consoleFetch) round(ctx context.Context) error {
 	f.answered, f.advanced, f.hasMore, f.outOfRange = 0, false, false, false
 	asked := len(f.from)
-	for leader, req := range fetchesByLeader(f.topic, f.from, int32(f.meter.share(consoleFetchBytes, fetchShare))) {
+	for leader, req := range fetchesByLeader(f.topic, f.from, int32(f.bytes)) {
 		if err := f.ask(ctx, leader, req); err != nil {
 			return err
 		}

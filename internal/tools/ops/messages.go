@@ -122,6 +122,8 @@ type Read struct {
 	Meter *Meter
 	// Outline is a result of TopicOutline, or nil. It saves the requests that its report needs, too.
 	Outline *TopicReport
+
+	fetchBytes int // limits the responses for the console further; 0 for no limit
 }
 
 // silence is how long Consume waits for records that should exist.

@@ -119,6 +119,22 @@ function follow(button) {
 }
 document.addEventListener('click', e => { const b = e.target.closest('[data-tail]'); if (b) follow(b); });
 
+// A search goes on by itself, step by step, until it has filled a page or the person stops it.
+async function search() {
+  let stopped = false;
+  for (let next; (next = $('[data-searching]')) && !stopped && document.querySelectorAll('.msgs tbody tr').length < 50;) {
+    const stop = Object.assign(document.createElement('button'), { className: 'btn small', textContent: 'Stop' });
+    stop.onclick = () => { stopped = stop.disabled = true; };
+    next.replaceWith(stop);
+    const text = await fetch(next.href).then(r => r.text(), () => '');
+    const page = new DOMParser().parseFromString(text, 'text/html'), rows = $('.msgs tbody');
+    if (!$('.paging', page)) return stop.replaceWith(next); // its page has the reason
+    if (rows) rows.append(...page.querySelectorAll('.msgs tbody tr')); else $('.found').replaceWith($('.found', page));
+    $('.paging').replaceWith($('.paging', page));
+  }
+}
+search();
+
 // A click on the head of a table sorts it, unless the server does. The order stays when the page is updated.
 const orders = {}, units = { kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12, µs: 1e-6, ms: 1e-3, min: 60, h: 3600, day: 86400, days: 86400 };
 function amount(text) {

@@ -1,0 +1,125 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"time"
+	"unicode/utf8"
+
+	"klamm/internal/tools/ops"
+)
+
+const (
+	maxDownloads = 4
+	// downloadStall is how long a download waits for a browser that does not read.
+	downloadStall = 30 * time.Second
+	// lineCopies is the memory for the line of a record, in sizes of the record. JSON needs up to 6 bytes for one.
+	lineCopies = 8
+)
+
+// recordLine is a line of a download. A key or value is null, a text, or {"base64": ...} if it is not UTF-8.
+type recordLine struct {
+	Partition int32        `json:"partition"`
+	Offset    int64        `json:"offset"`
+	Time      time.Time    `json:"time"`
+	Key       any          `json:"key"`
+	Value     any          `json:"value"`
+	Headers   []headerLine `json:"headers,omitempty"`
+}
+
+type headerLine struct {
+	Key   string `json:"key"`
+	Value any    `json:"value"`
+}
+
+func lineOf(rec *ops.Record) recordLine {
+	line := recordLine{Partition: rec.Partition, Offset: rec.Offset, Time: rec.Timestamp.UTC(), Key: textOrBase64(rec.Key), Value: textOrBase64(rec.Value)}
+	for _, h := range rec.Headers {
+		line.Headers = append(line.Headers, headerLine{h.Key, textOrBase64(h.Value)})
+	}
+	return line
+}
+
+func textOrBase64(b []byte) any {
+	switch {
+	case b == nil:
+		return nil
+	case utf8.Valid(b):
+		return string(b)
+	}
+	return map[string][]byte{"base64": b}
+}
+
+// serveDownload sends the chosen records of a topic as JSON lines, decoded and masked as on its page.
+func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
+	se := s.sessions.of(r)
+	if se == nil {
+		http.Error(w, "sign in again", http.StatusForbidden)
+		return
+	}
+	defer s.downloads.Add(-1)
+	if s.downloads.Add(1) > maxDownloads {
+		http.Error(w, fmt.Sprintf("%d downloads are running. Try again later, or use klamm consume.", maxDownloads), http.StatusServiceUnavailable)
+		return
+	}
+	name := mime.FormatMediaType("attachment", map[string]string{"filename": r.PathValue("topic") + ".jsonl"})
+	w.Header().Set("Content-Disposition", name)
+	w.Header().Set("Content-Type", "application/jsonl")
+	switch begun, err := s.download(w, r, se); {
+	case err == nil:
+	case begun: // break the response, so that the browser does not take a part for the whole
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0)) // fails if it is broken already
+	default:
+		w.Header().Del("Content-Disposition")
+		http.Error(w, sentence(err), failure(err).Status)
+	}
+}
+
+func (s *Server) download(w http.ResponseWriter, r *http.Request, se *session) (begun bool, err error) {
+	ctx, topic, choice := r.Context(), r.PathValue("topic"), recordChoiceOf(r.URL.Query())
+	scan, err := choice.scan(topic)
+	if err != nil {
+		return false, err
+	}
+	keep, err := filterOf(choice.Filter)
+	if err != nil {
+		return false, err
+	}
+	hidden, meter := s.hiddenFields(ctx, se, topic), se.client.Meter()
+	defer meter.Close()
+	scan.Read.Meter = meter
+	out, response := json.NewEncoder(w), http.NewResponseController(w)
+	out.SetEscapeHTML(false)
+	extend := func() { _ = response.SetWriteDeadline(time.Now().Add(downloadStall)) } // the next write reports an error
+	defer extend()
+	write := func(rec *ops.Record) error {
+		shown := s.decode(ctx, meter, rec, hidden, choice.As)
+		defer meter.Release(shown.memory)
+		if meter.Err() != nil || !keep(&shown.Record) {
+			return cmp.Or(meter.Err(), ctx.Err())
+		}
+		memory := lineCopies * ops.MemoryOf(&shown.Record)
+		if err := meter.Reserve(ctx, memory); err != nil {
+			return err
+		}
+		defer meter.Release(memory)
+		begun = true
+		return out.Encode(lineOf(&shown.Record))
+	}
+	var writeErr error
+	err = se.client.Scan(ctx, scan, func(rec *ops.Record) bool {
+		if len(scan.Skipped) > 0 {
+			return false
+		}
+		extend() // also without a match, because a deadline that has passed is final
+		writeErr = write(rec)
+		return writeErr == nil
+	})
+	if err == nil && len(scan.Skipped) > 0 {
+		err = &ops.Error{Text: "the file would lack records, because " + unreadText(scan.Skipped), Next: "Choose another partition, or try again later."}
+	}
+	return begun, cmp.Or(err, writeErr)
+}

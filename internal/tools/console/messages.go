@@ -1,0 +1,198 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+const (
+	messagesShown = 50
+	filterTime    = 3 * time.Second // of one step of a search
+)
+
+// recordChoice is the choice of records on the page of a topic, as in its address.
+type recordChoice struct {
+	Filter string
+	From   string // newest, oldest, or a time
+	Offset string // the first one in each partition; "" for none
+	Part   string // the partition; "" for all
+	As     string // "text" or "hex" shows all values so; "" guesses
+}
+
+func recordChoiceOf(q url.Values) recordChoice {
+	c := recordChoice{Filter: q.Get("filter"), From: cmp.Or(cmp.Or(q["from"]...), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Part: q.Get("partition"), As: q.Get("as")}
+	if c.Offset != "" && c.From == "newest" {
+		c.From = "oldest"
+	}
+	return c
+}
+
+func (c recordChoice) parameters() map[string]string {
+	return map[string]string{"filter": c.Filter, "from": c.From, "offset": c.Offset, "partition": c.Part, "as": c.As}
+}
+
+// scan returns the scan for the chosen records, without a meter.
+func (c recordChoice) scan(topic string) (*ops.Scan, error) {
+	s := &ops.Scan{Read: ops.Read{Topic: topic, Partition: -1, Offset: -1}, Backward: c.From == "newest"}
+	if c.Part != "" {
+		id, err := strconv.ParseUint(c.Part, 10, 31)
+		if err != nil {
+			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not the number of a partition", c.Part), Next: "Choose one from the list."}
+		}
+		s.Read.Partition = int32(id)
+	}
+	if c.Offset != "" {
+		offset, err := strconv.ParseUint(strings.ReplaceAll(c.Offset, ",", ""), 10, 63) // the table shows commas
+		if err != nil {
+			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not an offset", c.Offset), Next: "Write a number such as 1200."}
+		}
+		s.Read.Offset = int64(offset)
+	}
+	if c.From != "newest" && c.From != "oldest" {
+		at, err := time.ParseInLocation(timeForm, c.From, time.Local)
+		if err != nil {
+			return nil, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a time", c.From), Next: "Write a time such as 2026-12-17T14:30."}
+		}
+		s.Read.Since = at
+	}
+	return s, nil
+}
+
+// command returns the command that reads the records of a scan.
+func (c recordChoice) command(s *ops.Scan) string {
+	text := "klamm consume " + s.Read.Topic
+	if s.Backward && c.Filter == "" {
+		text += fmt.Sprint(" --last ", messagesShown)
+	}
+	if !s.Read.Since.IsZero() {
+		text += " --since " + s.Read.Since.Format(time.RFC3339)
+	} else if s.Read.Offset >= 0 {
+		text += fmt.Sprint(" --offset ", s.Read.Offset)
+	}
+	if c.Filter != "" {
+		text += " --filter " + ops.ShellWord(expressionOf(c.Filter))
+	}
+	if s.Read.Partition >= 0 {
+		text += fmt.Sprint(" --partition ", s.Read.Partition)
+	}
+	return text
+}
+
+// scanProgress is how far the pages of a choice have come, including the present one.
+type scanProgress struct {
+	Checked, Found int
+	Percent        int    // of the offsets
+	Continued      bool   // this is not the first page
+	Next           string // the address of the next page; "" at the end
+	Searching      bool   // the time has ended before the page was full
+	Unread         string // names the partitions that could not be read; "" for none
+}
+
+// placesText returns the places of a scan for an address: the offsets in the order of the partitions, between dots.
+func placesText(at map[int32]int64, partitions int) string {
+	all := make([]string, partitions)
+	for p := range all {
+		if offset, ok := at[int32(p)]; ok {
+			all[p] = strconv.FormatInt(offset, 10)
+		}
+	}
+	return strings.Join(all, ".")
+}
+
+func parsePlaces(text string, partitions int) (map[int32]int64, error) {
+	at := map[int32]int64{}
+	for p, field := range strings.SplitN(text, ".", partitions) {
+		if field == "" {
+			continue
+		}
+		offset, err := strconv.ParseUint(field, 10, 63)
+		if err != nil {
+			return nil, &ops.Error{Kind: ops.Usage, Text: "this address does not fit the partitions of the topic", Next: "Begin again with Newest or Oldest."}
+		}
+		at[int32(p)] = int64(offset)
+	}
+	return at, nil
+}
+
+// readMessages reads one page of records, or one step of a search.
+func (p *topicPage) readMessages(r *request, topic string) error {
+	scan, err := p.scan(topic)
+	if err != nil {
+		return err
+	}
+	p.Command = p.command(scan)
+	if scan.At, err = parsePlaces(r.query("at"), len(p.Partitions)); err != nil {
+		return err
+	}
+	keep, err := filterOf(p.Filter)
+	if err != nil {
+		return err
+	}
+	if p.Continued = len(scan.At) > 0; p.Continued {
+		p.Checked, _ = strconv.Atoi(r.query("checked")) // they are only shown
+		p.Found, _ = strconv.Atoi(r.query("found"))
+	}
+	hidden, meter := r.hiddenFields(r, r.session, topic), r.client.Meter()
+	defer meter.Close()
+	p.Hidden, scan.Read.Meter, scan.Read.Outline = hidden != nil, meter, p.TopicReport
+	began, room := time.Now(), openedTogether
+	err = r.client.Scan(r, scan, func(rec *ops.Record) bool {
+		shown := r.decode(r, meter, rec, hidden, p.As)
+		defer meter.Release(shown.memory)
+		if p.Checked++; keep(&shown.Record) {
+			m := messageOf(shown, max(min(valueOpened, room), valueShown), p.As)
+			if r.o.Changes && !p.Hidden && shown.schema == "" {
+				m.Again = againOf(rec)
+			}
+			room -= len(m.Pretty)
+			p.Messages, p.Found = append(p.Messages, m), p.Found+1
+		}
+		return len(p.Messages) < messagesShown && (p.Filter == "" || time.Since(began) < filterTime) && meter.Err() == nil
+	})
+	if err = cmp.Or(err, meter.Err()); err != nil {
+		return err
+	}
+	p.Unread = unreadText(scan.Skipped)
+	if scan.Left > 0 {
+		next := p.parameters()
+		next["at"], next["checked"], next["found"] = placesText(scan.At, len(p.Partitions)), strconv.Itoa(p.Checked), strconv.Itoa(p.Found)
+		p.Next, p.Searching = topicAddress(topic)+"?"+queryOf(next), len(p.Messages) < messagesShown
+		p.Percent = min(int(100*float64(scan.All-scan.Left)/float64(scan.All)), 99)
+	}
+	return nil
+}
+
+func unreadText(partitions []int32) string {
+	if len(partitions) == 0 {
+		return ""
+	}
+	names := make([]string, len(partitions))
+	for i, p := range partitions {
+		names[i] = fmt.Sprint(p)
+	}
+	return "no leader answers for " + ops.Plural(len(names), "partition") + ": " + someNames(names)
+}
+
+// Address returns the address of the first page with another start.
+func (p topicPage) Address(from string) string {
+	all := p.parameters()
+	all["from"], all["offset"] = from, ""
+	return topicAddress(p.Name) + "?" + queryOf(all)
+}
+
+// First returns the address of the first page.
+func (p topicPage) First() string { return topicAddress(p.Name) + "?" + queryOf(p.parameters()) }
+
+// Download returns the address of the file with the records of all pages.
+func (p topicPage) Download() string {
+	return "/topics/" + p.Name + "/download?" + queryOf(p.parameters())
+}
+
+// isStill reports whether a page must not be updated. That would repeat a search, or move the rows of a later page.
+func (p topicPage) isStill() bool { return p.Tab == "messages" && (p.Filter != "" || p.Continued) }
