@@ -327,7 +327,8 @@ func TestCreateTopicsOfAThousandTopicsIsAFewStoreCalls(t *testing.T) {
 				t.Fatalf("%s: %v", c.Topic, cluster.ErrorCode(c.ErrorCode))
 			}
 		}
-		if n := b.calls.Load(); n > 6 {
+		writes := int64(2*len(topics)/b.store.MultiOpsMax() + 1) // a topic has two nodes
+		if n := b.calls.Load(); n > writes+2 {
 			t.Errorf("took %d store calls", n)
 		}
 	})

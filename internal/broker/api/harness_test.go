@@ -111,7 +111,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		coord.Create(coord.ControllerEpochPath, coord.EncodeControllerEpoch(1)))
 	replicas := newTestReplicas(t, ctx, b, log)
 	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory, State: b.state,
-		TopicsGone: func(context.Context, []string) ([]string, error) { return nil, nil }})
+		TopicsGone: func(context.Context, map[string]cluster.TopicCommits) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
 		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial, Proof: func() []byte { return []byte(testProof) }})
 	}
