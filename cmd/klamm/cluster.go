@@ -34,8 +34,7 @@ To replace broker 3 by a new machine: "remove 3", "add 3@newhost:2380", then
 start the new broker with its address in etcd.cluster. It copies the state and
 then votes. Then change etcd.cluster on the other brokers; they need no restart.
 You can only remove or add a member while a majority of the members runs. A
-running broker stops at once when its member is removed. Stop it first, unless
-the majority needs it.
+running broker whose member is removed continues as a client of the others.
 
 "list" shows members without space on their disk or in their database. They
 block all changes of the cluster's state. If the disk is full, free some space:

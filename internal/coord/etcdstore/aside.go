@@ -23,22 +23,55 @@ const asideKey = "klamm/aside"
 
 // aside is the state of a member that may step aside.
 type aside struct {
-	others atomic.Pointer[remote] // set when the member has stepped aside
+	others atomic.Pointer[remote] // set when the member has stepped aside or was removed
 	gone   chan struct{}          // closed then
 	ended  chan struct{}          // closed when the member has stopped for another reason
 	end    sync.Once
 	// returned is set once asideKey of an earlier run is deleted.
 	returned atomic.Bool
+	removed  atomic.Bool
 }
 
 func newAside() *aside { return &aside{gone: make(chan struct{}), ended: make(chan struct{})} }
 
-// follow closes ended when the server stops, unless the member has stepped aside.
-func (a *aside) follow(stopped <-chan struct{}) {
-	<-stopped
-	if a.others.Load() == nil {
-		a.stop()
+// followStop waits until the server stops by itself. If the member was removed from the cluster, the store continues
+// with the other members. Otherwise the engine has ended.
+func (e *Engine) followStop(running context.Context) {
+	select {
+	case <-running.Done():
+		return
+	case <-e.server.StopNotify():
 	}
+	g := e.group
+	if !e.wasRemoved() {
+		g.aside.stop()
+		return
+	}
+	client, err := newClient(e.clientOf(e.peersNow()))
+	if err != nil {
+		e.log.Error("cannot connect to the other etcd members", "err", err)
+		g.aside.stop()
+		return
+	}
+	e.unwatch()
+	g.aside.removed.Store(true)
+	if !g.aside.others.CompareAndSwap(nil, &remote{client}) { // it has just stepped aside
+		_ = client.Close() // unused
+		return
+	}
+	close(g.aside.gone)
+	g.listener.stopClients()
+	e.log.Warn("this broker's etcd member was removed, so the broker uses the other members. Remove it from etcd.cluster before its next start",
+		"broker", g.config.Self.Broker)
+}
+
+// clientOf returns the configuration of a client of some members.
+func (e *Engine) clientOf(peers []Peer) ClientConfig {
+	c := ClientConfig{TLS: e.group.config.TLS, Own: true, Log: e.log}
+	for _, p := range peers {
+		c.Endpoints = append(c.Endpoints, c.TLS.URL(p.Addr))
+	}
+	return c
 }
 
 func (a *aside) stop() { a.end.Do(func() { close(a.ended) }) }
@@ -53,7 +86,9 @@ func (a *aside) close() error {
 }
 
 // SteppedAside reports whether the member has stopped because of its full disk, and the broker uses the others.
-func (e *Engine) SteppedAside() bool { return e.group != nil && e.group.aside.others.Load() != nil }
+func (e *Engine) SteppedAside() bool {
+	return e.group != nil && e.group.aside.others.Load() != nil && !e.group.aside.removed.Load()
+}
 
 // stepAside stops the member, and connects the store to the others. It returns an error and changes nothing if they
 // cannot continue alone.
@@ -65,11 +100,7 @@ func (e *Engine) stepAside(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c := ClientConfig{TLS: e.group.config.TLS, Own: true, Log: e.log}
-	for _, p := range others {
-		c.Endpoints = append(c.Endpoints, c.TLS.URL(p.Addr))
-	}
-	client, err := newClient(c)
+	client, err := newClient(e.clientOf(others))
 	if err != nil {
 		return err
 	}
@@ -78,7 +109,9 @@ func (e *Engine) stepAside(ctx context.Context) error {
 		return errors.Join(err, ignoreCanceled(client.Close()))
 	}
 	e.handOver()
-	e.group.aside.others.Store(&r)
+	if !e.group.aside.others.CompareAndSwap(nil, &r) {
+		return errors.Join(errors.New("the member was removed"), ignoreCanceled(client.Close()))
+	}
 	close(e.group.aside.gone)
 	e.group.stopClients()
 	e.server.HardStop()

@@ -254,7 +254,7 @@ func (e *Engine) Connect(ctx context.Context) (*Store, error) {
 }
 
 // Stopped is closed when the member has stopped, because of Close or a failure. It stays open when the member steps
-// aside.
+// aside or is removed.
 func (e *Engine) Stopped() <-chan struct{} {
 	if e.group != nil {
 		return e.group.aside.ended

@@ -154,7 +154,6 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 		return err
 	}
 	g.run.Go(func() { e.takePart(running) })
-	go g.aside.follow(e.server.StopNotify()) // until Close at the latest
 	g.run.Go(func() { g.terms.follow(running, e.server) })
 	g.run.Go(func() { e.becomeVoter(running) })
 	e.backend = groupBackend{member{e.client, e.server}, g.terms, g.aside}
@@ -163,6 +162,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 		return err
 	}
 	e.watchSpace()
+	g.run.Go(func() { e.followStop(running) })
 	return nil
 }
 
@@ -257,10 +257,7 @@ func (e *Engine) wasRemoved() bool {
 	if known, ok := e.server.Cluster().(interface{ IsIDRemoved(types.ID) bool }); ok && known.IsIDRemoved(id) {
 		return true
 	}
-	c := ClientConfig{TLS: e.group.config.TLS, Own: true, Log: e.log}
-	for _, p := range e.peersNow() {
-		c.Endpoints = append(c.Endpoints, c.TLS.URL(p.Addr))
-	}
+	c := e.clientOf(e.peersNow())
 	if len(c.Endpoints) == 0 {
 		return false
 	}

@@ -105,7 +105,7 @@ func TestAMemberWhoseDataIsLostIsRefusedUntilItIsAddedAgain(t *testing.T) {
 	}
 }
 
-func TestARemovedMemberStopsWithTheReason(t *testing.T) {
+func TestTheStoreOfARemovedMemberContinuesWithTheOthers(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
@@ -117,9 +117,13 @@ func TestARemovedMemberStopsWithTheReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	gone := g.members[2]
-	<-gone.Stopped()
-	if err := gone.Err(); !strings.Contains(err.Error(), "was removed from the etcd cluster") || !strings.Contains(err.Error(), gone.dir.path) {
-		t.Errorf("reason %v", err)
+	select {
+	case <-gone.Stopped():
+		t.Fatalf("the engine has ended: %v", gone.Err())
+	case <-gone.group.aside.gone:
+	}
+	if _, err := gone.store.Multi(t.Context(), coord.Create("/b", nil)); err != nil || gone.SteppedAside() {
+		t.Errorf("a write without a member: %v; stepped aside: %v", err, gone.SteppedAside())
 	}
 	g.stop(2)
 	g.wantStartError(2, nil, "was removed from the etcd cluster")

@@ -202,7 +202,8 @@ func (m *Membership) Add(ctx context.Context, p Peer) error {
 	return nil
 }
 
-// Remove removes a member permanently. who is its broker's id or its address. If the broker is running, it stops.
+// Remove removes a member permanently. who is its broker's id or its address. A running broker continues as a
+// client of the others.
 func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error) {
 	members, err := m.members(ctx)
 	if err != nil {

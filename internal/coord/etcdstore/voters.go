@@ -8,9 +8,9 @@ import (
 )
 
 // Voters returns the brokers whose members vote, by whether they answer now. It needs no majority, because it uses this
-// member's own list. It returns none for the member of a single broker.
+// member's own list. It returns none for the member of a single broker, and for a removed one.
 func (e *Engine) Voters(ctx context.Context) (reached, missing []int32) {
-	if e.group == nil {
+	if e.group == nil || e.group.aside.removed.Load() {
 		return nil, nil
 	}
 	var others []Peer
