@@ -18,10 +18,11 @@ func (b *service) adminOptions() admin.Options {
 	return admin.Options{
 		Broker: self,
 		Coordination: admin.Coordination{
-			Name:    b.coordination.Name,
-			Status:  b.storeStatus,
-			Voters:  b.coordination.Voters,
-			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
+			Name:         b.coordination.Name,
+			Status:       b.storeStatus,
+			Voters:       b.coordination.Voters,
+			Members:      func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
+			RemoveMember: func(ctx context.Context, broker string) error { return removeMember(ctx, c.Etcd, broker) },
 		},
 		Config:      b.dynamic,
 		Memory:      b.memory,

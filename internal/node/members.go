@@ -74,3 +74,13 @@ func listMembers(ctx context.Context, e config.Etcd) ([]klammapi.EtcdMember, err
 	}
 	return out, err
 }
+
+func removeMember(ctx context.Context, e config.Etcd, broker string) error {
+	m, err := OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = m.Close() }() // the removal does not depend on it
+	_, err = m.Remove(ctx, broker)
+	return err
+}

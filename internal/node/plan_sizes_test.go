@@ -20,7 +20,7 @@ func (s *sizeAnswers) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ 
 	}
 }
 
-func TestAPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
+func TestTheLeastPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 	t.Parallel()
 	c, stop := runDevCluster(t, t.TempDir(), 3)
 	defer stop()
@@ -40,7 +40,7 @@ func TestAPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 	for added := range 3 {
 		var plan *ops.Plan
 		isKnown := func() bool { // the asked broker can learn of the topic after its leader
-			plan, err = tools.MakePlan(t.Context(), ops.Target{Topics: []string{"t"}, Copies: 1 + added})
+			plan, err = tools.MakePlan(t.Context(), ops.Target{Topics: []string{"t"}, Copies: 1 + added, Least: true})
 			return err == nil
 		}
 		if !within(10*time.Second, isKnown) {

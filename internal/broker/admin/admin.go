@@ -60,6 +60,8 @@ type Coordination struct {
 	Voters func(context.Context) (reached, missing []int32)
 	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
 	Members func(context.Context) ([]klammapi.EtcdMember, error)
+	// RemoveMember removes the member of a broker, by its id.
+	RemoveMember func(ctx context.Context, broker string) error
 }
 
 // Server answers klamm's own requests. It is safe for concurrent use.

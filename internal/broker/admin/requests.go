@@ -14,6 +14,11 @@ var requests = []row{
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},
 	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},
 
+	{kafka, "/retired", anyClient, (*Server).retired, "the brokers that get no new replicas"},
+	{kafka, "/brokers/{broker}/retire", altersCluster, (*Server).retire, "begin to remove broker {broker}"},
+	{kafka, "/brokers/{broker}/reinstate", altersCluster, (*Server).reinstate, "cancel the removal of broker {broker}"},
+	{kafka, "/brokers/{broker}/dismiss", altersCluster, (*Server).dismiss, "complete the removal of broker {broker}"},
+
 	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},
 	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},

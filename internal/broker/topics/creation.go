@@ -75,7 +75,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		return
 	}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
-	v := creationValidator{manager: m, room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
+	v := creationValidator{manager: m, assignReplicas: m.newAssigner(ctx), room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
 	gate := coord.VersionGate{Store: m.Store}

@@ -25,7 +25,8 @@ type creationValidator struct {
 	// trash returns the deleted topics. It reads them once for all restorations of the request.
 	trash func() (*restorable, error)
 
-	validateOnly bool
+	assignReplicas assigner
+	validateOnly   bool
 }
 
 // validate runs the checks in Kafka's order and returns the first failure. It fills in the item's replicas and settings
@@ -92,7 +93,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	if e := v.room.precheck(partitions, c.priority()); e.Failed() {
 		return e
 	}
-	lists, e := cluster.AssignReplicas(racksOf(v.image.Brokers()), partitions, rf, cluster.RandomStart, v.manager.Intn)
+	lists, e := v.assignReplicas(racksOf(v.image.Brokers()), partitions, rf, cluster.RandomStart)
 	for p, replicas := range lists {
 		c.Replicas[int32(p)] = replicas
 	}

@@ -41,6 +41,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 		return
 	}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
+	assign := m.newAssigner(ctx)
 	for try := 0; len(pending) > 0; try++ {
 		left := maxPartitionsPerRequest
 		names := make([]string, 0, len(pending))
@@ -58,7 +59,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 			if p.Err = chargeAssignment(ctx, p.Count); p.Err.Failed() {
 				continue
 			}
-			topic, e := m.extend(p, found[p.Topic], brokers, left, &room)
+			topic, e := m.extend(p, found[p.Topic], brokers, assign, left, &room)
 			if p.Err = e; e.Failed() {
 				continue
 			}
@@ -114,7 +115,7 @@ func (m *Manager) failAdditions(items []*Addition, message string, err error) {
 
 // extend checks an addition in Kafka's order and returns the topic with the new partitions. most is the highest number
 // of partitions that may be added.
-func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, most int, room *admission) (coord.Topic, cluster.APIError) {
+func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, assign assigner, most int, room *admission) (coord.Topic, cluster.APIError) {
 	switch {
 	case t == nil || !t.Exists || len(t.Topic.Partitions) == 0:
 		return coord.Topic{}, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", p.Topic)
@@ -142,7 +143,7 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, m
 	if !ok { // Kafka: AdminOperationException
 		return coord.Topic{}, cluster.APIError{Code: cluster.UnknownServerError}
 	}
-	lists, e := m.newPartitions(p, first.Replicas, old, brokers)
+	lists, e := newPartitions(p, first.Replicas, old, brokers, assign)
 	if e.Failed() {
 		return coord.Topic{}, e
 	}
@@ -156,13 +157,13 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, m
 
 // newPartitions returns the replicas of the new partitions: the client's choice, or an assignment that continues the
 // pattern of partition 0, whose replicas are first.
-func (m *Manager) newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers []cluster.BrokerRack) ([][]cluster.BrokerID, cluster.APIError) {
+func newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers []cluster.BrokerRack, assign assigner) ([][]cluster.BrokerID, cluster.APIError) {
 	increment := p.Count - old
 	if p.Assignment != nil {
 		return p.Assignment, checkNewPartitions(p.Assignment, increment, old, len(first), brokers)
 	}
 	start := max(0, slices.IndexFunc(brokers, func(b cluster.BrokerRack) bool { return len(first) > 0 && b.ID >= first[0] }))
-	return cluster.AssignReplicas(brokers, increment, len(first), cluster.AssignmentStart{Index: start, Partition: old}, m.Intn)
+	return assign(brokers, increment, len(first), cluster.AssignmentStart{Index: start, Partition: old})
 }
 
 // checkNewPartitions validates an assignment that the client chose (Kafka: createPartitions,

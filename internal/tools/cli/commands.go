@@ -5,7 +5,7 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(),
-		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
+		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -20,9 +20,9 @@ var nounHelp = map[string]string{
 	"user":       "Manage users who log in with a password",
 	"quota":      "Show and set limits for clients",
 	"reassign":   "Move partitions between brokers",
-	"broker":     "Show brokers, change their log levels, and remove one that will not return",
+	"broker":     "Show brokers, change their log levels, and remove them",
 	"partition":  "Find partitions with problems, and elect leaders",
-	"cluster":    "Show and check the cluster, manage the members of its etcd, back up its state",
+	"cluster":    "Show, check and balance the cluster, manage the members of its etcd, back up its state",
 	"controller": "Show the controller's work, and move it to another broker",
 	"log":        "Show the directories of partitions, move partitions, and read their files",
 	"context":    "Name clusters, and choose one",

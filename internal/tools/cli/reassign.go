@@ -24,7 +24,10 @@ func reassignCommands() []Command {
 				f.IntP("copies", "r", 0, "copies of each partition (default: as now)")
 			}},
 		{Path: "reassign start", Args: "FILE", Min: 1, Max: 1, Short: "Start the moves of a plan; - reads it from the input", Example: "klamm reassign start plan.json", Changes: true, Run: startReassignment,
-			Flags: func(f *pflag.FlagSet) { f.String("save", "", "write a plan that undoes the moves to this file") }},
+			Flags: func(f *pflag.FlagSet) {
+				f.String("save", "", "write a plan that undoes the moves to this file")
+				f.String("throttle", "off", "bytes a second that each broker copies, such as 20MB")
+			}},
 		{Path: "reassign status", Short: "Show running moves of partitions", Example: "klamm reassign status --watch", Run: reassignmentStatus},
 		{Path: "reassign cancel", Args: "[TOPIC]", Max: 1, Short: "Cancel running moves", Example: "klamm reassign cancel", Changes: true, Complete: topicNames, Run: cancelReassignment},
 		{Path: "reassign throttle", Args: "RATE", Min: 1, Max: 1, Short: "Limit how many bytes a second each broker copies for running moves; off removes all throttles",
@@ -81,12 +84,16 @@ func reassignmentStatus(in *input) (*result, error) {
 		r.head = []string{"Nothing moves."}
 		return r, nil
 	}
+	r.head = []string{in.progressOfMoves(moving)}
+	return r, nil
+}
+
+func (in *input) progressOfMoves(moving []ops.Reassignment) string {
 	var left, all ops.Bytes
 	for _, m := range moving {
 		left, all = left+max(m.Left, 0), all+max(m.Bytes, 0)
 	}
-	r.head = []string{in.pace.line(len(moving), left, all, in.Now())}
-	return r, nil
+	return in.pace.line(len(moving), left, all, in.Now())
 }
 
 // pace measures the speed of the moves between repetitions of --watch.
@@ -135,16 +142,22 @@ func planReassignment(in *input) (*result, error) {
 		in.note("No partition has to move.")
 		return nil, nil
 	}
-	var bytes ops.Bytes
-	for _, m := range plan.Partitions {
-		bytes += m.Bytes
-	}
+	bytes := plan.Bytes()
 	if in.Terminal && in.output == "table" {
-		return &result{data: plan, rows: plan.Partitions, tail: []string{fmt.Sprintf("Copies %s.%s Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes, estimate(bytes))}}, nil
+		if err := in.Print(&result{data: plan, rows: plan.Partitions}); err != nil {
+			return nil, err
+		}
+		fmt.Fprintln(in.Stdout)
+		return &result{data: plan, rows: plan.Shares, tail: []string{fmt.Sprintf("Copies %s.%s Nothing has changed. Write the plan to a file with > plan.json, then: klamm reassign start plan.json", bytes, estimate(bytes))}}, nil
 	}
 	asJSON := *in
 	asJSON.output = "json"
 	if err := asJSON.Print(&result{data: plan}); err != nil {
+		return nil, err
+	}
+	shares := *in
+	shares.Stdout, shares.output = in.Stderr, "table"
+	if err := shares.Print(&result{data: plan.Shares}); err != nil {
 		return nil, err
 	}
 	in.note("Moves %s, copies %s.%s Nothing has changed. Next: klamm reassign start FILE", ops.Plural(len(plan.Partitions), "partition"), bytes, estimate(bytes))
@@ -169,8 +182,11 @@ func estimate(bytes ops.Bytes) string {
 }
 
 func startReassignment(in *input) (*result, error) {
+	rate, err := parseRate(in.str("throttle"))
+	if err != nil {
+		return nil, err
+	}
 	var text []byte
-	var err error
 	if in.args[0] == "-" {
 		text, err = io.ReadAll(in.reader)
 	} else {
@@ -191,11 +207,19 @@ func startReassignment(in *input) (*result, error) {
 	if in.dryRun {
 		return &result{data: plan, rows: effect.Partitions, tail: []string{"Nothing has changed."}}, nil
 	}
+	if rate > 0 {
+		if err := in.client.ThrottlePlan(in, plan, rate); err != nil {
+			return nil, err
+		}
+	}
 	back, err := in.client.StartPlan(in, plan)
 	if err != nil {
 		return nil, err
 	}
 	r := said(plan, "Moving %s. Progress: klamm reassign status --watch", ops.Plural(len(plan.Partitions), "partition"))
+	if rate > 0 {
+		r.head = append(r.head, fmt.Sprintf("Each broker copies at most %s/s. When the moves have ended: klamm reassign throttle off", ops.Bytes(rate)))
+	}
 	if file := in.str("save"); file != "" {
 		text, err := json.MarshalIndent(back, "", "  ")
 		if err == nil {

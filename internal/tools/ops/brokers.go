@@ -198,7 +198,7 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	f := &BrokerRemoval{Broker: id, Plan: &Plan{Version: 1, Partitions: []Move{}}, Lost: []string{}, Leftovers: []Leftover{}, Deletions: []string{}, Trash: []TrashLoss{}}
 	at := slices.IndexFunc(all, func(b Broker) bool { return b.ID == id })
 	if at >= 0 && !all[at].Away() {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it first: klamm reassign plan --without %d", id)}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it: klamm broker remove %d", id)}
 	}
 	left, err := c.Leftovers(ctx)
 	if err != nil && !isNotKlamm(err) {

@@ -16,8 +16,9 @@ import (
 
 // Plan is a reassignment in the JSON form of Kafka's kafka-reassign-partitions.sh.
 type Plan struct {
-	Version    int    `json:"version"`
-	Partitions []Move `json:"partitions"`
+	Version    int     `json:"version"`
+	Partitions []Move  `json:"partitions"`
+	Shares     []Share `json:"-"` // by broker; only in a plan of the planner
 }
 
 // ParsePlan parses the JSON of a plan, in any encoding. It refuses a plan with a meaning that a Plan would lose. The
@@ -60,74 +61,6 @@ type Move struct {
 
 func (m Move) newCopies() int { return len(without(m.Replicas, m.From)) }
 
-// Target is the goal of a plan.
-type Target struct {
-	Topics  []string // none: all
-	Without []int32  // brokers that keep no copies
-	Copies  int      // copies of each partition; 0: as now
-	Least   bool     // move only the necessary replicas, and do not spread the rest
-}
-
-// MakePlan returns the moves that empty brokers, change the number of copies, or spread copies evenly over the live
-// brokers and their racks. Copies stay where they are unless a move is needed.
-func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
-	m, err := c.adm.Metadata(ctx, t.Topics...)
-	if err != nil {
-		return nil, c.failed("ask for partitions", err)
-	}
-	for _, id := range t.Without {
-		if slices.Contains(m.Brokers.NodeIDs(), id) {
-			continue
-		}
-		all, err := c.BrokerList(ctx) // it also has those that are away
-		if err == nil && !slices.ContainsFunc(all, func(b Broker) bool { return b.ID == id }) {
-			return nil, noBroker(id, all)
-		}
-	}
-	return c.planMoves(ctx, m, t)
-}
-
-func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Plan, error) {
-	p := planner{least: t.Least, load: map[int32]int{}, leads: map[int32]int{}, racks: map[int32]string{}}
-	for _, b := range m.Brokers {
-		if !slices.Contains(t.Without, b.NodeID) {
-			p.live = append(p.live, b.NodeID)
-			p.racks[b.NodeID] = deref(b.Rack)
-		}
-	}
-	slices.Sort(p.live)
-	all := c.afterMoves(ctx, m.Topics).Sorted()
-	most := 0
-	for _, topic := range all {
-		if topic.Err != nil {
-			return nil, c.suggestTopic(ctx, topic.Topic, refused("look up", "topic "+topic.Topic, topic.Err, ""))
-		}
-		for _, part := range topic.Partitions {
-			most = max(most, cmp.Or(t.Copies, len(part.Replicas)))
-			for _, b := range part.Replicas {
-				p.load[b]++
-			}
-			if len(part.Replicas) > 0 {
-				p.leads[part.Replicas[0]]++
-			}
-		}
-	}
-	if most > len(p.live) {
-		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d copies need %d brokers, and %d would be left", most, most, len(p.live))}
-	}
-	plan := &Plan{Version: 1, Partitions: []Move{}}
-	for _, topic := range all {
-		for _, part := range topic.Partitions.Sorted() {
-			to := p.place(part.Replicas, cmp.Or(t.Copies, len(part.Replicas)))
-			if !slices.Equal(to, part.Replicas) {
-				plan.Partitions = append(plan.Partitions, Move{Topic: topic.Topic, Partition: part.Partition, From: part.Replicas, Replicas: to})
-			}
-		}
-	}
-	c.addBytesToCopy(ctx, plan.Partitions)
-	return plan, nil
-}
-
 // addBytesToCopy sets the Bytes of moves. It only asks for the sizes of partitions that get a new copy, because those
 // of all partitions may not fit into the memory of a page.
 func (c *Client) addBytesToCopy(ctx context.Context, moves []Move) {
@@ -150,6 +83,10 @@ func (c *Client) addBytesToCopy(ctx context.Context, moves []Move) {
 // old and the new replicas together, and a plan would keep that number of copies.
 func (c *Client) afterMoves(ctx context.Context, topics kadm.TopicDetails) kadm.TopicDetails {
 	moving, _ := ListMoves(ctx, c.conn) // old brokers cannot list moves, and neither can all users
+	return withMoves(topics, moving)
+}
+
+func withMoves(topics kadm.TopicDetails, moving kadm.ListPartitionReassignmentsResponses) kadm.TopicDetails {
 	after := maps.Clone(topics)
 	for name, moves := range moving {
 		t, ok := after[name]
@@ -166,65 +103,6 @@ func (c *Client) afterMoves(ctx context.Context, topics kadm.TopicDetails) kadm.
 		after[name] = t
 	}
 	return after
-}
-
-// planner spreads copies. load is the number of copies of each broker, leads the number of preferred leaderships.
-type planner struct {
-	least       bool // copies move only if they must
-	live        []int32
-	racks       map[int32]string
-	load, leads map[int32]int
-}
-
-// place returns the brokers for one partition: the present ones that may stay, then the least loaded ones in other
-// racks.
-func (p *planner) place(now []int32, copies int) []int32 {
-	to := make([]int32, 0, copies)
-	for _, b := range now {
-		if slices.Contains(p.live, b) && len(to) < copies {
-			to = append(to, b)
-		} else {
-			p.load[b]--
-		}
-	}
-	for len(to) < copies {
-		next := p.idlest(to)
-		to = append(to, next)
-		p.load[next]++
-	}
-	// Move a copy from the most to the least loaded broker if that makes them more equal.
-	for i, b := range to {
-		if p.least {
-			break
-		}
-		next := p.idlest(slices.Delete(slices.Clone(to), i, i+1))
-		if !slices.Contains(to, next) && p.load[b] > p.load[next]+1 {
-			to[i] = next
-			p.load[b]--
-			p.load[next]++
-		}
-	}
-	if len(now) > 0 && len(to) > 0 && to[0] != now[0] {
-		p.leads[now[0]]--
-		if slices.Contains(p.live, now[0]) { // else a new broker would lead every partition that it gets
-			next := slices.Index(to, slices.MinFunc(to, func(a, b int32) int { return cmp.Compare(p.leads[a], p.leads[b]) }))
-			to[0], to[next] = to[next], to[0]
-		}
-		p.leads[to[0]]++
-	}
-	return to
-}
-
-// idlest returns the broker with the fewest copies that has no copy of this partition, preferably in an unused rack.
-func (p *planner) idlest(taken []int32) int32 {
-	used := map[string]int{}
-	for _, b := range taken {
-		used[p.racks[b]]++
-	}
-	candidates := slices.DeleteFunc(slices.Clone(p.live), func(b int32) bool { return slices.Contains(taken, b) })
-	return slices.MinFunc(candidates, func(a, b int32) int {
-		return cmp.Or(cmp.Compare(used[p.racks[a]], used[p.racks[b]]), cmp.Compare(p.load[a], p.load[b]), cmp.Compare(a, b))
-	})
 }
 
 // StartPlan sends a plan to the controller, and returns a plan that reverts it.

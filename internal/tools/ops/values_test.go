@@ -59,16 +59,6 @@ func TestCheckDecidesAsTheAuthorizer(t *testing.T) {
 }
 
 // A plan only moves copies that must move, and spreads them over the remaining brokers and racks.
-func TestPlansMoveOnlyNecessaryReplicas(t *testing.T) {
-	p := planner{live: []int32{1, 2, 3}, racks: map[int32]string{1: "a", 2: "b", 3: "a"}, load: map[int32]int{1: 2, 2: 2, 3: 2, 4: 2}, leads: map[int32]int{}}
-	if got := p.place([]int32{1, 2}, 2); got[0] != 1 || got[1] != 2 {
-		t.Errorf("copies on live brokers moved to %v", got)
-	}
-	if got := p.place([]int32{1, 4}, 2); got[0] != 1 || got[1] != 2 {
-		t.Errorf("the copy of broker 4 went to %v, want the other rack", got)
-	}
-}
-
 func TestTypedValuesMeanTheSame(t *testing.T) {
 	for value, want := range map[string]string{"604800000": "7d", "5400000": "90m", "1500": "1500", "-1": "-1", "9223372036854775807": "9223372036854775807"} {
 		if got := Typed("retention.ms", value); got != want {

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/klammapi"
+)
+
+func (s *Server) retired(r *request) (any, error) { return coord.ReadRetired(r, s.Store) }
+
+// retire keeps new replicas away from a broker. Every broker creates topics, so all must know the mark.
+func (s *Server) retire(r *request) (any, error) {
+	id, err := r.broker()
+	if err != nil {
+		return nil, err
+	}
+	gate := coord.VersionGate{Store: s.Store}
+	if e := gate.Require(r, coord.VersionStored, "The removal of a broker"); e.Failed() {
+		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed, Text: e.Message}
+	}
+	return done{}, coord.SetRetired(r, s.Store, id, true)
+}
+
+func (s *Server) reinstate(r *request) (any, error) {
+	id, err := r.broker()
+	if err != nil {
+		return nil, err
+	}
+	return done{}, coord.SetRetired(r, s.Store, id, false)
+}
+
+// dismiss ends the duties of a retired broker: the cluster's version does not wait for it, and its etcd member is
+// removed. It is safe to repeat.
+func (s *Server) dismiss(r *request) (any, error) {
+	id, err := r.broker()
+	if err != nil {
+		return nil, err
+	}
+	retired, err := coord.ReadRetired(r, s.Store)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(retired, id) {
+		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed, Text: fmt.Sprintf("broker %d is not being removed", id)}
+	}
+	members, err := s.Coordination.Members(r)
+	if err != nil {
+		return nil, err
+	}
+	switch has, isSpare := klammapi.MemberOf(members, int32(id)); {
+	case has && !isSpare:
+		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed,
+			Text: fmt.Sprintf("etcd needs the member of broker %d until %d others run and vote", id, klammapi.VotersMin)}
+	case has:
+		if err := s.Coordination.RemoveMember(r, strconv.Itoa(int(id))); err != nil {
+			return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: err.Error()}
+		}
+	}
+	return done{}, coord.ForgetKlammBroker(r, s.Store, id)
+}

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"klamm/internal/tools/ops"
+)
+
+func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
+	t.Parallel()
+	cluster, stop := runDevCluster(t, t.TempDir(), 3)
+	defer stop()
+	ctx := t.Context()
+	c, err := ops.Open(ctx, cluster.Bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// settle completes the moves, and waits until the brokers have these numbers of copies.
+	settle := func(plan func() (*ops.Balance, error), copies ...int) {
+		t.Helper()
+		var b *ops.Balance
+		if !within(30*time.Second, func() bool {
+			if moving, err := c.FinishBalance(ctx); err != nil || len(moving) > 0 {
+				return false
+			}
+			b, err = plan()
+			return err == nil && b.IsDone() && slices.EqualFunc(b.Shares, copies, func(s ops.Share, n int) bool { return s.Copies == n })
+		}) {
+			t.Fatalf("want %v copies: %+v, %v", copies, b, err)
+		}
+	}
+	balance := func() (*ops.Balance, error) { return c.PlanBalance(ctx) }
+	_, err = c.CreateTopic(ctx, ops.NewTopic{Name: "old", Partitions: 6, Copies: 2}, false)
+	must(err)
+	settle(balance, 4, 4, 4)
+
+	var r *ops.Retirement
+	if !within(10*time.Second, func() bool {
+		r, err = c.PlanRetirement(ctx, 3, false)
+		return err == nil && len(r.Plan.Partitions) == 4
+	}) {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	if c.FinishRetirement(ctx, r) == nil {
+		t.Error("the removal of a broker with copies is complete")
+	}
+	must(c.StartRetirement(ctx, r, ops.DefaultThrottle))
+	_, err = c.CreateTopic(ctx, ops.NewTopic{Name: "new", Partitions: 2, Copies: 2}, false)
+	must(err)
+	settle(balance, 8, 8, 0)
+	_, err = c.GrowTopic(ctx, "old", 10, false)
+	must(err)
+	settle(balance, 12, 12, 0)
+	if _, err := c.CreateTopic(ctx, ops.NewTopic{Name: "wide", Partitions: 1, Copies: 3}, false); err == nil {
+		t.Error("a topic got a copy on the removed broker")
+	}
+	if _, err := c.PlanRetirement(ctx, 2, false); err == nil || !strings.Contains(err.Error(), "2 copies need 2 brokers") {
+		t.Errorf("the removal of a second broker: %v", err)
+	}
+
+	must(c.CancelRetirement(ctx, 3))
+	b, err := balance()
+	must(err)
+	must(c.StartBalance(ctx, b, ops.DefaultThrottle))
+	settle(balance, 8, 8, 8)
+}

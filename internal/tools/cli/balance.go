@@ -1,0 +1,272 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+func balanceCommands() []Command {
+	moves := func(f *pflag.FlagSet) {
+		f.Bool("wait", false, "show the progress until the moves have ended, then remove the throttles")
+		f.String("throttle", "", fmt.Sprintf("bytes a second that each broker copies, or off (default: that of running moves, or %s)", ops.Bytes(ops.DefaultThrottle)))
+	}
+	const repeat = "The moves continue if the command is interrupted. Run it again to complete what is left."
+	return []Command{
+		{Path: "cluster balance", Short: "Spread partitions, leaders and bytes evenly over the brokers and racks", Example: "klamm cluster balance --wait",
+			Long: "First it shows the share of each broker before and after. " + repeat, Changes: true, Flags: moves, Run: balanceCluster},
+		{Path: "broker remove", Args: "BROKER", Min: 1, Max: 1, Short: "Empty a broker, so that it can stop for good", Example: "klamm broker remove 4 --wait",
+			Long:    "The broker gets no new copies, and its copies move to the others. Its etcd member is removed when three others vote. " + repeat,
+			Changes: true, Complete: brokerIDs, Run: removeBroker,
+			Flags: func(f *pflag.FlagSet) {
+				moves(f)
+				f.Bool("fewer-racks", false, "accept that partitions are in fewer racks afterwards")
+				f.Bool("cancel", false, "let the broker get new copies again")
+			}},
+	}
+}
+
+// parseRate returns the bytes a second of a throttle, or 0 for off.
+func parseRate(text string) (int64, error) {
+	if text == "off" {
+		return 0, nil
+	}
+	rate, err := ops.ParseBytes(strings.TrimSuffix(text, "/s"))
+	if err == nil && rate <= 0 {
+		err = usageNext("Write a rate such as 20MB, or off.", "a throttle needs a rate above 0")
+	}
+	return rate, err
+}
+
+// rateFor returns the throttle for the moves of a balance.
+func (in *input) rateFor(b *ops.Balance) (int64, error) {
+	switch text := in.str("throttle"); {
+	case text != "":
+		return parseRate(text)
+	case b.Moving > 0:
+		return int64(b.Throttle), nil
+	}
+	return ops.DefaultThrottle, nil
+}
+
+// preview returns the shares of the brokers, and says what will happen.
+func preview(data any, b *ops.Balance, rate int64) *result {
+	r := &result{data: data, rows: b.Shares}
+	if b.Moving > 0 {
+		r.tail = append(r.tail, fmt.Sprintf("Already moving: %s. The table counts them as moved.", ops.Plural(b.Moving, "partition")))
+	}
+	switch n := len(b.Plan.Partitions); {
+	case n > 0 && rate > 0:
+		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, at most %s/s for each broker.", ops.Plural(n, "partition"), b.Bytes, ops.Bytes(rate)))
+	case n > 0:
+		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, without a throttle.", ops.Plural(n, "partition"), b.Bytes))
+	case b.Moving == 0 && !b.IsDone():
+		r.tail = append(r.tail, "No partition has to move. Lets the preferred leaders lead, and removes the throttles.")
+	}
+	return r
+}
+
+// agree shows a preview and asks. The output for programs is only the result.
+func (in *input) agree(r *result, question string) error {
+	if in.ForPeople() {
+		if err := in.Print(r); err != nil {
+			return err
+		}
+	}
+	return in.confirm(question)
+}
+
+func balanceCluster(in *input) (*result, error) {
+	b, err := in.client.PlanBalance(in)
+	if err != nil {
+		return nil, err
+	}
+	rate, err := in.rateFor(b)
+	if err != nil {
+		return nil, err
+	}
+	r := preview(b, b, rate)
+	for _, id := range b.Retired {
+		r.tail = append(r.tail, fmt.Sprintf("Broker %d is being removed and gets no copies. To keep it: klamm broker remove %d --cancel", id, id))
+	}
+	switch {
+	case b.IsDone():
+		r.tail = append(r.tail, "The cluster is balanced. Nothing has to move.")
+		return r, nil
+	case in.dryRun:
+		r.tail = append(r.tail, "Nothing has changed.")
+		return r, nil
+	}
+	if err := in.agree(r, "Balance the cluster?"); err != nil {
+		return nil, err
+	}
+	if err := in.client.StartBalance(in, b, rate); err != nil {
+		return nil, err
+	}
+	const again = "klamm cluster balance --wait"
+	if ended, err := in.followMoves(b, again); err != nil || !ended {
+		return done(movesRun(b, again), err)
+	}
+	return said(b, "The cluster is balanced."), nil
+}
+
+func movesRun(data any, again string) *result {
+	return said(data, "The moves run. To see their progress, and to remove the throttles at their end: %s", again)
+}
+
+// progressEvery is the least time between two lines of progress.
+const progressEvery = 5 * time.Second
+
+// followMoves completes a balance if its moves have ended. With --wait it waits for that, however long they take, and
+// --timeout limits the time without an answer.
+func (in *input) followMoves(b *ops.Balance, again string) (ended bool, err error) {
+	if !in.on("wait") && len(b.Plan.Partitions) > 0 {
+		return false, nil
+	}
+	var shown time.Time
+	// The first pause also lets all brokers learn of the plan, so that they name its preferred leaders.
+	for in.restartTimeout(); wait.Sleep(in, checkPause); {
+		var moving []ops.Reassignment
+		moving, err = in.client.FinishBalance(in)
+		switch {
+		case err == nil && len(moving) == 0:
+			return true, nil
+		case !in.on("wait"), ops.Denied.Is(err):
+			return false, err
+		case err != nil: // a broker has died, or the controller moves
+			continue
+		}
+		in.restartTimeout()
+		if time.Since(shown) >= progressEvery {
+			shown = time.Now()
+			fmt.Fprintln(in.Progress(), in.progressOfMoves(moving)+in.awaited(moving))
+		}
+	}
+	if in.untimed.Err() != nil {
+		in.note("The moves continue. To complete them: %s", again)
+		return false, exit(1)
+	}
+	if err == nil {
+		err = in.Err()
+	}
+	return false, &ops.Error{Kind: ops.TimedOut, Text: "cannot follow the moves: " + err.Error(), Next: "They continue. To complete them: " + again}
+}
+
+// awaited names the brokers that are down and should get copies, as an addition to a line of progress.
+func (in *input) awaited(moving []ops.Reassignment) string {
+	live, err := in.client.Cluster(in)
+	if err != nil {
+		return ""
+	}
+	var down ops.Brokers
+	for _, m := range moving {
+		for _, id := range m.Adding {
+			if !slices.Contains(live.Brokers, id) && !slices.Contains(down, id) {
+				down = append(down, id)
+			}
+		}
+	}
+	if len(down) == 0 {
+		return ""
+	}
+	return "; waiting for " + down.Named() + " to start"
+}
+
+func removeBroker(in *input) (*result, error) {
+	id, err := brokerID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	if in.on("cancel") {
+		return cancelRemoval(in, id)
+	}
+	plan := func() (*ops.Retirement, error) { return in.client.PlanRetirement(in, id, in.on("fewer-racks")) }
+	first, err := plan()
+	if err != nil {
+		return nil, err
+	}
+	rate, err := in.rateFor(&first.Balance)
+	if err != nil {
+		return nil, err
+	}
+	r := previewRemoval(first, rate)
+	if in.dryRun {
+		r.tail = append(r.tail, "Nothing has changed.")
+		return r, nil
+	}
+	if !first.HasBegun || !first.IsDone() || first.HasMember && len(first.Handover) == 0 {
+		if err := in.agree(r, fmt.Sprintf("Remove broker %d?", id)); err != nil {
+			return nil, err
+		}
+	}
+	again := fmt.Sprintf("klamm broker remove %d --wait", id)
+	left := first
+	for isFirst := true; isFirst || len(left.Plan.Partitions)+left.Moving > 0; isFirst = false {
+		if err := in.client.StartRetirement(in, left, rate); err != nil {
+			return nil, err
+		}
+		if ended, err := in.followMoves(&left.Balance, again); err != nil || !ended {
+			return done(movesRun(first, again), err)
+		}
+		if left, err = plan(); err != nil { // a topic may have been created just before the removal began
+			return nil, err
+		}
+	}
+	if len(left.Handover) > 0 {
+		r = said(left, "Broker %d is empty, but etcd still needs its member. Take these steps, then: %s", id, again)
+		for _, step := range left.Handover {
+			r.head = append(r.head, "  "+clean(step))
+		}
+		if err := in.Print(r); err != nil {
+			return nil, err
+		}
+		return nil, exit(1)
+	}
+	if err := in.client.FinishRetirement(in, left); err != nil {
+		return nil, err
+	}
+	r = said(first, "Broker %d is empty and gets no new copies. You can stop it for good.", id)
+	if left.HasMember {
+		r.head = append(r.head, "Its etcd member is removed. List the present members in etcd.cluster of all brokers: klamm cluster members")
+	}
+	if len(left.Deleted) > 0 {
+		r.head = append(r.head, fmt.Sprintf("When it has stopped, let deleted topics be restored without it: klamm broker forget %d", id))
+	}
+	return r, nil
+}
+
+func previewRemoval(b *ops.Retirement, rate int64) *result {
+	r := preview(b, &b.Balance, rate)
+	if len(b.Deleted) > 0 {
+		r.tail = append(r.tail, fmt.Sprintf("Its copies of deleted topics do not move: %s. Partitions without another copy cannot be restored once it has stopped.", klammapi.Some(b.Deleted)))
+	}
+	if len(b.Unrestorable) > 0 {
+		r.tail = append(r.tail, fmt.Sprintf("No other broker has anything of: %s. To keep them, restore them first: klamm trash restore", klammapi.Some(b.Unrestorable)))
+	}
+	if len(b.Handover) > 0 {
+		r.tail = append(r.tail, "Before it can stop, another broker needs an etcd member. The command prints the steps when the broker is empty.")
+	} else if b.HasMember {
+		r.tail = append(r.tail, "Removes its etcd member.")
+	}
+	return r
+}
+
+func cancelRemoval(in *input, id int32) (*result, error) {
+	retired, err := in.client.Retired(in)
+	switch {
+	case err != nil:
+		return nil, err
+	case !slices.Contains(retired, id):
+		return said(id, "Broker %d is not being removed.", id), nil
+	case in.dryRun:
+		return said(id, "Would let broker %d get new copies again. Nothing has changed.", id), nil
+	}
+	return done(said(id, "Broker %d gets new copies again. To give it its share: klamm cluster balance", id), in.client.CancelRetirement(in, id))
+}

@@ -1,0 +1,142 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// Target is the goal of a plan.
+type Target struct {
+	Topics  []string // none: all
+	Without []int32  // brokers that keep no copies
+	Copies  int      // copies of each partition; 0: as now
+	Least   bool     // move only the necessary replicas, and do not spread the rest
+}
+
+// Share is a broker's part of the planned topics, before and after a plan. Leads counts preferred leaderships.
+type Share struct {
+	Broker      int32  `json:"broker" col:"BROKER,name"`
+	Rack        string `json:"rack,omitempty" col:"RACK,drop=1"`
+	Copies      int    `json:"copies" col:"COPIES"`
+	CopiesAfter int    `json:"copiesAfter" col:"AFTER"`
+	Leads       int    `json:"leads" col:"LEADS"`
+	LeadsAfter  int    `json:"leadsAfter" col:"AFTER"`
+	Bytes       Bytes  `json:"bytes" col:"SIZE"` // -1 if the sizes are not known
+	BytesAfter  Bytes  `json:"bytesAfter" col:"AFTER"`
+}
+
+// MakePlan returns the moves that empty brokers, change the number of copies, or spread each topic, the leaders and the
+// bytes over the live brokers and their racks. Brokers that are being removed keep no copies.
+func (c *Client) MakePlan(ctx context.Context, t Target) (*Plan, error) {
+	m, err := c.adm.Metadata(ctx, t.Topics...)
+	if err != nil {
+		return nil, c.failed("ask for partitions", err)
+	}
+	for _, id := range t.Without {
+		if slices.Contains(m.Brokers.NodeIDs(), id) {
+			continue
+		}
+		all, err := c.BrokerList(ctx) // it also has those that are away
+		if err == nil && !slices.ContainsFunc(all, func(b Broker) bool { return b.ID == id }) {
+			return nil, noBroker(id, all)
+		}
+	}
+	return c.planMoves(ctx, m, t)
+}
+
+// sizedOnPageMax is the number of partitions whose sizes fit into the memory of a page of the console.
+const sizedOnPageMax = 10_000
+
+func (c *Client) planMoves(ctx context.Context, m kadm.Metadata, t Target) (*Plan, error) {
+	retired, err := c.Retired(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t.Without = slices.Concat(t.Without, retired)
+	count := 0
+	for _, topic := range m.Topics.Sorted() {
+		if topic.Err != nil {
+			return nil, c.suggestTopic(ctx, topic.Topic, refused("look up", "topic "+topic.Topic, topic.Err, ""))
+		}
+		count += len(topic.Partitions)
+	}
+	var sizes partitionSizes
+	switch {
+	case t.Least || c.forConsole() && count > sizedOnPageMax:
+	case len(t.Topics) > 0:
+		sizes = c.sizes(ctx, m.Topics.TopicsSet())
+	default:
+		sizes = c.sizes(ctx, nil)
+	}
+	plan, err := planOf(m.Brokers, c.afterMoves(ctx, m.Topics), sizes, t)
+	if err == nil && sizes == nil {
+		c.addBytesToCopy(ctx, plan.Partitions)
+	}
+	return plan, err
+}
+
+// planOf gives the state of a cluster to the planner.
+func planOf(live kadm.BrokerDetails, topics kadm.TopicDetails, sizes partitionSizes, t Target) (*Plan, error) {
+	var sites []site
+	shares := map[int32]*Share{}
+	for _, b := range live {
+		shares[b.NodeID] = &Share{Broker: b.NodeID, Rack: deref(b.Rack)}
+		if !slices.Contains(t.Without, b.NodeID) {
+			sites = append(sites, site{b.NodeID, deref(b.Rack)})
+		}
+	}
+	slices.SortFunc(sites, func(a, b site) int { return cmp.Compare(a.id, b.id) })
+	var parts []placing
+	var numbers []int32
+	most := 0
+	for _, topic := range topics.Sorted() {
+		for _, p := range topic.Partitions.Sorted() {
+			copies := cmp.Or(t.Copies, len(p.Replicas))
+			parts = append(parts, placing{topic.Topic, p.Replicas, copies, max(sizes.of(topic.Topic, p.Partition), 0)})
+			numbers, most = append(numbers, p.Partition), max(most, copies)
+		}
+	}
+	if most > len(sites) {
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("%d copies need %d brokers, and %d would be left", most, most, len(sites))}
+	}
+	plan := &Plan{Version: 1, Partitions: []Move{}}
+	for i, to := range place(sites, parts, t.Least) {
+		p := parts[i]
+		for at, id := range p.replicas {
+			if shares[id] == nil {
+				shares[id] = &Share{Broker: id}
+			}
+			s := shares[id]
+			s.Copies, s.Leads, s.Bytes = s.Copies+1, s.Leads+1-min(at, 1), s.Bytes+p.bytes
+		}
+		for at, id := range to {
+			s := shares[id]
+			s.CopiesAfter, s.LeadsAfter, s.BytesAfter = s.CopiesAfter+1, s.LeadsAfter+1-min(at, 1), s.BytesAfter+p.bytes
+		}
+		if !slices.Equal(to, p.replicas) {
+			m := Move{Topic: p.topic, Partition: numbers[i], From: p.replicas, Replicas: to}
+			m.Bytes = Bytes(m.newCopies()) * p.bytes
+			plan.Partitions = append(plan.Partitions, m)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(shares)) {
+		if len(sizes) == 0 && len(parts) > 0 {
+			shares[id].Bytes, shares[id].BytesAfter = -1, -1
+		}
+		plan.Shares = append(plan.Shares, *shares[id])
+	}
+	return plan, nil
+}
+
+// Bytes returns the number of bytes that a plan copies.
+func (p *Plan) Bytes() (sum Bytes) {
+	for _, m := range p.Partitions {
+		sum += m.Bytes
+	}
+	return sum
+}

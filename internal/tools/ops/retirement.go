@@ -1,0 +1,164 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Retired returns the brokers that get no new copies, because they are being removed or were removed.
+func (c *Client) Retired(ctx context.Context) (Brokers, error) {
+	ids := Brokers{}
+	if err := c.Ask(ctx, "/retired", &ids); err != nil && !isNotKlamm(err) && !NotFound.Is(err) { // or an earlier release
+		return nil, err
+	}
+	return ids, nil
+}
+
+// Retirement describes what is left to do until a broker can stop for good.
+type Retirement struct {
+	Broker int32 `json:"broker"`
+	Balance
+	HasBegun bool `json:"hasBegun"` // the broker gets no new copies
+	// Deleted are the topics in the trash with copies on the broker, which do not move. Unrestorable are those among
+	// them of which no other broker has anything.
+	Deleted      []string `json:"deleted"`
+	Unrestorable []string `json:"unrestorable"`
+	HasMember    bool     `json:"hasMember"` // of etcd
+	// Handover has the steps by which the operator gives another broker an etcd member. It is empty if etcd can do
+	// without the member of this broker.
+	Handover []string `json:"handover"`
+}
+
+// PlanRetirement returns the effects of removing a broker, and changes nothing. It returns an error if the other
+// brokers cannot take its copies. Unless fewerRacks is set, each partition must stay in as many racks as now.
+func (c *Client) PlanRetirement(ctx context.Context, id int32, fewerRacks bool) (*Retirement, error) {
+	brokers, err := c.KnownBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	retired, err := c.Retired(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, err := c.EtcdMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &Retirement{Broker: id, HasBegun: slices.Contains(retired, id), Deleted: []string{}, Unrestorable: []string{}, Handover: []string{}}
+	hasMember, isSpare := klammapi.MemberOf(members, id)
+	if r.HasMember = hasMember; !r.HasBegun && !hasMember && !slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
+		return nil, noBroker(id, brokers)
+	}
+	staying := slices.DeleteFunc(brokers, func(b Broker) bool { return b.ID == id || b.Away() || slices.Contains(retired, b.ID) })
+	if len(staying) == 0 {
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no broker would be left without broker %d", id)}
+	}
+	b, err := c.planBalance(ctx, Target{Without: []int32{id}, Least: true})
+	if err != nil {
+		return nil, err
+	}
+	r.Balance = *b
+	if lose := losingRacks(b.Plan); len(lose) > 0 && !fewerRacks {
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("without broker %d, %s would be in fewer racks: %s", id, Plural(len(lose), "partition"), klammapi.Some(lose)),
+			Next: "Add a broker to its rack first, or accept this with --fewer-racks."}
+	}
+	if hasMember && !isSpare {
+		r.Handover = handover(id, members, staying)
+	}
+	deleted, err := c.DeletedTopics(ctx)
+	for _, d := range deleted {
+		if _, has := d.On[id]; has {
+			r.Deleted = append(r.Deleted, d.Topic)
+			if len(d.On) == 1 {
+				r.Unrestorable = append(r.Unrestorable, d.Topic)
+			}
+		}
+	}
+	return r, err
+}
+
+// losingRacks returns the partitions that a plan leaves in fewer racks. Brokers without a known rack do not count.
+func losingRacks(plan *Plan) (names []string) {
+	rackOf := map[int32]string{}
+	for _, s := range plan.Shares {
+		rackOf[s.Broker] = s.Rack
+	}
+	count := func(ids []int32) int {
+		racks := map[string]bool{"": true}
+		for _, id := range ids {
+			racks[rackOf[id]] = true
+		}
+		return len(racks)
+	}
+	for _, m := range plan.Partitions {
+		if count(m.Replicas) < count(m.From) {
+			names = append(names, fmt.Sprintf("%s-%d", m.Topic, m.Partition))
+		}
+	}
+	return names
+}
+
+// handover returns the steps that make the etcd member of a broker needless. A member needs a port, a directory and
+// perhaps a certificate on its machine, so only the operator can give a broker one.
+func handover(id int32, members []EtcdMember, staying []Broker) []string {
+	var list []string
+	port := 2380
+	for _, m := range members {
+		if m.Broker == strconv.Itoa(int(id)) {
+			port, _ = strconv.Atoi(m.Address[strings.LastIndexByte(m.Address, ':')+1:]) // etcd has checked it
+		} else if m.Role == "learner" || m.State != "runs" {
+			return []string{fmt.Sprintf("Start the broker of the etcd member at %s, and wait until it votes: klamm cluster members", m.Address)}
+		}
+		list = append(list, m.Broker+"@"+m.Address)
+	}
+	for _, b := range staying {
+		if has, _ := klammapi.MemberOf(members, b.ID); has {
+			continue
+		}
+		host := b.Address[:strings.LastIndexByte(b.Address, ':')]
+		address := func() string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+		for slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Address == address() }) { // on the same machine
+			port++
+		}
+		heir := fmt.Sprintf("%d@%s", b.ID, address())
+		return []string{fmt.Sprintf("klamm cluster members add %s --config server.properties", heir),
+			fmt.Sprintf("Restart broker %d with an empty etcd.data.dir and etcd.cluster=%s", b.ID, strings.Join(append(list, heir), ","))}
+	}
+	return []string{fmt.Sprintf("Add a broker that can take the member. Or accept that etcd tolerates no failure: klamm cluster members remove %d --config server.properties", id)}
+}
+
+// StartRetirement keeps new copies away from the broker, and starts the moves as StartBalance does. FinishBalance
+// follows them. Topics can be created meanwhile, so the broker is empty when a new PlanRetirement has nothing to move.
+func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64) error {
+	if !r.HasBegun {
+		err := c.change(ctx, fmt.Sprintf("/brokers/%d/retire", r.Broker), nil)
+		if NotFound.Is(err) {
+			return &Error{Kind: Failed, Text: "the controller runs an earlier release of klamm",
+				Next: fmt.Sprintf("Upgrade the brokers, or empty this one with: klamm reassign plan --without %d", r.Broker)}
+		}
+		if err != nil {
+			return err
+		}
+		r.HasBegun = true
+	}
+	return c.StartBalance(ctx, &r.Balance, rate)
+}
+
+// FinishRetirement removes the etcd member of an empty broker, if it has one. Afterwards the broker can stop for good.
+func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
+	if len(r.Plan.Partitions) > 0 || r.Moving > 0 {
+		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}
+	}
+	return c.change(ctx, fmt.Sprintf("/brokers/%d/dismiss", r.Broker), nil)
+}
+
+// CancelRetirement lets a broker get new copies again. Running moves continue.
+func (c *Client) CancelRetirement(ctx context.Context, id int32) error {
+	return c.change(ctx, fmt.Sprintf("/brokers/%d/reinstate", id), nil)
+}
