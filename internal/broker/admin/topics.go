@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 	"weak"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
@@ -25,22 +27,22 @@ func (s *Server) selection(r *request) (any, error) {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want a selection of topics, with at most 4 KiB of patterns"}
 	}
 	image := s.Topics.Image()
-	out := s.selectTopics(image, q, r.Sees)
-	if len(out.Topics) == 0 {
-		return out, nil
+	settings := sync.OnceValue(func() map[string]coord.TopicSettings { return s.topicSettings(r) })
+	protected := func(name string) bool {
+		return s.Config.Broker().Protection(name, settings()[name].For(image.TopicID(name)), time.Now()) != ""
 	}
-	settings := s.topicSettings(r)
+	out := s.selectTopics(image, q, r.Sees, protected)
 	for i, t := range out.Topics {
-		out.Topics[i].Protected = s.Config.Broker().Protection(t.Name, settings[t.Name].For(image.TopicID(t.Name)), time.Now()) != ""
+		out.Topics[i].Protected = protected(t.Name)
 	}
 	return out, nil
 }
 
-func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees func(topic string) bool) *klammapi.TopicSelection {
+func (s *Server) selectTopics(image *metadata.Image, q klammapi.TopicQuery, sees, protected func(topic string) bool) *klammapi.TopicSelection {
 	limit := min(q.Limit, selectedMax, image.TopicCount())
 	out := &klammapi.TopicSelection{Topics: make([]klammapi.Topic, 0, limit)}
 	add := func(t *metadata.Topic) {
-		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil {
+		if !q.Matches(t.Name, isInternal(t)) || q.Incomplete && topicRow(t).Problems == nil || q.Leaderless && !topicRow(t).LacksLeader() || q.Protected && !protected(t.Name) {
 			return
 		}
 		if out.Matches++; out.Matches > q.Skip && len(out.Topics) < limit {

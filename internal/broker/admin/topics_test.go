@@ -32,8 +32,9 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 		{klammapi.TopicQuery{Limit: 1, Skip: 1, Internal: true}, "__consumer_offsets", 4, 4},
 		{klammapi.TopicQuery{Limit: 10, Text: "ORDERS", Internal: true}, "Orders-us orders-eu", 4, 2},
 		{klammapi.TopicQuery{Limit: 1, Patterns: []string{"orders*", "pay*"}}, "orders-eu", 3, 2},
+		{klammapi.TopicQuery{Limit: 1, Protected: true}, "orders-eu", 3, 1},
 	} {
-		got := new(Server).selectTopics(cache.Image(), c.query, sees)
+		got := new(Server).selectTopics(cache.Image(), c.query, sees, func(topic string) bool { return strings.Contains(topic, "orders") })
 		if names := strings.Join(got.Names(), " "); names != c.want || got.All != c.all || got.Matches != c.matches {
 			t.Errorf("%+v: %s, %d of %d", c.query, names, got.Matches, got.All)
 		}
@@ -46,6 +47,9 @@ func TestTopicsAreSelectedForAPage(t *testing.T) {
 	cache.Apply(update)
 	if n := s.counts(all); n.Leaderless != 1 {
 		t.Errorf("counts after a change: %+v", n)
+	}
+	if got := s.selectTopics(cache.Image(), klammapi.TopicQuery{Limit: 10, Leaderless: true}, sees, nil); strings.Join(got.Names(), " ") != "payments" {
+		t.Errorf("topics without a leader: %v", got.Names())
 	}
 	got := fmt.Sprint(waitingFor(cache.Image(), 1, sees), waitingFor(cache.Image(), 2, sees).Behind.Count, waitingFor(cache.Image(), 3, sees))
 	if got != "{{1 [payments-0]} {0 []}} 4 {{0 []} {0 []}}" {

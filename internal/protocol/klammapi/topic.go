@@ -22,6 +22,9 @@ type Topic struct {
 	ID         string    `json:"id,omitempty" col:"ID,wide"`
 }
 
+// LacksLeader reports whether one of the partitions has no leader.
+func (t Topic) LacksLeader() bool { return t.Problems != nil && t.Problems.NoLeader > 0 }
+
 // Problems is the number of partitions with problems.
 type Problems struct {
 	NoLeader  int `json:"noLeader,omitempty"`
@@ -54,6 +57,8 @@ type TopicQuery struct {
 	First      []string `json:"first,omitempty"`      // names that come first, in this order; the others follow by name
 	OnlyFirst  bool     `json:"onlyFirst,omitempty"`  // no others follow
 	Incomplete bool     `json:"incomplete,omitempty"` // only topics with a partition that lacks its leader or a copy
+	Leaderless bool     `json:"leaderless,omitempty"` // only topics with a partition without a leader; brokers before 0.3.0 ignore it
+	Protected  bool     `json:"protected,omitempty"`  // only topics that cannot be deleted; brokers before 0.3.0 ignore it
 	Skip       int      `json:"skip,omitempty"`       // topics to leave out at the beginning
 	Limit      int      `json:"limit"`
 }
@@ -66,7 +71,7 @@ func (q *TopicQuery) Matches(name string, internal bool) bool {
 
 // SelectsAll reports whether the query only orders the topics, apart from leaving out internal ones.
 func (q *TopicQuery) SelectsAll() bool {
-	return q.Text == "" && len(q.Patterns) == 0 && !q.OnlyFirst && !q.Incomplete
+	return q.Text == "" && len(q.Patterns) == 0 && !q.OnlyFirst && !q.Incomplete && !q.Leaderless && !q.Protected
 }
 
 // Matches reports whether a pattern matches a name: * for any characters, ? for one. Names may have slashes. After a

@@ -59,6 +59,23 @@ func linked(all []finding.Finding) []Finding {
 	return out
 }
 
+// nameOffline adds the topics to the finding about partitions without a leader.
+func nameOffline(all []Finding, offline ops.TopicSelection) {
+	var names []string
+	for _, t := range offline.Topics {
+		names = append(names, t.Name)
+	}
+	for i, f := range all {
+		if f.Code != "no-leader" || len(names) == 0 {
+			continue
+		}
+		all[i].What = strings.TrimSuffix(f.What, ".") + ", in " + firstNames(names, offline.Matches) + "."
+		if all[i].Link = "/topics?only=incomplete&all=1"; offline.Matches == 1 {
+			all[i].Link, all[i].Act = topicAddress(names[0])+"?tab=partitions", "Show the topic"
+		}
+	}
+}
+
 // addTimes sets when the problems began, as far as the brokers remember it.
 func addTimes(all []Finding, members []klammapi.MemberChange, s finding.State, now time.Time) {
 	for i, f := range all {

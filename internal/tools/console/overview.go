@@ -51,6 +51,12 @@ func overview(r *request) builder {
 		}
 		return r.client.Recoveries(r.part)
 	})
+	offline := optional(r, "recoveries", func() ops.TopicSelection {
+		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
+			return ops.TopicSelection{}
+		}
+		return r.someTopics(ops.TopicQuery{Leaderless: true}, ops.Topic.LacksLeader)
+	})
 	return func() (any, error) {
 		counts, countsErr := r.counts.get()
 		if err := cmp.Or(err, countsErr, busiest.failure()); err != nil {
@@ -66,6 +72,7 @@ func overview(r *request) builder {
 		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
 			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value()})
+		nameOffline(p.Findings, offline.value())
 		return p, nil
 	}
 }
@@ -124,6 +131,11 @@ func (r *request) withSizes(topics []ops.Topic, known ops.TopicSizes) []ops.Topi
 	}
 	if len(unknown) > 0 {
 		r.client.AddSizes(r, unknown)
+	}
+	for i, t := range topics {
+		if t.LacksLeader() { // the sum would lack that partition
+			topics[i].Bytes = -1
+		}
 	}
 	return topics
 }

@@ -172,7 +172,9 @@ func (p topicsPage) Rows(f *frame) template.HTML {
 		if t.Protected {
 			write(` <span class="tag">protected</span>`)
 		}
-		if t.Problems != nil {
+		if t.LacksLeader() {
+			write(` <span class="tag bad">`, esc(t.Problems.String()), `</span>`)
+		} else if t.Problems != nil {
 			write(` <span class="tag warn">`, esc(t.Problems.String()), `</span>`)
 		}
 		write(`</td><td class="n desk">`, strconv.Itoa(t.Partitions), `</td><td class="n desk">`, strconv.Itoa(t.Copies),

@@ -69,6 +69,7 @@ type deletionsPage struct {
 	Groups    map[string]int     // that get their offsets back, by topic id; nil if unknown
 	OwnRules  map[string]int     // access rules for only this topic, by name; nil if unknown
 	Matching  ops.TopicSelection // topics that are protected by a pattern
+	Protected ops.TopicSelection // also those that their own setting protects
 	Pattern   string             // to add; "" for none
 	New       ops.TopicSelection // topics that match it
 }
@@ -136,13 +137,16 @@ func deletions(r *request) builder {
 		known, _ := rules.wait()
 		return r.matching(known.Protected...)
 	})
+	all := optional(r, "rules", func() ops.TopicSelection {
+		return r.someTopics(ops.TopicQuery{Protected: true}, func(t ops.Topic) bool { return t.Protected })
+	})
 	added := optional(r, "rules", func() ops.TopicSelection { return r.matching(pattern) })
 	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
 	brokers, _ := r.beginBrokers() // the page is useful without them
 	return func() (any, error) {
-		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), New: added.value(),
+		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(), New: added.value(),
 			Refused: refused.value(), OwnRules: own.value()}
 		if groups.failure() == nil {
 			p.Groups = groups.value()
@@ -197,6 +201,17 @@ func (r *request) matching(patterns ...string) ops.TopicSelection {
 	}
 	selected, err := r.client.SelectTopics(r.part, ops.TopicQuery{Patterns: patterns, Internal: true, Limit: namesShown})
 	if err != nil {
+		return ops.TopicSelection{}
+	}
+	return *selected
+}
+
+// someTopics returns the first topics of a query, or none if they are not known. A broker of an earlier release may
+// ignore the condition of the query. Then fits is false for some of its topics, and the selection is not known.
+func (r *request) someTopics(q ops.TopicQuery, fits func(ops.Topic) bool) ops.TopicSelection {
+	q.Internal, q.Limit = true, namesShown
+	selected, err := r.client.SelectTopics(r.part, q)
+	if err != nil || slices.ContainsFunc(selected.Topics, func(t ops.Topic) bool { return !fits(t) }) {
 		return ops.TopicSelection{}
 	}
 	return *selected
