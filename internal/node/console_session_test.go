@@ -29,6 +29,7 @@ type signedIn struct {
 	admin   *ops.Client
 	console *console.Server
 	url     string
+	brokers []string
 	browser *http.Client
 	audited chan klammapi.Change
 }
@@ -48,6 +49,7 @@ func signIn(t *testing.T) *signedIn {
 	}))
 	s, addr, asAdmin := &signedIn{t: t, audited: make(chan klammapi.Change, 1)}, []string{strings.TrimPrefix(r.listeners, "SASL_PLAINTEXT://")}, kgo.SASL(plain.Auth{User: "admin", Pass: "a"}.AsMechanism())
 	var err error
+	s.brokers = addr
 	s.admin, err = ops.Open(t.Context(), addr, asAdmin)
 	s.check(err)
 	t.Cleanup(s.admin.Close)

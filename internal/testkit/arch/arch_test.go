@@ -68,7 +68,7 @@ var allowedImports = map[string][]string{
 	"tools/clientprops":          {"base/textfile", "protocol/config", "security/certs", "security/kerberos"},
 	"tools/ops":                  {"base/textfile", "protocol/finding", "base/budget", "protocol/cluster", "protocol/klammapi", "tools/producer", "protocol/record", "security/acl", "base/spelling"},
 	"tools/schemas":              {},
-	"tools/console":              {"protocol/finding", "base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/schemas"},
+	"tools/console":              {"protocol/config", "protocol/finding", "base/budget", "base/connlimit", "protocol/klammapi", "tools/ops", "tools/schemas"},
 	"tools/cli":                  {"protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/schemas", "base/spelling"},
 	"tools/kafkatool":            {"base/textfile", "tools/clientprops", "protocol/cluster", "protocol/config", "tools/ops", "tools/producer", "protocol/record", "security/acl", "storage/logfile", "tools/javatime"},
 	"tools/javatime":             {},

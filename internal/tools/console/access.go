@@ -299,12 +299,6 @@ func createUser(r *request, form url.Values) (string, string, error) {
 	if err := r.client.SetPassword(r, name, password, false); err != nil {
 		return "", "", err
 	}
-	r.undo = note{Undo: "/access/users/delete", Fields: map[string]string{"name": name}}
+	r.undo = note{Undo: deleteUserPath, Fields: map[string]string{"name": name}}
 	return fmt.Sprintf("Created user %s with the password %s. It is shown only now. The user logs in by SCRAM-SHA-512.", name, password), "/access", nil
-}
-
-// deleteUser reverts createUser.
-func deleteUser(r *request, form url.Values) (string, string, error) {
-	name := form.Get("name")
-	return "Deleted user " + name + ".", "/access", r.client.DeleteUser(r, name)
 }

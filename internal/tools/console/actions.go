@@ -47,7 +47,10 @@ var actions = map[string]action{
 	"/access/rules":             addRule,
 	"/access/rules/remove":      removeRule,
 	"/access/users":             createUser,
-	"/access/users/delete":      deleteUser,
+	deleteUserPath:              deleteUser,
+	passwordPath:                changePassword,
+	deleteGroupPath:             deleteGroup,
+	growPath:                    growTopic,
 }
 
 const maxForm = 2 << 20
@@ -167,7 +170,17 @@ func newTopicOf(form url.Values) (t ops.NewTopic, err error) {
 			}
 		}
 	}
-	if keep := strings.TrimSpace(form.Get("keep")); keep != "" {
+	policy, keep := form.Get("cleanup"), strings.TrimSpace(form.Get("keep"))
+	if policy != "" {
+		t.Settings["cleanup.policy"] = policy
+	}
+	switch _, notNumber := strconv.ParseUint(keep, 10, 64); {
+	case keep == "":
+	case notNumber == nil: // Kafka's unit is milliseconds, which nobody means here
+		return t, &ops.Error{Kind: ops.Usage, Text: keep + " has no unit", Next: fmt.Sprintf("Write %[1]sd for days, %[1]sh for hours or %[1]sm for minutes.", keep)}
+	case policy == "compact" && keep != "forever":
+		return t, &ops.Error{Kind: ops.Usage, Text: "compaction alone keeps the last record of each key forever", Next: "Leave the time empty, or choose both kinds of cleanup."}
+	default:
 		t.Settings["retention.ms"], err = ops.Raw("retention.ms", keep)
 	}
 	return t, err

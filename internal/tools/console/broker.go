@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -167,4 +168,12 @@ func firstNames(names []string, length int) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
+}
+
+// About describes a setting. It returns "" for one that klamm does not know.
+func (brokerPage) About(key string) string {
+	if d, ok := config.LookupBroker(key); ok {
+		return d.Doc
+	}
+	return ""
 }

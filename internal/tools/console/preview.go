@@ -170,10 +170,10 @@ func previewTopic(r *request) (any, error) {
 		return nil, err
 	}
 	p := preview{Title: "Create " + t.Name + "?", Back: "/topics/new?" + r.url.RawQuery, Button: "Create", Action: "/topics", Fields: r.url.Query(),
-		Facts:   []fact{{"Partitions", strconv.Itoa(made.Partitions)}, {"Copies", strconv.Itoa(made.Copies)}, {"Keeps records", settingText("retention.ms", t.Settings["retention.ms"])}},
+		Facts:   []fact{{"Partitions", strconv.Itoa(made.Partitions)}, {"Copies", strconv.Itoa(made.Copies)}, {"Keeps records", keepsText(t.Settings)}},
 		Command: fmt.Sprintf("klamm topic create %s -p %d -r %d", t.Name, made.Partitions, made.Copies)}
-	for key, value := range t.Settings {
-		p.Command += " " + key + "=" + ops.Typed(key, value)
+	for _, key := range slices.Sorted(maps.Keys(t.Settings)) {
+		p.Command += " " + key + "=" + ops.Typed(key, t.Settings[key])
 	}
 	if cluster, err := r.client.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more copies.", ops.Plural(made.Copies, "copy"), ops.Plural(made.Copies, "disk")))
@@ -182,6 +182,18 @@ func previewTopic(r *request) (any, error) {
 		p.Warnings = append(p.Warnings, "Names of topics must differ in more than . and _, so it is best to use only one of the two.")
 	}
 	return p, nil
+}
+
+// keepsText describes the records that a new topic with these settings keeps.
+func keepsText(settings map[string]string) string {
+	retention := settingText("retention.ms", settings["retention.ms"])
+	switch settings["cleanup.policy"] {
+	case "compact":
+		return "the last one of each key"
+	case "compact,delete":
+		return "the last one of each key; time limit: " + retention
+	}
+	return retention
 }
 
 func previewFinish(r *request) (any, error) {

@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -168,6 +169,14 @@ func (p topicPage) SetBy(s ops.Setting) *klammapi.Change {
 		}
 	}
 	return nil
+}
+
+// About describes a setting. It returns "" for one that klamm does not know.
+func (topicPage) About(key string) string {
+	if d, ok := config.LookupTopic(key); ok {
+		return d.Doc
+	}
+	return ""
 }
 
 // HasJSON reports whether all shown values are JSON.

@@ -49,6 +49,10 @@ var views = map[string]view{
 	"/moves/cancel":          {"preview", "moves", whole(previewCancel)},
 	"/access/rules":          {"preview", "access", whole(previewRule)},
 	"/access/quotas":         {"preview", "access", whole(previewQuota)},
+	deleteUserPath:           {"preview", "access", whole(previewDeleteUser)},
+	passwordPath:             {"preview", "access", whole(previewPassword)},
+	deleteGroupPath:          {"preview", "groups", whole(previewDeleteGroup)},
+	growPath:                 {"preview", "topics", whole(previewGrow)},
 	"/more":                  {"more", "more", withoutData},
 }
 

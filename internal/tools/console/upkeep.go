@@ -1,0 +1,129 @@
+package console
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/tools/ops"
+)
+
+// The changes of groups, partitions and users that cannot be undone. Each address has a preview and an action.
+const (
+	deleteGroupPath = "/groups/{group}/delete"
+	growPath        = "/topics/{topic}/grow"
+	passwordPath    = "/access/users/password"
+	deleteUserPath  = "/access/users/delete"
+)
+
+func previewDeleteGroup(r *request) (any, error) {
+	name := r.path("group")
+	g, err := r.client.Group(r, name)
+	if err != nil {
+		return nil, err
+	}
+	p := preview{Title: "Delete group " + name + "?", Back: groupAddress(name), Button: "Delete", Command: "klamm group delete " + ops.ShellWord(name)}
+	if g.Members > 0 {
+		p.Lead = "It has " + ops.Plural(g.Members, "member") + ". Stop its consumers first."
+		return p, nil
+	}
+	p.Lead, p.Action, p.Confirm = "This cannot be undone. No record is deleted.", groupAddress(name)+"/delete", strings.TrimSpace(name)
+	if len(g.Offsets) > 0 {
+		topics := map[string]bool{}
+		for _, o := range g.Offsets {
+			topics[o.Topic] = true
+		}
+		p.Facts = []fact{{"Topics", someNames(slices.Sorted(maps.Keys(topics)))}}
+		p.Loss = "The group loses its offsets in these topics. Consumers that return begin where their auto.offset.reset says, so they skip or repeat records."
+	}
+	return p, nil
+}
+
+func deleteGroup(r *request, form url.Values) (string, string, error) {
+	name := r.path("group")
+	if form.Get("confirm") != strings.TrimSpace(name) {
+		return "", "", errors.New("the typed name is different")
+	}
+	return "Deleted group " + name + ".", "/groups", r.client.DeleteGroup(r, name)
+}
+
+// grow raises the number of a topic's partitions to that in a form, or only checks that.
+func (r *request) grow(form url.Values, dry bool) (before, after int, err error) {
+	n, err := strconv.ParseUint(strings.TrimSpace(form.Get("partitions")), 10, 31)
+	if err != nil {
+		return 0, 0, &ops.Error{Kind: ops.Usage, Text: fmt.Sprintf("%q is not a number of partitions", form.Get("partitions"))}
+	}
+	before, err = r.client.GrowTopic(r, r.path("topic"), int(n), dry)
+	return before, int(n), err
+}
+
+func previewGrow(r *request) (any, error) {
+	name := r.path("topic")
+	before, after, err := r.grow(r.url.Query(), true)
+	return preview{Title: "Add " + ops.Plural(after-before, "partition") + " to " + name + "?", Lead: "This cannot be undone. The present records stay where they are.",
+		Facts:    []fact{{"Now", ops.Plural(before, "partition")}, {"Afterwards", ops.Plural(after, "partition")}},
+		Warnings: []string{"New records of a key may go to another partition than its earlier ones. Consumers can then get them out of order, and compaction keeps the earlier value, too."},
+		Command:  fmt.Sprintf("klamm topic grow %s %d", name, after), Back: topicAddress(name) + "?tab=partitions", Button: "Add",
+		Action: "/topics/" + url.PathEscape(name) + "/grow", Fields: url.Values{"partitions": {strconv.Itoa(after)}}}, err
+}
+
+func growTopic(r *request, form url.Values) (string, string, error) {
+	name := r.path("topic")
+	_, after, err := r.grow(form, false)
+	return fmt.Sprintf("%s has %s now.", name, ops.Plural(after, "partition")), topicAddress(name) + "?tab=partitions", err
+}
+
+// previewOfUser returns what the previews of changes to a user have in common.
+func (r *request) previewOfUser(action, command string) (p preview, name string, err error) {
+	u, err := r.client.User(r, r.query("name"))
+	if err != nil {
+		return p, "", err
+	}
+	p = preview{Facts: []fact{{"Logs in by", strings.Join(u.Mechanisms, ", ")}}, Command: command + " " + ops.ShellWord(u.Name), Back: "/access", Action: action, Fields: url.Values{"name": {u.Name}}}
+	if u.Name == r.session.user {
+		p.Warnings = []string{"You are signed in as this user. Your session will end."}
+	}
+	return p, u.Name, nil
+}
+
+func previewPassword(r *request) (any, error) {
+	p, name, err := r.previewOfUser(passwordPath, "klamm user password")
+	p.Title, p.Button = "Give "+name+" a new password?", "Change"
+	p.Lead = "The password is made here and shown once. Clients with the present one can no longer log in. This cannot be undone."
+	return p, err
+}
+
+// changePassword replaces the password for all mechanisms of a user, so that the former one works for none.
+func changePassword(r *request, form url.Values) (string, string, error) {
+	u, err := r.client.User(r, form.Get("name"))
+	if err != nil {
+		return "", "", err
+	}
+	password := rand.Text()
+	said := fmt.Sprintf("User %s has the password %s now. It is shown only now.", u.Name, password)
+	for i, mechanism := range u.Mechanisms {
+		if err := r.client.SetPassword(r, u.Name, password, mechanism == "SCRAM-SHA-256"); err != nil && i == 0 {
+			return "", "", err
+		} else if err != nil { // an error would hide the password that already counts
+			said += fmt.Sprintf(" For %s, the former one may still work: %s", mechanism, sentence(err))
+		}
+	}
+	return said, "/access", nil
+}
+
+func previewDeleteUser(r *request) (any, error) {
+	p, name, err := r.previewOfUser(deleteUserPath, "klamm user delete")
+	p.Title, p.Button = "Delete user "+name+"?", "Delete"
+	p.Lead = "The user can no longer log in with a password. This cannot be undone. Access rules and quotas stay, and apply to a new user of that name."
+	return p, err
+}
+
+func deleteUser(r *request, form url.Values) (string, string, error) {
+	name := form.Get("name")
+	return "Deleted user " + name + ".", "/access", r.client.DeleteUser(r, name)
+}
