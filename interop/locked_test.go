@@ -37,9 +37,9 @@ func TestTheWayFromOpenToLockedWorksByCopying(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-m", "-c", text)
 	cmd.Dir, cmd.Env = dir, append(process.Env(), "PATH="+dir+":"+os.Getenv("PATH"), "HOME="+dir, "KLAMM_BROKERS=127.0.0.1:"+open)
 	out, err := cmd.CombinedOutput()
-	_, proof, found := strings.Cut(string(out), "TLS connection failed")
+	_, proof, found := strings.Cut(string(out), "probably requires TLS")
 	refused, read, allowed := strings.Cut(proof, "User:billing may read topic orders")
-	if err != nil || !found || !allowed || !strings.Contains(refused, "needs the permission describe on topic orders") || !strings.Contains(read, "\nhello\n") {
+	if err != nil || !found || !allowed || !strings.Contains(refused, "needs the permission read on topic orders") || !strings.Contains(read, "\nhello\n") {
 		log, _ := os.ReadFile(filepath.Join(dir, "locked", "broker.log"))
 		t.Errorf("the commands end with %v and print:\n%s\nthe broker says:\n%s", err, out, log)
 	}

@@ -273,7 +273,7 @@ func (c *stateCommand) certificates(context.Context) error {
 		if err != nil {
 			return fmt.Errorf("certificate for %s: %w", host, err)
 		}
-		fmt.Fprintf(c.stdout, "broker %d: etcd.tls.ca=%s etcd.tls.cert=%s etcd.tls.key=%s\n", m.ID, filepath.Join(c.file, "ca.pem"), cert, strings.TrimSuffix(cert, ".pem")+".key")
+		fmt.Fprintf(c.stdout, "# broker %d\netcd.tls.ca=%s\netcd.tls.cert=%s\netcd.tls.key=%s\n\n", m.ID, filepath.Join(c.file, "ca.pem"), cert, strings.TrimSuffix(cert, ".pem")+".key")
 	}
 	fmt.Fprintf(c.stdout, "Copy ca.pem and the broker's own two files to each broker's machine. Keep %s in another place: anyone who has it can become a member.\n", filepath.Join(c.file, "ca.key"))
 	return nil

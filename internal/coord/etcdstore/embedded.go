@@ -82,7 +82,8 @@ func Embedded(ctx context.Context, c EmbeddedConfig) (*Engine, error) {
 
 func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	if e.dir.kind == clusterKind {
-		return errors.New("it contains a member of an etcd cluster, which cannot run alone: set etcd.cluster to its former value, and pass that server.properties to `klamm migrate` with --etcd-config")
+		return errors.New("it contains a member of an etcd cluster, which cannot run alone. To restore a backup, move this directory away first. " +
+			"To keep its state, set etcd.cluster to its former value, and pass that server.properties to `klamm migrate` with --etcd-config")
 	}
 	if err := e.dir.mark(loneKind); err != nil {
 		return err

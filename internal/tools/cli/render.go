@@ -313,7 +313,7 @@ func (t *table) width() int {
 const narrowest = 60
 
 // write prints the table. If it is wider than width, it leaves out columns in the order of their drop number, and then
-// shortens the widest cells. Width 0 means no limit.
+// shortens the widest cells. Columns with problems stay. Width 0 means no limit.
 func (t *table) write(w io.Writer, width int) {
 	if t.rows == 0 {
 		return
@@ -325,7 +325,7 @@ func (t *table) write(w io.Writer, width int) {
 	for width > 0 && t.width() > width {
 		next := -1
 		for i, c := range t.columns {
-			if c.drop > 0 && (next < 0 || c.drop < t.columns[next].drop) {
+			if c.drop > 0 && !c.bad && (next < 0 || c.drop < t.columns[next].drop) {
 				next = i
 			}
 		}

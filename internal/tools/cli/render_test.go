@@ -23,9 +23,9 @@ orders-dlq  1           3       1.2 MB  -                       -
 orders      12          3       2.5 TB  7 partitions not fully replicated
 orders-dlq  1           3       1.2 MB  -
 `,
-		60: `TOPIC       PARTITIONS  COPIES  SIZE
-orders      12          3       2.5 TB
-orders-dlq  1           3       1.2 MB
+		60: `TOPIC       PARTITIONS  COPIES  SIZE    PROBLEM
+orders      12          3       2.5 TB  7 partitions not fu…
+orders-dlq  1           3       1.2 MB  -
 `,
 		40: `topic       orders
 partitions  12

@@ -98,7 +98,7 @@ func listTopics(in *input) (*result, error) {
 	case f.Pattern != "" || onlyBehind:
 		r.head = []string{"No topic matches."}
 	default:
-		r.head = []string{"There are no topics yet. Create one: klamm topic create NAME"}
+		r.head = []string{"There are no topics yet, or none that you have the permission to see. Create one: klamm topic create NAME"}
 	}
 	return r, nil
 }

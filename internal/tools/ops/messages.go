@@ -217,7 +217,11 @@ func (c *Client) detailFor(ctx context.Context, r Read) (kadm.TopicDetail, error
 	if r.Outline != nil {
 		return r.Outline.detail, nil
 	}
-	return c.topicDetail(ctx, r.Topic)
+	detail, err := c.topicDetail(ctx, r.Topic)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // the permission to describe it would not be enough
+		err = refused("read", "topic "+r.Topic, kerr.TopicAuthorizationFailed, "")
+	}
+	return detail, err
 }
 
 // boundsFor returns the first offsets and the ends of the partitions whose leaders answer.

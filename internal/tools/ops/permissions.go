@@ -87,8 +87,8 @@ func missingPermission(needed *Rule, user string) (reason, grant string) {
 	return fmt.Sprintf("this needs the permission %s on %s", needed.Operation, on), fmt.Sprintf("klamm acl allow %s %s %s", ShellWord(user), needed.Operation, words)
 }
 
-// ExplainRefusal adds the rule that denies an action to the error about a missing permission. It returns other errors
-// unchanged, and also this one if the user may not list the rules or the controller does not run klamm.
+// ExplainRefusal adds the user to the error about a missing permission, and the rule that denies it if the user may
+// list the rules. It returns other errors unchanged, and also this one if the controller does not run klamm.
 func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
 	var e *Error
 	if !errors.As(err, &e) || e.Needs == nil || e.Needs.Name == "" {
@@ -97,11 +97,17 @@ func (c *Client) ExplainRefusal(ctx context.Context, err error) error {
 	ctx, cancel := c.soon(ctx)
 	defer cancel()
 	var me Identity
-	rules, failed := c.Rules(ctx, "")
-	if failed != nil || c.Ask(ctx, "/identity", &me) != nil {
+	if c.Ask(ctx, "/identity", &me) != nil {
 		return err
 	}
 	want, explained := *e.Needs, *e
+	rules, failed := c.Rules(ctx, "")
+	if failed != nil {
+		_, placeholder := missingPermission(e.Needs, "USER")
+		_, grant := missingPermission(e.Needs, me.Principal)
+		explained.Next = strings.Replace(e.Next, placeholder, grant, 1)
+		return &explained
+	}
 	want.Principal, want.Host = me.Principal, me.Host
 	switch d, failed := Check(rules, want); {
 	case failed != nil || d.Allowed: // the rules have changed, or the broker has refused for another permission
