@@ -168,6 +168,10 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 		}
 	}
 	infos, err := m.List(ctx)
+	if err != nil && (words[0] == "add" || words[0] == "remove") { // the change has taken place
+		fmt.Fprintf(said, "The members cannot be listed now: %v\n", err)
+		return members, nil
+	}
 	for _, i := range infos {
 		members = append(members, node.DescribeMember(i))
 	}

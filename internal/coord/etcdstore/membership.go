@@ -55,8 +55,14 @@ func OpenMembership(_ context.Context, c ClientConfig) (*Membership, error) {
 // Close ends the connection.
 func (m *Membership) Close() error { return ignoreCanceled(m.client.Close()) }
 
+// listTries is the number of requests for the members. One may reach a member that was just removed and is stopping.
+const listTries = 3
+
 func (m *Membership) members(ctx context.Context) ([]*pb.Member, error) {
 	resp, err := m.client.MemberList(ctx)
+	for try := 1; err != nil && try < listTries && wait.Sleep(ctx, promoteEvery); try++ {
+		resp, err = m.client.MemberList(ctx)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for the members: %w", strings.Join(m.client.Endpoints(), ", "), membershipError(err))
 	}
