@@ -13,7 +13,11 @@ import (
 
 const (
 	messagesShown = 50
-	filterTime    = 3 * time.Second // of one step of a search
+	// A search runs in steps, because other pages wait for its turn. A step ends when it has both checked stepRecords
+	// and taken stepTime, or at filterTime.
+	stepRecords = 5000
+	stepTime    = 250 * time.Millisecond
+	filterTime  = 3 * time.Second
 )
 
 // recordChoice is the choice of records on the page of a topic, as in its address.
@@ -141,7 +145,10 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 	hidden, meter := r.hiddenFields(r, r.session, topic), r.client.Meter()
 	defer meter.Close()
 	p.Hidden, scan.Read.Meter, scan.Read.Outline = hidden != nil, meter, p.TopicReport
-	began, room := time.Now(), openedTogether
+	if p.Filter != "" {
+		scan.Expected = stepRecords
+	}
+	began, before, room := time.Now(), p.Checked, openedTogether
 	err = r.client.Scan(r, scan, func(rec *ops.Record) bool {
 		shown := r.decode(r, meter, rec, hidden, p.As)
 		defer meter.Release(shown.memory)
@@ -153,7 +160,9 @@ func (p *topicPage) readMessages(r *request, topic string) error {
 			room -= len(m.Pretty)
 			p.Messages, p.Found = append(p.Messages, m), p.Found+1
 		}
-		return len(p.Messages) < messagesShown && (p.Filter == "" || time.Since(began) < filterTime) && meter.Err() == nil
+		took := time.Since(began)
+		stepEnds := p.Filter != "" && (took >= filterTime || took >= stepTime && p.Checked-before >= stepRecords)
+		return len(p.Messages) < messagesShown && !stepEnds && meter.Err() == nil
 	})
 	if err = cmp.Or(err, meter.Err()); err != nil {
 		return err

@@ -20,6 +20,9 @@ type Scan struct {
 	// Read selects the records by Topic, Partition, Since and Offset. It needs a Meter, and may have an Outline.
 	Read     Read
 	Backward bool // the newest first
+	// Expected is the number of records that the caller will probably take. Each read decodes whole batches, so a
+	// few large reads cost less than many small ones.
+	Expected int64
 	// At has the places at which an earlier scan has stopped, by partition. Client.Scan replaces it.
 	At map[int32]int64
 
@@ -87,7 +90,7 @@ func (s *scanner) lanes(ctx context.Context) (lanes []*lane, err error) {
 			}
 			continue
 		}
-		l := &lane{partition: p, from: min(max(from[p], r.Offset), until[p]), until: until[p], window: firstWindow}
+		l := &lane{partition: p, from: min(max(from[p], r.Offset), until[p]), until: until[p], window: max(firstWindow, s.Expected/int64(len(from)))}
 		s.All += l.until - l.from
 		if at = min(max(at, l.from), l.until); continues && s.Backward {
 			l.until = at
