@@ -75,10 +75,9 @@ func (a *Address) Close() error {
 	return err
 }
 
-// Run serves all routes until ctx ends. Then it closes the address, because requests use parts that stop next.
+// Run waits until ctx ends. Then it closes the address, because requests use parts that stop next.
 func (s *Server) Run(ctx context.Context) error {
-	a, routes := s.o.Address, s.recovering(s.routes())
-	a.routes.Store(&routes)
+	a := s.o.Address
 	select {
 	case <-a.ended:
 		return a.err

@@ -47,7 +47,7 @@ type Server struct {
 	Console *console.Server
 }
 
-// New returns a server for an open address.
+// New returns a server for an open address, which has all routes from now on, and so before the broker is ready.
 func New(o Options) (*Server, error) {
 	at := o.Address.o.Listener.Addr().(*net.TCPAddr)
 	s := &Server{o: o, access: access{allows: o.Allows, hosts: o.Hosts, own: ownNames(o.Admin.Broker), loopback: at.IP.IsLoopback()}}
@@ -61,8 +61,12 @@ func New(o Options) (*Server, error) {
 		s.access.proxy = hostOf(public.Host)
 	}
 	var err error
-	s.Console, err = s.newConsole()
-	return s, err
+	if s.Console, err = s.newConsole(); err != nil {
+		return nil, err
+	}
+	routes := s.recovering(s.routes())
+	o.Address.routes.Store(&routes)
+	return s, nil
 }
 
 // ownNames returns the names of this machine and of the broker's listeners.
