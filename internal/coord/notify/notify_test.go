@@ -82,6 +82,7 @@ func (h *harness) notify(texts ...string) {
 
 func (h *harness) want(handled ...string) {
 	h.Helper()
+	synctest.Wait() // a retry may be due at this very moment
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !slices.Equal(h.mu.handled, handled) {
