@@ -40,8 +40,8 @@ func TestTheConsoleLimitsTheMemoryOfCompressedBatches(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, body, _ := get(t, c.web+"/topics/"+tc.topic+"?from=oldest&filter=nothing"); !strings.Contains(body, tc.want) {
-			t.Errorf("topic %s: the page lacks %q: %s", tc.topic, tc.want, mainPart(body))
+		if _, last := rowsOfAllPages(t, c.web, "/topics/"+tc.topic+"?from=oldest&filter=nothing"); !strings.Contains(last, tc.want) {
+			t.Errorf("topic %s: the page lacks %q: %s", tc.topic, tc.want, last)
 		}
 	}
 }
