@@ -14,7 +14,7 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// cycles has the parts that are called by parts of an earlier group, which they need themselves. Each method is one
+// cycles lets a part call a part that is created after it and depends on it. Each method is one
 // such call. The constructor of a group fills in its parts, before the earlier part runs and can make the call.
 type cycles struct {
 	replicas  *replica.Manager

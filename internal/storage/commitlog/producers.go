@@ -204,7 +204,7 @@ func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.Ba
 	first := h.BaseSequence
 	if e.resumed {
 		if first <= e.lastSequence() {
-			e.n = 0 // the client counts anew, so its next batches are no repetitions of the old ones
+			e.n = 0 // the client has reset its sequence, so its next batches do not repeat old ones
 		}
 		return nil
 	}
