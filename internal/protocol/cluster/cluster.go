@@ -203,11 +203,12 @@ func (b Broker) Endpoint(listener string) (Endpoint, bool) {
 const (
 	GroupOffsetsTopic     = "__consumer_offsets"
 	TransactionStateTopic = "__transaction_state"
+	ShareStateTopic       = "__share_group_state"
 )
 
 // IsInternalTopic reports whether the topic belongs to the brokers themselves.
 func IsInternalTopic(topic string) bool {
-	return topic == GroupOffsetsTopic || topic == TransactionStateTopic
+	return topic == GroupOffsetsTopic || topic == TransactionStateTopic || topic == ShareStateTopic
 }
 
 // MaxTopicNameLength is the longest legal topic name, in bytes.

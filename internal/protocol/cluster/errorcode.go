@@ -129,6 +129,12 @@ const (
 	TelemetryTooLarge                  ErrorCode = 118
 	InvalidRegistration                ErrorCode = 119
 	TransactionAbortable               ErrorCode = 120
+	InvalidRecordState                 ErrorCode = 121
+	ShareSessionNotFound               ErrorCode = 122
+	InvalidShareSessionEpoch           ErrorCode = 123
+	FencedStateEpoch                   ErrorCode = 124
+	InvalidRegularExpression           ErrorCode = 128
+	ShareSessionLimitReached           ErrorCode = 133
 )
 
 var errorNames = map[ErrorCode]string{
@@ -254,6 +260,12 @@ var errorNames = map[ErrorCode]string{
 	TelemetryTooLarge:                  "TELEMETRY_TOO_LARGE",
 	InvalidRegistration:                "INVALID_REGISTRATION",
 	TransactionAbortable:               "TRANSACTION_ABORTABLE",
+	InvalidRecordState:                 "INVALID_RECORD_STATE",
+	ShareSessionNotFound:               "SHARE_SESSION_NOT_FOUND",
+	InvalidShareSessionEpoch:           "INVALID_SHARE_SESSION_EPOCH",
+	FencedStateEpoch:                   "FENCED_STATE_EPOCH",
+	InvalidRegularExpression:           "INVALID_REGULAR_EXPRESSION",
+	ShareSessionLimitReached:           "SHARE_SESSION_LIMIT_REACHED",
 }
 
 // String returns the protocol's name of the code, or "ERROR_n" for an unknown one.
