@@ -13,9 +13,6 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// groupType is the type of all groups; KIP-848 adds others.
-const groupType = "classic"
-
 // listedBytes is the approximate size of a group or transactional id in an answer that lists them, without its names.
 const listedBytes = 150
 
@@ -25,14 +22,18 @@ const listedBytes = 150
 //
 //	v3  flexible
 //	v4  states, to filter by and in the answer, compared without case (KIP-518)
-//	v5  types likewise: all are "classic"
+//	v5  types likewise
 func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.ListGroupsRequest)
 	seesAll := h.allowedQuietly(r, acl.Describe, acl.Cluster, acl.ClusterName)
+	wanted := map[group.Type]bool{}
+	for _, t := range []group.Type{group.Classic, group.Consumer, group.Share} {
+		isSame := func(name string) bool { return strings.EqualFold(name, string(t)) }
+		wanted[t] = len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, isSame)
+	}
 	h.d.Groups.List(knownStates(req.StatesFilter), func(res group.ListResult) {
-		wanted := len(req.TypesFilter) == 0 || slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, groupType) })
 		res.Groups = slices.DeleteFunc(res.Groups, func(g group.Overview) bool {
-			return !wanted || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
+			return !wanted[g.Type] || !seesAll && !h.allowedQuietly(r, acl.Describe, acl.Group, g.Group)
 		})
 		size := 0
 		for _, g := range res.Groups {
@@ -45,7 +46,7 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 		resp.ErrorCode = int16(res.Err)
 		for _, g := range res.Groups {
 			out := kmsg.NewListGroupsResponseGroup()
-			out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.Group, g.ProtocolType, g.State, groupType
+			out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.Group, g.ProtocolType, g.State, string(g.Type)
 			resp.Groups = append(resp.Groups, out)
 		}
 		r.Respond(resp, 0)
@@ -56,7 +57,7 @@ func (h *Handlers) handleListGroups(_ context.Context, r *wire.Request) {
 // may name any number. If no state is known, it returns one unknown state, which matches no group.
 func knownStates(names []string) []string {
 	var known []string
-	for s := group.Empty; s <= group.Dead; s++ {
+	for _, s := range group.States() {
 		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, s.String()) }) {
 			known = append(known, s.String())
 		}

@@ -7,84 +7,89 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// describe returns the members' metadata only while the group is stable, because otherwise there is no common protocol.
+// describe describes a group that the classic kind does not have.
 func (c *Core) describe(id string) Description {
-	g := c.groups[id]
-	if g == nil {
+	switch g := c.groups[id]; {
+	case g == nil:
 		return Description{Group: id, State: Dead.String()}
+	case g.members == nil:
+		return Description{Group: id, Type: Classic, State: Empty.String()}
+	default:
+		return Description{Group: id, Type: g.Status().Type, State: Dead.String()}
 	}
-	d := Description{Group: id, State: g.state.String(), ProtocolType: g.protocolType}
-	if g.state == Stable {
-		d.Protocol = g.protocol
+}
+
+// States returns all states.
+func States() (all []State) {
+	for s := range stateCount {
+		all = append(all, s)
 	}
-	for _, m := range g.inOrder() {
-		md := MemberDescription{MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
-		if g.state == Stable {
-			md.Metadata, md.Assignment = m.metadata(g.protocol), m.assignment
-		}
-		d.Members = append(d.Members, md)
-	}
-	return d
+	return all
 }
 
 func (c *Core) list(states []string) ListResult {
 	var r ListResult
-	var wanted [Dead + 1]bool
+	var wanted [stateCount]bool
 	for state := range wanted {
 		isSame := func(s string) bool { return strings.EqualFold(s, State(state).String()) }
 		wanted[state] = len(states) == 0 || slices.ContainsFunc(states, isSame)
 	}
 	for _, id := range sortedKeys(c.groups) {
-		g := c.groups[id]
-		if wanted[g.state] {
-			r.Groups = append(r.Groups, Overview{id, g.protocolType, g.state.String(), g.generation, len(g.members)})
+		if s := c.groups[id].Status(); wanted[s.State] {
+			r.Groups = append(r.Groups, Overview{id, s.ProtocolType, s.State.String(), s.Type, s.Epoch, s.Members})
 		}
 	}
 	return r
 }
 
-// handleDeleteGroup removes the group at once and responds when its tombstones are written.
 func (c *Core) handleDeleteGroup(e DeleteGroup) {
-	g := c.groups[e.Group]
-	switch {
-	case g == nil:
-		c.reply(e.Token, ErrorResult{cluster.GroupIDNotFound})
+	if g := c.groups[e.Group]; g != nil {
+		g.Delete(e.Token)
 		return
-	case g.state != Empty:
-		c.reply(e.Token, ErrorResult{cluster.NonEmptyGroup})
+	}
+	c.reply(e.Token, ErrorResult{cluster.GroupIDNotFound})
+}
+
+// Delete carries out a DeleteGroup. It removes an empty group at once, and responds when its tombstones are written.
+func (g *Group) Delete(t Token) {
+	c := g.c
+	if g.Status().State != Empty {
+		c.reply(t, ErrorResult{cluster.NonEmptyGroup})
 		return
 	}
 	var records []Record
 	for _, tp := range g.partitions() {
-		records = append(records, offsetTombstone(e.Group, tp))
+		records = append(records, offsetTombstone(g.id, tp))
 	}
-	if g.generation > 0 {
-		records = append(records, groupTombstone(e.Group))
-	}
-	c.transition(g, Dead, "deleted by request")
-	delete(c.groups, e.Group)
+	records = append(records, g.end("deleted by request")...)
+	answer := func(code cluster.ErrorCode) { c.reply(t, ErrorResult{code}) }
 	if len(records) == 0 {
-		c.reply(e.Token, ErrorResult{})
+		c.whenStored(g.id, answer)
 		return
 	}
-	c.appendTombstones(records, func(code cluster.ErrorCode) { c.reply(e.Token, ErrorResult{groupAppendError(code)}) })
+	c.appendTombstones(records, func(code cluster.ErrorCode) {
+		if code != cluster.None {
+			answer(AppendError(code))
+			return
+		}
+		c.whenStored(g.id, answer)
+	})
 }
 
 func (c *Core) handleDeleteOffsets(e DeleteOffsets) {
 	g := c.groups[e.Group]
 	switch {
-	case g == nil:
+	case g == nil || g.Status().Type == Share:
 		c.reply(e.Token, DeleteOffsetsResult{Err: cluster.GroupIDNotFound})
 		return
-	case g.state != Empty && g.protocolType != consumerProtocol:
+	case g.Status().State != Empty && g.Status().ProtocolType != ConsumerProtocol:
 		c.reply(e.Token, DeleteOffsetsResult{Err: cluster.NonEmptyGroup})
 		return
 	}
 	errs := make([]cluster.ErrorCode, len(e.Partitions))
 	var records []Record
 	for i, tp := range e.Partitions {
-		// If the subscription is unknown, assume that the topic is subscribed.
-		if g.state != Empty && (g.subscribed == nil || g.subscribed[tp.Topic]) {
+		if g.Status().State != Empty && g.members.Reads(tp.Topic) {
 			errs[i] = cluster.GroupSubscribedToTopic
 			continue
 		}
@@ -100,7 +105,7 @@ func (c *Core) handleDeleteOffsets(e DeleteOffsets) {
 	c.appendTombstones(records, func(code cluster.ErrorCode) {
 		r := DeleteOffsetsResult{Errs: errs}
 		if code != cluster.None {
-			r = DeleteOffsetsResult{Err: groupAppendError(code)}
+			r = DeleteOffsetsResult{Err: AppendError(code)}
 		}
 		c.reply(e.Token, r)
 	})

@@ -2,39 +2,35 @@ package group
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"klamm/internal/protocol/cluster"
 )
 
-// Config holds the coordinator's settings. The comments have Kafka's names.
+// Config holds the settings that do not depend on the kind of a group. The comments have Kafka's names.
 type Config struct {
-	MinSessionTimeoutMs  int64 // group.min.session.timeout.ms
-	MaxSessionTimeoutMs  int64 // group.max.session.timeout.ms
-	MaxSize              int   // group.max.size
-	InitialRebalanceMs   int64 // group.initial.rebalance.delay.ms
-	OffsetMetadataMax    int   // offset.metadata.max.bytes
-	OffsetsRetentionMs   int64 // offsets.retention.minutes
-	NewMemberJoinTimeout int64 // time for a new member to join its first generation; 0 means Kafka's 5 minutes
+	OffsetMetadataMax  int        // offset.metadata.max.bytes
+	OffsetsRetentionMs int64      // offsets.retention.minutes
+	BatchBytesMax      func() int // max.message.bytes of the topic; nil for its default
 }
 
-// newMemberJoinTimeoutMs equals Kafka's GroupCoordinator.NewMemberJoinTimeoutMs.
-const newMemberJoinTimeoutMs = 5 * 60 * 1000
-
 // Core holds the groups of one partition of __consumer_offsets. Only one goroutine may use it.
-//
-// Invariants, which the tests check after every step: (1) a member has at most one waiting join and one waiting sync;
-// (2) a group that is Empty or Dead has no members; (3) the leader of a group with members is one of them; (4) every
-// token gets exactly one reply.
 type Core struct {
 	cfg        Config
+	newKinds   []NewKind
+	kinds      []Kind
+	topics     Topics
 	now        Time
 	shift      Time // see SetShift
 	sizeLimit  SizeLimit
-	groups     map[string]*group
+	groups     map[string]*Group
 	loading    bool
 	effects    []Effect
 	nextAppend AppendID
 	appends    map[AppendID]func(cluster.ErrorCode)
+	journals   map[string]*journal // by group id
+	afterStep  []func()
 	deleted    []PartitionsDeleted // while loading
 	// staged maps a producer to the groups with offsets of its open transaction, so that a marker need not search all
 	// groups. It may contain groups that have none any more.
@@ -51,27 +47,41 @@ type Core struct {
 	senders senders
 
 	size    Size
-	touched []*group // in this step
+	touched []*Group // in this step
 	room    func(Growth) bool
 }
 
-// New returns a core that waits for its records: LoadRecord events, followed by Loaded.
-func New(cfg Config) *Core {
-	if cfg.NewMemberJoinTimeout == 0 {
-		cfg.NewMemberJoinTimeout = newMemberJoinTimeoutMs
-	}
-	return &Core{cfg: cfg, groups: map[string]*group{}, loading: true, appends: map[AppendID]func(cluster.ErrorCode){},
+// New returns a core that waits for its records: LoadRecord events, followed by Loaded. The classic kind must be the
+// last one, because it takes all of its requests that no other kind has taken.
+func New(cfg Config, kinds ...NewKind) *Core {
+	c := &Core{cfg: cfg, newKinds: kinds, topics: noTopics{}, groups: map[string]*Group{}, loading: true,
+		appends: map[AppendID]func(cluster.ErrorCode){}, journals: map[string]*journal{},
 		staged: map[int64]map[string]struct{}{}, orphans: map[int64][]orphan{}, owed: map[string]owed{},
 		unsaved: map[cluster.TopicID]int{}, found: map[cluster.TopicID][]DroppedOffset{}}
+	for _, newKind := range kinds {
+		c.kinds = append(c.kinds, newKind(Host{c}))
+	}
+	return c
 }
 
 // Again returns a core that replaces one whose load has not ended, and waits for all records again. It keeps the list
 // of partitions that were deleted in the meantime, because that is not part of the records.
 func (c *Core) Again() *Core {
-	n := New(c.cfg)
+	n := New(c.cfg, c.newKinds...)
 	n.deleted, n.room = c.deleted, c.room
 	return n
 }
+
+// SetTopics sets the topics for the next steps.
+func (c *Core) SetTopics(t Topics) { c.topics = t }
+
+// noTopics is the view before SetTopics.
+type noTopics struct{}
+
+func (noTopics) Version() uint64                    { return math.MaxUint64 }
+func (noTopics) ByName(string) (Topic, bool)        { return Topic{}, false }
+func (noTopics) ByID(cluster.TopicID) (Topic, bool) { return Topic{}, false }
+func (noTopics) Names() []string                    { return nil }
 
 // SetShift tells the core how far the time of day is ahead of the time in its events, which does not follow changes of
 // the wall clock. Records contain times of day, because later coordinators on other machines compare them with theirs.
@@ -80,24 +90,35 @@ func (c *Core) SetShift(by Time) { c.shift = by }
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
 	c.now, c.effects = now, nil
-	defer c.recount()
 	if c.loading {
 		c.stepLoading(ev)
-		return c.effects
+	} else {
+		c.handle(ev)
 	}
+	for i := 0; i < len(c.afterStep); i++ { // they can add more
+		c.afterStep[i]()
+	}
+	c.afterStep = nil
+	c.recount()
+	return c.effects
+}
+
+// later calls f at the end of the step.
+func (c *Core) later(f func()) { c.afterStep = append(c.afterStep, f) }
+
+// offer reports whether a kind has settled the event.
+func (c *Core) offer(ev Event) bool {
+	return slices.ContainsFunc(c.kinds, func(k Kind) bool { return k.Handle(ev) })
+}
+
+func (c *Core) handle(ev Event) {
 	if r, ok := ev.(Request); ok {
-		c.touch(c.groups[r.GroupID()])
 		defer func() { c.touch(c.groups[r.GroupID()]) }() // it may be new
+		if c.touch(c.groups[r.GroupID()]); c.offer(r) {
+			return
+		}
 	}
 	switch e := ev.(type) {
-	case Join:
-		c.handleJoin(e)
-	case Sync:
-		c.handleSync(e)
-	case Heartbeat:
-		c.reply(e.Token, ErrorResult{c.heartbeat(e)})
-	case Leave:
-		c.handleLeave(e)
 	case Commit:
 		c.handleCommit(e)
 	case FetchOffsets:
@@ -130,8 +151,11 @@ func (c *Core) Step(now Time, ev Event) []Effect {
 		c.unload()
 	case LoadRecord, Loaded:
 		panic(fmt.Sprintf("group: %T after loading has ended", e))
+	case Request:
+		c.reply(tokenOf(e), Refusal(e, cluster.UnsupportedVersion)) // the core lacks its kind
+	default:
+		c.offer(e)
 	}
-	return c.effects
 }
 
 // stepLoading processes an event while the partition's records are being loaded.
@@ -183,20 +207,17 @@ func (c *Core) startTimer(t Timer, at Time) { c.effects = append(c.effects, Star
 // unload replies to all waiting requests and removes all groups.
 func (c *Core) unload() {
 	c.touchAll()
-	for _, g := range c.groups {
-		g.state = Dead // before the appends fail, so that their callbacks do not continue
+	for _, id := range sortedKeys(c.groups) {
+		g := c.groups[id]
+		if g.gone = true; g.members != nil { // before the appends fail, so that their callbacks do not continue
+			g.members.Close(cluster.NotCoordinator)
+		}
 	}
 	for _, id := range sortedKeys(c.appends) {
 		c.handleAppended(Appended{Append: id, Err: cluster.NotCoordinator})
 	}
-	for _, id := range sortedKeys(c.groups) {
-		g := c.groups[id]
-		for _, m := range g.inOrder() {
-			c.answerJoin(g, m, joinError(cluster.NotCoordinator, m.id))
-			c.answerSync(m, SyncResult{Err: cluster.NotCoordinator})
-		}
-	}
-	c.appends, c.groups, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*group{}, true
+	c.appends, c.groups, c.loading = map[AppendID]func(cluster.ErrorCode){}, map[string]*Group{}, true
+	clear(c.journals)
 	clear(c.staged)
 	clear(c.orphans)
 	clear(c.owed)
@@ -204,71 +225,33 @@ func (c *Core) unload() {
 	clear(c.found)
 }
 
-// transition changes a group's state and emits a StateChange.
-func (c *Core) transition(g *group, to State, reason string) {
-	c.effects = append(c.effects, StateChange{g.id, g.state, to, g.generation, len(g.members), reason})
-	g.state, g.stateSince = to, c.now
-}
-
 func (c *Core) handleTimer(t Timer) {
-	g := c.groups[t.Group]
-	if g == nil {
-		return
-	}
-	c.touch(g)
-	switch t.Kind {
-	case TimerMember:
-		c.memberTimer(g, t.Member)
-	case TimerJoin:
-		c.joinTimer(g)
-	case TimerSync:
-		c.syncTimer(g)
+	if t.Kind == timerRewrite {
+		c.flush(t.Group)
+	} else if g := c.groups[t.Group]; g.Members() != nil {
+		c.touch(g)
+		g.members.Timer(t)
 	}
 }
 
 // Needs reports whether the timer is still needed. Otherwise it has no effect when it fires, and may be dropped.
 func (c *Core) Needs(t Timer) bool {
-	g := c.groups[t.Group]
-	if g == nil {
-		return false
+	if t.Kind == timerRewrite {
+		return c.journals[t.Group] != nil
 	}
-	switch t.Kind {
-	case TimerJoin:
-		return g.joinDeadline != 0
-	case TimerSync:
-		return g.syncDeadline != 0
-	}
-	_, isPending := g.pending[t.Member]
-	return isPending || g.members[t.Member] != nil
-}
-
-const (
-	// unusedGroupBytes is the approximate memory of a group without members and offsets, besides its names.
-	unusedGroupBytes = 2 << 10
-	// unusedBytesMax limits the memory of such groups, which would otherwise take the room of others.
-	unusedBytesMax = 256 << 10
-)
-
-// maybeForget removes an empty group that was never stored. A stored one stays until the next round of expiry, unless
-// there are too many. (Kafka keeps all of them until then.)
-func (c *Core) maybeForget(g *group) {
-	switch {
-	case g.state != Empty || g.hasState():
-	case g.generation == 0:
-		g.state = Dead
-		delete(c.groups, g.id)
-	case c.unusedBytes >= unusedBytesMax:
-		c.appendAll(c.maybeEnd(g))
-	default:
-		c.unusedBytes += unusedGroupBytes + len(g.id) + len(g.protocolType)
-	}
+	m := c.groups[t.Group].Members()
+	return m != nil && m.Needs(t)
 }
 
 func (c *Core) stats() Stats {
-	s := Stats{Groups: map[State]int{}}
+	s := Stats{Groups: map[Type]map[State]int{}}
 	for _, g := range c.groups {
-		s.Groups[g.state]++
-		s.Members += len(g.members)
+		status := g.Status()
+		if s.Groups[status.Type] == nil {
+			s.Groups[status.Type] = map[State]int{}
+		}
+		s.Groups[status.Type][status.State]++
+		s.Members += status.Members
 		s.Offsets += len(g.offsets)
 	}
 	return s

@@ -18,7 +18,7 @@ type CommittedPartition struct {
 // It may be called during a load.
 func (c *Core) Committed() []CommittedPartition {
 	last := map[CommittedPartition]Time{}
-	note := func(g *group, tp cluster.TopicPartition) {
+	note := func(g *Group, tp cluster.TopicPartition) {
 		o := g.newest(tp).shifted(c.shift)
 		p := CommittedPartition{TopicPartition: tp, TopicID: o.topicID}
 		last[p] = max(last[p], o.committed)
@@ -56,7 +56,10 @@ func (o *committed) newest(tp cluster.TopicPartition) offset {
 
 // removePartitions removes the offsets of deleted partitions and writes their tombstones.
 func (c *Core) removePartitions(e PartitionsDeleted) {
-	c.removeOffsets(e.TopicIDs, func(g *group) []cluster.TopicPartition {
+	for _, k := range c.kinds {
+		k.Handle(e)
+	}
+	c.removeOffsets(e.TopicIDs, func(g *Group) []cluster.TopicPartition {
 		if len(e.Successors) == 0 {
 			return e.Partitions
 		}
@@ -70,7 +73,7 @@ func (c *Core) removePartitions(e PartitionsDeleted) {
 // removeReplaced removes the offsets of topics that were deleted and created again. Groups would skip the records of
 // the new topics up to these offsets.
 func (c *Core) removeReplaced(e TopicsReplaced) {
-	c.removeOffsets(nil, func(g *group) []cluster.TopicPartition {
+	c.removeOffsets(nil, func(g *Group) []cluster.TopicPartition {
 		return slices.DeleteFunc(g.partitions(), func(tp cluster.TopicPartition) bool {
 			return g.inFlight[tp] > 0 || !e.outdates(tp.Topic, g.newest(tp).shifted(c.shift))
 		})
@@ -89,7 +92,7 @@ func (e TopicsReplaced) outdates(topic string, o offset) bool {
 
 // removeOffsets removes the selected offsets of each group and writes their tombstones. topicIDs are for offsets
 // without one.
-func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*group) []cluster.TopicPartition) {
+func (c *Core) removeOffsets(topicIDs map[string]cluster.TopicID, selected func(*Group) []cluster.TopicPartition) {
 	var records []Record
 	var dropped []DroppedOffset
 	c.touchAll()

@@ -91,7 +91,7 @@ func (c *Core) loadTombstoneNote(group string, tp cluster.TopicPartition, note [
 
 // keepOrphans remembers the offsets that open transactions have for a deleted partition, unless a later commit has
 // replaced them. topicID is for those without one.
-func (c *Core) keepOrphans(g *group, tp cluster.TopicPartition, topicID cluster.TopicID) {
+func (c *Core) keepOrphans(g *Group, tp cluster.TopicPartition, topicID cluster.TopicID) {
 	for producer, pending := range g.txn {
 		for _, v := range pending[tp] {
 			if v.topicID = cmp.Or(v.topicID, topicID); v.order >= g.offsets[tp].order {

@@ -29,8 +29,9 @@ type (
 // StateChange reports a change of a group's state. It requires no action.
 type StateChange struct {
 	Group      string
+	Type       Type
 	From, To   State
-	Generation int32
+	Generation int32 // or the group epoch
 	Members    int
 	Reason     string // may be empty if the states are sufficient
 }
@@ -62,16 +63,19 @@ type TimerKind uint8
 
 // Timer kinds.
 const (
-	TimerMember TimerKind = iota + 1 // end of a member's session, or of a pending member's time to join
-	TimerJoin                        // end of the join phase
-	TimerSync                        // end of the sync phase
+	TimerMember    TimerKind = iota + 1 // end of a member's session, or of a pending member's time to join
+	TimerJoin                           // end of the join phase
+	TimerSync                           // end of the sync phase
+	TimerRebalance                      // end of a member's time to give up partitions, or to join or sync again
+	TimerRetry                          // a kind repeats work that has failed
+	timerRewrite                        // the core repeats a failed append of a journal
 )
 
 // Timer identifies a timer.
 type Timer struct {
 	Kind   TimerKind
 	Group  string
-	Member string // only for TimerMember
+	Member string // empty for a timer of the whole group
 }
 
 func (Reply) effect()       {}
@@ -133,10 +137,11 @@ type (
 		Err         cluster.ErrorCode
 	}
 
-	// Description is the result of Describe. The state of an unknown group is Dead.
+	// Description is the result of Describe. The state is Dead for an unknown group, and for one that is not classic.
 	Description struct {
 		Err          cluster.ErrorCode
 		Group        string
+		Type         Type // empty for an unknown group
 		State        string
 		ProtocolType string
 		Protocol     string
@@ -158,6 +163,7 @@ type (
 	// Overview is one group of a ListResult.
 	Overview struct {
 		Group, ProtocolType, State string
+		Type                       Type
 		Generation                 int32
 		Members                    int
 	}
@@ -170,7 +176,7 @@ type (
 
 	// Stats is the result of CollectStats.
 	Stats struct {
-		Groups  map[State]int
+		Groups  map[Type]map[State]int
 		Members int
 		Offsets int
 	}

@@ -1,12 +1,13 @@
-// Package group implements the logic of the group coordinator: classic consumer groups (KIP-62, KIP-345, KIP-394,
-// KIP-814) and committed offsets. It consists of state machines without IO, clock or randomness.
+// Package group implements the logic of the group coordinator. It consists of state machines without IO, clock or
+// randomness. This package has what all groups share: committed offsets, the names, expiry and deletion. The members
+// of a group belong to a Kind, each of which has a package below this one.
 //
 // A Core holds the groups of one partition of __consumer_offsets. It processes one event at a time and returns effects:
 // replies, record batches to append to that partition, and timers. A later Step replies to requests that have to wait
 // (a join for its generation, a sync for the leader, a commit for its append). Events carry the time, and joins carry
 // the id for a new member. Package coordinator carries out the effects.
 //
-// The behaviour follows GroupCoordinator, GroupMetadata and GroupMetadataManager of Kafka 3.9.
+// The behaviour of offsets follows GroupCoordinator and GroupMetadataManager of Kafka 3.9.
 package group
 
 import "klamm/internal/protocol/cluster"
@@ -86,8 +87,10 @@ type (
 		Group      string
 		MemberID   string
 		InstanceID string
-		Generation int32 // negative for commits that are not part of the group's protocol
-		Offsets    []CommitOffset
+		Generation int32 // or the member epoch; negative for commits that are not part of the group's protocol
+		// BeforeEpochs marks a request whose version is too old for members of the consumer protocol.
+		BeforeEpochs bool
+		Offsets      []CommitOffset
 		// Txn is the producer of a transactional commit. The offsets become valid when its transaction commits; see
 		// TxnEnded.
 		Txn *Producer
@@ -100,7 +103,10 @@ type (
 	FetchOffsets struct {
 		Token Token
 		Group string
-		All   bool // return all committed partitions and ignore Partitions
+		// MemberID and MemberEpoch are only set by members of the consumer protocol.
+		MemberID    string
+		MemberEpoch int32
+		All         bool // return all committed partitions and ignore Partitions
 		// Partitions lists the requested partitions, in order.
 		Partitions []cluster.TopicPartition
 		// RequireStable returns UNSTABLE_OFFSET_COMMIT for partitions with undecided commits: offsets of an open

@@ -30,28 +30,23 @@ func (c *Core) expireOffsets(behind Time) {
 
 // expired lists the expired offsets. For an empty group, Kafka only counts the time since it became empty. klamm also
 // considers later commits, which only operators make, so that offsets set by hand do not expire a minute later.
-func (c *Core) expired(g *group, behind Time) (tps []cluster.TopicPartition) {
-	var keep map[string]bool
-	sinceEmpty := false
-	switch {
-	case g.protocolType != "" && g.state == Empty:
-		sinceEmpty = true
-	case g.protocolType == consumerProtocol && g.state == Stable && g.subscribed != nil:
-		keep = g.subscribed
-	case g.protocolType != "":
-		return nil
+func (c *Core) expired(g *Group, behind Time) (tps []cluster.TopicPartition) {
+	s := g.Status()
+	sinceEmpty := s.State == Empty && s.ProtocolType != ""
+	if s.State == PreparingRebalance || s.State == CompletingRebalance || s.State != Empty && s.ProtocolType != ConsumerProtocol {
+		return nil // the subscriptions are unknown
 	}
 	now := c.now + min(c.shift, 0, -behind) // if the clock was ahead when the term began, it is right now
 	for tp, o := range g.offsets {
 		base := o.committed
 		if sinceEmpty {
-			base = max(base, g.stateSince)
+			base = max(base, s.Since)
 		}
 		over := now-base >= Time(c.cfg.OffsetsRetentionMs)
 		if o.expires >= 0 { // the client has set the expiry, as old versions can
 			over = now >= o.expires
 		}
-		if over && !keep[tp.Topic] && !g.undecided(tp) {
+		if over && (s.State == Empty || !g.members.Reads(tp.Topic)) && !g.undecided(tp) {
 			tps = append(tps, tp)
 		}
 	}
@@ -59,17 +54,12 @@ func (c *Core) expired(g *group, behind Time) (tps []cluster.TopicPartition) {
 	return tps
 }
 
-// maybeEnd removes an empty group without offsets. It returns a tombstone if the log has a record of the group.
-func (c *Core) maybeEnd(g *group) []Record {
-	if g.state != Empty || g.hasState() {
+// maybeEnd removes an empty group without offsets. It returns tombstones for the caller to write.
+func (c *Core) maybeEnd(g *Group) []Record {
+	if g.hasState() {
 		return nil
 	}
-	c.transition(g, Dead, "no members and no offsets are left")
-	delete(c.groups, g.id)
-	if g.generation == 0 {
-		return nil
-	}
-	return []Record{groupTombstone(g.id)}
+	return g.end("no members and no offsets are left")
 }
 
 // appendAll writes tombstones.

@@ -8,12 +8,9 @@ import (
 
 // The approximate memory of the parts of a group, without names and metadata.
 const (
-	groupBytes    = 2000
-	offsetBytes   = 240
-	stagingBytes  = 600 // for each producer with offsets in an open transaction
-	memberBytes   = 700
-	pendingBytes  = 1200 // with the longest member id
-	protocolBytes = 100
+	groupBytes   = 2000
+	offsetBytes  = 240
+	stagingBytes = 600 // for each producer with offsets in an open transaction
 )
 
 // Size is the approximate memory of groups. A group with members counts as part of them, because it runs.
@@ -21,6 +18,15 @@ type Size struct{ Offsets, Members int }
 
 // Size returns the memory of all groups. It does not include those of a load that has not ended.
 func (c *Core) Size() Size { return c.size }
+
+// SizeLimit limits the members of a classic group together, with their names and metadata.
+type SizeLimit struct {
+	Bytes   int    // 0 for no limit
+	Setting string // that determines Bytes
+}
+
+// SetSizeLimit sets the limit for later joins. A group that is above it keeps its members until they join again.
+func (c *Core) SetSizeLimit(l SizeLimit) { c.sizeLimit = l }
 
 // Growth is a way in which a request adds to the Size.
 type Growth uint8
@@ -39,27 +45,15 @@ func (c *Core) SetRoom(has func(Growth) bool) { c.room = has }
 
 func (c *Core) hasRoom(g Growth) bool { return c.room == nil || c.room(g) }
 
-// hasRoomToJoin compares the member with the one that it replaces.
-func (c *Core) hasRoomToJoin(g *group, e *Join) bool {
-	m := g.members[e.MemberID]
-	if e.MemberID == "" && e.InstanceID != "" {
-		m = g.members[g.static[e.InstanceID]]
-	}
-	if m == nil {
-		return c.hasRoom(NewMember)
-	}
-	return memberMemory(e.Protocols, m.id, m.instance, e.ClientID, e.ClientHost) <= m.memory || c.hasRoom(LargerMember)
-}
-
 // hasRoomToCommit reports whether the commit only replaces offsets, or may add some. A transaction may replace them,
 // too, so a partition can have two.
-func (c *Core) hasRoomToCommit(g *group, e *Commit) bool {
+func (c *Core) hasRoomToCommit(g *Group, e *Commit) bool {
 	for _, o := range e.Offsets {
 		old, has := g.offsets[o.TopicPartition]
 		if has && len(o.Metadata) <= len(old.metadata)+metadataSlack(old.metadata) && (e.Txn == nil || !g.stagedByOthers(e.Txn.ID, o.TopicPartition)) {
 			continue
 		}
-		if len(g.offsets)+len(g.members) == 0 {
+		if len(g.offsets)+g.Status().Members == 0 {
 			return c.hasRoom(NewGroup)
 		}
 		return c.hasRoom(MoreOffsets)
@@ -79,36 +73,27 @@ func (o *committed) stagedByOthers(producer int64, tp cluster.TopicPartition) bo
 	return false
 }
 
-func memberMemory(protocols []Protocol, names ...string) int {
-	n := memberBytes
-	for _, p := range protocols {
-		n += protocolBytes + len(p.Name) + len(p.Metadata)
-	}
-	for _, name := range names {
-		n += len(name)
-	}
-	return n
-}
-
 func offsetMemory(tp cluster.TopicPartition, v offset) int {
 	return offsetBytes + len(tp.Topic) + len(v.metadata)
 }
 
 // memory returns the size of a group from its counts, so that a request costs the same in a group of any size.
-func (g *group) memory() Size {
-	own := groupBytes + len(g.id) + len(g.protocolType) + len(g.protocol)
+func (g *Group) memory() Size {
+	status := g.Status()
+	own := groupBytes + len(g.id) + len(status.ProtocolType)
 	s := Size{Offsets: g.bytes + len(g.inFlight)*offsetBytes + len(g.txn)*stagingBytes}
-	if len(g.members)+len(g.pending) == 0 {
+	if status.Members == 0 && !status.InUse {
 		s.Offsets += own
 		return s
 	}
-	s.Members = own + g.membersMemory + g.assignedBytes + g.subscribedBytes + len(g.pending)*pendingBytes
+	s.Members = own + g.members.Memory()
 	return s
 }
 
 // touch notes that the present step may change the size of a group.
-func (c *Core) touch(g *group) {
-	if g != nil {
+func (c *Core) touch(g *Group) {
+	if g != nil && !g.touched {
+		g.touched = true
 		c.touched = append(c.touched, g)
 	}
 }
@@ -129,7 +114,7 @@ func (c *Core) recount() {
 		}
 		c.size.Offsets += now.Offsets - g.counted.Offsets
 		c.size.Members += now.Members - g.counted.Members
-		g.counted = now
+		g.counted, g.touched = now, false
 	}
 	c.touched = nil
 }

@@ -41,3 +41,10 @@ func TestACoreIsUnloadedWhileAReceiptIsWritten(t *testing.T) {
 		t.Errorf("the core has the effects %+v at its end", effects)
 	}
 }
+
+func loadEvents(a Append) (out []Event) {
+	for _, r := range a.Records {
+		out = append(out, LoadRecord{r.Key, r.Value, r.Note, a.Txn})
+	}
+	return out
+}

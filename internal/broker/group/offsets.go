@@ -181,17 +181,16 @@ func (c *Core) handleCommit(e Commit) {
 			return
 		}
 		// The group only stores offsets, and its consumers assign their partitions themselves.
-		g = newGroup(e.Group, c.now)
-		c.groups[e.Group] = g
+		g = c.open(e.Group)
 	}
 	if !e.Restored {
-		code := c.mayCommit(g, e)
+		code := g.mayCommit(&e)
 		if code == cluster.None && !c.hasRoomToCommit(g, &e) {
 			code = cluster.PolicyViolation
 		}
 		if code != cluster.None {
 			c.reply(e.Token, commitError(e, code))
-			c.maybeForget(g)
+			g.MaybeForget()
 			return
 		}
 	}
@@ -230,7 +229,7 @@ func (c *Core) handleCommit(e Commit) {
 	}
 	if len(records) == 0 {
 		c.reply(e.Token, CommitResult{errs})
-		c.maybeForget(g)
+		g.MaybeForget()
 		return
 	}
 	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
@@ -242,14 +241,12 @@ func (c *Core) handleCommit(e Commit) {
 			c.settle(g, e.Offsets[i].TopicPartition, written[i], e.Txn, code)
 		}
 		c.reply(e.Token, CommitResult{errs})
-		if g.state != Dead {
-			c.maybeForget(g)
-		}
+		g.MaybeForget()
 	})
 }
 
 // settle processes the result of an offset's append.
-func (c *Core) settle(g *group, tp cluster.TopicPartition, v offset, txn *Producer, code cluster.ErrorCode) {
+func (c *Core) settle(g *Group, tp cluster.TopicPartition, v offset, txn *Producer, code cluster.ErrorCode) {
 	takenBack := v.order <= g.removed[tp]
 	if g.inFlight[tp]--; g.inFlight[tp] == 0 {
 		delete(g.inFlight, tp)
@@ -259,7 +256,7 @@ func (c *Core) settle(g *group, tp cluster.TopicPartition, v offset, txn *Produc
 		c.endOrphans(txn.ID, false, func(o staged) bool { return o.order == v.order })
 	}
 	switch {
-	case g.state == Dead || takenBack:
+	case g.gone || takenBack:
 	case txn == nil && code == cluster.None:
 		g.put(tp, v)
 	case txn != nil && code != cluster.None:
@@ -289,34 +286,18 @@ func (c *Core) toStore(o CommitOffset, order AppendID) offset {
 }
 
 // mayCommit checks whether the sender of a commit may change the offsets (Kafka: validateOffsetCommit).
-func (c *Core) mayCommit(g *group, e Commit) cluster.ErrorCode {
+func (g *Group) mayCommit(e *Commit) cluster.ErrorCode {
 	switch {
-	case e.Generation < 0 && g.state == Empty:
-		// The sender is an operator, or a consumer that assigns its partitions itself.
+	case g.members != nil:
+		return g.members.CheckCommit(e)
+	case e.Generation < 0: // the sender is an operator, or a consumer that assigns its partitions itself
 		return cluster.None
-	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "" && e.Txn != nil:
-		return cluster.None // producers before TxnOffsetCommit v3 do not name the member
-	case e.Generation < 0 && e.MemberID == "" && e.InstanceID == "":
-		// Clients that are not members must not change the offsets of live members.
-		return cluster.UnknownMemberID
 	}
-	m, code := g.current(e.MemberID, e.InstanceID)
-	switch {
-	case code != cluster.None:
-		return code
-	case e.Generation != g.generation:
-		return cluster.IllegalGeneration
-	case e.Txn != nil:
-		return cluster.None
-	case g.state == CompletingRebalance:
-		return cluster.RebalanceInProgress
-	}
-	c.keepAlive(g, m, m.sessionTimeoutMs)
-	return cluster.None
+	return cluster.UnknownMemberID
 }
 
 // stage stores an offset of a producer's open transaction.
-func (c *Core) stage(g *group, producer *Producer, tp cluster.TopicPartition, v offset) {
+func (c *Core) stage(g *Group, producer *Producer, tp cluster.TopicPartition, v offset) {
 	g.stage(producer, tp, v)
 	if c.staged[producer.ID] == nil {
 		c.staged[producer.ID] = map[string]struct{}{}
@@ -348,7 +329,7 @@ func (c *Core) endTxn(e TxnEnded) {
 			delete(c.staged[e.ProducerID], id)
 		}
 		if !c.loading {
-			c.maybeForget(g)
+			g.MaybeForget()
 		}
 	}
 	if len(c.staged[e.ProducerID]) == 0 {
@@ -358,6 +339,11 @@ func (c *Core) endTxn(e TxnEnded) {
 
 func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 	g := c.groups[e.Group]
+	if m := g.Members(); m != nil {
+		if code := m.CheckFetch(&e); code != cluster.None {
+			return FetchOffsetsResult{Err: code}
+		}
+	}
 	parts := e.Partitions
 	if e.All {
 		parts = nil

@@ -11,7 +11,7 @@ import (
 func Refusal(r Request, code cluster.ErrorCode) any {
 	switch e := r.(type) {
 	case Join:
-		return joinError(code, e.MemberID)
+		return JoinResult{Err: code, Generation: -1, MemberID: e.MemberID}
 	case Sync:
 		return SyncResult{Err: code}
 	case Heartbeat, DeleteGroup:
@@ -30,6 +30,8 @@ func Refusal(r Request, code cluster.ErrorCode) any {
 		return DeleteOffsetsResult{Err: code}
 	case CollectStats:
 		return Stats{}
+	case KindRequest:
+		return e.Refusal(code)
 	}
 	panic(fmt.Sprintf("group: no refusal for %T", r))
 }
@@ -73,6 +75,8 @@ func tokenOf(r Request) Token {
 		return e.Token
 	case CollectStats:
 		return e.Token
+	case KindRequest:
+		return e.ReplyToken()
 	}
 	panic(fmt.Sprintf("group: %T has no token", r))
 }

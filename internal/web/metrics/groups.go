@@ -23,8 +23,8 @@ func (e emitter) groups(c *coordinator.Coordinator) {
 	const p = "kafka_coordinator_group_groupmetadatamanager_"
 	total := 0
 	for _, s := range groupStates {
-		total += m.Groups[s]
-		e.gauge(p+"numgroups"+strings.ToLower(s.String()), "groups in this state", float64(m.Groups[s]))
+		total += m.Groups[group.Classic][s]
+		e.gauge(p+"numgroups"+strings.ToLower(s.String()), "groups in this state", float64(m.Groups[group.Classic][s]))
 	}
 	e.gauge(p+"numgroups", "groups that this broker coordinates", float64(total))
 	e.gauge(p+"numoffsets", "committed offsets of the groups that this broker coordinates", float64(m.Offsets))

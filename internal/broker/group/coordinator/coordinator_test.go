@@ -549,7 +549,7 @@ func TestListsGatherAllPartitions(t *testing.T) {
 			t.Errorf("stable: %s", got)
 		}
 		m := b.Metrics(b.ctx)
-		if m.Groups[group.Empty] != 4 || m.Groups[group.Stable] != 1 || m.Members != 1 || m.Offsets != 4 {
+		if m.Groups[group.Classic][group.Empty] != 4 || m.Groups[group.Classic][group.Stable] != 1 || m.Members != 1 || m.Offsets != 4 {
 			t.Errorf("metrics: %+v", m)
 		}
 	})

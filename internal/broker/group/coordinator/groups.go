@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/classic"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
 	"klamm/internal/protocol/cluster"
@@ -30,7 +31,7 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig()),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), classic.New(c.classicConfig())),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
 	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
@@ -39,10 +40,15 @@ func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 
 func (c *Coordinator) coreConfig() group.Config {
 	b := c.o.Config.Broker()
-	return group.Config{
+	return group.Config{OffsetMetadataMax: b.OffsetMetadataMaxBytes, OffsetsRetentionMs: b.OffsetsRetention.Milliseconds(),
+		BatchBytesMax: func() int { return c.o.Config.LogConfig(cluster.GroupOffsetsTopic).MaxMessageBytes }}
+}
+
+func (c *Coordinator) classicConfig() classic.Config {
+	b := c.o.Config.Broker()
+	return classic.Config{
 		MinSessionTimeoutMs: b.GroupMinSessionTimeout.Milliseconds(), MaxSessionTimeoutMs: b.GroupMaxSessionTimeout.Milliseconds(),
 		MaxSize: b.GroupMaxSize, InitialRebalanceMs: b.GroupInitialRebalanceDelay.Milliseconds(),
-		OffsetMetadataMax: b.OffsetMetadataMaxBytes, OffsetsRetentionMs: b.OffsetsRetention.Milliseconds(),
 	}
 }
 
@@ -98,6 +104,7 @@ func (s *groups) End() {
 // step passes an event to the core and carries out the effects, in order.
 func (s *groups) step(ev group.Event) {
 	s.core.SetShift(group.Time(s.ShiftMs()))
+	s.core.SetTopics(topics{s.c.o.Cache.Image()})
 	effects := s.core.Step(group.Time(s.NowMs()), ev)
 	s.report()
 	for _, e := range effects {
@@ -112,7 +119,7 @@ func (s *groups) step(ev group.Event) {
 			s.keepOffsets(e)
 		case group.StateChange:
 			s.note(e)
-		case group.MemberTooLarge:
+		case classic.MemberTooLarge:
 			s.noteTooLarge(e)
 		}
 	}

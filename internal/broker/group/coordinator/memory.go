@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/classic"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 )
@@ -48,7 +49,7 @@ func (s *groups) sizeLimit() group.SizeLimit {
 }
 
 // noteTooLarge logs the reason, because the answer to a member has only an error code.
-func (s *groups) noteTooLarge(e group.MemberTooLarge) {
+func (s *groups) noteTooLarge(e classic.MemberTooLarge) {
 	s.Log().Warn("refused a member, because the metadata of its group's members would be too large; raise the setting, or use smaller groups",
 		"group", e.Group, "client", e.ClientID, "host", e.ClientHost, "bytes", e.Bytes, "max", e.Limit.Bytes, "setting", e.Limit.Setting)
 }

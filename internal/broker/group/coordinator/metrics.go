@@ -11,7 +11,7 @@ import (
 
 // Metrics holds the metrics of a coordinator: gauges at the time of the call and counters since the start.
 type Metrics struct {
-	Groups      map[group.State]int
+	Groups      map[group.Type]map[group.State]int
 	Members     int
 	Offsets     int // committed offsets of all groups
 	Partitions  int // partitions of __consumer_offsets that this broker coordinates or is loading
@@ -34,7 +34,7 @@ type counters struct {
 func (c *Coordinator) Metrics(ctx context.Context) Metrics {
 	k := &c.counters
 	loads := c.shards.LoadStats()
-	m := Metrics{Groups: map[group.State]int{}, Loads: loads.Loads, LoadsFailed: loads.Failed, LoadTime: loads.Time, LoadTimeMax: loads.TimeMax,
+	m := Metrics{Groups: map[group.Type]map[group.State]int{}, Loads: loads.Loads, LoadsFailed: loads.Failed, LoadTime: loads.Time, LoadTimeMax: loads.TimeMax,
 		Rebalances: k.rebalances.Load(), RecordsAppended: k.appends.Records.Load(), AppendsFailed: k.appends.Failed.Load()}
 	shards := c.shards.Machines()
 	m.Partitions = len(shards)
@@ -47,8 +47,13 @@ func (c *Coordinator) Metrics(ctx context.Context) Metrics {
 		case <-ctx.Done():
 			return m
 		case part := <-answers:
-			for state, n := range part.Groups {
-				m.Groups[state] += n
+			for t, states := range part.Groups {
+				if m.Groups[t] == nil {
+					m.Groups[t] = map[group.State]int{}
+				}
+				for state, n := range states {
+					m.Groups[t][state] += n
+				}
 			}
 			m.Members += part.Members
 			m.Offsets += part.Offsets

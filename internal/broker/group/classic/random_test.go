@@ -1,4 +1,4 @@
-package group
+package classic
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 
 	_ "klamm/internal/testkit/testsize" // fewer garbage collections
@@ -26,7 +27,7 @@ func TestRandomSchedulesKeepThePromises(t *testing.T) {
 				w.act()
 			}
 			w.settleAppends()
-			w.step(Unload{})
+			w.step(group.Unload{})
 			if len(w.open) > 0 {
 				t.Fatalf("seed %d: never answered: %v", seed, w.open)
 			}
@@ -41,7 +42,7 @@ type randomClient struct {
 	generation      int32
 	protocol        string
 	busy            bool // a join or sync waits
-	members         []JoinMember
+	members         []group.JoinMember
 }
 
 // name identifies the client in assignments. Static members keep it after a restart.
@@ -53,29 +54,30 @@ func (c *randomClient) name() string {
 }
 
 type randomWorld struct {
-	t       *testing.T
-	seed    uint64
-	rnd     *rand.Rand
-	core    *Core
-	now     Time
-	tokens  Token
+	t    *testing.T
+	seed uint64
+	rnd  *rand.Rand
+	*rig
+	last    group.AppendID // of the core
+	now     group.Time
+	tokens  group.Token
 	ids     int
-	open    map[Token]func(any)
-	timers  map[Timer]Time
-	pending []Append
+	open    map[group.Token]func(any)
+	timers  map[group.Timer]group.Time
+	pending []group.Append
 	saving  []cluster.TopicID // of dropped offsets that the core waits for
-	log     []Event
+	log     []group.Event
 	clients []*randomClient
 	// lossy lets appends fail whether or not they reach the log. The loaded state may then differ.
 	lossy   bool
-	counter int64               // of commits: grows with each
-	floor   map[string]int64    // by group and partition: the highest acknowledged offset
-	deleted map[string]AppendID // by group and partition: the latest tombstone
+	counter int64                     // of commits: grows with each
+	floor   map[string]int64          // by group and partition: the highest acknowledged offset
+	deleted map[string]group.AppendID // by group and partition: the latest tombstone
 }
 
 func newRandomWorld(t *testing.T, seed uint64) *randomWorld {
-	w := &randomWorld{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 1)), open: map[Token]func(any){}, timers: map[Timer]Time{},
-		floor: map[string]int64{}, deleted: map[string]AppendID{}, lossy: seed%4 == 3}
+	w := &randomWorld{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 1)), open: map[group.Token]func(any){}, timers: map[group.Timer]group.Time{},
+		floor: map[string]int64{}, deleted: map[string]group.AppendID{}, lossy: seed%4 == 3}
 	for _, g := range []string{"g1", "g2"} {
 		for range 4 {
 			w.clients = append(w.clients, &randomClient{group: g})
@@ -85,13 +87,12 @@ func newRandomWorld(t *testing.T, seed uint64) *randomWorld {
 		}
 	}
 	w.newCore()
-	w.step(Loaded{})
+	w.step(group.Loaded{})
 	return w
 }
 
 func (w *randomWorld) newCore() {
-	w.core = New(Config{MinSessionTimeoutMs: 1, MaxSessionTimeoutMs: 1_000_000, MaxSize: 4, InitialRebalanceMs: 500,
-		OffsetMetadataMax: 16, OffsetsRetentionMs: 100_000_000})
+	w.rig, w.last = newRig(100_000_000, Config{MinSessionTimeoutMs: 1, MaxSessionTimeoutMs: 1_000_000, MaxSize: 4, InitialRebalanceMs: 500}), 0
 }
 
 // act takes one random action.
@@ -103,10 +104,10 @@ func (w *randomWorld) act() {
 	case 4, 5, 6:
 		w.sync(c)
 	case 7, 8:
-		w.ask(Heartbeat{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation}, func(any) {})
+		w.ask(group.Heartbeat{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation}, func(any) {})
 	case 9:
 		if w.rnd.IntN(3) == 0 {
-			w.ask(Leave{Group: c.group, Members: []MemberIdentity{{MemberID: c.member, InstanceID: c.instance}}}, func(any) {})
+			w.ask(group.Leave{Group: c.group, Members: []group.MemberIdentity{{MemberID: c.member, InstanceID: c.instance}}}, func(any) {})
 			c.member = ""
 		}
 	case 10, 11, 12:
@@ -114,7 +115,7 @@ func (w *randomWorld) act() {
 	case 13, 14:
 		w.fetch(c.group)
 	case 15:
-		w.advance(Time(w.rnd.IntN(3000)))
+		w.advance(group.Time(w.rnd.IntN(3000)))
 	case 16, 17, 18:
 		w.finishOneAppend()
 		w.finishOneSaving()
@@ -131,17 +132,17 @@ func (w *randomWorld) rarely(c *randomClient) {
 	case 1: // the process of the client is replaced by another
 		c.member, c.busy = "", false
 	case 2:
-		w.ask(DeleteGroup{Group: c.group}, func(any) {})
+		w.ask(group.DeleteGroup{Group: c.group}, func(any) {})
 	case 3:
-		w.ask(DeleteOffsets{Group: c.group, Partitions: []cluster.TopicPartition{w.partition()}}, func(any) {})
+		w.ask(group.DeleteOffsets{Group: c.group, Partitions: []cluster.TopicPartition{w.partition()}}, func(any) {})
 	case 4:
-		w.step(PartitionsDeleted{Partitions: []cluster.TopicPartition{w.partition()}})
+		w.step(group.PartitionsDeleted{Partitions: []cluster.TopicPartition{w.partition()}})
 	case 5:
-		w.step(ExpireOffsets{})
+		w.step(group.ExpireOffsets{})
 	case 6:
-		w.ask(Describe{Group: c.group}, func(any) {})
-		w.ask(List{}, func(any) {})
-		w.ask(CollectStats{}, func(any) {})
+		w.ask(group.Describe{Group: c.group}, func(any) {})
+		w.ask(group.List{}, func(any) {})
+		w.ask(group.CollectStats{}, func(any) {})
 	case 7:
 		w.advance(20_000)
 	}
@@ -157,16 +158,16 @@ func (w *randomWorld) join(c *randomClient) {
 	}
 	w.ids++
 	topics := []string{"t", "u", "t,u"}[w.rnd.IntN(3)]
-	protocols := []Protocol{{"range", subscription(topics)}, {"sticky", subscription(topics)}}
+	protocols := []group.Protocol{{Name: "range", Metadata: subscription(topics)}, {Name: "sticky", Metadata: subscription(topics)}}
 	if w.rnd.IntN(4) == 0 {
 		protocols = protocols[:1]
 	}
 	c.busy = true
-	w.ask(Join{Group: c.group, MemberID: c.member, InstanceID: c.instance, ClientID: "c", ClientHost: "/h", NewMemberID: fmt.Sprint("m", w.ids),
+	w.ask(group.Join{Group: c.group, MemberID: c.member, InstanceID: c.instance, ClientID: "c", ClientHost: "/h", NewMemberID: fmt.Sprint("m", w.ids),
 		SessionTimeoutMs: 6000, RebalanceTimeoutMs: int64(2000 + w.rnd.IntN(8000)), ProtocolType: "consumer", Protocols: protocols,
 		RequireKnownMember: c.instance == "" && w.rnd.IntN(2) == 0, SupportsSkippingAssignment: w.rnd.IntN(2) == 0,
 	}, func(v any) {
-		r := v.(JoinResult)
+		r := v.(group.JoinResult)
 		c.busy = false
 		switch r.Err {
 		case cluster.None:
@@ -187,19 +188,19 @@ func (w *randomWorld) sync(c *randomClient) {
 	if c.busy || c.member == "" {
 		return
 	}
-	e := Sync{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation}
+	e := group.Sync{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation}
 	for _, m := range c.members {
 		name := m.MemberID
 		if m.InstanceID != "" {
 			name = m.InstanceID
 		}
-		e.Assignments = append(e.Assignments, Assignment{m.MemberID, fmt.Appendf(nil, "%d/%s", c.generation, name)})
+		e.Assignments = append(e.Assignments, group.Assignment{MemberID: m.MemberID, Data: fmt.Appendf(nil, "%d/%s", c.generation, name)})
 	}
 	c.busy = true
 	want := fmt.Sprintf("%d/%s", c.generation, c.name())
 	w.ask(e, func(v any) {
 		c.busy = false
-		r := v.(SyncResult)
+		r := v.(group.SyncResult)
 		if r.Err == cluster.None && len(r.Assignment) > 0 && string(r.Assignment) != want {
 			w.t.Fatalf("seed %d: the assignment %q went to %q", w.seed, r.Assignment, want)
 		}
@@ -212,8 +213,8 @@ func (w *randomWorld) sync(c *randomClient) {
 func (w *randomWorld) commit(c *randomClient) {
 	w.counter++
 	offset, tp := w.counter, w.partition()
-	e := Commit{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation,
-		Offsets: []CommitOffset{{TopicPartition: tp, Offset: offset, LeaderEpoch: -1, CommitTimestamp: -1, ExpireTimestamp: -1}}}
+	e := group.Commit{Group: c.group, MemberID: c.member, InstanceID: c.instance, Generation: c.generation,
+		Offsets: []group.CommitOffset{{TopicPartition: tp, Offset: offset, LeaderEpoch: -1, CommitTimestamp: -1, ExpireTimestamp: -1}}}
 	if w.rnd.IntN(3) == 0 {
 		e.MemberID, e.InstanceID, e.Generation = "", "", -1
 	}
@@ -221,18 +222,18 @@ func (w *randomWorld) commit(c *randomClient) {
 		e.Offsets[0].Metadata = strings.Repeat("x", 17)
 	}
 	key := fmt.Sprint(c.group, "/", tp)
-	before := w.core.nextAppend
+	before := w.last
 	w.ask(e, func(v any) {
-		if v.(CommitResult).Errs[0] == cluster.None && before >= w.deleted[key] {
+		if v.(group.CommitResult).Errs[0] == cluster.None && before >= w.deleted[key] {
 			w.floor[key] = max(w.floor[key], offset)
 		}
 	})
 }
 
 func (w *randomWorld) fetch(id string) {
-	w.ask(FetchOffsets{Group: id, All: true}, func(v any) {
+	w.ask(group.FetchOffsets{Group: id, All: true}, func(v any) {
 		got := map[string]int64{}
-		for _, o := range v.(FetchOffsetsResult).Offsets {
+		for _, o := range v.(group.FetchOffsetsResult).Offsets {
 			got[fmt.Sprint(id, "/", o.TopicPartition)] = o.Offset
 		}
 		for key, floor := range w.floor {
@@ -243,27 +244,28 @@ func (w *randomWorld) fetch(id string) {
 	})
 }
 
-func (w *randomWorld) ask(r Request, done func(any)) {
+func (w *randomWorld) ask(r group.Request, done func(any)) {
 	w.tokens++
 	w.open[w.tokens] = done
 	w.step(r.WithToken(w.tokens))
 }
 
-func (w *randomWorld) step(ev Event) {
+func (w *randomWorld) step(ev group.Event) {
 	for _, e := range w.core.Step(w.now, ev) {
 		switch e := e.(type) {
-		case Reply:
+		case group.Reply:
 			done := w.open[e.Token]
 			if done == nil {
 				w.t.Fatalf("seed %d: token %d answered twice or never asked", w.seed, e.Token)
 			}
 			delete(w.open, e.Token)
 			done(e.Value)
-		case StartTimer:
+		case group.StartTimer:
 			w.timers[e.Timer] = e.At
-		case OffsetsDropped:
+		case group.OffsetsDropped:
 			w.saving = append(w.saving, e.TopicID)
-		case Append:
+		case group.Append:
+			w.last = e.ID
 			w.noteTombstones(e)
 			w.pending = append(w.pending, e)
 			w.log = append(w.log, loadEvents(e)...)
@@ -271,16 +273,16 @@ func (w *randomWorld) step(ev Event) {
 	}
 }
 
-func loadEvents(a Append) (out []Event) {
+func loadEvents(a group.Append) (out []group.Event) {
 	for _, r := range a.Records {
-		out = append(out, LoadRecord{r.Key, r.Value, r.Note, a.Txn})
+		out = append(out, group.LoadRecord{Key: r.Key, Value: r.Value, Note: r.Note, Txn: a.Txn})
 	}
 	return out
 }
 
 // noteTombstones removes the guarantee for offsets that are being deleted. Acknowledgements of earlier commits do not
 // count any more.
-func (w *randomWorld) noteTombstones(a Append) {
+func (w *randomWorld) noteTombstones(a group.Append) {
 	for _, r := range a.Records {
 		if r.Value == nil && r.Key[1] < 2 {
 			g, tp := parseOffsetKey(w.t, r.Key)
@@ -303,7 +305,7 @@ func (w *randomWorld) finishOneAppend() {
 	if w.lossy && w.rnd.IntN(5) == 0 {
 		code = []cluster.ErrorCode{cluster.RequestTimedOut, cluster.NotEnoughReplicasAfterAppend, cluster.NotLeaderOrFollower}[w.rnd.IntN(3)]
 	}
-	w.step(Appended{a.ID, code})
+	w.step(group.Appended{Append: a.ID, Err: code})
 }
 
 // finishOneSaving sometimes reports that dropped offsets are saved, so that the core writes a receipt.
@@ -311,7 +313,7 @@ func (w *randomWorld) finishOneSaving() {
 	if len(w.saving) > 0 && w.rnd.IntN(2) == 0 {
 		id := w.saving[0]
 		w.saving = w.saving[1:]
-		w.step(OffsetsSaved{TopicID: id})
+		w.step(group.OffsetsSaved{TopicID: id})
 	}
 }
 
@@ -321,13 +323,13 @@ func (w *randomWorld) settleAppends() {
 	}
 }
 
-func (w *randomWorld) advance(ms Time) {
+func (w *randomWorld) advance(ms group.Time) {
 	end := w.now + ms
 	for {
 		// A runtime may drop events that the core does not need. No request may hang because of that.
-		maps.DeleteFunc(w.timers, func(t Timer, _ Time) bool { return !w.core.Needs(t) })
-		names := slices.SortedFunc(maps.Keys(w.timers), func(a, b Timer) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-		var next *Timer
+		maps.DeleteFunc(w.timers, func(t group.Timer, _ group.Time) bool { return !w.core.Needs(t) })
+		names := slices.SortedFunc(maps.Keys(w.timers), func(a, b group.Timer) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+		var next *group.Timer
 		for _, t := range names {
 			if w.timers[t] <= end && (next == nil || w.timers[t] < w.timers[*next]) {
 				next = &t
@@ -338,7 +340,7 @@ func (w *randomWorld) advance(ms Time) {
 		}
 		w.now = max(w.now, w.timers[*next])
 		delete(w.timers, *next)
-		w.step(TimerFired{*next})
+		w.step(group.TimerFired{Timer: *next})
 	}
 	w.now = end
 }
@@ -349,16 +351,16 @@ func (w *randomWorld) reload() {
 		w.settleAppends() // else some are not acknowledged yet, and may be in the log or not: they are
 	}
 	settled := len(w.pending) == 0 && !w.lossy
-	before := snapshot(w.core)
-	w.step(Unload{})
-	w.pending, w.saving, w.timers = nil, nil, map[Timer]Time{}
+	before := w.snapshot()
+	w.step(group.Unload{})
+	w.pending, w.saving, w.timers = nil, nil, map[group.Timer]group.Time{}
 	w.newCore()
 	clear(w.deleted) // append ids begin again, and nothing is under way
 	for _, ev := range w.log {
 		w.step(ev)
 	}
-	w.step(Loaded{})
-	after := snapshot(w.core)
+	w.step(group.Loaded{})
+	after := w.snapshot()
 	if !settled {
 		return
 	}
@@ -380,17 +382,19 @@ func (w *randomWorld) reload() {
 
 // snapshot returns the state that each group must keep: its offsets, and its generation with the members if it is
 // stable.
-func snapshot(c *Core) map[string]map[string]bool {
+func (w *randomWorld) snapshot() map[string]map[string]bool {
 	out := map[string]map[string]bool{}
-	for id, g := range c.groups {
-		lines := map[string]bool{}
-		for tp, o := range g.offsets {
-			lines[fmt.Sprintf("offset %v=%d", tp, o.offset)] = true
-		}
+	for _, home := range w.kind.Groups(group.Classic) {
+		id, lines := home.ID(), map[string]bool{}
+		w.ask(group.FetchOffsets{Group: id, All: true}, func(v any) {
+			for _, o := range v.(group.FetchOffsetsResult).Offsets {
+				lines[fmt.Sprintf("offset %v=%d", o.TopicPartition, o.Offset)] = true
+			}
+		})
 		// Static members that do not rejoin keep a group above its maximum; loading it begins a rebalance.
-		if g.is(Stable, Empty) && g.generation > 0 && len(g.members) <= c.cfg.MaxSize {
+		if g := w.kind.find(id); g != nil && g.is(group.Stable, group.Empty) && g.generation > 0 && len(g.members) <= w.kind.cfg.MaxSize {
 			lines[fmt.Sprintf("%v generation=%d protocol=%s/%s leader=%s", g.state, g.generation, g.protocolType, g.protocol, g.leader)] = true
-			if g.state == Empty {
+			if g.state == group.Empty {
 				lines[fmt.Sprintf("empty since %d", g.stateSince)] = true
 			}
 			for _, m := range g.members {
@@ -400,16 +404,6 @@ func snapshot(c *Core) map[string]map[string]bool {
 		out[id] = lines
 	}
 	return out
-}
-
-func (w *randomWorld) check() {
-	s := script{core: w.core}
-	s.check()
-	for id, g := range w.core.groups {
-		if g.is(Stable) && g.awaitingJoin > 0 {
-			w.t.Fatalf("seed %d: group %s is stable and %d joins wait", w.seed, id, g.awaitingJoin)
-		}
-	}
 }
 
 func parseOffsetKey(t *testing.T, key []byte) (string, cluster.TopicPartition) {

@@ -1,25 +1,26 @@
-package group
+package classic
 
 import (
 	"strings"
 
+	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 )
 
-func (c *Core) answerSync(m *member, r SyncResult) {
+func (c *kind) answerSync(m *member, r group.SyncResult) {
 	if m.sync == nil {
 		return
 	}
 	token := m.sync.Token
 	m.sync = nil
-	c.reply(token, r)
+	c.Reply(token, r)
 }
 
 // handleSync follows Kafka's GroupCoordinator.doSyncGroup.
-func (c *Core) handleSync(e Sync) {
-	g := c.groups[e.Group]
+func (c *kind) handleSync(e group.Sync) {
+	g := c.find(e.Group)
 	if g == nil {
-		c.reply(e.Token, SyncResult{Err: cluster.UnknownMemberID})
+		c.Reply(e.Token, group.SyncResult{Err: cluster.UnknownMemberID})
 		return
 	}
 	m, code := g.inGeneration(e.MemberID, e.InstanceID, e.Generation)
@@ -27,20 +28,20 @@ func (c *Core) handleSync(e Sync) {
 	case code != cluster.None:
 	case e.ProtocolType != "" && e.ProtocolType != g.protocolType, e.ProtocolName != "" && e.ProtocolName != g.protocol:
 		code = cluster.InconsistentGroupProtocol
-	case g.state == PreparingRebalance:
+	case g.state == group.PreparingRebalance:
 		code = cluster.RebalanceInProgress
 	}
 	if code != cluster.None {
-		c.reply(e.Token, SyncResult{Err: code})
+		c.Reply(e.Token, group.SyncResult{Err: code})
 		return
 	}
 	delete(g.pendingSync, m.id)
-	if g.state == Stable {
+	if g.state == group.Stable {
 		c.keepAlive(g, m, m.sessionTimeoutMs)
-		c.reply(e.Token, g.synced(m))
+		c.Reply(e.Token, g.synced(m))
 		return
 	}
-	c.answerSync(m, SyncResult{Err: cluster.RebalanceInProgress}) // an older sync of the same member
+	c.answerSync(m, group.SyncResult{Err: cluster.RebalanceInProgress}) // an older sync of the same member
 	m.sync = &e
 	if m.id == g.leader && !g.storing { // a leader that repeats its request waits for the first one to be stored
 		c.storeAssignment(g, e)
@@ -48,25 +49,25 @@ func (c *Core) handleSync(e Sync) {
 }
 
 // inGeneration returns the member that sent a request, after checking the generation.
-func (g *group) inGeneration(memberID, instanceID string, generation int32) (*member, cluster.ErrorCode) {
+func (g *Group) inGeneration(memberID, instanceID string, generation int32) (*member, cluster.ErrorCode) {
 	m, code := g.current(memberID, instanceID)
 	switch {
 	case code != cluster.None:
 		return nil, code
 	case generation != g.generation:
 		return nil, cluster.IllegalGeneration
-	case g.is(Empty, Dead):
+	case g.is(group.Empty, group.Dead):
 		return nil, cluster.UnknownMemberID
 	}
 	return m, cluster.None
 }
 
-func (g *group) synced(m *member) SyncResult {
-	return SyncResult{ProtocolType: g.protocolType, ProtocolName: g.protocol, Assignment: m.assignment}
+func (g *Group) synced(m *member) group.SyncResult {
+	return group.SyncResult{ProtocolType: g.protocolType, ProtocolName: g.protocol, Assignment: m.assignment}
 }
 
 // assignments returns the present assignments of the members, for storing.
-func (g *group) assignments() map[string][]byte {
+func (g *Group) assignments() map[string][]byte {
 	out := map[string][]byte{}
 	for id, m := range g.members {
 		out[id] = m.assignment
@@ -75,32 +76,31 @@ func (g *group) assignments() map[string][]byte {
 }
 
 // storeAssignment writes the leader's assignment. Members receive it when it is stored.
-func (c *Core) storeAssignment(g *group, e Sync) {
+func (c *kind) storeAssignment(g *Group, e group.Sync) {
 	given := map[string][]byte{}
 	size := 0
 	for _, a := range e.Assignments {
 		given[a.MemberID] = a.Data
 		size += len(a.Data)
 	}
-	if size > g.assignedBytes && !c.hasRoom(LargerMember) {
+	if size > g.assignedBytes && !c.HasRoom(group.LargerMember) {
 		c.failSyncs(g, cluster.PolicyViolation)
 		c.maybeRebalance(g, "no memory for a larger assignment")
 		return
 	}
 	generation := g.generation
 	g.storing = true
-	c.append([]Record{groupRecord(g, given, c.shift)}, func(code cluster.ErrorCode) {
-		c.touch(g)
-		if g.state != CompletingRebalance || g.generation != generation {
+	g.home.Append([]group.Record{groupRecord(g, given, c.Shift())}, func(code cluster.ErrorCode) {
+		if g.state != group.CompletingRebalance || g.generation != generation {
 			return // another rebalance has started and replied to the waiting syncs
 		}
 		g.storing = false
 		if code != cluster.None {
-			c.failSyncs(g, groupAppendError(code))
+			c.failSyncs(g, group.AppendError(code))
 			c.maybeRebalance(g, "cannot store the assignment: "+code.String())
 			return
 		}
-		c.transition(g, Stable, "")
+		c.transition(g, group.Stable, "")
 		g.assignedBytes = size
 		for _, m := range g.inOrder() {
 			m.assignment = given[m.id]
@@ -113,24 +113,24 @@ func (c *Core) storeAssignment(g *group, e Sync) {
 }
 
 // failSyncs replies to all waiting syncs with an error and removes the assignments.
-func (c *Core) failSyncs(g *group, code cluster.ErrorCode) {
+func (c *kind) failSyncs(g *Group, code cluster.ErrorCode) {
 	for _, m := range g.inOrder() {
 		m.assignment = nil
 		if m.sync != nil {
-			c.answerSync(m, SyncResult{Err: code})
+			c.answerSync(m, group.SyncResult{Err: code})
 			c.keepAlive(g, m, m.sessionTimeoutMs)
 		}
 	}
 }
 
-func (c *Core) endSyncPhase(g *group) {
+func (c *kind) endSyncPhase(g *Group) {
 	clear(g.pendingSync)
 	g.syncDeadline, g.storing = 0, false
 }
 
 // syncTimer removes members that joined a generation but did not request its assignment (see KAFKA-10284).
-func (c *Core) syncTimer(g *group) {
-	if !g.is(CompletingRebalance, Stable) || g.syncDeadline == 0 || c.now < g.syncDeadline {
+func (c *kind) syncTimer(g *Group) {
+	if !g.is(group.CompletingRebalance, group.Stable) || g.syncDeadline == 0 || c.Now() < g.syncDeadline {
 		return
 	}
 	g.syncDeadline = 0
@@ -138,7 +138,7 @@ func (c *Core) syncTimer(g *group) {
 	for _, m := range g.inOrder() {
 		if g.pendingSync[m.id] {
 			late = append(late, m.id)
-			c.answerSync(m, SyncResult{Err: cluster.UnknownMemberID})
+			c.answerSync(m, group.SyncResult{Err: cluster.UnknownMemberID})
 			g.remove(m)
 		}
 	}

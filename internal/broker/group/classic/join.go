@@ -1,51 +1,67 @@
-package group
+package classic
 
-import "klamm/internal/protocol/cluster"
+import (
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+)
 
-func joinError(code cluster.ErrorCode, memberID string) JoinResult {
-	return JoinResult{Err: code, Generation: -1, MemberID: memberID}
+func joinError(code cluster.ErrorCode, memberID string) group.JoinResult {
+	return group.JoinResult{Err: code, Generation: -1, MemberID: memberID}
 }
 
-func (c *Core) answerJoin(g *group, m *member, r JoinResult) {
+func (c *kind) answerJoin(g *Group, m *member, r group.JoinResult) {
 	if m.join == nil {
 		return
 	}
 	token := m.join.Token
 	g.setJoin(m, nil)
-	c.reply(token, r)
+	c.Reply(token, r)
 }
 
 // handleJoin follows Kafka's GroupCoordinator.handleJoinGroup.
-func (c *Core) handleJoin(e Join) {
+func (c *kind) handleJoin(e group.Join) {
 	if e.SessionTimeoutMs < c.cfg.MinSessionTimeoutMs || e.SessionTimeoutMs > c.cfg.MaxSessionTimeoutMs {
-		c.reply(e.Token, joinError(cluster.InvalidSessionTimeout, e.MemberID))
+		c.Reply(e.Token, joinError(cluster.InvalidSessionTimeout, e.MemberID))
 		return
 	}
-	g := c.groups[e.Group]
+	g := c.find(e.Group)
 	if g == nil {
-		if e.MemberID != "" {
-			c.reply(e.Token, joinError(cluster.UnknownMemberID, e.MemberID))
+		if code := c.mayCreate(&e); code != cluster.None {
+			c.Reply(e.Token, joinError(code, e.MemberID))
 			return
 		}
-		g = newGroup(e.Group, c.now)
-		c.groups[e.Group] = g
+		g = c.create(e.Group)
 	}
 	switch {
 	case c.isFull(g, e.MemberID):
 		c.turnAway(g, e)
 	case !g.supports(e.ProtocolType, e.Protocols):
-		c.reply(e.Token, joinError(cluster.InconsistentGroupProtocol, e.MemberID))
+		c.Reply(e.Token, joinError(cluster.InconsistentGroupProtocol, e.MemberID))
 	case !c.hasRoomToJoin(g, &e):
-		c.reply(e.Token, joinError(cluster.PolicyViolation, e.MemberID))
+		c.Reply(e.Token, joinError(cluster.PolicyViolation, e.MemberID))
 	default:
 		c.admit(g, e)
 	}
 	c.maybeCompleteJoin(g)
-	c.maybeForget(g)
+	g.home.MaybeForget()
+}
+
+// mayCreate checks the first join of a group id that has no classic group. An empty consumer group is replaced.
+func (c *kind) mayCreate(e *group.Join) cluster.ErrorCode {
+	home := c.Find(e.Group)
+	switch {
+	case home != nil && (home.Status().Type == group.Share || home.Status().State != group.Empty):
+		return cluster.InconsistentGroupProtocol
+	case e.MemberID != "":
+		return cluster.UnknownMemberID
+	case e.ProtocolType == "" || len(e.Protocols) == 0:
+		return cluster.InconsistentGroupProtocol
+	}
+	return cluster.None
 }
 
 // admit handles a join if there is room for the member's metadata.
-func (c *Core) admit(g *group, e Join) {
+func (c *kind) admit(g *Group, e group.Join) {
 	admitted, evicted := c.makeRoom(g, &e)
 	size := g.size
 	switch {
@@ -62,47 +78,47 @@ func (c *Core) admit(g *group, e Join) {
 }
 
 // isFull reports whether the group has no room for the joining member (Kafka: acceptJoiningMember).
-func (c *Core) isFull(g *group, memberID string) bool {
+func (c *kind) isFull(g *Group, memberID string) bool {
 	m := g.members[memberID]
 	switch g.state {
-	case PreparingRebalance:
+	case group.PreparingRebalance:
 		// Earlier members only count after they have rejoined. So if the limit was lowered, the last ones to rejoin are
 		// removed.
 		return (m == nil || m.join == nil) && g.awaitingJoin >= c.cfg.MaxSize
-	case CompletingRebalance, Stable:
+	case group.CompletingRebalance, group.Stable:
 		return m == nil && len(g.members) >= c.cfg.MaxSize
 	}
 	return false
 }
 
 // turnAway refuses a joining member because the group is full, and removes it from the group.
-func (c *Core) turnAway(g *group, e Join) {
+func (c *kind) turnAway(g *Group, e group.Join) {
 	delete(g.pending, e.MemberID)
 	if m := g.members[e.MemberID]; m != nil {
 		c.drop(g, m, "the group is full, removed member "+m.id)
 	}
-	c.reply(e.Token, joinError(cluster.GroupMaxSizeReached, ""))
+	c.Reply(e.Token, joinError(cluster.GroupMaxSizeReached, ""))
 }
 
 // joinNew handles the join of a member without an id.
-func (c *Core) joinNew(g *group, e Join) {
+func (c *kind) joinNew(g *Group, e group.Join) {
 	switch old := g.static[e.InstanceID]; {
 	case e.InstanceID != "" && old != "":
 		c.replaceStatic(g, g.members[old], e)
 	case e.InstanceID == "" && e.RequireKnownMember:
-		g.pending[e.NewMemberID] = c.now + Time(e.SessionTimeoutMs)
-		c.startTimer(Timer{TimerMember, g.id, e.NewMemberID}, g.pending[e.NewMemberID])
-		c.reply(e.Token, joinError(cluster.MemberIDRequired, e.NewMemberID))
+		g.pending[e.NewMemberID] = c.Now() + group.Time(e.SessionTimeoutMs)
+		c.startTimer(g, group.TimerMember, e.NewMemberID, g.pending[e.NewMemberID])
+		c.Reply(e.Token, joinError(cluster.MemberIDRequired, e.NewMemberID))
 	default:
 		c.addMember(g, e, e.NewMemberID)
 	}
 }
 
 // joinKnown handles the join of a member with an id.
-func (c *Core) joinKnown(g *group, e Join) {
+func (c *kind) joinKnown(g *Group, e group.Join) {
 	if _, ok := g.pending[e.MemberID]; ok {
 		if e.InstanceID != "" { // only dynamic members get an id in advance
-			c.reply(e.Token, joinError(cluster.UnknownMemberID, e.MemberID))
+			c.Reply(e.Token, joinError(cluster.UnknownMemberID, e.MemberID))
 			return
 		}
 		c.addMember(g, e, e.MemberID)
@@ -110,27 +126,27 @@ func (c *Core) joinKnown(g *group, e Join) {
 	}
 	m, code := g.current(e.MemberID, e.InstanceID)
 	if code != cluster.None {
-		c.reply(e.Token, joinError(code, e.MemberID))
+		c.Reply(e.Token, joinError(code, e.MemberID))
 		return
 	}
 	switch {
-	case g.state == PreparingRebalance,
-		g.state == CompletingRebalance && !m.sameProtocols(e.Protocols),
-		g.state == Stable && (g.leader == m.id || !m.sameProtocols(e.Protocols)):
+	case g.state == group.PreparingRebalance,
+		g.state == group.CompletingRebalance && !m.sameProtocols(e.Protocols),
+		g.state == group.Stable && (g.leader == m.id || !m.sameProtocols(e.Protocols)):
 		// In Stable, the leader rejoins to force a rebalance, and a follower because its metadata has changed.
 		c.rejoin(g, m, e)
-	case g.state == CompletingRebalance:
+	case g.state == group.CompletingRebalance:
 		// The member did not receive the response to its join, so repeat it.
-		c.reply(e.Token, g.joined(m))
+		c.Reply(e.Token, g.joined(m))
 	default:
 		r := g.joined(m)
 		r.Members = nil
-		c.reply(e.Token, r)
+		c.Reply(e.Token, r)
 	}
 }
 
 // current returns the member that sent a request (Kafka: validateCurrentMember).
-func (g *group) current(memberID, instanceID string) (*member, cluster.ErrorCode) {
+func (g *Group) current(memberID, instanceID string) (*member, cluster.ErrorCode) {
 	if instanceID != "" {
 		switch id, ok := g.static[instanceID]; {
 		case !ok:
@@ -147,25 +163,25 @@ func (g *group) current(memberID, instanceID string) (*member, cluster.ErrorCode
 }
 
 // joined returns the result of a join for the present generation.
-func (g *group) joined(m *member) JoinResult {
-	r := JoinResult{Generation: g.generation, ProtocolType: g.protocolType, ProtocolName: g.protocol, Leader: g.leader, MemberID: m.id}
+func (g *Group) joined(m *member) group.JoinResult {
+	r := group.JoinResult{Generation: g.generation, ProtocolType: g.protocolType, ProtocolName: g.protocol, Leader: g.leader, MemberID: m.id}
 	if g.leader == m.id {
 		r.Members = g.joinMembers()
 	}
 	return r
 }
 
-func (g *group) joinMembers() (ms []JoinMember) {
+func (g *Group) joinMembers() (ms []group.JoinMember) {
 	for _, m := range g.inOrder() {
-		ms = append(ms, JoinMember{m.id, m.instance, m.metadata(g.protocol)})
+		ms = append(ms, group.JoinMember{MemberID: m.id, InstanceID: m.instance, Metadata: m.metadata(g.protocol)})
 	}
 	return ms
 }
 
-func (c *Core) addMember(g *group, e Join, id string) {
+func (c *kind) addMember(g *Group, e group.Join, id string) {
 	m := &member{id: id, instance: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, sessionTimeoutMs: e.SessionTimeoutMs,
 		rebalanceTimeoutMs: e.RebalanceTimeoutMs, protocols: e.Protocols, isNew: true, join: &e}
-	if g.state == PreparingRebalance && g.generation == 0 {
+	if g.state == group.PreparingRebalance && g.generation == 0 {
 		g.newMemberAdded = true
 	}
 	first := len(g.members) == 0
@@ -178,7 +194,7 @@ func (c *Core) addMember(g *group, e Join, id string) {
 	c.maybeRebalance(g, because("new member "+m.id, e.Reason))
 }
 
-func (c *Core) rejoin(g *group, m *member, e Join) {
+func (c *kind) rejoin(g *Group, m *member, e group.Join) {
 	// The member has an older join, whose connection is closed or whose client has repeated the request. (Kafka never
 	// responds to the older one.)
 	c.answerJoin(g, m, joinError(cluster.RebalanceInProgress, m.id))
@@ -200,21 +216,21 @@ func because(why, client string) string {
 }
 
 // update stores the member's fields of a join.
-func (g *group) update(m *member, e Join) {
+func (g *Group) update(m *member, e group.Join) {
 	m.sessionTimeoutMs, m.rebalanceTimeoutMs = e.SessionTimeoutMs, e.RebalanceTimeoutMs
 	m.clientID, m.clientHost = e.ClientID, e.ClientHost
 	g.setProtocols(m, e.Protocols) // last, because it counts the names, too
 }
 
 // replaceStatic assigns the place of a static member to a new process with the same instance id (KIP-345).
-func (c *Core) replaceStatic(g *group, m *member, e Join) {
+func (c *kind) replaceStatic(g *Group, m *member, e group.Join) {
 	c.answerJoin(g, m, joinError(cluster.FencedInstanceID, m.id))
-	c.answerSync(m, SyncResult{Err: cluster.FencedInstanceID})
+	c.answerSync(m, group.SyncResult{Err: cluster.FencedInstanceID})
 	before, wasLeader := *m, g.leader == m.id
 	c.rename(g, m, e.NewMemberID)
 	g.update(m, e)
 	c.keepAlive(g, m, m.sessionTimeoutMs)
-	if g.state != Stable || g.selectProtocol() != g.protocol {
+	if g.state != group.Stable || g.selectProtocol() != g.protocol {
 		// In CompletingRebalance the leader may assign partitions to the old id, and the new one would get none. So
 		// start another rebalance.
 		g.setJoin(m, &e)
@@ -223,9 +239,8 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 	}
 	// The generation does not change. Only store the new id, and restore the old one if that fails.
 	generation := g.generation
-	c.append([]Record{groupRecord(g, g.assignments(), c.shift)}, func(code cluster.ErrorCode) {
-		c.touch(g)
-		current := g.state != Dead && g.members[e.NewMemberID] == m
+	g.home.Append([]group.Record{groupRecord(g, g.assignments(), c.Shift())}, func(code cluster.ErrorCode) {
+		current := g.state != group.Dead && g.members[e.NewMemberID] == m
 		switch {
 		case code != cluster.None:
 			if current {
@@ -235,13 +250,13 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 				g.setProtocols(m, before.protocols)
 				c.keepAlive(g, m, m.sessionTimeoutMs)
 			}
-			c.reply(e.Token, joinError(groupAppendError(code), ""))
+			c.Reply(e.Token, joinError(group.AppendError(code), ""))
 		case g.static[e.InstanceID] != e.NewMemberID && g.static[e.InstanceID] != "":
-			c.reply(e.Token, joinError(cluster.FencedInstanceID, e.NewMemberID))
+			c.Reply(e.Token, joinError(cluster.FencedInstanceID, e.NewMemberID))
 		case !current || g.generation != generation:
-			c.reply(e.Token, joinError(cluster.UnknownMemberID, e.NewMemberID))
+			c.Reply(e.Token, joinError(cluster.UnknownMemberID, e.NewMemberID))
 		default:
-			c.reply(e.Token, g.staticReturned(m, wasLeader, before.id, e.SupportsSkippingAssignment))
+			c.Reply(e.Token, g.staticReturned(m, wasLeader, before.id, e.SupportsSkippingAssignment))
 		}
 	})
 }
@@ -249,8 +264,8 @@ func (c *Core) replaceStatic(g *group, m *member, e Join) {
 // staticReturned returns the result for a static member that has returned to a stable generation. A leader that can
 // skip the assignment (KIP-814) learns that it is the leader. An older client must not, because it would assign
 // partitions again.
-func (g *group) staticReturned(m *member, wasLeader bool, oldID string, canSkip bool) JoinResult {
-	r := JoinResult{Generation: g.generation, ProtocolType: g.protocolType, ProtocolName: g.protocol, Leader: g.leader, MemberID: m.id}
+func (g *Group) staticReturned(m *member, wasLeader bool, oldID string, canSkip bool) group.JoinResult {
+	r := group.JoinResult{Generation: g.generation, ProtocolType: g.protocolType, ProtocolName: g.protocol, Leader: g.leader, MemberID: m.id}
 	switch {
 	case wasLeader && canSkip:
 		r.SkipAssignment, r.Members = true, g.joinMembers()
@@ -261,7 +276,7 @@ func (g *group) staticReturned(m *member, wasLeader bool, oldID string, canSkip 
 }
 
 // rename changes the id of a static member. It keeps its position and leadership.
-func (c *Core) rename(g *group, m *member, id string) {
+func (c *kind) rename(g *Group, m *member, id string) {
 	old := m.id
 	delete(g.members, old)
 	m.id = id
@@ -278,41 +293,41 @@ func (c *Core) rename(g *group, m *member, id string) {
 }
 
 // maybeRebalance starts the join phase, unless that is already running.
-func (c *Core) maybeRebalance(g *group, reason string) {
-	if !g.is(Stable, CompletingRebalance, Empty) {
+func (c *kind) maybeRebalance(g *Group, reason string) {
+	if !g.is(group.Stable, group.CompletingRebalance, group.Empty) {
 		return
 	}
-	if g.state == CompletingRebalance {
+	if g.state == group.CompletingRebalance {
 		c.failSyncs(g, cluster.RebalanceInProgress)
 	}
 	c.endSyncPhase(g)
 	g.newMemberAdded = false
-	g.initialDelay = g.state == Empty
-	g.joinDeadline = c.now + Time(g.rebalanceTimeout())
+	g.initialDelay = g.state == group.Empty
+	g.joinDeadline = c.Now() + group.Time(g.rebalanceTimeout())
 	if g.initialDelay {
 		g.initialMaxEnd = g.joinDeadline
-		g.joinDeadline = c.now + Time(c.cfg.InitialRebalanceMs)
+		g.joinDeadline = c.Now() + group.Time(c.cfg.InitialRebalanceMs)
 	}
-	c.transition(g, PreparingRebalance, reason)
-	c.startTimer(Timer{TimerJoin, g.id, ""}, g.joinDeadline)
+	c.transition(g, group.PreparingRebalance, reason)
+	c.startTimer(g, group.TimerJoin, "", g.joinDeadline)
 }
 
 // maybeCompleteJoin ends the join phase when every member has rejoined. For a new group only the initial delay ends it.
-func (c *Core) maybeCompleteJoin(g *group) {
-	if g.state == PreparingRebalance && !g.initialDelay && g.allJoined() {
+func (c *kind) maybeCompleteJoin(g *Group) {
+	if g.state == group.PreparingRebalance && !g.initialDelay && g.allJoined() {
 		c.completeJoin(g)
 	}
 }
 
-func (c *Core) joinTimer(g *group) {
-	if g.state != PreparingRebalance || c.now < g.joinDeadline {
+func (c *kind) joinTimer(g *Group) {
+	if g.state != group.PreparingRebalance || c.Now() < g.joinDeadline {
 		return
 	}
-	if left := g.initialMaxEnd - c.now; g.initialDelay && g.newMemberAdded && left > 0 {
+	if left := g.initialMaxEnd - c.Now(); g.initialDelay && g.newMemberAdded && left > 0 {
 		// More members have joined: wait for another delay, but not beyond the rebalance timeout.
 		g.newMemberAdded = false
-		g.joinDeadline = c.now + min(Time(c.cfg.InitialRebalanceMs), left)
-		c.startTimer(Timer{TimerJoin, g.id, ""}, g.joinDeadline)
+		g.joinDeadline = c.Now() + min(group.Time(c.cfg.InitialRebalanceMs), left)
+		c.startTimer(g, group.TimerJoin, "", g.joinDeadline)
 		return
 	}
 	c.completeJoin(g)
@@ -323,7 +338,7 @@ func (c *Core) joinTimer(g *group) {
 const rejoinWaitMinMs = 1000
 
 // completeJoin starts the next generation with the members that have joined (Kafka: onCompleteJoin).
-func (c *Core) completeJoin(g *group) {
+func (c *kind) completeJoin(g *Group) {
 	for _, m := range g.inOrder() {
 		if m.join == nil && m.instance == "" {
 			g.remove(m)
@@ -332,8 +347,8 @@ func (c *Core) completeJoin(g *group) {
 	g.initialDelay = false
 	if len(g.members) > 0 && !g.electJoinedLeader() {
 		// Only static members are left, and none has rejoined. Give them another rebalance timeout.
-		g.joinDeadline = c.now + Time(max(g.rebalanceTimeout(), rejoinWaitMinMs))
-		c.startTimer(Timer{TimerJoin, g.id, ""}, g.joinDeadline)
+		g.joinDeadline = c.Now() + group.Time(max(g.rebalanceTimeout(), rejoinWaitMinMs))
+		c.startTimer(g, group.TimerJoin, "", g.joinDeadline)
 		return
 	}
 	g.joinDeadline = 0
@@ -341,27 +356,27 @@ func (c *Core) completeJoin(g *group) {
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
 		g.subscribe(map[string]bool{})
-		c.transition(g, Empty, "")
+		c.transition(g, group.Empty, "")
 		// A failure is harmless: the next load restores the previous generation, and its members time out.
-		c.append([]Record{groupRecord(g, nil, c.shift)}, func(cluster.ErrorCode) {})
-		c.maybeForget(g)
+		g.home.Append([]group.Record{groupRecord(g, nil, c.Shift())}, func(cluster.ErrorCode) {})
+		g.home.MaybeForget()
 		return
 	}
 	g.protocol = g.selectProtocol()
 	g.subscribe(g.subscribedTopics())
-	c.transition(g, CompletingRebalance, "")
+	c.transition(g, group.CompletingRebalance, "")
 	for _, m := range g.inOrder() {
 		m.isNew = false
 		g.pendingSync[m.id] = true
 		c.answerJoin(g, m, g.joined(m))
 		c.keepAlive(g, m, m.sessionTimeoutMs)
 	}
-	g.syncDeadline = c.now + Time(g.rebalanceTimeout())
-	c.startTimer(Timer{TimerSync, g.id, ""}, g.syncDeadline)
+	g.syncDeadline = c.Now() + group.Time(g.rebalanceTimeout())
+	c.startTimer(g, group.TimerSync, "", g.syncDeadline)
 }
 
 // electJoinedLeader keeps a leader that has rejoined. Otherwise it selects the first member that has.
-func (g *group) electJoinedLeader() bool {
+func (g *Group) electJoinedLeader() bool {
 	if m := g.members[g.leader]; m != nil && m.join != nil {
 		return true
 	}
