@@ -25,7 +25,7 @@ const (
 	VersionTransactions = 2
 	// VersionTrash has the trash and protected topics, and connections between brokers that begin with a proof.
 	VersionTrash = 3
-	// VersionStored is the first that keeps ClusterVersionPath.
+	// VersionStored is the first that keeps ClusterVersionPath. It has consumer groups and share groups.
 	VersionStored = 4
 )
 
@@ -132,7 +132,12 @@ type Support struct {
 type Versions struct {
 	Stored  ClusterVersion // the zero value if the node does not exist
 	Brokers map[cluster.BrokerID]Support
-	node    int32 // data version of ClusterVersionPath
+	// Kafka has the brokers that could coordinate groups and are not known to run klamm: the registered ones, and
+	// absent ones with a replica of the offsets topic.
+	Kafka map[cluster.BrokerID]Support
+	// OffsetsHolders are the brokers with a replica of the offsets topic.
+	OffsetsHolders map[cluster.BrokerID]bool
+	node           int32 // data version of ClusterVersionPath
 }
 
 // Common returns the highest version that all brokers support, also the absent ones.
@@ -157,6 +162,10 @@ func (v Versions) Usable() int32 {
 	}
 	return usable
 }
+
+// AllowsNewGroups reports whether every broker that could become the coordinator of a consumer group or a share group
+// supports it. Others would skip its records, and so end it.
+func (v Versions) AllowsNewGroups() bool { return v.Usable() >= VersionStored && len(v.Kafka) == 0 }
 
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
@@ -219,6 +228,7 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	}
 	var reads Reads
 	stored := Read(&reads, ClusterVersionPath, DecodeClusterVersion)
+	offsets := reads.Topic(cluster.GroupOffsetsTopic)
 	known := map[cluster.BrokerID]*Found[KlammBroker]{}
 	for _, name := range names {
 		if id, ok := ParseBrokerName(name); ok {
@@ -234,7 +244,15 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	case stored.Exists() && stored.Err != nil:
 		return Versions{}, fmt.Errorf("read %s: %w", ClusterVersionPath, stored.Err)
 	}
-	v := Versions{Stored: stored.Value, Brokers: map[cluster.BrokerID]Support{}, node: stored.Stat.Version}
+	v := Versions{Stored: stored.Value, Brokers: map[cluster.BrokerID]Support{}, node: stored.Stat.Version,
+		Kafka: map[cluster.BrokerID]Support{}, OffsetsHolders: map[cluster.BrokerID]bool{}}
+	for _, assignment := range offsets.Value.Partitions {
+		for _, id := range assignment.Replicas {
+			if v.OffsetsHolders[id] = true; known[id] == nil && registered[id] == nil {
+				v.Kafka[id] = Support{}
+			}
+		}
+	}
 	for id, b := range known {
 		if b.Exists() && !b.Value.Forgotten {
 			v.Brokers[id] = Support{Version: max(1, b.Value.Supports)} // a node that cannot be read promises nothing
@@ -243,8 +261,12 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	for id, b := range registered {
 		switch {
 		case b.Err != nil:
+			if b.Exists() {
+				v.Kafka[id] = Support{Running: true}
+			}
 		case b.Value.Klamm == nil:
 			delete(v.Brokers, id)
+			v.Kafka[id] = Support{Running: true}
 		default:
 			v.Brokers[id] = Support{Version: b.Value.Klamm.Version, Running: true}
 		}

@@ -52,6 +52,7 @@ const (
 	ClientConfigs = "clients"
 	UserConfigs   = "users"
 	IPConfigs     = "ips"
+	GroupConfigs  = "groups" // only klamm has them; the parent exists while a group has settings
 	DefaultEntity = "<default>"
 )
 
@@ -94,7 +95,7 @@ func DeleteTopicPath(topic string) string { return DeleteTopicsPath + "/" + topi
 // ConfigTypePath returns the path of the parent of all config entities of a type.
 func ConfigTypePath(entityType string) string { return ConfigPath + "/" + entityType }
 
-// ConfigEntityPath returns the path of an entity's configs. Names of clients, users and ips must be sanitized.
+// ConfigEntityPath returns the path of an entity's configs. Names of clients, users, ips and groups must be sanitized.
 func ConfigEntityPath(entityType, entity string) string {
 	return ConfigTypePath(entityType) + "/" + entity
 }

@@ -11,7 +11,7 @@ import (
 func (b *service) adminOptions() admin.Options {
 	c := b.cfg
 	self := admin.Broker{ID: c.ID, Epoch: b.registration.Epoch, Registered: b.registration.Alive, ClusterID: b.clusterID, Version: b.opts.Version, Started: b.started,
-		Web: b.webAdvertised(), ConsoleURL: b.consoleURL(), APIs: b.table}
+		Web: b.webAdvertised(), ConsoleURL: b.consoleURL(), APIs: func() []wire.API { return b.table.Offered(true, b.wireFeatures()) }}
 	for _, l := range b.bound {
 		self.Listeners = append(self.Listeners, admin.Listener{Name: l.name, Protocol: l.protocol, Bound: l.net.Addr().String(), Advertised: l.advertised.Addr()})
 	}
@@ -41,6 +41,7 @@ func (b *service) adminOptions() admin.Options {
 		Rules:       b.access.rules,
 		Quotas:      b.quotas.clients,
 		Throttle:    b.quotas.replicas,
+		NewGroups:   b.newGroups,
 		Held:        b.heldTopics,
 		Connections: func() []*wire.Conn { return b.server.Connections() },
 		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },

@@ -93,7 +93,7 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if err := b.checkClusterID(ctx); err != nil {
 		return err
 	}
-	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.log)
+	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.cfg.ZooKeeper.Connect != "", b.log)
 	if fault := b.cfg.Etcd.Unprotected; err == nil && fault != "" {
 		if b.version.Now().Stored.CreatedWith != 0 {
 			return fmt.Errorf("etcd.cluster: %s", fault)

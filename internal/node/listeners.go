@@ -130,19 +130,26 @@ func (b *service) serverConfig() wire.ServerConfig {
 // feature. Clients use the response with the highest epoch, and ignore epochs below 0, which mean that /feature does
 // not exist.
 func (b *service) wireFeatures() wire.Features {
-	levels, epoch := b.features.Now()
+	stored, epoch := b.features.Now()
 	txns := b.transactionVersion()
-	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed}
-	if level := txns.Level; level > 0 {
-		s := kmsg.NewApiVersionsResponseSupportedFeature()
-		s.Name, s.MinVersion, s.MaxVersion = transactionVersionFeature, 0, level
-		f.Supported = append(f.Supported, s)
-		levels = maps.Clone(levels)
-		if levels == nil {
-			levels = map[string]int16{}
-		}
-		levels[transactionVersionFeature] = level
+	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed, Offers: b.offeredGroups()}
+	derived := map[string]int16{}
+	if txns.Level > 0 {
+		derived[transactionVersionFeature] = txns.Level
 	}
+	for name, kind := range groupFeatures {
+		if f.Offers.Has(kind) {
+			derived[name] = 1
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(derived)) {
+		s := kmsg.NewApiVersionsResponseSupportedFeature()
+		s.Name, s.MinVersion, s.MaxVersion = name, 0, derived[name]
+		f.Supported = append(f.Supported, s)
+	}
+	levels := map[string]int16{}
+	maps.Copy(levels, stored)
+	maps.Copy(levels, derived)
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		l := kmsg.NewApiVersionsResponseFinalizedFeature()
 		l.Name, l.MinVersionLevel, l.MaxVersionLevel = name, levels[name], levels[name]

@@ -348,7 +348,7 @@ func (b *member) register(ctx context.Context) error {
 		return err
 	}
 	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.EndDoubts(ctx, b.registration.Alive) })
-	return nil
+	return b.version.Refresh(ctx) // this broker may be the last that the cluster's version has waited for
 }
 
 // newStorage creates the parts that keep records. They do not serve requests yet.
@@ -436,7 +436,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 	b.admin = admin.New(b.adminOptions())
 	b.handlers = api.New(api.Deps{
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,
-		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
+		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", NewGroups: b.servedGroups, Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
 		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,

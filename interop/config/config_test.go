@@ -36,10 +36,34 @@ func facts(t *testing.T) map[string][][]string {
 
 func TestKeysHaveKafkasTypesAndDefaults(t *testing.T) {
 	byKind := facts(t)
-	compareKeys(t, "broker", byKind["broker"], config.BrokerKeys())
+	older := slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return d.Kafka4 })
+	compareKeys(t, "broker", slices.DeleteFunc(slices.Clone(byKind["broker"]), isOfKafka4), older)
 	compareKeys(t, "topic", byKind["topic"], config.TopicKeys())
 	compareModes(t, byKind)
 	compareSynonyms(t, byKind["synonyms"])
+}
+
+func isOfKafka4(fact []string) bool {
+	d, ok := config.LookupBroker(fact[0])
+	return ok && d.Kafka4
+}
+
+func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
+	out, err := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jvm.Jars(t, "4.4.0"), "*"), "GroupKeys.java").Output()
+	if err != nil {
+		t.Fatalf("java: %v", err)
+	}
+	var brokers, groups [][]string
+	for line := range strings.Lines(string(out)) {
+		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if _, ours := config.LookupGroup(f[1]); f[0] == "group" && ours {
+			groups = append(groups, f[1:])
+		} else if f[0] == "broker" && isOfKafka4(f[1:]) {
+			brokers = append(brokers, f[1:])
+		}
+	}
+	compareKeys(t, "broker", brokers, slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return !d.Kafka4 }))
+	compareKeys(t, "group", groups, config.GroupKeys())
 }
 
 func compareKeys(t *testing.T, kind string, want [][]string, ours []*config.Definition) {

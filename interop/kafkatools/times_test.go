@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/tools/javatime"
+	"klamm/internal/base/javatime"
 	"klamm/interop/jvm"
 )
 

@@ -207,8 +207,15 @@ func (c *cluster) awaitRules(n int) {
 }
 
 // notServed are the APIs of Kafka 3.9.1 in ZooKeeper mode that klamm need not support: those for KRaft's brokers and
-// controllers, and the preview of KIP-848.
-var notServed = []string{"Envelope(58)", "ConsumerGroupHeartbeat(68)", "ConsumerGroupDescribe(69)"}
+// controllers.
+var notServed = []string{"Envelope(58)"}
+
+// ofNewGroups matches the lines of the APIs for consumer groups and share groups, which klamm offers while no Kafka
+// broker is registered.
+var ofNewGroups = regexp.MustCompile(`\t\w+\((6[89]|74|7[6-9]|8[3-7]|9[0-2])\): .*\n`)
+
+// lastAPI matches the end of a list of APIs whose last lines may have been removed.
+var lastAPI = regexp.MustCompile(`,\n\)`)
 
 // newerVersions are those of transaction.version 2, which klamm offers while no Kafka broker is registered.
 var newerVersions = [][2]string{
@@ -257,7 +264,8 @@ func TestKafkasToolsPrintTheSameForKlammOnZooKeeper(t *testing.T) {
 	for _, newer := range newerVersions {
 		want = bytes.ReplaceAll(want, []byte(newer[0]), []byte(newer[1]))
 	}
-	got := b.output.String()
+	got := lastAPI.ReplaceAllString(ofNewGroups.ReplaceAllString(b.output.String(), ""), "\n)")
+	want = lastAPI.ReplaceAll(ofNewGroups.ReplaceAll(want, nil), []byte("\n)"))
 	for _, api := range notServed {
 		if !strings.Contains(got, api+": UNSUPPORTED") {
 			t.Errorf("klamm serves %s: it should be compared", api)

@@ -47,6 +47,7 @@ type Options struct {
 
 	Throttle    func() int64                       // of replicas, in bytes a second; 0 for none
 	Held        func() (unknown, earlier []string) // see settings.Follower.Held
+	NewGroups   func() *klammapi.NewGroups
 	Connections func() []*wire.Conn
 	Writers     func(topic string) []klammapi.Writer
 	Limits      func() []klammapi.Limit

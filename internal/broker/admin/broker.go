@@ -24,7 +24,7 @@ type Broker struct {
 	Web        string // the web address for other brokers; "" for none
 	ConsoleURL string // its address in browsers; "" for plain HTTP at Web
 	Listeners  []Listener
-	APIs       *wire.APITable
+	APIs       func() []wire.API // as ApiVersions lists them
 }
 
 // Listener describes a listener of the broker. Its JSON names are a contract with users of the web API.
@@ -54,7 +54,7 @@ func (s *Server) describeBroker(*request) (any, error) {
 		}
 		v.LogDirs = append(v.LogDirs, lv)
 	}
-	for _, a := range b.APIs.APIs(true) {
+	for _, a := range b.APIs() {
 		v.APIs = append(v.APIs, apiView{a.Key, wire.APIName(a.Key), a.Min, a.Max})
 	}
 	return v, nil

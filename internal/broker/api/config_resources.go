@@ -40,7 +40,7 @@ func resourceTypeName(kind kmsg.ConfigResourceType) string {
 
 // alterConfigs checks and authorizes the changes, and applies the valid ones.
 func (h *Handlers) alterConfigs(ctx context.Context, r *wire.Request, items []*configResource, validateOnly bool) {
-	checkResources(items, h.d.BrokerID)
+	checkResources(items, h.d.BrokerID, h.hasGroupSettings())
 	var stored []*settings.Alteration
 	for _, c := range items {
 		if !c.Err.Failed() {
@@ -52,6 +52,9 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *wire.Request, items []*c
 		switch c.kind {
 		case kmsg.ConfigResourceTypeBrokerLogger:
 			c.Err = h.alterLogLevels(c, validateOnly)
+			continue
+		case kmsg.ConfigResourceTypeGroupConfig:
+			c.Err = h.settings.AlterGroup(ctx, c.name, c.Changes, c.Replace, validateOnly)
 			continue
 		case kmsg.ConfigResourceTypeBroker:
 			c.Entity = settings.Broker(c.name)
@@ -66,7 +69,7 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *wire.Request, items []*c
 // checkResources runs the checks that need no store (Kafka: ConfigAdminManager.preprocess). A request may name each
 // resource only once, and each key of it once. Only deletions have no value. Only the broker itself changes its
 // settings.
-func checkResources(items []*configResource, self cluster.BrokerID) {
+func checkResources(items []*configResource, self cluster.BrokerID, groups bool) {
 	type key struct {
 		kind kmsg.ConfigResourceType
 		name string
@@ -89,13 +92,25 @@ func checkResources(items []*configResource, self cluster.BrokerID) {
 			if c.name != "" {
 				c.Err = checkNodeID(c.name, self)
 			}
-		case c.kind == kmsg.ConfigResourceTypeClientMetrics, c.kind == kmsg.ConfigResourceTypeGroupConfig:
+		case c.kind == kmsg.ConfigResourceTypeGroupConfig:
+			c.Err = checkGroupResource(c.name, groups)
+		case c.kind == kmsg.ConfigResourceTypeClientMetrics:
 			c.Err = cluster.Errorf(cluster.InvalidRequest, "AlterConfigs is only supported for topics and brokers, but resource type is %s", resourceTypeName(c.kind))
 		case c.kind == kmsg.ConfigResourceTypeBrokerLogger && !c.Replace: // alterLogLevels checks it after the authorization
 		default:
 			c.Err = cluster.Errorf(cluster.InvalidRequest, "Unknown resource type %d", c.kind)
 		}
 	}
+}
+
+func checkGroupResource(id string, offered bool) cluster.APIError {
+	switch {
+	case !offered:
+		return cluster.Errorf(cluster.InvalidRequest, "Groups have no settings until the cluster offers consumer groups and share groups. klamm doctor says why it does not.")
+	case id == "":
+		return cluster.Errorf(cluster.InvalidRequest, "Default group resources are not allowed.")
+	}
+	return cluster.APIError{}
 }
 
 func checkChanges(changes []config.Change) cluster.APIError {

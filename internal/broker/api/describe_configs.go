@@ -15,8 +15,8 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// DescribeConfigs, key 32, versions 0-4. It needs DESCRIBE_CONFIGS on the topic or the cluster. The settings of topics
-// are read from the store, so every broker returns those of a new topic once its creation was answered. A broker
+// DescribeConfigs, key 32, versions 0-4. It needs DESCRIBE_CONFIGS on the topic, the group or the cluster. The settings
+// of topics and groups are read from the store, so every broker returns them once their change was answered. A broker
 // describes itself (by id) and the defaults for all brokers (empty name) as it applies them.
 //
 //	v1  sources and, if asked for, synonyms
@@ -25,13 +25,17 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeConfigsRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	resources := describedOnce(req.Resources)
-	var names []string
+	var names, groupIDs []string
 	for _, res := range resources {
 		// Do not read settings that the client may not see.
 		if res.ResourceType == kmsg.ConfigResourceTypeTopic && h.allowedQuietly(r, acl.DescribeConfigs, acl.Topic, res.ResourceName) {
 			names = append(names, res.ResourceName)
 		}
+		if res.ResourceType == kmsg.ConfigResourceTypeGroupConfig && res.ResourceName != "" && h.allowedQuietly(r, acl.DescribeConfigs, acl.Group, res.ResourceName) {
+			groupIDs = append(groupIDs, res.ResourceName)
+		}
 	}
+	groups := h.settings.GroupSettings(ctx, groupIDs)
 	found, err := topics.Read(ctx, h.d.Store, names)
 	if err != nil {
 		h.d.Log.Error("cannot read settings in the coordination store", "err", err)
@@ -55,6 +59,8 @@ func (h *Handlers) handleDescribeConfigs(ctx context.Context, r *wire.Request) {
 			entries, e = h.describeBrokerConfigs(&res)
 		case res.ResourceType == kmsg.ConfigResourceTypeBrokerLogger:
 			entries, e = h.describeLogLevels(&res)
+		case res.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
+			entries, e = h.describeGroupConfigs(&res, groups)
 		default:
 			e = cluster.Errorf(cluster.InvalidRequest, "Unsupported resource type: %s", resourceTypeName(res.ResourceType))
 		}
@@ -131,6 +137,17 @@ func (h *Handlers) describeTopicConfigs(res *kmsg.DescribeConfigsRequestResource
 		entries = slices.DeleteFunc(entries, func(e config.Entry) bool { return e.IsDefault() && config.IsOwnTopicKey(e.Name) })
 	}
 	return entries, cluster.APIError{}
+}
+
+func (h *Handlers) describeGroupConfigs(res *kmsg.DescribeConfigsRequestResource, stored map[string]map[string]string) ([]config.Entry, cluster.APIError) {
+	if e := checkGroupResource(res.ResourceName, h.hasGroupSettings()); e.Failed() {
+		return nil, e
+	}
+	settings, known := stored[res.ResourceName]
+	if !known {
+		return nil, cluster.Errorf(cluster.UnknownServerError, "The settings of the group cannot be read from the coordination store.")
+	}
+	return h.d.Config.DescribeGroupWith(settings, askedKeys(res)), cluster.APIError{}
 }
 
 func (h *Handlers) describeBrokerConfigs(res *kmsg.DescribeConfigsRequestResource) ([]config.Entry, cluster.APIError) {

@@ -61,14 +61,16 @@ type Deps struct {
 	// LikeKafka39 offers clients no newer versions than Kafka 3.9 in ZooKeeper mode, so that clients see no difference
 	// between brokers.
 	LikeKafka39 bool
-	Config      *config.Dynamic // broker config as it is now, and per-topic settings
-	Cache       *metadata.Cache
-	Gate        *metadata.Gate // delays clients while Cache may be out of date; nil for no delay
-	Store       coord.Store
-	Replicas    *replica.Manager
-	Quotas      *quota.Clients
-	Settings    *settings.Follower // applies the settings in the store to this broker
-	Groups      Groups             // this broker's group coordinator
+	// NewGroups returns the new kinds of groups that this broker offers or has offered; nil for all.
+	NewGroups func() wire.Offers
+	Config    *config.Dynamic // broker config as it is now, and per-topic settings
+	Cache     *metadata.Cache
+	Gate      *metadata.Gate // delays clients while Cache may be out of date; nil for no delay
+	Store     coord.Store
+	Replicas  *replica.Manager
+	Quotas    *quota.Clients
+	Settings  *settings.Follower // applies the settings in the store to this broker
+	Groups    Groups             // this broker's group coordinator
 	// Transactions asks the transaction coordinators of all brokers.
 	Transactions   TransactionVerifier
 	TxnCoordinator TransactionCoordinator // this broker's transaction coordinator
@@ -113,7 +115,8 @@ func askController[R controller.Reply](h *Handlers, r controller.Request, done f
 
 // FinalizedFeatures follows the finalized features for this broker.
 type FinalizedFeatures interface {
-	// Await calls done when this broker has read the node of features at the version or a later one, or at the deadline.
+	// Await calls done when this broker has read the node of features at the version or a later one, or at the
+	// deadline.
 	Await(version int32, deadline time.Time, done func(seen bool))
 }
 
@@ -162,6 +165,9 @@ func (h *Handlers) FetchSessions() replica.FetchSessionStats { return h.sessions
 
 // New returns the handlers and enters the served versions in d.Table. It starts no goroutine.
 func New(d Deps) *Handlers {
+	if d.NewGroups == nil {
+		d.NewGroups = func() wire.Offers { return wire.ConsumerGroups | wire.ShareGroups }
+	}
 	h := &Handlers{
 		d:           d,
 		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),

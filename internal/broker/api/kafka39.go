@@ -15,6 +15,7 @@ var transactions2 = map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.TxnOffsetCommit: 5
 
 // serve enters a request in the table of served versions.
 func (d *Deps) serve(a servedAPI) {
+	d.Table.OfferWith(a.key.Int16(), a.needs())
 	top, newer := kafka39[a.key]
 	switch more, ok := transactions2[a.key]; {
 	case !newer || !d.LikeKafka39:

@@ -34,7 +34,7 @@ func TestOnZooKeeperTheVersionsOfKafka39AreOffered(t *testing.T) {
 		deps.Table, deps.LikeKafka39 = wire.NewAPITable(), true
 		New(deps)
 		got, want := map[string]string{}, map[string]string{}
-		for _, a := range deps.Table.APIs(true) {
+		for _, a := range deps.Table.Offered(true, wire.Features{}) {
 			got[wire.APIName(a.Key)] = fmt.Sprint(a.Min, " to ", a.Max)
 			if r, known := ranges39[kmsg.Key(a.Key)]; known {
 				want[wire.APIName(a.Key)] = fmt.Sprint(r[0], " to ", r[1])

@@ -36,6 +36,9 @@ const (
 	surveys
 	// listsReplicas requests wait for the memory of an answer about all replicas, which a worker must not do.
 	listsReplicas
+	// ofConsumerGroups and ofShareGroups requests are only offered while the cluster allows these groups.
+	ofConsumerGroups
+	ofShareGroups
 )
 
 func (a *servedAPI) has(t traits) bool { return a.traits&t != 0 }
@@ -74,6 +77,7 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.DescribeConfigs, 0, 4, administers, local, h.handleDescribeConfigs, nil},
 		{kmsg.AlterConfigs, 0, 2, administers, local | writes, h.handleAlterConfigs, auditing.ConfigsReplaced},
 		{kmsg.IncrementalAlterConfigs, 0, 1, administers, local | writes, h.handleIncrementalAlterConfigs, auditing.ConfigsAltered},
+		{kmsg.ListConfigResources, 0, 1, administers, ofShareGroups, h.handleListConfigResources, nil},
 		{kmsg.DescribeClientQuotas, 0, 1, administers, local, h.handleDescribeClientQuotas, nil},
 		{kmsg.AlterClientQuotas, 0, 1, administers, local | writes, h.handleAlterClientQuotas, auditing.QuotasAltered},
 		{kmsg.AlterReplicaLogDirs, 0, 2, administers, local | writes, h.handleAlterReplicaLogDirs, auditing.ReplicasMoved},
@@ -130,6 +134,9 @@ func (h *Handlers) add(a servedAPI) {
 	}
 	if a.has(ofBrokers) {
 		a.handle = h.betweenBrokers(a.handle)
+	}
+	if needs := a.needs(); needs != 0 {
+		a.handle = h.gated(needs, a.handle)
 	}
 	h.served[a.key] = a
 }

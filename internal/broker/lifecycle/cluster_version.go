@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // versionPause is the time between two reads of the versions after an error, and while the cluster's version is behind
@@ -21,18 +24,29 @@ type ClusterVersion struct {
 	limit int32
 	log   *slog.Logger
 	now   atomic.Pointer[coord.Versions]
+
+	sharedWithKafka  bool
+	allowedNewGroups atomic.Bool
 }
 
 // OpenClusterVersion reads the cluster's version, and writes it if the store has none. It must run before the broker
 // registers, so that it can tell a new cluster from an upgraded one. This broker raises the version at most to limit;
-// 0 is no limit.
-func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, log *slog.Logger) (*ClusterVersion, error) {
+// 0 is no limit. sharedWithKafka tells whether Kafka's brokers can use the store.
+func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, sharedWithKafka bool, log *slog.Logger) (*ClusterVersion, error) {
 	if limit == 0 {
 		limit = coord.KlammVersion
 	}
-	c := &ClusterVersion{store: store, limit: limit, log: log}
-	return c, coord.Retry(ctx, func() error { return c.read(ctx) })
+	c := &ClusterVersion{store: store, limit: limit, log: log, sharedWithKafka: sharedWithKafka}
+	return c, c.Refresh(ctx)
 }
+
+// Refresh reads the versions, and raises the cluster's if it can. It must not be called beside Run.
+func (c *ClusterVersion) Refresh(ctx context.Context) error {
+	return coord.Retry(ctx, func() error { return c.read(ctx) })
+}
+
+// AllowedNewGroups reports whether Now().AllowsNewGroups() is true, or has been since the broker started.
+func (c *ClusterVersion) AllowedNewGroups() bool { return c.allowedNewGroups.Load() }
 
 // Now returns the versions as they were last read. The caller must not change them.
 func (c *ClusterVersion) Now() coord.Versions { return *c.now.Load() }
@@ -44,6 +58,9 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 	defer w.Close()
 	w.Add(coord.ClusterVersionPath, coord.WatchNode)
 	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
+	if c.sharedWithKafka {
+		w.Add(coord.TopicPath(cluster.GroupOffsetsTopic), coord.WatchNode)
+	}
 	for failed := false; ; {
 		before := c.Now().Usable()
 		err := c.read(ctx)
@@ -75,7 +92,15 @@ func (c *ClusterVersion) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.settleKafkaBrokers(&v)
+	if v.AllowsNewGroups() {
+		c.allowedNewGroups.Store(true)
+	}
 	before := c.now.Swap(&v)
+	if before != nil && before.AllowsNewGroups() && len(v.Kafka) > 0 {
+		c.log.Warn("no longer offering consumer groups and share groups, because Kafka's brokers cannot coordinate them; their members fail when they connect again",
+			"brokers", slices.Sorted(maps.Keys(v.Kafka)))
+	}
 	switch {
 	case v.Usable() < v.Stored.Version && (before == nil || before.Usable() > v.Usable()):
 		c.log.Warn("brokers run a release that is older than the cluster's version; upgrade them", "brokers", v.Below(v.Stored.Version),
@@ -84,4 +109,20 @@ func (c *ClusterVersion) read(ctx context.Context) error {
 		c.log.Info("the cluster's version has risen, because all brokers support it", "version", v.Stored.Version, "release", v.Stored.Release)
 	}
 	return nil
+}
+
+// settleKafkaBrokers corrects v.Kafka with what the store does not tell. A broker that has gone back from klamm to
+// Kafka looks like one of klamm's while it restarts.
+func (c *ClusterVersion) settleKafkaBrokers(v *coord.Versions) {
+	before := c.now.Load()
+	switch {
+	case !c.sharedWithKafka:
+		v.Kafka = nil
+	case before != nil:
+		for id := range before.Kafka {
+			if v.OffsetsHolders[id] && !v.Brokers[id].Running && !v.Kafka[id].Running {
+				v.Kafka[id] = coord.Support{}
+			}
+		}
+	}
 }

@@ -26,7 +26,7 @@ type FollowerOptions struct {
 	BrokerID cluster.BrokerID
 	Store    coord.Store
 
-	Config      *config.Dynamic // takes the settings of topics, of this broker and of all brokers
+	Config      *config.Dynamic // takes the settings of topics, groups and brokers
 	Quotas      *quota.Clients
 	Connections *quota.Connections
 	Users       *users.Store // takes the SCRAM credentials
@@ -110,7 +110,9 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 		if _, err := ownerOf(e); err != nil {
 			return fmt.Errorf("config change of %q: %w", entityPath, err)
 		}
-	case kind != coord.TopicConfigs && e != Broker("") && e != f.thisBroker():
+	case kind == coord.GroupConfigs && (name == "" || strings.Contains(name, "/")):
+		return fmt.Errorf("config change of %q: not the id of a group", entityPath)
+	case kind != coord.TopicConfigs && kind != coord.GroupConfigs && e != Broker("") && e != f.thisBroker():
 		return nil
 	}
 	unreadable, err := f.readOnce(ctx, []Entity{e})
@@ -119,8 +121,8 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 
 func (f *Follower) thisBroker() Entity { return Broker(strconv.Itoa(int(f.o.BrokerID))) }
 
-// LoadAll reads and applies the settings of all topics, of this broker and of all brokers, all quotas and all
-// credentials.
+// LoadAll reads and applies the settings of all topics and groups, of this broker and of all brokers, all quotas and
+// all credentials.
 func (f *Follower) LoadAll(ctx context.Context) error {
 	if err := f.ReadBroker(ctx); err != nil {
 		return err
@@ -136,6 +138,11 @@ func (f *Follower) LoadAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	groups, err := listGroupEntities(ctx, f.o.Store)
+	if err != nil {
+		return fmt.Errorf("list group configs: %w", err)
+	}
+	owners = append(owners, groups...)
 	return f.read(ctx, append(owners, f.unlisted(topics, owners)...))
 }
 
@@ -305,6 +312,8 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 		warnings = f.o.Config.ApplyClusterDefault(settings)
 	case e.Kind == coord.BrokerConfigs:
 		warnings = f.o.Config.ApplyBroker(settings)
+	case e.Kind == coord.GroupConfigs:
+		warnings = f.applyGroup(e, settings)
 	default:
 		if err := f.applyQuotas(e, settings); err != nil {
 			warnings = append(warnings, config.Warning{Message: err.Error()})

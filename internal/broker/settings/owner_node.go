@@ -9,15 +9,15 @@ import (
 	"klamm/internal/coord"
 )
 
-// ownerNode is the config node of a user, client id or address as it was read. When its last setting is removed, the
-// node is deleted together with its parents, unless they contain something else.
+// ownerNode is the config node of a user, client id, address or group as it was read. When its last setting is removed,
+// the node is deleted together with its parents, unless they contain something else.
 type ownerNode struct {
 	entity      Entity
 	exists      bool
 	version     int32
 	settings    map[string]string
 	hasChildren bool
-	// parents are operations on users/U and users/U/clients. If the node exists, they delete the parents that would be
+	// parents are operations on the nodes of parentsOf. If the node exists, they delete the parents that would be
 	// empty without it. Otherwise they create the missing ones.
 	parents []coord.Op
 }
@@ -45,8 +45,11 @@ func readOwnerNode(ctx context.Context, store coord.Store, e Entity) (*ownerNode
 	return n, err
 }
 
-// parentsOf returns the nodes between the entity and the list of its kind, the lowest first.
+// parentsOf returns the nodes above the entity that Kafka's tree does not always have, the lowest first.
 func parentsOf(e Entity) []string {
+	if e.Kind == coord.GroupConfigs {
+		return []string{coord.ConfigTypePath(e.Kind)}
+	}
 	if !strings.Contains(e.Name, "/") {
 		return nil
 	}
@@ -54,7 +57,7 @@ func parentsOf(e Entity) []string {
 	return []string{clients, coord.ParentPath(clients)}
 }
 
-// missingParents returns the operations that create the missing nodes above users/U/clients/C.
+// missingParents returns the operations that create the missing nodes of parentsOf.
 func missingParents(ctx context.Context, store coord.Store, e Entity) ([]coord.Op, error) {
 	paths := parentsOf(e)
 	slices.Reverse(paths)
@@ -75,7 +78,7 @@ func missingParents(ctx context.Context, store coord.Store, e Entity) ([]coord.O
 	return ops, nil
 }
 
-// emptyParents returns the operations that delete the nodes above users/U/clients/C that contain nothing else.
+// emptyParents returns the operations that delete the nodes of parentsOf that contain nothing else.
 func emptyParents(ctx context.Context, store coord.Store, e Entity) ([]coord.Op, error) {
 	var ops []coord.Op
 	for _, path := range parentsOf(e) {

@@ -1,4 +1,4 @@
-// Package settings keeps the settings of topics, brokers, users, client ids and addresses in config nodes of the
+// Package settings keeps the settings of topics, groups, brokers, users, client ids and addresses in nodes of the
 // coordination store (Kafka: ZkAdminManager, DynamicConfigManager and the config handlers). Manager changes them there.
 // Follower applies them to this broker. Both are independent of the Kafka protocol; package api translates.
 //
@@ -55,8 +55,8 @@ type Manager struct {
 	Store  coord.Store
 }
 
-// alterEntity passes the present settings of a user, client id or address to change, and writes the result unless
-// validateOnly is set. It retries if another writer changed the node meanwhile.
+// alterEntity passes the present settings of a user, client id, address or group to change, and writes the result
+// unless validateOnly is set. It retries if another writer changed the node meanwhile.
 func (m *Manager) alterEntity(ctx context.Context, entity Entity, validateOnly bool,
 	change func(current map[string]string) (map[string]string, cluster.APIError)) cluster.APIError {
 	for try := 0; ; try++ {

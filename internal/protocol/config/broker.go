@@ -130,6 +130,9 @@ type Broker struct {
 	GroupMaxSessionTimeout        time.Duration `key:"group.max.session.timeout.ms" default:"1800000" doc:"Maximum session timeout of members of classic groups."`
 	GroupInitialRebalanceDelay    time.Duration `key:"group.initial.rebalance.delay.ms" default:"3000" doc:"Wait for more members before the first rebalance of a new group."`
 	GroupMaxSize                  int           `key:"group.max.size" default:"2147483647" min:"1" doc:"Maximum number of members of a classic group."`
+	ConsumerGroups                ConsumerGroups
+	ShareGroups                   ShareGroups
+	ShareState                    ShareState
 
 	// Transactions.
 	TransactionStateLogNumPartitions     int           `key:"transaction.state.log.num.partitions" default:"50" min:"1" is:"high" doc:"Partitions of the transaction topic. Do not change it after the topic was created."`
@@ -155,10 +158,11 @@ type Broker struct {
 	FollowerReplicationThrottledRate       int64         `key:"follower.replication.throttled.rate" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that this broker fetches as a follower, for throttled replicas."`
 	ReplicaAlterLogDirsIOMaxBytesPerSecond int64         `key:"replica.alter.log.dirs.io.max.bytes.per.second" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that move between log dirs."`
 
-	explicit     map[string]string // the settings that are not defaults, as text
-	defaultsHeld bool              // see Dynamic.HoldDefaults
-	values       map[string]any    // parsed value of every key that is not null
-	topic        map[string]any    // parsed broker-wide value of every topic key
+	explicit      map[string]string // the settings that are not defaults, as text
+	groupDefaults *Group            // of groups without settings of their own
+	defaultsHeld  bool              // see Dynamic.HoldDefaults
+	values        map[string]any    // parsed value of every key that is not null
+	topic         map[string]any    // parsed broker-wide value of every topic key
 }
 
 // ControllerListener returns the listener for the controller's requests to brokers.
@@ -215,6 +219,7 @@ var hasEffect = map[string]bool{
 	"security.inter.broker.protocol": true, "control.plane.listener.name": true, "log.dirs": true, "log.dir": true, "node.id": true,
 	"authorizer.class.name": true, "etcd.cluster": true, "etcd.endpoints": true, "etcd.without.tls": true,
 	"delegation.token.master.key": true, "zookeeper.metadata.migration.enable": true,
+	migrationPolicyKey:           true,
 	"zookeeper.clientCnxnSocket": true, // of Java's client only
 }
 
@@ -222,6 +227,12 @@ func init() {
 	for _, fields := range [][]field{brokerFields, zooKeeperFields} {
 		for _, f := range fields {
 			hasEffect[f.key] = true
+		}
+	}
+	for _, d := range groupDefinitions {
+		for _, key := range d.brokerKeys {
+			least, most := limitKeys(d)
+			hasEffect[key], hasEffect[least], hasEffect[most] = true, true, true
 		}
 	}
 	for _, d := range topicDefinitions {
@@ -235,6 +246,7 @@ func init() {
 func (b *Broker) fill() {
 	fill(b, brokerFields, b.values)
 	b.fillZooKeeper()
+	b.fillGroups()
 	if older, ok := b.values["delegation.token.master.key"].(string); ok && b.Tokens.Secret == "" {
 		b.Tokens.Secret = older
 	}

@@ -70,6 +70,7 @@ func (c *checker) run() *Broker {
 	c.checkEtcd(b)
 	c.checkZooKeeper()
 	c.checkRelations()
+	c.checkAssignors()
 	b.topic = topicBase(c.values)
 	return b
 }

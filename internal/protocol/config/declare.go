@@ -23,7 +23,8 @@ import (
 //	true     of a bool field whose setting is a word or a list: the word that makes it true
 //	is       more properties, separated by spaces: the type where the field's type does not show it (long, password, string, list),
 //	         the importance (low, high), where it can change while brokers run (per-broker, cluster-wide; running: only there),
-//	         internal (not shown to clients), own (klamm's own, or with another default than Kafka's)
+//	         internal (not shown to clients), own (klamm's own, or with another default than Kafka's),
+//	         kafka4 (as in Kafka 4.4)
 //	doc      its meaning, in a sentence or two
 //
 // Two more are for fields of LogConfig:
@@ -127,6 +128,8 @@ func (d *Definition) set(words string) {
 			d.Internal = true
 		case "own":
 			d.Own = true
+		case "kafka4":
+			d.Kafka4 = true
 		default:
 			panic(fmt.Sprintf("config: setting %s is %q", d.Name, w))
 		}
@@ -134,7 +137,7 @@ func (d *Definition) set(words string) {
 }
 
 // checks are the validators that the tag check names.
-var checks = map[string]validator{"protocolVersion": protocolVersion, "throttledReplicas": throttledReplicas, "topicPatterns": topicPatterns}
+var checks = map[string]validator{"protocolVersion": protocolVersion, "throttledReplicas": throttledReplicas, "topicPatterns": topicPatterns, "offsetReset": offsetReset}
 
 func validatorOf(tag reflect.StructTag) validator {
 	least, hasMin := tag.Lookup("min")
@@ -189,6 +192,9 @@ func (f field) set(to reflect.Value, value any) {
 		return
 	case *ProtocolVersion:
 		*to, _ = parseProtocolVersion(value.(string))
+		return
+	case *OffsetReset:
+		*to, _ = parseOffsetReset(value.(string))
 		return
 	case *map[string]int:
 		*to, _ = parsePerIP(value.(string))

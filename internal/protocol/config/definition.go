@@ -1,5 +1,5 @@
-// Package config defines the settings of brokers and topics: those of Kafka 3.9, under Kafka's names, and a few that
-// only klamm has.
+// Package config defines the settings of brokers, topics and groups: those of Kafka 3.9, those of Kafka 4 for its new
+// kinds of groups, and a few that only klamm has.
 //
 //   - Load reads the file, the environment and the overrides into a typed, immutable Broker. It reports all faults at
 //     once.
@@ -75,6 +75,7 @@ type Definition struct {
 	Update     UpdateMode // of broker keys
 	Internal   bool       // not described to clients
 	Own        bool       // klamm's own key, or one whose default differs from Kafka's
+	Kafka4     bool       // declared as in Kafka 4.4, because Kafka 3.9 lacks it or differs
 	Doc        string
 
 	check      validator

@@ -17,6 +17,7 @@ const (
 	StaticBroker         Source = 4
 	DefaultConfig        Source = 5
 	DynamicBrokerLogger  Source = 6
+	DynamicGroup         Source = 8
 )
 
 // Synonym is one place where a value, or a synonym of its key, is set.

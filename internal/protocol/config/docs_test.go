@@ -48,6 +48,15 @@ func settingsTables() string {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, defaultCell(d), cell(d.Doc))
 		}
 	}
+	b.WriteString("\n### Settings of groups\n\nThey apply to consumer groups and share groups, from the next heartbeat or fetch on.\n\n")
+	b.WriteString("| setting | default | meaning |\n|---|---|---|\n")
+	for _, d := range groupDefinitions {
+		usual := defaultCell(d)
+		if len(d.brokerKeys) > 0 {
+			usual = "`" + d.brokerKeys[0] + "`"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.Name, usual, cell(d.Doc))
+	}
 	b.WriteString("\n### Settings of brokers\n\nThe third column shows which settings can change while brokers run.\n\n")
 	b.WriteString("| setting | default | changes | meaning |\n|---|---|---|---|\n")
 	for _, list := range [][]*Definition{brokerDefinitions, throttleKeys} {
@@ -68,9 +77,9 @@ func settingsTables() string {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.Join(slices.Compact(append([]string{d.Name}, d.brokerKeys...)), "`, `"), less)
 		}
 	}
-	b.WriteString("\nThese settings of brokers have no effect, nor do those of KRaft, tiered storage and the new kinds of groups:\n")
+	b.WriteString("\nThese settings of brokers have no effect, nor do those of KRaft and tiered storage:\n")
 	for _, d := range brokerDefinitions {
-		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && !strings.HasPrefix(d.Name, "group.") && d.Type != Class {
+		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && d.Type != Class {
 			fmt.Fprintf(&b, " `%s`", d.Name)
 		}
 	}

@@ -13,13 +13,14 @@ import (
 )
 
 // Dynamic holds the present configuration. Settings of this broker override those of all brokers, which override the
-// broker's file. Topics have their own settings. Reads take no lock. The Apply methods are safe for concurrent use, but
-// the functions of OnTopic and OnBroker see changes in order only if one goroutine makes all calls.
+// broker's file. Topics and groups have their own. Reads take no lock. The Apply methods are safe for concurrent use,
+// but the functions of OnTopic and OnBroker see changes in order only if one goroutine makes all calls.
 type Dynamic struct {
 	id        cluster.BrokerID
 	current   atomic.Pointer[brokerState]
 	described atomic.Pointer[describedState]
 	topics    sync.Map // topic to *LogConfig, of topics with settings of their own
+	groups    sync.Map // id to *Group, likewise
 
 	mu struct {
 		sync.Mutex

@@ -22,7 +22,7 @@ var (
 
 // allBrokerDefinitions joins the settings that fields declare and those without a field.
 func allBrokerDefinitions() []*Definition {
-	all := slices.Concat(brokerSettings, zooKeeperSettings, brokerKeys, logKeys, coordinatorKeys, securityKeys, zookeeperKeys, foreignKeys, ownKeys)
+	all := slices.Concat(brokerSettings, zooKeeperSettings, brokerKeys, logKeys, coordinatorKeys, groupKeys, securityKeys, zookeeperKeys, foreignKeys, ownKeys)
 	all = slices.DeleteFunc(all, func(d *Definition) bool { return d.running })
 	return append(all, brokerDefaults(all)...)
 }
@@ -57,5 +57,10 @@ func internal(d *Definition) *Definition {
 
 func own(d *Definition) *Definition {
 	d.Own = true
+	return d
+}
+
+func kafka4(d *Definition) *Definition {
+	d.Kafka4 = true
 	return d
 }

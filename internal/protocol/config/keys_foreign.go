@@ -1,6 +1,6 @@
 package config
 
-// foreignKeys belong to parts of Kafka that klamm does not have: KRaft, remote storage, share groups.
+// foreignKeys belong to parts of Kafka that klamm does not have: KRaft and remote storage.
 var foreignKeys = []*Definition{
 	def("broker.heartbeat.interval.ms", Int, "2000", Medium, nil, "Heartbeat interval of a KRaft broker."),
 	null("controller.listener.names", String, High, nil, "Listeners of a KRaft controller."),
@@ -14,20 +14,6 @@ var foreignKeys = []*Definition{
 	def("controller.quorum.voters", List, "", High, nil, "Voters of a KRaft quorum as id@host:port. They become etcd.cluster."),
 	null("early.start.listeners", String, High, nil, "Listeners that open before the authorizer is ready."),
 	def("eligible.leader.replicas.enable", Boolean, "false", High, nil, "Whether KRaft keeps eligible leader replicas."),
-	def("group.share.delivery.count.limit", Int, "5", Medium, between(2, "10"), "Number of deliveries after which a share group skips a record."),
-	internal(def("group.share.enable", Boolean, "false", Medium, nil, "Switch of share groups.")),
-	def("group.share.heartbeat.interval.ms", Int, "5000", Medium, atLeast(1), "Heartbeat interval given to members of share groups."),
-	def("group.share.max.groups", Short, "10", Medium, between(1, "100"), "Maximum number of share groups."),
-	def("group.share.max.heartbeat.interval.ms", Int, "15000", Medium, atLeast(1), "Largest heartbeat interval a share group may set."),
-	def("group.share.max.record.lock.duration.ms", Int, "60000", Medium, between(30000, "3600000"), "Longest lock on a record a share group may set."),
-	def("group.share.max.session.timeout.ms", Int, "60000", Medium, atLeast(1), "Largest session timeout a share group may set."),
-	def("group.share.max.size", Short, "200", Medium, between(10, "1000"), "Maximum number of members of a share group."),
-	def("group.share.min.heartbeat.interval.ms", Int, "5000", Medium, atLeast(1), "Smallest heartbeat interval a share group may set."),
-	def("group.share.min.record.lock.duration.ms", Int, "15000", Medium, between(1000, "30000"), "Shortest lock on a record a share group may set."),
-	def("group.share.min.session.timeout.ms", Int, "45000", Medium, atLeast(1), "Smallest session timeout a share group may set."),
-	def("group.share.partition.max.record.locks", Int, "200", Medium, between(100, "10000"), "Maximum number of locked records of a partition in a share group."),
-	def("group.share.record.lock.duration.ms", Int, "30000", Medium, between(1000, "60000"), "Lock on a record delivered to a share group."),
-	def("group.share.session.timeout.ms", Int, "45000", Medium, atLeast(1), "Session timeout of members of share groups."),
 	def("initial.broker.registration.timeout.ms", Int, "60000", Medium, nil, "Wait of a KRaft broker for its first registration."),
 	def("log.dir.failure.timeout.ms", Long, "30000", Low, atLeast(1), "Wait of a KRaft broker for the controller to take note of a failed log dir."),
 	null("metadata.log.dir", String, High, nil, "Folder of the KRaft metadata log."),

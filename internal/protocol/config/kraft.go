@@ -240,7 +240,7 @@ func (t *translation) members(key string, voters []EtcdMember, own controllerLis
 // kraftPrefixes begin the keys that only KRaft or later releases of Kafka have.
 var kraftPrefixes = []string{
 	rolesKey, controllersKey, "controller.quorum.", "controller.performance.", "metadata.log.", "metadata.max.", "sasl.mechanism.controller.protocol",
-	"early.start.listeners", "share.", "group.share.", "group.streams.", "inter.broker.protocol.version",
+	"early.start.listeners", "errors.deadletterqueue.", "group.streams.", "inter.broker.protocol.version",
 }
 
 func isKRaftKey(key string) bool {
@@ -255,7 +255,7 @@ func (t *translation) dropKRaftKeys() {
 			dropped = append(dropped, key)
 		}
 	}
-	t.notes = append(t.notes, "left out, because they are for KRaft, share groups or streams groups: "+strings.Join(dropped, ", "))
+	t.notes = append(t.notes, "left out, because they are for KRaft, streams groups or dead letters: "+strings.Join(dropped, ", "))
 	const protocolsKey = "group.coordinator.rebalance.protocols"
 	if list := splitEntries(t.text(protocolsKey)); slices.Contains(list, "streams") {
 		list = slices.DeleteFunc(list, func(p string) bool { return p == "streams" })

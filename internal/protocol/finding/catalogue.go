@@ -77,6 +77,8 @@ func catalogue() []kind {
 			"for five minutes, a group with members has committed less than 90 % of the new records, and it is more than two minutes behind. Needs a klamm broker as its coordinator"},
 		{"mixed-releases", from{brokers: {Info, Warning}},
 			"brokers run different releases of klamm, as during [an upgrade](../guide/upgrade.md). Information if the cluster's version only waits for absent brokers"},
+		{"new-groups-not-offered", from{brokers: {Info}},
+			"consumer groups or share groups are not offered: the cluster's version is too low, a broker may run Kafka, or a setting turns them off"},
 		{"throttle-left", from{brokers: {Warning}}, "copies between brokers are still throttled, although no partition is being moved"},
 		{"deletion-waits", from{brokers: {Warning}}, "the deletion of a topic waits, with the reason. Needs a klamm broker as controller"},
 		{"deletion-stuck", from{tree: {Error}}, "the deletion of a topic waits; [the reasons](#why-a-deletion-is-stuck)"},

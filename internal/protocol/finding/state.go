@@ -44,7 +44,7 @@ func (s State) FindingsWithInfo() []Finding {
 				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends, Next: "klamm deletion why " + d.Topic})
 		}
 	}
-	out = slices.Concat(out, s.releaseFindings(), s.groupFindings())
+	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.groupFindings())
 	for _, n := range s.Noted {
 		out = append(out, notedFindings(n)...)
 	}

@@ -5,6 +5,18 @@ type ClusterVersion struct {
 	Version int32           `json:"version"`
 	Release string          `json:"release"` // the oldest release that may run in the cluster
 	Brokers []BrokerVersion `json:"brokers"`
+	// NewGroups is nil in the answers of releases before 0.3.0.
+	NewGroups *NewGroups `json:"new_groups,omitempty"`
+}
+
+// NewGroups tells whether the answering broker offers consumer groups and share groups, and what they wait for.
+type NewGroups struct {
+	Broker          int32   `json:"broker"`
+	Consumer        bool    `json:"consumer"`
+	Share           bool    `json:"share"`
+	WaitsForVersion bool    `json:"waits_for_version,omitempty"`
+	KafkaBrokers    Brokers `json:"kafka_brokers,omitempty"`
+	AbsentBrokers   Brokers `json:"absent_brokers,omitempty"` // that may return with Kafka, and have replicas of the offsets topic
 }
 
 // BrokerVersion is the version that a broker supports, or supported when it last ran.

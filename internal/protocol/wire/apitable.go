@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -49,7 +50,21 @@ type Features struct {
 	ZkMigrationReady bool
 	// OffersWithheld adds the versions that Withhold has excluded.
 	OffersWithheld bool
+	// Offers adds the keys that OfferWith has excluded.
+	Offers Offers
 }
+
+// Offers is a set of things that a broker does not offer in every cluster.
+type Offers uint8
+
+// The kinds of groups that Kafka 4 has added.
+const (
+	ConsumerGroups Offers = 1 << iota // KIP-848
+	ShareGroups                       // KIP-932
+)
+
+// Has reports whether o has all of some.
+func (o Offers) Has(some Offers) bool { return o&some == some }
 
 // APITable is the only list of supported requests. ApiVersions responses and the admission of requests both use it, so
 // the broker never advertises an API that does not work. It is filled before the server starts, and only read
@@ -59,6 +74,7 @@ type APITable struct {
 	apis   [KeyCount]API
 	// offered holds the highest versions in ApiVersions responses.
 	offered [KeyCount]int16
+	needs   [KeyCount]Offers
 	own     bool // klamm's own requests are supported
 	sealed  atomic.Bool
 }
@@ -94,6 +110,18 @@ func (t *APITable) Serve(key, minVersion, maxVersion int16, scope Scope) {
 // Withhold excludes the versions of a key above the given one from ApiVersions responses, unless the present features
 // include them. The server still accepts them, because a client may have learned of them before.
 func (t *APITable) Withhold(key, above int16) { t.offered[key] = above }
+
+// OfferWith excludes a key from ApiVersions responses, unless the present features have the given offers.
+func (t *APITable) OfferWith(key int16, needs Offers) { t.needs[key] = needs }
+
+// Offered lists the versions in ApiVersions responses, by key.
+func (t *APITable) Offered(interBroker bool, features Features) []API {
+	apis := t.APIs(interBroker)
+	if features.OffersWithheld {
+		apis = t.all(interBroker)
+	}
+	return slices.DeleteFunc(apis, func(a API) bool { return !features.Offers.Has(t.needs[a.Key]) })
+}
 
 // Range returns the supported versions of a key, on inter-broker listeners or on the others.
 func (t *APITable) Range(key int16, interBroker bool) (minVersion, maxVersion int16, ok bool) {
@@ -131,11 +159,7 @@ func (t *APITable) apiVersions(req *kmsg.ApiVersionsRequest, interBroker bool, f
 		resp.ErrorCode = int16(cluster.InvalidRequest)
 		return resp
 	}
-	apis := t.APIs(interBroker)
-	if features.OffersWithheld {
-		apis = t.all(interBroker)
-	}
-	for _, a := range apis {
+	for _, a := range t.Offered(interBroker, features) {
 		resp.ApiKeys = append(resp.ApiKeys, apiVersionsKey(a))
 	}
 	if req.Version < 3 {

@@ -407,8 +407,9 @@ func (c *Conn) count(r *Request) {
 // answerAPIVersions responds to an ApiVersions request of a supported version.
 func (c *Conn) answerAPIVersions(r *Request, req *kmsg.ApiVersionsRequest) {
 	features := Features{FinalizedEpoch: -1}
-	if c.srv.cfg.Features != nil && req.Version >= 3 {
+	if c.srv.cfg.Features != nil {
 		features = c.srv.cfg.Features()
+		features.OffersWithheld = features.OffersWithheld && req.Version >= 3 // older clients do not learn the levels
 	}
 	resp := c.srv.cfg.API.apiVersions(req, c.listener.InterBroker, features)
 	if req.Version >= 3 && resp.ErrorCode == 0 {

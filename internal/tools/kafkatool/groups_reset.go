@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"klamm/internal/tools/javatime"
+	"klamm/internal/base/javatime"
 )
 
 // groupOffset is a new offset.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/tools/javatime"
+	"klamm/internal/base/javatime"
 )
 
 var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure how fast records are read", clientID: "perf-consumer-client", waits: true,

@@ -25,18 +25,21 @@ func formerStateContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), formerStateTimeout)
 }
 
-// formerSettings has the settings of topics before a request, by name. Topics with unknown settings are missing.
+// formerSettings has the settings of topics and groups before a request, by resourceKey. Unknown ones are missing.
 type formerSettings map[string]map[string]string
 
-// settingsBefore reads the settings of those of n resources that are topics which the client may change.
+// settingsBefore reads the settings of those of n resources that are topics or groups which the client may change.
 func (b *Broker) settingsBefore(r *wire.Request, n int, resource func(i int) (kmsg.ConfigResourceType, string)) formerSettings {
-	var names []string
+	var names, groups []string
 	for i := range n {
-		if kind, name := resource(i); kind == kmsg.ConfigResourceTypeTopic && b.Allows(r, acl.AlterConfigs, acl.Topic, name) {
+		switch kind, name := resource(i); {
+		case kind == kmsg.ConfigResourceTypeTopic && b.Allows(r, acl.AlterConfigs, acl.Topic, name):
 			names = append(names, name)
+		case kind == kmsg.ConfigResourceTypeGroupConfig && name != "" && b.Allows(r, acl.AlterConfigs, acl.Group, name):
+			groups = append(groups, name)
 		}
 	}
-	if len(names) == 0 {
+	if len(names)+len(groups) == 0 {
 		return nil
 	}
 	ctx, cancel := formerStateContext()
@@ -45,8 +48,13 @@ func (b *Broker) settingsBefore(r *wire.Request, n int, resource func(i int) (km
 	before := formerSettings{}
 	for name, t := range found {
 		if settings, err := t.Settings(); err == nil {
-			before[name] = settings
+			before[resourceKey(kmsg.ConfigResourceTypeTopic, name)] = settings
 		}
+	}
+	for id, stored := range b.Settings.GroupSettings(ctx, groups) {
+		settings := map[string]string{} // nil would be unknown
+		maps.Copy(settings, stored)
+		before[resourceKey(kmsg.ConfigResourceTypeGroupConfig, id)] = settings
 	}
 	return before
 }

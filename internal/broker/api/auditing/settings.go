@@ -105,13 +105,13 @@ func withCode(items []Item, code int16) []Item {
 	return items
 }
 
-// ownSettings returns the settings that are set for a topic, for this broker, or for all brokers. Secrets have no
+// ownSettings returns the settings that are set for a topic, a group, this broker, or all brokers. Secrets have no
 // value. It returns nil if they are not known. The caller must not change the result.
 func (b *Broker) ownSettings(former formerSettings, kind kmsg.ConfigResourceType, name string) map[string]string {
 	var entries []config.Entry
 	switch {
-	case kind == kmsg.ConfigResourceTypeTopic:
-		return former[name]
+	case kind == kmsg.ConfigResourceTypeTopic, kind == kmsg.ConfigResourceTypeGroupConfig:
+		return former[resourceKey(kind, name)]
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		entries = b.Config.DescribeClusterDefault(nil)
 	case kind == kmsg.ConfigResourceTypeBroker && name == fmt.Sprint(b.ID):
@@ -137,6 +137,8 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 		thing, address, topic = "topic "+name, "topic/"+name, name
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		thing, address = "all brokers", "brokers"
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
+		thing, address = "group "+name, ""
 	case kind != kmsg.ConfigResourceTypeBroker:
 		thing, address = "log levels of broker "+name, ""
 	}
@@ -152,7 +154,7 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 			item.What = fmt.Sprintf("set %s=%s of %s", c.key, shownValue(c.key, *c.value), thing)
 		}
 		was, had := before[c.key]
-		if c.value == nil && !had && address != "" && before != nil {
+		if c.value == nil && !had && (address != "" || kind == kmsg.ConfigResourceTypeGroupConfig) && before != nil {
 			continue // the setting does not exist
 		}
 		switch {
@@ -169,7 +171,8 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 
 // isSecret reports whether the value of a setting must not be reported. That includes values of unknown settings.
 func isSecret(key string) bool {
-	if _, isTopic := config.LookupTopic(key); isTopic {
+	_, ofTopics := config.LookupTopic(key)
+	if _, ofGroups := config.LookupGroup(key); ofTopics || ofGroups {
 		return false
 	}
 	d, known := config.LookupBroker(key)

@@ -1,4 +1,4 @@
-// Package javatime reads and writes times and durations in the forms that Kafka's tools take from Java.
+// Package javatime reads and writes times and durations in the forms that Kafka takes from Java.
 package javatime
 
 import (

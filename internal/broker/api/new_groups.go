@@ -1,0 +1,36 @@
+package api
+
+import (
+	"context"
+
+	"klamm/internal/protocol/wire"
+)
+
+// The requests of consumer groups and share groups are only listed in ApiVersions while the cluster allows them. A
+// broker that has offered them goes on serving them: when one of Kafka's brokers joins, the members of such groups keep
+// working for as long as their connections last.
+
+// needs returns what must be offered for the request to be listed.
+func (a *servedAPI) needs() (o wire.Offers) {
+	if a.has(ofConsumerGroups) {
+		o |= wire.ConsumerGroups
+	}
+	if a.has(ofShareGroups) {
+		o |= wire.ShareGroups
+	}
+	return o
+}
+
+// gated returns a handler that refuses a request which this broker has never offered, as wire refuses unknown ones.
+func (h *Handlers) gated(needs wire.Offers, handle handler) handler {
+	return func(ctx context.Context, r *wire.Request) {
+		if !h.d.NewGroups().Has(needs) {
+			r.Close("this kind of group is not offered; klamm doctor says why", nil)
+			return
+		}
+		handle(ctx, r)
+	}
+}
+
+// hasGroupSettings reports whether groups have settings. Only those of the new kinds use them.
+func (h *Handlers) hasGroupSettings() bool { return h.d.NewGroups() != 0 }

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"maps"
+	"slices"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/wire"
+)
+
+// The features of ApiVersions that report consumer groups and share groups. They are never written to /feature,
+// because Kafka's brokers exit on finalized features that they do not know.
+var groupFeatures = map[string]wire.Offers{"group.version": wire.ConsumerGroups, "share.version": wire.ShareGroups}
+
+// offeredGroups returns the new kinds of groups that clients are told of now.
+func (b *state) offeredGroups() wire.Offers {
+	return b.enabledGroups(b.version.Now().AllowsNewGroups())
+}
+
+// servedGroups returns the new kinds of groups that clients may have been told of.
+func (b *state) servedGroups() wire.Offers { return b.enabledGroups(b.version.AllowedNewGroups()) }
+
+func (b *state) enabledGroups(allowed bool) wire.Offers {
+	switch {
+	case !allowed:
+		return 0
+	case b.cfg.ConsumerGroups.Enabled:
+		return wire.ConsumerGroups | wire.ShareGroups
+	}
+	return wire.ShareGroups
+}
+
+// newGroups returns what this broker offers, and why it does not offer more.
+func (b *state) newGroups() *klammapi.NewGroups {
+	v, offered := b.version.Now(), b.offeredGroups()
+	out := &klammapi.NewGroups{Broker: int32(b.cfg.ID), Consumer: offered.Has(wire.ConsumerGroups), Share: offered.Has(wire.ShareGroups),
+		WaitsForVersion: v.Usable() < coord.VersionStored}
+	for _, id := range slices.Sorted(maps.Keys(v.Kafka)) {
+		if v.Kafka[id].Running {
+			out.KafkaBrokers = append(out.KafkaBrokers, int32(id))
+		} else {
+			out.AbsentBrokers = append(out.AbsentBrokers, int32(id))
+		}
+	}
+	return out
+}

@@ -1,0 +1,30 @@
+package finding
+
+import "fmt"
+
+// newGroupFindings says why consumer groups or share groups are not offered.
+func (s State) newGroupFindings() []Finding {
+	g := s.Version.NewGroups
+	if g == nil || g.Consumer && g.Share {
+		return nil
+	}
+	f := Finding{Code: "new-groups-not-offered", Severity: Info, Subject: "cluster",
+		Means: "Clients with group.protocol=consumer and share consumers fail with an unsupported version. Classic groups work."}
+	const neither = "Consumer groups and share groups are not offered, because "
+	switch {
+	case len(g.KafkaBrokers) > 0:
+		f.What = fmt.Sprintf(neither+"Kafka runs on %s.", g.KafkaBrokers.Named())
+		f.Ends, f.Next = "It ends when all brokers run klamm.", "klamm broker list"
+	case len(g.AbsentBrokers) > 0:
+		f.What = fmt.Sprintf(neither+"Kafka may return on %s, with copies of __consumer_offsets.", g.AbsentBrokers.Named())
+		f.Ends, f.Next = "It ends when each has started with klamm, or its copies are moved.", "klamm topic show __consumer_offsets"
+	case g.WaitsForVersion:
+		f.What = neither + "the cluster's version is below that of klamm 0.3.0."
+		f.Ends, f.Next = "It ends when all brokers are upgraded, and klamm.cluster.version.max is not set.", "klamm cluster version"
+	default:
+		f.What = fmt.Sprintf("Broker %d does not offer consumer groups, because its group.coordinator.rebalance.protocols lacks consumer.", g.Broker)
+		f.Means = "Clients with group.protocol=consumer fail with an unsupported version. Classic groups and share groups work."
+		f.Ends, f.Next = "It ends when the broker starts without that setting.", fmt.Sprintf("klamm config show broker/%d", g.Broker)
+	}
+	return []Finding{f}
+}
