@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -122,13 +123,42 @@ func TestTheStoreOfARemovedMemberContinuesWithTheOthers(t *testing.T) {
 		t.Fatalf("the engine has ended: %v", gone.Err())
 	case <-gone.group.aside.gone:
 	}
-	if _, err := gone.store.Multi(t.Context(), coord.Create("/b", nil)); err != nil || gone.SteppedAside() {
+	if err := createSurely(t, gone.store, "/b"); err != nil || gone.SteppedAside() {
 		t.Errorf("a write without a member: %v; stepped aside: %v", err, gone.SteppedAside())
 	}
 	g.stop(2)
 	g.wantStartError(2, nil, "was removed from the etcd cluster")
-	if _, err := g.members[0].store.Multi(t.Context(), coord.Create("/a", nil)); err != nil {
+	if err := createSurely(t, g.members[0].store, "/a"); err != nil {
 		t.Errorf("the two that are left: %v", err)
+	}
+}
+
+// createSurely repeats a write that was lost in an election, as brokers do. A busy machine can cause one at any time.
+func createSurely(t *testing.T, s coord.Store, path string) (err error) {
+	for range 10 {
+		if _, err = s.Multi(t.Context(), coord.Create(path, nil)); errors.Is(err, coord.ErrNodeExists) {
+			return nil
+		} else if !errors.Is(err, coord.ErrUnknownOutcome) && !errors.Is(err, coord.ErrUnavailable) {
+			break
+		}
+	}
+	return err
+}
+
+func TestALeaderHandsOverBeforeItIsRemoved(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3)
+	g.start(0, 1, 2)
+	leader := slices.IndexFunc(g.members, func(e *Engine) bool { return e.server.MemberID() == g.members[0].server.Leader() })
+	if leader < 0 {
+		leader = 0 // an election runs
+	}
+	if _, err := g.membership().Remove(t.Context(), g.peers[leader].Addr); err != nil {
+		t.Fatal(err)
+	}
+	removed := g.members[leader]
+	if !slices.ContainsFunc(g.members, func(e *Engine) bool { return e != removed && e.server.Leader() != removed.server.MemberID() }) {
+		t.Error("the others still follow the member that was removed")
 	}
 }
 

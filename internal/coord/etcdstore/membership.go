@@ -230,6 +230,7 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		if err != nil {
 			return MemberInfo{}, err
 		}
+		m.moveLeaderFrom(ctx, o, members)
 		err = whenHealthy(ctx, func() error { _, err := m.client.MemberRemove(ctx, o.ID); return err })
 		if err != nil && !m.isRemoved(ctx, o.ID) {
 			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
@@ -241,6 +242,38 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		return MemberInfo{ID: o.ID, Name: o.Name, Addr: addr, Learner: o.IsLearner}, err
 	}
 	return MemberInfo{}, fmt.Errorf("there is no member %s; `klamm cluster members list` shows them", who)
+}
+
+// moveLeaderFrom hands the leadership to another voter if the member has it. Otherwise the others would only notice its
+// end after a timeout, and lose the writes that they forward until then. After an error that is what happens.
+func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, members []*pb.Member) {
+	leads := func(o *pb.Member) (leads, answers bool) {
+		info := MemberInfo{ID: o.ID}
+		if len(o.PeerURLs) > 0 {
+			info.Addr = addrOfURL(o.PeerURLs[0])
+		}
+		m.ask(ctx, &info, len(o.ClientURLs) > 0 && info.Addr != "")
+		return info.Leader, info.Err == nil
+	}
+	if isLeader, _ := leads(from); !isLeader {
+		return
+	}
+	leader, err := m.client.Dial(m.tls.URL(addrOfURL(from.PeerURLs[0])))
+	if err != nil {
+		return
+	}
+	defer func() { _ = leader.Close() }() // the request has ended
+	for _, o := range members {
+		if o.ID == from.ID || o.IsLearner {
+			continue
+		}
+		if _, answers := leads(o); answers {
+			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+			defer cancel()
+			_, _ = pb.NewMaintenanceClient(leader).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: o.ID})
+			return
+		}
+	}
 }
 
 // isRemoved reports whether a member has left the cluster. If the member itself handled the request for its removal, it
