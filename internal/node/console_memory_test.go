@@ -75,10 +75,13 @@ func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range bodies {
 			all.Go(func() {
-				if resp, err := http.Get(r.web + "/topics/t?from=oldest&filter=nothing"); err == nil {
-					body, _ := io.ReadAll(resp.Body)
-					bodies[i] = string(body)
-					resp.Body.Close()
+				// The collections slow the broker down. A page that runs out of time retries by itself, and so does this.
+				for try := 0; try == 0 || try < 10 && strings.Contains(bodies[i], "This page retries by itself"); try++ {
+					if resp, err := http.Get(r.web + "/topics/t?from=oldest&filter=nothing"); err == nil {
+						body, _ := io.ReadAll(resp.Body)
+						bodies[i] = string(body)
+						resp.Body.Close()
+					}
 				}
 			})
 		}
