@@ -11,11 +11,13 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/node"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/kafkatool"
 )
 
 func main() {
+	node.PrepareProcess()
 	args := os.Args[1:]
 	if name := filepath.Base(os.Args[0]); kafkatool.Known(name) {
 		args = append([]string{name}, args...) // called through a link with that name

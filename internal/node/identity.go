@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,11 +111,11 @@ func bootID() string {
 
 // sharedMemory returns the place for the ends of the logs. It is nil without a boot id, because every kill then counts
 // as a power cut anyway.
-func sharedMemory(boot string) vfs.Shared {
+func (b *base) sharedMemory(boot string) vfs.Shared {
 	if boot == "" {
 		return nil
 	}
-	return vfs.SharedDir("/dev/shm")
+	return vfs.SharedDir(cmp.Or(b.opts.SharedDir, "/dev/shm"))
 }
 
 // refuseEmptyStore returns an error if the log dirs belong to a cluster and the store is empty. It runs before anything

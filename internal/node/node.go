@@ -70,6 +70,8 @@ type Options struct {
 	// Together is the number of brokers, including this one, that must know each other before this one is ready. 0
 	// means any number.
 	Together int
+	// SharedDir is the directory for files that outlive a kill, but need not outlive the machine; "" for /dev/shm.
+	SharedDir string
 	// Ready is called when the broker serves clients. It may be nil.
 	Ready func(Endpoint)
 }
@@ -278,7 +280,7 @@ func (b *member) openLogs(ctx context.Context) error {
 	boot := bootID()
 	logs, err := commitlog.Open(ctx, commitlog.Options{
 		Deleted: deleted,
-		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: sharedMemory(boot), Log: b.log,
+		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: b.sharedMemory(boot), Log: b.log,
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
 		LogConfig:    b.dynamic.LogConfig,

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// socketName is a socket in the data directory of a single member, for tools on the same machine. Only the owner of the
+// SocketName is a socket in the data directory of a single member, for tools on the same machine. Only the owner of the
 // directory can use it.
-const socketName = "klamm.sock"
+const SocketName = "klamm.sock"
 
 // socketPathMax is the longest path of a socket that systems allow, in bytes.
 const socketPathMax = 100
@@ -29,7 +29,7 @@ type localEntrance struct {
 
 // LocalEndpoint returns the URL of the socket of the single member in a directory, or "" if no member serves it.
 func LocalEndpoint(ctx context.Context, dir string) string {
-	path, err := filepath.Abs(filepath.Join(dir, socketName))
+	path, err := filepath.Abs(filepath.Join(dir, SocketName))
 	if err != nil {
 		return ""
 	}
@@ -43,7 +43,7 @@ func LocalEndpoint(ctx context.Context, dir string) string {
 
 // openLocal serves the socket. The member also works without it, so a path that is too long is not an error.
 func (e *Engine) openLocal(ctx context.Context, s *etcdserver.EtcdServer) {
-	path, err := filepath.Abs(filepath.Join(e.dir.path, socketName))
+	path, err := filepath.Abs(filepath.Join(e.dir.path, SocketName))
 	if err != nil || len(path) > socketPathMax {
 		return
 	}

@@ -13,5 +13,6 @@ import (
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "32")                               // the command line overrides it
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
+	BypassProxies()
 	m.Run()
 }

@@ -8,11 +8,13 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
+// BypassProxies keeps the traffic between members away from proxies. A program must call it before any use of HTTP.
+//
 // HTTP_PROXY and HTTPS_PROXY are meant for services outside, such as an identity provider, and Docker may set them in
 // every container. But etcd builds its transports between members with http.ProxyFromEnvironment, and uses one of them
-// before klamm can change it. That function reads the variables once. So init lets it find no proxy, and gives the
-// real values to http.DefaultTransport. klamm's other HTTP clients use that transport or a clone of it.
-func init() {
+// before klamm can change it. That function reads the variables once. So it gets no proxy, and the real values go
+// to http.DefaultTransport. klamm's other HTTP clients use that transport or a clone of it.
+func BypassProxies() {
 	wanted := httpproxy.FromEnvironment()
 	if wanted.HTTPProxy == "" && wanted.HTTPSProxy == "" {
 		return
