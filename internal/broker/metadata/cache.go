@@ -2,8 +2,7 @@
 // Only UpdateMetadata requests of the controller change it (Kafka: ZkMetadataCache).
 //
 // Readers load an immutable Image through an atomic pointer, without a lock. An update builds the next image from the
-// last one. It only copies the parts that it changes: the topics, their shards of the topic tables and, if topics are
-// added or removed, the list of names.
+// last one. It only copies the parts that it changes: the topics, and their paths in the tables of topics.
 //
 // Locks: Cache.mu guards the waiters. It is not held during callbacks, IO, or channel operations that could block.
 // applyMu serializes updates. It is taken before mu.
@@ -56,7 +55,7 @@ type Cache struct {
 // New returns an empty cache: no broker, no topic, no controller, generation 0.
 func New(log *slog.Logger) *Cache {
 	c := &Cache{log: log}
-	c.image.Store(&Image{controller: cluster.NoBroker, sorted: new(sortedTopics)})
+	c.image.Store(&Image{controller: cluster.NoBroker, names: new(lazyList[string]), sorted: new(lazyList[*Topic])})
 	c.waiters.init()
 	return c
 }
@@ -83,7 +82,7 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) Changes {
 	for _, t := range topicStates(req) {
 		u.applyTopic(t)
 	}
-	c.image.Store(u.finish())
+	c.image.Store(u.next)
 	c.waiters.touched(u.changes.Topics)
 	return u.changes
 }
@@ -109,7 +108,7 @@ func (c *Cache) Forget(topics []*Topic) Changes {
 	if len(u.changes.Topics) == 0 {
 		return u.changes
 	}
-	c.image.Store(u.finish())
+	c.image.Store(u.next)
 	c.waiters.touched(u.changes.Topics)
 	return u.changes
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
@@ -334,57 +335,53 @@ func TestTopicsThatANewControllerOrRegistrationDoesNotAnnounceAreUnconfirmed(t *
 func checkInvariants(t *testing.T, im *Image) {
 	t.Helper()
 	names, partitions, ids := []string{}, 0, 0
-	for _, shard := range im.topics {
-		for name, topic := range shard {
-			names = append(names, name)
-			partitions += len(topic.Partitions)
-			if len(topic.Partitions) == 0 || topic.Name != name {
-				t.Errorf("topic %q: %+v", name, topic)
-			}
-			if !slices.IsSortedFunc(topic.Partitions, func(a, b *Partition) int { return int(a.Index - b.Index) }) {
-				t.Errorf("partitions of %q are not sorted", name)
-			}
-			if !topic.ID.IsZero() {
-				ids++
-				if back, ok := im.TopicByID(topic.ID); !ok || back != topic {
-					t.Errorf("id %v of %q leads to %+v", topic.ID, name, back)
-				}
+	for name, topic := range im.topics.All() {
+		names = append(names, name)
+		partitions += len(topic.Partitions)
+		if len(topic.Partitions) == 0 || topic.Name != name {
+			t.Errorf("topic %q: %+v", name, topic)
+		}
+		if !slices.IsSortedFunc(topic.Partitions, func(a, b *Partition) int { return int(a.Index - b.Index) }) {
+			t.Errorf("partitions of %q are not sorted", name)
+		}
+		if !topic.ID.IsZero() {
+			ids++
+			if back, ok := im.TopicByID(topic.ID); !ok || back != topic {
+				t.Errorf("id %v of %q leads to %+v", topic.ID, name, back)
 			}
 		}
 	}
 	slices.Sort(names)
-	if !slices.Equal(names, im.names) {
-		t.Errorf("names %v, tables hold %v", im.names, names)
+	if !slices.Equal(names, im.TopicNames()) {
+		t.Errorf("names %v, tables hold %v", im.TopicNames(), names)
 	}
 	if partitions != im.partitions {
 		t.Errorf("%d partitions counted, image says %d", partitions, im.partitions)
 	}
-	for _, shard := range im.ids {
-		ids -= len(shard)
-	}
-	if ids != 0 {
+	if ids -= im.ids.Len(); ids != 0 {
 		t.Errorf("id table has %d entries too many or few", -ids)
 	}
 }
 
-func TestUpdatesOfOneTopicAmongManyCopyLittle(t *testing.T) {
-	c := New(quiet())
-	var all []kmsg.UpdateMetadataRequestTopicState
-	for i := range 5000 {
-		s := topicState(fmt.Sprintf("topic-%d", i), 0, entry(0, 1, 1, 2), entry(1, 1, 1, 2))
-		s.TopicID = cluster.NewTopicID()
-		all = append(all, s)
+func TestAnUpdateCostsTheSameBesideManyTopics(t *testing.T) {
+	topic := func(name string, leader int32) kmsg.UpdateMetadataRequestTopicState {
+		s := topicState(name, 0, entry(0, leader, 1, 2), entry(1, leader, 1, 2))
+		copy(s.TopicID[:], name)
+		return s
 	}
-	c.Apply(request(all...))
-	checkInvariants(t, c.Image())
-	one := request(all[77])
-	allocs := testing.AllocsPerRun(20, func() { c.Apply(one) })
-	if allocs > 60 {
-		t.Errorf("an update of one topic among 5,000 made %v allocations", allocs)
-	}
-	if n := testing.AllocsPerRun(20, func() { c.Image().Partition(tp("topic-77", 1)) }); n != 0 {
-		t.Errorf("a lookup made %v allocations", n)
-	}
+	growth.Flat(t, 1000, func(others int) func(int) {
+		c := New(quiet())
+		var all []kmsg.UpdateMetadataRequestTopicState
+		for i := range others {
+			all = append(all, topic(fmt.Sprint("topic-", i), 1))
+		}
+		c.Apply(request(all...))
+		return func(round int) {
+			for _, leader := range []int32{1, 2, int32(cluster.LeaderDuringDelete)} {
+				c.Apply(request(topic(fmt.Sprint("new-", round), leader)))
+			}
+		}
+	})
 }
 
 func BenchmarkApply(b *testing.B) {

@@ -1,20 +1,13 @@
 package metadata
 
 import (
-	"hash/maphash"
 	"iter"
 	"slices"
-	"strings"
 	"sync"
 
+	"klamm/internal/base/cowmap"
 	"klamm/internal/protocol/cluster"
 )
-
-// shardCount is the number of parts of the topic tables. An update of one topic only copies one part. With 10,000
-// topics and 128 shards, a shard has about 80 entries, and copying it takes a few microseconds.
-const shardCount = 128
-
-var shardSeed = maphash.MakeSeed()
 
 // Partition is a partition as the controller last announced it. It is immutable after its publication.
 type Partition struct {
@@ -60,7 +53,6 @@ func (t *Topic) search(index int32) (int, bool) {
 // Image is the cluster as this broker knows it at one point in time. It is immutable and safe for concurrent use.
 //
 // Invariants:
-//   - The list of names contains exactly the names in the topic table, sorted.
 //   - Every topic has at least one partition.
 //   - The id table contains exactly the non-zero ids of the topics, with the names of their topics.
 type Image struct {
@@ -73,17 +65,17 @@ type Image struct {
 	brokerEpoch     cluster.BrokerEpoch
 	hasEpochs       bool             // the last update contained a broker epoch
 	brokers         []cluster.Broker // sorted by id; Epoch is NoBrokerEpoch, because UpdateMetadata does not contain it
-	names           []string
 	partitions      int
-	topics          [shardCount]map[string]*Topic
-	ids             [shardCount]map[cluster.TopicID]string
-	sorted          *sortedTopics
+	topics          cowmap.Map[string, *Topic]
+	ids             cowmap.Map[cluster.TopicID, string]
+	names           *lazyList[string] // shared by images with the same names
+	sorted          *lazyList[*Topic]
 }
 
-// sortedTopics has the topics of one image by name. It is filled at its first use, so that updates stay cheap.
-type sortedTopics struct {
-	once   sync.Once
-	topics []*Topic
+// lazyList is a list that is filled at its first use, so that updates stay cheap.
+type lazyList[T any] struct {
+	once sync.Once
+	list []T
 }
 
 // Generation returns the number of updates so far. Two images of a Cache with the same generation are the same image,
@@ -133,30 +125,33 @@ func (im *Image) BrokersOn(listener string) []cluster.Broker {
 }
 
 // TopicCount returns the number of topics.
-func (im *Image) TopicCount() int { return len(im.names) }
+func (im *Image) TopicCount() int { return im.topics.Len() }
 
 // PartitionCount returns the number of partitions of all topics.
 func (im *Image) PartitionCount() int { return im.partitions }
 
 // TopicNames returns all topic names, sorted. The slice must not be changed.
-func (im *Image) TopicNames() []string { return im.names }
+func (im *Image) TopicNames() []string {
+	im.names.once.Do(func() {
+		im.names.list = im.topics.Keys()
+		slices.Sort(im.names.list)
+	})
+	return im.names.list
+}
 
 // Topics iterates over all topics, sorted by name.
 func (im *Image) Topics() iter.Seq[*Topic] {
 	im.sorted.once.Do(func() {
-		im.sorted.topics = make([]*Topic, len(im.names))
-		for i, name := range im.names {
-			im.sorted.topics[i] = im.topics[nameShard(name)][name]
+		im.sorted.list = make([]*Topic, im.topics.Len())
+		for i, name := range im.TopicNames() {
+			im.sorted.list[i], _ = im.topics.Get(name)
 		}
 	})
-	return slices.Values(im.sorted.topics)
+	return slices.Values(im.sorted.list)
 }
 
 // Topic returns a topic by name.
-func (im *Image) Topic(name string) (*Topic, bool) {
-	t, ok := im.topics[nameShard(name)][name]
-	return t, ok
-}
+func (im *Image) Topic(name string) (*Topic, bool) { return im.topics.Get(name) }
 
 // IsFor reports whether a controller has sent metadata to this broker since it registered with that epoch. Controllers
 // with an inter.broker.protocol.version below 2.2 do not send the broker epoch. For them any update is enough.
@@ -188,7 +183,7 @@ func (im *Image) Unconfirmed() []*Topic {
 
 // TopicByID returns a topic by id. No topic has the zero id.
 func (im *Image) TopicByID(id cluster.TopicID) (*Topic, bool) {
-	name, ok := im.ids[idShard(id)][id]
+	name, ok := im.ids.Get(id)
 	if !ok {
 		return nil, false
 	}
@@ -196,10 +191,7 @@ func (im *Image) TopicByID(id cluster.TopicID) (*Topic, bool) {
 }
 
 // TopicName returns the name of the topic with the id.
-func (im *Image) TopicName(id cluster.TopicID) (string, bool) {
-	name, ok := im.ids[idShard(id)][id]
-	return name, ok
-}
+func (im *Image) TopicName(id cluster.TopicID) (string, bool) { return im.ids.Get(id) }
 
 // TopicID returns a topic's id, or the zero id if the topic is unknown or has none.
 func (im *Image) TopicID(name string) cluster.TopicID {
@@ -216,24 +208,4 @@ func (im *Image) Partition(tp cluster.TopicPartition) (*Partition, bool) {
 		return nil, false
 	}
 	return t.Partition(tp.Partition)
-}
-
-func nameShard(name string) int { return int(maphash.String(shardSeed, name) % shardCount) }
-
-// idShard uses the last byte of the id, which is random.
-func idShard(id cluster.TopicID) int { return int(id[15]) % shardCount }
-
-// mergeNames returns the sorted names after adding and removing some. It does not change names.
-func mergeNames(names, added []string, removed map[string]bool) []string {
-	out := make([]string, 0, len(names)+len(added))
-	slices.Sort(added)
-	for _, n := range names {
-		for len(added) > 0 && strings.Compare(added[0], n) < 0 {
-			out, added = append(out, added[0]), added[1:]
-		}
-		if !removed[n] {
-			out = append(out, n)
-		}
-	}
-	return append(out, added...)
 }

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,19 +11,15 @@ import (
 
 // update builds the image after one UpdateMetadata request. It is used once, by one goroutine.
 type update struct {
-	prev, next  *Image
-	topicsOwned [shardCount]bool // shards of next that are copies and can be changed
-	idsOwned    [shardCount]bool
-	added       []string
-	removed     map[string]bool
-	changes     Changes
+	next    *Image
+	changes Changes
 }
 
 func newUpdate(prev *Image) *update {
 	next := *prev
-	next.sorted = new(sortedTopics)
+	next.topics, next.ids, next.sorted = prev.topics.Next(), prev.ids.Next(), new(lazyList[*Topic])
 	next.generation++
-	return &update{prev: prev, next: &next, removed: map[string]bool{}}
+	return &update{next: &next}
 }
 
 // topicStates returns a request's partitions grouped by topic. Versions 0 to 4 contain a flat list.
@@ -106,8 +101,7 @@ func securityProtocolName(id int16) string {
 // applyTopic merges a topic of the request into the next image.
 func (u *update) applyTopic(s kmsg.UpdateMetadataRequestTopicState) {
 	u.changes.Topics = append(u.changes.Topics, s.Topic)
-	shard := nameShard(s.Topic)
-	old := u.next.topics[shard][s.Topic]
+	old, _ := u.next.topics.Get(s.Topic)
 	var had, kept []*Partition
 	if old != nil {
 		had, kept = old.Partitions, old.Partitions
@@ -129,13 +123,13 @@ func (u *update) applyTopic(s kmsg.UpdateMetadataRequestTopicState) {
 	}
 	name := s.Topic
 	if old == nil {
-		u.addName(name)
+		u.next.names = new(lazyList[string])
 	} else {
 		name = old.Name // all values of the topic share one string, instead of one for each request
 	}
 	u.setID(name, old, s.TopicID)
-	u.ownTopics(shard)[name] = &Topic{Name: name, ID: s.TopicID, Internal: cluster.IsInternalTopic(name), Partitions: partitions,
-		round: u.next.round, pending: u.pendingOf(old, kept, s)}
+	u.next.topics.Set(name, &Topic{Name: name, ID: s.TopicID, Internal: cluster.IsInternalTopic(name), Partitions: partitions,
+		round: u.next.round, pending: u.pendingOf(old, kept, s)})
 }
 
 // pendingOf returns the kept partitions that no update of this round has contained, including this one.
@@ -148,7 +142,7 @@ func (u *update) pendingOf(old *Topic, kept []*Partition, s kmsg.UpdateMetadataR
 		told[s.PartitionStates[i].Partition] = true
 	}
 	for _, p := range kept {
-		if !told[p.Index] && (old.round != u.next.round || slices.Contains(old.pending, p.Index)) {
+		if _, was := slices.BinarySearch(old.pending, p.Index); !told[p.Index] && (old.round != u.next.round || was) {
 			pending = append(pending, p.Index)
 		}
 	}
@@ -161,26 +155,13 @@ func removesOnly(s kmsg.UpdateMetadataRequestTopicState) bool {
 	})
 }
 
-// addName and removeTopic cancel each other out if one request contains a topic twice.
-func (u *update) addName(name string) {
-	if u.removed[name] {
-		delete(u.removed, name)
-		return
-	}
-	u.added = append(u.added, name)
-}
-
 func (u *update) removeTopic(old *Topic) {
 	if old == nil {
 		return
 	}
-	delete(u.ownTopics(nameShard(old.Name)), old.Name)
+	u.next.topics.Delete(old.Name)
+	u.next.names = new(lazyList[string])
 	u.setID(old.Name, old, cluster.TopicID{})
-	if i := slices.Index(u.added, old.Name); i >= 0 {
-		u.added = slices.Delete(u.added, i, i+1)
-		return
-	}
-	u.removed[old.Name] = true
 }
 
 // setID replaces the old id of a topic in the id table by the new one. Either may be zero.
@@ -188,49 +169,42 @@ func (u *update) setID(name string, old *Topic, id cluster.TopicID) {
 	if old != nil && old.ID == id {
 		return
 	}
-	if old != nil && !old.ID.IsZero() && u.next.ids[idShard(old.ID)][old.ID] == name {
-		delete(u.ownIDs(idShard(old.ID)), old.ID)
+	if old != nil {
+		if owner, _ := u.next.ids.Get(old.ID); owner == name {
+			u.next.ids.Delete(old.ID)
+		}
 	}
 	if !id.IsZero() {
-		u.ownIDs(idShard(id))[id] = name
+		u.next.ids.Set(id, name)
 	}
 }
 
 // mergePartitions returns the topic's partitions after the request. It does not change had.
 func (u *update) mergePartitions(s kmsg.UpdateMetadataRequestTopicState, had []*Partition) []*Partition {
-	slab := make([]Partition, len(s.PartitionStates))
-	out := make([]*Partition, len(had), max(len(had), len(slab)))
-	copy(out, had)
-	byIndex := func(p *Partition, i int32) int { return cmp.Compare(p.Index, i) }
-	var fresh []*Partition
+	slab, told := make([]Partition, len(s.PartitionStates)), make([]*Partition, len(s.PartitionStates))
 	ids := newIDArena(s.PartitionStates)
 	for i := range s.PartitionStates {
-		e := &s.PartitionStates[i]
-		tp := cluster.TopicPartition{Topic: s.Topic, Partition: e.Partition}
-		if cluster.BrokerID(e.Leader) == cluster.LeaderDuringDelete {
+		slab[i] = partition(&s.PartitionStates[i], ids)
+		told[i] = &slab[i]
+		if tp := (cluster.TopicPartition{Topic: s.Topic, Partition: slab[i].Index}); slab[i].Leader == cluster.LeaderDuringDelete {
 			u.changes.remove(tp, s.TopicID)
-			same := func(p *Partition) bool { return p.Index == e.Partition }
-			fresh = slices.DeleteFunc(fresh, same)
-			if at, ok := slices.BinarySearchFunc(out, e.Partition, byIndex); ok {
-				out = slices.Delete(out, at, at+1)
-			}
-			continue
-		}
-		u.changes.Partitions = append(u.changes.Partitions, tp)
-		slab[i] = partition(e, ids)
-		if at, ok := slices.BinarySearchFunc(out, e.Partition, byIndex); ok {
-			out[at] = &slab[i]
 		} else {
-			fresh = append(fresh, &slab[i])
+			u.changes.Partitions = append(u.changes.Partitions, tp)
 		}
 	}
-	if len(fresh) == 0 {
-		return out
+	// The sort is stable, so the later of two entries for a partition counts.
+	slices.SortStableFunc(told, func(a, b *Partition) int { return cmp.Compare(a.Index, b.Index) })
+	out := make([]*Partition, 0, max(len(had), len(told)))
+	for _, p := range keepLast(told) {
+		at, replaces := slices.BinarySearchFunc(had, p.Index, func(p *Partition, i int32) int { return cmp.Compare(p.Index, i) })
+		if out, had = append(out, had[:at]...), had[at:]; replaces {
+			had = had[1:]
+		}
+		if p.Leader != cluster.LeaderDuringDelete {
+			out = append(out, p)
+		}
 	}
-	// The sort is stable, so the later of two entries for a new partition is kept.
-	out = append(out, fresh...)
-	slices.SortStableFunc(out, func(a, b *Partition) int { return cmp.Compare(a.Index, b.Index) })
-	return keepLast(out)
+	return append(out, had...)
 }
 
 // keepLast returns the last partition of each index.
@@ -276,34 +250,4 @@ func (a *idArena) take(ids []int32) []cluster.BrokerID {
 		out[i] = cluster.BrokerID(id)
 	}
 	return out
-}
-
-func (u *update) ownTopics(shard int) map[string]*Topic {
-	if !u.topicsOwned[shard] {
-		u.topicsOwned[shard] = true
-		u.next.topics[shard] = cloneOrNew(u.next.topics[shard])
-	}
-	return u.next.topics[shard]
-}
-
-func (u *update) ownIDs(shard int) map[cluster.TopicID]string {
-	if !u.idsOwned[shard] {
-		u.idsOwned[shard] = true
-		u.next.ids[shard] = cloneOrNew(u.next.ids[shard])
-	}
-	return u.next.ids[shard]
-}
-
-func cloneOrNew[K comparable, V any](m map[K]V) map[K]V {
-	if m == nil {
-		return map[K]V{}
-	}
-	return maps.Clone(m)
-}
-
-func (u *update) finish() *Image {
-	if len(u.added) > 0 || len(u.removed) > 0 {
-		u.next.names = mergeNames(u.prev.names, u.added, u.removed)
-	}
-	return u.next
 }

@@ -2,8 +2,11 @@ package acl
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
+	"strings"
+
+	"klamm/internal/base/cowmap"
 )
 
 // Rules is every rule of a cluster, indexed for decisions. It is immutable; the zero value has none.
@@ -11,18 +14,43 @@ type Rules struct {
 	// NewObserver returns the observer of a new rule. It may be nil.
 	NewObserver func() Observer
 
-	entries map[Pattern][]Entry // nil for a pattern whose rules are unknown
-	index   map[ruleKey][]rule
+	patterns cowmap.Map[Pattern, *patternRules]
+	unknown  cowmap.Map[Pattern, struct{}] // see WithUnknown
 	// lengths are the distinct lengths, in bytes, of the prefixed patterns' names of each type, ascending.
-	lengths [resourceTypesEnd][]int
+	lengths [resourceTypesEnd][]prefixLength
 }
+
+type prefixLength struct{ bytes, patterns int }
 
 // Observer is notified when Decide follows a rule.
 type Observer interface{ Decided(principal string) }
 
-type ruleKey struct {
-	pattern   Pattern
-	principal string
+// patternRules has the rules of one pattern. It is immutable.
+type patternRules struct {
+	entries []Entry // nil if they are unknown
+	rules   []rule  // sorted by principal, and otherwise in the order of entries
+}
+
+// of returns the rules that name a principal. p may be nil.
+func (p *patternRules) of(principal string) []rule {
+	if p == nil {
+		return nil
+	}
+	from, _ := slices.BinarySearchFunc(p.rules, principal, func(x rule, name string) int { return strings.Compare(x.entry.Principal, name) })
+	to := from
+	for to < len(p.rules) && p.rules[to].entry.Principal == principal {
+		to++
+	}
+	return p.rules[from:to]
+}
+
+func (p *patternRules) observerOf(e Entry) Observer {
+	for _, x := range p.of(e.Principal) {
+		if *x.entry == e {
+			return x.observer
+		}
+	}
+	return nil
 }
 
 // rule is an Entry, prepared for decisions.
@@ -35,40 +63,12 @@ type rule struct {
 }
 
 // With returns rules in which each of the given patterns has the given entries and no others. A pattern without entries
-// is removed.
+// is removed. The cost does not depend on the number of other patterns.
 func (r *Rules) With(changed map[Pattern][]Entry) *Rules {
-	next := &Rules{NewObserver: r.NewObserver, entries: maps.Clone(r.entries), index: maps.Clone(r.index), lengths: r.lengths}
-	if next.entries == nil {
-		next.entries, next.index = map[Pattern][]Entry{}, map[ruleKey][]rule{}
-	}
-	prefixesChanged := false
+	next := r.next()
 	for p, entries := range changed {
-		observers := map[Entry]Observer{}
-		for _, e := range next.entries[p] {
-			for _, x := range next.index[ruleKey{p, e.Principal}] {
-				observers[*x.entry] = x.observer
-			}
-			delete(next.index, ruleKey{p, e.Principal})
-		}
-		delete(next.index, ruleKey{p, EveryUser}) // the denial of WithUnknown has no entry
-		prefixesChanged = prefixesChanged || p.Kind == Prefixed
-		if len(entries) == 0 {
-			delete(next.entries, p)
-			continue
-		}
-		entries = slices.Clone(entries)
-		next.entries[p] = entries
-		for i := range entries {
-			e := &entries[i]
-			k := ruleKey{p, e.Principal}
-			if observers[*e] == nil && r.NewObserver != nil {
-				observers[*e] = r.NewObserver()
-			}
-			next.index[k] = append(next.index[k], rule{newHostMatcher(e.Host), e.Operation, e.Permission == Deny, e, observers[*e]})
-		}
-	}
-	if prefixesChanged {
-		next.indexPrefixes()
+		next.unknown.Delete(p)
+		next.set(p, next.prepare(p, entries))
 	}
 	return next
 }
@@ -79,58 +79,87 @@ func (r *Rules) WithUnknown(patterns []Pattern) *Rules {
 	if len(patterns) == 0 {
 		return r
 	}
-	denials := map[Pattern][]Entry{}
+	next := r.next()
 	for _, p := range patterns {
-		denials[p] = []Entry{{Principal: EveryUser, Host: Wildcard, Operation: All, Permission: Deny}}
-	}
-	next := r.With(denials)
-	for _, p := range patterns {
-		next.entries[p] = nil
+		denial := next.prepare(p, []Entry{{Principal: EveryUser, Host: Wildcard, Operation: All, Permission: Deny}})
+		denial.entries = nil
+		next.set(p, denial)
+		next.unknown.Set(p, struct{}{})
 	}
 	return next
 }
 
-// Unknown returns the patterns of WithUnknown whose entries were not set since, in no particular order.
-func (r *Rules) Unknown() (patterns []Pattern) {
-	for p, entries := range r.entries {
-		if entries == nil {
-			patterns = append(patterns, p)
-		}
-	}
-	return patterns
+// next returns a copy that may be changed until it is published.
+func (r *Rules) next() *Rules {
+	return &Rules{NewObserver: r.NewObserver, patterns: r.patterns.Next(), unknown: r.unknown.Next(), lengths: r.lengths}
 }
 
-func (r *Rules) indexPrefixes() {
-	r.lengths = [resourceTypesEnd][]int{}
-	for p := range r.entries {
-		if p.Kind == Prefixed {
-			r.lengths[p.Type] = append(r.lengths[p.Type], len(p.Name))
+// prepare returns the rules for a pattern's new entries, or nil if there are none. Rules that stay keep their observers.
+func (r *Rules) prepare(p Pattern, entries []Entry) *patternRules {
+	if len(entries) == 0 {
+		return nil
+	}
+	old, fresh := r.of(p), &patternRules{entries: slices.Clone(entries), rules: make([]rule, len(entries))}
+	for i := range fresh.entries {
+		e := &fresh.entries[i]
+		observer := old.observerOf(*e)
+		if observer == nil && r.NewObserver != nil {
+			observer = r.NewObserver()
 		}
+		fresh.rules[i] = rule{newHostMatcher(e.Host), e.Operation, e.Permission == Deny, e, observer}
 	}
-	for t := range r.lengths {
-		slices.Sort(r.lengths[t])
-		r.lengths[t] = slices.Compact(r.lengths[t])
-	}
+	slices.SortStableFunc(fresh.rules, func(a, b rule) int { return strings.Compare(a.entry.Principal, b.entry.Principal) })
+	return fresh
 }
+
+// set replaces the rules of a pattern, or removes the pattern if they are nil.
+func (r *Rules) set(p Pattern, rules *patternRules) {
+	before := r.patterns.Len()
+	if rules == nil {
+		r.patterns.Delete(p)
+	} else {
+		r.patterns.Set(p, rules)
+	}
+	added := r.patterns.Len() - before
+	if p.Kind != Prefixed || added == 0 {
+		return
+	}
+	lengths := slices.Clone(r.lengths[p.Type])
+	i, found := slices.BinarySearchFunc(lengths, len(p.Name), func(l prefixLength, n int) int { return l.bytes - n })
+	if !found {
+		lengths = slices.Insert(lengths, i, prefixLength{bytes: len(p.Name)})
+	}
+	if lengths[i].patterns += added; lengths[i].patterns == 0 {
+		lengths = slices.Delete(lengths, i, i+1)
+	}
+	r.lengths[p.Type] = lengths
+}
+
+// of returns the rules of a pattern, or nil.
+func (r *Rules) of(p Pattern) *patternRules {
+	rules, _ := r.patterns.Get(p)
+	return rules
+}
+
+// Unknown returns the patterns of WithUnknown whose entries were not set since, in no particular order.
+func (r *Rules) Unknown() []Pattern { return r.unknown.Keys() }
 
 // Entries returns the rules of one pattern. The caller must not change them.
-func (r *Rules) Entries(p Pattern) []Entry { return r.entries[p] }
-
-// ObserverOf returns the observer of a rule, or nil.
-func (r *Rules) ObserverOf(b Binding) Observer {
-	for _, x := range r.index[ruleKey{b.Pattern, b.Principal}] {
-		if *x.entry == b.Entry {
-			return x.observer
-		}
+func (r *Rules) Entries(p Pattern) []Entry {
+	if rules := r.of(p); rules != nil {
+		return rules.entries
 	}
 	return nil
 }
 
+// ObserverOf returns the observer of a rule, or nil.
+func (r *Rules) ObserverOf(b Binding) Observer { return r.of(b.Pattern).observerOf(b.Entry) }
+
 // Patterns returns the patterns that have rules, in no particular order.
-func (r *Rules) Patterns() []Pattern { return slices.Collect(maps.Keys(r.entries)) }
+func (r *Rules) Patterns() []Pattern { return r.patterns.Keys() }
 
 // Len returns the number of patterns that have rules.
-func (r *Rules) Len() int { return len(r.entries) }
+func (r *Rules) Len() int { return r.patterns.Len() }
 
 // Verdict is the result of a decision.
 type Verdict uint8
@@ -194,10 +223,10 @@ func (d *decision) decide(t ResourceType, name string) Verdict {
 		d.look(Pattern{t, Wildcard, Literal})
 	}
 	for _, n := range d.rules.lengths[t] {
-		if n > len(name) {
+		if n.bytes > len(name) {
 			break
 		}
-		d.look(Pattern{t, name[:n], Prefixed})
+		d.look(Pattern{t, name[:n.bytes], Prefixed})
 	}
 	switch {
 	case d.denied.entry != nil:
@@ -211,13 +240,14 @@ func (d *decision) decide(t ResourceType, name string) Verdict {
 }
 
 func (d *decision) look(p Pattern) {
-	if _, ok := d.rules.entries[p]; !ok {
+	rules := d.rules.of(p)
+	if rules == nil {
 		return
 	}
 	d.found = true
-	d.apply(p, d.rules.index[ruleKey{p, d.principal}])
+	d.apply(p, rules.of(d.principal))
 	if d.principal != EveryUser {
-		d.apply(p, d.rules.index[ruleKey{p, EveryUser}])
+		d.apply(p, rules.of(EveryUser))
 	}
 }
 
@@ -255,8 +285,9 @@ func implies(allowed, asked Operation) bool {
 func (r *Rules) DecideAny(principal, host string, op Operation, t ResourceType) Verdict {
 	from := client{host: host}
 	applies := func(p Pattern, permission Permission) bool {
+		rules := r.of(p)
 		for _, who := range [...]string{principal, EveryUser} {
-			for _, x := range r.index[ruleKey{p, who}] {
+			for _, x := range rules.of(who) {
 				if x.host.matches(&from) && (x.op == op || x.op == All) && x.deny == (permission == Deny) {
 					return true
 				}
@@ -267,7 +298,7 @@ func (r *Rules) DecideAny(principal, host string, op Operation, t ResourceType) 
 	if applies(Pattern{t, Wildcard, Literal}, Deny) {
 		return Denied
 	}
-	for p := range r.entries {
+	for p := range r.patterns.All() {
 		if p.Type == t && applies(p, Allow) && !r.dominated(p, applies) {
 			return Allowed
 		}
@@ -284,10 +315,10 @@ func (r *Rules) dominated(p Pattern, applies func(Pattern, Permission) bool) boo
 		return false // only the same wildcard covers it
 	}
 	for _, n := range r.lengths[p.Type] {
-		if n > len(p.Name) {
+		if n.bytes > len(p.Name) {
 			break
 		}
-		if applies(Pattern{p.Type, p.Name[:n], Prefixed}, Deny) {
+		if applies(Pattern{p.Type, p.Name[:n.bytes], Prefixed}, Deny) {
 			return true
 		}
 	}
@@ -297,15 +328,13 @@ func (r *Rules) dominated(p Pattern, applies func(Pattern, Permission) bool) boo
 // Find returns the rules that a filter matches, sorted by pattern. The rules of one pattern keep their order.
 func (r *Rules) Find(f Filter) []Binding {
 	var patterns []Pattern
-	for p := range r.entries {
-		if f.matchesPattern(p) {
-			patterns = append(patterns, p)
-		}
+	for p := range r.matching(&f) {
+		patterns = append(patterns, p)
 	}
 	slices.SortFunc(patterns, comparePatterns)
 	var out []Binding
 	for _, p := range patterns {
-		for _, e := range r.entries[p] {
+		for _, e := range r.Entries(p) {
 			if f.matchesEntry(e) {
 				out = append(out, Binding{p, e})
 			}
@@ -316,17 +345,33 @@ func (r *Rules) Find(f Filter) []Binding {
 
 // Measure returns the number of rules that a filter matches, and the length of their texts. It does not allocate.
 func (r *Rules) Measure(f Filter) (rules, text int) {
-	for p, entries := range r.entries {
-		if !f.matchesPattern(p) {
-			continue
-		}
-		for _, e := range entries {
+	for p, of := range r.matching(&f) {
+		for _, e := range of.entries {
 			if f.matchesEntry(e) {
 				rules, text = rules+1, text+len(p.Name)+len(e.Principal)+len(e.Host)
 			}
 		}
 	}
 	return rules, text
+}
+
+// matching iterates over the patterns that a filter matches. A filter for one pattern, as in the deletion of a rule,
+// needs no search.
+func (r *Rules) matching(f *Filter) iter.Seq2[Pattern, *patternRules] {
+	return func(yield func(Pattern, *patternRules) bool) {
+		if f.Name != nil && f.Type != AnyResource && (f.Kind == Literal || f.Kind == Prefixed) {
+			p := Pattern{f.Type, *f.Name, f.Kind}
+			if rules := r.of(p); rules != nil {
+				yield(p, rules)
+			}
+			return
+		}
+		for p, rules := range r.patterns.All() {
+			if f.matchesPattern(p) && !yield(p, rules) {
+				return
+			}
+		}
+	}
 }
 
 func comparePatterns(a, b Pattern) int {
