@@ -29,7 +29,7 @@ func startZooKeeper(t *testing.T) *zooKeeper {
 	t.Helper()
 	z := &zooKeeper{t: t, dir: t.TempDir(), addr: process.ReserveAddress(t)}
 	_, port, _ := net.SplitHostPort(z.addr)
-	conf := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%s\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\n", z.data(), port)
+	conf := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%s\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nmaxSessionTimeout=600000\nadmin.enableServer=false\n", z.data(), port)
 	if err := os.WriteFile(z.conf(), []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 //	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it the reports of
 //	                               brokers, the offsets of groups and the markers of transactions
 //	/klamm/retired/N               see RetiredPath
+//	/klamm/watched/N               see WatchedPath
 //	/klamm/secret                  see SecretPath
 //	/klamm/store_id                see StoreIDPath
 //	/klamm/version                 see ClusterVersionPath

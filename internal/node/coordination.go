@@ -10,6 +10,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/web/metrics"
@@ -35,6 +36,9 @@ type Coordination struct {
 	SteppedAside func() bool
 	// Voters asks the members of etcd.cluster that vote whether they run. It is nil unless one runs in this process.
 	Voters func(context.Context) (reached, missing []int32)
+	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It is nil unless etcd runs in
+	// this process.
+	Crashed func(context.Context, cluster.BrokerID)
 	// Database returns the state of the database of an engine in this process. It is nil for other engines.
 	Database func() etcdstore.Database
 	// ZooKeeper counts connections and measures the latency of requests. It is nil for other engines.
@@ -174,7 +178,7 @@ func (b *base) etcdElsewhere() (etcdstore.ClientConfig, bool) {
 
 func ofEngine(e *etcdstore.Engine, name string) *Coordination {
 	return &Coordination{Store: e.Store(), Name: name, Close: e.Close, Stopped: e.Stopped(), Reason: e.Err, Full: e.Full,
-		SteppedAside: e.SteppedAside, Database: e.Database, Voters: e.Voters}
+		SteppedAside: e.SteppedAside, Database: e.Database, Voters: e.Voters, Crashed: e.Crashed}
 }
 
 func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordination, error) {

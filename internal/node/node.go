@@ -350,6 +350,7 @@ func (b *member) register(ctx context.Context) error {
 		return err
 	}
 	b.parts.start("names of the log dirs", func(ctx context.Context) error { return b.evidence.EndDoubts(ctx, b.registration.Alive) })
+	b.watchCrashes()
 	return b.version.Refresh(ctx) // this broker may be the last that the cluster's version has waited for
 }
 

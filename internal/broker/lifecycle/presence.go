@@ -98,15 +98,8 @@ func (p *Presence) Run(ctx context.Context) error {
 
 // awaitAnnouncedIn is AwaitAnnounced, but it returns nil when the session ends.
 func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) error {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := whileAlive(ctx, session)
 	defer cancel()
-	go func() {
-		select {
-		case <-session.Done():
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	err := p.AwaitAnnounced(ctx, nil)
 	if ctx.Err() != nil {
 		return nil // Run handles the end of the session

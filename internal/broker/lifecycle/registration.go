@@ -160,8 +160,9 @@ func (r *Registration) Epoch() cluster.BrokerEpoch {
 }
 
 // Alive reports whether the session has not ended, as far as this broker knows.
-func (r *Registration) Alive() bool {
-	s := r.Session()
+func (r *Registration) Alive() bool { return isAlive(r.Session()) }
+
+func isAlive(s coord.Session) bool {
 	if s == nil {
 		return false
 	}
@@ -171,4 +172,17 @@ func (r *Registration) Alive() bool {
 	default:
 		return true
 	}
+}
+
+// whileAlive returns a context that also ends with a session.
+func whileAlive(ctx context.Context, s coord.Session) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-s.Done():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
 }

@@ -17,6 +17,7 @@ type Broker struct {
 	ReservedBrokerMaxID      cluster.BrokerID `key:"reserved.broker.max.id" default:"1000" min:"0" doc:"Largest broker.id that can be configured while broker.id.generation.enable is true."`
 	BrokerRack               string           `key:"broker.rack" doc:"Rack of this broker, used when replicas are placed."`
 	BrokerSessionTimeout     time.Duration    `key:"broker.session.timeout.ms" default:"6000" is:"own" doc:"How long the cluster waits for a silent broker before it considers it dead. At least 1000; rounded up to whole seconds."`
+	BrokerCrashDetection     bool             `key:"broker.crash.detection.enable" default:"true" is:"own" doc:"Whether brokers replace a peer at once when its connection closes and its port refuses. With false, this broker suspects no peer and is only replaced when its session ends."`
 	ClusterVersionMax        int32            `key:"klamm.cluster.version.max" default:"0" min:"0" is:"own" doc:"Highest version to which this broker raises the cluster; 0: no limit. Set the present version on all brokers before an upgrade to keep the way back open."`
 	EtcdDataDir              string           `key:"etcd.data.dir" default:"" is:"own" doc:"Folder of the embedded etcd. Empty: the first log dir's path with -etcd appended."`
 	Etcd                     Etcd             // the other keys of etcd

@@ -110,8 +110,8 @@ func (w *World) proposalFailed(leader cluster.BrokerID, token controller.ReplyTo
 // proposalAnswered commits a proposal, drops it, or leaves it pending to be repeated.
 func (w *World) proposalAnswered(leader cluster.BrokerID, token controller.ReplyToken, res controller.AlterPartitionResult) {
 	h := w.proposedBy(leader, token)
-	if h == nil {
-		return // the answer to a late copy, or to an earlier leadership
+	if h == nil || !w.nodes[leader].up {
+		return // the answer to a late copy, to an earlier leadership, or to a process that has ended
 	}
 	h.proposed.token = 0
 	if res.Err != cluster.None {

@@ -142,6 +142,8 @@ func (w *World) disturb() {
 		if n.paused {
 			w.Resume(n.id)
 		}
+	case k < 72:
+		w.disturbBySuspicion(n)
 	case k < 76:
 		if len(w.deadSessions) > 0 {
 			w.tracef(nil, "a dead session expires")

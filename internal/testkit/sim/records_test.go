@@ -172,7 +172,7 @@ func (w *World) lagSomewhere(tps []cluster.TopicPartition) {
 	}
 }
 
-// cutSomebodyOff sometimes freezes or continues a broker, or cuts or repairs a link.
+// cutSomebodyOff sometimes freezes, continues or suspects a broker, or cuts or repairs a link.
 func (w *World) cutSomebodyOff() {
 	n, other := w.sorted[w.rng.IntN(len(w.sorted))], w.sorted[w.rng.IntN(len(w.sorted))]
 	switch k := w.rng.IntN(200); {
@@ -184,6 +184,8 @@ func (w *World) cutSomebodyOff() {
 		w.NoticeExpiry(n.id)
 	case k == 22 && n != other:
 		w.CutLink(n.id, other.id)
+	case k > 22 && k < 30:
+		w.disturbBySuspicion(n)
 	case k > 195:
 		clear(w.cutLinks)
 	}

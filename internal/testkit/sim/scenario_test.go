@@ -32,7 +32,7 @@ type scenario struct {
 
 // scenarios are all scenarios, by subject.
 func scenarios() []scenario {
-	return slices.Concat(creations(), deletions(), deletionsMeet(), elections(), reassignments(), brokerLives(), controllerLives())
+	return slices.Concat(creations(), deletions(), deletionsMeet(), elections(), reassignments(), brokerLives(), controllerLives(), suspicions())
 }
 
 // crashes are the ways in which the term of a controller ends.
@@ -57,6 +57,7 @@ var crashes = []struct {
 		w.store.expire(n.session)
 		n.frozen, n.paused = true, true
 	}},
+	{"it is evicted by mistake", func(w *World, n *Node) { evicts(n.id)(w) }},
 }
 
 // crash is the end of one term, after a number of effects since the previous crash or the first act.

@@ -34,6 +34,9 @@ func (s *store) register(n *Node) {
 	}
 	s.remove(coord.BrokerPath(n.id))
 	decoded(s.tree.Multi(context.Background(), coord.CreateEphemeral(coord.BrokerPath(n.id), n.registration(""), session)))
+	if !n.isKafka() {
+		must(coord.AnswerSuspicion(context.Background(), s.tree, session, n.id))
+	}
 }
 
 // registration returns the data of the broker's node.

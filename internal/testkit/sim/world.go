@@ -73,6 +73,7 @@ type World struct {
 	refused      string        // text of the request to a broker that is refused next, see RefuseNext
 	faultAt      map[int]fault // by number of the effect carried out
 	deadSessions []int64       // of processes that ended
+	suspicions   []suspicion   // whose time for an answer is running
 	inFlight     []flight      // requests whose sender or connection is gone
 	connections  connection
 	ids          uint64
