@@ -1,26 +1,31 @@
-# klamm alone in an image, with the roots of public certificate authorities: `docker build -t klamm .`, or `make image`.
+# klamm in place of Kafka's images: `docker build -t klamm .`, or `make image`. docs/guide/containers.md describes it.
 # go.sum pins the modules. Change the release and its digest when `make vulncheck` names a later one.
 ARG GO=docker.io/library/golang:1.26.10@sha256:672c944cfd07599b5f1bb179869270cdc94c6254e41db4d431259693cb286b82
+ARG BASE=debian:12-slim
 
 FROM ${GO} AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN make build \
- && install -D bin/klamm /image/klamm \
- && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
- && install -d -m 1777 /image/tmp \
- && install -d /volume/data
+RUN make build
 
-FROM scratch
-COPY --from=build /image /
-# A new volume takes over the owner of the folder that it is mounted on: klamm can write there without being root.
-COPY --from=build --chown=65532:65532 /volume /
+FROM ${BASE}
+# Health checks of compose files call nc. sh must be bash, because dash drops variables with a dash in their names, as
+# those for SCRAM-SHA-512.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd \
+ && rm -r /var/lib/apt/lists/* \
+ && ln -sf bash /bin/sh
+COPY --from=build /src/bin/klamm /klamm
+RUN /klamm image files /
 USER 65532:65532
 # Where relative paths lie, as those of the defaults: in the volume.
 WORKDIR /data
 VOLUME /data
 EXPOSE 9092 2380 8080
-ENTRYPOINT ["/klamm"]
-CMD ["serve"]
+# Testcontainers for Node waits for the first success. A broker may check its logs for long after a crash.
+HEALTHCHECK --interval=2s --timeout=20s --start-period=10m --retries=15 CMD ["/klamm", "image", "health"]
+# It runs one of klamm's commands, or else another program.
+ENTRYPOINT ["/klamm", "image", "enter"]
+CMD ["/etc/kafka/docker/run"]

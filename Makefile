@@ -24,10 +24,10 @@ dist: build
 	GOBIN='$(CURDIR)/bin' go install $(NFPM)
 	bash packaging/dist.sh $(TARGETS)
 
-# The image of Dockerfile, by docker, podman or buildah.
+# The image of Dockerfile, by docker, podman or buildah. The default format of the last two has no health check.
 CONTAINER ?= docker
 image:
-	$(CONTAINER) build -t klamm .
+	BUILDAH_FORMAT=docker $(CONTAINER) build -t klamm .
 
 test:
 	go test -count=1 ./...

@@ -34,20 +34,14 @@ func dockerfile(t *testing.T) map[string][]string {
 	return instructions
 }
 
-func TestTheImageRunsACommandThatExists(t *testing.T) {
-	image := dockerfile(t)
-	var entry, command []string
-	for list, arguments := range map[*[]string][]string{&entry: image["ENTRYPOINT"], &command: image["CMD"]} {
-		if err := json.Unmarshal([]byte(strings.Join(arguments, "\n")), list); err != nil {
-			t.Fatalf("%q: %v", arguments, err)
-		}
-	}
-	if !slices.Equal(entry, []string{"/klamm"}) {
-		t.Errorf("the image runs %q", entry)
+func TestTheImageRunsKlammsCommands(t *testing.T) {
+	var entry []string
+	if err := json.Unmarshal([]byte(strings.Join(dockerfile(t)["ENTRYPOINT"], "\n")), &entry); err != nil || entry[0] != "/klamm" {
+		t.Fatalf("the image runs %q: %v", entry, err)
 	}
 	var stdout bytes.Buffer
-	if exit := run(append(command, "--help"), &stdout, io.Discard); exit != 0 || !strings.Contains(stdout.String(), "klamm serve [server.properties]") {
-		t.Errorf("%q --help ends with %d and says\n%s", command, exit, stdout.String())
+	if exit := run(append(entry[1:], "serve", "--help"), &stdout, io.Discard); exit != 0 || !strings.Contains(stdout.String(), "klamm serve [server.properties]") {
+		t.Errorf("serve --help ends with %d and says\n%s", exit, stdout.String())
 	}
 }
 

@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -12,6 +13,7 @@ import (
 
 	"klamm/internal/base/lazy"
 	"klamm/internal/node"
+	"klamm/internal/node/image"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/kafkatool"
 )
@@ -33,9 +35,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 	ctx := context.Background()
 	env := cli.OSEnv()
 	env.Stdout, env.Stderr, env.Observe = stdout, stderr, observe
+	if len(args) > 0 && args[0] == "image" { // for the scripts of the container image, so not in the help
+		return image.Main(ctx, args[1:], slices.Collect(maps.Keys(kafkatool.Names())), func(args []string) int { return run(args, stdout, stderr) }, stdout, stderr)
+	}
 	args = resolvePlural(args)
 	if len(args) > 0 && kafkatool.Known(args[0]) { // also without the suffix .sh
-		return kafkatool.Main(ctx, args[0], args[1:], os.Stdin, stdout, stderr)
+		return kafkatool.Main(ctx, args[0], image.ToolArguments(args[1:]), os.Stdin, stdout, stderr)
 	}
 	return cli.Main(ctx, args, env, version(), append(commands(), kafkaTools(ctx, env)...)...)
 }

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/startup"
 	"klamm/internal/node"
+	"klamm/internal/node/image"
 	"klamm/internal/protocol/config"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
@@ -71,6 +72,7 @@ type serveOptions struct {
 	logFormat string
 	logLevel  slog.Level
 	pprof     bool
+	launcher  bool // of the container image
 }
 
 // running describes a broker or a cluster that is ready, for programs.
@@ -89,8 +91,13 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	surviveClosedOutput()
 	levels := newLoggers(in.Stderr, *o)
 	log := levels.Logger(loglevel.Root)
-	cfg, warnings, err := config.Load(file, o.overrides, os.Environ())
-	for _, w := range warnings {
+	ctx, stop := stopOnSignal()
+	defer stop()
+	status := image.NewStatus()
+	defer status.Close()
+	launch, err := o.load(ctx, file)
+	cfg := launch.Config
+	for _, w := range launch.Warnings {
 		log.Warn("configuration", "warning", w.String())
 	}
 	if err != nil {
@@ -99,13 +106,18 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	for _, change := range cfg.Translated {
 		log.Info("translated the configuration", "change", change)
 	}
-	ctx, stop := stopOnSignal()
-	defer stop()
+	if o.launcher {
+		defer image.Forward(cfg, log)()
+	}
 	ready := func(at node.Endpoint) {
+		status.Ready(cfg, at)
+		if o.launcher {
+			image.Announce(in.Stdout, cfg)
+		}
 		time.AfterFunc(time.Second, startup.End)              // the first clients need not wait for a collection
 		_ = in.Print(cli.Data(running{at.Bootstrap, at.Web})) // the broker also serves without a reader of its output
 	}
-	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof, Ready: ready})
+	err = node.Run(ctx, node.Options{Config: cfg, LogLevels: levels, Banner: in.Progress(), Version: version(), Pprof: o.pprof, Seed: launch.Seed, Ready: ready})
 	switch {
 	case errors.Is(err, context.Canceled):
 		return nil, nil
@@ -113,6 +125,14 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 		return nil, &ops.Error{Text: err.Error(), Next: secondBroker, Cause: err}
 	}
 	return nil, err
+}
+
+func (o *serveOptions) load(ctx context.Context, file string) (l image.Launch, err error) {
+	if o.launcher {
+		return image.Load(ctx, file, o.overrides, os.Environ())
+	}
+	l.Config, l.Warnings, err = config.Load(file, o.overrides, os.Environ())
+	return l, err
 }
 
 // secondBroker is a hint for users who start a broker while another one is running.
@@ -143,6 +163,8 @@ func (o *serveOptions) define(f *pflag.FlagSet) {
 		return fmt.Errorf("there is no such option; use --override listeners=PLAINTEXT://127.0.0.1:%s", v)
 	})
 	f.Lookup("port").Hidden = true
+	f.BoolVar(&o.launcher, "image", false, "")
+	f.Lookup("image").Hidden = true
 }
 
 func parseLevel(l *slog.Level, text string) error {

@@ -72,6 +72,7 @@ type Options struct {
 	Together int
 	// SharedDir is the directory for files that outlive a kill, but need not outlive the machine; "" for /dev/shm.
 	SharedDir string
+	Seed      Seed
 	// Ready is called when the broker serves clients. It may be nil.
 	Ready func(Endpoint)
 }
@@ -238,7 +239,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.service = newService(b.storage, coordinators, control)
-	return inOrder(ctx, b.service.startBackground, b.service.serve, b.service.awaitReady)
+	return inOrder(ctx, b.service.startBackground, b.service.serve, b.service.awaitReady, b.service.seed)
 }
 
 // inOrder runs steps until one fails.

@@ -209,5 +209,15 @@ func (b *entrance) consoleListener() boundListener {
 			best = l
 		}
 	}
+	// In a container, an advertised loopback address is for the host, and does not lead to the other brokers.
+	for _, l := range b.bound {
+		if l.name == b.cfg.InterBrokerListener && l.protocol == "PLAINTEXT" && best.protocol == "PLAINTEXT" && best.advertisesLoopback() && !l.advertisesLoopback() {
+			return l
+		}
+	}
 	return best
+}
+
+func (l boundListener) advertisesLoopback() bool {
+	return strings.EqualFold(l.advertised.Host, "localhost") || net.ParseIP(l.advertised.Host).IsLoopback()
 }

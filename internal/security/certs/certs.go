@@ -139,7 +139,7 @@ func (s *Source) replace(cfg *config.TLS, files []fileState, m *material) bool {
 
 func look(cfg *config.TLS) []fileState {
 	var out []fileState
-	for _, path := range []string{cfg.KeyStore.Location, cfg.TrustStore.Location, cfg.Revoked} {
+	for _, path := range append(storeFiles("ssl.keystore", cfg.KeyStore.Location), cfg.TrustStore.Location, cfg.Revoked) {
 		if info, err := os.Stat(path); path != "" && err == nil {
 			out = append(out, fileState{path, info.Size(), info.ModTime()})
 		}

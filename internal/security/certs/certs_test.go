@@ -10,6 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/pem"
+	"errors"
 	"log/slog"
 	"math/big"
 	"net"
@@ -341,5 +342,31 @@ func TestSubjectsAreSpelledAsJavaDoes(t *testing.T) {
 	got, err := Subject(cert)
 	if want := `CN=\#x\ ,2.5.4.5=#130137,O=A\, \"B\",C=DE`; got != want || err != nil {
 		t.Errorf("subject is %s, %v; want %s", got, err, want)
+	}
+}
+
+func TestTheFolderOfAKubernetesSecretIsAKeyStoreThatCanBeRenewed(t *testing.T) {
+	ca, cfg := newAuthority(t), basic()
+	cfg.KeyStore.Location, cfg.Trusted = t.TempDir(), pemOf("CERTIFICATE", ca.cert.Raw)
+	var s *Source
+	for i, name := range []string{"old", "renewed"} {
+		key, cert := ca.issue(pkix.Name{CommonName: name}, "b0")
+		for file, text := range map[string]string{"tls.key": pemOf("PRIVATE KEY", pkcs8Of(key)), "tls.crt": pemOf("CERTIFICATE", cert.Raw)} {
+			file, at := filepath.Join(cfg.KeyStore.Location, file), time.Unix(int64(i), 0)
+			if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, at, at)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if s == nil {
+			s = open(t, cfg)
+		}
+		s.mu.looked = time.Time{}
+		state, errServer, errClient := shake(t, s, s, "b0")
+		if errServer != nil || errClient != nil {
+			t.Fatal(errServer, errClient)
+		}
+		if got := state.PeerCertificates[0].Subject.CommonName; got != name {
+			t.Errorf("certificate of %q, want %q", got, name)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"cmp"
 	"crypto"
 	"crypto/tls"
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -30,11 +32,17 @@ type keyEntry struct {
 // readStore reads the file of ssl.keystore or ssl.truststore. Its content shows its format. Java ignores a wrong type,
 // too, since the default of keytool has changed from JKS to PKCS12.
 func readStore(prefix string, file config.Store) (*store, error) {
-	data, err := os.ReadFile(file.Location)
-	if err != nil {
-		return nil, fmt.Errorf("%s.location: %w", prefix, err)
+	var parts [][]byte
+	for _, path := range storeFiles(prefix, file.Location) {
+		part, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("%s.location: %w", prefix, err)
+		}
+		parts = append(parts, part)
 	}
+	data := bytes.Join(parts, []byte("\n"))
 	var s *store
+	var err error
 	switch _, notDER := x509.ParseCertificate(data); {
 	case len(data) == 0:
 		err = errors.New("it is empty")
@@ -54,6 +62,14 @@ func readStore(prefix string, file config.Store) (*store, error) {
 		return nil, fmt.Errorf("%s.location %s: %w", prefix, file.Location, err)
 	}
 	return s, nil
+}
+
+// storeFiles returns the files of a store. A key store may be the folder of a TLS secret of Kubernetes.
+func storeFiles(prefix, location string) []string {
+	if info, err := os.Stat(location); prefix == "ssl.keystore" && err == nil && info.IsDir() {
+		return []string{filepath.Join(location, "tls.key"), filepath.Join(location, "tls.crt")}
+	}
+	return []string{location}
 }
 
 func passwordError(key, password string) error {

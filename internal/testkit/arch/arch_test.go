@@ -92,6 +92,7 @@ var allowedImports = map[string][]string{
 	"broker/share/state":         {"protocol/cluster"},
 	"broker/txn/version":         {"coord"},
 	"node":                       {"*"},
+	"node/image":                 {"base/textfile", "broker/topics", "node", "protocol/config"},
 	"broker/lifecycle":           {"protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/metadata", "broker/replica", "broker/settings", "base/vfs", "protocol/wire", "storage/logfile"},
 	"broker/audit":               {"protocol/cluster", "protocol/klammapi", "base/loglevel", "broker/metadata", "protocol/record", "broker/topics", "base/vfs", "protocol/wire", "storage/logfile"},
 	"broker/trash":               {"base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/group", "protocol/klammapi", "broker/metadata", "protocol/record", "broker/replica"},
