@@ -2,7 +2,7 @@ package commitlog
 
 import (
 	"context"
-	"math"
+	"errors"
 	"sync"
 	"time"
 
@@ -118,12 +118,13 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.serveCleaner(ctx); return nil })
 	g.Go(func() error { m.serveAside(ctx); return nil })
 	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
-	periodic := func(interval time.Duration, work func(*Log)) {
-		g.Go(func() error { m.every(ctx, interval, work); return nil })
+	g.Go(func() error { m.files.serveIdle(ctx); return nil })
+	periodic := func(interval time.Duration, logs func() []*Log, work func(*Log)) {
+		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
 	}
-	periodic(m.o.RetentionInterval, m.retain)
-	periodic(m.o.FlushInterval, func(l *Log) { m.report(l, "flush", l.maybeFlushByTime(clock.Millis())) })
-	periodic(m.o.ProducerIDCheckInterval, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
+	periodic(m.o.RetentionInterval, m.liveLogs, m.retain)
+	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { m.report(l, "flush", l.maybeFlushByTime(clock.Millis())) })
+	periodic(m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
 	g.Go(func() error { m.checkpointEvery(ctx, m.o.CheckpointInterval, m.checkpointRecoveryPoints); return nil })
 	g.Go(func() error {
 		m.checkpointEvery(ctx, m.o.LogStartCheckpointInterval, m.checkpointLogStarts)
@@ -132,10 +133,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// every calls work for each log, first after the initial task delay and then at the interval.
-func (m *Manager) every(ctx context.Context, interval time.Duration, work func(*Log)) {
+// every calls work for each of the logs, first after the initial task delay and then at the interval.
+func (m *Manager) every(ctx context.Context, interval time.Duration, logs func() []*Log, work func(*Log)) {
 	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
-		for _, l := range m.liveLogs() {
+		for _, l := range logs() {
 			if ctx.Err() != nil {
 				return
 			}
@@ -147,7 +148,7 @@ func (m *Manager) every(ctx context.Context, interval time.Duration, work func(*
 func (m *Manager) checkpointEvery(ctx context.Context, interval time.Duration, write func(*logDir, []*Log) error) {
 	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
 		for _, d := range m.dirs {
-			if err := write(d, m.logsIn(d)); err != nil {
+			if err := errors.Join(m.removeOutdated(d), write(d, m.logsIn(d))); err != nil {
 				m.log.Error("cannot write a checkpoint, retrying", "dir", d.path, "err", err)
 			}
 			if err := d.setWhole(); err != nil {
@@ -258,6 +259,3 @@ func (m *Manager) awaitBurst(ctx context.Context) bool {
 	}
 	return true
 }
-
-// never is a time beyond any deadline.
-var never = time.UnixMilli(math.MaxInt64 / 2)

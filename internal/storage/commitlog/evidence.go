@@ -150,8 +150,10 @@ func (d *logDir) noteVerdicts(logs []*Log) error {
 func (d *logDir) judgeHeld() error {
 	inDoubt := integrity.Lasting(integrity.Facts{Dir: d.facts}) != cluster.NothingMissing
 	var marked []*removal
+	held := d.m.Held()
 	d.m.removal.mu.Lock()
-	for _, x := range d.m.removal.list {
+	for _, h := range held {
+		x := h.of
 		if x.dir != d || x.held == nil {
 			continue
 		}

@@ -134,6 +134,7 @@ func (m *Manager) placeLoaded() error {
 	loaded := m.loaded
 	m.loaded = nil
 	m.mu.Unlock()
+	slices.SortStableFunc(loaded, func(a, b *Log) int { return a.tp.Compare(b.tp) }) // so that the index only appends
 	var marked, doomed []*Log
 	for _, l := range loaded {
 		if l.movedHere {
@@ -175,6 +176,9 @@ func (m *Manager) placeLoaded() error {
 	}
 	m.settleRenames(renamed)
 	m.noteUnplaced(loaded, doomed)
+	for _, l := range m.liveLogs() {
+		m.active.adopt(l)
+	}
 	for _, l := range marked {
 		if err := l.unmarkMovedHere(); err != nil {
 			return m.orOffline(l.dir, err)

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"fmt"
 	"path"
-	"slices"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
@@ -33,18 +32,18 @@ func (m *Manager) prepareHold(tps []cluster.TopicPartition) (logs []*Log) {
 
 // noteHeld remembers the ends of logs that were just deleted, so that Examine need not load them.
 func (m *Manager) noteHeld(logs []*Log) {
-	reports := make(map[string]cluster.ReplicaLog, len(logs))
 	for _, l := range logs {
-		if l.gone.Load() && l.broken.Load() == nil {
-			reports[*l.name.Load()] = l.Report()
+		if !l.gone.Load() || l.broken.Load() != nil || !l.onDisk.Load() {
+			continue
 		}
-	}
-	m.removal.mu.Lock()
-	defer m.removal.mu.Unlock()
-	for _, x := range m.removal.list {
-		if report, ok := reports[x.name]; ok && x.held != nil {
-			x.held.report = &report
+		report := l.Report()
+		m.removal.mu.Lock()
+		for _, x := range m.removal.held[l.TopicID()][l.tp.Partition] {
+			if x.name == *l.name.Load() {
+				x.held.report = &report
+			}
 		}
+		m.removal.mu.Unlock()
 	}
 }
 
@@ -141,8 +140,7 @@ func (m *Manager) SetHeldAside(logs []HeldLog) {
 
 // take removes a held directory from the queue. The caller holds mu.
 func (r *removals) take(x *removal) {
-	r.list = slices.DeleteFunc(r.list, func(y *removal) bool { return x == y })
-	r.held.Add(-1)
+	r.unholdLocked(x)
 	x.held.taken = true
 }
 

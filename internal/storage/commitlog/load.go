@@ -91,17 +91,10 @@ func (l *Log) load(at loadState) error {
 	if err := ld.checkSegments(); err != nil {
 		return err
 	}
-	ld.closeUnneeded()
-	return nil
-}
-
-// closeUnneeded closes the files of the loaded log. The active segment stays open while there is ample room, because a
-// failover would otherwise have to open the files of all partitions at once.
-func (ld *loader) closeUnneeded() {
-	l := ld.l
 	for _, s := range *l.segments.Load() {
-		s.suspendFiles(s == l.active() && l.m.files.hasAmpleRoom())
+		s.suspendFiles()
 	}
+	return nil
 }
 
 // list reads the directory and removes files that a crash has left unfinished.

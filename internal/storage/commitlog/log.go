@@ -67,6 +67,8 @@ type Log struct {
 	brokeInUse atomic.Bool  // the log was loaded before
 	emptied    atomic.Int64 // the log start while the log is being emptied, otherwise noOffset
 	kept       atomic.Bool  // see Keep
+	// checkpointed tells whether the checkpoints of the dir have the log; see leaveCheckpoints.
+	checkpointed atomic.Int32
 
 	onDisk atomic.Bool // the partition's directory exists; set while mu is held
 	saving sync.Mutex  // held while a checkpoint or an empty index file is written in the background; a leaf lock
@@ -96,6 +98,7 @@ type Log struct {
 	mu        sync.Mutex
 	metaDone  bool            // partition.metadata is written
 	touched   bool            // Close has something to write
+	isActive  bool            // the log need not be added to Manager.active; also set until the manager has the log
 	touchedMs int64           // time when touched was last set
 	unsynced  bool            // the last write of these files may not be durable
 	settled   int             // number of times that the log was settled, at most settleDoublings
@@ -110,7 +113,7 @@ type Log struct {
 }
 
 func newLog(m *Manager, dir *logDir, tp cluster.TopicPartition, id cluster.TopicID, cfg *config.LogConfig) *Log {
-	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch}
+	l := &Log{tp: tp, dir: dir, m: m, loadedEpoch: cluster.NoLeaderEpoch, isActive: true}
 	name := tp.String()
 	l.name.Store(&name)
 	l.cfg.Store(cfg)
@@ -341,7 +344,7 @@ func (l *Log) AssignTopicID(id cluster.TopicID) error {
 		l.m.log.Warn("partition.metadata has the id of another topic, correcting it", "partition", l.tp.String(), "dir", l.dir.path, "found", have, "id", id)
 		l.metaDone = false
 	}
-	l.topicID.Store(&id)
+	l.m.setTopicID(l, id)
 	if !l.onDisk.Load() {
 		return nil
 	}
@@ -365,7 +368,10 @@ func (l *Log) writePartitionMeta() error {
 }
 
 // touch records that Close has something to write. The caller holds mu.
-func (l *Log) touch(nowMs int64) { l.touched, l.touchedMs = true, nowMs }
+func (l *Log) touch(nowMs int64) {
+	l.touched, l.touchedMs = true, nowMs
+	l.activate()
+}
 
 // usable returns an error if the log was deleted, has failed, or is in an offline dir.
 func (l *Log) usable() error {
@@ -412,6 +418,7 @@ func (l *Log) setEnd(end OffsetMetadata) {
 	if l.marks.hw.Offset >= end.Offset {
 		l.marks.hw = end
 	}
+	l.dir.noteMovedMarks()
 }
 
 // SetHighWatermark sets the high watermark, limited to the range of the log, and returns the new value. It may
@@ -428,6 +435,9 @@ func (l *Log) SetHighWatermark(hw int64) (int64, error) {
 func (l *Log) setHighWatermarkLocked(hw int64) int64 {
 	hw = max(hw, l.start.Load())
 	l.marks.Lock()
+	if hw != l.marks.hw.Offset {
+		l.dir.noteMovedMarks()
+	}
 	switch {
 	case hw >= l.marks.end.Offset:
 		l.marks.hw = l.marks.end

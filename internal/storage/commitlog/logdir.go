@@ -1,13 +1,9 @@
 package commitlog
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"io"
-	"maps"
 	"path"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -57,6 +53,9 @@ type logDir struct {
 		sync.Mutex                   // serialises writers of the dir's checkpoint files, and is held during the writes
 		written    map[string][]byte // contents of the files; a missing file has no entries
 	}
+	outdated outdatedEntries
+	// marksMoved is set if a high watermark may have changed since the last periodic checkpoint.
+	marksMoved atomic.Bool
 }
 
 func (d *logDir) online() bool { return d.failure.Load() == nil }
@@ -94,46 +93,6 @@ func (d *logDir) readOwn(name string) ([]byte, error) {
 		return nil, err
 	}
 	return data, logfile.CheckVersion(path.Join(d.path, name), data)
-}
-
-// writeCheckpoint durably replaces a checkpoint file, unless the contents are the same. The file has an entry for each
-// log on disk for which offset returns one. The method reads the offsets while it holds the file's lock, so that older
-// offsets never replace newer ones.
-func (d *logDir) writeCheckpoint(name string, logs []*Log, offset func(*Log) (int64, bool)) error {
-	if !d.online() {
-		return nil
-	}
-	d.checkpoints.Lock()
-	defer d.checkpoints.Unlock()
-	offsets := map[cluster.TopicPartition]int64{}
-	for _, l := range slices.Concat(d.unplaced, logs) {
-		if o, ok := offset(l); ok && l.onDisk.Load() {
-			offsets[l.tp] = o
-		}
-	}
-	data := logfile.EncodeOffsets(offsets)
-	if last, ok := d.checkpoints.written[name]; ok && bytes.Equal(last, data) {
-		return nil
-	}
-	if err := vfs.WriteFileAtomic(d.fs, name, data); err != nil {
-		return d.ioError(fmt.Errorf("write checkpoint %s: %w", name, err))
-	}
-	d.checkpoints.written[name] = data
-	return nil
-}
-
-// prune removes the partitions without a directory from a checkpoint that has just been read. A crash during a deletion
-// leaves such entries. They have no topic id, so the next start would apply them to a new log of the same name.
-func (d *logDir) prune(name string, offsets map[cluster.TopicPartition]int64, found map[cluster.TopicPartition]bool) error {
-	before := len(offsets)
-	maps.DeleteFunc(offsets, func(tp cluster.TopicPartition, _ int64) bool { return !found[tp] })
-	if len(offsets) == before {
-		return nil
-	}
-	d.checkpoints.Lock()
-	defer d.checkpoints.Unlock()
-	d.checkpoints.written[name] = logfile.EncodeOffsets(offsets)
-	return vfs.WriteFileAtomic(d.fs, name, d.checkpoints.written[name])
 }
 
 // closeHandles releases the lock and closes the directory.

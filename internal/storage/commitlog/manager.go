@@ -18,7 +18,6 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
-	"klamm/internal/storage/logfile"
 )
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
@@ -30,6 +29,8 @@ type Manager struct {
 	mu        sync.RWMutex // guards the fields below and logDir.logs; not held during IO
 	logs      map[cluster.TopicPartition]*Log
 	topics    map[string][]*Log                 // the same logs by topic, sorted by partition
+	ids       map[cluster.TopicID]int           // number of these logs by topic id
+	withoutID map[*Log]struct{}                 // those whose topic id is unknown
 	sorted    atomic.Pointer[[]*Log]            // see sortedLogs; nil after a change of topics
 	futures   map[cluster.TopicPartition]*Log   // copies that are moving to another dir
 	preferred map[cluster.TopicPartition]string // desired dirs of logs that do not exist yet
@@ -43,6 +44,7 @@ type Manager struct {
 	steady   clock.Steady
 	age      *clock.Settled // see AgeMillis
 	queue    workQueue
+	active   activeLogs
 	removal  removals
 	files    openFiles
 	small    smallSegments
@@ -106,6 +108,9 @@ func (m *Manager) GetOrCreate(tp cluster.TopicPartition, id cluster.TopicID, isN
 		if e := l.broken.Load(); e != nil {
 			return nil, e
 		}
+		if err := m.dropOutdated(tp); err != nil {
+			return nil, err
+		}
 		if !id.IsZero() {
 			if err := l.AssignTopicID(id); err != nil {
 				return nil, err
@@ -152,6 +157,7 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	}
 	delete(m.preferred, tp)
 	l = newLog(m, best, tp, id, cfg)
+	l.isActive = false
 	if isNew {
 		best.led.forget(tp)
 	} else {
@@ -225,9 +231,12 @@ func (m *Manager) knownLogs() []*Log {
 }
 
 // logsIn returns the logs that belong in the checkpoints of a dir. That includes copies that are moving into the dir
-// and logs that could not be loaded.
+// and logs that could not be loaded. The copies come last, and the others are sorted by partition.
 func (m *Manager) logsIn(d *logDir) []*Log {
-	return slices.DeleteFunc(append(m.knownLogs(), m.Futures()...), func(l *Log) bool { return l.dir != d })
+	m.mu.RLock()
+	logs := slices.AppendSeq(slices.Clone(m.sortedLogsLocked()), maps.Values(m.futures))
+	m.mu.RUnlock()
+	return slices.DeleteFunc(logs, func(l *Log) bool { return l.dir != d || l.gone.Load() || !d.online() })
 }
 
 // Dirs describes the log dirs in the configured order.
@@ -273,79 +282,26 @@ func (m *Manager) HasOfflineDir() bool {
 func (m *Manager) UpdateConfig(topic string) {
 	cfg := m.o.LogConfig(topic)
 	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for _, l := range m.topics[topic] {
-		l.cfg.Store(cfg)
-	}
+	logs := slices.Clone(m.topics[topic])
 	for _, l := range m.futures {
 		if l.tp.Topic == topic {
-			l.cfg.Store(cfg)
+			logs = append(logs, l)
 		}
+	}
+	m.mu.RUnlock()
+	for _, l := range logs {
+		l.setConfig(cfg)
 	}
 }
 
 // UpdateAllConfigs reads the configuration of all logs again, after a change of the broker's defaults.
 func (m *Manager) UpdateAllConfigs() {
 	for _, l := range append(m.liveLogs(), m.Futures()...) {
-		cfg := m.o.LogConfig(l.tp.Topic)
-		l.cfg.Store(cfg)
+		l.setConfig(m.o.LogConfig(l.tp.Topic))
 	}
 }
 
 func (m *Manager) producerExpiry() time.Duration { return m.o.ProducerIDExpiration() }
-
-// CheckpointHighWatermarks writes the high watermarks of all logs to the replication-offset-checkpoint of their dirs.
-func (m *Manager) CheckpointHighWatermarks() error {
-	if m.closed.Load() {
-		return nil // Close has written them
-	}
-	var errs []error
-	for _, d := range m.dirs {
-		errs = append(errs, m.checkpointHighWatermarks(d, m.logsIn(d)))
-	}
-	return errors.Join(errs...)
-}
-
-func (m *Manager) checkpointHighWatermarks(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(logfile.HighWatermarks, logs, func(l *Log) (int64, bool) { return l.HighWatermark(), true })
-}
-
-// checkpointAll writes all checkpoints of a dir.
-func (m *Manager) checkpointAll(d *logDir, logs []*Log) error {
-	return errors.Join(m.checkpointRecoveryPoints(d, logs), m.checkpointLogStarts(d, logs), m.checkpointHighWatermarks(d, logs), m.checkpointCleaned(d, logs))
-}
-
-// checkpointRecoveryPoints writes a dir's recovery points.
-func (m *Manager) checkpointRecoveryPoints(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(logfile.RecoveryPoints, logs, func(l *Log) (int64, bool) { return l.RecoveryPoint(), true })
-}
-
-// SaveLogStarts makes the start offsets of logs durable, with one write for each log dir, so that deleted records do
-// not return.
-func (m *Manager) SaveLogStarts(logs []*Log) error {
-	var errs []error
-	for _, d := range m.dirs {
-		if slices.ContainsFunc(logs, func(l *Log) bool { return l.dir == d }) {
-			errs = append(errs, d.usable(), m.checkpointLogStarts(d, m.logsIn(d)))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// checkpointLogStarts writes the start offsets that differ from the first segment's name, or whose name may not be
-// durable.
-func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
-	return d.writeCheckpoint(logfile.LogStarts, logs, func(l *Log) (int64, bool) {
-		if next := l.emptied.Load(); next != noOffset {
-			return next, true
-		}
-		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < (*l.segments.Load())[0].base {
-			return 0, false // the next start would take the lost records for deleted ones
-		}
-		start := l.LogStartOffset()
-		return start, start > (*l.segments.Load())[0].base || start > 0 && l.namesDirty.Load()
-	})
-}
 
 // SyncAhead starts to sync dirs with much unsynced data. A broker calls it before it stops, while it still serves
 // clients, so that Close has less to sync. Close waits for the syncs and returns their errors.

@@ -333,6 +333,8 @@ func (l *Log) rename(name string) error {
 // exchange makes the copy the partition's log.
 func (m *Manager) exchange(from, to *Log) {
 	to.future.Store(false)
+	to.dir.noteMovedMarks()
+	m.active.add(to)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.logs[to.tp] = to

@@ -30,7 +30,7 @@ import (
 func Open(ctx context.Context, o Options) (*Manager, error) {
 	o.setDefaults()
 	m := &Manager{
-		o: o, log: o.Log, steady: clock.NewSteady(), topics: map[string][]*Log{},
+		o: o, log: o.Log, steady: clock.NewSteady(), topics: map[string][]*Log{}, ids: map[cluster.TopicID]int{}, withoutID: map[*Log]struct{}{},
 		logs: map[cluster.TopicPartition]*Log{}, futures: map[cluster.TopicPartition]*Log{}, preferred: map[cluster.TopicPartition]string{},
 	}
 	m.age = clock.NewSettled(lastWrite(o.Dirs), func(step time.Duration) {
@@ -43,6 +43,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	for _, spec := range o.Dirs {
 		d := &logDir{m: m, path: spec.Path, fs: spec.FS}
 		d.checkpoints.written = map[string][]byte{}
+		d.marksMoved.Store(true)
 		if d.fs == nil {
 			d.failure.Store(&StorageError{Dir: d.path, Err: spec.Err})
 			m.log.Error("cannot open a log dir, its partitions are offline", "dir", d.path, "err", spec.Err)
@@ -241,6 +242,7 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 				l := newLog(m, d, u.tp, cluster.TopicID{}, m.o.LogConfig(u.tp.Topic))
 				l.name.Store(&u.name)
 				l.future.Store(u.future)
+				l.checkpointed.Store(inCheckpoints)
 				l.learn(func(f *integrity.Facts) { f.Noted = d.register.held[u.tp].Missing })
 				if err := m.loadLog(l, u.at); err != nil {
 					return err

@@ -2,7 +2,9 @@ package commitlog
 
 import (
 	"cmp"
+	"context"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -10,13 +12,14 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
 )
 
 // openFiles limits the number of open segment files. If there are too many, it closes those that have been unused for
 // the longest time, and the next use opens them again. Files in use stay open, so the limit may be exceeded briefly.
 type openFiles struct {
 	max   int          // 0: no limit
-	clock atomic.Int64 // number of openings; files store its value at their last use
+	clock atomic.Int64 // counts openings and searches for idle files; files store its value at their last use
 
 	mu      sync.Mutex // guards the fields below; a leaf lock
 	open    map[*segmentFile]struct{}
@@ -78,21 +81,42 @@ func (t *openFiles) add(f *segmentFile) {
 	}
 }
 
-// hasAmpleRoom reports whether at most half of the limit is used.
-func (t *openFiles) hasAmpleRoom() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.max == 0 || len(t.open) <= t.max/2
+// idleFileAfter is the least time after which an unused file is closed. It is closed within twice that time.
+const idleFileAfter = 30 * time.Second
+
+// serveIdle closes the files that are not used any more, until ctx ends.
+func (t *openFiles) serveIdle(ctx context.Context) {
+	for since := t.clock.Add(1); wait.Sleep(ctx, idleFileAfter); since = t.clock.Add(1) {
+		t.suspendUnusedSince(since)
+	}
 }
 
 // suspendIdle closes all files that are not in use.
-func (t *openFiles) suspendIdle() {
+func (t *openFiles) suspendIdle() { t.suspendUnusedSince(math.MaxInt64) }
+
+// suspendUnusedSince closes the files whose last use was before a value of the clock.
+func (t *openFiles) suspendUnusedSince(since int64) {
 	t.mu.Lock()
 	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, f := range open {
-		f.suspend()
+		if f.used.Load() < since {
+			f.suspend()
+		}
 	}
+}
+
+// outOfFilesRetries limits the attempts after closing idle files. New connections can take the free descriptors first.
+const outOfFilesRetries = 3
+
+// withFreeFiles calls work, and again after closing idle files if there are too many open ones.
+func (m *Manager) withFreeFiles(work func() error) error {
+	err := work()
+	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
+		m.files.suspendIdle()
+		err = work()
+	}
+	return err
 }
 
 func (t *openFiles) remove(f *segmentFile) {

@@ -87,22 +87,17 @@ func TestALogKeepsOneFileOpenThroughStopAndCrash(t *testing.T) {
 	}
 }
 
-// A failover then has no files to open, and a start with more logs than the limit does not reach it.
-func TestLoadedLogsStayOpenUpToHalfOfTheLimit(t *testing.T) {
-	const partitions = 300
-	for _, c := range []struct{ limit, least, most int }{{1000, partitions, partitions}, {200, 50, 100}} {
-		b := newBroker(t)
-		b.opts.Log, b.opts.MaxOpenFiles = quiet, c.limit
-		b.open()
-		for p := range int32(partitions) {
-			mustAppend(t, b.log("t", p), batchOf(2, 100, nowMs))
-		}
-		for _, stop := range []func(){func() { b.kill() }, func() { b.close() }} {
-			stop()
-			b.open()
-			if u := b.OpenFiles(); u.Open < c.least || u.Open > c.most || u.Reached {
-				t.Errorf("after the start: %+v, want %d to %d open files", u, c.least, c.most)
-			}
+func TestAStartLeavesNoSegmentOpen(t *testing.T) {
+	b := newBroker(t)
+	b.opts.Log = quiet
+	b.open()
+	for p := range int32(30) {
+		mustAppend(t, b.log("t", p), batchOf(2, 100, nowMs))
+	}
+	for _, stop := range []func(){func() { b.kill() }, func() { b.close() }} {
+		stop()
+		if u := b.open().OpenFiles(); u.Open != 0 {
+			t.Errorf("after the start: %+v", u)
 		}
 	}
 }

@@ -221,6 +221,17 @@ func (d *logDir) leave(tps []cluster.TopicPartition) error {
 	return nil
 }
 
+// syncRegister makes the register durable.
+func (d *logDir) syncRegister() error {
+	r := &d.register
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.add(d, "", 0, true); err != nil {
+		return d.ioError(fmt.Errorf("write %s: %w", logfile.Replicas, err))
+	}
+	return nil
+}
+
 // setWhole records that the register lists every replica of the dir. The controller names all replicas of a broker when
 // that has registered. So this is true when the broker has served for a while after that.
 func (d *logDir) setWhole() error {

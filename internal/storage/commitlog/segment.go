@@ -19,8 +19,7 @@ import (
 )
 
 // segment is a part of a log: <base>.log and its indexes (Kafka: LogSegment). Its files are opened at their first use.
-// They stay open until the segment is dropped and its last reader has released it, so a slice of a deleted segment
-// remains readable.
+// They stay open while a reader has acquired the segment, so a slice of a deleted segment remains readable.
 //
 // Only the holder of the log's mutex may append, seal and truncate. Readers must call acquire and release.
 type segment struct {
@@ -48,6 +47,7 @@ type segment struct {
 	synced          atomic.Bool // sealed by a roll, and durable with its indexes
 	wrongIndex      atomic.Bool // the indexes contradict the batches and will be rebuilt
 	unconfirmed     atomic.Bool // the time index is from before the start, see confirmLargestTimestamps
+	noTxnIndex      atomic.Bool // a sync found no transaction index, so there is none unless this process has made it
 
 	files struct {
 		sync.Mutex // guards the fields below; files are opened while it is held
@@ -116,14 +116,13 @@ func (s *segment) closeFiles() {
 	}
 }
 
-// suspendFiles closes the segment's files until their next use, except those that are in use. keepLog also leaves the
-// .log file open.
-func (s *segment) suspendFiles(keepLog bool) {
+// suspendFiles closes the segment's files until their next use, except those that are in use.
+func (s *segment) suspendFiles() {
 	s.files.Lock()
 	open := s.files.open
 	s.files.Unlock()
 	for _, f := range open {
-		if f != nil && !(keepLog && f.suffix == logfile.LogSuffix) {
+		if f != nil {
 			f.suspend()
 		}
 	}
@@ -487,10 +486,14 @@ func (s *segment) sync(indexes bool) error {
 			return err
 		}
 	}
+	if s.noTxnIndex.Load() && !s.has(logfile.TxnIndexSuffix) {
+		return nil
+	}
 	if f, err := s.file(logfile.TxnIndexSuffix, false); err == nil {
 		return f.Sync()
 	} else if !isNotExist(err) {
 		return err
 	}
+	s.noTxnIndex.Store(true)
 	return nil
 }

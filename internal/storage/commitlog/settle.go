@@ -28,7 +28,7 @@ const (
 func (m *Manager) serveSettling(ctx context.Context) {
 	for wait.Sleep(ctx, settleInterval) {
 		settled := 0
-		for _, l := range m.liveLogs() {
+		for _, l := range m.active.list() {
 			did, err := l.maybeSettle(time.Now())
 			m.report(l, "cannot write the files of an idle log", err)
 			if !did {
@@ -47,6 +47,7 @@ func (l *Log) maybeSettle(now time.Time) (bool, error) {
 		return false, nil
 	}
 	names, err := l.settleLocked(now)
+	l.m.active.dropIfIdle(l)
 	l.mu.Unlock()
 	if err == nil {
 		err = l.writeBack(names) // may wait for the disk's queue, so mu is not held

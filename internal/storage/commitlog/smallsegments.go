@@ -108,7 +108,7 @@ func (m *Manager) recountSmallSegments() {
 func (r *removals) segments() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, x := range r.list {
+	for x := range r.all {
 		if x.name == "" {
 			n++
 		}

@@ -77,28 +77,62 @@ type HeldLog struct {
 // DeleteForTopic does the same as Delete for replicas of deleted topics. If Options.HoldDeleted is set, their
 // directories stay until LetGo. Logs without a topic id or without a directory are not held.
 func (m *Manager) DeleteForTopic(tps []cluster.TopicPartition) map[cluster.TopicPartition]error {
+	ids := m.topicIDsOf(tps)
 	var logs []*Log
 	if m.o.HoldDeleted {
 		logs = m.prepareHold(tps)
 	}
 	failed := m.deleteAll(tps, m.o.HoldDeleted)
 	m.noteHeld(logs)
+	m.removal.mu.Lock()
+	maps.Copy(m.removal.deleted, ids)
+	m.removal.mu.Unlock()
 	m.removal.holds.Set()
 	return failed
+}
+
+// topicIDsOf returns the known topic ids of the partitions' logs.
+func (m *Manager) topicIDsOf(tps []cluster.TopicPartition) map[cluster.TopicID]struct{} {
+	ids := map[cluster.TopicID]struct{}{}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, tp := range tps {
+		if l := m.logs[tp]; l != nil && !l.TopicID().IsZero() {
+			ids[l.TopicID()] = struct{}{}
+		}
+	}
+	return ids
+}
+
+// TakeDeleted returns the topics of which DeleteForTopic has deleted logs since the last call.
+func (m *Manager) TakeDeleted() []cluster.TopicID {
+	m.removal.mu.Lock()
+	defer m.removal.mu.Unlock()
+	ids := slices.Collect(maps.Keys(m.removal.deleted))
+	m.removal.deleted = map[cluster.TopicID]struct{}{}
+	return ids
 }
 
 // HeldChanged returns a channel that receives a value after each DeleteForTopic.
 func (m *Manager) HeldChanged() <-chan struct{} { return m.removal.holds }
 
 // Held lists the directories that wait for LetGo, sorted by topic id and partition. If there are several of one
-// replica, the latest comes first.
-func (m *Manager) Held() []HeldLog {
+// replica, the latest comes first. With distinct ids it lists only those topics, at a cost that does not depend on
+// others.
+func (m *Manager) Held(only ...cluster.TopicID) []HeldLog {
 	m.removal.mu.Lock()
+	if len(only) == 0 {
+		only = slices.Collect(maps.Keys(m.removal.held))
+	}
 	var out []HeldLog
-	for _, x := range m.removal.list {
-		if x.held != nil && x.dir.online() {
-			out = append(out, HeldLog{Topic: x.held.topic, TopicID: x.held.id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark,
-				Missing: integrity.Judge(x.held.facts).Missing, SinceMs: x.held.sinceMs, Dir: x.dir.path, of: x, held: x.held})
+	for _, id := range only {
+		for _, dirs := range m.removal.held[id] {
+			for _, x := range dirs {
+				if x.dir.online() {
+					out = append(out, HeldLog{Topic: x.held.topic, TopicID: id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark,
+						Missing: integrity.Judge(x.held.facts).Missing, SinceMs: x.held.sinceMs, Dir: x.dir.path, of: x, held: x.held})
+				}
+			}
 		}
 	}
 	m.removal.mu.Unlock()
@@ -148,10 +182,15 @@ func (m *Manager) HeldBytes(h HeldLog) int64 {
 func (m *Manager) FreesSpace(dir string) bool {
 	m.removal.mu.Lock()
 	defer m.removal.mu.Unlock()
-	return slices.ContainsFunc(m.removal.list, func(x *removal) bool {
-		_, was := parseHeldName(x.name)
-		return was && x.held == nil && x.dir.path == dir
-	})
+	for x := range m.removal.all {
+		if x.held != nil || x.dir.path != dir {
+			continue
+		}
+		if _, was := parseHeldName(x.name); was {
+			return true
+		}
+	}
+	return false
 }
 
 // Inventory describes the data in the online log dirs. A log that is being deleted is in Topics, in Held, or in both.
@@ -165,22 +204,24 @@ type Inventory struct {
 
 // Inventory returns the topics and the held directories of this broker. It does not wait for deletions. Instead it
 // looks in the order in which the data moves: a deletion queues the directory before it forgets the log, and a log dir
-// that fails takes both away.
-func (m *Manager) Inventory() Inventory {
+// that fails takes both away. Ids limit the result as in Held.
+func (m *Manager) Inventory(only ...cluster.TopicID) Inventory {
 	in := Inventory{Topics: map[cluster.TopicID]bool{}, Whole: true}
 	m.mu.RLock()
-	logs := slices.Collect(maps.Values(m.logs))
-	m.mu.RUnlock()
-	for _, l := range logs {
-		switch id := l.TopicID(); {
-		case !l.dir.online():
-		case id.IsZero():
-			in.Whole = in.Whole && l.broken.Load() == nil
-		default:
+	ids := slices.Values(only)
+	if len(only) == 0 {
+		ids = maps.Keys(m.ids)
+	}
+	for id := range ids {
+		if m.ids[id] > 0 {
 			in.Topics[id] = true
 		}
 	}
-	in.Held = m.Held()
+	for l := range m.withoutID {
+		in.Whole = in.Whole && l.broken.Load() == nil
+	}
+	m.mu.RUnlock()
+	in.Held = m.Held(only...)
 	in.Whole = in.Whole && !m.HasOfflineDir()
 	return in
 }
@@ -200,12 +241,12 @@ func (m *Manager) LetGo(logs []HeldLog) {
 	m.removal.mu.Lock()
 	for _, h := range free {
 		if h.of.held != nil && !h.of.held.taken {
+			m.removal.unholdLocked(h.of)
 			h.of.held = nil
-			m.removal.held.Add(-1)
+			m.removal.addLocked(h.of)
 		}
 	}
 	m.removal.mu.Unlock()
-	m.removal.wake.Set()
 }
 
 // takeHeld removes the latest held directory of a replica from the queue and returns it, or nil if there is none.
@@ -213,8 +254,8 @@ func (r *removals) takeHeld(id cluster.TopicID, partition int32) *removal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var latest *removal
-	for _, x := range r.list {
-		if x.held != nil && x.held.id == id && x.held.partition == partition && x.dir.online() && (latest == nil || x.held.sinceMs > latest.held.sinceMs) {
+	for _, x := range r.held[id][partition] {
+		if x.dir.online() && (latest == nil || x.held.sinceMs > latest.held.sinceMs) {
 			latest = x
 		}
 	}
@@ -227,7 +268,7 @@ func (r *removals) takeHeld(id cluster.TopicID, partition int32) *removal {
 // takeBack restores the held directory of a replica that has no log. If the directory cannot be used, it stays held.
 // The error is then the same as for an offline log dir, so that another replica leads.
 func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error {
-	if m.removal.held.Load() == 0 || id.IsZero() {
+	if id.IsZero() {
 		return nil
 	}
 	m.mu.RLock()
@@ -242,10 +283,9 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	}
 	x.held.loading.Lock()
 	defer x.held.loading.Unlock()
-	err := m.loadHeld(x, tp)
-	for try := 0; outOfFiles(err) && try < outOfFilesRetries; try++ {
-		m.files.suspendIdle()
-		err = m.loadHeld(x, tp)
+	err := m.dropOutdated(tp)
+	if err == nil {
+		err = m.withFreeFiles(func() error { return m.loadHeld(x, tp) })
 	}
 	if err != nil {
 		m.removal.putBack(x)
@@ -255,10 +295,6 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 	}
 	return nil
 }
-
-// outOfFilesRetries limits the attempts to load a restored log after closing idle files. New connections can take the
-// free descriptors first.
-const outOfFilesRetries = 3
 
 // openHeld loads the log in a held directory. The caller must use or abandon the log, also after an error.
 func (m *Manager) openHeld(x *removal, tp cluster.TopicPartition) (*Log, error) {
@@ -284,8 +320,10 @@ func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
 	}
 	if err != nil {
 		l.abandon()
+		return err
 	}
-	return err
+	m.active.adopt(l)
+	return nil
 }
 
 // giveName renames a held directory to the partition's name. It makes the start offset and a doubt durable before, so

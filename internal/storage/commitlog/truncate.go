@@ -138,6 +138,7 @@ func (l *Log) restartLocked(offset int64) error {
 	l.marks.Lock()
 	l.marks.end = OffsetMetadata{Offset: offset, SegmentBase: offset}
 	l.marks.hw = l.marks.end
+	l.dir.noteMovedMarks()
 	l.marks.Unlock()
 	l.epochs.clear()
 	l.noteEnd(offset)

@@ -1,7 +1,6 @@
 package logfile
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,18 +55,32 @@ func decodeFrame(data []byte, fields int, entry func([]string) error) error {
 	return nil
 }
 
+// Offset is an entry of a log dir's checkpoint.
+type Offset struct {
+	cluster.TopicPartition
+	Offset int64
+}
+
 // EncodeOffsets returns a checkpoint with "topic partition offset" lines, sorted by partition.
 func EncodeOffsets(offsets map[cluster.TopicPartition]int64) []byte {
-	tps := make([]cluster.TopicPartition, 0, len(offsets))
-	for tp := range offsets {
-		tps = append(tps, tp)
+	list := make([]Offset, 0, len(offsets))
+	for tp, offset := range offsets {
+		list = append(list, Offset{tp, offset})
 	}
-	slices.SortFunc(tps, cluster.TopicPartition.Compare)
-	var b bytes.Buffer
-	for _, tp := range tps {
-		fmt.Fprintf(&b, "%s %d %d\n", tp.Topic, tp.Partition, offsets[tp])
+	slices.SortFunc(list, func(a, b Offset) int { return a.Compare(b.TopicPartition) })
+	return EncodeSortedOffsets(list)
+}
+
+// EncodeSortedOffsets is like EncodeOffsets for entries that are sorted by partition.
+func EncodeSortedOffsets(offsets []Offset) []byte {
+	const usualLine = 32
+	b := make([]byte, 0, usualLine*len(offsets))
+	for _, o := range offsets {
+		b = append(append(b, o.Topic...), ' ')
+		b = append(strconv.AppendInt(b, int64(o.Partition), 10), ' ')
+		b = append(strconv.AppendInt(b, o.Offset, 10), '\n')
 	}
-	return encodeFrame(len(tps), b.Bytes())
+	return encodeFrame(len(offsets), b)
 }
 
 // DecodeOffsets parses a checkpoint of a log dir.
