@@ -68,6 +68,9 @@ func receiver(d *ast.FuncDecl) string {
 	if generic, ok := of.(*ast.IndexExpr); ok {
 		of = generic.X
 	}
+	if generic, ok := of.(*ast.IndexListExpr); ok {
+		of = generic.X
+	}
 	name, _ := of.(*ast.Ident)
 	return name.Name
 }
