@@ -7,14 +7,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/logfile"
 	"klamm/internal/testkit/growth"
 )
 
+// unsyncedDirs leaves out the syncs of directories, for which vfs.Mem copies all names.
+type unsyncedDirs struct{ vfs.FS }
+
+func (unsyncedDirs) SyncDir(string) error { return nil }
+
 // crowded returns a broker with written logs, half of which are in the trash. Its checkpoints have the others.
 func crowded(t *testing.T, logs int) *broker {
-	b := newBroker(t)
+	b := newBroker(t, unsyncedDirs{vfs.NewMem()})
 	b.opts.HoldDeleted, b.opts.Log = true, slog.New(slog.DiscardHandler)
 	b.open()
 	for i := range logs {
