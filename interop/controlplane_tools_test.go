@@ -13,7 +13,7 @@ func TestKafkaFeaturesToolIsAnswered(t *testing.T) {
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		const class = "org.apache.kafka.tools.FeatureCommand"
 		out := k.run("", class, "--bootstrap-server", k.b.addr, "describe").ok(t)
-		if strings.Contains(out, "FinalizedVersionLevel: 1") {
+		if !strings.Contains(out, "group.version") || !strings.Contains(out, "share.version") || strings.Contains(out, "streams.version") {
 			t.Errorf("describe:\n%s", out)
 		}
 		r := k.run("", class, "--bootstrap-server", k.b.addr, "upgrade", "--feature", "no.such.feature=1")

@@ -19,6 +19,7 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
+	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
@@ -26,12 +27,13 @@ import (
 // Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced and KeepOffsets are
 // required.
 type Options struct {
-	Log      *slog.Logger
-	Config   *config.Dynamic
-	Cache    *metadata.Cache
-	Replicas *replica.Manager
-	Memory   *budget.Budget // limits the answer to a leader
-	State    *budget.State  // counts and limits offsets and members
+	Log        *slog.Logger
+	Config     *config.Dynamic
+	Cache      *metadata.Cache
+	Replicas   *replica.Manager
+	ShareState state.Client   // only share groups need it
+	Memory     *budget.Budget // limits the answer to a leader
+	State      *budget.State  // counts and limits offsets and members
 	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
 	// store. It may block until ctx ends.
 	TopicsGone func(ctx context.Context, topics map[string]cluster.TopicCommits) ([]string, error)

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
 	"klamm/internal/protocol/cluster"
@@ -31,7 +32,7 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), classic.New(c.classicConfig())),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), c.shareKind(), classic.New(c.classicConfig())),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
 	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
@@ -121,6 +122,8 @@ func (s *groups) step(ev group.Event) {
 			s.note(e)
 		case classic.MemberTooLarge:
 			s.noteTooLarge(e)
+		case share.InitializeState, share.DeleteState, share.DescribeState:
+			s.callShareState(e)
 		}
 	}
 }
