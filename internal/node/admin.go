@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net"
 
 	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
@@ -18,11 +19,21 @@ func (b *service) adminOptions() admin.Options {
 	return admin.Options{
 		Broker: self,
 		Coordination: admin.Coordination{
-			Name:         b.coordination.Name,
-			Status:       b.storeStatus,
-			Voters:       b.coordination.Voters,
-			Members:      func(ctx context.Context) ([]klammapi.EtcdMember, error) { return listMembers(ctx, c.Etcd) },
-			RemoveMember: func(ctx context.Context, broker string) error { return removeMember(ctx, c.Etcd, broker) },
+			Name:   b.coordination.Name,
+			Status: b.storeStatus,
+			Voters: b.coordination.Voters,
+			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) {
+				return listMembers(ctx, b.coordination.roster.etcd())
+			},
+			RemoveMember: func(ctx context.Context, broker string) error {
+				return removeMember(ctx, b.coordination.roster.etcd(), broker)
+			},
+			Join: func(s klammapi.Succession) error { return b.coordination.roster.join(c.ID, s) },
+			Joining: func() klammapi.Joining {
+				state := b.coordination.roster.joining()
+				state.Host, _, _ = net.SplitHostPort(b.interBrokerAddress())
+				return state
+			},
 		},
 		Config:      b.dynamic,
 		Memory:      b.memory,

@@ -6,6 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/tools/ops"
 )
 
@@ -46,7 +50,7 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 
 	var r *ops.Retirement
 	if !within(10*time.Second, func() bool {
-		r, err = c.PlanRetirement(ctx, 3, false)
+		r, err = c.PlanRetirement(ctx, 3, ops.RetirementOptions{})
 		return err == nil && len(r.Plan.Partitions) == 4
 	}) {
 		t.Fatalf("%+v, %v", r, err)
@@ -64,13 +68,45 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	if _, err := c.CreateTopic(ctx, ops.NewTopic{Name: "wide", Partitions: 1, Copies: 3}, false); err == nil {
 		t.Error("a topic got a copy on the removed broker")
 	}
-	if _, err := c.PlanRetirement(ctx, 2, false); err == nil || !strings.Contains(err.Error(), "2 copies need 2 brokers") {
+	if _, err := c.PlanRetirement(ctx, 2, ops.RetirementOptions{}); err == nil || !strings.Contains(err.Error(), "2 copies need 2 brokers") {
 		t.Errorf("the removal of a second broker: %v", err)
 	}
 
 	must(c.CancelRetirement(ctx, 3))
 	b, err := balance()
 	must(err)
+
+	// The throttle of the operator is back at the end.
+	const rate, list = "leader.replication.throttled.rate", "leader.replication.throttled.replicas"
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap...))
+	must(err)
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	_, err = adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: rate, Value: new("70000000")}}, 1)
+	must(err)
+	_, err = adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: list, Value: new("*")}}, "old")
+	must(err)
+	wantOwn := func() {
+		t.Helper()
+		var got []string
+		if !within(30*time.Second, func() bool {
+			brokers, _ := adm.DescribeBrokerConfigs(ctx, 1, 2, 3)
+			topics, _ := adm.DescribeTopicConfigs(ctx, "old", "new")
+			got = nil
+			for _, r := range append(brokers, topics...) {
+				for _, s := range r.Configs {
+					if strings.Contains(s.Key, ".replication.throttled.") && s.Source != kmsg.ConfigSourceDefaultConfig {
+						got = append(got, r.Name+" "+s.Key+"="+s.MaybeValue())
+					}
+				}
+			}
+			return slices.Equal(got, []string{"1 " + rate + "=70000000", "old " + list + "=*"})
+		}) {
+			t.Fatalf("the throttles are %q", got)
+		}
+	}
+	wantOwn()
 	must(c.StartBalance(ctx, b, ops.DefaultThrottle))
 	settle(balance, 8, 8, 8)
+	wantOwn()
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -34,15 +35,17 @@ type Coordination struct {
 	// SteppedAside reports whether this broker's etcd member has stopped because of its full disk, and the broker uses
 	// the other members. It is nil for other engines.
 	SteppedAside func() bool
-	// Voters asks the members of etcd.cluster that vote whether they run. It is nil unless one runs in this process.
-	Voters func(context.Context) (reached, missing []int32)
-	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It is nil unless etcd runs in
+	// Voters asks the members of etcd.cluster that vote whether they run. It may be nil, and only answers if one runs in
 	// this process.
+	Voters func(context.Context) (reached, missing []int32)
+	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It may be nil.
 	Crashed func(context.Context, cluster.BrokerID)
 	// Database returns the state of the database of an engine in this process. It is nil for other engines.
 	Database func() etcdstore.Database
 	// ZooKeeper counts connections and measures the latency of requests. It is nil for other engines.
 	ZooKeeper *ZooKeeperStats
+
+	roster *roster // nil without etcd.cluster
 }
 
 // ErrInUse reports that another process uses the directory of the embedded etcd.
@@ -97,6 +100,7 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if err := b.checkClusterID(ctx); err != nil {
 		return err
 	}
+	c.roster.follow(c.Store, func(string) error { return errors.ErrUnsupported })
 	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.cfg.ZooKeeper.Connect != "", b.log)
 	if fault := b.cfg.Etcd.Unprotected; err == nil && fault != "" {
 		if b.version.Now().Stored.CreatedWith != 0 {
@@ -146,10 +150,13 @@ func (b *base) openConfigured(ctx context.Context) (*Coordination, error) {
 	}
 	if elsewhere, ok := b.etcdElsewhere(); ok {
 		c, client, err := dialEtcd(ctx, elsewhere)
-		if err == nil {
-			c.Full = client.WatchSpace()
+		if err != nil {
+			return nil, err
 		}
-		return c, err
+		if c.Full = client.WatchSpace(); len(b.cfg.Etcd.Cluster) == 0 {
+			return c, nil
+		}
+		return withRoster(c, b.cfg, client, b.log), nil
 	}
 	if self, ok := b.cfg.Etcd.Member(b.cfg.ID); ok {
 		return b.openMember(ctx, self)
@@ -194,7 +201,7 @@ func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordin
 	if err != nil {
 		return nil, err
 	}
-	return ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), b.cfg.EtcdDataDir)), nil
+	return withRoster(ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), b.cfg.EtcdDataDir)), b.cfg, nil, b.log), nil
 }
 
 func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Coordination, *etcdstore.Client, error) {

@@ -63,6 +63,9 @@ type Coordination struct {
 	Members func(context.Context) ([]klammapi.EtcdMember, error)
 	// RemoveMember removes the member of a broker, by its id.
 	RemoveMember func(ctx context.Context, broker string) error
+	// Join begins to start a member in this broker, and Joining returns the state of that.
+	Join    func(klammapi.Succession) error
+	Joining func() klammapi.Joining
 }
 
 // Server answers klamm's own requests. It is safe for concurrent use.

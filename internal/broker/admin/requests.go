@@ -18,6 +18,11 @@ var requests = []row{
 	{kafka, "/brokers/{broker}/retire", altersCluster, (*Server).retire, "begin to remove broker {broker}"},
 	{kafka, "/brokers/{broker}/reinstate", altersCluster, (*Server).reinstate, "cancel the removal of broker {broker}"},
 	{kafka, "/brokers/{broker}/dismiss", altersCluster, (*Server).dismiss, "complete the removal of broker {broker}"},
+	{kafka, "/etcd-members/join", altersCluster, (*Server).join, "start an etcd member"},
+	{kafka, "/etcd-members/joining", describesCluster, (*Server).joining, "whether this broker is starting an etcd member"},
+	{kafka, "/throttles", describesCluster, (*Server).keptThrottles, "the throttles from before a balance"},
+	{kafka, "/throttles/keep", altersCluster, (*Server).keepThrottles, "note the throttles before a balance"},
+	{kafka, "/throttles/forget", altersCluster, (*Server).forgetThrottles, "end the throttle of a balance"},
 
 	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},

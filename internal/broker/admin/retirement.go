@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -32,6 +33,20 @@ func (s *Server) reinstate(r *request) (any, error) {
 	}
 	return done{}, coord.SetRetired(r, s.Store, id, false)
 }
+
+func (s *Server) join(r *request) (any, error) {
+	var wanted klammapi.Succession
+	err := json.Unmarshal(r.Body, &wanted)
+	if err == nil {
+		err = s.Coordination.Join(wanted)
+	}
+	if err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+	}
+	return done{}, nil
+}
+
+func (s *Server) joining(*request) (any, error) { return s.Coordination.Joining(), nil }
 
 // dismiss ends the duties of a retired broker: the cluster's version does not wait for it, and its etcd member is
 // removed. It is safe to repeat.

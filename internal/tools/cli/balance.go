@@ -15,7 +15,7 @@ import (
 
 func balanceCommands() []Command {
 	moves := func(f *pflag.FlagSet) {
-		f.Bool("wait", false, "show the progress until the moves have ended, then remove the throttles")
+		f.Bool("wait", false, "show the progress until the moves have ended, then end the throttle")
 		f.String("throttle", "", fmt.Sprintf("bytes a second that each broker copies, or off (default: that of running moves, or %s)", ops.Bytes(ops.DefaultThrottle)))
 	}
 	const repeat = "The moves continue if the command is interrupted. Run it again to complete what is left."
@@ -23,11 +23,12 @@ func balanceCommands() []Command {
 		{Path: "cluster balance", Short: "Spread partitions, leaders and bytes evenly over the brokers and racks", Example: "klamm cluster balance --wait",
 			Long: "First it shows the share of each broker before and after. " + repeat, Changes: true, Flags: moves, Run: balanceCluster},
 		{Path: "broker remove", Args: "BROKER", Min: 1, Max: 1, Short: "Empty a broker, so that it can stop for good", Example: "klamm broker remove 4 --wait",
-			Long:    "The broker gets no new copies, and its copies move to the others. Its etcd member is removed when three others vote. " + repeat,
+			Long:    "The broker gets no new copies, and its copies move to the others. If it has an etcd member, another broker starts one in its place. " + repeat,
 			Changes: true, Complete: brokerIDs, Run: removeBroker,
 			Flags: func(f *pflag.FlagSet) {
 				moves(f)
 				f.Bool("fewer-racks", false, "accept that partitions are in fewer racks afterwards")
+				f.String("successor", "", "the broker that takes over the etcd member, as `BROKER` or BROKER@HOST:PORT")
 				f.Bool("cancel", false, "let the broker get new copies again")
 			}},
 	}
@@ -68,7 +69,7 @@ func preview(data any, b *ops.Balance, rate int64) *result {
 	case n > 0:
 		r.tail = append(r.tail, fmt.Sprintf("Changes %s and copies %s, without a throttle.", ops.Plural(n, "partition"), b.Bytes))
 	case b.Moving == 0 && !b.IsDone():
-		r.tail = append(r.tail, "No partition has to move. Lets the preferred leaders lead, and removes the throttles.")
+		r.tail = append(r.tail, "No partition has to move. Lets the preferred leaders lead, and ends the throttle of the moves.")
 	}
 	return r
 }
@@ -118,7 +119,7 @@ func balanceCluster(in *input) (*result, error) {
 }
 
 func movesRun(data any, again string) *result {
-	return said(data, "The moves run. To see their progress, and to remove the throttles at their end: %s", again)
+	return said(data, "The moves run. To see their progress, and to end their throttle afterwards: %s", again)
 }
 
 // progressEvery is the least time between two lines of progress.
@@ -187,7 +188,8 @@ func removeBroker(in *input) (*result, error) {
 	if in.on("cancel") {
 		return cancelRemoval(in, id)
 	}
-	plan := func() (*ops.Retirement, error) { return in.client.PlanRetirement(in, id, in.on("fewer-racks")) }
+	options := ops.RetirementOptions{FewerRacks: in.on("fewer-racks"), Successor: in.str("successor")}
+	plan := func() (*ops.Retirement, error) { return in.client.PlanRetirement(in, id, options) }
 	first, err := plan()
 	if err != nil {
 		return nil, err
@@ -201,12 +203,15 @@ func removeBroker(in *input) (*result, error) {
 		r.tail = append(r.tail, "Nothing has changed.")
 		return r, nil
 	}
-	if !first.HasBegun || !first.IsDone() || first.HasMember && len(first.Handover) == 0 {
+	if !first.HasBegun || !first.IsDone() || first.HasMember || first.Successor != nil {
 		if err := in.agree(r, fmt.Sprintf("Remove broker %d?", id)); err != nil {
 			return nil, err
 		}
 	}
 	again := fmt.Sprintf("klamm broker remove %d --wait", id)
+	if first.Successor != nil && options.Successor != "" {
+		again += fmt.Sprintf(" --successor %d@%s", first.Successor.Broker, first.Successor.Address)
+	}
 	left := first
 	for isFirst := true; isFirst || len(left.Plan.Partitions)+left.Moving > 0; isFirst = false {
 		if err := in.client.StartRetirement(in, left, rate); err != nil {
@@ -219,27 +224,46 @@ func removeBroker(in *input) (*result, error) {
 			return nil, err
 		}
 	}
-	if len(left.Handover) > 0 {
-		r = said(left, "Broker %d is empty, but etcd still needs its member. Take these steps, then: %s", id, again)
-		for _, step := range left.Handover {
-			r.head = append(r.head, "  "+clean(step))
-		}
-		if err := in.Print(r); err != nil {
+	if left.Successor != nil {
+		if err := in.awaitSuccessor(left.Successor, again); err != nil {
 			return nil, err
 		}
-		return nil, exit(1)
 	}
 	if err := in.client.FinishRetirement(in, left); err != nil {
 		return nil, err
 	}
 	r = said(first, "Broker %d is empty and gets no new copies. You can stop it for good.", id)
-	if left.HasMember {
-		r.head = append(r.head, "Its etcd member is removed. List the present members in etcd.cluster of all brokers: klamm cluster members")
+	if s := left.Successor; s != nil {
+		r.head = append(r.head, fmt.Sprintf("Broker %d runs an etcd member in its place, at %s.", s.Broker, clean(s.Address)))
+	}
+	if left.HasMember || left.Successor != nil {
+		r.head = append(r.head, "New brokers need the present members in their etcd.cluster: klamm cluster members")
 	}
 	if len(left.Deleted) > 0 {
 		r.head = append(r.head, fmt.Sprintf("When it has stopped, let deleted topics be restored without it: klamm broker forget %d", id))
 	}
 	return r, nil
+}
+
+// awaitSuccessor lets a broker start an etcd member, and waits until it votes.
+func (in *input) awaitSuccessor(s *ops.Succession, again string) error {
+	in.restartTimeout()
+	if err := in.client.StartSuccession(in, s); err != nil {
+		return err
+	}
+	fmt.Fprintf(in.Progress(), "Broker %d starts an etcd member.\n", s.Broker)
+	var state string
+	for wait.Sleep(in, checkPause) {
+		votes, waits, err := in.client.SuccessorVotes(in, s)
+		if votes || err != nil {
+			return err
+		}
+		if in.Err() == nil {
+			state = waits
+		}
+	}
+	return &ops.Error{Kind: ops.TimedOut, Text: fmt.Sprintf("the etcd member of broker %d does not vote yet: %s", s.Broker, state),
+		Next: fmt.Sprintf("Check that the other brokers reach %s. To continue: %s", s.Address, again)}
 }
 
 func previewRemoval(b *ops.Retirement, rate int64) *result {
@@ -250,8 +274,8 @@ func previewRemoval(b *ops.Retirement, rate int64) *result {
 	if len(b.Unrestorable) > 0 {
 		r.tail = append(r.tail, fmt.Sprintf("No other broker has anything of: %s. To keep them, restore them first: klamm trash restore", klammapi.Some(b.Unrestorable)))
 	}
-	if len(b.Handover) > 0 {
-		r.tail = append(r.tail, "Before it can stop, another broker needs an etcd member. The command prints the steps when the broker is empty.")
+	if s := b.Successor; s != nil {
+		r.tail = append(r.tail, fmt.Sprintf("Broker %d takes over its etcd member. The other brokers must be able to reach %s.", s.Broker, clean(s.Address)))
 	} else if b.HasMember {
 		r.tail = append(r.tail, "Removes its etcd member.")
 	}

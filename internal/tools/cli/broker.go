@@ -45,7 +45,9 @@ func showBroker(in *input) (*result, error) {
 	}
 	r := &result{data: b, rows: b.LogDirs}
 	if b.Away() {
-		r.head = []string{fmt.Sprintf("Broker %d is away. It has copies of %s.", id, ops.Plural(b.Copies, "partition")), "If it will not return: klamm broker forget " + in.args[0]}
+		r.head = []string{fmt.Sprintf("Broker %d is away. It has copies of %s.", id, ops.Plural(b.Copies, "partition")),
+			fmt.Sprintf("To move them to other brokers and hand over its etcd member, if it has one: klamm broker remove %d --wait", id),
+			fmt.Sprintf("If it will not return, also for partitions that only it has: klamm broker forget %d", id)}
 		return r, nil
 	}
 	head := fmt.Sprintf("Broker %d at %s", id, b.Address)
@@ -58,6 +60,9 @@ func showBroker(in *input) (*result, error) {
 	r.head = []string{head, fmt.Sprintf("  leads %s, has copies of %s", ops.Plural(b.Leads, "partition"), ops.Plural(b.Copies, "partition"))}
 	if b.Behind > 0 {
 		r.head = append(r.head, fmt.Sprintf("  behind with %s: klamm partition list --behind", ops.Plural(b.Behind, "partition")))
+	}
+	if retired, _ := in.client.Retired(in); slices.Contains(retired, id) { // the report does not depend on it
+		r.head = append(r.head, fmt.Sprintf("  is being removed and gets no new copies; to continue: klamm broker remove %d --wait", id))
 	}
 	return r, nil
 }

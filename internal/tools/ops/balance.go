@@ -25,12 +25,13 @@ type Balance struct {
 	Moving    int     `json:"moving"`    // partitions that move already
 	Elections int     `json:"elections"` // partitions whose preferred leader is in sync, but does not lead
 	Throttle  Bytes   `json:"throttle"`  // the rate of a throttle that is set; 0 for none
+	Throttled bool    `json:"throttled"` // a balance or a removal has set the throttle, and its end takes that back
 	Retired   Brokers `json:"retired"`   // running brokers that get no copies
 }
 
 // IsDone reports whether nothing is left to do.
 func (b *Balance) IsDone() bool {
-	return len(b.Plan.Partitions) == 0 && b.Moving == 0 && b.Elections == 0 && b.Throttle == 0
+	return len(b.Plan.Partitions) == 0 && b.Moving == 0 && b.Elections == 0 && !b.Throttled
 }
 
 // PlanBalance returns the moves that spread each topic, the leaders and the bytes over the brokers and their racks. It
@@ -77,6 +78,11 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 	}
 	b := &Balance{Plan: plan, Shares: plan.Shares, Bytes: plan.Bytes(), Moving: moving, Throttle: klammapi.ThrottleOf(brokers),
 		Retired: append(Brokers{}, without(retired, without(retired, m.Brokers.NodeIDs()))...)}
+	note, isKept, err := c.keptThrottles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b.Throttled = note != nil || !isKept && b.Throttle > 0
 	topics.EachPartition(func(p kadm.PartitionDetail) {
 		if p.Leader >= 0 && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
 			b.Elections++
@@ -137,13 +143,17 @@ func checkSpace(plan *Plan, brokers []Broker) error {
 	return nil
 }
 
-// StartBalance throttles the moves to a rate in bytes a second, and starts them. Rate 0 sets no throttle and removes a
-// present one. The controller carries the moves out; FinishBalance follows them.
+// StartBalance throttles the moves to a rate in bytes a second, and starts them. Rate 0 sets no throttle and ends that
+// of an earlier call. The controller carries the moves out; FinishBalance follows them.
 func (c *Client) StartBalance(ctx context.Context, b *Balance, rate int64) (err error) {
 	hasPlan := len(b.Plan.Partitions) > 0
+	if rate > 0 && (hasPlan || b.Moving > 0) {
+		err = c.keepThrottles(ctx)
+	}
 	switch {
-	case rate == 0 && b.Throttle > 0:
-		err = c.EndThrottle(ctx)
+	case err != nil:
+	case rate == 0 && b.Throttled:
+		err = c.restoreThrottles(ctx)
 	case rate > 0 && hasPlan:
 		err = c.ThrottlePlan(ctx, b.Plan, rate)
 	case rate > 0 && b.Moving > 0:
@@ -157,14 +167,14 @@ func (c *Client) StartBalance(ctx context.Context, b *Balance, rate int64) (err 
 	return err
 }
 
-// FinishBalance returns the running moves. If there are none, it removes the throttles and lets the preferred leaders
-// lead.
+// FinishBalance returns the running moves. If there are none, it ends the throttle of StartBalance and lets the
+// preferred leaders lead.
 func (c *Client) FinishBalance(ctx context.Context) ([]Reassignment, error) {
 	moving, err := c.Reassignments(ctx)
 	if err != nil || len(moving) > 0 {
 		return moving, err
 	}
-	if err := c.EndThrottle(ctx); err != nil {
+	if err := c.restoreThrottles(ctx); err != nil {
 		return nil, err
 	}
 	parts, err := c.ToElect(ctx, "", false)

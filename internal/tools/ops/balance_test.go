@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -24,10 +25,54 @@ func TestPartitionsThatLoseARackAreNamed(t *testing.T) {
 	}
 }
 
-func TestTheHandoverNamesABrokerWithoutAMember(t *testing.T) {
-	members := []EtcdMember{{Broker: "1", Address: "a:2381", State: "runs"}, {Broker: "2", Address: "b:2381", State: "runs"}}
-	steps := strings.Join(handover(1, members, []Broker{{ID: 2, Address: "b:9092"}, {ID: 4, Address: "d:9092"}}), "\n")
-	if !strings.Contains(steps, "members add 4@d:2381 ") || !strings.HasSuffix(steps, "etcd.cluster=1@a:2381,2@b:2381,4@d:2381") {
-		t.Error(steps)
+func TestASuccessorKeepsTheNumberOfEtcdMembers(t *testing.T) {
+	// A member is the id of its broker, followed by l for a learner or d if it does not answer.
+	members := func(list string) (out []EtcdMember) {
+		for _, m := range strings.Fields(list) {
+			member := EtcdMember{Broker: m[:1], Address: "host" + m[:1] + ":2380", Role: "voter", State: "runs"}
+			if strings.Contains(m, "l") {
+				member.Role = "learner"
+			}
+			if strings.Contains(m, "d") {
+				member.State = "does not answer"
+			}
+			out = append(out, member)
+		}
+		return out
+	}
+	staying := []Broker{{ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "b"}, {ID: 5, Rack: "a"}}
+	for _, tc := range []struct {
+		members, wanted string
+		brokers         int
+		want            string
+	}{
+		{"1 2 3", "", 4, "5@"}, // in the rack without a member
+		{"1d 2 3", "", 3, "4@"},
+		{"1 2 3", "4@there:1", 4, "4@there:1"},
+		{"1 2 3 ?ld", "", 3, "4@"},
+		{"1 2 3 4l", "", 4, "4@host4:2380"},
+		{"1 2 3 4d", "", 4, "4@host4:2380"},
+		{"1 2 3 4", "", 4, "none"},
+		{"1 2 3 4 5", "", 4, "none"},
+		{"1", "", 1, "2@"},
+		{"1 2", "", 4, "none"},
+		{"2 3 4", "", 4, "none"},
+		{"2 3", "4", 4, "4@"},
+		{"", "4", 4, "none"},
+		{"1 2 3", "", 2, "no other broker can take over"},
+		{"1 2 3", "2", 4, "is no running broker"},
+		{"1 2 9d", "", 4, "host9:2380 does not vote"},
+	} {
+		got := "none"
+		s, err := successorOf(1, members(tc.members), staying[:tc.brokers], tc.wanted)
+		if s != nil {
+			got = fmt.Sprintf("%d@%s", s.Broker, s.Address)
+		}
+		if err != nil && !strings.Contains(err.Error(), tc.want) || err == nil && got != tc.want {
+			t.Errorf("members %q, successor %q: %s, %v; want %s", tc.members, tc.wanted, got, err, tc.want)
+		}
+	}
+	if a, b := memberAddress("host2", members("1 2")), memberAddress("::1", members("1 2")); a != "host2:2381" || b != "[::1]:2380" {
+		t.Errorf("the addresses are %s and %s", a, b)
 	}
 }

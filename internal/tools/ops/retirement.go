@@ -3,10 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
-	"strings"
 
 	"klamm/internal/protocol/klammapi"
 )
@@ -30,14 +27,19 @@ type Retirement struct {
 	Deleted      []string `json:"deleted"`
 	Unrestorable []string `json:"unrestorable"`
 	HasMember    bool     `json:"hasMember"` // of etcd
-	// Handover has the steps by which the operator gives another broker an etcd member. It is empty if etcd can do
-	// without the member of this broker.
-	Handover []string `json:"handover"`
+	// Successor is the broker that has to start an etcd member before this one can stop. It is nil if none is needed.
+	Successor *Succession `json:"successor"`
+}
+
+// RetirementOptions are the choices of the operator.
+type RetirementOptions struct {
+	FewerRacks bool   // partitions may be in fewer racks afterwards
+	Successor  string // for the etcd member, as id or id@host:port; "" for any
 }
 
 // PlanRetirement returns the effects of removing a broker, and changes nothing. It returns an error if the other
-// brokers cannot take its copies. Unless fewerRacks is set, each partition must stay in as many racks as now.
-func (c *Client) PlanRetirement(ctx context.Context, id int32, fewerRacks bool) (*Retirement, error) {
+// brokers cannot take its copies or its etcd member.
+func (c *Client) PlanRetirement(ctx context.Context, id int32, o RetirementOptions) (*Retirement, error) {
 	brokers, err := c.KnownBrokers(ctx)
 	if err != nil {
 		return nil, err
@@ -50,8 +52,8 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, fewerRacks bool) 
 	if err != nil {
 		return nil, err
 	}
-	r := &Retirement{Broker: id, HasBegun: slices.Contains(retired, id), Deleted: []string{}, Unrestorable: []string{}, Handover: []string{}}
-	hasMember, isSpare := klammapi.MemberOf(members, id)
+	r := &Retirement{Broker: id, HasBegun: slices.Contains(retired, id), Deleted: []string{}, Unrestorable: []string{}}
+	hasMember, _ := klammapi.MemberOf(members, id)
 	if r.HasMember = hasMember; !r.HasBegun && !hasMember && !slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id }) {
 		return nil, noBroker(id, brokers)
 	}
@@ -64,12 +66,12 @@ func (c *Client) PlanRetirement(ctx context.Context, id int32, fewerRacks bool) 
 		return nil, err
 	}
 	r.Balance = *b
-	if lose := losingRacks(b.Plan); len(lose) > 0 && !fewerRacks {
+	if lose := losingRacks(b.Plan); len(lose) > 0 && !o.FewerRacks {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("without broker %d, %s would be in fewer racks: %s", id, Plural(len(lose), "partition"), klammapi.Some(lose)),
 			Next: "Add a broker to its rack first, or accept this with --fewer-racks."}
 	}
-	if hasMember && !isSpare {
-		r.Handover = handover(id, members, staying)
+	if r.Successor, err = c.planSuccession(ctx, id, members, staying, o.Successor); err != nil {
+		return nil, err
 	}
 	deleted, err := c.DeletedTopics(ctx)
 	for _, d := range deleted {
@@ -104,35 +106,6 @@ func losingRacks(plan *Plan) (names []string) {
 	return names
 }
 
-// handover returns the steps that make the etcd member of a broker needless. A member needs a port, a directory and
-// perhaps a certificate on its machine, so only the operator can give a broker one.
-func handover(id int32, members []EtcdMember, staying []Broker) []string {
-	var list []string
-	port := 2380
-	for _, m := range members {
-		if m.Broker == strconv.Itoa(int(id)) {
-			port, _ = strconv.Atoi(m.Address[strings.LastIndexByte(m.Address, ':')+1:]) // etcd has checked it
-		} else if m.Role == "learner" || m.State != "runs" {
-			return []string{fmt.Sprintf("Start the broker of the etcd member at %s, and wait until it votes: klamm cluster members", m.Address)}
-		}
-		list = append(list, m.Broker+"@"+m.Address)
-	}
-	for _, b := range staying {
-		if has, _ := klammapi.MemberOf(members, b.ID); has {
-			continue
-		}
-		host := b.Address[:strings.LastIndexByte(b.Address, ':')]
-		address := func() string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-		for slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Address == address() }) { // on the same machine
-			port++
-		}
-		heir := fmt.Sprintf("%d@%s", b.ID, address())
-		return []string{fmt.Sprintf("klamm cluster members add %s --config server.properties", heir),
-			fmt.Sprintf("Restart broker %d with an empty etcd.data.dir and etcd.cluster=%s", b.ID, strings.Join(append(list, heir), ","))}
-	}
-	return []string{fmt.Sprintf("Add a broker that can take the member. Or accept that etcd tolerates no failure: klamm cluster members remove %d --config server.properties", id)}
-}
-
 // StartRetirement keeps new copies away from the broker, and starts the moves as StartBalance does. FinishBalance
 // follows them. Topics can be created meanwhile, so the broker is empty when a new PlanRetirement has nothing to move.
 func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64) error {
@@ -150,7 +123,8 @@ func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64)
 	return c.StartBalance(ctx, &r.Balance, rate)
 }
 
-// FinishRetirement removes the etcd member of an empty broker, if it has one. Afterwards the broker can stop for good.
+// FinishRetirement removes the etcd member of an empty broker, if it has one. Its successor must vote by then; see
+// StartSuccession. Afterwards the broker can stop for good.
 func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
 	if len(r.Plan.Partitions) > 0 || r.Moving > 0 {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}

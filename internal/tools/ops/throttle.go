@@ -124,35 +124,6 @@ func (c *Client) throttle(ctx context.Context, t Throttled, rate int64) error {
 	return nil
 }
 
-// EndThrottle removes the throttles of all topics and brokers.
-func (c *Client) EndThrottle(ctx context.Context) error {
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	all, err := c.allMetadata(ctx)
-	if err != nil {
-		return c.failed("list topics", err)
-	}
-	names := make([]string, len(all.Topics))
-	for i := range all.Topics {
-		names[i] = deref(all.Topics[i].Topic)
-	}
-	settings, err := c.topicSettings(ctx, c.conn, names, leaderReplicasKey, followerReplicasKey)
-	if err != nil {
-		return err
-	}
-	topics := slices.DeleteFunc(names, func(t string) bool { return settings[t][leaderReplicasKey]+settings[t][followerReplicasKey] == "" })
-	if len(topics) > 0 {
-		resp, err := c.adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: leaderReplicasKey}, {Op: kadm.DeleteConfig, Name: followerReplicasKey}}, topics...)
-		if err := c.altered(resp, err, "the topics"); err != nil {
-			return err
-		}
-	}
-	resp, err := c.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: leaderRateKey}, {Op: kadm.DeleteConfig, Name: followerRateKey}}, cluster.Brokers...)
-	return c.altered(resp, err, "the brokers")
-}
-
 // LeftThrottle returns the throttle of the brokers if no partition is being moved, or 0.
 func (c *Client) LeftThrottle(ctx context.Context, brokers []Broker) Bytes {
 	rate := klammapi.ThrottleOf(brokers)

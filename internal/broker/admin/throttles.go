@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/klammapi"
+)
+
+// throttlesPath exists while a balance or a removal has set a throttle. It has the throttles from before.
+const throttlesPath = coord.KlammPath + "/throttles"
+
+type throttlesNode struct {
+	Version int `json:"version"`
+	klammapi.Throttles
+}
+
+// keptThrottles answers null if there is no note.
+func (s *Server) keptThrottles(r *request) (any, error) {
+	node, err := s.Store.Get(r, throttlesPath)
+	if errors.Is(err, coord.ErrNoNode) {
+		return (*klammapi.Throttles)(nil), nil
+	}
+	var kept throttlesNode
+	if err == nil {
+		err = json.Unmarshal(node.Data, &kept)
+	}
+	maps.DeleteFunc(kept.Topics, func(topic string, _ map[string]string) bool { return !r.Sees(topic) })
+	return kept.Throttles, err
+}
+
+// keepThrottles does not replace a note: the throttles are those of the balance by then.
+func (s *Server) keepThrottles(r *request) (any, error) {
+	kept := throttlesNode{Version: 1}
+	if err := json.Unmarshal(r.Body, &kept.Throttles); err != nil {
+		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+	}
+	data, err := json.Marshal(kept)
+	if err != nil {
+		return nil, err
+	}
+	return done{}, coord.EnsurePath(r, s.Store, throttlesPath, data)
+}
+
+func (s *Server) forgetThrottles(r *request) (any, error) {
+	return done{}, s.Store.DeleteTree(r, nil, throttlesPath)
+}

@@ -1,0 +1,111 @@
+package etcdstore
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"klamm/internal/protocol/cluster"
+)
+
+// withdrawTimeout limits the removal of a member that could not join.
+const withdrawTimeout = healthyAfter + groupTryTimeout
+
+// Enlist adds a member to a running cluster and starts it, in a broker that has been a client of that cluster. It
+// returns when the member has the state. The member becomes a voter a moment later. Enlist never creates a cluster, and
+// it continues an attempt that was interrupted. c.Peers is not used.
+//
+// If the member of the broker leaving does not answer, it is removed first, because etcd adds no member to a cluster
+// that would then lack a majority.
+func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.BrokerID) (_ *Engine, err error) {
+	if err := c.TLS.canServe(hostOf(c.Self.Addr)); err != nil {
+		return nil, err
+	}
+	members, err := m.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hadData := (&dataDir{path: c.Dir}).hasData()
+	if hadData && !slices.ContainsFunc(members, func(o MemberInfo) bool { return o.Addr == c.Self.Addr }) {
+		return nil, fmt.Errorf("etcd.data.dir=%s has the data of an earlier member; move it away", c.Dir)
+	}
+	if err := checkDir(c.Dir); err != nil {
+		return nil, err
+	}
+	if c.Listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(c.Listen, c.Self.Addr)); err != nil {
+		return nil, fmt.Errorf("%w; choose another address, or set etcd.listen if the address to bind differs", err)
+	}
+	c.Peers, c.Former, c.Replace = []Peer{c.Self}, true, true
+	for _, o := range members {
+		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr}); {
+		case o.Name == (Peer{Broker: leaving}).name() && o.Err != nil:
+			if _, err := m.Remove(ctx, o.Name); err != nil {
+				return nil, errors.Join(err, c.Listener.Close())
+			}
+		case o.Name != "" && p.Broker != c.Self.Broker:
+			c.Peers = append(c.Peers, p)
+		}
+	}
+	e, err := StartMember(ctx, c)
+	if err != nil && !hadData {
+		err = errors.Join(err, withdraw(context.WithoutCancel(ctx), m, c))
+	}
+	return e, err
+}
+
+// checkDir returns an error if a member cannot use a directory.
+func checkDir(path string) error {
+	dir, err := claimDir(path)
+	if err != nil {
+		return err
+	}
+	return dir.Close()
+}
+
+// withdraw undoes an attempt to join that began without data. Its learner would keep other members from joining.
+func withdraw(ctx context.Context, m *Membership, c MemberConfig) error {
+	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	defer cancel()
+	members, err := m.List(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.Addr == c.Self.Addr }); i >= 0 {
+		if !members[i].Learner {
+			return nil // it has a vote, so the next attempt needs its data
+		}
+		if _, err := m.Remove(ctx, c.Self.Addr); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(filepath.Join(c.Dir, "member"))
+}
+
+// canServe returns an error if other members would refuse the certificate at a host.
+func (t TLS) canServe(host string) error {
+	if !t.on() {
+		return nil
+	}
+	pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+	if err != nil {
+		return t.unreadable(err)
+	}
+	uses := pair.Leaf.ExtKeyUsage
+	if err = pair.Leaf.VerifyHostname(host); err == nil && len(uses) > 0 && !slices.Contains(uses, x509.ExtKeyUsageServerAuth) && !slices.Contains(uses, x509.ExtKeyUsageAny) {
+		err = errors.New("it is only valid for clients")
+	}
+	if err != nil {
+		return fmt.Errorf("etcd.tls.cert=%s cannot serve a member at %s: %w", t.Cert, host, err)
+	}
+	return nil
+}
+
+// SetEndpoints replaces the addresses of the members to which the client sends its requests.
+func (d *Client) SetEndpoints(urls []string) { d.client.SetEndpoints(urls...) }

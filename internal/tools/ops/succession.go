@@ -1,0 +1,122 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Succession names the broker that starts an etcd member in place of a broker that is removed.
+type Succession = klammapi.Succession
+
+// successorOf returns the broker that takes over the etcd member of another one, or nil if none is needed. wanted is
+// empty, the id of a broker, or id@host:port. The same members and brokers give the same result, so a handover that was
+// interrupted continues.
+func successorOf(leaving int32, members []EtcdMember, staying []Broker, wanted string) (*Succession, error) {
+	has, isSpare := klammapi.MemberOf(members, leaving)
+	if !has && (wanted == "" || len(members) == 0) {
+		return nil, nil
+	}
+	name := strconv.Itoa(int(leaving))
+	others := slices.DeleteFunc(slices.Clone(members), func(m EtcdMember) bool { return m.Broker == name || m.Broker == "?" }) // or it has never started
+	if i := slices.IndexFunc(others, func(m EtcdMember) bool { return !m.Votes() }); i >= 0 && (!isSpare || others[i].Role == "learner") {
+		if id, err := strconv.ParseInt(others[i].Broker, 10, 32); err == nil && slices.ContainsFunc(staying, func(b Broker) bool { return b.ID == int32(id) }) {
+			return &Succession{Leaving: leaving, Broker: int32(id), Address: others[i].Address}, nil
+		}
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("the etcd member at %s does not vote", others[i].Address),
+			Next: "Start its broker and run this again. To see the members: klamm cluster members"}
+	}
+	if len(others)%2 == 1 {
+		return nil, nil
+	}
+	heirs := slices.DeleteFunc(slices.Clone(staying), func(b Broker) bool { has, _ := klammapi.MemberOf(members, b.ID); return has })
+	id, address, _ := strings.Cut(wanted, "@")
+	if wanted != "" {
+		if heirs = slices.DeleteFunc(heirs, func(b Broker) bool { return strconv.Itoa(int(b.ID)) != id }); len(heirs) == 0 {
+			return nil, &Error{Kind: Usage, Text: fmt.Sprintf("%q is no running broker that stays and has no etcd member", id),
+				Next: "Write the successor as 4 or as 4@kafka4.example.net:2380."}
+		}
+	}
+	switch {
+	case len(heirs) == 0 && isSpare:
+		return nil, nil
+	case len(heirs) == 0:
+		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("no other broker can take over the etcd member of broker %d", leaving),
+			Next: fmt.Sprintf("Add a broker first. Or accept that etcd tolerates no failure: klamm cluster members remove %d --config server.properties", leaving)}
+	}
+	inRack := map[string]int{}
+	for _, b := range staying {
+		if has, _ := klammapi.MemberOf(members, b.ID); has {
+			inRack[b.Rack]++
+		}
+	}
+	heir := slices.MinFunc(heirs, func(a, b Broker) int { return cmp.Or(inRack[a.Rack]-inRack[b.Rack], cmp.Compare(a.ID, b.ID)) })
+	return &Succession{Leaving: leaving, Broker: heir.ID, Address: address}, nil
+}
+
+// memberAddress returns the address of a new member at a host. It has the port of the first member, or the next one that
+// no member at this host uses.
+func memberAddress(host string, members []EtcdMember) string {
+	_, text, _ := net.SplitHostPort(members[0].Address) // etcd has checked it
+	for port, _ := strconv.Atoi(text); ; port++ {
+		address := net.JoinHostPort(host, strconv.Itoa(port))
+		if !slices.ContainsFunc(members, func(m EtcdMember) bool { return m.Address == address && m.Broker != "?" }) {
+			return address
+		}
+	}
+}
+
+// planSuccession completes the result of successorOf. A member is at the host at which the other brokers reach its
+// broker, which clients may not know.
+func (c *Client) planSuccession(ctx context.Context, leaving int32, members []EtcdMember, staying []Broker, wanted string) (*Succession, error) {
+	s, err := successorOf(leaving, members, staying, wanted)
+	if s == nil || s.Address != "" {
+		return s, err
+	}
+	var heir klammapi.Joining
+	if err := c.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); err != nil {
+		return nil, err
+	}
+	s.Address = memberAddress(heir.Host, members)
+	return s, nil
+}
+
+// StartSuccession lets a broker start an etcd member. It is safe to repeat.
+func (c *Client) StartSuccession(ctx context.Context, s *Succession) error {
+	body, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return c.ownRequest(ctx, s.Broker, &klammapi.Request{Path: "/etcd-members/join", Body: body}, &struct{}{})
+}
+
+// SuccessorVotes reports whether the member of StartSuccession votes. If it does not, waits is its state. The error is
+// of the kind Failed if the broker has given up.
+func (c *Client) SuccessorVotes(ctx context.Context, s *Succession) (votes bool, waits string, err error) {
+	var heir klammapi.Joining
+	switch err := c.AskBroker(ctx, s.Broker, "/etcd-members/joining", &heir); {
+	case err != nil:
+		return false, err.Error(), nil
+	case heir.Failure != "":
+		return false, "", &Error{Kind: Failed, Text: fmt.Sprintf("broker %d cannot start an etcd member at %s: %s", s.Broker, s.Address, heir.Failure),
+			Next: fmt.Sprintf("Correct that, or choose another broker or address: klamm broker remove %d --wait --successor BROKER@HOST:PORT", s.Leaving)}
+	case heir.Runs:
+		return false, "it copies the state", nil
+	}
+	members, err := c.EtcdMembers(ctx)
+	if err != nil {
+		return false, err.Error(), nil
+	}
+	i := slices.IndexFunc(members, func(m EtcdMember) bool { return m.Broker == strconv.Itoa(int(s.Broker)) })
+	if i < 0 {
+		return false, "etcd does not list it", nil
+	}
+	return members[i].Votes(), fmt.Sprintf("it is a %s and %s", members[i].Role, members[i].State), nil
+}
