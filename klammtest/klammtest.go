@@ -1,10 +1,7 @@
 // Package klammtest starts real Kafka clusters for Go tests. It needs no container and no installed program.
 //
-//	func TestOrders(t *testing.T) {
-//		cluster := klammtest.Start(t, klammtest.Brokers(3), klammtest.Topic("orders", 6))
-//		client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...))
-//		...
-//	}
+//	cluster := klammtest.Start(t, klammtest.Brokers(3), klammtest.Topic("orders", 6))
+//	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...))
 //
 // Each cluster has free ports of 127.0.0.1 and a temporary directory, so tests can run in parallel. Its defaults are
 // those of `klamm dev`: topics have up to three replicas and are created by their first use, and groups form at once.
