@@ -51,8 +51,8 @@ func joinOutcome(t *testing.T, c MemberConfig) string {
 	return "joins"
 }
 
+// It runs alone, because a peer must answer within peerProbeTimeout.
 func TestAPeerThatIsBehindDoesNotDecideHowAMemberJoins(t *testing.T) {
-	t.Parallel()
 	self := Peer{3, "127.0.0.1:3"}
 	founder := MemberConfig{Self: self}.foundingID()
 	other := listedMember(1, "127.0.0.1:1", true)
