@@ -40,8 +40,8 @@ type entry[K comparable, V any] struct {
 	value V
 }
 
-// Next returns a copy in constant time. Changes of the copy do not affect m or its readers. m itself must not be changed
-// any more.
+// Next returns a copy in constant time. Changes of the copy do not affect m or its readers. m itself must not be
+// changed any more.
 func (m *Map[K, V]) Next() Map[K, V] { return Map[K, V]{root: m.root, len: m.len} }
 
 // Len returns the number of keys.

@@ -94,7 +94,8 @@ func (r *Rules) next() *Rules {
 	return &Rules{NewObserver: r.NewObserver, patterns: r.patterns.Next(), unknown: r.unknown.Next(), lengths: r.lengths}
 }
 
-// prepare returns the rules for a pattern's new entries, or nil if there are none. Rules that stay keep their observers.
+// prepare returns the rules for a pattern's new entries, or nil if there are none. Remaining rules keep their
+// observers.
 func (r *Rules) prepare(p Pattern, entries []Entry) *patternRules {
 	if len(entries) == 0 {
 		return nil

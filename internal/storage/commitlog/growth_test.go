@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -13,14 +14,26 @@ import (
 	"klamm/internal/testkit/growth"
 )
 
-// unsyncedDirs leaves out the syncs of directories, for which vfs.Mem copies all names.
-type unsyncedDirs struct{ vfs.FS }
+// unsyncedFS leaves out the syncs, for which vfs.Mem copies the whole file or directory.
+type unsyncedFS struct{ vfs.FS }
 
-func (unsyncedDirs) SyncDir(string) error { return nil }
+type unsyncedFile struct{ vfs.File }
+
+func (unsyncedFile) Sync() error { return nil }
+
+func (unsyncedFS) SyncDir(string) error { return nil }
+
+func (u unsyncedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := u.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return unsyncedFile{f}, nil
+}
 
 // crowded returns a broker with written logs, half of which are in the trash. Its checkpoints have the others.
 func crowded(t *testing.T, logs int) *broker {
-	b := newBroker(t, unsyncedDirs{vfs.NewMem()})
+	b := newBroker(t, unsyncedFS{vfs.NewMem()})
 	b.opts.HoldDeleted, b.opts.Log = true, slog.New(slog.DiscardHandler)
 	b.open()
 	for i := range logs {

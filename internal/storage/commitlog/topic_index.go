@@ -7,7 +7,8 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// indexLocked updates Manager.topics and the counts by id. Call it after each change of a partition's entry in Manager.logs.
+// indexLocked updates Manager.topics and the counts by id. Call it after each change of a partition's entry in
+// Manager.logs.
 func (m *Manager) indexLocked(tp cluster.TopicPartition) {
 	m.sorted.Store(nil)
 	logs := m.topics[tp.Topic]
