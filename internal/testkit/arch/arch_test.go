@@ -94,7 +94,7 @@ var allowedImports = map[string][]string{
 	"broker/txn/version":         {"coord"},
 	"node":                       {"*"},
 	"node/image":                 {"base/textfile", "broker/topics", "node", "protocol/config"},
-	"broker/lifecycle":           {"protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/metadata", "broker/replica", "broker/settings", "base/vfs", "protocol/wire", "storage/logfile"},
+	"broker/lifecycle":           {"coord/takeover", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/metadata", "broker/replica", "broker/settings", "base/vfs", "protocol/wire", "storage/logfile"},
 	"broker/audit":               {"protocol/cluster", "protocol/klammapi", "base/loglevel", "broker/metadata", "protocol/record", "broker/topics", "base/vfs", "protocol/wire", "storage/logfile"},
 	"broker/trash":               {"base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/group", "protocol/klammapi", "broker/metadata", "protocol/record", "broker/replica"},
 	"web":                        {"base/budget", "base/connlimit", "broker/admin", "coord", "protocol/klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops"},
@@ -103,6 +103,11 @@ var allowedImports = map[string][]string{
 	"web/metrics":                {"protocol/klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
 	"testkit/upset":              {},
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
+
+	"protocol/kraft":        {"protocol/cluster", "protocol/record"},
+	"coord/takeover":        {"coord"},
+	"tools/convert":         {"base/quota", "coord", "protocol/cluster", "protocol/config", "protocol/kraft", "security/acl", "security/scram"},
+	"tools/convert/inplace": {"base/vfs", "protocol/cluster", "protocol/kraft", "protocol/record", "storage/logfile", "tools/convert"},
 
 	"security/acl":        {"base/cowmap"},
 	"security/certs":      {"base/javaregexp", "base/textfile", "protocol/config", "base/connlimit"},
@@ -131,6 +136,9 @@ var forbiddenImports = map[string][]string{
 	"broker/api":           {"net"},
 	"broker/topics":        {"github.com/twmb/franz-go/pkg/kmsg"},
 	"broker/settings":      {"github.com/twmb/franz-go/pkg/kmsg"},
+
+	"protocol/kraft": {"net", "os", "time", "sync", "context", "log/slog", "log"},
+	"tools/convert":  {"net", "os", "time", "sync", "context", "log/slog", "log", "crypto/rand"},
 
 	"security/scram": {"net", "os", "time", "sync", "context", "log/slog", "log"},
 	"security/acl":   {"net", "os", "time", "sync", "context", "log/slog", "log"},
