@@ -53,7 +53,7 @@ func (o *migrateOptions) define(f *pflag.FlagSet) {
 func (o *migrateOptions) check(direction string) error {
 	switch {
 	case direction != "zookeeper-to-etcd" && direction != "etcd-to-zookeeper":
-		return errors.New("want zookeeper-to-etcd or etcd-to-zookeeper")
+		return errors.New("want zookeeper-to-etcd or etcd-to-zookeeper, or to-kraft or from-kraft")
 	case o.zookeeper == "" && o.config == "":
 		return errors.New("name the ZooKeeper with --zookeeper or --config")
 	case (o.dir == "") == (o.etcdConfig == ""):

@@ -91,6 +91,9 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if err := coord.Retry(ctx, func() error { return coord.CheckClusterVersion(ctx, b.store) }); err != nil {
 		return fmt.Errorf("refusing to start: %w", err)
 	}
+	if err := b.takeOverFromKafka(ctx, c); err != nil {
+		return err
+	}
 	if err := b.refuseEmptyStore(ctx); err != nil {
 		return err
 	}
@@ -115,7 +118,7 @@ func (b *state) openCoordination(ctx context.Context) error {
 // version decides.
 func (b *state) refuseNewUnprotected(ctx context.Context) error {
 	e := b.cfg.Etcd
-	if e.Unprotected == "" || b.clusterID != "" || HoldsEtcd(b.cfg.EtcdDataDir) || etcdstore.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e)) {
+	if e.Unprotected == "" || b.hasKnownAStore() || HoldsEtcd(b.cfg.EtcdDataDir) || etcdstore.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e)) {
 		return nil
 	}
 	return fmt.Errorf("etcd.cluster: %s", e.Unprotected)
@@ -196,7 +199,7 @@ func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordin
 	}
 	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
 		Dir: b.cfg.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
-		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.clusterID != "", Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: b.log,
+		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.hasKnownAStore(), Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: b.log,
 	})
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
+	"klamm/internal/coord/takeover"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -136,15 +137,21 @@ func (t Topics) Creations(ctx context.Context, topics []string) (map[string]clus
 	for i, name := range topics {
 		nodes[i] = reads.Topic(name)
 	}
+	fromKafka := reads.Presence(takeover.Path)
 	if err := reads.Do(ctx, t.Store); err != nil {
 		return nil, fmt.Errorf("read topics: %w", err)
 	}
 	out := map[string]cluster.TopicCreation{}
 	for i, n := range nodes {
-		if n.Err == nil {
-			out[topics[i]] = cluster.TopicCreation{ID: n.Value.ID, Change: n.Stat.Czxid, Partitions: int32(len(n.Value.Partitions)),
-				AtMs: max(n.Stat.Ctime.UnixMilli(), 0)} // etcd has no time
+		if n.Err != nil {
+			continue
 		}
+		at := max(n.Stat.Ctime.UnixMilli(), 0) // etcd has no time
+		// KRaft keeps no time either. Its topics count as old, so that open transactions go on as they would in Kafka.
+		if fromKafka.Err == nil && n.Stat.Czxid <= fromKafka.Stat.Mzxid {
+			at = 1
+		}
+		out[topics[i]] = cluster.TopicCreation{ID: n.Value.ID, Change: n.Stat.Czxid, Partitions: int32(len(n.Value.Partitions)), AtMs: at}
 	}
 	return out, nil
 }

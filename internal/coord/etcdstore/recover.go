@@ -26,6 +26,8 @@ type Recovered struct {
 	// Index is the position of the last change that this member has applied. If several members are left, the one with
 	// the highest Index has the latest state.
 	Index uint64
+	// Revision is that of its last change of keys. Unlike Index, it does not count the steps of the recovery.
+	Revision int64
 }
 
 // Recover makes a member the only one of its cluster, with its current state, and returns it running. etcd calls this a
@@ -73,7 +75,7 @@ func (e *Engine) recoverAlone(ctx context.Context, c RecoverConfig) (r Recovered
 	case <-ctx.Done():
 		return r, fmt.Errorf("etcd did not become ready: %w", ctx.Err())
 	}
-	r.Index = e.server.AppliedIndex()
+	r.Index, r.Revision = e.server.AppliedIndex(), e.server.KV().Rev()
 	e.client = v3client.New(e.server)
 	if err := e.revokeLeftLeases(ctx); err != nil {
 		return r, err

@@ -28,8 +28,8 @@ func TestStartRefusesForeignDirs(t *testing.T) {
 	tests := map[string]struct{ broker, version, cluster, want string }{
 		"other cluster": {"1", "0", "abc", `/mem/meta.properties: stored cluster.id "abc" does not match the configured "test-cluster"`},
 		"other broker":  {"7", "0", "test-cluster", `/mem/meta.properties: stored broker.id "7" does not match the configured "1"`},
-		"version of KRaft": {"1", "1", "test-cluster", `/mem/meta.properties: stored version "1" does not match the configured "0": this log dir belongs to a cluster of KRaft, ` +
-			"whose data klamm cannot take over. Set log.dirs to an empty folder, without kafka-storage.sh format"},
+		"version of KRaft": {"1", "1", "test-cluster", `/mem/meta.properties: stored version "1" does not match the configured "0": this log dir belongs to a cluster of KRaft. ` +
+			"To take over its data, stop all its nodes and run `klamm migrate from-kraft` (docs/guide/kafka-4.md). For a new cluster, set log.dirs to an empty folder, without kafka-storage.sh format"},
 		"own":                {"1", "0", "test-cluster", ""},
 		"not a number":       {"x", "0", "test-cluster", `/mem/meta.properties: broker.id "x" is not a number`},
 		"without cluster id": {"1", "0", "", ""},

@@ -21,8 +21,12 @@ type MetaMismatchError struct {
 // Error returns a message with the file and both values.
 func (e *MetaMismatchError) Error() string {
 	text := fmt.Sprintf("%s: stored %s %q does not match the configured %q", e.File, e.Key, e.Stored, e.Wanted)
-	if e.Key == "version" && e.Stored == "1" {
-		text += ": this log dir belongs to a cluster of KRaft, whose data klamm cannot take over. Set log.dirs to an empty folder, without kafka-storage.sh format"
+	switch {
+	case e.Key == "version" && e.Stored == strconv.Itoa(logfile.MetaOfKRaft):
+		text += ": this log dir belongs to a cluster of KRaft. To take over its data, stop all its nodes and run `klamm migrate from-kraft` (docs/guide/kafka-4.md). " +
+			"For a new cluster, set log.dirs to an empty folder, without kafka-storage.sh format"
+	case e.Key == "version" && e.Stored == strconv.Itoa(logfile.MetaInMigration):
+		text += ": `klamm migrate to-kraft` or `from-kraft` was interrupted. Run it again, or with --undo"
 	}
 	return text
 }

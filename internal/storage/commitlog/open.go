@@ -257,7 +257,7 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 // deleted directories for removal.
 func (m *Manager) partitionOf(d *logDir, e fs.DirEntry) (tp cluster.TopicPartition, future, ok bool) {
 	name := e.Name()
-	if !e.IsDir() || name == config.EtcdInLogDir {
+	if !e.IsDir() || name == config.EtcdInLogDir || logfile.IsAsideDir(name) {
 		return tp, false, false
 	}
 	if strings.HasSuffix(name, logfile.DeleteDirSuffix) && logfile.IsSpecialDir(name, logfile.DeleteDirSuffix) {

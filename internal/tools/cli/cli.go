@@ -288,6 +288,7 @@ func place(root *cobra.Command, nouns map[string]*cobra.Command, path string, cm
 	if !nested {
 		cmd.GroupID = cmp.Or(cmd.GroupID, ownGroup)
 		root.AddCommand(cmd)
+		nouns[noun] = cmd // later rows may be below it
 		return
 	}
 	if nouns[noun] == nil {

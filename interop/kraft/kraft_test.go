@@ -1,0 +1,216 @@
+//go:build interop
+
+package kraft
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"klamm/internal/coord/migrate"
+	"klamm/internal/coord/zkstore"
+	"klamm/internal/protocol/kraft"
+	"klamm/internal/testkit/testsize"
+	"klamm/internal/tools/convert"
+	"klamm/interop/process"
+)
+
+// One node goes from klamm to Kafka 4 and back. klamm runs with Kafka's file, so its etcd is inside a log dir.
+func TestKafka4ServesKlammsDisksAndKlammThoseOfKafka4(t *testing.T) {
+	c := newCluster(t, 1)
+	u, n := newUsers(c), c.brokers[0]
+	c.configureKafka()
+	n.klammConfig = n.kafkaConfig
+	c.start(klamm)
+	u.live("klamm")
+	c.stop(n)
+	c.expect(c.migrate("to-kraft"), "Kafka has no trash", "deleted-by-klamm")
+
+	c.start(kafka4)
+	u.live("kafka")
+	c.expect(c.migrateNode(n, 1, "from-kraft"), "Stop all nodes")
+	c.stop(n)
+	c.expect(c.migrateNode(n, 1, "to-kraft", "--undo"), "Kafka has run on this node")
+	c.compareLogWithKafka(filepath.Join(n.dir, "a"))
+	c.migrate("from-kraft")
+
+	c.start(klamm)
+	u.live("klamm-again")
+	c.expectNoDoubts()
+}
+
+// The copies of the state differ, because the nodes stop one after the other. Kafka's last stop is a crash.
+func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
+	testsize.SkipUnlessLong(t, "it starts three JVMs")
+	c := newCluster(t, 3)
+	u := newUsers(c)
+	c.configureKlamm(etcdOn(c.brokers))
+	c.configureKafka("metadata.log.dir=NODE/metadata", "metadata.log.max.record.bytes.between.snapshots=2000")
+	c.start(klamm)
+	u.live("klamm")
+	c.stop(c.brokers...)
+	c.expect(c.migrateNode(c.brokers[0], 1, "to-kraft"), "the reports of the nodes [2 3] are missing")
+	c.migrate("to-kraft")
+
+	c.start(kafka4)
+	u.live("kafka")
+	c.stop(c.brokers[0])
+	c.brokers[1].Kill()
+	c.brokers[2].Kill()
+	c.compareLogWithKafka(filepath.Join(c.brokers[2].dir, "metadata"))
+	c.migrate("from-kraft")
+
+	c.start(klamm)
+	u.live("klamm-again")
+}
+
+// A cluster of Kafka 2.8 leaves ZooKeeper by klamm, goes on to Kafka 4 with a separate controller, and returns.
+func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
+	testsize.SkipUnlessLong(t, "it starts six JVMs")
+	c := newCluster(t, 2)
+	u, zk := newUsers(c), c.startZooKeeper()
+	c.configureKlamm("inter.broker.protocol.version=2.8\nzookeeper.connect=" + zk)
+	c.start("2.8.2")
+	u.live("kafka2")
+	c.stop(c.brokers...)
+
+	c.configureKlamm("zookeeper.connect=" + zk)
+	c.start(klamm)
+	u.live("klamm-on-zookeeper")
+	c.stop(c.brokers...)
+	c.compareTreeWithKafka(zk)
+
+	c.run(0, "migrate", "zookeeper-to-etcd", "--zookeeper", zk, "--etcd-data-dir", c.brokers[0].dir+"/etcd")
+	c.configureKlamm(etcdOn(c.brokers[:1]))
+	c.start(klamm)
+	u.live("klamm-on-etcd")
+	c.stop(c.brokers[1], c.brokers[0])
+
+	c.controllers = []*node{c.newNode(100)}
+	c.configureKafka()
+	c.migrate("to-kraft")
+	c.start(kafka4)
+	u.live("kafka4")
+	c.stop(c.brokers[0], c.brokers[1], c.controllers[0])
+
+	c.configureKlamm("zookeeper.connect=" + zk + "/again")
+	c.migrate("from-kraft")
+	c.start(klamm)
+	u.live("klamm-again")
+	c.expectNoDoubts()
+}
+
+func (c *cluster) expect(out string, parts ...string) {
+	c.Helper()
+	for _, part := range parts {
+		if !strings.Contains(out, part) {
+			c.Errorf("%q is missing in\n%s", part, out)
+		}
+	}
+}
+
+// expectNoDoubts checks that no check at klamm's start has taken Kafka's time for a loss or for an older store.
+func (c *cluster) expectNoDoubts() {
+	for _, n := range c.brokers {
+		log, err := os.ReadFile(n.log)
+		c.must(err)
+		for line := range strings.Lines(string(log)) {
+			for _, doubt := range []string{"older than the logs", "may be missing", "are missing", "has not assigned", "ignoring a directory", "keeping the log"} {
+				if strings.Contains(line, doubt) {
+					c.Errorf("broker %d: %s", n.id, line)
+				}
+			}
+		}
+	}
+}
+
+func (c *cluster) startZooKeeper() string {
+	n := c.newNode(0)
+	_, port, _ := net.SplitHostPort(n.plain)
+	file := c.write(n, "zoo.cfg", "dataDir="+n.dir, "clientPort="+port, "clientPortAddress=127.0.0.1", "admin.enableServer=false")
+	c.launch(n, "java", c.java("3.9.1", "org.apache.zookeeper.server.quorum.QuorumPeerMain", file)...)
+	return n.plain
+}
+
+// compare runs a program of Kafka's classes, which must print the records of an image. The ids of rules do not count.
+func (c *cluster) compare(im *kraft.Image, release, program string, args ...string) {
+	c.Helper()
+	var source []string
+	for _, name := range []string{program, "Print.java"} {
+		text, err := os.ReadFile(filepath.Join("testdata", name))
+		c.must(err)
+		source = append(source, string(text))
+	}
+	cmd := exec.Command("java", c.java(release, append([]string{c.write(c.brokers[0], program, source...)}, args...)...)...)
+	var stderr bytes.Buffer
+	cmd.Stderr, cmd.Env = &stderr, process.Env()
+	out, err := cmd.Output()
+	if err != nil {
+		c.Fatalf("%s: %v\n%s", program, err, &stderr)
+	}
+	var theirs [][]byte
+	for _, line := range strings.Fields(string(out)) {
+		value, err := hex.DecodeString(line)
+		c.must(err)
+		theirs = append(theirs, value)
+	}
+	sorted := func(records [][]byte) (lines []string) {
+		for _, value := range records {
+			if value[1] == 18 { // an AccessControlEntryRecord, which begins with its id
+				clear(value[3:19])
+			}
+			lines = append(lines, fmt.Sprintf("%q", value))
+		}
+		return slices.Sorted(slices.Values(lines))
+	}
+	if diff := cmp.Diff(sorted(theirs), sorted(im.Records())); diff != "" || len(theirs) == 0 {
+		c.Errorf("the records of %s (-) and of klamm (+) differ:\n%s", program, diff)
+	}
+	c.step(fmt.Sprintf("%d records equal those of %s", len(theirs), program))
+}
+
+// compareLogWithKafka replays the newest snapshot and the log, as klamm and as Kafka.
+func (c *cluster) compareLogWithKafka(dir string) {
+	c.Helper()
+	snapshots, _ := filepath.Glob(filepath.Join(dir, kraft.LogDir, "*.checkpoint"))
+	segments, _ := filepath.Glob(filepath.Join(dir, kraft.LogDir, "*.log"))
+	files, log := append(snapshots[len(snapshots)-1:], segments...), kraft.NewReplay()
+	for _, name := range files {
+		data, err := os.ReadFile(name)
+		c.must(err)
+		if end, ok := kraft.ParseSnapshotName(filepath.Base(name)); ok {
+			c.must(log.Snapshot(bytes.NewReader(data), end))
+		} else {
+			c.must(log.Segment(bytes.NewReader(data), true))
+		}
+	}
+	if len(log.Image.LogDirs[1]) != 2 {
+		c.Errorf("the log dirs of the brokers are %v", log.Image.LogDirs)
+	}
+	c.compare(log.Image, "4.4.0", "FromLog.java", files...)
+}
+
+// compareTreeWithKafka converts the tree in a ZooKeeper, as klamm and as Kafka.
+func (c *cluster) compareTreeWithKafka(zk string) {
+	c.Helper()
+	store, err := zkstore.Open(c.Context(), zkstore.Options{Connect: zk, SessionTimeout: 30 * time.Second, ConnectionTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)})
+	c.must(err)
+	defer store.Close()
+	tree, err := migrate.Read(c.Context(), store, nil)
+	c.must(err)
+	state, _ := convert.StateOfTree(tree.Nodes, nil)
+	log := kraft.NewReplay()
+	c.must(log.Snapshot(bytes.NewReader(state.Snapshot), kraft.Position{Offset: 1}))
+	c.compare(log.Image, "3.9.1", "FromZooKeeper.java", zk)
+}
