@@ -125,7 +125,11 @@ func guardedGroupRequests() []guardedRequest {
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: guardedTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Groups = []kmsg.OffsetFetchRequestGroup{{Group: guardedGroup}}
+	consumers := kmsg.NewPtrConsumerGroupDescribeRequest()
+	consumers.Groups = []string{guardedGroup}
 	return []guardedRequest{
+		{1, consumerJoin(guardedGroup, "m"), acl.Read, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode }},
+		{1, consumers, acl.Describe, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].ErrorCode }},
 		{4, find, acl.Describe, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode }},
 		{9, join, acl.Read, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode }},
 		{5, sync, acl.Read, acl.Group, groupRefused, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode }},

@@ -12,7 +12,8 @@ import (
 )
 
 // DescribeGroups, key 15, versions 0-5. It needs DESCRIBE on each group. The members' metadata and assignments are set
-// only while the group is stable. An unknown group has the state Dead. A group that is named twice is described once.
+// only while the group is stable. A group that is unknown or not classic has the state Dead. A group that is named
+// twice is described once.
 //
 // v6, of Kafka 4, answers an unknown group with an error. It is not served, because kafka-consumer-groups of Kafka 4
 // then ends with a stack trace instead of a message.

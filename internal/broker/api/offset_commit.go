@@ -21,7 +21,7 @@ import (
 //	v6     the leader epoch of the record before the offset
 //	v7     static members
 //	v8     flexible
-//	v9     nothing new for classic groups
+//	v9     members of the consumer protocol, whose epoch stands for the generation
 func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -29,7 +29,8 @@ func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 	if req.RetentionTimeMillis != -1 {
 		expires = time.Now().UnixMilli() + req.RetentionTimeMillis
 	}
-	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation}, h: h, r: r}
+	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
+		BeforeEpochs: req.Version < 9}, h: h, r: r}
 	c.checkGroup()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {

@@ -23,7 +23,7 @@ import (
 //	v6  flexible
 //	v7  only stable offsets: UNSTABLE_OFFSET_COMMIT where a transaction is open (KIP-447)
 //	v8  several groups, each with its error
-//	v9  member id and epoch, of groups of the newer protocol
+//	v9  member id and epoch, for members of the consumer protocol
 func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetFetchRequest)
 	groups := allOffsetsOnce(req.Groups)
@@ -87,7 +87,8 @@ type groupFetch struct {
 
 // askedOffsets returns the request to the group coordinator, for the topics that the client may DESCRIBE.
 func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bool) group.Request {
-	e := group.FetchOffsets{Group: g.group.Group, All: g.group.Topics == nil, RequireStable: requireStable}
+	e := group.FetchOffsets{Group: g.group.Group, All: g.group.Topics == nil, RequireStable: requireStable,
+		MemberID: text(g.group.MemberID), MemberEpoch: g.group.MemberEpoch}
 	asked := 0
 	for _, t := range g.group.Topics {
 		asked += len(t.Partitions)

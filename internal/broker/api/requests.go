@@ -64,6 +64,8 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.Heartbeat, 0, 4, hasNone, 0, h.handleHeartbeat, nil},
 		{kmsg.LeaveGroup, 0, 5, hasEffect, 0, h.handleLeaveGroup, nil},
 		{kmsg.SyncGroup, 0, 5, hasNone, 0, h.handleSyncGroup, nil},
+		{kmsg.ConsumerGroupHeartbeat, 0, 1, hasEffect, ofConsumerGroups, h.handleConsumerGroupHeartbeat, nil},
+		{kmsg.ConsumerGroupDescribe, 0, 1, hasNone, ofConsumerGroups, h.handleConsumerGroupDescribe, nil},
 		{kmsg.DescribeGroups, 0, 5, hasNone, 0, h.handleDescribeGroups, nil},
 		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
 		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},

@@ -30,6 +30,7 @@ type Core struct {
 	nextAppend AppendID
 	appends    map[AppendID]func(cluster.ErrorCode)
 	journals   map[string]*journal // by group id
+	steps      uint64
 	afterStep  []func()
 	deleted    []PartitionsDeleted // while loading
 	// staged maps a producer to the groups with offsets of its open transaction, so that a marker need not search all
@@ -90,6 +91,7 @@ func (c *Core) SetShift(by Time) { c.shift = by }
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
 	c.now, c.effects = now, nil
+	c.steps++
 	if c.loading {
 		c.stepLoading(ev)
 	} else {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"klamm/internal/protocol/cluster"
@@ -11,12 +12,18 @@ import (
 // in flight at a time, so the log always has a prefix of the group's changes. A journal exists only while it has
 // records, and can outlive its group.
 type journal struct {
-	queue    []Record
+	queue    []entry
 	inFlight int // records at the front of the queue
 	stored   int // records that have left the queue
 	waiters  []waiter
 	// failure is the code for clients from a failed append until the next one that succeeds.
 	failure cluster.ErrorCode
+}
+
+// entry is a record, and the number of the step that wrote it.
+type entry struct {
+	Record
+	step uint64
 }
 
 // waiter waits until journal.stored has reached a number.
@@ -52,7 +59,9 @@ func (c *Core) write(id string, records []Record) {
 		c.journals[id] = j
 		c.later(func() { c.flush(id) }) // with the other records of the step
 	}
-	j.queue = append(j.queue, records...)
+	for _, r := range records {
+		j.queue = append(j.queue, entry{r, c.steps})
+	}
 }
 
 func (c *Core) whenStored(id string, then func(cluster.ErrorCode)) {
@@ -72,14 +81,26 @@ func (c *Core) flush(id string) {
 	if j == nil || j.inFlight > 0 {
 		return
 	}
-	room := c.batchBytes()
-	for _, r := range j.queue {
-		if room -= len(r.Key) + len(r.Value) + recordOverhead; room < 0 && j.inFlight > 0 {
-			break
-		}
-		j.inFlight++
+	j.inFlight = j.nextBatch(c.batchBytes())
+	records := make([]Record, j.inFlight)
+	for i := range records {
+		records[i] = j.queue[i].Record
 	}
-	c.append(slices.Clone(j.queue[:j.inFlight]), func(code cluster.ErrorCode) { c.flushed(id, j, code) })
+	c.append(records, func(code cluster.ErrorCode) { c.flushed(id, j, code) })
+}
+
+// nextBatch returns the number of records for the next batch. It only divides a step that does not fit alone.
+func (j *journal) nextBatch(room int) int {
+	whole := 0
+	for i, r := range j.queue {
+		if i > 0 && r.step != j.queue[i-1].step {
+			whole = i
+		}
+		if room -= len(r.Key) + len(r.Value) + recordOverhead; room < 0 {
+			return cmp.Or(whole, i, 1)
+		}
+	}
+	return len(j.queue)
 }
 
 func (c *Core) flushed(id string, j *journal, code cluster.ErrorCode) {
@@ -117,7 +138,7 @@ func (j *journal) fail(code cluster.ErrorCode) {
 // dropReplaced removes the first record if a later one has its key. So a record that the log never accepts stalls its
 // group only until its member is gone.
 func (j *journal) dropReplaced() {
-	if slices.ContainsFunc(j.queue[1:], func(r Record) bool { return bytes.Equal(r.Key, j.queue[0].Key) }) {
+	if slices.ContainsFunc(j.queue[1:], func(r entry) bool { return bytes.Equal(r.Key, j.queue[0].Key) }) {
 		j.queue, j.stored = j.queue[1:], j.stored+1
 	}
 }

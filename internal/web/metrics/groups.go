@@ -12,6 +12,13 @@ import (
 // groupStates are the states for which Kafka has a metric.
 var groupStates = []group.State{group.Empty, group.PreparingRebalance, group.CompletingRebalance, group.Stable, group.Dead}
 
+// statesByType are the states of the groups of each type.
+var statesByType = map[group.Type][]group.State{
+	group.Classic:  groupStates,
+	group.Consumer: {group.Empty, group.Assigning, group.Reconciling, group.Stable, group.Dead},
+	group.Share:    {group.Empty, group.Stable, group.Dead},
+}
+
 // Groups covers the group coordinator.
 func Groups(c *coordinator.Coordinator) Source { return func(e emitter) { e.groups(c) } }
 
@@ -24,9 +31,10 @@ func (e emitter) groups(c *coordinator.Coordinator) {
 	total := 0
 	for _, s := range groupStates {
 		total += m.Groups[group.Classic][s]
-		e.gauge(p+"numgroups"+strings.ToLower(s.String()), "groups in this state", float64(m.Groups[group.Classic][s]))
+		e.gauge(p+"numgroups"+strings.ToLower(s.String()), "classic groups in this state", float64(m.Groups[group.Classic][s]))
 	}
-	e.gauge(p+"numgroups", "groups that this broker coordinates", float64(total))
+	e.gauge(p+"numgroups", "classic groups that this broker coordinates", float64(total))
+	e.groupTypes(&m)
 	e.gauge(p+"numoffsets", "committed offsets of the groups that this broker coordinates", float64(m.Offsets))
 	e.gauge("klamm_group_members", "members of the groups that this broker coordinates", float64(m.Members))
 	e.gauge("klamm_group_partitions", "partitions of __consumer_offsets that this broker serves or loads", float64(m.Partitions))
@@ -37,4 +45,20 @@ func (e emitter) groups(c *coordinator.Coordinator) {
 	e.gauge("klamm_group_load_seconds_max", "duration of the longest load", m.LoadTimeMax.Seconds())
 	e.counter("klamm_group_records_appended_total", "offsets, group records and tombstones stored", float64(m.RecordsAppended))
 	e.counter("klamm_group_appends_failed_total", "batches that could not be stored", float64(m.AppendsFailed))
+}
+
+// groupTypes has the metrics of Kafka 4's coordinator.
+func (e emitter) groupTypes(m *coordinator.Metrics) {
+	const p = "kafka_server_group_coordinator_metrics_"
+	for t, states := range statesByType {
+		total := 0
+		for _, s := range states {
+			total += m.Groups[t][s]
+			if t != group.Classic {
+				e.gauge(p+string(t)+"_group_count", string(t)+" groups in this state", float64(m.Groups[t][s]), "state", s.String())
+			}
+		}
+		e.gauge(p+"group_count", "groups of this type that this broker coordinates", float64(total), "protocol", string(t))
+	}
+	e.counter(p+"consumer_group_rebalance_count", "epochs that consumer groups have begun", float64(m.ConsumerRebalances))
 }

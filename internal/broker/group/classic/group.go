@@ -41,6 +41,9 @@ type Group struct {
 	syncDeadline group.Time
 	storing      bool // the leader's assignment is being written
 
+	// unassigned is set for a loaded group that has not rebalanced since it became classic; see TakeOver.
+	unassigned bool
+
 	// subscribed contains the topics of the generation's members. It is nil if they are unknown.
 	subscribed map[string]bool
 

@@ -92,7 +92,7 @@ func (g *Group) restore(v *kmsg.GroupMetadataValue, shift group.Time) {
 		g.leader = *v.Leader
 	}
 	if len(g.members) > 0 {
-		g.state = group.Stable
+		g.state, g.unassigned = group.Stable, v.Leader == nil
 	}
 	g.stateSince = -1
 	if v.Version >= 2 {
@@ -109,6 +109,9 @@ func (g *Group) Loaded() {
 	if len(g.members) > g.kind.cfg.MaxSize {
 		// The limit was lowered: all members rejoin, and the last ones are refused.
 		g.kind.maybeRebalance(g, "the loaded group is above group.max.size")
+	}
+	if g.unassigned {
+		g.kind.maybeRebalance(g, "the loaded group has no assignment of a leader")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/classic"
+	"klamm/internal/broker/group/consumer"
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/shard"
@@ -32,7 +33,7 @@ type groups struct {
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
-	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), c.shareKind(), classic.New(c.classicConfig())),
+	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), consumer.New(c.consumerConfig()), c.shareKind(), classic.New(c.classicConfig())),
 		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
 	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
@@ -142,13 +143,18 @@ func (s *groups) keepOffsets(e group.OffsetsDropped) {
 func (s *groups) note(e group.StateChange) {
 	level := slog.LevelInfo
 	switch {
+	case e.Type == group.Consumer && e.To != group.Dead && e.Reason != "": // a new group epoch
+		s.c.counters.rebalances.Add(1)
+		s.c.counters.consumerEpochs.Add(1)
+	case e.Type == group.Consumer && e.To != group.Stable && e.To != group.Dead:
+		level = slog.LevelDebug
 	case e.To == group.CompletingRebalance:
 		s.c.counters.rebalances.Add(1)
 		level = slog.LevelDebug
 	case e.To == group.Dead && e.Generation == 0:
 		level = slog.LevelDebug
 	}
-	s.Log().Log(context.Background(), level, "group state changed", "group", e.Group, "from", e.From.String(), "to", e.To.String(),
+	s.Log().Log(context.Background(), level, "group state changed", "group", e.Group, "type", string(e.Type), "from", e.From.String(), "to", e.To.String(),
 		"generation", e.Generation, "members", e.Members, "reason", e.Reason)
 }
 

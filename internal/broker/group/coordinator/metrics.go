@@ -11,23 +11,25 @@ import (
 
 // Metrics holds the metrics of a coordinator: gauges at the time of the call and counters since the start.
 type Metrics struct {
-	Groups      map[group.Type]map[group.State]int
-	Members     int
-	Offsets     int // committed offsets of all groups
-	Partitions  int // partitions of __consumer_offsets that this broker coordinates or is loading
-	Loads       int64
-	LoadsFailed int64
-	LoadTime    time.Duration // total time of all loads
-	LoadTimeMax time.Duration
-	Rebalances  int64 // number of generations started
+	Groups             map[group.Type]map[group.State]int
+	Members            int
+	Offsets            int // committed offsets of all groups
+	Partitions         int // partitions of __consumer_offsets that this broker coordinates or is loading
+	Loads              int64
+	LoadsFailed        int64
+	LoadTime           time.Duration // total time of all loads
+	LoadTimeMax        time.Duration
+	Rebalances         int64 // generations and group epochs that have begun
+	ConsumerRebalances int64 // those of consumer groups
 	// RecordsAppended counts stored offsets, group records and tombstones. AppendsFailed counts batches.
 	RecordsAppended int64
 	AppendsFailed   int64
 }
 
 type counters struct {
-	appends    shard.AppendCounts
-	rebalances atomic.Int64
+	appends        shard.AppendCounts
+	rebalances     atomic.Int64
+	consumerEpochs atomic.Int64
 }
 
 // Metrics collects the metrics of all shards. It omits those that do not respond before the context ends.
@@ -35,7 +37,7 @@ func (c *Coordinator) Metrics(ctx context.Context) Metrics {
 	k := &c.counters
 	loads := c.shards.LoadStats()
 	m := Metrics{Groups: map[group.Type]map[group.State]int{}, Loads: loads.Loads, LoadsFailed: loads.Failed, LoadTime: loads.Time, LoadTimeMax: loads.TimeMax,
-		Rebalances: k.rebalances.Load(), RecordsAppended: k.appends.Records.Load(), AppendsFailed: k.appends.Failed.Load()}
+		Rebalances: k.rebalances.Load(), ConsumerRebalances: k.consumerEpochs.Load(), RecordsAppended: k.appends.Records.Load(), AppendsFailed: k.appends.Failed.Load()}
 	shards := c.shards.Machines()
 	m.Partitions = len(shards)
 	answers := make(chan group.Stats, len(shards))

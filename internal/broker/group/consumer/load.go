@@ -1,0 +1,203 @@
+package consumer
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"klamm/internal/broker/group"
+)
+
+// A load only collects the last value of each key, in any order, because compaction leaves no order to rely on. Loaded
+// then builds the indexes.
+
+// Load implements group.Kind. It skips a record that it cannot read.
+func (k *kind) Load(recordType int16, r group.LoadRecord) {
+	key := kbin.Reader{Src: r.Key[2:]}
+	var id, name string
+	switch recordType {
+	case epochType, assignmentType:
+		id = key.String()
+	case profileType, targetType, progressType, patternType:
+		id, name = key.String(), key.String()
+	default:
+		return
+	}
+	if !key.Ok() {
+		return
+	}
+	g := k.find(id)
+	if r.Value == nil {
+		if g != nil {
+			g.loadTombstone(recordType, name)
+		}
+		return
+	}
+	v := &reader{kbin.Reader{Src: r.Value}}
+	if v.Int16() != 0 {
+		return
+	}
+	apply := v.value(recordType, name)
+	if !v.Ok() {
+		return
+	}
+	if g == nil {
+		g = k.newGroup(id)
+		g.install()
+	}
+	apply(g)
+}
+
+func (g *Group) loadTombstone(recordType int16, name string) {
+	switch m := g.members[name]; {
+	case recordType == epochType:
+		g.home.SetMembers(nil)
+	case recordType == assignmentType:
+		g.assignmentEpoch, g.assignedAt = 0, -1
+	case recordType == patternType:
+		delete(g.patterns, name)
+	case m == nil:
+	case recordType == profileType:
+		delete(g.members, name)
+	case recordType == targetType:
+		m.target = nil
+	case recordType == progressType:
+		m.progress = progress{}
+	}
+}
+
+// loaded returns a member during a load, which it creates if needed.
+func (g *Group) loaded(id string) *member {
+	if g.members[id] == nil {
+		g.members[id] = &member{id: id, unknown: true}
+	}
+	return g.members[id]
+}
+
+// reader reads the value of a record.
+type reader struct{ kbin.Reader }
+
+// value reads a value, and returns the function that applies it.
+func (r *reader) value(recordType int16, name string) func(*Group) {
+	switch recordType {
+	case epochType:
+		epoch, hash := r.Int32(), r.tag().Int64()
+		return func(g *Group) { g.epoch, g.epochHash = epoch, hash }
+	case assignmentType:
+		epoch, at := r.Int32(), r.tag().Int64()
+		return func(g *Group) {
+			if g.assignmentEpoch, g.assignedAt = epoch, -1; at > 0 {
+				g.assignedAt = group.Time(at) - g.Shift()
+			}
+		}
+	case profileType:
+		p := r.profile()
+		return func(g *Group) { m := g.loaded(name); m.profile, m.unknown = p, false }
+	case targetType:
+		target := partitionsOf(r.partitions(0))
+		return func(g *Group) { g.loaded(name).target = target }
+	case progressType:
+		p := progress{epoch: r.Int32(), previousEpoch: r.Int32(), state: memberState(r.Int8())}
+		p.assigned, p.revoking = r.partitions(max(p.epoch, 0)), r.partitions(max(p.epoch, 0))
+		return func(g *Group) { g.loaded(name).progress = p }
+	}
+	topics := r.names()
+	return func(g *Group) { g.patterns[name] = &pattern{topics: topics, stored: true} }
+}
+
+// tag reads the end of a struct, and returns the tagged field 0. That is empty if it is missing, and then yields zeros.
+func (r *reader) tag() *reader {
+	field := &reader{}
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
+		if tag, data := r.Uvarint(), r.Span(int(r.Uvarint())); tag == 0 {
+			field.Src = data
+		}
+	}
+	return field
+}
+
+func (r *reader) optional() string { return or(r.CompactNullableString(), "") }
+
+func (r *reader) names() (names []string) {
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		names = append(names, r.CompactString())
+	}
+	return sortNames(names)
+}
+
+func (r *reader) profile() profile {
+	p := profile{instance: r.optional(), rack: r.optional(), clientID: r.CompactString(), clientHost: r.CompactString(),
+		names: r.names(), regex: r.optional(), rebalanceTimeoutMs: r.Int32(), assignor: r.optional()}
+	if classic := r.tag(); classic.Int8() > 0 {
+		p.sessionTimeoutMs = classic.Int32()
+		for n := min(classic.CompactArrayLen(), protocolsMax); n > 0 && classic.Ok(); n-- {
+			p.protocols = append(p.protocols, group.Protocol{Name: classic.CompactString(), Metadata: bytes.Clone(classic.CompactBytes())})
+			classic.tag()
+		}
+	}
+	return p
+}
+
+// protocolsMax is the number of protocols that a classic member can join with.
+const protocolsMax = 100
+
+// partitions returns a sorted set. epoch is for records of Kafka before 4.3, which have none for each partition.
+func (r *reader) partitions(epoch int32) (all []held) {
+	for topics := r.CompactArrayLen(); topics > 0 && r.Ok(); topics-- {
+		h, first := held{since: epoch}, len(all)
+		h.Topic = r.Uuid()
+		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+			h.Index = r.Int32()
+			all = append(all, h)
+		}
+		if epochs := r.tag(); int(epochs.CompactArrayLen()) == len(all)-first {
+			for i := range all[first:] {
+				all[first+i].since = epochs.Int32()
+			}
+		}
+	}
+	return sortHeld(all)
+}
+
+// sortHeld returns partitions as a sorted set. It reuses their memory.
+func sortHeld(all []held) []held {
+	slices.SortFunc(all, func(a, b held) int { return a.Compare(b.Partition) })
+	return slices.CompactFunc(all, func(a, b held) bool { return a.Partition == b.Partition })
+}
+
+// Loaded implements group.Membership. Each member has a whole session to send a heartbeat.
+func (g *Group) Loaded() {
+	members, stored := g.sorted(), g.patterns
+	g.reset()
+	g.epoch = max(g.epoch, g.assignmentEpoch)
+	for _, m := range members {
+		if m.unknown { // compaction has removed its profile before its other records
+			g.home.Write(g.memberTombstones(m.id)...)
+			continue
+		}
+		if m.epoch > g.assignmentEpoch { // a record is missing; the next assignment must be later than all
+			g.epoch = max(g.epoch, m.epoch+1)
+		}
+		g.add(m)
+		p, _ := g.patternFor(m.regex)
+		var matched []string
+		if p != nil {
+			if was := stored[m.regex]; was != nil {
+				p.topics, p.stored = was.topics, true
+			}
+			matched = p.topics
+		}
+		g.acquirePattern(p)
+		g.subscribe(m, matched)
+		if g.keepAlive(m); m.state == unrevoked {
+			g.setDue(m)
+		}
+	}
+	for _, text := range sortedKeys(stored) {
+		if g.patterns[text] == nil {
+			g.home.Write(group.Record{Key: g.key(patternType, text)})
+		}
+	}
+	g.reported = g.state()
+}

@@ -1,0 +1,263 @@
+package consumer
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"klamm/internal/broker/group"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testsize"
+)
+
+var seedsFlag = flag.Int("consumer.seeds", 0, "the number of seeds of the simulator")
+
+// TestSimulatedGroupsKeepThePromises runs a group with clients of both protocols, a log, topics and a clock. One seed
+// orders everything. Requests and answers are lost, late and repeated, appends fail, the coordinator moves with or
+// without the end of its log, the log is compacted, and topics and clients come and go. sim_checks_test.go has the
+// promises.
+func TestSimulatedGroupsKeepThePromises(t *testing.T) {
+	seeds := *seedsFlag
+	if seeds == 0 {
+		seeds = testsize.Pick(40, 100)
+	}
+	var seen counts
+	for seed := range uint64(seeds) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			w := newWorld(t, seed, &seen)
+			for range 1500 {
+				w.act()
+				w.checkOneCommitter()
+			}
+			w.calmDown()
+		})
+	}
+	if t.Logf("%+v", seen); seen.commits > 1000 && min(seen.upgrades, seen.downgrades, seen.comparedLoads, seen.fencedCommits) == 0 {
+		t.Error("the schedules miss a case")
+	}
+}
+
+// counts tells what the schedules have reached.
+type counts struct{ commits, fencedCommits, upgrades, downgrades, comparedLoads int }
+
+const simGroup = "g"
+
+// hiddenTopic matches the pattern of the clients, but some of them may not describe it.
+const hiddenTopic = "p-hidden"
+
+var simTopics = []string{"a", "b", "p-open", hiddenTopic}
+
+// batch is an append that is in the log.
+type batch struct {
+	id  group.AppendID
+	end int // of its records
+}
+
+type world struct {
+	*rig
+	checks
+	rnd     *rand.Rand
+	faults  bool
+	mixed   bool // some clients are classic
+	clients []*client
+	ids     int
+	network []func() // delivers a request or an answer
+
+	log       []group.Record
+	watermark int              // records that every later coordinator has
+	unacked   []batch          // in order
+	refused   []group.AppendID // not in the log
+	ends      []int            // of the batches above the watermark
+}
+
+func newWorld(t *testing.T, seed uint64, seen *counts) *world {
+	w := &world{rnd: rand.New(rand.NewPCG(seed, 2)), faults: true, mixed: seed%2 == 1, checks: newChecks(seen)}
+	cfg := testConfig()
+	cfg.Downgrade = seed%8 != 7
+	cfg.Settings = func(string) Settings { return Settings{sessionMs, intervalMs, int64(seed % 3 * 400)} }
+	w.rig = newRig(t, cfg)
+	w.onAppend = w.append
+	for _, name := range simTopics[:3] {
+		w.view = w.view.with(name, 1+w.rnd.Int32N(5))
+	}
+	for i := range 2 + int(seed%5) {
+		w.clients = append(w.clients, w.newClient(i))
+	}
+	w.load(nil)
+	return w
+}
+
+func (w *world) chance(oneIn int) bool { return w.faults && w.rnd.IntN(oneIn) == 0 }
+
+func (w *world) act() {
+	i := w.rnd.IntN(len(w.clients))
+	switch n := w.rnd.IntN(100); {
+	case n < 30:
+		w.clients[i].poll()
+	case n < 60:
+		w.deliver()
+	case n < 78:
+		w.acknowledge()
+	case n < 88:
+		w.clients[i].commit()
+	case n < 97:
+		w.advance(group.Time(w.rnd.IntN(400)))
+	default:
+		w.rarely(i)
+	}
+}
+
+func (w *world) rarely(i int) {
+	switch c := w.clients[i]; w.rnd.IntN(12) {
+	case 0, 1:
+		w.moveCoordinator()
+	case 2, 3, 4:
+		c.stop(w.rnd.IntN(3) > 0)
+		w.clients[i] = w.newClient(i)
+	case 5:
+		c.frozenUntil = w.now + group.Time(w.rnd.IntN(2*sessionMs))
+	case 6:
+		c.subscribe()
+	case 7, 8:
+		w.changeTopic(simTopics[w.rnd.IntN(len(simTopics))])
+	case 9:
+		w.step(group.ExpireOffsets{})
+	case 10:
+		w.advance(group.Time(w.rnd.IntN(sessionMs)))
+	case 11:
+		w.ask(group.Leave{Group: simGroup, Members: []group.MemberIdentity{{MemberID: c.id}}}, func(any) {}) // by an operator
+	}
+}
+
+func (w *world) changeTopic(name string) {
+	t, exists := w.view.ByName(name)
+	if !exists || t.Partitions < 8 && w.rnd.IntN(2) == 0 {
+		w.view = w.view.with(name, t.Partitions+1+w.rnd.Int32N(3))
+		return
+	}
+	w.view = w.view.with(name, 0)
+	e := group.PartitionsDeleted{TopicIDs: map[string]cluster.TopicID{name: t.ID}}
+	for p := range t.Partitions {
+		e.Partitions = append(e.Partitions, cluster.TopicPartition{Topic: name, Partition: p})
+	}
+	w.step(e)
+}
+
+// send passes a request of a client through the network. done gets the answer, or nil if the client gives up.
+func (w *world) send(r group.Request, done func(any)) {
+	answer := func(v any) {
+		w.checkStored(v)
+		if w.chance(25) {
+			v = nil
+		}
+		w.network = append(w.network, func() { done(v) })
+	}
+	_, canRepeat := r.(Heartbeat)
+	switch {
+	case w.chance(40):
+		w.network = append(w.network, func() { done(nil) })
+	case canRepeat && w.chance(40): // it arrives after the client has given up
+		w.network = append(w.network, func() { w.ask(r, w.checkStored) }, func() { done(nil) })
+	default:
+		w.network = append(w.network, func() { w.ask(r, answer) })
+	}
+}
+
+func (w *world) deliver() {
+	if len(w.network) > 0 {
+		i := w.rnd.IntN(len(w.network))
+		f := w.network[i]
+		w.network = slices.Delete(w.network, i, i+1)
+		f()
+	}
+}
+
+func (w *world) append(a group.Append) {
+	if w.chance(30) {
+		w.refused = append(w.refused, a.ID)
+		return
+	}
+	w.log = append(w.log, a.Records...)
+	w.unacked, w.ends = append(w.unacked, batch{a.ID, len(w.log)}), append(w.ends, len(w.log))
+}
+
+// acknowledge reports the result of the oldest append.
+func (w *world) acknowledge() {
+	var e group.Appended
+	switch {
+	case len(w.refused) > 0:
+		e, w.refused = group.Appended{Append: w.refused[0], Err: cluster.NotEnoughReplicas}, w.refused[1:]
+	case len(w.unacked) == 0:
+		return
+	case w.chance(30):
+		e, w.unacked = group.Appended{Append: w.unacked[0].id, Err: cluster.RequestTimedOut}, w.unacked[1:]
+	default:
+		w.replicate(w.unacked[0].end)
+		e, w.unacked = group.Appended{Append: w.unacked[0].id}, w.unacked[1:]
+	}
+	w.step(e)
+}
+
+func (w *world) replicate(end int) {
+	w.noteStored(w.log[w.watermark:end])
+	w.watermark = end
+	w.ends = slices.DeleteFunc(w.ends, func(e int) bool { return e <= end })
+}
+
+// moveCoordinator starts another core, on a log that may have lost its end and is compacted in part.
+func (w *world) moveCoordinator() {
+	if w.rnd.IntN(2) == 0 {
+		for len(w.unacked)+len(w.refused) > 0 {
+			w.acknowledge()
+		}
+	}
+	compare := w.beforeLoad()
+	if n := w.rnd.IntN(len(w.ends) + 1); n > 0 {
+		w.replicate(w.ends[n-1])
+	}
+	w.log = w.compact(w.log[:w.watermark])
+	w.watermark, w.unacked, w.refused, w.ends = len(w.log), nil, nil, nil
+	w.load(slices.Clone(w.log))
+	compare()
+}
+
+// compact removes any of the records that a later one replaces, and tombstones that have nothing left to remove.
+func (w *world) compact(log []group.Record) (kept []group.Record) {
+	last, keptOne := map[string]int{}, map[string]bool{}
+	for i, r := range log {
+		last[string(r.Key)] = i
+	}
+	thoroughness := w.rnd.IntN(11)
+	for i, r := range log {
+		key := string(r.Key)
+		if (last[key] > i || r.Value == nil) && (r.Value != nil || !keptOne[key]) && w.rnd.IntN(10) < thoroughness {
+			continue
+		}
+		kept, keptOne[key] = append(kept, r), true
+	}
+	return kept
+}
+
+// calmDown ends the faults, and gives the group time for the sessions of dead members and a few heartbeats.
+func (w *world) calmDown() {
+	w.faults = false
+	for _, c := range w.clients {
+		c.frozenUntil = 0
+	}
+	for range 2*sessionMs/intervalMs + 15 {
+		for _, c := range w.clients {
+			c.poll()
+			for len(w.network)+len(w.unacked)+len(w.refused) > 0 {
+				w.deliver()
+				w.acknowledge()
+			}
+			w.checkOneCommitter()
+		}
+		w.advance(intervalMs)
+	}
+	w.checkSettled()
+	w.checkOffsets()
+	w.load(nil)
+}
