@@ -13,9 +13,9 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// ConsumerGroupHeartbeat, key 68, versions 0-1. A member of the consumer protocol (KIP-848) joins, stays and leaves with
-// it, and gets its partitions. It needs READ on the group, and DESCRIBE on each topic that it names. A pattern only
-// matches topics that the member may DESCRIBE.
+// ConsumerGroupHeartbeat, key 68, versions 0-1. A member of the consumer protocol (KIP-848) joins, stays and leaves
+// with it, and gets its partitions. It needs READ on the group, and DESCRIBE on each topic that it names. A pattern
+// only matches topics that the member may DESCRIBE.
 //
 //	v0  a member can join without an id, and gets one
 //	v1  patterns; the member chooses its id
