@@ -16,7 +16,9 @@ FROM ${BASE}
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd \
  && rm -r /var/lib/apt/lists/* \
- && ln -sf bash /bin/sh
+ && ln -sf bash /bin/sh \
+ && groupadd --gid 65532 klamm \
+ && useradd --uid 65532 --gid 65532 --no-create-home --no-log-init --home-dir /data klamm
 COPY --from=build /src/bin/klamm /klamm
 RUN /klamm image files /
 USER 65532:65532

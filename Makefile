@@ -3,7 +3,7 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 .PHONY: build install dist image test race check vulncheck sim sim-transactions mutants disasters fuzz bench
-.PHONY: upgrade record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
+.PHONY: upgrade kubernetes record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
@@ -83,7 +83,7 @@ interop:
 	$(INTEROP) -count=1 -timeout 30m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
 # The same with the tests that call testsize.SkipUnlessLong. The targets below run some of those at a larger size.
-upgrade workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
+upgrade kubernetes workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
 interop-long:
 	$(INTEROP) -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
@@ -94,6 +94,11 @@ workloads:
 # A rolling upgrade from each earlier release, and back, under load. It builds the releases from the history of this clone.
 upgrade:
 	go test -tags interop -count=1 -timeout 30m -v -run TestARollingUpgrade ./interop/releases
+
+# The Helm chart in a real API server: a rolling restart, a lost volume and scaling under load. The tests have no network.
+kubernetes:
+	go mod download
+	$(INTEROP) -count=1 -timeout 30m -v -run TestTheChart ./interop/containers
 
 # Records the data and the interface of a release, with which CI checks all later ones. RELEASE is its number.
 record-release: build

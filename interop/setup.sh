@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs the software for the interop tests with the usual package clients, into a cache that later runs use again:
 # kcat, iproute2 and a Kerberos KDC (Debian), a Python environment with confluent-kafka, kafka-python and aiokafka, Node modules with kafkajs and
-# @platformatic/kafka (which needs Node.js 20.19 or later) and playwright-core, Chromium (Debian), Kafka's and ZooKeeper's jars (Maven).
+# @platformatic/kafka (which needs Node.js 20.19 or later) and playwright-core, Chromium (Debian), Kafka's and ZooKeeper's jars (Maven),
+# and helm, etcd and the servers of Kubernetes (conda-forge, which needs micromamba).
 # Prints the environment variables for the tests. Needs root for apt-get if a package is missing, and for the network namespaces of the tests.
 # With KLAMM_TESTS=long, it adds the releases of Kafka that only the long tests need.
 set -euo pipefail
@@ -49,6 +50,14 @@ if [ ! -f "$npm/ok-2" ]; then
   touch "$npm/ok-2"
 fi
 
+kubernetes=$cache/interop-kubernetes
+if [ ! -f "$kubernetes/ok-1" ]; then
+  rm -rf "$kubernetes"
+  # The programs are static, and the dependencies would only add the kubelet and kubectl.
+  micromamba create -y -q -p "$kubernetes" --override-channels -c conda-forge --no-deps kubernetes-helm=4.2.0 kubernetes-server=1.34.3 etcd=3.4.16 >&2
+  touch "$kubernetes/ok-1"
+fi
+
 classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (interop/jvm)
   local dir=$cache/kafka-$1
   if [ ! -f "$dir/classes.jsa" ]; then
@@ -83,6 +92,7 @@ fi
 cat <<ENV
 export INTEROP_PYTHON=$venv/bin/python
 export INTEROP_NODE_MODULES=$npm
+export INTEROP_KUBERNETES=$kubernetes/bin
 export KAFKA_JARS_2_4_1=$jars24
 export KAFKA_JARS_3_9_1=$jars39
 export KAFKA_JARS_4_1_0=$jars41

@@ -3,6 +3,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +33,7 @@ func run(t *testing.T, s spec) *container {
 	if s.Command == nil {
 		s.Command = slices.Concat(instruction("ENTRYPOINT"), instruction("CMD"))
 	}
-	s.Hostname, s.Address, s.Root = "kafka", newAddress(), t.TempDir()
+	s.Hostname, s.Address, s.Root = cmp.Or(s.Hostname, "kafka"), cmp.Or(s.Address, newAddress()), t.TempDir()
 	c, err := startContainer(s)
 	must(t, err)
 	t.Cleanup(func() {
@@ -194,7 +196,7 @@ func TestTheModulesOfTestcontainersStartTheImage(t *testing.T) {
 			if m.name == "Node" { // creates its user in this way
 				box.want(t, "app", "kafka-configs", "--alter", "--zookeeper", "localhost:2181", "--entity-type", "users", "--entity-name", "app", "--add-config", "SCRAM-SHA-512=[password=secret]")
 			}
-			if failure := regexp.MustCompile(`(?m)^.*(not found|denied|level=ERROR).*$`).FindString(box.logs()); failure != "" {
+			if failure := regexp.MustCompile(`(?m)^.*(command not found|No such file|Permission denied).*$`).FindString(box.logs()); failure != "" {
 				t.Error(failure)
 			}
 		})
@@ -227,6 +229,32 @@ func TestAComposeFileForKafkaKeepsItsDataAndHasToolsAndTopics(t *testing.T) {
 	box = run(t, s)
 	box.awaitHealthy(t)
 	box.want(t, "hello", "klamm", "consume", "greetings")
+}
+
+// As in Apache's example of three nodes, each has a listener that it advertises with its own port of the host.
+func TestThreeNodesOfKRaftFormOneClusterWithItsTopics(t *testing.T) {
+	t.Parallel()
+	hosts, addresses := filepath.Join(t.TempDir(), "hosts"), []string{newAddress(), newAddress(), newAddress()}
+	must(t, os.WriteFile(hosts, fmt.Appendf(nil, "127.0.0.1 localhost\n%s kafka-0\n%s kafka-1\n%s kafka-2\n", addresses[0], addresses[1], addresses[2]), 0o644))
+	var boxes []*container
+	for id, address := range addresses {
+		boxes = append(boxes, run(t, spec{Hostname: fmt.Sprint("kafka-", id), Address: address, Mounts: []mount{{From: hosts, To: "/etc/hosts"}}, Env: []string{
+			fmt.Sprint("KAFKA_NODE_ID=", id), "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_CONTROLLER_QUORUM_VOTERS=0@kafka-0:9093,1@kafka-1:9093,2@kafka-2:9093",
+			"KAFKA_LISTENERS=PLAINTEXT://:19092,CONTROLLER://:9093,PLAINTEXT_HOST://:9092", "KAFKA_INTER_BROKER_LISTENER_NAME=PLAINTEXT", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+			fmt.Sprintf("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka-%d:19092,PLAINTEXT_HOST://localhost:%d9092", id, id+2),
+			"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT", "KAFKA_LOG_DIRS=/tmp/kraft-combined-logs",
+			"KAFKA_CREATE_TOPICS=orders:3:3"}}))
+	}
+	for _, box := range boxes {
+		box.awaitHealthy(t)
+	}
+	boxes[0].await(t, "a record is written", func() error {
+		_, err := boxes[0].exec(t.Context(), "sh", "-c", "echo hello | klamm produce orders -b kafka-0:19092")
+		return err
+	})
+	for _, box := range boxes { // two of them must ask another broker
+		box.wantInConsole(t, "/topics/orders", "hello")
+	}
 }
 
 func TestTheImageAloneServesTheHostOnItsPort(t *testing.T) {

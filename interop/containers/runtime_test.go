@@ -219,6 +219,8 @@ func becomeContainer() error {
 
 // copyIn writes a file of root into the container. It appears at once, because a shell may wait for it.
 func (c *container) copyIn(path, text string) error {
+	syscall.ForkLock.RLock() // a child that inherits the open file would keep the container from running it
+	defer syscall.ForkLock.RUnlock()
 	path = c.Root + path
 	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path+".part", []byte(text), 0o755), os.Rename(path+".part", path))
 }

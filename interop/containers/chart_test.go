@@ -1,0 +1,128 @@
+//go:build interop
+
+package containers
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/yaml"
+)
+
+// everything turns on all that a cluster without an operator of Prometheus can install.
+const everything = `
+rackLabel: topology.kubernetes.io/zone
+antiAffinity: required
+tls: {secret: clients}
+sasl: {enabled: true, usersSecret: users}
+authorization: {enabled: true, superUsers: ["User:app"]}
+external: {type: NodePort}
+`
+
+const others = `
+replicas: 1
+members: 1
+clusterSecret: own
+antiAffinity: none
+tls: {secret: clients, clientAuth: required}
+external: {type: LoadBalancer, host: "kafka-{id}.example.net", annotations: {name: "kafka-{id}"}}
+storage: {size: 1Ti, className: fast}
+config: {log.retention.ms: 604800000, auto.create.topics.enable: false, web.mask: 'a\b'}
+imagePullSecrets: [{name: pull}]
+podAnnotations: {a: b}
+podLabels: {a: b}
+nodeSelector: {a: b}
+tolerations: [{key: a, operator: Exists}]
+priorityClassName: high
+env: [{name: A, value: b}]
+extraVolumes: [{name: more, emptyDir: {}}]
+extraVolumeMounts: [{name: more, mountPath: /more}]
+`
+
+// The server checks each object as it would for an installation, including fields that it does not know.
+func TestTheAPIServerAcceptsTheChart(t *testing.T) {
+	k := startKubernetes(t)
+	for name, values := range map[string]string{"defaults": "", "everything": everything, "others": others} {
+		k.mustHelm(values, "lint", "--strict")
+		k.mustHelm(values, "install", name)
+	}
+	var settings struct{ Data map[string]string }
+	must(t, k.call("GET", inDefault+"configmaps/others-klamm", nil, &settings))
+	for _, line := range []string{"log.retention.ms=604800000", "auto.create.topics.enable=false", `web.mask=a\\b`, "min.insync.replicas=1", "etcd.member.replace=false"} {
+		if !strings.Contains(settings.Data["server.properties"], line+"\n") {
+			t.Errorf("no %s in\n%s", line, settings.Data["server.properties"])
+		}
+	}
+
+	// Scaling must not restart the brokers, or replace their certificates.
+	state := func() (s struct {
+		Spec struct{ Template any }
+		Data map[string]string
+	}) {
+		must(t, errors.Join(k.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/everything-klamm", nil, &s), k.call("GET", inDefault+"secrets/everything-klamm-cluster", nil, &s)))
+		return s
+	}
+	before := state()
+	k.mustHelm(everything+"replicas: 5", "upgrade", "everything", "--no-hooks")
+	if d := cmp.Diff(before, state()); d != "" || len(before.Data) != 3 {
+		t.Error(len(before.Data), d)
+	}
+	plan := k.mustHelm(everything+"replicas: 3", "upgrade", "everything", "--dry-run=server")
+	if !regexp.MustCompile(`(?s)hook: pre-upgrade.*"remove","3".*initContainers.*"remove","4"`).MatchString(plan) {
+		t.Errorf("brokers 4 and 3 are not removed first:\n%s", plan)
+	}
+	if out, err := k.helm(everything+"members: 5\nreplicas: 5", "upgrade", "everything"); err == nil || !strings.Contains(out, "members must stay 3") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestTheChartRefusesWrongValuesWithTheReason(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	for values, reason := range map[string]string{
+		`image: ""`:                      "make image",
+		"replica: 5":                     "replica",
+		"members: 2":                     "members",
+		"replicas: 1":                    "members=1",
+		"config: {log.dirs: /tmp}":       "remove log.dirs",
+		"sasl: {usersSecret: users}":     "sasl.enabled",
+		"tls: {clientAuth: required}":    "tls.secret",
+		"external: {type: NodePort}":     "withoutLogin",
+		"external: {type: LoadBalancer}": "external.host",
+	} {
+		if out, err := k.helm(values, "template"); err == nil || !strings.Contains(out, reason) {
+			t.Errorf("%s: %v: %s", values, err, lastLines(out, 5))
+		}
+	}
+}
+
+func TestTheMonitorSelectsTheWebPortOfTheBrokers(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	var monitor struct {
+		Metadata metadata
+		Spec     struct {
+			Selector            struct{ MatchLabels map[string]string }
+			PodMetricsEndpoints []struct{ Port string }
+		}
+	}
+	must(t, yaml.Unmarshal([]byte(k.mustHelm("monitor: {enabled: true, labels: {release: own}}", "template", "--show-only", "templates/monitor.yaml")), &monitor))
+	if monitor.Metadata.Labels["release"] != "own" || monitor.Spec.Selector.MatchLabels["app.kubernetes.io/component"] != "broker" || monitor.Spec.PodMetricsEndpoints[0].Port != "web" {
+		t.Errorf("%+v", monitor)
+	}
+}
+
+func TestTheChartHasTheVersionOfTheProgram(t *testing.T) {
+	text, err := os.ReadFile(chart + "/Chart.yaml")
+	must(t, err)
+	var c struct{ Version, AppVersion string }
+	must(t, yaml.Unmarshal(text, &c))
+	main, err := os.ReadFile("../../cmd/klamm/main.go")
+	if must(t, err); c.Version != c.AppVersion || !strings.Contains(string(main), `const release = "`+c.Version+`"`) {
+		t.Errorf("%+v is not the release of the program", c)
+	}
+}

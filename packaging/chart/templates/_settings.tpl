@@ -1,0 +1,74 @@
+{{/* server.properties. It must not depend on replicas, or scaling would restart all brokers. */}}
+{{- define "klamm.settings" -}}
+{{- $v := .Values }}
+{{- $members := list }}
+{{- range until (int $v.members) }}
+{{- $members = append $members (printf "%d@%s-%d.%s:2380" . (include "klamm.name" $) . (include "klamm.domain" $)) }}
+{{- end }}
+{{- $external := ne $v.external.type "none" }}
+{{- $protocol := include "klamm.protocol" . }}
+{{- $own := dict
+  "listeners" (print "CLIENT://:9092,BROKER://:9093" (ternary ",EXTERNAL://:9094" "" $external))
+  "listener.security.protocol.map" (printf "CLIENT:%s,BROKER:SSL,EXTERNAL:%s" $protocol $protocol)
+  "inter.broker.listener.name" "BROKER"
+  "listener.name.broker.ssl.keystore.location" "/etc/klamm/cluster"
+  "listener.name.broker.ssl.truststore.location" "/etc/klamm/cluster/ca.crt"
+  "listener.name.broker.ssl.client.auth" "required"
+  "listener.name.broker.ssl.principal.mapping.rules" "RULE:^.*$/klamm-broker/"
+  "log.dirs" "/data/log"
+  "etcd.data.dir" "/data/etcd"
+  "etcd.cluster" (join "," $members)
+  "etcd.tls.ca" "/etc/klamm/cluster/ca.crt"
+  "etcd.tls.cert" "/etc/klamm/cluster/tls.crt"
+  "etcd.tls.key" "/etc/klamm/cluster/tls.key"
+  "web.listen" "0.0.0.0:8080"
+}}
+{{- if $v.tls.secret }}
+{{- $own = merge $own (dict "ssl.keystore.location" "/etc/klamm/tls" "ssl.truststore.location" "/etc/klamm/tls/ca.crt"
+  "listener.name.client.ssl.client.auth" $v.tls.clientAuth) }}
+{{- if $external }}{{ $_ := set $own "listener.name.external.ssl.client.auth" $v.tls.clientAuth }}{{ end }}
+{{- end }}
+{{- if $v.authorization.enabled }}
+{{- $own = merge $own (dict "authorizer.class.name" "kafka.security.authorizer.AclAuthorizer"
+  "super.users" (prepend $v.authorization.superUsers "User:klamm-broker" | join ";")) }}
+{{- end }}
+{{- if $v.rackLabel }}{{ $_ := set $own "broker.rack" "${directory:/etc/klamm/rack:rack}" }}{{ end }}
+
+{{- $copies := min 3 $v.members }}
+{{- $inSync := min 2 $v.members }}
+{{- $all := dict
+  "default.replication.factor" $copies
+  "offsets.topic.replication.factor" $copies
+  "transaction.state.log.replication.factor" $copies
+  "share.coordinator.state.topic.replication.factor" $copies
+  "min.insync.replicas" $inSync
+  "transaction.state.log.min.isr" $inSync
+  "share.coordinator.state.topic.min.isr" $inSync
+  "etcd.member.replace" (gt (int $v.members) 1)
+}}
+{{- if $v.sasl.enabled }}{{ $_ := set $all "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" }}{{ end }}
+{{- if $v.rackLabel }}{{ $_ := set $all "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}{{ end }}
+{{- range $key, $value := $v.config }}
+{{- if or (hasKey $own $key) (has $key (list "broker.id" "node.id" "advertised.listeners" "process.roles" "zookeeper.connect" "authorizer.class.name")) }}
+{{- fail (printf "remove %s from config: the chart sets it, or has a value of its own for it" $key) }}
+{{- end }}
+{{- $_ := set $all $key $value }}
+{{- end }}
+{{- range $key, $value := $own }}{{ $_ := set $all $key $value }}{{ end }}
+{{- range $key, $value := $all }}
+{{- /* toJson writes large numbers without an exponent. */}}
+{{ $key }}={{ if kindIs "string" $value }}{{ $value | replace "\\" "\\\\" | replace "\n" "\\n" }}{{ else }}{{ toJson $value }}{{ end }}
+{{- end }}
+{{- end -}}
+
+{{/* advertised.listeners, with references to the variables of a pod. */}}
+{{- define "klamm.advertised" -}}
+{{- $host := printf "%s-$(KAFKA_BROKER_ID).%s" (include "klamm.name" .) (include "klamm.domain" .) -}}
+CLIENT://{{ $host }}:9092,BROKER://{{ $host }}:9093
+{{- with .Values.external }}
+{{- if ne .type "none" -}}
+,EXTERNAL://{{ .host | replace "{id}" "$(KAFKA_BROKER_ID)" | default "[$(NODE_ADDRESS)]" }}:
+{{- if eq .type "NodePort" }}${directory:/etc/klamm/ports:$(KAFKA_BROKER_ID)}{{ else }}{{ int .port }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}

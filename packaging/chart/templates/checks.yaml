@@ -1,0 +1,21 @@
+{{- /* Values that fit the schema, but not each other or the running cluster. */}}
+{{- $v := .Values }}
+{{- if lt (int $v.replicas) (int $v.members) }}
+{{- fail (printf "replicas must be at least %d, because so many brokers run an etcd member; for a new cluster of one broker, also set members=1" (int $v.members)) }}
+{{- end }}
+{{- $members := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "klamm.name" .) | dig "metadata" "annotations" "klamm/members" $v.members | int }}
+{{- if ne $members (int $v.members) }}
+{{- fail (printf "members must stay %d: the chart cannot change the members of a running etcd" $members) }}
+{{- end }}
+{{- if and $v.sasl.usersSecret (not $v.sasl.enabled) }}
+{{- fail "sasl.usersSecret needs sasl.enabled=true, or clients would not have to log in" }}
+{{- end }}
+{{- if and (ne $v.tls.clientAuth "none") (not $v.tls.secret) }}
+{{- fail "tls.clientAuth needs tls.secret" }}
+{{- end }}
+{{- if and (eq $v.external.type "LoadBalancer") (not (contains "{id}" $v.external.host)) }}
+{{- fail "each broker needs the name of its own load balancer: set external.host to a name such as kafka-{id}.example.net" }}
+{{- end }}
+{{- if and (ne $v.external.type "none") (not (or $v.sasl.enabled (eq $v.tls.clientAuth "required") $v.external.withoutLogin)) }}
+{{- fail "everybody who reaches the external addresses could read and delete all topics: set sasl.enabled=true or tls.clientAuth=required, or accept it with external.withoutLogin=true" }}
+{{- end }}

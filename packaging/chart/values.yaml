@@ -1,0 +1,83 @@
+# docs/guide/kubernetes.md describes the chart.
+
+# Required: the image that you have built with `make image` and pushed, such as registry.example.net/klamm:0.3.0.
+image: ""
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The number of brokers. Change it with helm upgrade, which then moves the partitions.
+replicas: 3
+# The number of brokers that run an etcd member: 1, 3 or 5. It cannot change later, and replicas cannot be below it.
+members: 3
+
+# Settings of the brokers, such as log.retention.hours: 72. A change restarts one broker after the other.
+config: {}
+
+storage:
+  size: 20Gi
+  className: "" # empty for the default class
+
+# The limits for clients follow from the limit of the memory.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# Whether brokers must run on different nodes (required), should (preferred), or need not (none).
+antiAffinity: preferred
+# The label of the nodes that is a broker's rack, such as topology.kubernetes.io/zone. The pods may then read nodes.
+rackLabel: ""
+
+# A secret with tls.crt, tls.key and ca.crt for etcd and for the connections between brokers. Empty: the chart makes one.
+# Every certificate of its authority has all rights, so the authority must be for this cluster alone.
+clusterSecret: ""
+
+tls:
+  secret: "" # with tls.crt, tls.key and ca.crt; turns on TLS for clients
+  clientAuth: none # or requested, required
+
+sasl:
+  enabled: false # clients log in with SCRAM
+  usersSecret: "" # its keys are users, and its values their passwords
+
+authorization:
+  enabled: false # everything needs an access rule
+  superUsers: [] # such as User:admin
+
+# A service and an address for each broker, for clients outside Kubernetes. {id} stands for the broker's id.
+external:
+  type: none # or NodePort, LoadBalancer
+  host: "" # such as kafka-{id}.example.net; with NodePort, empty for the address of the broker's node
+  port: 9094 # of a load balancer
+  firstNodePort: 31090 # of broker 0; broker 1 has the next
+  annotations: {} # of the services
+  withoutLogin: false # true accepts that everybody who reaches these addresses can do everything
+
+# A PodMonitor for the Prometheus Operator.
+monitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+scaling:
+  balance: true # give new brokers their share of the partitions
+  throttle: 50MB # bytes a second that each broker copies, or "off"
+
+# How long a pod that should stop waits until the others can do without it.
+stopWaitSeconds: 60
+
+clusterDomain: cluster.local
+podAnnotations: {}
+podLabels: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+env: []
+extraVolumes: []
+extraVolumeMounts: []
