@@ -264,6 +264,10 @@ type Watcher interface {
 	// Next waits for events and returns them in the order in which they first occurred. After Close it returns
 	// ErrClosed.
 	Next(ctx context.Context) ([]WatchEvent, error)
+	// TakeChildren returns the sorted names of the children that were created or deleted since the last call, for a
+	// path with WatchChildren. They save listing all children after each event. If known is false, the caller must list
+	// them: after Add, after missed or very many changes, and in engines whose events name no children.
+	TakeChildren(path string) (names []string, known bool)
 	Close()
 }
 

@@ -2,6 +2,9 @@ package coord
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"sync"
 
 	"klamm/internal/base/wait"
@@ -19,13 +22,18 @@ type WatchSet struct {
 		watched map[WatchEvent]bool // value: pending
 		pending []WatchEvent
 		closed  bool
+		// children has the changed children of each path for which TakeChildren knows them.
+		children map[string]map[string]struct{}
 	}
 }
+
+// changedChildrenMax limits the names that wait for TakeChildren.
+const changedChildrenMax = 10_000
 
 // NewWatchSet returns an empty set. Close calls onClose, so that the engine can remove the set.
 func NewWatchSet(onClose func(*WatchSet)) *WatchSet {
 	w := &WatchSet{onClose: onClose, wake: wait.NewSignal(), closed: make(chan struct{})}
-	w.mu.watched = map[WatchEvent]bool{}
+	w.mu.watched, w.mu.children = map[WatchEvent]bool{}, map[string]map[string]struct{}{}
 	return w
 }
 
@@ -54,6 +62,25 @@ func (w *WatchSet) Remove(path string, kind WatchKind) {
 		w.mu.pending = kept
 	}
 	delete(w.mu.watched, e)
+	w.forgetChildrenLocked(e)
+}
+
+// TakeChildren implements Watcher.
+func (w *WatchSet) TakeChildren(path string) (names []string, known bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	changed, known := w.mu.children[path]
+	if _, watched := w.mu.watched[WatchEvent{path, WatchChildren}]; watched {
+		w.mu.children[path] = map[string]struct{}{}
+	}
+	return slices.Sorted(maps.Keys(changed)), known
+}
+
+// forgetChildrenLocked makes the changed children of a watch unknown.
+func (w *WatchSet) forgetChildrenLocked(e WatchEvent) {
+	if e.Kind == WatchChildren {
+		delete(w.mu.children, e.Path)
+	}
 }
 
 // Changed reports to the set that a node was written. membership means that it was created or deleted.
@@ -61,7 +88,13 @@ func (w *WatchSet) Changed(path string, membership bool) {
 	w.mu.Lock()
 	fired := w.fireLocked(WatchEvent{path, WatchNode})
 	if membership {
-		fired = w.fireLocked(WatchEvent{ParentPath(path), WatchChildren}) || fired
+		parent := WatchEvent{ParentPath(path), WatchChildren}
+		fired = w.fireLocked(parent) || fired
+		if changed := w.mu.children[parent.Path]; len(changed) >= changedChildrenMax {
+			w.forgetChildrenLocked(parent)
+		} else if changed != nil {
+			changed[path[strings.LastIndexByte(path, '/')+1:]] = struct{}{}
+		}
 	}
 	w.mu.Unlock()
 	w.signal(fired)
@@ -72,6 +105,7 @@ func (w *WatchSet) Changed(path string, membership bool) {
 func (w *WatchSet) Fire(e WatchEvent) {
 	w.mu.Lock()
 	fired := w.fireLocked(e)
+	w.forgetChildrenLocked(e)
 	w.mu.Unlock()
 	w.signal(fired)
 }
@@ -79,6 +113,7 @@ func (w *WatchSet) Fire(e WatchEvent) {
 // Resync reports an event for every watch, because changes may have been missed.
 func (w *WatchSet) Resync() {
 	w.mu.Lock()
+	clear(w.mu.children)
 	fired := false
 	for e := range w.mu.watched {
 		fired = w.fireLocked(e) || fired

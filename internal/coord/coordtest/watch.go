@@ -3,6 +3,7 @@ package coordtest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -20,6 +21,7 @@ var watchTests = map[string]func(*testing.T, *fixture){
 	"no change after Add is missed":                     watchMissesNothing,
 	"every client sees the change":                      watchAcrossClients,
 	"a change is readable at its event":                 watchThenRead,
+	"changed children are named or unknown":             watchNamesChildren,
 }
 
 func (f *fixture) wantEvents(w coord.Watcher, want ...coord.WatchEvent) {
@@ -220,5 +222,28 @@ func watchThenRead(t *testing.T, f *fixture) {
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func watchNamesChildren(t *testing.T, f *fixture) {
+	f.createBeforeWatch("/p", "/p/old", "/p/stays")
+	w := f.s.NewWatcher()
+	defer w.Close()
+	w.Add("/p", coord.WatchChildren)
+	if _, known := w.TakeChildren("/p"); known {
+		t.Fatal("the changes before the first call are known")
+	}
+	f.multi(coord.Create("/p/new", nil), coord.Delete("/p/old", coord.AnyVersion), coord.Create("/p/stays/below", nil))
+	var all []string
+	for len(all) < 2 {
+		f.next(w)
+		names, known := w.TakeChildren("/p")
+		if !known {
+			return
+		}
+		all = append(all, names...)
+	}
+	if slices.Sort(all); !slices.Equal(all, []string{"new", "old"}) {
+		t.Errorf("changed children: %v", all)
 	}
 }

@@ -21,6 +21,7 @@ var multiTests = map[string]func(*testing.T, *fixture){
 }
 
 var batchTests = map[string]func(*testing.T, *fixture){
+	"many similar operations with exceptions":             bulkWithExceptions,
 	"operations succeed and fail alone":                   batchIsIndependent,
 	"later operations see earlier ones":                   batchKeepsOrder,
 	"a lost guard stops everything":                       batchFenced,

@@ -19,10 +19,12 @@ import (
 // If operations contradict each other in every state, the plan is doomed. It then only reads, to find out which
 // operation fails first, and why.
 type plan struct {
-	ops    []coord.Op
-	paths  map[string]*pathPlan
-	order  []*pathPlan // by first use
-	doomed bool
+	ops     []coord.Op
+	paths   map[string]*pathPlan
+	order   []*pathPlan // by first use
+	doomed  bool
+	blind   bool            // the plan does not read why it has failed
+	parents map[string]bool // of created nodes, whose conditions the plan has
 
 	compares []clientv3.Cmp
 	writes   []clientv3.Op
@@ -54,8 +56,10 @@ type pathPlan struct {
 }
 
 // makePlan combines operations. The names of sequential nodes must be chosen already.
-func makePlan(ops []coord.Op, now time.Time) *plan {
-	p := &plan{ops: ops, paths: map[string]*pathPlan{}}
+func makePlan(ops []coord.Op, now time.Time) *plan { return new(plan).add(ops, now) }
+
+func (p *plan) add(ops []coord.Op, now time.Time) *plan {
+	p.ops, p.paths, p.parents = ops, make(map[string]*pathPlan, len(ops)), map[string]bool{}
 	for _, op := range ops {
 		if op.Path == "/" {
 			continue // it can only be checked, and always exists
@@ -96,7 +100,6 @@ func (p *plan) planCreate(op coord.Op, now time.Time) {
 
 // requireParent adds the condition that the parent exists and is not ephemeral.
 func (p *plan) requireParent(parent string) {
-	p.readNode(parent)
 	if parent == "/" {
 		return
 	}
@@ -106,6 +109,11 @@ func (p *plan) requireParent(parent string) {
 	} else if n != nil && !n.exists {
 		p.doomed = true
 	}
+	if p.parents[parent] {
+		return
+	}
+	p.parents[parent] = true
+	p.readNode(parent)
 	p.compares = append(p.compares,
 		clientv3.Compare(clientv3.CreateRevision(nodeKey(parent)), ">", 0),
 		clientv3.Compare(clientv3.LeaseValue(nodeKey(parent)), "=", 0))
@@ -189,7 +197,7 @@ func (p *plan) write(n *pathPlan, op clientv3.Op) {
 }
 
 func (p *plan) readNode(path string) {
-	if path == "/" {
+	if path == "/" || p.blind {
 		return
 	}
 	// This reads the value too, because etcd omits the lease in reads of keys only.

@@ -274,11 +274,25 @@ func (s *Store) Get(ctx context.Context, path string) (coord.Node, error) {
 // GetMany implements coord.Store.
 func (s *Store) GetMany(ctx context.Context, paths []string) ([]coord.ReadResult, error) {
 	out := make([]coord.ReadResult, len(paths))
+	for i, path := range paths {
+		if out[i].Node.Path = path; path != "/" {
+			out[i].Err = coord.ErrNoNode
+		}
+	}
+	nodes, sorted := s.wantedNodes(paths)
+	var scattered atomic.Bool
 	calls, ctx := errgroup.WithContext(ctx)
 	calls.SetLimit(inFlightMax)
-	for begin := 0; begin < len(paths); begin += s.options.readsMax {
-		end := min(begin+s.options.readsMax, len(paths))
-		calls.Go(func() error { return s.getChunk(ctx, paths[begin:end], out[begin:end]) })
+	for chunk := range slices.Chunk(nodes, s.options.readsMax) {
+		calls.Go(func() error {
+			if sorted && !scattered.Load() {
+				if done, err := s.getRange(ctx, chunk, out); done || err != nil {
+					return err
+				}
+				scattered.Store(true)
+			}
+			return s.getEach(ctx, chunk, out)
+		})
 	}
 	if err := calls.Wait(); err != nil {
 		return nil, fmt.Errorf("read %d nodes: %w", len(paths), err)
@@ -286,23 +300,19 @@ func (s *Store) GetMany(ctx context.Context, paths []string) ([]coord.ReadResult
 	return out, nil
 }
 
-func (s *Store) getChunk(ctx context.Context, paths []string, out []coord.ReadResult) error {
-	gets := make([]clientv3.Op, len(paths))
-	for i, p := range paths {
-		gets[i] = clientv3.OpGet(nodeKey(p))
+// getEach reads nodes in one transaction, and stores the results of those that exist.
+func (s *Store) getEach(ctx context.Context, nodes []wanted, out []coord.ReadResult) error {
+	gets := make([]clientv3.Op, len(nodes))
+	for i, n := range nodes {
+		gets[i] = clientv3.OpGet(n.key)
 	}
 	resp, err := s.read(ctx, clientv3.OpTxn(nil, gets, nil))
 	if err != nil {
 		return err
 	}
 	for i, r := range resp.Txn().Responses {
-		switch kvs := r.GetResponseRange().Kvs; {
-		case len(kvs) > 0:
-			out[i].Node = nodeOf(paths[i], kvs[0])
-		case paths[i] == "/":
-			out[i].Node = coord.Node{Path: "/"}
-		default:
-			out[i] = coord.ReadResult{Node: coord.Node{Path: paths[i]}, Err: coord.ErrNoNode}
+		if kvs, at := r.GetResponseRange().Kvs, nodes[i].at; len(kvs) > 0 {
+			out[at] = coord.ReadResult{Node: nodeOf(out[at].Node.Path, kvs[0])}
 		}
 	}
 	return nil

@@ -142,6 +142,17 @@ func (s *Store) Batch(ctx context.Context, guard *coord.Guard, ops []coord.Op) (
 	for i, op := range ops {
 		results[i] = coord.OpResult{Path: op.Path, Err: validate(op, true)}
 	}
+	done, err := s.createTogether(ctx, guard, ops, results)
+	if err == nil {
+		err = s.batchInWaves(ctx, guard, ops[done:], results[done:])
+	}
+	if err != nil {
+		return results, fmt.Errorf("batch of %d operations: %w", len(ops), err)
+	}
+	return results, nil
+}
+
+func (s *Store) batchInWaves(ctx context.Context, guard *coord.Guard, ops []coord.Op, results []coord.OpResult) error {
 	for _, wave := range waves(ops) {
 		calls, waveCtx := errgroup.WithContext(ctx)
 		calls.SetLimit(inFlightMax)
@@ -149,10 +160,10 @@ func (s *Store) Batch(ctx context.Context, guard *coord.Guard, ops []coord.Op) (
 			calls.Go(func() error { return s.batchChunk(waveCtx, guard, ops, chunk, results) })
 		}
 		if err := calls.Wait(); err != nil {
-			return results, fmt.Errorf("batch of %d operations: %w", len(ops), err)
+			return err
 		}
 	}
-	return results, nil
+	return nil
 }
 
 // waves groups operations so that each comes after all earlier ones on which it may depend: those on the same path, on
@@ -216,6 +227,9 @@ func chunks(ops []coord.Op, wave []int, opsMax int) [][]int {
 func (s *Store) batchChunk(ctx context.Context, guard *coord.Guard, ops []coord.Op, chunk []int, results []coord.OpResult) error {
 	if first := ops[chunk[0]]; first.Session != nil || first.Sequential {
 		return s.batchAlone(ctx, guard, first, &results[chunk[0]])
+	}
+	if done, err := s.setTogether(ctx, guard, ops, chunk, results); done || err != nil {
+		return err
 	}
 	var plans []*plan
 	var inner []clientv3.Op

@@ -27,8 +27,10 @@ const (
 	// lookEvery is the longest time between two passes. If a consumer reads nothing for PurgeAge, it may miss
 	// notifications that other brokers have deleted.
 	lookEvery = PurgeAge / 3
-	// A pass lists all notifications, also the known ones. With more than fewNotifications it waits for further changes
-	// first, so that a long series of changes does not keep a processor of every broker busy.
+	// purgeEvery is the shortest time between two searches for old notifications.
+	purgeEvery = time.Minute
+	// If the engine does not name the new notifications, a pass lists all of them. With more than fewNotifications it
+	// waits for further changes first, so that a long series of changes does not keep a processor of every broker busy.
 	fewNotifications     = 500
 	pausePerNotification = 50 * time.Microsecond
 )
@@ -50,6 +52,8 @@ type Consumer struct {
 	purges map[string]time.Time
 	owed   []notification // notifications to handle again, one for each content
 	change int64          // the store's newest change that was seen, if it numbers them
+	listed time.Time      // when all notifications were last listed; zero if the next pass must list them
+	purged time.Time      // of the last search for old notifications
 }
 
 // notification is a node that describes a change.
@@ -75,11 +79,15 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 			started = false
 		}
 		next := lookEvery
-		err := c.pass(ctx, s)
+		changed, named := w.TakeChildren(c.Root)
+		err := c.pass(ctx, s, changed, named && started && time.Since(c.listed) < lookEvery)
+		if err != nil {
+			c.listed = time.Time{}
+		}
 		if c.wentBack(s) {
 			// A restored store lacks changes that this broker has applied. All brokers must agree with the store again.
 			c.Log.Warn("the coordination store is at an earlier state than before, reading all settings again", "root", c.Root)
-			started = false
+			started, c.listed = false, time.Time{}
 		}
 		if err == nil && !started && c.OnStart != nil {
 			if err = c.OnStart(ctx); err != nil {
@@ -112,7 +120,7 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 			return err
 		}
 		timer.Stop()
-		if n := len(c.purges); n > fewNotifications {
+		if n := len(c.purges); n > fewNotifications && !named {
 			wait.Sleep(ctx, min(time.Duration(n)*pausePerNotification, retryPause)) // the next pass notices an ended context
 		}
 	}
@@ -138,25 +146,45 @@ func forward(ctx context.Context, w coord.Watcher, wake wait.Signal) error {
 	}
 }
 
-// pass handles new notifications and deletes old ones.
-func (c *Consumer) pass(ctx context.Context, s coord.Store) error {
+// list returns the paths of the notifications that are new, and forgets those that are gone.
+func (c *Consumer) list(ctx context.Context, s coord.Store) ([]string, error) {
 	names, err := s.Children(ctx, c.Root)
 	if err != nil && !errors.Is(err, coord.ErrNoNode) {
-		return fmt.Errorf("list notifications: %w", err)
+		return nil, fmt.Errorf("list notifications: %w", err)
 	}
-	var paths []string
-	listed := make(map[string]bool, len(names))
-	for _, name := range names {
-		path := c.Root + "/" + name
-		if _, ok := coord.SequenceNumber(name); !ok {
-			continue
-		}
+	paths := c.pathsOf(names)
+	listed := make(map[string]bool, len(paths))
+	for _, path := range paths {
 		listed[path] = true
-		if _, known := c.purges[path]; !known {
-			paths = append(paths, path)
-		}
 	}
 	maps.DeleteFunc(c.purges, func(path string, _ time.Time) bool { return !listed[path] })
+	c.listed = time.Now()
+	return slices.DeleteFunc(paths, c.isKnown), nil
+}
+
+// pathsOf returns the paths of those children that are notifications.
+func (c *Consumer) pathsOf(names []string) (paths []string) {
+	for _, name := range names {
+		if _, ok := coord.SequenceNumber(name); ok {
+			paths = append(paths, c.Root+"/"+name)
+		}
+	}
+	return paths
+}
+
+func (c *Consumer) isKnown(path string) bool {
+	_, known := c.purges[path]
+	return known
+}
+
+// pass handles new notifications and deletes old ones. If named is set, it only reads the changed children.
+func (c *Consumer) pass(ctx context.Context, s coord.Store, changed []string, named bool) (err error) {
+	paths := c.pathsOf(changed)
+	if !named {
+		if paths, err = c.list(ctx, s); err != nil {
+			return err
+		}
+	}
 	reads, err := s.GetMany(ctx, paths)
 	if err != nil {
 		return fmt.Errorf("read notifications: %w", err)
@@ -169,6 +197,13 @@ func (c *Consumer) pass(ctx context.Context, s coord.Store) error {
 		}
 	}
 	for i, r := range reads {
+		if errors.Is(r.Err, coord.ErrNoNode) {
+			delete(c.purges, paths[i])
+			continue
+		}
+		if c.isKnown(paths[i]) {
+			continue
+		}
 		if r.Err == nil {
 			n := notification{path: paths[i], data: string(r.Node.Data)}
 			if err := c.handle(ctx, n, contains(owed, n.data)); err != nil {
@@ -217,6 +252,10 @@ func mayPass(err error) bool {
 // counts from the time when this consumer first saw a notification. By the clock of its creator, it could seem hours
 // old immediately.
 func (c *Consumer) purge(ctx context.Context, s coord.Store) error {
+	if time.Since(c.purged) < purgeEvery {
+		return nil
+	}
+	c.purged = time.Now()
 	var old []coord.Op
 	for path, seen := range c.purges {
 		if time.Since(seen) > PurgeAge {

@@ -21,10 +21,11 @@ import (
 // harness runs a consumer in a synctest bubble and records the handled notifications.
 type harness struct {
 	*testing.T
-	engine *memstore.Engine
-	writer *memstore.Client
-	reader *memstore.Client
-	log    strings.Builder
+	engine  *memstore.Engine
+	writer  *memstore.Client
+	reader  *memstore.Client
+	unnamed bool // the reader's watches name no children, as in ZooKeeper
+	log     strings.Builder
 
 	fail error // guarded by mu; the result of every handler call
 
@@ -60,7 +61,11 @@ func (h *harness) start(c *Consumer) (stop func()) {
 	ctx, cancel := context.WithCancel(h.Context())
 	c.Root, c.Handle, c.Log = coord.ConfigChangesPath, h.handle, slog.New(slog.NewTextHandler(&h.log, nil))
 	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx, h.reader) }()
+	var s coord.Store = h.reader
+	if h.unnamed {
+		s = unnamedStore{s}
+	}
+	go func() { ended <- c.Run(ctx, s) }()
 	synctest.Wait()
 	return func() {
 		cancel()
@@ -173,6 +178,7 @@ func TestNotificationsOlderThanFifteenMinutesArePurgedByTheNextPass(t *testing.T
 func TestManyChangesDuringAPassNeedOneMorePass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
+		h.unnamed = true
 		gate, passes := make(chan struct{}), 0
 		h.reader.SetHook(func(c memstore.Call) memstore.Fault {
 			if c.Method == "Children" {
@@ -305,6 +311,7 @@ func (n *numbering) LastChange() int64 { return n.change.Load() }
 func TestALongSeriesOfChangesIsReadInFewPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
+		h.unnamed = true
 		h.notify(slices.Repeat([]string{"a"}, 2000)...)
 		stop := h.start(&Consumer{})
 		var calls atomic.Int32
@@ -317,6 +324,37 @@ func TestALongSeriesOfChangesIsReadInFewPasses(t *testing.T) {
 		h.want(slices.Repeat([]string{"a"}, 2100)...)
 		if stop(); calls.Load() > 10 {
 			t.Errorf("100 changes took %d store calls", calls.Load())
+		}
+	})
+}
+
+type unnamedStore struct{ coord.Store }
+
+type unnamedWatcher struct{ coord.Watcher }
+
+func (s unnamedStore) NewWatcher() coord.Watcher { return unnamedWatcher{s.Store.NewWatcher()} }
+
+func (unnamedWatcher) TakeChildren(string) ([]string, bool) { return nil, false }
+
+func TestAChangeReadsOnlyItsOwnNotificationAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		earlier := slices.Repeat([]string{"a"}, 2000)
+		h.notify(earlier...)
+		stop := h.start(&Consumer{})
+		defer stop()
+		h.notify("a") // the first pass has listed many, so this one pauses
+		time.Sleep(time.Second)
+		var paths atomic.Int32
+		h.reader.SetHook(func(c memstore.Call) memstore.Fault {
+			if paths.Add(int32(len(c.Paths))); c.Method == "Children" {
+				t.Error("all notifications were listed")
+			}
+			return memstore.Fault{}
+		})
+		h.notify("b")
+		if h.want(append(earlier, "a", "b")...); paths.Load() != 1 {
+			t.Errorf("%d nodes were read", paths.Load())
 		}
 	})
 }
