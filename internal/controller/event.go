@@ -70,7 +70,11 @@ type (
 	BrokerModifications struct{ Broker cluster.BrokerID }
 
 	// TopicChange reports a possible change of the set of topic nodes.
-	TopicChange struct{}
+	TopicChange struct {
+		// Only has the names of the nodes that were created or deleted, separated by slashes, or is empty if they are
+		// unknown. It is no slice because events of watches are compared.
+		Only string
+	}
 
 	// PartitionModifications reports that a topic's node may have changed, or been deleted or created again.
 	PartitionModifications struct{ Topic string }

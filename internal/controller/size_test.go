@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 // bigTopic is a topic as the store returns it: n partitions with the given replication factor over the brokers.
@@ -120,6 +121,23 @@ func TestABigTopicIsAHandfulOfStoreEffectsAndOneRequestOfAKindPerBroker(t *testi
 	if stores, _ = r.count(); stores != 3 || len(r.c.ctx.topics) != 0 || len(r.c.ctx.deletions) != 0 {
 		t.Errorf("the end of the deletion takes %d store effects, %d topics are left", stores, len(r.c.ctx.topics))
 	}
+}
+
+func TestANamedTopicChangeCostsTheSameBesideManyTopics(t *testing.T) {
+	growth.Flat(t, 100, func(others int) func(int) {
+		r := newRig(t, 1, 2, 3)
+		for i := range others {
+			r.c.ctx.addTopic(bigTopic(fmt.Sprint("other-", i), 1, 3, 3))
+		}
+		return func(round int) {
+			topic := bigTopic(fmt.Sprint("new-", round), 3, 3, 3)
+			r.bigStore(topic)
+			r.must(func() error { return r.c.handle(TopicChange{Only: topic.Name}) })
+			if stores, _ := r.count(); stores != 2 || len(r.c.ctx.topics) != others+round+1 {
+				t.Fatalf("%d store effects and %d topics, want the effects topic and states", stores, len(r.c.ctx.topics))
+			}
+		}
+	})
 }
 
 func BenchmarkCreateAndDelete2000Partitions(b *testing.B) {

@@ -3,6 +3,7 @@ package controller
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"klamm/internal/protocol/cluster"
 )
@@ -13,24 +14,17 @@ import (
 //
 // If a topic was deleted and created again in between, its name is in both sets. Then the watch on its node causes
 // PartitionModifications, whose handler compares creation ids.
-func (c *Core) handleTopicChange(TopicChange) error {
-	r, err := query[TopicNamesRead](c, ReadTopicNames{})
+func (c *Core) handleTopicChange(ev TopicChange) error {
+	var added []string
+	var gone []*topicContext
+	var err error
+	if ev.Only == "" {
+		added, gone, err = c.compareAllTopics()
+	} else {
+		added, gone, err = c.compareTopics(strings.Split(ev.Only, "/"))
+	}
 	if err != nil {
 		return err
-	}
-	exists := make(map[string]bool, len(r.Names))
-	var added []string
-	for _, name := range r.Names {
-		exists[name] = true
-		if c.ctx.topics[name] == nil {
-			added = append(added, name)
-		}
-	}
-	var gone []*topicContext
-	for _, t := range c.ctx.sorted() {
-		if !exists[t.Name] && t.deletion == nil {
-			gone = append(gone, t)
-		}
 	}
 	c.forgetTopics(gone)
 	if err := c.dropReassignmentsOf(gone...); err != nil {
@@ -38,6 +32,47 @@ func (c *Core) handleTopicChange(TopicChange) error {
 	}
 	slices.Sort(added)
 	return c.addTopics(added)
+}
+
+// compareAllTopics returns the topics that only the store has, and those that only the context has.
+func (c *Core) compareAllTopics() (added []string, gone []*topicContext, _ error) {
+	r, err := query[TopicNamesRead](c, ReadTopicNames{})
+	if err != nil {
+		return nil, nil, err
+	}
+	exists := make(map[string]bool, len(r.Names))
+	for _, name := range r.Names {
+		exists[name] = true
+		if c.ctx.topics[name] == nil {
+			added = append(added, name)
+		}
+	}
+	for _, t := range c.ctx.topics {
+		if !exists[t.Name] && t.deletion == nil {
+			gone = append(gone, t)
+		}
+	}
+	slices.SortFunc(gone, func(a, b *topicContext) int { return strings.Compare(a.Name, b.Name) })
+	return added, gone, nil
+}
+
+// compareTopics is like compareAllTopics for some names. added may have topics that do not exist any more.
+func (c *Core) compareTopics(names []string) (added []string, gone []*topicContext, _ error) {
+	var known []string
+	for _, name := range names {
+		if t := c.ctx.topics[name]; t == nil {
+			added = append(added, name)
+		} else if t.deletion == nil {
+			known = append(known, name)
+		}
+	}
+	reads, err := c.readTopics(known)
+	for _, r := range reads {
+		if !r.Exists {
+			gone = append(gone, c.ctx.topics[r.Name])
+		}
+	}
+	return added, gone, err
 }
 
 // forgetTopics removes topics whose nodes were removed by hand. Brokers remove them from their caches and keep the

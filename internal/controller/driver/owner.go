@@ -57,6 +57,9 @@ func (d *Driver) runOwner(ctx context.Context) {
 		d.fireTimers(time.Now())
 		it, ok := d.queue.pop()
 		if !ok {
+			if d.status.coreStale && d.own.core != nil {
+				d.status.setCore(d.own.core, false)
+			}
 			timer.Reset(d.untilNextTimer())
 			select {
 			case <-d.queue.ready:
@@ -116,6 +119,8 @@ func (d *Driver) untilNextTimer() time.Duration {
 	}
 	if d.own.core == nil {
 		next = min(next, time.Until(d.own.restartAt))
+	} else if d.status.coreStale {
+		next = min(next, time.Until(d.status.coreDue(false)))
 	}
 	return max(0, next)
 }
@@ -125,9 +130,6 @@ func (d *Driver) process(it *item) {
 	defer it.finish()
 	switch {
 	case it.query != nil:
-		if d.status.coreStale && d.own.core != nil { // no further event may follow
-			d.status.setCore(d.own.core, d.queue.size() > 0)
-		}
 		it.query()
 	case d.own.core == nil:
 		// There is no core now. The next one reads all changes when it starts.
@@ -135,7 +137,10 @@ func (d *Driver) process(it *item) {
 			d.replies.complete(r)
 		}
 	default:
-		d.handle(it)
+		var needed bool
+		if it.event, needed = d.watches.withNames(it.event); needed {
+			d.handle(it)
+		}
 	}
 }
 

@@ -21,6 +21,10 @@ const (
 	recentEvents = 100
 	// gaugeAge is the largest age of the core's gauges during a burst of events.
 	gaugeAge = 100 * time.Millisecond
+	// Counting the gauges visits all partitions. With more than fewPartitions, it pauses for gaugeAgePerPartition for
+	// each of them, so that its share of the time does not grow with the cluster.
+	fewPartitions        = 1000
+	gaugeAgePerPartition = 20 * time.Microsecond
 )
 
 // EventRecord is one event that the controller handled.
@@ -152,11 +156,22 @@ func (s *status) end(ev controller.Event, began time.Time, operations int, enque
 	s.mu.next = (s.mu.next + 1) % recentEvents
 }
 
-// setCore updates the core's gauges. This may need an iteration over the context, so during a burst of events it
-// updates them only every gaugeAge. If the queue is empty, they are exact.
+// coreDue returns the time from which the gauges are counted again. busy is set while further events wait.
+func (s *status) coreDue(busy bool) time.Time {
+	age := time.Duration(0)
+	if n := s.core.Load().GlobalPartitionCount; n > fewPartitions {
+		age = time.Duration(n) * gaugeAgePerPartition
+	}
+	if busy {
+		age = max(age, gaugeAge)
+	}
+	return s.coreAt.Add(age)
+}
+
+// setCore updates the core's gauges, or marks them as stale until coreDue.
 func (s *status) setCore(c *controller.Core, busy bool) {
 	now := time.Now()
-	if s.coreStale = busy && now.Sub(s.coreAt) < gaugeAge; s.coreStale {
+	if s.coreStale = now.Before(s.coreDue(busy)); s.coreStale {
 		return
 	}
 	s.coreAt = now

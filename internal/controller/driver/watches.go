@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"strings"
 	"sync"
 
 	"klamm/internal/controller"
@@ -110,6 +111,17 @@ func (w *watches) run(ctx context.Context, q *eventQueue) {
 			}
 		}
 	}
+}
+
+// withNames adds the names of the changed topics to a TopicChange, if the store knows them. It is called when the event
+// leaves the queue, so that one event has all changes that happened while it waited. It returns false if an earlier
+// event has had all of them.
+func (w *watches) withNames(ev controller.Event) (_ controller.Event, needed bool) {
+	if _, ok := ev.(controller.TopicChange); !ok {
+		return ev, true
+	}
+	names, known := w.watcher.TakeChildren(coord.TopicsPath)
+	return controller.TopicChange{Only: strings.Join(names, "/")}, !known || len(names) > 0
 }
 
 func (w *watches) close() { w.watcher.Close() }

@@ -219,22 +219,18 @@ func (o *storeOp) remove(ctx context.Context, paths []string) (controller.StoreV
 }
 
 // deleteTopicConfigs deletes the settings of topics, in Kafka's nodes and in klamm's. Few topics have the latter, so
-// they are listed first. If one of klamm's nodes cannot be listed or deleted, it does no harm, because it applies to
+// they are read first. If one of klamm's nodes cannot be read or deleted, it does no harm, because it applies to
 // one topic id only.
 func (o *storeOp) deleteTopicConfigs(ctx context.Context, topics []string) (controller.StoreValue, error) {
 	of, paths := slices.Clone(topics), make([]string, len(topics))
 	for i, t := range topics {
 		paths[i] = coord.ConfigEntityPath(coord.TopicConfigs, t)
 	}
-	own := map[string]bool{}
-	if names, err := coord.List(ctx, o.Store, coord.OwnTopicConfigsPath); err == nil {
-		for _, t := range names {
-			own[t] = true
-		}
-	}
-	for _, t := range topics {
-		if own[t] {
-			of, paths = append(of, t), append(paths, coord.TopicSettingsPath(t))
+	if own, err := o.readNodes(ctx, pathsOf(topics, coord.TopicSettingsPath)); err == nil {
+		for i, n := range own {
+			if n.Exists() {
+				of, paths = append(of, topics[i]), append(paths, n.Path)
+			}
 		}
 	}
 	ops, err := o.settingsToDelete(ctx, of, paths)

@@ -3,6 +3,7 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
@@ -47,6 +48,8 @@ type Node struct {
 	conns   map[cluster.BrokerID]connection          // present connections of the senders
 	timers  map[controller.TimerID]controller.Time
 	watches map[controller.Watched]bool
+	// changedTopics has the topic nodes that were created or deleted since the last TopicChange; nil if unknown.
+	changedTopics map[string]bool
 }
 
 // start starts a new process.
@@ -61,7 +64,7 @@ func (n *Node) start() {
 	n.links, n.conns = map[cluster.BrokerID][]controller.Effect{}, map[cluster.BrokerID]connection{}
 	n.gaveUp = map[cluster.BrokerID]bool{}
 	n.timers = map[controller.TimerID]controller.Time{}
-	n.watches = map[controller.Watched]bool{}
+	n.watches, n.changedTopics = map[controller.Watched]bool{}, nil
 	n.checkLogs()
 	n.removeUnassigned()
 	n.trashFormerNames(func(id cluster.TopicID) bool { _, recorded := n.w.store.trash[id]; return recorded })
@@ -113,6 +116,15 @@ func (n *Node) enqueueOnce(ev controller.Event) {
 	n.enqueue(ev)
 }
 
+// topicChange returns the event as the driver feeds it.
+func (n *Node) topicChange() controller.TopicChange {
+	ev := controller.TopicChange{Only: strings.Join(slices.Sorted(maps.Keys(n.changedTopics)), "/")}
+	if n.w.opts.NamedTopics {
+		n.changedTopics = map[string]bool{}
+	}
+	return ev
+}
+
 // plain returns the event and true if it is comparable.
 func plain(ev controller.Event) (controller.Event, bool) {
 	switch ev.(type) {
@@ -153,6 +165,9 @@ func (n *Node) stepOnce() {
 	default:
 		ev := n.queue[0]
 		n.queue = n.queue[1:]
+		if _, ok := ev.(controller.TopicChange); ok {
+			ev = n.topicChange()
+		}
 		if _, ok := ev.(controller.RegisterBrokerAndReelect); ok && n.session == 0 {
 			// klamm's broker begins a new registration with an empty cache. Kafka's broker keeps its cache, including
 			// topics that were deleted meanwhile.

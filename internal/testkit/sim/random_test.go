@@ -112,3 +112,9 @@ func runSchedules(t *testing.T, o Options) {
 		}
 	}
 }
+
+func TestRandomSchedulesInWhichTheStoreNamesChangedTopics(t *testing.T) {
+	for seed := range uint64(testsize.Pick(10, 60)) {
+		verify(t, runSchedule(NewSchedule(seed, 400), Options{NamedTopics: true}))
+	}
+}

@@ -169,6 +169,11 @@ func (s *store) observeTopic(c write, name string, t *topicNode) {
 	}
 	s.fire(controller.Watched{Kind: controller.WatchTopic, Topic: name})
 	if c.deleted || t == nil {
+		for _, n := range s.w.Nodes() {
+			if n.changedTopics != nil {
+				n.changedTopics[name] = true
+			}
+		}
 		s.fire(controller.Watched{Kind: controller.WatchTopics})
 	}
 }

@@ -29,6 +29,8 @@ func FormatEvent(ev controller.Event) string {
 		return fmt.Sprintf("StopReplicaResponseReceived broker %d: %s", ev.Request.Target.Broker, formatErrors(ev.Err, ev.Partitions))
 	case controller.Asked:
 		return formatRequest(ev)
+	case controller.TopicChange:
+		return strings.TrimSpace("TopicChange " + ev.Only)
 	case controller.TimerFired:
 		return "TimerFired " + timerName(ev.Timer)
 	}

@@ -46,6 +46,8 @@ type Options struct {
 	ClockAhead controller.Time
 	// ProtocolRolls makes each process choose at its start whether its inter.broker.protocol.version is below 2.7-IV2.
 	ProtocolRolls bool
+	// NamedTopics makes the store name the topics that were created or deleted, as etcd does and ZooKeeper does not.
+	NamedTopics bool
 	// MinISR is the broker default of min.insync.replicas.
 	MinISR int
 	// Trace gets one line for each event, effect and change from outside.
