@@ -73,7 +73,7 @@ func startWithRecord(ctx context.Context, work, bin string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := klamm{bin: bin}.start(ctx, dir)
+	s, err := klamm{bin: bin}.start(ctx, dir, "")
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -27,6 +28,7 @@ var clusterSteps = []clusterStep{
 	{"cluster-thousand", thousandOfThree},
 	{"cluster-moves", moves},
 	{"cluster-10k", tenThousand},
+	{"cluster-large", largeOfThree},
 }
 
 // clusterStepTimeout limits a step. Kafka 3.9 needs one to two minutes to create 10,000 partitions.
@@ -261,6 +263,46 @@ func tenThousand(ctx context.Context, _ options, c *column, t *trio) error {
 	c.add(deleteTenFigure, ms(answered))
 	c.add(goneTenFigure, ms(gone))
 	return nil
+}
+
+// largeOfThree stops a broker of a cluster with many idle partitions. It watches only some topics, because asking for
+// all of them would take longer than their elections.
+func largeOfThree(ctx context.Context, o options, c *column, t *trio) error {
+	const partitions, perRequest, watchedEach = 100, 20, 50
+	if s, ok := c.cluster.(system); ok && o.partitions > s.partitionsMax() {
+		return nil
+	}
+	names, f, srv := numbered("large", 0, o.partitions/partitions), o.largeClusterFigures(), t.asServer()
+	for some := range slices.Chunk(names, perRequest) {
+		if err := t.createSpread(ctx, partitions, some...); err != nil {
+			return err
+		}
+	}
+	slices.Sort(names)
+	var watched []string
+	for some := range slices.Chunk(names, watchedEach) {
+		watched = append(watched, some[len(some)-1])
+	}
+	if err := t.writeAll(ctx, t.members, allOf(watched, partitions), -1); err != nil {
+		return err
+	}
+	o.rest(ctx)
+	t.settle(ctx)
+	c.add(f[0].name, srv.cpuOver(ctx, 3*o.idleTime()))
+	c.add(f[1].name, srv.rssMiB())
+	p50, _, err := oneAtATime(ctx, srv, watched[0], 1000)
+	if err != nil {
+		return err
+	}
+	c.add(f[2].name, ms(p50))
+	return t.shutDown(ctx, c, watched, moveFigures{f[3].name, f[4].name})
+}
+
+func (o options) largeClusterFigures() []figure {
+	with := thousands(o.partitions) + " partitions RF 3: "
+	return []figure{{with + "CPU of one core, idle", "%", false}, {with + "RSS of the three", "MiB", false},
+		{with + "one record at a time, acks=all, p50", "ms", false},
+		{with + "SIGTERM to a broker, new leaders", "ms", false}, {with + "SIGTERM to a broker, exit", "ms", false}}
 }
 
 // fill creates topics, several with each request. It returns when the leader of each partition has accepted a record.

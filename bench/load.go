@@ -71,13 +71,17 @@ func warmUp(ctx context.Context, o options, c *column, cl *kgo.Client) error {
 
 // produceAll returns the server's CPU time per record in microseconds, and the records per second.
 func produceAll(ctx context.Context, srv *server, topic string, size, records int, opts ...kgo.Opt) (cpu, rate float64, err error) {
-	cl, err := client(srv, append(opts, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond),
-		kgo.ProducerBatchMaxBytes(65536), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	return produceValues(ctx, srv, topic, [][]byte{[]byte(strings.Repeat("v", size))}, records, opts...)
+}
+
+// produceValues is like produceAll for records that have the values in turn.
+func produceValues(ctx context.Context, srv *server, topic string, values [][]byte, records int, opts ...kgo.Opt) (cpu, rate float64, err error) {
+	cl, err := client(srv, append([]kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5 * time.Millisecond),
+		kgo.ProducerBatchMaxBytes(65536), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)...)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer cl.Close()
-	value := []byte(strings.Repeat("v", size))
 	var failed atomic.Pointer[error]
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
@@ -85,8 +89,8 @@ func produceAll(ctx context.Context, srv *server, topic string, size, records in
 		}
 	}
 	before, t := srv.cpu(), time.Now()
-	for range records {
-		cl.Produce(ctx, &kgo.Record{Value: value}, done)
+	for i := range records {
+		cl.Produce(ctx, &kgo.Record{Value: values[i%len(values)]}, done)
 	}
 	if err := cl.Flush(ctx); err != nil {
 		return 0, 0, err

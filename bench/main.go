@@ -2,10 +2,12 @@
 // depend on the machine and its load, so compare the ratios. Each step measures all systems, one after the other,
 // before the next step begins.
 //
-//	go run ./bench                  klamm, Kafka 3.9.1 (ZooKeeper mode), Kafka 4.1.0 (KRaft): five to six minutes
+//	go run ./bench                  klamm, Kafka 3.9.1 (ZooKeeper mode), Kafka 4.4.0 (KRaft)
 //	go run ./bench -quick           the same with one round of small loads
 //	go run ./bench -only klamm      without Kafka
 //	go run ./bench -steps topics,load
+//	go run ./bench -steps growth -picture growth.svg
+//	                                costs against the number of partitions; also -steps series,partitions
 //	go run ./bench -steps cluster   three brokers of each; -steps cluster-moves takes one of the steps of clusters
 //	go run ./bench -steps cluster-10k -only klamm-zk,kafka-3.9
 //	                                klamm with its state in ZooKeeper beside Kafka
@@ -21,28 +23,31 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
 type options struct {
-	only    string
-	steps   string
-	quick   bool
-	budget  time.Duration // no round begins after it
-	records int
-	bin     string // klamm's binary; "" to build it
-	against string // an earlier binary of klamm; "" to compare with Kafka
-	pairs   int    // measurements of each binary in a comparison
-	args    string // additional arguments of klamm serve
-	work    string // folder for data
-	keep    bool
+	only       string
+	steps      string
+	quick      bool
+	budget     time.Duration // no round begins after it
+	records    int
+	bin        string // klamm's binary; "" to build it
+	against    string // an earlier binary of klamm; "" to compare with Kafka
+	pairs      int    // measurements of each binary in a comparison
+	args       string // additional arguments of klamm serve
+	work       string // folder for data
+	keep       bool
+	partitions int    // the largest number in the steps about size
+	picture    string // file for the picture of the step growth
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.only, "only", "", "measure these systems, comma-separated: klamm, kafka-3.9, kafka-4.1; in clusters also klamm-zk, which is klamm on ZooKeeper")
+	flag.StringVar(&o.only, "only", "", "measure these systems, comma-separated: klamm, kafka-3.9, kafka-4.4; in clusters also klamm-zk, which is klamm on ZooKeeper")
 	flag.StringVar(&o.steps, "steps", "", "take these steps, comma-separated: "+strings.Join(stepNames(), ", ")+"; cluster for all of clusters, which are taken only when named")
 	flag.BoolVar(&o.quick, "quick", false, "small loads, one round of each")
 	flag.DurationVar(&o.budget, "budget", 210*time.Second, "begin no further round after this long; every step is taken once")
@@ -55,6 +60,8 @@ func main() {
 	flag.StringVar(&o.args, "args", "", "more arguments for klamm serve, as in -args '--pprof --override web.listen=127.0.0.1:18080'")
 	flag.StringVar(&o.work, "dir", "", "folder for the data (default: a temporary one)")
 	flag.BoolVar(&o.keep, "keep", false, "keep the data and the logs")
+	flag.IntVar(&o.partitions, "partitions", 100_000, "the most partitions in the steps growth, partitions and cluster-large; Kafka gets at most 10,000")
+	flag.StringVar(&o.picture, "picture", "", "write the result of the step growth to this SVG file")
 	flag.Parse()
 	if o.quick {
 		o.budget, o.records = 0, 200_000
@@ -100,12 +107,15 @@ func run(ctx context.Context, o options) error {
 	if len(columns) > 0 {
 		r := &runner{opts: o, work: work, columns: columns, deadline: began.Add(o.budget)}
 		err = errors.Join(r.run(ctx), r.stopAll())
-		printTable(os.Stdout, figures, columns)
+		printTable(os.Stdout, slices.Concat(figures, rateFigures, o.sizeFigures()), columns)
+		if o.picture != "" {
+			err = errors.Join(err, os.WriteFile(o.picture, growthPicture(o.growthSizes(), columns), 0o644))
+		}
 	}
 	if len(clusters) > 0 {
 		r := &runner{opts: o, work: work, columns: clusters}
 		err = errors.Join(err, r.runClusters(ctx))
-		printTable(os.Stdout, clusterFigures, clusters)
+		printTable(os.Stdout, slices.Concat(clusterFigures, o.largeClusterFigures()), clusters)
 	}
 	fmt.Printf("\ntook %v; load average %s\n", time.Since(began).Round(time.Second), loadAverage())
 	return err

@@ -25,6 +25,7 @@ const (
 	always part = iota
 	unlessQuick
 	onlyNamed
+	alone // like onlyNamed, on a server of its own with access rules
 )
 
 // steps has all steps in order. Each start uses its own folder. The other steps share one server per system.
@@ -36,10 +37,14 @@ var steps = []step{
 	{"big", 2, always, bigTopic},
 	{"thousand", 2, unlessQuick, thousandTopics},
 	{"load", 3, always, load},
+	{"rates", 3, unlessQuick, rates},
 	{"transactions", 3, always, transactions},
 	{"ids", 1, unlessQuick, manyIDs},
 	{"crash", 5, onlyNamed, crash},
 	{"exit", 1, unlessQuick, exitBig},
+	{"series", 1, alone, series},
+	{"growth", 1, alone, growth},
+	{"partitions", 1, alone, manyPartitions},
 }
 
 func stepNames() []string {
@@ -56,6 +61,9 @@ func stepNames() []string {
 // stepTimeout limits one step of one system. On a busy machine, Kafka in ZooKeeper mode needs half a minute for 1,000
 // topics.
 const stepTimeout = 90 * time.Second
+
+// aloneTimeout replaces stepTimeout for the steps that fill a server.
+const aloneTimeout = 20 * time.Minute
 
 type runner struct {
 	opts     options
@@ -96,14 +104,17 @@ func (r *runner) includes(s step) bool {
 }
 
 func (r *runner) one(ctx context.Context, s step, c *column, round int) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
 	err := func() error {
+		if s.part == alone {
+			return r.takeAlone(ctx, s, c)
+		}
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
 		if s.take == nil {
 			return r.start(ctx, c, fmt.Sprint("start-", round))
 		}
 		if c.srv == nil {
-			srv, err := r.launch(ctx, c, "main")
+			srv, err := r.launch(ctx, c, "main", "")
 			if err != nil {
 				c.dead = true
 				return err
@@ -125,6 +136,21 @@ func (r *runner) one(ctx context.Context, s step, c *column, round int) {
 	r.report(c, s.name)
 }
 
+// takeAlone takes a step on a new server.
+func (r *runner) takeAlone(ctx context.Context, s step, c *column) error {
+	ctx, cancel := context.WithTimeout(ctx, aloneTimeout)
+	defer cancel()
+	srv, err := r.launch(ctx, c, s.name, "authorizer.class.name="+c.system.authorizer()+"\nsuper.users=User:ANONYMOUS\n")
+	if err != nil {
+		return err
+	}
+	defer func(shared *server) { c.srv = shared }(c.srv)
+	c.srv = srv
+	err = s.take(ctx, r.opts, c, 0)
+	_, stopErr := srv.stop()
+	return errors.Join(err, stopErr)
+}
+
 // report prints the result of a step.
 func (r *runner) report(c *column, step string) {
 	fmt.Printf("%-10s %-9s", c.name, step)
@@ -135,12 +161,12 @@ func (r *runner) report(c *column, step string) {
 }
 
 // launch starts a system on an empty folder and waits for its first acknowledged record.
-func (r *runner) launch(ctx context.Context, c *column, name string) (*server, error) {
+func (r *runner) launch(ctx context.Context, c *column, name, config string) (*server, error) {
 	dir := filepath.Join(r.work, c.name+"-"+name)
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, err
 	}
-	srv, err := c.system.start(ctx, dir)
+	srv, err := c.system.start(ctx, dir, config)
 	if err != nil {
 		c.dead = true
 		return nil, err
@@ -155,7 +181,7 @@ func (r *runner) launch(ctx context.Context, c *column, name string) (*server, e
 
 // start measures a start on an empty folder and the stop of the empty broker.
 func (r *runner) start(ctx context.Context, c *column, name string) error {
-	srv, err := r.launch(ctx, c, name)
+	srv, err := r.launch(ctx, c, name, "")
 	if err != nil {
 		return err
 	}

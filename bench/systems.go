@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -18,8 +19,12 @@ import (
 // system is the software of a broker. Each start uses a new folder below work.
 type system interface {
 	name() string
-	// start starts the broker. It may return before the broker accepts connections.
-	start(ctx context.Context, dir string) (*server, error)
+	// start starts the broker. It may return before the broker accepts connections. config has more settings.
+	start(ctx context.Context, dir, config string) (*server, error)
+	// authorizer returns the class that keeps access rules.
+	authorizer() string
+	// partitionsMax returns the number of partitions up to which one broker is measured.
+	partitionsMax() int
 }
 
 // server is a running broker.
@@ -38,6 +43,12 @@ type server struct {
 // To remove them would disturb later steps, and ext4 without a journal is slow to reuse the inodes of removed files.
 const sharedConfig = "log.segment.delete.delay.ms=3600000\n"
 
+// kafkaPartitionsMax limits the partitions of a Kafka broker. Each has an open file and two mapped ones, and Linux
+// allows 65,530 maps by default.
+const kafkaPartitionsMax = 10_000
+
+const aclAuthorizer = "kafka.security.authorizer.AclAuthorizer"
+
 func systems(o options) []system {
 	return []system{klamm{o.bin, strings.Fields(o.args)}, kafkaZK{}, kafkaKRaft{}}
 }
@@ -54,9 +65,11 @@ type klamm struct {
 	args []string
 }
 
-func (klamm) name() string { return "klamm" }
+func (klamm) name() string       { return "klamm" }
+func (klamm) authorizer() string { return aclAuthorizer }
+func (klamm) partitionsMax() int { return math.MaxInt }
 
-func (k klamm) start(_ context.Context, dir string) (*server, error) {
+func (k klamm) start(_ context.Context, dir, config string) (*server, error) {
 	port, err := freePort()
 	if err != nil {
 		return nil, err
@@ -66,7 +79,7 @@ func (k klamm) start(_ context.Context, dir string) (*server, error) {
 	data := filepath.Join(dir, "data")
 	text := fmt.Sprintf("broker.id=1\nlisteners=PLAINTEXT://%s\nlog.dirs=%s\netcd.data.dir=%s\nweb.listen=\noffsets.topic.replication.factor=1\n"+
 		"transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n%s",
-		addr, data, filepath.Join(dir, "etcd"), sharedConfig)
+		addr, data, filepath.Join(dir, "etcd"), sharedConfig+config)
 	if err := os.WriteFile(conf, []byte(text), 0o644); err != nil {
 		return nil, err
 	}
@@ -101,19 +114,25 @@ func (k klamm) start(_ context.Context, dir string) (*server, error) {
 
 type kafkaZK struct{}
 
-func (kafkaZK) name() string { return "kafka-3.9" }
+func (kafkaZK) name() string       { return "kafka-3.9" }
+func (kafkaZK) authorizer() string { return aclAuthorizer }
+func (kafkaZK) partitionsMax() int { return kafkaPartitionsMax }
 
-func (kafkaZK) start(ctx context.Context, dir string) (*server, error) {
-	return startByScript(ctx, script{file: zooKeeperScript, config: sharedConfig}, dir,
+func (kafkaZK) start(ctx context.Context, dir, config string) (*server, error) {
+	return startByScript(ctx, script{file: zooKeeperScript, config: sharedConfig + config}, dir,
 		"b0", []string{"b0/pid", "zk/pid"}, []string{"start-broker", "0"})
 }
 
 type kafkaKRaft struct{}
 
-func (kafkaKRaft) name() string { return "kafka-4.1" }
+func (kafkaKRaft) name() string { return "kafka-4.4" }
+func (kafkaKRaft) authorizer() string {
+	return "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+}
+func (kafkaKRaft) partitionsMax() int { return kafkaPartitionsMax }
 
-func (kafkaKRaft) start(ctx context.Context, dir string) (*server, error) {
-	return startByScript(ctx, script{file: kraftScript, config: sharedConfig}, dir,
+func (kafkaKRaft) start(ctx context.Context, dir, config string) (*server, error) {
+	return startByScript(ctx, script{file: kraftScript, config: sharedConfig + config}, dir,
 		"n1", []string{"n1/pid"}, []string{"start-node", "1"})
 }
 
@@ -166,7 +185,7 @@ func startByScript(ctx context.Context, kafka script, dir, broker string, pidFil
 // The scripts that start Kafka.
 const (
 	zooKeeperScript = "bench/kafka/zookeeper.sh" // 3.9.1
-	kraftScript     = "bench/kafka/kraft.sh"     // 4.1.0
+	kraftScript     = "bench/kafka/kraft.sh"     // 4.4.0
 )
 
 // script is a script that starts Kafka.
@@ -192,6 +211,11 @@ func (s script) run(ctx context.Context, args ...string) error {
 func basePort() (int, error) {
 	port, err := freePort()
 	return 10000 + port%20000, err
+}
+
+func listens(addr string) bool {
+	conn, err := net.Dial("tcp", addr)
+	return err == nil && conn.Close() == nil
 }
 
 func alive(pid int) bool {
@@ -253,6 +277,17 @@ func (s *server) settle(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// cpuSinceRestart returns the CPU time of the broker's process. Its ZooKeeper keeps running during a restart.
+func (s *server) cpuSinceRestart() time.Duration { return (&server{pids: s.pids[:1]}).cpu() }
+
+// cpuFor returns the CPU time of a piece of work, including what the server does right afterwards.
+func (s *server) cpuFor(ctx context.Context, work func() error) (time.Duration, error) {
+	before := s.cpu()
+	err := work()
+	s.settle(ctx)
+	return s.cpu() - before, err
 }
 
 // cpu returns the user and system time of the processes.

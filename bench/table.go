@@ -199,6 +199,14 @@ func number(v float64) string {
 	}
 }
 
+// thousands writes a number with commas.
+func thousands(n int) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", thousands(n/1000), n%1000)
+}
+
 func ratio(f figure, ours, theirs float64, ok bool) string {
 	if !ok || ours <= 0 || theirs <= 0 {
 		return "-"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts Apache Kafka 4.1.0 in KRaft mode, with nodes that are both broker and controller. Node I, counted from 1, listens on PORT+I, and its
+# Starts Apache Kafka 4.4.0 in KRaft mode, with nodes that are both broker and controller. Node I, counted from 1, listens on PORT+I, and its
 # controller on PORT+10+I.
 #
 #   kraft.sh start N DIR PORT        N nodes
@@ -9,7 +9,7 @@
 # EXTRA has more lines for their configuration, separated by \n.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
-class_path="$(bash "$here/../../interop/jars.sh" 4.1.0)/*"
+class_path="$(bash "$here/../../interop/jars.sh" 4.4.0)/*"
 
 configure() { # I DIR PORT N
   local voters=
