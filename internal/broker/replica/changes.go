@@ -2,6 +2,7 @@ package replica
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/clock"
@@ -12,15 +13,23 @@ import (
 // changesKept is the number of changes that Changes remembers.
 const changesKept = 4096
 
-// wholeInterval is the time after which a follower's fetch looks at all partitions of its session again. That refreshes
-// the time at which the follower last had all records.
-const wholeInterval = 500 * time.Millisecond
+// From time to time a follower's fetch looks at all partitions of its session again. That refreshes the time at which
+// the follower last had all records. A large session does it less often, but four times in replica.lag.time.max.ms.
+const (
+	wholeInterval     = 500 * time.Millisecond
+	wholePerPartition = time.Millisecond
+	// hurryFor is the time for which all sessions use wholeInterval after a call of hurry.
+	hurryFor = 4 * wholeInterval
+)
 
 // Changes remembers the partitions that changed last: their records, watermarks or leaderships. With it a follower's
 // fetch looks only at partitions with news, and not at the thousands of others in its session. Otherwise the time until
 // a record is replicated would grow with the number of partitions. Safe for concurrent use.
 type Changes struct {
-	whole int64 // wholeInterval in nanoseconds, or less if followers may lag only briefly
+	lagMax    time.Duration
+	hurriedAt atomic.Int64 // the last call of hurry, by clock.Nanos
+	// postponedAt is when a fetch last skipped partitions that it had not looked at for wholeInterval.
+	postponedAt atomic.Int64
 
 	mu    sync.Mutex // a leaf lock
 	n     uint64     // number of changes since the start
@@ -29,7 +38,29 @@ type Changes struct {
 }
 
 func newChanges(lagMax time.Duration) *Changes {
-	return &Changes{whole: int64(min(wholeInterval, lagMax/4)), last: make([]cluster.TopicPartition, changesKept)}
+	return &Changes{lagMax: lagMax, last: make([]cluster.TopicPartition, changesKept)}
+}
+
+// hurry makes fetches look at idle partitions soon, because something waits for that.
+func (c *Changes) hurry() { c.hurriedAt.Store(clock.Nanos()) }
+
+// isWholeDue reports whether a session must look at all its partitions again.
+func (c *Changes) isWholeDue(s *fetchSession, now int64) bool {
+	age := time.Duration(now - s.wholeAt)
+	if age < min(wholeInterval, c.lagMax/4) {
+		return false
+	}
+	if age >= min(time.Duration(len(s.parts))*wholePerPartition, c.lagMax/4) || time.Duration(now-c.hurriedAt.Load()) < hurryFor {
+		return true
+	}
+	c.postponedAt.Store(now)
+	return false
+}
+
+// postponedAgo returns the time since a fetch last postponed its look at all partitions. If it is short, the times of
+// the last fetches that partitions have are too old.
+func (c *Changes) postponedAgo() time.Duration {
+	return time.Duration(clock.Nanos() - c.postponedAt.Load())
 }
 
 // record remembers a change.
@@ -130,7 +161,7 @@ func (s *fetchSession) pickLocked(c *Changes) (picked []*sessionPartition, ok bo
 	now := clock.Nanos()
 	picked, complete := s.busy, s.busyKnown
 	s.seen, s.busy, s.busyKnown = seen, nil, false
-	if !known || !complete || now-s.wholeAt >= c.whole {
+	if !known || !complete || c.isWholeDue(s, now) {
 		s.wholeAt = now
 		return nil, false
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 // With thousands of partitions, looking at all of them for each record would delay its acknowledgement by milliseconds.
@@ -28,6 +29,54 @@ func TestAFetchOfAFollowerSkipsPartitionsWithoutNews(t *testing.T) {
 		}
 		if n := c.brokers[1].m.Metrics().FetchRequests - looks; n > 10*partitions {
 			t.Errorf("%d looks at partitions for %d records", n, partitions)
+		}
+	})
+}
+
+func TestAReplicatedRecordCostsTheSameBesideManyPartitions(t *testing.T) {
+	withCluster(t, 2, func(c *testCluster) { c.minISR = 2 }, func(t *testing.T, c *testCluster) {
+		created := 0
+		growth.Flat(t, 20, func(others int) func(int) {
+			for ; created <= others; created++ {
+				c.create(testTP(created), 1, 2)
+			}
+			pass(2 * time.Second)
+			return func(int) {
+				a := c.produce(testTP(0), -1, "a")
+				synctest.Wait()
+				if r, done := a.result(); !done || r.Err != cluster.None {
+					t.Fatalf("answered %t: %+v", done, r)
+				}
+			}
+		})
+	})
+}
+
+func TestALargeSessionLooksAtIdlePartitionsSeldom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 20_000
+		c, changes := NewFetchSessionCache(10, time.Minute), newChanges(30*time.Second)
+		req := FetchSessionRequest{Follower: true, Changes: changes}
+		for p := range partitions {
+			req.Partitions = append(req.Partitions, FetchPartition{TP: testTP(p)})
+		}
+		read := func(FetchPartition) FetchResult { return quiet(5) }
+		_, a := fetchInSession(c, req, read)
+		req.SessionID, req.Partitions = a.SessionID, nil
+		passes := func(polls int) (n int) {
+			for range polls {
+				time.Sleep(wholeInterval)
+				req.Epoch++
+				looked, _ := fetchInSession(c, req, read)
+				n += len(looked) / partitions
+			}
+			return n
+		}
+		if n := passes(59); n != 4 || changes.postponedAgo() > 0 {
+			t.Errorf("%d passes in the time that a follower may lag, the last one postponed %v ago", n, changes.postponedAgo())
+		}
+		if changes.hurry(); passes(3) != 3 {
+			t.Error("a follower that wants to join the ISR has to wait")
 		}
 	})
 }

@@ -32,6 +32,9 @@ func (m *Manager) runDoubts(ctx context.Context) {
 		if !lost && doubted == 0 {
 			return
 		}
+		if m.changes.hurry(); lost && m.changes.postponedAgo() <= silenceFactor*m.cfg.ReplicaFetchWaitMax {
+			return // followers fetch, and their next requests show for which partitions
+		}
 		before := doubted
 		doubted = m.doubt(lost, now)
 		switch {

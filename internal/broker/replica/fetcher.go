@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -61,8 +62,11 @@ type fetcher struct {
 	mu struct {
 		sync.Mutex
 		parts map[cluster.TopicPartition]*followed
-		// order is the order in which partitions are requested. A partition that returned records moves to the end.
-		order []*followed
+		// due has the partitions that the next request looks at: those that were added, removed or answered since the
+		// last one, and those that are not in step with the leader. The session has all others as they are.
+		due    map[cluster.TopicPartition]struct{}
+		allDue bool
+		turns  uint64 // the last value of followed.turn
 	}
 }
 
@@ -81,7 +85,9 @@ type followed struct {
 	fenced     bool
 	refusals   int   // consecutive refusals
 	lag        int64 // messages behind the leader's high watermark; -1 unknown
-	served     bool  // returned records in the last response
+	// turn is the place in a full request. A partition that returned records moves to the end, so that full responses
+	// do not starve the others.
+	turn uint64
 	// doubted is set for a member of the ISR whose log may lack records. It is complete when it has reached
 	// leaderEnd, which is -1 until the leader has reported the end of its log.
 	doubted   bool
@@ -94,7 +100,7 @@ func (part *followed) asksFirst() bool { return part.truncating || part.doubted 
 func newFetcher(m *Manager, key fetcherKey, dial func(context.Context, cluster.BrokerID) (Conn, error)) *fetcher {
 	f := &fetcher{m: m, key: key, dial: dial, wake: wait.NewSignal()}
 	f.session.none = key.express // a session would outlive the fetcher on the leader, and take the place of a consumer's
-	f.mu.parts = map[cluster.TopicPartition]*followed{}
+	f.mu.parts, f.mu.due = map[cluster.TopicPartition]*followed{}, map[cluster.TopicPartition]struct{}{}
 	return f
 }
 
@@ -110,11 +116,8 @@ func (f *fetcher) add(parts ...*followed) {
 	}
 	f.mu.Lock()
 	for _, part := range parts {
-		if old := f.mu.parts[part.tp]; old != nil {
-			f.mu.order = slices.DeleteFunc(f.mu.order, func(x *followed) bool { return x == old })
-		}
-		f.mu.parts[part.tp] = part
-		f.mu.order = append(f.mu.order, part)
+		f.mu.parts[part.tp], f.mu.due[part.tp] = part, struct{}{}
+		f.moveToEndLocked(part)
 	}
 	f.mu.Unlock()
 	f.nudge()
@@ -124,13 +127,17 @@ func (f *fetcher) add(parts ...*followed) {
 func (f *fetcher) remove(tps []cluster.TopicPartition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	before := len(f.mu.parts)
 	for _, tp := range tps {
-		delete(f.mu.parts, tp)
+		if f.mu.parts[tp] != nil {
+			delete(f.mu.parts, tp)
+			f.mu.due[tp] = struct{}{}
+		}
 	}
-	if len(f.mu.parts) < before {
-		f.mu.order = slices.DeleteFunc(f.mu.order, func(part *followed) bool { return f.mu.parts[part.tp] != part })
-	}
+}
+
+func (f *fetcher) moveToEndLocked(part *followed) {
+	f.mu.turns++
+	part.turn = f.mu.turns
 }
 
 // takeAll removes all partitions and returns copies of them, because the fetcher may still write a response into the
@@ -138,12 +145,11 @@ func (f *fetcher) remove(tps []cluster.TopicPartition) {
 func (f *fetcher) takeAll() []*followed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := make([]*followed, len(f.mu.order))
-	for i, part := range f.mu.order {
-		moved := *part
-		all[i] = &moved
+	all := inTurn(slices.Collect(maps.Values(f.mu.parts)))
+	for i, part := range all {
+		all[i] = new(*part)
 	}
-	f.mu.order = nil
+	f.mu.allDue = true
 	clear(f.mu.parts)
 	return all
 }
@@ -152,7 +158,7 @@ func (f *fetcher) setTopicID(tp cluster.TopicPartition, id cluster.TopicID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if part := f.mu.parts[tp]; part != nil {
-		part.topicID = id
+		part.topicID, f.mu.due[tp] = id, struct{}{}
 	}
 }
 
@@ -189,23 +195,26 @@ func (f *fetcher) round(ctx context.Context) error {
 	if err := f.truncateDue(ctx); err != nil {
 		return err
 	}
-	want, pause := f.ready(time.Now())
-	if len(want) == 0 {
+	next := f.ready(time.Now())
+	if next.isAll && len(next.want) == 0 {
 		if c, ok := f.conn.(*wire.ClientConn); ok {
 			c.Idle() // so that connect notices a restart of the leader
 		}
-		f.wake.Wait(ctx, pause)
+		f.wake.Wait(ctx, next.pause)
 		return nil
 	}
 	f.unanswered.CompareAndSwap(0, clock.Nanos())
 	if err := f.connect(ctx); err != nil {
 		return err
 	}
+	if !next.isAll && !f.session.started {
+		return nil // the session has ended with its connection, so the request needs all partitions
+	}
 	f.polling.Store(true)
 	defer f.polling.Store(false)
 	reqCtx, cancel := context.WithTimeout(ctx, f.m.cfg.ReplicaSocketTimeout)
 	defer cancel()
-	req, began := f.request(want, pause), time.Now()
+	req, began := f.request(&next), time.Now()
 	isFull := req.SessionEpoch <= InitialFetchEpoch
 	reply, release, err := f.fetch(reqCtx, req)
 	if err != nil {
@@ -240,56 +249,6 @@ func hasNews(resp *kmsg.FetchResponse, isFull bool) bool {
 		}
 	}
 	return false
-}
-
-// ready lists the partitions to fetch now, in order, and returns the time until another one is due.
-func (f *fetcher) ready(now time.Time) (want []FetchPartition, wait time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	wait = time.Minute
-	want = make([]FetchPartition, 0, len(f.mu.order))
-	for _, part := range f.mu.order {
-		if d := part.notBefore.Sub(now); d > 0 {
-			wait = min(wait, d)
-			continue
-		}
-		log := part.p.Log()
-		if part.asksFirst() || log == nil || f.throttled(part, now) {
-			wait = min(wait, f.m.cfg.ReplicaFetchBackoff)
-			continue
-		}
-		part.served = false
-		want = append(want, FetchPartition{
-			TP: part.tp, TopicID: part.topicID, CurrentLeaderEpoch: part.epoch, FetchOffset: part.offset,
-			LastFetchedEpoch: part.lastEpoch, LogStartOffset: log.LogStartOffset(), MaxBytes: int32(f.m.cfg.ReplicaFetchMaxBytes),
-		})
-	}
-	return want, wait
-}
-
-// throttled reports whether a partition must not be fetched now, because its replica is throttled and behind, and
-// throttled replicas have used up their quota (KIP-73, Kafka: ReplicaFetcherThread.shouldFollowerThrottle).
-func (f *fetcher) throttled(part *followed, now time.Time) bool {
-	t := f.m.throttle
-	return t.Throttled(part.tp.Topic, part.tp.Partition) && part.lag != 0 && t.Exceeded(now)
-}
-
-// request builds the request for the partitions. Its poll ends when another partition is due.
-func (f *fetcher) request(want []FetchPartition, due time.Duration) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.Version = f.m.versions.Fetch
-	wait := min(f.m.cfg.ReplicaFetchWaitMax, max(due, time.Millisecond))
-	if f.key.express {
-		wait = min(wait, expressWait)
-	}
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), int32(f.m.cfg.ReplicaFetchMinBytes), int32(f.m.cfg.ReplicaFetchResponseMaxBytes)
-	f.session.fill(req, want)
-	if self := int32(f.m.cfg.ID); req.Version >= 15 {
-		req.ReplicaState.ID, req.ReplicaState.Epoch = self, int64(f.m.brokerEpoch())
-	} else {
-		req.ReplicaID = self
-	}
-	return req
 }
 
 func (f *fetcher) connect(ctx context.Context) error {
@@ -356,7 +315,8 @@ func (f *fetcher) delayAll(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	until := time.Now().Add(d)
-	for _, part := range f.mu.order {
+	f.mu.allDue = true
+	for _, part := range f.mu.parts {
 		part.notBefore = until
 	}
 }
@@ -365,7 +325,7 @@ func (f *fetcher) delayAll(d time.Duration) {
 func (f *fetcher) noteNoProgress() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, part := range f.mu.order {
+	for _, part := range f.mu.parts {
 		part.p.noteProgress(false)
 	}
 }
@@ -413,7 +373,6 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 	if len(f.proven) > 0 {
 		f.completeProven()
 	}
-	f.moveServed()
 }
 
 // saveStarts writes increased log start offsets to disk before the next fetch reports them to the leader, which then
@@ -427,10 +386,12 @@ func (f *fetcher) saveStarts(logs []*commitlog.Log) {
 	}
 }
 
-// current returns the partition, or nil if its fetch state has changed since the request.
+// current returns the partition, or nil if its fetch state has changed since the request. The response may change
+// the partition, so the next request looks at it.
 func (f *fetcher) current(asked *FetchPartition) *followed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.mu.due[asked.TP] = struct{}{}
 	part := f.mu.parts[asked.TP]
 	if part == nil || part.epoch != asked.CurrentLeaderEpoch || part.offset != asked.FetchOffset || part.truncating {
 		return nil
@@ -483,7 +444,7 @@ func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchRes
 	part.fenced, part.refusals = false, 0
 	if info.LastOffset >= 0 {
 		part.offset = info.LastOffset + 1
-		part.served = true
+		f.moveToEndLocked(part)
 		if f.m.versions.TruncationOnFetch && info.LastLeaderEpoch != cluster.NoLeaderEpoch {
 			part.lastEpoch = info.LastLeaderEpoch
 		}
@@ -513,30 +474,6 @@ func (f *fetcher) catchUp(part *followed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	part.offset, part.lastEpoch = offset, last
-}
-
-// moveServed moves partitions that returned records behind the others, so that full responses do not starve those.
-func (f *fetcher) moveServed() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	served := 0
-	for _, part := range f.mu.order {
-		if part.served {
-			served++
-		}
-	}
-	if served == 0 || served == len(f.mu.order) {
-		return
-	}
-	order := make([]*followed, 0, len(f.mu.order))
-	for _, pass := range []bool{false, true} {
-		for _, part := range f.mu.order {
-			if part.served == pass {
-				order = append(order, part)
-			}
-		}
-	}
-	f.mu.order = order
 }
 
 // Reasons to ignore the response to a fetch.

@@ -219,7 +219,7 @@ func (fm *fetcherManager) gauges() (fetchers, fenced int, maxLag int64) {
 	defer fm.mu.Unlock()
 	for _, f := range fm.mu.fetchers {
 		f.mu.Lock()
-		for _, part := range f.mu.order {
+		for _, part := range f.mu.parts {
 			maxLag = max(maxLag, part.lag)
 			if part.fenced {
 				fenced++

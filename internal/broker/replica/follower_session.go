@@ -40,6 +40,28 @@ func (s *followerSession) fill(req *kmsg.FetchRequest, want []FetchPartition) {
 		}
 		s.sent, s.names = make(map[cluster.TopicPartition]FetchPartition, len(want)), map[cluster.TopicID]string{}
 	}
+	s.change(req, want, s.others(want))
+}
+
+// others returns the partitions of the session that are not wanted.
+func (s *followerSession) others(want []FetchPartition) (unwanted []cluster.TopicPartition) {
+	if len(s.sent) == 0 {
+		return nil
+	}
+	wanted := make(map[cluster.TopicPartition]bool, len(want))
+	for _, part := range want {
+		wanted[part.TP] = true
+	}
+	for tp := range s.sent {
+		if !wanted[tp] {
+			unwanted = append(unwanted, tp)
+		}
+	}
+	return unwanted
+}
+
+// change adds the differences of some partitions to the request. The other partitions of the session stay.
+func (s *followerSession) change(req *kmsg.FetchRequest, want []FetchPartition, unwanted []cluster.TopicPartition) {
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
 	var changed, gone []FetchPartition
 	for _, part := range want {
@@ -53,21 +75,14 @@ func (s *followerSession) fill(req *kmsg.FetchRequest, want []FetchPartition) {
 		s.sent[part.TP], s.names[part.TopicID] = part, part.TP.Topic
 		changed = append(changed, part)
 	}
-	if len(s.sent) > len(want) {
-		gone = s.forget(want, gone)
-	}
 	req.Topics = fetchTopics(changed)
-	req.ForgottenTopics = forgottenTopics(gone)
+	req.ForgottenTopics = forgottenTopics(s.forget(unwanted, gone))
 }
 
 // forget removes unwanted partitions from the session and appends them to gone.
-func (s *followerSession) forget(want, gone []FetchPartition) []FetchPartition {
-	wanted := make(map[cluster.TopicPartition]struct{}, len(want))
-	for _, part := range want {
-		wanted[part.TP] = struct{}{}
-	}
-	for tp, part := range s.sent {
-		if _, stays := wanted[tp]; !stays {
+func (s *followerSession) forget(unwanted []cluster.TopicPartition, gone []FetchPartition) []FetchPartition {
+	for _, tp := range unwanted {
+		if part, known := s.sent[tp]; known {
 			gone = append(gone, part)
 			delete(s.sent, tp)
 		}

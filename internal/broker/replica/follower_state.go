@@ -134,6 +134,9 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 		high = p.mu.log.HighWatermark()
 	}
 	expand := p.mayExpandLocked(f.id, f.offset)
+	if f.offset >= f.leaderEndOffset && !contains(p.mu.isr.committed, f.id) {
+		p.env.changes.hurry() // if it cannot join now, only another look at the idle partition tries again
+	}
 	p.mu.RUnlock()
 	if expand {
 		p.expandISR(f.id, f.offset)

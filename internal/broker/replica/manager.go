@@ -165,6 +165,7 @@ func New(o Options) (*Manager, error) {
 	m.changes = newChanges(o.Config.ReplicaLagTimeMax)
 	m.env = environment{
 		self: o.Config.ID, lagMax: o.Config.ReplicaLagTimeMax, logs: o.Logs, metadata: o.Metadata, isr: m.isr, counters: &m.counters, throttle: o.LeaderThrottle,
+		changes:            m.changes,
 		rackAware:          o.Config.RackAwareReads(),
 		highWatermarkMoved: m.wakeAll,
 	}

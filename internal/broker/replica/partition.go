@@ -64,6 +64,7 @@ type environment struct {
 	metadata *metadata.Cache
 	isr      *alterPartitions
 	counters *counters
+	changes  *Changes
 	throttle *quota.Replication // for leaders on this broker
 	// rackAware is set if consumers are sent to the replicas in their racks.
 	rackAware bool

@@ -162,6 +162,9 @@ func (p *Partition) addTo(out *Metrics) {
 // zero if there was none.
 func (m *Manager) LastFollowerFetch() time.Time {
 	var last time.Time
+	if ago := m.changes.postponedAgo(); ago < m.cfg.ReplicaLagTimeMax {
+		last = time.Now().Add(-ago)
+	}
 	online, _ := m.online()
 	for _, p := range online {
 		p.followers.Lock()

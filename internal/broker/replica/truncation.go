@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -115,13 +116,8 @@ func (f *fetcher) truncateDue(ctx context.Context) error {
 func (f *fetcher) asking(now time.Time) []*followed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out []*followed
-	for _, part := range f.mu.order {
-		if part.asksFirst() && !part.notBefore.After(now) {
-			out = append(out, part)
-		}
-	}
-	return out
+	due, _ := f.dueLocked()
+	return inTurn(slices.DeleteFunc(due, func(part *followed) bool { return !part.asksFirst() || part.notBefore.After(now) }))
 }
 
 func (f *fetcher) askEpochEnds(ctx context.Context, ask []*followed, epochs []cluster.LeaderEpoch) error {
