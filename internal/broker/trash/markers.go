@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"klamm/internal/base/cowmap"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
@@ -92,7 +93,12 @@ func (t *Trash) isRecordDue(ctx context.Context, name string, id cluster.TopicID
 // AwaitsMarkers reports whether a partition may lack saved markers. All do until the trash has been read.
 func (t *Trash) AwaitsMarkers(id cluster.TopicID, partition int32) bool {
 	awaiting := t.awaiting.Load()
-	return awaiting == nil || (*awaiting)[partitionID{id, partition}] || (*awaiting)[partitionID{id, allPartitions}]
+	if awaiting == nil {
+		return true
+	}
+	one, _ := awaiting.Get(partitionID{id, partition})
+	all, _ := awaiting.Get(partitionID{id, allPartitions})
+	return one || all
 }
 
 // savedMarker is a marker of a restored topic in the store.
@@ -104,19 +110,19 @@ type savedMarker struct {
 // awaitMarkers updates the result of AwaitsMarkers. A replica in the trash awaits markers, too: it can lead before this
 // broker has read that its topic was restored.
 func (t *Trash) awaitMarkers(restored []*restoredTopic, held []commitlog.HeldLog) {
-	awaiting, isRestored := map[partitionID]bool{}, map[cluster.TopicID]bool{}
+	awaiting, restoredIDs := cowmap.Map[partitionID, bool]{}, map[cluster.TopicID]bool{}
 	for _, topic := range restored {
-		isRestored[topic.id] = true
-		awaiting[partitionID{topic.id, allPartitions}] = topic.err != nil
+		restoredIDs[topic.id] = true
+		awaiting.Set(partitionID{topic.id, allPartitions}, topic.err != nil)
 		for _, m := range topic.markers {
 			for _, p := range m.Value.Partitions {
-				awaiting[partitionID{topic.id, p}] = true
+				awaiting.Set(partitionID{topic.id, p}, true)
 			}
 		}
 	}
 	for _, h := range held {
-		if !isRestored[h.TopicID] {
-			awaiting[partitionID{h.TopicID, h.Partition}] = true
+		if !restoredIDs[h.TopicID] {
+			awaiting.Set(partitionID{h.TopicID, h.Partition}, true)
 		}
 	}
 	t.awaiting.Store(&awaiting)

@@ -100,8 +100,9 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 			return fmt.Errorf("save the group offsets of a deleted topic: %w", err)
 		}
 	}
-	if len(ops) > 0 {
-		t.dropped.wake.Set() // their topic may be restored already
+	if len(ops) > 0 && slices.ContainsFunc(topics, isRestored) { // a later restoration causes a check by itself
+		t.checksAll.Store(true)
+		t.dropped.wake.Set()
 	}
 	return t.awaitRecords(ctx, unrecorded)
 }

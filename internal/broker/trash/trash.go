@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/cowmap"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
@@ -57,20 +58,22 @@ type Options struct {
 // record of the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
 // restored from the replicas that have records.
 type Trash struct {
-	o        Options
-	dropped  droppedOffsets
-	cache    coord.TrashCache
-	reported map[cluster.TopicID]reported
-	vouched  vouched
-	empty    emptyTopics
-	warned   map[string]bool // log dirs with a warning that deleted topics will soon be removed
-	crowded  bool            // a log dir is too full, so the next check is soon
+	o         Options
+	dropped   droppedOffsets
+	cache     coord.TrashCache
+	reported  map[cluster.TopicID]reported
+	vouched   vouched
+	sizes     map[cluster.TopicID]int // the share of each recorded topic in partitions
+	checksAll atomic.Bool             // the next check must be one of all topics
+	empty     emptyTopics
+	warned    map[string]bool // log dirs with a warning that deleted topics will soon be removed
+	crowded   bool            // a log dir is too full, so the next check is soon
 
-	partitions atomic.Int64                         // see Partitions
-	awaiting   atomic.Pointer[map[partitionID]bool] // see AwaitsMarkers
-	unwritten  bool                                 // the last check found saved markers of restored topics
-	unreadable map[cluster.TopicID]bool             // restored topics whose markers the last check could not read
-	elsewhere  []int32                              // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
+	partitions atomic.Int64                                  // see Partitions
+	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
+	unwritten  bool                                          // the last check found saved markers of restored topics
+	unreadable map[cluster.TopicID]bool                      // restored topics whose markers the last check could not read
+	elsewhere  []int32                                       // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
 }
 
 // New returns a Trash.
@@ -81,6 +84,8 @@ func New(o Options) *Trash {
 // Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
 // one more for each topic, because its nodes in the store take memory, too.
 func (t *Trash) Partitions() int { return int(t.partitions.Load()) }
+
+func sizeOf(topic coord.TrashNode) int { return 1 + len(topic.Partitions) }
 
 // Retention returns log.trash.retention.ms. With log.trash.locked it is never shorter than in the broker's file.
 func Retention(file, now *config.Broker) time.Duration {
@@ -100,15 +105,25 @@ func (t *Trash) Run(ctx context.Context) error {
 	changed := wait.NewSignal()
 	go func() {
 		for {
-			if _, err := w.Next(ctx); err != nil {
+			events, err := w.Next(ctx)
+			if err != nil {
 				return
+			}
+			if slices.ContainsFunc(events, func(e coord.WatchEvent) bool { return e.Kind == coord.WatchNode }) {
+				t.checksAll.Store(true)
 			}
 			changed.Set()
 		}
 	}()
 	tick := time.NewTimer(checkEvery)
 	defer tick.Stop()
-	for failing := false; ; {
+	for failing := false; ; t.pause(ctx, changed, tick.C) {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if t.lookAtChanges(ctx, w, failing) {
+			continue
+		}
 		err := t.look(ctx)
 		next := checkEvery
 		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) || errors.Is(err, errOffsetsWait) {
@@ -122,10 +137,12 @@ func (t *Trash) Run(ctx context.Context) error {
 			t.o.Log.Warn("cannot finish the check of deleted and restored topics, retrying; their data and offsets are kept until then", "err", err, "every", next)
 		}
 		failing = err != nil
-		if t.awaitWork(ctx, changed, tick.C); !wait.Sleep(ctx, checkPause) {
-			return nil
-		}
 	}
+}
+
+func (t *Trash) pause(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
+	t.awaitWork(ctx, changed, due)
+	wait.Sleep(ctx, checkPause)
 }
 
 // awaitWork returns when the next check is due or ctx ends. One reason for a check is that this broker has become the
@@ -144,6 +161,7 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 		case <-t.o.Logs.HeldChanged():
 		case <-t.dropped.wake:
 		case <-due:
+			t.checksAll.Store(true)
 		}
 		return
 	}
@@ -173,16 +191,17 @@ func (t *Trash) look(ctx context.Context) error {
 		return err
 	}
 	recorded, partitions := map[cluster.TopicID]bool{}, 0
+	t.sizes = make(map[cluster.TopicID]int, len(topics))
 	for _, topic := range topics {
-		recorded[topic.TopicID] = true
-		partitions += 1 + len(topic.Partitions)
+		recorded[topic.TopicID], t.sizes[topic.TopicID] = true, sizeOf(topic)
+		partitions += sizeOf(topic)
 	}
 	t.partitions.Store(int64(partitions))
 	isRecorded := func(h commitlog.HeldLog) bool {
 		return recorded[h.TopicID] || slices.Contains(damaged, coord.TrashedTopicPath(h.TopicID))
 	}
 	var here commitlog.Inventory
-	if len(topics)+len(damaged) > 0 { // it visits every log
+	if len(topics)+len(damaged) > 0 { // it visits every topic
 		here = t.o.Logs.Inventory() // has the replicas that were deleted while the records were read
 	}
 	t.awaitMarkers(restored, slices.DeleteFunc(slices.Concat(held, here.Held), func(h commitlog.HeldLog) bool { return !isRecorded(h) }))
