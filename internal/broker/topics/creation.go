@@ -129,24 +129,6 @@ func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cl
 	return gate.Require(ctx, coord.VersionTrash, key)
 }
 
-// collisionCandidates returns all topics by the name that they have in metrics, if that of a new topic could collide
-// with another one, or else nil.
-func (m *Manager) collisionCandidates(ctx context.Context, names []string) (map[string][]string, error) {
-	if !slices.ContainsFunc(names, cluster.HasCollidingChars) {
-		return nil, nil
-	}
-	all, err := coord.List(ctx, m.Store, coord.TopicsPath)
-	if err != nil {
-		return nil, err
-	}
-	existing := make(map[string][]string, len(all))
-	for _, name := range all {
-		metric := cluster.TopicMetricName(name)
-		existing[metric] = append(existing[metric], name)
-	}
-	return existing, nil
-}
-
 // writes returns the writes of the topic's nodes. Its config comes first and is written even when empty, so a reader
 // that finds the topic finds its config. Kafka writes the two apart. Here they are one transaction, so a creation that
 // lost a race leaves no config behind.

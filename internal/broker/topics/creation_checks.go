@@ -18,8 +18,8 @@ type creationValidator struct {
 	room    *admission
 	image   *metadata.Image
 	found   map[string]*Stored
-	// existing has all topics, and the accepted ones of this request, by their name in metrics. It is nil if no name of
-	// the request can collide.
+	// existing has the topics that may collide with those of the request, and its accepted ones, by their name in
+	// metrics. It is nil if no name of the request can collide.
 	existing map[string][]string
 	assigned int // partitions of the topics accepted so far
 	// trash returns the deleted topics. It reads them once for all restorations of the request.

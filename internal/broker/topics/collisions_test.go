@@ -1,0 +1,35 @@
+package topics
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"klamm/internal/broker/metadata"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/growth"
+)
+
+func TestTheSearchForCollisionsCostsTheSameBesideManyTopics(t *testing.T) {
+	growth.Flat(t, 100, func(others int) func(int) {
+		m := New(Options{Store: memstore.New().Client(), Cache: metadata.New(slog.New(slog.DiscardHandler))})
+		names := []string{"shop_eu.orders", "a_b_c_d_e.f"}
+		for i := range others {
+			names = append(names, fmt.Sprint("other.", i))
+		}
+		for _, name := range names {
+			if err := coord.EnsurePath(t.Context(), m.Store, coord.TopicPath(name), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want := func(name, metric, other string) {
+			if found, err := m.collisionCandidates(t.Context(), []string{"..", name}); err != nil || !slices.Equal(found[metric], []string{other}) {
+				t.Fatalf("%s collides with %v, %v", name, found[metric], err)
+			}
+		}
+		want("a.b.c.d.e.f", "a_b_c_d_e_f", names[1]) // it has too many spellings to read them
+		return func(int) { want("shop.eu.orders", "shop_eu_orders", names[0]) }
+	})
+}
