@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"klamm/internal/base/wait"
+)
+
+// Go lets the heap grow to twice its live data, and keeps that memory while nothing is allocated. After a start with
+// many partitions, or after a burst of work, that is half of what the broker seems to need.
+const (
+	memoryCheckEvery = 2 * time.Second
+	// idleBytes is the most that an idle broker allocates between two checks.
+	idleBytes = 2 << 20
+	// Memory is returned after the allocation of a quarter of the live heap, and at least returnBytes. That limits the
+	// time for the collections.
+	returnShare = 4
+	returnBytes = 8 << 20
+)
+
+// idleMemory decides when to return unused memory to the system. Its fields count allocated bytes since the start.
+type idleMemory struct{ checked, returned uint64 }
+
+func (m *idleMemory) isDue(allocated, live uint64) bool {
+	isIdle := allocated-m.checked < idleBytes
+	m.checked = allocated
+	if !isIdle || allocated-m.returned < max(returnBytes, live/returnShare) {
+		return false
+	}
+	m.returned = allocated
+	return true
+}
+
+// returnIdleMemory returns unused memory whenever the process has become idle, until ctx ends. It leaves the collector
+// alone if the user has tuned it.
+func returnIdleMemory(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	var m idleMemory
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	for wait.Sleep(ctx, memoryCheckEvery) {
+		if metrics.Read(samples); m.isDue(samples[0].Value.Uint64(), samples[1].Value.Uint64()) {
+			debug.FreeOSMemory()
+		}
+	}
+}
