@@ -1,0 +1,209 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"klamm/internal/base/budget"
+	"klamm/internal/base/wait"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/shard"
+	"klamm/internal/broker/share/state"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+)
+
+const (
+	// batchBytes is the size at which the open records are appended without waiting for more.
+	batchBytes = 64 << 10
+	// surplusMax is the number of needless records at which the log is cut before the next tick. It limits the time of a
+	// load.
+	surplusMax = 200_000
+)
+
+// machine keeps the state of one partition for one term of leadership. It implements shard.Machine with a state.Core.
+// The shard's goroutine owns the fields.
+type machine struct {
+	*shard.Shard
+	c       *Coordinator
+	core    *state.Core
+	serving bool
+	held    []answer // wait for the open records
+	damaged int      // records that the load has skipped
+
+	size, keys int // as last reported
+}
+
+type answer struct {
+	result state.Result
+	done   func(state.Result)
+}
+
+// Reset implements shard.Machine.
+func (m *machine) Reset() { m.core, m.damaged = state.New(), 0 }
+
+// Load implements shard.Machine.
+func (m *machine) Load(b record.Batch, from int64) error {
+	if b.IsControl() {
+		return nil
+	}
+	return b.ForEach(0, func(r *record.Record) error {
+		if r.Offset < from {
+			return nil
+		}
+		if err := m.core.Load(state.Record{Key: r.Key, Value: r.Value}); err != nil {
+			if m.damaged++; m.damaged == 1 {
+				m.Log().Warn("skipping records that are no state of share groups; a group may get records again", "first_offset", r.Offset, "err", err)
+			}
+		}
+		return nil
+	})
+}
+
+// FinishLoad implements shard.Machine. The followers need not have all records yet, because each answer waits for them.
+func (m *machine) FinishLoad(_ context.Context, run func(func()) error) error {
+	return run(func() { m.serving = true })
+}
+
+func (m *machine) timeOfDay() int64 { return m.NowMs() + m.ShiftMs() }
+
+func (m *machine) do(r state.Request, done func(state.Result)) {
+	switch {
+	case !m.serving:
+		done(state.Refusal(cluster.CoordinatorLoadInProgress))
+	case r.Op == state.Initialize && !m.core.Has(r.Key) && !m.c.o.State.Admits("", budget.Offsets, false):
+		done(state.Refusal(cluster.PolicyViolation))
+	default:
+		m.held = append(m.held, answer{m.core.Do(m.timeOfDay(), r), done})
+		m.flushIfFull()
+	}
+}
+
+// RunTimers implements shard.Machine. There are no timers, but the shard calls it after each round of requests, which
+// so share one append.
+func (m *machine) RunTimers() time.Duration {
+	m.flush()
+	if m.serving && m.core.Surplus() > surplusMax {
+		m.cut()
+	}
+	m.report()
+	return wait.Idle
+}
+
+func (m *machine) report() {
+	size, keys := m.core.Size(), m.core.Len()
+	if size != m.size || keys != m.keys {
+		m.c.o.State.Change("", budget.Offsets, int64(size-m.size))
+		m.c.keys.Add(int64(keys - m.keys))
+		m.size, m.keys = size, keys
+	}
+}
+
+func (m *machine) flushIfFull() (ok bool) {
+	_, bytes := m.core.Open()
+	return bytes < batchBytes || m.flush()
+}
+
+// flush appends the open records, and reports whether the log took them. It passes the held answers on when all records
+// so far are replicated.
+func (m *machine) flush() (ok bool) {
+	records, _ := m.core.Open()
+	held := m.held
+	m.held = nil
+	if len(records) == 0 {
+		if len(held) > 0 {
+			m.c.o.Replicas.AwaitCommit(m.TP(), func(outcome replica.CommitOutcome) { m.settle(held, outcome, cluster.None) })
+		}
+		return true
+	}
+	b, now := record.NewBuilder(record.BuilderOptions{}), m.timeOfDay()
+	for _, r := range records {
+		b.Append(now, r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		m.Log().Error("cannot build a batch of the state of share groups", "err", err)
+		m.core.Refused()
+		m.settle(held, replica.Refused, cluster.UnknownServerError)
+		return false
+	}
+	n, began, refused := len(records), time.Now(), false
+	m.c.o.Replicas.Commit(m.TP(), batch, func(outcome replica.CommitOutcome, code cluster.ErrorCode) {
+		switch m.c.appends.Note(n, code); outcome {
+		case replica.Refused:
+			refused = true // before Commit returns
+		case replica.Committed:
+			m.c.writes.Add(1)
+			m.c.writeNanos.Add(int64(time.Since(began)))
+		case replica.LeadershipEnded:
+		}
+		m.settle(held, outcome, code)
+	})
+	if refused {
+		m.core.Refused()
+	} else {
+		m.core.Appended()
+	}
+	return !refused
+}
+
+// settle passes answers on. It runs on any goroutine. code is the reason of a refusal.
+func (m *machine) settle(held []answer, outcome replica.CommitOutcome, code cluster.ErrorCode) {
+	if outcome == replica.LeadershipEnded {
+		m.Abandon()
+		code = cluster.NotCoordinator
+	}
+	for _, a := range held {
+		if outcome != replica.Committed {
+			a.result = state.Refusal(cluster.CoordinatorError(code))
+		}
+		a.done(a.result)
+	}
+}
+
+// Tick implements shard.Machine.
+func (m *machine) Tick() {
+	if m.serving && m.core.Surplus() > 0 {
+		m.cut()
+	}
+}
+
+// cut writes a snapshot of each key, and deletes the log before them once they are replicated.
+func (m *machine) cut() {
+	log, _, code := m.c.o.Replicas.LeaderLog(m.TP())
+	if code != cluster.None || !m.flush() {
+		return
+	}
+	before := log.LogEndOffset()
+	if !m.core.Checkpoint(m.timeOfDay(), m.flushIfFull) || !m.flush() {
+		return
+	}
+	m.c.o.Replicas.AwaitCommit(m.TP(), func(outcome replica.CommitOutcome) {
+		if outcome != replica.Committed {
+			return
+		}
+		// The event is dropped if the term has ended since: the snapshots may then have been truncated.
+		m.Post(func() {
+			m.c.cuts.Go(func() { // it waits for the disk
+				part := []replica.DeleteRecordsPartition{{TP: m.TP(), Offset: before}}
+				m.c.o.Replicas.DeleteRecords(0, true, part, func(results []replica.DeleteRecordsResult) {
+					if code := results[0].Err; code == cluster.PolicyViolation {
+						m.Log().Error("cannot remove outdated state of share groups: set the topic's cleanup.policy back to delete", "err", code)
+					}
+				})
+			})
+		})
+	})
+}
+
+// Reelected implements shard.Machine.
+func (m *machine) Reelected(cluster.LeaderEpoch) {}
+
+// End implements shard.Machine.
+func (m *machine) End() {
+	for _, a := range m.held {
+		a.done(state.Refusal(cluster.NotCoordinator))
+	}
+	m.held, m.core = nil, state.New()
+	m.report()
+}
