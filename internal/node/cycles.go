@@ -1,12 +1,17 @@
 package node
 
 import (
+	"context"
+
+	"klamm/internal/broker/api"
 	"klamm/internal/broker/audit"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	sharecoordinator "klamm/internal/broker/share/coordinator"
+	"klamm/internal/broker/share/leader"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
@@ -25,6 +30,10 @@ type cycles struct {
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
 	server    *wire.Server
+	handlers  *api.Handlers
+
+	shareCoordinator *sharecoordinator.Coordinator
+	shares           *leader.Manager
 }
 
 // Logs and replicas: replicas keep their records in logs, and go offline when a log fails.
@@ -38,7 +47,13 @@ func (c *cycles) logFailed(tp cluster.TopicPartition, err error) { c.replicas.On
 func (c *cycles) leadershipChanged(elected, resigned []replica.PartitionEpoch) {
 	c.groups.LeadershipChanged(elected, resigned)
 	c.txns.LeadershipChanged(elected, resigned)
+	c.shareCoordinator.LeadershipChanged(elected, resigned)
 }
+
+func (c *cycles) partitionChanged(tp cluster.TopicPartition) { c.shares.PartitionChanged(tp) }
+
+// Share groups and handlers: the handlers pass requests on, and create the topic of the state at its first use.
+func (c *cycles) createShareState(ctx context.Context) { c.handlers.CreateShareState(ctx) }
 
 func (c *cycles) partitionsRemoved(removed metadata.Changes) { c.groups.PartitionsRemoved(removed) }
 

@@ -32,6 +32,8 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
+	sharecoordinator "klamm/internal/broker/share/coordinator"
+	"klamm/internal/broker/share/leader"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/trash"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
@@ -161,6 +163,10 @@ type coordinators struct {
 	producerIDs *producerid.Manager
 	verifier    *verifier.Verifier
 	txnVersion  *version.Finder // nil on etcd, whose clusters contain only klamm brokers
+
+	shareCoordinator *sharecoordinator.Coordinator
+	shareState       *sharecoordinator.Client // of all share coordinators
+	shares           *leader.Manager
 }
 
 // control has the controller, and the parts that follow the controller of the cluster.
@@ -387,6 +393,7 @@ func newCoordinators(from *storage) *coordinators {
 	b := &coordinators{storage: from}
 	c := b.cfg
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
+	b.newShareParts()
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
 		TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
@@ -444,8 +451,9 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
 		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
+		Shares: b.shares, ShareState: b.shareCoordinator,
 	})
-	b.later.audit = b.audit
+	b.later.audit, b.later.handlers = b.audit, b.handlers
 	return b
 }
 
@@ -484,6 +492,7 @@ func (b *storage) replicaOptions() replica.Options {
 		Hooks: replica.Hooks{
 			LeadershipChanged: b.later.leadershipChanged,
 			PartitionsRemoved: b.later.partitionsRemoved,
+			PartitionChanged:  b.later.partitionChanged,
 			LogDirFailed:      b.dirFailures.Report,
 			LogFailed:         b.dirFailures.ReportLog,
 		},
@@ -529,6 +538,7 @@ func (b *service) serve(context.Context) error {
 	b.limits = &clientLimits{server: server, memory: b.memory, state: b.stateMemory, logs: b.logs, handlers: b.handlers, log: b.log}
 	b.parts.start("request server", server.Run)
 	b.parts.start("limits of clients", b.limits.watch)
+	b.startShareParts()
 	b.parts.start("transaction coordinator", b.txns.Run)
 	b.parts.start("group coordinator", b.groups.Run)        // ends before the server, so that waiting joins are answered and requests drain
 	b.parts.start("waits for leaders", b.handlers.EndWaits) // likewise

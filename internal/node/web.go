@@ -156,6 +156,8 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Groups(b.groups),
 		metrics.Lag(b.lagReader()),
 		metrics.Transactions(b.txns),
+		metrics.SharePartitions(b.shares),
+		metrics.ShareCoordinator(b.shareCoordinator),
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
 		metrics.FetchSessions(b.handlers.FetchSessions),
 		metrics.Network(b.server, b.memory),

@@ -81,6 +81,9 @@ func (h *Handlers) betweenBrokers(handle func(ctx context.Context, r *wire.Reque
 // refusedBetweenBrokers returns the answer CLUSTER_AUTHORIZATION_FAILED to a request between brokers.
 func refusedBetweenBrokers(req kmsg.Request) kmsg.Response {
 	const code = int16(cluster.ClusterAuthorizationFailed)
+	if key := kmsg.Key(req.Key()); key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary {
+		return refusedShareState(req, cluster.ClusterAuthorizationFailed)
+	}
 	resp := req.ResponseKind()
 	switch resp := resp.(type) {
 	case *kmsg.LeaderAndISRResponse:

@@ -261,6 +261,8 @@ func TestEachRequestNeedsItsPermission(t *testing.T) {
 func TestNoServedRequestIsLeftOutOfAuthorization(t *testing.T) {
 	elsewhere := map[int16]string{
 		kmsg.OffsetCommit.Int16():            "TestEachRequestNeedsItsPermission",
+		kmsg.ShareFetch.Int16():              "TestShareRequestsNeedTheirPermissions",
+		kmsg.ShareAcknowledge.Int16():        "TestShareRequestsNeedTheirPermissions",
 		kmsg.DescribeCluster.Int16():         "open to all; operations by permission",
 		kmsg.CreateDelegationToken.Int16():   "by who is known; CREATE_TOKENS for others: TestTokens... of node",
 		kmsg.RenewDelegationToken.Int16():    "by owner and renewers",

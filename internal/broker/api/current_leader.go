@@ -38,7 +38,7 @@ func (h *Handlers) currentLeader(tp cluster.TopicPartition, listener string) lea
 }
 
 // addLeader adds the leader's address to those in a response, so that the client need not ask for metadata (KIP-951).
-func addLeader[B kmsg.ProduceResponseBroker | kmsg.FetchResponseBroker](brokers []B, l leaderNode) []B {
+func addLeader[B kmsg.ProduceResponseBroker | kmsg.FetchResponseBroker | kmsg.ShareFetchResponseNodeEndpoint | kmsg.ShareAcknowledgeResponseNodeEndpoint](brokers []B, l leaderNode) []B {
 	isListed := func(b B) bool { return kmsg.FetchResponseBroker(b).NodeID == int32(l.id) }
 	if !l.reachable || slices.ContainsFunc(brokers, isListed) {
 		return brokers

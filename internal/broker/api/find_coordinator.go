@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/shard"
+	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
@@ -27,12 +28,16 @@ const (
 //	v1  kinds: 0 group, 1 transaction; error message, "NONE" without an error as in Kafka
 //	v3  flexible
 //	v4  several keys at once, errors per key
-//	v6  kind 2, share groups' state: COORDINATOR_NOT_AVAILABLE, as Kafka 3.9 answers; INVALID_REQUEST before v6
+//	v6  kind 2, share groups' state, by group:topicId:partition, with CLUSTER_ACTION. While share groups are not
+//	    offered, it gets COORDINATOR_NOT_AVAILABLE, as from Kafka 3.9; INVALID_REQUEST before v6
 func (h *Handlers) handleFindCoordinator(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.FindCoordinatorRequest)
 	kind, isServed := coordinatorKinds[req.CoordinatorType]
-	_, exists := h.d.Cache.Image().Topic(kind.topic)
-	if !isServed || exists || !h.mayDescribeAny(r, req, kind.resource) {
+	mayCreate := isServed && h.mayDescribeAny(r, req, kind.resource)
+	if h.findsShareCoordinator(req) {
+		kind.topic, mayCreate = cluster.ShareStateTopic, h.allowedQuietly(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	}
+	if _, exists := h.d.Cache.Image().Topic(kind.topic); exists || !mayCreate {
 		h.answerFindCoordinator(r, req)
 		return
 	}
@@ -98,7 +103,8 @@ func (h *Handlers) answerFindCoordinator(r *wire.Request, req *kmsg.FindCoordina
 
 var coordinatorMessages = map[cluster.ErrorCode]string{
 	cluster.CoordinatorNotAvailable:            "The coordinator is not available.",
-	cluster.InvalidRequest:                     "This kind of coordinator is not known in this version of the request.",
+	cluster.InvalidRequest:                     "This kind of coordinator is not known in this version of the request, or its key is malformed.",
+	cluster.ClusterAuthorizationFailed:         clusterDenied.Message,
 	cluster.GroupAuthorizationFailed:           groupDenied.Message,
 	cluster.TransactionalIDAuthorizationFailed: "Transactional Id authorization failed.",
 }
@@ -106,6 +112,8 @@ var coordinatorMessages = map[cluster.ErrorCode]string{
 func (h *Handlers) findCoordinator(r *wire.Request, req *kmsg.FindCoordinatorRequest, key string) (node cluster.BrokerID, host string, port int32, code cluster.ErrorCode) {
 	kind, isServed := coordinatorKinds[req.CoordinatorType]
 	switch {
+	case h.findsShareCoordinator(req):
+		return h.findShareCoordinator(r, key)
 	case req.CoordinatorType == coordinatorOfShare && req.Version >= 6:
 		return cluster.NoBroker, "", -1, cluster.CoordinatorNotAvailable
 	case !isServed:
@@ -114,6 +122,21 @@ func (h *Handlers) findCoordinator(r *wire.Request, req *kmsg.FindCoordinatorReq
 		return cluster.NoBroker, "", -1, kind.denied
 	}
 	return h.leaderOf(r, kind.topic, func(partitions int) int32 { return shard.PartitionOf(key, partitions) })
+}
+
+func (h *Handlers) findsShareCoordinator(req *kmsg.FindCoordinatorRequest) bool {
+	return req.CoordinatorType == coordinatorOfShare && req.Version >= 6 && h.d.NewGroups().Has(wire.ShareGroups)
+}
+
+func (h *Handlers) findShareCoordinator(r *wire.Request, text string) (node cluster.BrokerID, host string, port int32, code cluster.ErrorCode) {
+	key, isValid := state.ParseKey(text)
+	switch {
+	case !h.allowedOnCluster(r, acl.ClusterAction):
+		return cluster.NoBroker, "", -1, cluster.ClusterAuthorizationFailed
+	case !isValid:
+		return cluster.NoBroker, "", -1, cluster.InvalidRequest
+	}
+	return h.leaderOf(r, cluster.ShareStateTopic, func(partitions int) int32 { return shard.PartitionOf(key.String(), partitions) })
 }
 
 // leaderOf returns the leader of a partition of an internal topic, on the listener of the request.

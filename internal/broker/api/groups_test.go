@@ -349,7 +349,7 @@ func TestFindCoordinatorKnowsNoOtherCoordinators(t *testing.T) {
 			kind    int8
 			want    cluster.ErrorCode
 		}{
-			{5, 2, cluster.InvalidRequest}, {6, 2, cluster.CoordinatorNotAvailable}, {6, 9, cluster.InvalidRequest},
+			{5, 2, cluster.InvalidRequest}, {6, 2, cluster.InvalidRequest}, {6, 9, cluster.InvalidRequest},
 		} {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = c.kind, "x", []string{"x"}

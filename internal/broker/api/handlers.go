@@ -36,6 +36,8 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
+	sharecoordinator "klamm/internal/broker/share/coordinator"
+	"klamm/internal/broker/share/leader"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn/producerid"
 	"klamm/internal/controller"
@@ -73,7 +75,9 @@ type Deps struct {
 	Groups    Groups             // this broker's group coordinator
 	// Transactions asks the transaction coordinators of all brokers.
 	Transactions   TransactionVerifier
-	TxnCoordinator TransactionCoordinator // this broker's transaction coordinator
+	TxnCoordinator TransactionCoordinator        // this broker's transaction coordinator
+	Shares         *leader.Manager               // serves share groups in the partitions that this broker leads
+	ShareState     *sharecoordinator.Coordinator // this broker's share coordinator
 	ProducerIDs    *producerid.Manager
 	Controller     Controller        // this broker's own controller module
 	Features       FinalizedFeatures // the finalized features as this broker knows them

@@ -39,7 +39,9 @@ func newTestReplicas(t *testing.T, ctx context.Context, b *testBroker, log *slog
 			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) {
 				b.groups.LeadershipChanged(elected, resigned)
 				b.transactions.LeadershipChanged(elected, resigned)
+				b.shareCoordinator.LeadershipChanged(elected, resigned)
 			},
+			PartitionChanged:  func(tp cluster.TopicPartition) { b.shares.PartitionChanged(tp) },
 			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 		},
 	})

@@ -53,13 +53,14 @@ type testBroker struct {
 	ctl          *testController
 	groups       *coordinator.Coordinator
 	transactions *txncoordinator.Coordinator
-	net          *wiretest.Net
-	disk         testDisk
-	proxy        testProxy        // between the transaction coordinator and the leaders
-	client       *wire.ClientConn // client id "tester", on listener PLAINTEXT
-	calls        atomic.Int64     // store calls of the handlers
-	memory       *budget.Budget
-	state        *budget.State
+	shareParts
+	net    *wiretest.Net
+	disk   testDisk
+	proxy  testProxy        // between the transaction coordinator and the leaders
+	client *wire.ClientConn // client id "tester", on listener PLAINTEXT
+	calls  atomic.Int64     // store calls of the handlers
+	memory *budget.Budget
+	state  *budget.State
 
 	background []func(context.Context) error // run beside the handlers
 	closers    []*wire.ClientConn            // closed at the end
@@ -110,6 +111,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.put(coord.Create(coord.ControllerPath, coord.EncodeController(coord.ControllerNode{BrokerID: 0, KRaftEpoch: coord.NoKRaftEpoch})),
 		coord.Create(coord.ControllerEpochPath, coord.EncodeControllerEpoch(1)))
 	replicas := newTestReplicas(t, ctx, b, log)
+	b.addShareParts(log, replicas)
 	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory, State: b.state,
 		TopicsGone: func(context.Context, map[string]cluster.TopicCommits) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
@@ -134,6 +136,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: coord.Metered{Store: b.store},
 		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Link: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
 		Memory: b.memory, State: b.state, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
+		Shares: b.shares, ShareState: b.shareCoordinator,
 	})
 	b.background = append(b.background, b.h.d.Features.(*lifecycle.FinalizedFeatures).Run)
 	b.h.topics.Intn = func(int) int { return 0 } // assignments start at the first broker

@@ -70,6 +70,8 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
 		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},
 		{kmsg.OffsetDelete, 0, 0, hasEffect, 0, h.handleOffsetDelete, auditing.OffsetsDeleted},
+		{kmsg.ShareFetch, 1, 2, hasNone, ofShareGroups, h.handleShareFetch, nil},
+		{kmsg.ShareAcknowledge, 1, 2, hasNone, ofShareGroups, h.handleShareAcknowledge, nil},
 		{kmsg.OffsetForLeaderEpoch, 0, 4, hasNone, 0, h.handleOffsetForLeaderEpoch, nil},
 		{kmsg.CreateTopics, 0, 7, administers, writes, h.handleCreateTopics, auditing.TopicsCreated},
 		{kmsg.DeleteTopics, 0, 6, administers, writes, h.handleDeleteTopics, auditing.TopicsDeleted},
@@ -115,6 +117,11 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.AlterPartition, 0, 3, hasNone, ofBrokers | local, h.bySender(h.handleAlterPartition), nil},
 		{kmsg.AllocateProducerIDs, 0, 0, hasNone, ofBrokers | local, h.bySender(h.handleAllocateProducerIDs), nil},
 		{kmsg.ControlledShutdown, 0, 3, hasNone, ofBrokers | local, h.bySender(h.handleControlledShutdown), nil},
+		{kmsg.InitializeShareGroupState, 0, 0, hasNone, ofBrokers | ofShareGroups, h.handleShareState, nil},
+		{kmsg.ReadShareGroupState, 0, 0, hasNone, ofBrokers | ofShareGroups, h.handleShareState, nil},
+		{kmsg.WriteShareGroupState, 0, 1, hasNone, ofBrokers | ofShareGroups, h.handleShareState, nil},
+		{kmsg.DeleteShareGroupState, 0, 0, hasNone, ofBrokers | ofShareGroups, h.handleShareState, nil},
+		{kmsg.ReadShareGroupStateSummary, 0, 1, hasNone, ofBrokers | ofShareGroups, h.handleShareState, nil},
 	}
 }
 

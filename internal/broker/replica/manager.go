@@ -38,6 +38,9 @@ type Hooks struct {
 	// PartitionsRemoved reports partitions that the controller announced as deleted, so that their committed offsets can
 	// be removed.
 	PartitionsRemoved func(metadata.Changes)
+	// PartitionChanged is called when the records, the high watermark or the leadership of a partition may have changed.
+	// Unlike the others it is called concurrently, after each append.
+	PartitionChanged func(cluster.TopicPartition)
 	// LogDirFailed is called by OnLogDirFailure when the partitions of the dir are offline. The node must notify the
 	// controller.
 	LogDirFailed func(dir string)
@@ -334,6 +337,9 @@ func (m *Manager) wakeAll(tp cluster.TopicPartition) {
 func (m *Manager) wakeFetches(tp cluster.TopicPartition) {
 	m.changes.note(tp)
 	m.fetches.wake(tp)
+	if m.hooks.PartitionChanged != nil {
+		m.hooks.PartitionChanged(tp)
+	}
 }
 
 // Changes returns the latest changes of partitions, for the sessions of followers.

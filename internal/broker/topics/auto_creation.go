@@ -161,6 +161,8 @@ func (a *AutoCreation) noteRefusal(client Client, topic string, e cluster.APIErr
 		key, want = "offsets.topic.replication.factor", b.OffsetsTopicReplicationFactor
 	case cluster.TransactionStateTopic:
 		key, want = "transaction.state.log.replication.factor", b.TransactionStateLogReplicationFactor
+	case cluster.ShareStateTopic:
+		key, want = "share.coordinator.state.topic.replication.factor", a.shareStateReplicas()
 	}
 	if key == "" || int(want) <= live {
 		a.Log.Info("topic could not be auto-created", attrs...)
@@ -207,6 +209,30 @@ func (a *AutoCreation) newTopic(name string) NewTopic {
 		set("min.insync.replicas", strconv.Itoa(b.TransactionStateLogMinISR))
 		set("segment.bytes", strconv.Itoa(b.TransactionStateLogSegmentBytes))
 		set("unclean.leader.election.enable", "false")
+	case cluster.ShareStateTopic:
+		t.Partitions, t.ReplicationFactor = int32(b.ShareState.NumPartitions), a.shareStateReplicas()
+		minISR := b.ShareState.MinISR
+		if t.ReplicationFactor < b.ShareState.ReplicationFactor { // one broker may still fail
+			minISR = min(minISR, max(int(t.ReplicationFactor)-1, 1))
+		}
+		set("cleanup.policy", "delete") // the coordinator deletes what it has written anew
+		set("retention.ms", "-1")
+		set("retention.bytes", "-1")
+		set("compression.type", "producer")
+		set("min.insync.replicas", strconv.Itoa(minISR))
+		set("segment.bytes", strconv.Itoa(b.ShareState.SegmentBytes))
+		set("unclean.leader.election.enable", "false")
 	}
 	return t
+}
+
+// shareStateReplicas returns the replication factor of __share_group_state, which small clusters need not set. The live
+// brokers may be few because others are down. So the replicas of __consumer_offsets count as brokers, too.
+func (a *AutoCreation) shareStateReplicas() int16 {
+	b, im := a.topics.Config.Broker(), a.topics.Cache.Image()
+	brokers := int(b.OffsetsTopicReplicationFactor)
+	if p, ok := im.Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}); ok {
+		brokers = len(p.Replicas)
+	}
+	return int16(min(int(b.ShareState.ReplicationFactor), max(brokers, len(im.Brokers()))))
 }

@@ -25,15 +25,13 @@ type ShareGroups struct {
 
 // ShareState has the settings of __share_group_state and its coordinator.
 type ShareState struct {
-	NumPartitions        int           `key:"share.coordinator.state.topic.num.partitions" default:"50" min:"1" is:"high kafka4" doc:"Partitions of the topic for the state of share groups. Do not change it after the topic was created."`
-	ReplicationFactor    int16         `key:"share.coordinator.state.topic.replication.factor" default:"3" min:"1" is:"short high kafka4" doc:"Replicas of the topic for the state of share groups, at most as many as there are brokers."`
-	MinISR               int           `key:"share.coordinator.state.topic.min.isr" default:"2" min:"1" is:"short high kafka4" doc:"min.insync.replicas of the topic for the state of share groups."`
-	SegmentBytes         int           `key:"share.coordinator.state.topic.segment.bytes" default:"104857600" min:"1" is:"high kafka4" doc:"Segment size of the topic for the state of share groups."`
-	UpdatesPerSnapshot   int           `key:"share.coordinator.snapshot.update.records.per.snapshot" default:"500" min:"0" max:"500" is:"kafka4" doc:"Number of changes after which a share group's whole state in a partition is written again."`
-	LoadBufferSize       int           `key:"share.coordinator.load.buffer.size" default:"5242880" min:"1" is:"high kafka4" doc:"Bytes read at a time when a share coordinator loads its state."`
-	WriteTimeout         time.Duration `key:"share.coordinator.write.timeout.ms" default:"5000" min:"1" is:"high kafka4" doc:"Maximum wait for the replication of a share group's state."`
-	PruneInterval        time.Duration `key:"share.coordinator.state.topic.prune.interval.ms" default:"300000" min:"1" is:"low kafka4 internal" doc:"How often outdated state of share groups is removed."`
-	ColdSnapshotInterval time.Duration `key:"share.coordinator.cold.partition.snapshot.interval.ms" default:"300000" min:"1" is:"low kafka4 internal" doc:"How often unchanged state of share groups is written again, so that older records can be removed."`
+	NumPartitions     int           `key:"share.coordinator.state.topic.num.partitions" default:"50" min:"1" is:"high kafka4" doc:"Partitions of the topic for the state of share groups. Do not change it after the topic was created."`
+	ReplicationFactor int16         `key:"share.coordinator.state.topic.replication.factor" default:"3" min:"1" is:"short high kafka4" doc:"Replicas of the topic for the state of share groups, at most as many as there are brokers."`
+	MinISR            int           `key:"share.coordinator.state.topic.min.isr" default:"2" min:"1" is:"short high kafka4" doc:"min.insync.replicas of the topic for the state of share groups."`
+	SegmentBytes      int           `key:"share.coordinator.state.topic.segment.bytes" default:"104857600" min:"1" is:"high kafka4" doc:"Segment size of the topic for the state of share groups."`
+	LoadBufferSize    int           `key:"share.coordinator.load.buffer.size" default:"5242880" min:"1" is:"high kafka4" doc:"Bytes read at a time when a share coordinator loads its state."`
+	WriteTimeout      time.Duration `key:"share.coordinator.write.timeout.ms" default:"5000" min:"1" is:"high kafka4" doc:"Maximum wait for the replication of a share group's state."`
+	PruneInterval     time.Duration `key:"share.coordinator.state.topic.prune.interval.ms" default:"300000" min:"1" is:"low kafka4 internal" doc:"How often outdated state of share groups is removed."`
 }
 
 const migrationPolicyKey = "group.consumer.migration.policy"
@@ -74,6 +72,8 @@ var groupKeys = []*Definition{
 	internal(def("group.share.enable", Boolean, "false", Medium, nil, "Switch of the early access to share groups.")),
 	def("group.share.max.groups", Short, "10", Medium, between(1, "100"), "Maximum number of share groups."),
 	kafka4(def("share.coordinator.append.linger.ms", Int, "-1", Medium, atLeast(-1), "Time for which the share coordinator collects writes.")),
+	kafka4(internal(def("share.coordinator.cold.partition.snapshot.interval.ms", Int, "300000", Low, atLeast(1), "How often unchanged state of share groups is written again."))),
+	kafka4(def("share.coordinator.snapshot.update.records.per.snapshot", Int, "500", Medium, between(0, "500"), "Number of changes after which a share group's whole state in a partition is written.")),
 	kafka4(def("share.coordinator.threads", Int, "1", Medium, atLeast(1), "Threads of the share coordinator.")),
 }
 

@@ -22,12 +22,15 @@ import (
 // API table excludes.
 type Handler func(ctx context.Context, r *Request)
 
-// Response is a response for Respond: any kmsg.Response, or a *FetchResponse.
+// Response is a response for Respond: any kmsg.Response, a *FetchResponse or a *ShareFetchResponse.
 type Response interface {
 	Key() int16
 	SetVersion(int16)
 	IsFlexible() bool
 }
+
+// withSources is a response whose records are in a RecordSource.
+type withSources interface{ Release() }
 
 // Request is a decoded request that needs a response.
 type Request struct {
@@ -111,13 +114,13 @@ func (r *Request) AwaitEarlier(mustPrecede func(earlier, later int16) bool) bool
 //
 // Respond sets the version of resp to that of the request, and resets tagged fields that the version does not have. It
 // encodes a kmsg.Response before it returns, and no other goroutine may use that in the meantime. The connection takes
-// ownership of the sources of a *FetchResponse, even if it is closed.
+// ownership of the sources of records, even if it is closed.
 //
 // If throttle is above zero, it is written into the response if that has such a field. The response is sent at once,
 // but the connection is not read for that time (KIP-219).
 func (r *Request) Respond(resp Response, throttle time.Duration) {
 	if !r.claim() {
-		if f, ok := resp.(*FetchResponse); ok {
+		if f, ok := resp.(withSources); ok {
 			f.Release()
 		}
 		return
@@ -163,7 +166,7 @@ func (r *Request) encode(resp Response, throttle time.Duration) (a answer) {
 		if p := recover(); p != nil {
 			r.Conn.logPanic(p, r)
 			a.release()
-			if f, ok := resp.(*FetchResponse); ok {
+			if f, ok := resp.(withSources); ok {
 				f.Release()
 			}
 			a = answer{closing: true}
@@ -186,6 +189,9 @@ func (r *Request) encode(resp Response, throttle time.Duration) (a answer) {
 		}
 		r.stats().countErrors(resp)
 		return answer{fetch: resp.mustEncode(r.CorrelationID), direct: resp.Direct && r.Conn.SendsDirectly()}
+	case *ShareFetchResponse:
+		r.stats().countErrors(&resp.ShareFetchResponse)
+		return answer{fetch: resp.mustEncode(r.CorrelationID)}
 	case kmsg.Response:
 		r.stats().countErrors(resp)
 		return answer{encoded: encodeResponse(resp, r.CorrelationID)}

@@ -130,8 +130,8 @@ func (m *Manager) partition(key state.Key, tp cluster.TopicPartition, client str
 	p := m.mu.groups[key.Group][key.Partition]
 	m.mu.RUnlock()
 	if p != nil && p.tp != tp { // the topic was restored under another name
-		p.drop()
-		p = nil
+		go p.drop()
+		return nil
 	}
 	if p != nil || !create || !m.o.State.Admits(client, budget.Members, true) {
 		return p

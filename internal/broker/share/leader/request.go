@@ -64,7 +64,8 @@ type Result struct {
 // request is a Request until its answer.
 type request struct {
 	Request
-	m *Manager
+	m   *Manager
+	ctx context.Context // of its connection
 
 	mu        sync.Mutex
 	done      func(Answer) // nil after the answer
@@ -80,9 +81,9 @@ type request struct {
 // Serve applies the acknowledgements of a request and then fetches. The context ends with the connection. done is called
 // once, on any goroutine, when the coordinators have stored what the answer tells.
 func (m *Manager) Serve(conn context.Context, req Request, done func(Answer)) {
-	r := &request{Request: req, m: m, done: done}
+	r := &request{Request: req, m: m, ctx: conn, done: done}
 	r.mu.Lock() // the session shows it to other goroutines
-	e, refusal := m.enter(conn, r)
+	e, refusal := m.enter(r)
 	if refusal.Failed() {
 		r.mu.Unlock()
 		done(Answer{Err: refusal})
@@ -377,7 +378,7 @@ func (r *request) unlock() {
 	}
 	a := Answer{LockDuration: r.m.o.Config.Group(r.Group).ShareRecordLockDuration, Partitions: r.results}
 	for _, res := range a.Partitions {
-		if res.Records != nil && r.cancelled {
+		if res.Records != nil && (r.cancelled || r.ctx.Err() != nil) {
 			res.withdraw()
 		} else if res.Records != nil {
 			r.deliver(res)

@@ -46,7 +46,7 @@ type entry struct {
 }
 
 // enter opens or continues the session of a request. After an error nothing has changed.
-func (m *Manager) enter(conn context.Context, r *request) (e entry, refusal cluster.APIError) {
+func (m *Manager) enter(r *request) (e entry, refusal cluster.APIError) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := sessionKey{r.Group, r.Member}
@@ -63,9 +63,8 @@ func (m *Manager) enter(conn context.Context, r *request) (e entry, refusal clus
 	}
 	e = entry{session: s, earlier: s.latest}
 	s.latest = r
-	if s.unwatch == nil || s.conn != r.Conn {
-		s.stopWatching()
-		s.conn, s.unwatch = r.Conn, context.AfterFunc(conn, func() { m.disconnected(s, r.Conn) })
+	if s.unwatch == nil || s.absence != nil && s.conn != r.Conn {
+		m.watchLocked(s)
 	}
 	if r.Fetch == nil || r.Epoch == share.ClosingEpoch {
 		return e, refusal
@@ -117,6 +116,13 @@ func (m *Manager) admitLocked(s *session, r *request) cluster.APIError {
 	return cluster.APIError{}
 }
 
+// watchLocked binds a session to the connection of its latest request.
+func (m *Manager) watchLocked(s *session) {
+	s.stopWatching()
+	conn := s.latest.Conn
+	s.conn, s.unwatch = conn, context.AfterFunc(s.latest.ctx, func() { m.disconnected(s, conn) })
+}
+
 func (s *session) stopWatching() {
 	if s.unwatch != nil {
 		s.unwatch()
@@ -136,6 +142,11 @@ func (m *Manager) disconnected(s *session, conn uint64) {
 		return
 	}
 	latest := s.latest
+	if latest.Conn != conn { // the member has another connection
+		m.watchLocked(s)
+		m.mu.Unlock()
+		return
+	}
 	s.absence = time.AfterFunc(ReturnWithin, func() {
 		if m.closeIf(s, func() bool { return s.conn == conn }) {
 			m.evicted.Add(1)

@@ -1,0 +1,23 @@
+package node
+
+import (
+	"klamm/internal/broker/lifecycle"
+	sharecoordinator "klamm/internal/broker/share/coordinator"
+	"klamm/internal/broker/share/leader"
+)
+
+// newShareParts creates the parts that keep the records of share groups. Their membership is in the group coordinator.
+func (b *coordinators) newShareParts() {
+	b.shareCoordinator = sharecoordinator.New(sharecoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
+		Purged: lifecycle.Topics{Store: b.store, Known: b.cache}.Purged})
+	b.shareState = sharecoordinator.NewClient(b.shareCoordinator, sharecoordinator.ClientOptions{Broker: b.cfg.ID, Dial: b.dialBroker, CreateTopic: b.later.createShareState})
+	b.shares = leader.New(leader.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory, Ask: b.shareState.Ask})
+	b.later.shareCoordinator, b.later.shares = b.shareCoordinator, b.shares
+}
+
+// startShareParts starts them. They must end before the server, so that waiting fetches are answered.
+func (b *coordinators) startShareParts() {
+	b.parts.start("share coordinator", b.shareCoordinator.Run)
+	b.parts.start("client of share coordinators", b.shareState.Run)
+	b.parts.start("share partitions", b.shares.Run)
+}
