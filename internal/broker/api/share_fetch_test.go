@@ -10,10 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/share"
 	"klamm/internal/broker/share/leader"
 	"klamm/internal/broker/share/state"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/security/acl"
@@ -367,5 +369,26 @@ func TestShareRequestsNeedTheirPermissions(t *testing.T) {
 		same(t, []int16{31, 31, 31}, codes())
 		q.grant(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 		same(t, []int16{0, 42, 0}, codes())
+	})
+}
+
+func TestShareStateGoesWhenItsTopicHasLeftTheTrash(t *testing.T) {
+	inQueueBubble(t, nil, func(q queue) {
+		keysAfterAWhile := func() int64 {
+			time.Sleep(time.Hour)
+			return q.shareCoordinator.Metrics().Keys
+		}
+		topic, _ := q.cache.Image().Topic("t")
+		q.cache.Forget([]*metadata.Topic{topic})
+		same(t, int64(1), keysAfterAWhile()) // only the metadata lacks it
+
+		if err := coord.EnsurePath(q.ctx, q.store, coord.TrashedTopicPath(q.id), nil); err != nil {
+			t.Fatal(err)
+		}
+		q.put(coord.Delete(coord.TopicPath("t"), coord.AnyVersion))
+		same(t, int64(1), keysAfterAWhile())
+		q.put(coord.Delete(coord.TrashedTopicPath(q.id), coord.AnyVersion))
+		same(t, int64(0), keysAfterAWhile())
+		same(t, int64(0), q.state.Of(budget.Offsets))
 	})
 }

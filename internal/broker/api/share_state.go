@@ -13,8 +13,8 @@ import (
 )
 
 // InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and
-// ReadShareGroupStateSummary, keys 83-87. They need CLUSTER_ACTION. Group coordinators and the leaders of partitions send
-// them to the share coordinator of a group's partition; see state.Op. Errors are per partition.
+// ReadShareGroupStateSummary, keys 83-87. They need CLUSTER_ACTION. Group coordinators and the leaders of partitions
+// send them to the share coordinator of a group's partition; see state.Op. Errors are per partition.
 //
 //	v1  of 85 and 87: the number of finished records after the start offset, which the coordinator counts itself
 func (h *Handlers) handleShareState(_ context.Context, r *wire.Request) {

@@ -9,8 +9,8 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Purged returns those of the ids whose topics neither exist nor are in the trash. It returns none while the store is in
-// doubt (see storeDoubt), or has a topic that cannot be read.
+// Purged returns those of the ids whose topics neither exist nor are in the trash. It returns none while the store is
+// in doubt (see storeDoubt), or has a topic that cannot be read.
 func (t Topics) Purged(ctx context.Context, ids []cluster.TopicID) ([]cluster.TopicID, error) {
 	ids, err := t.notTrashed(ctx, ids)
 	if err != nil || len(ids) == 0 {

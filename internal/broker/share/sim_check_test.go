@@ -103,7 +103,8 @@ func (w *world) checkSpans(p *Partition) {
 	}
 }
 
-// checkAcquisition checks the limits of an acquisition. It reports whether a member knows one of its records as finished.
+// checkAcquisition checks the limits of an acquisition. It reports whether a member knows one of its records as
+// finished.
 func (w *world) checkAcquisition(p *Partition, want Want, a Acquisition) (wasDone bool) {
 	if want.Strict && (a.Records > want.Records || p.Locked() > int64(w.config.LocksMax)) || p.Locked()-a.Records >= int64(w.config.LocksMax) {
 		w.fail("%+v gets %+v, and %d records are locked with %+v", want, a, p.Locked(), w.config)

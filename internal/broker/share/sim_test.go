@@ -14,9 +14,9 @@ import (
 )
 
 // The simulator runs the cores of share partitions and of their coordinator. One seed orders all events. Messages
-// between them are late, lost or doubled. Leaders and coordinators are replaced, and a former leader goes on serving its
-// members. Appends are refused or truncated, the log of the state is cut, and the topic's log loses records to retention
-// and compaction. The checkers are in sim_check_test.go.
+// between them are late, lost or doubled. Leaders and coordinators are replaced, and a former leader goes on serving
+// its members. Appends are refused or truncated, the log of the state is cut, and the topic's log loses records to
+// retention and compaction. The checkers are in sim_check_test.go.
 
 var (
 	seedFlag  = flag.Uint64("share.seed", 0, "run only this seed of the simulator")

@@ -58,7 +58,8 @@ func (p *Partition) Written(code cluster.ErrorCode) (done []func(cluster.ErrorCo
 	return done
 }
 
-// IsFinal reports whether the error of a write means that another leader has the state, or that it was reset or deleted.
+// IsFinal reports whether the error of a write means that another leader has the state, or that it was reset or
+// deleted.
 func IsFinal(code cluster.ErrorCode) bool {
 	return code == cluster.FencedLeaderEpoch || code == cluster.FencedStateEpoch || code == cluster.InvalidRequest
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareFetchResponse is the response to a ShareFetch request of version 1 or 2. Like those of a FetchResponse, its record
-// bytes are read from their sources when the response is written.
+// ShareFetchResponse is the response to a ShareFetch request of version 1 or 2. Like those of a FetchResponse, its
+// record bytes are read from their sources when the response is written.
 type ShareFetchResponse struct {
 	kmsg.ShareFetchResponse
 	// Sources has the records of all partitions, in the order of the response; nil for a partition without records.

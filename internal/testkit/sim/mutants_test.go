@@ -29,6 +29,8 @@ var coreTests = map[string][]string{
 	"broker/lifecycle":    {"broker/lifecycle"},
 	"broker/replica":      {"broker/replica"},
 	"broker/settings":     {"broker/settings"},
+	"broker/share":        {"broker/share"},
+	"broker/share/state":  {"broker/share/state", "broker/share"},
 	"broker/topics":       {"broker/api"},
 	"broker/trash":        {"broker/trash"},
 	"broker/txn":          {"broker/txn"},

@@ -16,8 +16,8 @@ import (
 const (
 	// batchBytes is the size at which the open records are appended without waiting for more.
 	batchBytes = 64 << 10
-	// surplusMax is the number of needless records at which the log is cut before the next tick. It limits the time of a
-	// load.
+	// surplusMax is the number of needless records at which the log is cut before the next tick. It limits the time of
+	// a load.
 	surplusMax = 200_000
 )
 

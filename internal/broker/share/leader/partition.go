@@ -104,8 +104,8 @@ func (p *partition) expire() {
 	p.proceedLocked()
 }
 
-// wakeWaitersLocked notes the offset that fetches wait for, and serves them if it is there. Each offset causes one offer,
-// because a fetch may go on waiting although there are records.
+// wakeWaitersLocked notes the offset that fetches wait for, and serves them if it is there. Each offset causes one
+// offer, because a fetch may go on waiting although there are records.
 func (p *partition) wakeWaitersLocked() {
 	next := int64(nobody)
 	if len(p.waiters) == 0 {
@@ -180,9 +180,15 @@ func (p *partition) loaded(epoch cluster.LeaderEpoch, read state.Result) {
 	case code == cluster.None:
 		p.core = share.New(p.key, epoch, read, reset)
 		p.m.loads.Add(1)
+		if log, _, code := p.m.log(p.tp, p.key.TopicID); code == cluster.None && log.LogEndOffset() < reset {
+			p.warn("a share group starts after the end of the partition, and skips new records until there; reset its offsets with kafka-share-groups.sh",
+				"start_offset", reset, "end_offset", log.LogEndOffset())
+		}
 	case code == cluster.InvalidRequest:
 		p.failedLocked("a member fetches a partition for which its share group has no state; it gets no records until the group assigns the partition", code)
-	case code == cluster.FencedLeaderEpoch, code == cluster.OffsetNotAvailable: // during a change of leaders
+	case code == cluster.FencedLeaderEpoch:
+		p.failedLocked("a leader with a later epoch has read the state of a share group; this ends when the broker learns of that leader", code)
+	case code == cluster.OffsetNotAvailable: // a new leader waits for its followers
 		p.retryAt = now() + retryPause
 	default:
 		p.failedLocked("cannot read the state of a share group, retrying; check that "+cluster.ShareStateTopic+" has leaders and enough replicas in sync", code)

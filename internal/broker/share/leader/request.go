@@ -78,8 +78,8 @@ type request struct {
 	touched   []*partition // proceed when the lock is released
 }
 
-// Serve applies the acknowledgements of a request and then fetches. The context ends with the connection. done is called
-// once, on any goroutine, when the coordinators have stored what the answer tells.
+// Serve applies the acknowledgements of a request and then fetches. The context ends with the connection. done is
+// called once, on any goroutine, when the coordinators have stored what the answer tells.
 func (m *Manager) Serve(conn context.Context, req Request, done func(Answer)) {
 	r := &request{Request: req, m: m, ctx: conn, done: done}
 	r.mu.Lock() // the session shows it to other goroutines
@@ -146,7 +146,7 @@ func (r *request) begin(e entry) {
 	}
 	r.fetching = true
 	failures := r.fetch(r.Fetch.MaxWait <= 0)
-	// A client that is slow to give up a partition hears of its error with each answer, but does not spin.
+	// A client that is slow to give up a partition learns of its error with each answer, but does not spin.
 	if r.m.noteFailures(e.session, failures) {
 		r.stopFetching()
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// ReturnWithin is the time for which a member keeps its session and its locks after its connection has broken. Kafka
-	// releases the records at once, although the member may still work on them. It is short, because the member may have
-	// crashed.
+	// ReturnWithin is the time for which a member keeps its session and its locks after its connection has broken.
+	// Kafka releases the records at once, although the member may still work on them. It is short, because the member
+	// may have crashed.
 	ReturnWithin = 3 * time.Second
 	// PartitionsMax limits the partitions of a session.
 	PartitionsMax = 100_000
