@@ -76,7 +76,7 @@ func startTrioIn(n *network, properties ...string) *trio {
 	}
 	for i := range 3 {
 		b := newBroker(n.t, c.properties(i, fmt.Sprint(n.addr(i+1), ":9092"), properties...)...)
-		b.space = n.space(i)
+		b.space, b.conf = n.space(i), append(b.conf, fmt.Sprint("web.listen=", n.addr(i+1), ":8080"))
 		c.brokers = append(c.brokers, b)
 	}
 	c.start(0, 1, 2)

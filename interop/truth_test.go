@@ -3,6 +3,8 @@
 package interop
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,55 +13,136 @@ import (
 	"klamm/internal/testkit/testsize"
 )
 
-// For each way to lose a broker, and each pair of them, every other broker names the cause. Afterwards it names none.
-func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
-	testsize.SkipUnlessLong(t, "nine faults wait for sessions to end")
-	c := startTrio(t)
-	c.createTopic("orders")
-	ways := []struct {
-		name   string
-		do     func(*broker)
-		frozen bool
-	}{
-		{"kill -9", (*broker).kill, false},
-		{"SIGSTOP", func(b *broker) { b.signal(syscall.SIGSTOP) }, true},
-		{"SIGTERM", func(b *broker) { b.stop() }, false},
+// loss is a way to lose a broker. undo is nil if the broker has to be started again.
+type loss struct {
+	name     string
+	do, undo func(i int)
+	answers  bool // the broker still answers clients
+}
+
+func (c *trio) processLosses() []loss {
+	return []loss{
+		{name: "kill -9", do: func(i int) { c.brokers[i].kill() }},
+		{name: "SIGSTOP", do: func(i int) { c.brokers[i].signal(syscall.SIGSTOP) }, undo: func(i int) { c.brokers[i].signal(syscall.SIGCONT) }},
+		{name: "SIGTERM", do: func(i int) { c.brokers[i].stop() }},
 	}
-	// want waits until the doctor and the web API of a broker both have a code, or no finding for "".
-	want := func(b *broker, what, code string) {
-		t.Helper()
-		eventually(t, time.Minute, what, func() (bool, string) {
-			doctor := b.klamm("doctor", "-b", b.addr, "--pause", "100ms", "-o", "name")
-			_, api := b.get("/api/v1/findings")
-			if code == "" {
-				return doctor.exit == 0 && strings.TrimSpace(api) == "[]", doctor.stdout + doctor.stderr + api
-			}
-			exit := map[string]int{"store-at-risk": 1, "store-without-majority": 2}[code]
-			return doctor.exit == exit && strings.Contains(doctor.stdout, code) && strings.Contains(api, code), doctor.stdout + doctor.stderr + api
-		})
+}
+
+// wantFinding waits until the doctor and the web API of a broker both have one of the codes, or no finding without
+// codes.
+func (c *trio) wantFinding(i int, what string, exit int, codes ...string) {
+	c.t.Helper()
+	b := c.brokers[i]
+	eventually(c.t, time.Minute, fmt.Sprintf("broker %d reports %v %s", i+1, codes, what), func() (bool, string) {
+		doctor := b.klamm("doctor", "-b", b.addr, "--pause", "100ms", "-o", "name")
+		_, api := b.get("/api/v1/findings")
+		has := func(text string) bool {
+			return slices.ContainsFunc(codes, func(code string) bool { return strings.Contains(text, code) })
+		}
+		if len(codes) == 0 {
+			return doctor.exit == 0 && strings.TrimSpace(api) == "[]", doctor.stdout + doctor.stderr + api
+		}
+		return doctor.exit >= exit && has(doctor.stdout) && has(api), doctor.stdout + doctor.stderr + api
+	})
+}
+
+// loseEach causes each loss and each pair of them, beginning with the controller. check is called while they last.
+// Afterwards no broker may have a finding.
+func (c *trio) loseEach(losses []loss, check func(what string, victims []int, how []loss)) {
+	var cases [][]loss
+	for i, first := range losses {
+		cases = append(cases, []loss{first})
+		for _, second := range losses[i:] {
+			cases = append(cases, []loss{first, second})
+		}
 	}
-	for _, faults := range [][]int{{0}, {1}, {2}, {0, 0}, {0, 1}, {0, 2}, {1, 1}, {1, 2}, {2, 2}} {
+	for _, how := range cases {
 		controller := c.controller()
-		victims := append([]int{controller}, c.others(controller)...)[:len(faults)]
-		what, code := "after", []string{"store-at-risk", "store-without-majority"}[len(faults)-1]
-		for i, way := range faults {
-			ways[way].do(c.brokers[victims[i]])
-			what += " " + ways[way].name
+		victims, what := append([]int{controller}, c.others(controller)...)[:len(how)], "after"
+		for i, l := range how {
+			l.do(victims[i])
+			what += fmt.Sprintf(" %s of broker %d", l.name, victims[i]+1)
 		}
-		for _, i := range c.others(victims...) {
-			want(c.brokers[i], what, code)
-		}
+		check(what, victims, how)
 		var ended []int
-		for i, way := range faults {
-			if ways[way].frozen {
-				c.brokers[victims[i]].signal(syscall.SIGCONT)
-			} else {
+		for i, l := range how {
+			if l.undo == nil {
 				ended = append(ended, victims[i])
+			} else {
+				l.undo(victims[i])
 			}
 		}
 		c.start(ended...)
-		for _, b := range c.brokers {
-			want(b, "back "+what, "")
+		for i := range c.brokers {
+			c.wantFinding(i, "back "+what, 0)
 		}
+	}
+}
+
+// For each way to lose a broker, and each pair of them, every broker that answers names the cause. Afterwards it names
+// none.
+func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
+	testsize.SkipUnlessLong(t, "two dozen faults wait for sessions to end")
+	t.Run("etcd", func(t *testing.T) {
+		n := newNetwork(t, 3)
+		c := startTrioIn(n)
+		c.createTopic("orders")
+		cut := func(i int) {
+			for _, other := range c.others(i) {
+				n.cut(i, other)
+			}
+		}
+		c.loseEach(append(c.processLosses(), loss{name: "cut links", do: cut, undo: n.heal, answers: true}), func(what string, victims []int, how []loss) {
+			for i := range c.brokers {
+				switch v := slices.Index(victims, i); {
+				case v >= 0 && !how[v].answers:
+				case v >= 0: // the doctor also asks the others, which may have a majority
+					c.wantFinding(i, what, 2, "store-without-majority", "broker-cut-off")
+				default:
+					c.wantFinding(i, what, len(victims), []string{"store-at-risk", "store-without-majority"}[len(victims)-1])
+				}
+			}
+		})
+	})
+	t.Run("ZooKeeper", func(t *testing.T) {
+		z := startZooKeeper(t)
+		c := newTrioOn(t, z.addr)
+		c.start(0, 1, 2)
+		c.createTopic("orders")
+		c.loseEach(c.processLosses(), func(what string, victims []int, _ []loss) {
+			for _, i := range c.others(victims...) {
+				c.wantFinding(i, what, 1, "broker-down")
+			}
+		})
+		z.stop()
+		for i := range c.brokers {
+			c.wantFinding(i, "without ZooKeeper", 2, "store-unreachable")
+		}
+		z.start()
+		for i := range c.brokers {
+			c.wantFinding(i, "with ZooKeeper back", 0)
+		}
+	})
+}
+
+// The session outlasts the test, so the frozen broker stays registered.
+func TestTheMetricsNameAFrozenBroker(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, "broker.session.timeout.ms=600000")
+	c.createTopic("orders")
+	controller := c.controller()
+	for _, pair := range [][2]int{{c.others(controller)[0], controller}, {controller, c.others(controller)[0]}} {
+		frozen, reporter := c.brokers[pair[0]], c.brokers[pair[1]]
+		reports := func(want bool) {
+			t.Helper()
+			eventually(t, time.Minute, fmt.Sprint("broker-silent is reported: ", want), func() (bool, string) {
+				_, metrics := reporter.get("/metrics")
+				return strings.Contains(metrics, `klamm_findings{code="broker-silent"`) == want, ""
+			})
+		}
+		frozen.signal(syscall.SIGSTOP)
+		reports(true)
+		frozen.signal(syscall.SIGCONT)
+		reports(false)
 	}
 }

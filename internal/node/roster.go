@@ -25,8 +25,8 @@ const (
 )
 
 // roster is the list of etcd members that a broker with etcd.cluster uses. It begins as configured, and changes when
-// klamm broker remove hands a member to another broker. If that is this broker, the roster runs the member. The broker's
-// store remains a client until the next start. It is safe for concurrent use.
+// klamm broker remove hands a member to another broker. If that is this broker, the roster runs the member. The
+// broker's store remains a client until the next start. It is safe for concurrent use.
 type roster struct {
 	cfg    *config.Broker
 	log    *slog.Logger

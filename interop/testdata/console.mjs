@@ -8,7 +8,7 @@ const { chromium } = createRequire(modules + '/')('playwright-core');
 const pages = ['/', '/brokers', '/brokers/1', '/topics', '/topics/new', '/topics/orders', '/topics/orders?tab=partitions', '/topics/orders?tab=settings', '/topics/orders?tab=groups',
   '/topics/orders?tab=access', '/topics/orders?tab=timeline', '/topics/orders/delete', '/groups', '/groups/billing', '/groups/billing/seek?to=now', '/deletions', '/controller', '/moves', '/moves/plan',
   '/access', '/access?who=checkout&may=write&kind=topic&name=orders', '/deletions?protect=pay*', '/topics/orders?partition=1&from=oldest', '/audit', '/more',
-  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/moves/elect', '/topics/nothing-of-this-name'];
+  '/topics?only=unused', '/topics/orders?as=hex&value=x', '/settings?of=topic/orders&key=retention.ms&value=1', '/selected/delete?topic=orders&topic=email-outbox', '/moves/elect', '/moves/balance', '/brokers/1/remove', '/topics/nothing-of-this-name'];
 const problems = [];
 const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox', '--disable-gpu', '--disable-background-networking'] });
 try {

@@ -83,7 +83,7 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, trashTurn: wait.NewTurns(1)}
-	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, groups: o.Trends.Behind, held: s.heldTopics,
+	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, silent: s.silentBrokers, groups: o.Trends.Behind, held: s.heldTopics,
 		trashRules: func() klammapi.TrashRules {
 			return klammapi.TrashRules{Percent: float64(o.Config.Broker().TrashDiskPercent)}
 		}}

@@ -23,6 +23,7 @@ type examiner struct {
 	server     *Server
 	status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
 	standing   func() klammapi.Standing
+	silent     func() []cluster.BrokerID // brokers that leave requests of this one unanswered; may be nil
 	trashRules func() klammapi.TrashRules
 	groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
 	held       func(sees func(topic string) bool) klammapi.HeldTopics
@@ -45,6 +46,11 @@ func (s *Server) Findings() []finding.Finding {
 	image, controls := s.Topics.Image(), s.Controller.IsActive()
 	held := func(topic string) bool { return reporterOf(image, topic) == s.Broker.ID }
 	return s.examiner.examine(context.Background(), scope{whole: controls, local: true, throttle: controls, files: true, topic: all, held: held, group: all})
+}
+
+// silentBrokers returns the brokers that do not answer the controller or a follower on this broker.
+func (s *Server) silentBrokers() []cluster.BrokerID {
+	return append(s.Controller.Unreachable(), s.Replicas.SilentLeaders()...)
 }
 
 // reporterOf returns the broker that reports a held topic. Several brokers hold it, but the controller may not be among
@@ -81,12 +87,17 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	if in.files {
 		state.Noted = []klammapi.NotedLogs{s.Notes.Report(in.topic)}
 	}
-	if in.whole {
-		for _, b := range image.Brokers() {
-			if b.ID != s.Broker.ID {
-				state.Brokers = append(state.Brokers, klammapi.Broker{ID: int32(b.ID), Address: "there", Bytes: -1, Free: -1})
-			}
+	var silent []cluster.BrokerID
+	if x.silent != nil {
+		silent = x.silent()
+	}
+	for _, b := range image.Brokers() {
+		// A silent controller cannot report itself.
+		if isSilent := slices.Contains(silent, b.ID); b.ID != s.Broker.ID && (in.whole || isSilent && b.ID == image.Controller()) {
+			state.Brokers = append(state.Brokers, klammapi.Broker{ID: int32(b.ID), Address: "there", Bytes: -1, Free: -1, Silent: isSilent})
 		}
+	}
+	if in.whole {
 		state.Partitions = s.counts(in.topic)
 	}
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)

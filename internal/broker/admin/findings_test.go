@@ -35,6 +35,28 @@ func TestAHeldTopicIsReportedByItsLeaderOrElseByTheController(t *testing.T) {
 	}
 }
 
+func TestOtherBrokersThanTheControllerOnlyReportItsSilence(t *testing.T) {
+	all := func(string) bool { return true }
+	for _, tc := range []struct {
+		self, silent cluster.BrokerID
+		want         bool
+	}{{2, 1, true}, {3, 2, false}, {3, 9, false}} {
+		x := &examiner{
+			server:     New(Options{Broker: Broker{ID: tc.self}, Store: memstore.New().Client(), Memory: budget.New(64 << 20), Topics: twoTopics()}),
+			status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Free: 100, Total: 100} },
+			standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
+			silent:     func() []cluster.BrokerID { return []cluster.BrokerID{tc.silent} },
+			trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
+			groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
+			held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
+		}
+		found := x.examine(t.Context(), scope{topic: all, held: all, group: all})
+		if got := len(found) == 1 && found[0].Code == "broker-silent"; got != tc.want {
+			t.Errorf("broker %d gets no answer from %d, and reports %v", tc.self, tc.silent, found)
+		}
+	}
+}
+
 func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T) {
 	store, id := memstore.New().Client(), cluster.TopicID{1}
 	deleted := coord.TrashedTopic{Topic: "old", TopicID: id, DeletedMs: 1, UntilMs: 2, Marker: 1,

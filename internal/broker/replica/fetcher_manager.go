@@ -230,6 +230,9 @@ func (fm *fetcherManager) gauges() (fetchers, fenced int, maxLag int64) {
 	return len(fm.mu.fetchers), fenced, maxLag
 }
 
+// SilentLeaders returns the brokers that leave a fetch of this one unanswered.
+func (m *Manager) SilentLeaders() []cluster.BrokerID { return m.fetchers.silentLeaders() }
+
 // silentLeaders returns the leaders that have not answered a fetch for longer than its poll may last, in ascending
 // order.
 func (fm *fetcherManager) silentLeaders() []cluster.BrokerID {

@@ -211,6 +211,17 @@ func (d *Driver) Problems() []controller.Problem {
 	return append(out, *d.status.problems.Load()...)
 }
 
+// Unreachable returns the registered brokers that leave a request of this controller unanswered, in order.
+func (d *Driver) Unreachable() (ids []cluster.BrokerID) {
+	for id, s := range *d.senders.Load() {
+		if s.silence.Load() != nil {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // recentRecords returns the last events, newest first.
 func (s *status) recentRecords() []EventRecord {
 	s.mu.Lock()

@@ -60,7 +60,7 @@ func catalogue() []kind {
 			"records that recovery cut off a log and keeps for 7 days. `klamm log dump DIRECTORY` shows them. Brokers report them as information if their partitions have other replicas"},
 		{"broker-down", from{brokers: {Warning}, tree: {Warning}}, "a broker with copies is down"},
 		{"broker-silent", from{brokers: {Warning}, treeAndBrokers: {Error}},
-			"a registered broker does not answer. The metrics do not have this finding"},
+			"a registered broker does not answer. The metrics have it while a request of the controller or a fetch of a follower waits for that broker"},
 		{"replicas-behind", from{brokers: {Warning}, tree: {Warning}}, "a broker's copies are not in sync"},
 		{"one-copy-left", from{brokers: {Warning}}, "partitions with several copies, of which only one is complete"},
 		{"disk-nearly-full", from{brokers: {Warning}}, "records take more than 85 % of a broker's space"},

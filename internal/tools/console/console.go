@@ -367,7 +367,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 	if p, ok := f.Page.(topicPage); ok && p.isStill() {
 		f.Live = ""
 	}
-	if v.template == "preview" {
+	if v.template == "preview" || v.template == "balance" {
 		if f.Live = ""; f.Failed != nil { // the button must make the change that the person has read
 			f.Failed.Back = withQuery(s.site.backTo(r), r.URL.RawQuery)
 		}

@@ -35,6 +35,8 @@ var views = map[string]view{
 	"/controller":            {"controller", "controller", controllerPage},
 	"/moves":                 {"moves", "moves", moves},
 	"/moves/plan":            {"plan", "moves", whole(planMoves)},
+	balancePath:              {"balance", "brokers", whole(previewBalance)},
+	removalPath:              {"balance", "brokers", whole(previewRemoval)},
 	"/access":                {"access", "access", access},
 	"/audit":                 {"audit", "audit", audit},
 	"/settings":              {"preview", "topics", whole(previewSetting)},
@@ -329,6 +331,7 @@ type movesPage struct {
 	Bytes, Left ops.Bytes
 	Pace        ops.Bytes // a second; 0 if unknown
 	End         time.Time // at this pace; zero if unknown
+	ops.Unfinished
 }
 
 // Done returns the copied share.
@@ -379,6 +382,9 @@ func moves(r *request) builder {
 func runningMoves(r *request) (p movesPage, err error) {
 	if p.Moves, err = r.client.Reassignments(r); err != nil {
 		return p, err
+	}
+	if len(p.Moves) == 0 {
+		p.Unfinished = r.client.Unfinished(r)
 	}
 	for _, m := range p.Moves {
 		p.Bytes, p.Left = p.Bytes+max(m.Bytes, 0), p.Left+max(m.Left, 0)

@@ -61,8 +61,8 @@ func successorOf(leaving int32, members []EtcdMember, staying []Broker, wanted s
 	return &Succession{Leaving: leaving, Broker: heir.ID, Address: address}, nil
 }
 
-// memberAddress returns the address of a new member at a host. It has the port of the first member, or the next one that
-// no member at this host uses.
+// memberAddress returns the address of a new member at a host. It has the port of the first member, or the next one
+// that no member at this host uses.
 func memberAddress(host string, members []EtcdMember) string {
 	_, text, _ := net.SplitHostPort(members[0].Address) // etcd has checked it
 	for port, _ := strconv.Atoi(text); ; port++ {
