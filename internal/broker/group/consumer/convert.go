@@ -42,7 +42,8 @@ func (k *kind) upgraded(home *group.Group) (*Group, *cluster.APIError) {
 		if !ok || len(c.Assignment) > 0 && a.ReadFrom(c.Assignment) != nil {
 			return cannot("the subscription or assignment of member " + c.ID + " is malformed")
 		}
-		if len(a.UserData) > 0 {
+		// librdkafka copies the user data of a subscription into the assignment, where no sticky assignor reads it.
+		if len(a.UserData) > 0 && from.Protocol != "cooperative-sticky" {
 			return cannot("its assignor passes user data to the members. Switch to a default assignor first, or stop all members")
 		}
 		members[i] = &member{id: c.ID, progress: progress{epoch: g.epoch, previousEpoch: g.epoch}, profile: classicProfile(profile{
