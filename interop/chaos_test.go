@@ -69,7 +69,8 @@ func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
 	(&chaos{trio: c, faults: klammFaults, state: z}).run()
 }
 
-var chaosProperties = []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500", "group.min.session.timeout.ms=1000"}
+var chaosProperties = append([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500"},
+	watchedGroupProperties...)
 
 // run runs random faults under load. Each starts when all replicas are in sync. At the end, no acknowledged record
 // may be lost, duplicated or out of order, each transaction must be whole, and replicas must be equal.
@@ -90,12 +91,16 @@ func (x *chaos) run() {
 	x.load = l
 	table := c.startTable()
 	txns := c.startTransactions(seed)
-	g := l.watchGroup("workers")
+	g, modern := l.watchGroup("workers"), l.watchGroup("consumers")
 	g.join()
+	modern.joinNew()
 	g.awaitProgress("its start")
+	modern.awaitProgress("its start")
+	finishMixedGroup := x.startMixedGroup(modern)
 	ctx, cancel := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	others.Go(func() { g.watch(ctx) })
+	others.Go(func() { modern.watch(ctx) })
 	admin := kadm.NewClient(c.client())
 	others.Go(func() { changeTopics(ctx, admin, rand.New(rand.NewPCG(seed, 4))) })
 	defer func() { cancel(); others.Wait() }()
@@ -145,9 +150,12 @@ func (x *chaos) run() {
 	}
 	c.compareReplicas(newcomersTopic)
 	g.awaitProgress("the end of the load")
+	modern.awaitProgress("the end of the load")
+	finishMixedGroup()
 	cancel()
 	others.Wait()
 	g.some(x.r).leave()
+	modern.some(x.r).leave()
 	c.wantTopicsCanChange()
 	t.Logf("%d rounds passed", rounds)
 }

@@ -56,8 +56,17 @@ func (l *traffic) watchGroup(name string) *watchedGroup {
 	return &watchedGroup{l: l, name: name, cl: cl, adm: kadm.NewClient(cl)}
 }
 
-// join adds a member and returns when it runs.
-func (g *watchedGroup) join() {
+// watchedGroupProperties let members of both protocols have groupSession.
+var watchedGroupProperties = append([]string{"group.min.session.timeout.ms=1000", "group.consumer.min.session.timeout.ms=1000",
+	fmt.Sprint("group.consumer.session.timeout.ms=", groupSession.Milliseconds())}, quickConsumerGroups...)
+
+// join adds a classic member and returns when it runs.
+func (g *watchedGroup) join() { g.joinWith() }
+
+// joinNew adds a member of the consumer protocol. Where that is not offered, franz-go uses the classic one.
+func (g *watchedGroup) joinNew() { g.joinWith(kgo.ServerSideBalancer()) }
+
+func (g *watchedGroup) joinWith(opts ...kgo.Opt) {
 	t := g.l.c.t
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -66,12 +75,12 @@ func (g *watchedGroup) join() {
 	m := &watchedMember{g: g, id: len(g.members) + 1, stop: stop, kill: kill, ended: make(chan struct{})}
 	g.members = append(g.members, m)
 	g.mu.Unlock()
-	m.cl = g.l.c.client(kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.l.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+	m.cl = g.l.c.client(append(opts, kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.l.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(200*time.Millisecond), kgo.SessionTimeout(groupSession),
 		kgo.WithContext(life), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, ps map[string][]int32) { g.assigned(m, ps[g.l.topic]) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, ps map[string][]int32) { g.released(m, ps[g.l.topic]) }),
-		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, ps map[string][]int32) { g.released(m, ps[g.l.topic]) }))
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, ps map[string][]int32) { g.released(m, ps[g.l.topic]) }))...)
 	go func() { defer close(m.ended); m.work(ctx) }()
 }
 
@@ -240,14 +249,15 @@ func (g *watchedGroup) coordinator() int {
 	return id
 }
 
-// Members join, leave and die, and so do brokers, most often the group's coordinator. Every record is read only by the
-// member that owns its partition, and committed offsets never decrease. KLAMM_INTEROP_SEED repeats a run.
+// Members of both protocols join, leave and die, and so do brokers, most often the group's coordinator. Every record is
+// read only by the member that owns its partition, and committed offsets never decrease. KLAMM_INTEROP_SEED repeats a
+// run.
 func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
 	testsize.SkipUnlessLong(t, "waits for sessions to end in each round")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))
-	c := startTrio(t, "group.min.session.timeout.ms=1000", "offsets.topic.num.partitions=5")
+	c := startTrio(t, append([]string{"offsets.topic.num.partitions=5"}, watchedGroupProperties...)...)
 	c.createTopic("jobs")
 	l := c.startLoad("jobs")
 	g := l.watchGroup("workers")
@@ -278,7 +288,8 @@ func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
 			restart(i, "SIGTERM of its coordinator", func() { c.brokers[i].signal(syscall.SIGTERM); <-c.brokers[i].Exited })
 		},
 		"1 join": g.join,
-		"2 join": g.join,
+		"2 join": g.joinNew,
+		"3 join": g.joinNew,
 		"die":    func() { g.some(r).die() },
 		"leave":  func() { g.some(r).leave() },
 	}
