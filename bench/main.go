@@ -8,6 +8,7 @@
 //	go run ./bench -steps topics,load
 //	go run ./bench -steps growth -picture growth.svg
 //	                                costs against the number of partitions; also -steps series,partitions
+//	go run ./bench -steps members   a join to a consumer group of 1,000 members
 //	go run ./bench -steps cluster   three brokers of each; -steps cluster-moves takes one of the steps of clusters
 //	go run ./bench -steps cluster-10k -only klamm-zk,kafka-3.9
 //	                                klamm with its state in ZooKeeper beside Kafka
@@ -107,7 +108,7 @@ func run(ctx context.Context, o options) error {
 	if len(columns) > 0 {
 		r := &runner{opts: o, work: work, columns: columns, deadline: began.Add(o.budget)}
 		err = errors.Join(r.run(ctx), r.stopAll())
-		printTable(os.Stdout, slices.Concat(figures, rateFigures, o.sizeFigures()), columns)
+		printTable(os.Stdout, slices.Concat(figures, rateFigures, memberFigures, o.sizeFigures()), columns)
 		if o.picture != "" {
 			err = errors.Join(err, os.WriteFile(o.picture, growthPicture(o.growthSizes(), columns), 0o644))
 		}

@@ -43,6 +43,7 @@ var steps = []step{
 	{"crash", 5, onlyNamed, crash},
 	{"exit", 1, unlessQuick, exitBig},
 	{"series", 1, alone, series},
+	{"members", 1, alone, joinCrowd},
 	{"growth", 1, alone, growth},
 	{"partitions", 1, alone, manyPartitions},
 }
