@@ -29,15 +29,18 @@ var (
 	shutdownFigures = moveFigures{"SIGTERM to a broker leading 1,000 of 3,000: all have new leaders", "SIGTERM to a broker leading 1,000 of 3,000: exit"}
 	brokerFigures   = failoverFigures{"kill -9 of a broker leading 1,000 of 3,000: new leaders, since the kill",
 		"kill -9 of a broker leading 1,000 of 3,000: new leaders, since its registration went",
-		"kill -9 of a broker leading 1,000 of 3,000: each takes a record, since its registration went"}
+		"kill -9 of a broker leading 1,000 of 3,000: each takes a record, since its registration went",
+		"kill -9 of a broker leading 1,000 of 3,000: each takes a record, since the kill"}
 	controllerFigures = failoverFigures{"kill -9 of the controller leading 1,000 of 3,000: new leaders, since the kill",
 		"kill -9 of the controller leading 1,000 of 3,000: new leaders, since its registration went",
-		"kill -9 of the controller leading 1,000 of 3,000: each takes a record, since its registration went"}
+		"kill -9 of the controller leading 1,000 of 3,000: each takes a record, since its registration went",
+		"kill -9 of the controller leading 1,000 of 3,000: each takes a record, since the kill"}
 	transactionThreeFigures = transactionNames{"transaction of 10 records over 3 partitions, RF 3, p50", "transaction of 10 records over 3 partitions, RF 3, p99",
 		"200 producers, transactions of 100 ms, RF 3", "200 producers, transactions per second of all servers' CPU, RF 3"}
 	tenFigures = failoverFigures{"kill -9 of the controller of 10,000: new leaders, since the kill",
 		"kill -9 of the controller of 10,000: new leaders, since its registration went",
-		"kill -9 of the controller of 10,000: each takes a record, since its registration went"}
+		"kill -9 of the controller of 10,000: each takes a record, since its registration went",
+		"kill -9 of the controller of 10,000: each takes a record, since the kill"}
 	shutdownTenFigures = moveFigures{"SIGTERM to a broker leading a third of 10,000: all have new leaders", "SIGTERM to a broker leading a third of 10,000: exit"}
 )
 
@@ -52,10 +55,10 @@ var clusterFigures = []figure{
 	{bigThree.response, "ms", false}, {bigThree.usable, "ms", false}, {bigThree.held, "ms", false}, {bigThree.gone, "ms", false},
 	{manyThree.response, "ms", false}, {manyThree.usable, "ms", false}, {manyThree.held, "ms", false}, {manyThree.gone, "ms", false},
 	{rssThousandsFigure, "MiB", false}, {shutdownFigures.moved, "ms", false}, {shutdownFigures.exit, "ms", false},
-	{brokerFigures.sinceKill, "ms", false}, {brokerFigures.leaders, "ms", false}, {brokerFigures.records, "ms", false},
-	{controllerFigures.sinceKill, "ms", false}, {controllerFigures.leaders, "ms", false}, {controllerFigures.records, "ms", false},
+	{brokerFigures.sinceKill, "ms", false}, {brokerFigures.leaders, "ms", false}, {brokerFigures.records, "ms", false}, {brokerFigures.writes, "ms", false},
+	{controllerFigures.sinceKill, "ms", false}, {controllerFigures.leaders, "ms", false}, {controllerFigures.records, "ms", false}, {controllerFigures.writes, "ms", false},
 	{createTenFigure, "ms", false}, {rssTenFigure, "MiB", false},
-	{tenFigures.sinceKill, "ms", false}, {tenFigures.leaders, "ms", false}, {tenFigures.records, "ms", false},
+	{tenFigures.sinceKill, "ms", false}, {tenFigures.leaders, "ms", false}, {tenFigures.records, "ms", false}, {tenFigures.writes, "ms", false},
 	{shutdownTenFigures.moved, "ms", false}, {shutdownTenFigures.exit, "ms", false},
 	{deleteTenFigure, "ms", false}, {goneTenFigure, "ms", false},
 }

@@ -395,6 +395,7 @@ type failoverFigures struct {
 	sinceKill string // time from the kill until all partitions have a leader
 	leaders   string // the same from the end of the registration
 	records   string // time from the end of the registration until each partition has accepted a record
+	writes    string // the same from the kill
 }
 
 // kill kills a broker, measures the time until the others have replaced it, and starts it again. Without a registry
@@ -442,6 +443,7 @@ func (t *trio) kill(ctx context.Context, c *column, topics []string, controller 
 		return err
 	}
 	c.add(f.sinceKill, ms(last.Sub(began)))
+	c.add(f.writes, ms(time.Since(began)))
 	if reg != nil {
 		c.add(f.leaders, ms(last.Sub(gone)))
 		c.add(f.records, ms(time.Since(gone)))
