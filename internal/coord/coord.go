@@ -181,7 +181,8 @@ type Store interface {
 	// in its data version. All ephemeral nodes of a Multi belong to the same session.
 	Multi(ctx context.Context, ops ...Op) ([]OpResult, error)
 	// MultiOpsMax returns the number of operations of any kinds that the engine accepts in one Multi. It is at least
-	// LeastMultiOps. Callers whose number of operations depends on their input split by it, as WriteGroups does.
+	// LeastMultiOps, of which a relay takes one. Callers whose number of operations depends on their input split by it,
+	// as WriteGroups does.
 	MultiOpsMax() int
 	// Batch applies operations that are independent of each other. Each succeeds or fails alone, and is applied only
 	// while the guard holds, if there is one. Operations on a child may follow the creation of its parent in the same

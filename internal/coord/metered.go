@@ -49,6 +49,9 @@ func (s Metered) Batch(ctx context.Context, guard *Guard, ops []Op) ([]OpResult,
 // LastChange implements LastChanger.
 func (s Metered) LastChange() int64 { return LastChangeOf(s.Store) }
 
+// Switches implements Switcher.
+func (s Metered) Switches() int64 { return SwitchesOf(s.Store) }
+
 // mayWrite charges each change notification like a transaction, because it stays for minutes and every broker reads it.
 func mayWrite(ctx context.Context, ops []Op) bool {
 	notifications, bytes := 0, 0

@@ -34,6 +34,9 @@ func (g *MigrationGuard) Multi(ctx context.Context, ops ...coord.Op) ([]coord.Op
 // LastChange implements coord.LastChanger. It returns 0 if the engine does not number its changes.
 func (g *MigrationGuard) LastChange() int64 { return coord.LastChangeOf(g.Store) }
 
+// Switches implements coord.Switcher.
+func (g *MigrationGuard) Switches() int64 { return coord.SwitchesOf(g.Store) }
+
 // Run follows /migration until ctx ends. If it cannot read the node, the last known state remains.
 func (g *MigrationGuard) Run(ctx context.Context) error {
 	w := g.NewWatcher()

@@ -43,7 +43,9 @@ func (u *update) setRound(req *kmsg.UpdateMetadataRequest) {
 	if controllerEpoch > u.next.controllerEpoch || brokerEpoch > u.next.brokerEpoch {
 		u.next.round++
 	}
-	u.next.controllerEpoch = max(u.next.controllerEpoch, controllerEpoch)
+	if controllerEpoch > u.next.controllerEpoch { // it may use another coordination store, whose broker epochs are lower
+		u.next.controllerEpoch, u.next.brokerEpoch = controllerEpoch, brokerEpoch
+	}
 	u.next.brokerEpoch = max(u.next.brokerEpoch, brokerEpoch)
 	u.next.hasEpochs = brokerEpoch != cluster.NoBrokerEpoch
 }

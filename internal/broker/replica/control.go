@@ -48,6 +48,9 @@ const (
 // change. (Kafka checks the broker epoch before it takes the lock.)
 func (m *Manager) admitLocked(o controlOrigin) (verdict, cluster.ErrorCode) {
 	c := &m.control
+	if o.controllerEpoch > c.epoch { // it may use another coordination store, whose broker epochs are lower
+		c.registration.met = c.registration.own
+	}
 	switch {
 	case m.brokerEpochStaleLocked(o.brokerEpoch):
 		return refused, cluster.StaleBrokerEpoch

@@ -32,13 +32,19 @@ type outcome struct {
 	changed bool
 }
 
+// isOutdatedLocked reports whether a transition is older than the known state, whose partition epoch an AlterPartition
+// response may have raised already. The leader epoch counts first, because partition epochs begin again when the cluster
+// moves to another coordination store.
+func (p *Partition) isOutdatedLocked(t *transition) bool {
+	return t.leaderEpoch <= p.mu.leaderEpoch && t.partitionEpoch < p.mu.partitionEpoch
+}
+
 // makeLeader makes this broker the leader (Kafka: Partition.makeLeader). log is the partition's log, which the caller
-// has opened outside the lock. The call has no effect if the partition epoch is older than the known one, which an
-// AlterPartition response may have raised already.
+// has opened outside the lock. The call has no effect if the transition is outdated.
 func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time) (outcome, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed {
+	if p.isOutdatedLocked(t) || p.mu.closed {
 		return outcome{}, nil
 	}
 	newLeader, newEpoch := !p.isLeaderLocked(), t.leaderEpoch > p.mu.leaderEpoch
@@ -83,7 +89,7 @@ func (p *Partition) resetFollowersLocked(now time.Time, newLeader bool) {
 func (p *Partition) makeFollower(t *transition, log *commitlog.Log) outcome {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed {
+	if p.isOutdatedLocked(t) || p.mu.closed {
 		return outcome{}
 	}
 	changed := t.leaderEpoch > p.mu.leaderEpoch
@@ -108,7 +114,7 @@ func (p *Partition) awaitLeader(t *transition, log *commitlog.Log) outcome {
 	p.adoptLog(log)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t.partitionEpoch < p.mu.partitionEpoch || p.mu.closed || p.mu.leader == cluster.NoBroker {
+	if p.isOutdatedLocked(t) || p.mu.closed || p.mu.leader == cluster.NoBroker {
 		return outcome{}
 	}
 	p.mu.isr = isrState{}

@@ -54,6 +54,8 @@ type Consumer struct {
 	change int64          // the store's newest change that was seen, if it numbers them
 	listed time.Time      // when all notifications were last listed; zero if the next pass must list them
 	purged time.Time      // of the last search for old notifications
+	// switches counts the changes of the store's engine that were noticed.
+	switches int64
 }
 
 // notification is a node that describes a change.
@@ -61,7 +63,7 @@ type notification struct{ path, data string }
 
 // Run handles notifications until the context ends or the store is closed. It returns nil if the context ends.
 func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
-	c.purges = map[string]time.Time{}
+	c.purges, c.switches = map[string]time.Time{}, coord.SwitchesOf(s)
 	w := s.NewWatcher()
 	w.Add(c.Root, coord.WatchChildren)
 	wake := wait.NewSignal() // at most one pending pass
@@ -75,7 +77,7 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 	var looked time.Time // time of the last pass that read everything
 	pause := retryPause
 	for {
-		if started && time.Since(looked) > PurgeAge {
+		if c.switched(s) || started && time.Since(looked) > PurgeAge {
 			started = false
 		}
 		next := lookEvery
@@ -130,7 +132,19 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 func (c *Consumer) wentBack(s coord.Store) bool {
 	before := c.change
 	c.change = coord.LastChangeOf(s)
-	return c.change < before
+	return c.change < before && coord.SwitchesOf(s) == c.switches
+}
+
+// switched reports whether the store has got another engine since the last call. The new one lacks the notifications
+// that were not handled yet, and uses their names again. Its watches report an event, so another pass follows.
+func (c *Consumer) switched(s coord.Store) bool {
+	before := c.switches
+	if c.switches = coord.SwitchesOf(s); c.switches == before {
+		return false
+	}
+	clear(c.purges)
+	c.change = 0
+	return true
 }
 
 // forward sets wake for each event of the watcher, until the context ends or the watcher is closed.

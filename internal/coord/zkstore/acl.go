@@ -19,7 +19,7 @@ var (
 )
 
 // sensitivePrefixes are the prefixes of nodes with secrets: Kafka's (ZkData.SensitiveRootPaths) and klamm's own.
-var sensitivePrefixes = []string{coord.ConfigPath + "/users", coord.ConfigPath + "/brokers", coord.DelegationTokensPath, coord.SecretPath}
+var sensitivePrefixes = []string{coord.ConfigPath + "/users", coord.ConfigPath + "/brokers", coord.DelegationTokensPath, coord.SecretPath, coord.EnginePath}
 
 type aclEntry struct {
 	perms      int32

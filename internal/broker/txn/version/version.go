@@ -92,6 +92,9 @@ func (f *Finder) decide(seen registrations, quietSince time.Time) (wait time.Dur
 	next := State{Epoch: max(now.Epoch, 2*seen.newest), Mixed: seen.others != ""}
 	switch {
 	case seen.others != "":
+		if now.Level != 0 { // after a move, the creation ids may be below those of the former store
+			next.Epoch = max(next.Epoch, now.Epoch+1)
+		}
 	case time.Since(quietSince) < quietTime:
 		next, wait = State{now.Level, now.Epoch, false}, quietTime-time.Since(quietSince) // keep the present version until then
 	default:
