@@ -114,6 +114,9 @@ func (o *clusterOptions) etcd() (config.Etcd, error) {
 	}
 	if o.config != "" {
 		c, _, err := config.Load(o.config, nil, os.Environ())
+		if err == nil {
+			c, err = node.AtItsStore(c)
+		}
 		if err != nil {
 			return config.Etcd{}, err
 		}

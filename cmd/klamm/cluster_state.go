@@ -60,6 +60,9 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 		if c.config, _, err = config.Load(file, overrides, os.Environ()); err != nil {
 			return nil, cli.Usage(err)
 		}
+		if c.config, err = node.AtItsStore(c.config); err != nil {
+			return nil, err
+		}
 		if row.Args != "" {
 			c.file = in.Args()[0]
 		}

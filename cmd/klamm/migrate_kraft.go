@@ -143,8 +143,8 @@ func (m *kraftMigration) loadConfigs(env []string) (err error) {
 	if !slices.Equal(canonical(m.klamm.LogDirs), canonical(m.kafka.LogDirs)) {
 		return fmt.Errorf("klamm's configuration has the log.dirs %v, and Kafka's has %v; they must be the same", m.klamm.LogDirs, m.kafka.LogDirs)
 	}
-	m.klamm = m.klamm.WithID(m.kafka.ID)
-	return nil
+	m.klamm, err = node.AtItsStore(m.klamm.WithID(m.kafka.ID))
+	return err
 }
 
 func canonical(dirs []string) (out []string) {

@@ -19,18 +19,19 @@ func (b *service) adminOptions() admin.Options {
 	return admin.Options{
 		Broker: self,
 		Coordination: admin.Coordination{
-			Name:   b.coordination.Name,
+			Name:   b.storeName,
+			Moves:  moves{b.stores.agent, b.state},
 			Status: b.storeStatus,
-			Voters: b.coordination.Voters,
+			Voters: b.voters,
 			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) {
-				return listMembers(ctx, b.coordination.roster.etcd())
+				return listMembers(ctx, b.coordination().roster.etcd())
 			},
 			RemoveMember: func(ctx context.Context, broker string) error {
-				return removeMember(ctx, b.coordination.roster.etcd(), broker)
+				return removeMember(ctx, b.coordination().roster.etcd(), broker)
 			},
-			Join: func(s klammapi.Succession) error { return b.coordination.roster.join(c.ID, s) },
+			Join: func(s klammapi.Succession) error { return b.coordination().roster.join(c.ID, s) },
 			Joining: func() klammapi.Joining {
-				state := b.coordination.roster.joining()
+				state := b.coordination().roster.joining()
 				state.Host, _, _ = net.SplitHostPort(b.interBrokerAddress())
 				return state
 			},

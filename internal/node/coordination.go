@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -20,6 +19,8 @@ import (
 // Coordination is an open connection to a coordination engine, which may run in this process.
 type Coordination struct {
 	Store coord.Store
+	// Config is the broker's configuration with the settings of this engine. It is nil for tools.
+	Config *config.Broker
 	// Name describes the engine in logs and on the web.
 	Name string
 	// Close ends the connection. If the engine belongs to the broker, it stops that too.
@@ -62,36 +63,32 @@ func (z *ZooKeeperStats) figures() metrics.ZooKeeperClient {
 		Expires: z.Expires.Load(), AuthFailures: z.AuthFailures.Load(), Logins: z.Logins.Load()}
 }
 
+// coordination returns the engine that is in use. It changes when the cluster moves to another store.
+func (b *state) coordination() *Coordination { return b.stores.now() }
+
 func (b *state) openCoordination(ctx context.Context) error {
-	open := b.opts.Coordination
-	if open == nil {
-		open = b.openConfigured
-	}
 	if err := b.refuseNewUnprotected(ctx); err != nil {
 		return err
 	}
-	c, err := open(ctx)
-	if err != nil {
+	var err error
+	if b.stores, err = startStores(ctx, b.base); err != nil {
 		return err
 	}
-	b.coordination, b.store = c, c.Store
-	b.clientStore = lifecycle.NewMigrationGuard(coord.Metered{Store: c.Store}, b.log)
-	b.parts.start("migration to KRaft", b.clientStore.Run)
-	b.close.add("coordination", c.Close)
-	if c.Stopped != nil {
-		b.parts.start("coordination", func(ctx context.Context) error {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-c.Stopped:
-				return c.Reason()
-			}
-		})
+	// A broker behaves like Kafka's as long as its file or its store is ZooKeeper, so that these can return.
+	if c := b.coordination().Config; c.ZooKeeper.Connect != "" {
+		b.cfg = c
 	}
+	b.store = b.stores.agent.Store()
+	b.close.add("coordination", b.stores.agent.Close)
+	b.parts.start("coordination", b.stores.watch)
+	b.parts.start("moves of the coordination store", b.stores.agent.Run)
+	b.stores.agent.AwaitDecision(ctx)
+	b.clientStore = lifecycle.NewMigrationGuard(coord.Metered{Store: b.store}, b.log)
+	b.parts.start("migration to KRaft", b.clientStore.Run)
 	if err := coord.Retry(ctx, func() error { return coord.CheckClusterVersion(ctx, b.store) }); err != nil {
 		return fmt.Errorf("refusing to start: %w", err)
 	}
-	if err := b.takeOverFromKafka(ctx, c); err != nil {
+	if err := b.takeOverFromKafka(ctx, b.coordination()); err != nil {
 		return err
 	}
 	if err := b.refuseEmptyStore(ctx); err != nil {
@@ -103,9 +100,10 @@ func (b *state) openCoordination(ctx context.Context) error {
 	if err := b.checkClusterID(ctx); err != nil {
 		return err
 	}
-	c.roster.follow(c.Store, func(string) error { return errors.ErrUnsupported })
+	b.stores.id.Store(int32(b.cfg.ID))
+	b.stores.followMembers()
 	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.cfg.ZooKeeper.Connect != "", b.log)
-	if fault := b.cfg.Etcd.Unprotected; err == nil && fault != "" {
+	if fault := b.coordination().Config.Etcd.Unprotected; err == nil && fault != "" {
 		if b.version.Now().Stored.CreatedWith != 0 {
 			return fmt.Errorf("etcd.cluster: %s", fault)
 		}
@@ -133,14 +131,18 @@ func peersOf(e config.Etcd) (peers []etcdstore.Peer) {
 
 // storeStatus returns what this broker knows about its etcd.
 func (b *state) storeStatus() klammapi.StoreStatus {
-	c := b.coordination
-	s := klammapi.StoreStatus{Full: c.Full != nil && c.Full(), SteppedAside: c.SteppedAside != nil && c.SteppedAside(), Unprotected: b.cfg.Etcd.Unprotected != ""}
+	c := b.coordination()
+	s := klammapi.StoreStatus{Full: c.Full != nil && c.Full(), SteppedAside: c.SteppedAside != nil && c.SteppedAside(), Unprotected: c.Config.Etcd.Unprotected != ""}
+	engine := b.stores.agent.Known()
+	if s.Move = engine.Move; engine.Setting != engine.Configured {
+		s.Setting = engine.Setting
+	}
 	switch {
 	case c.Stopped != nil:
 		s.Place = klammapi.StoreHere
-	case len(b.cfg.Etcd.Endpoints) > 0:
+	case len(c.Config.Etcd.Endpoints) > 0:
 		s.Place = klammapi.StoreExternal
-	case len(b.cfg.Etcd.Cluster) > 0:
+	case len(c.Config.Etcd.Cluster) > 0:
 		s.Place = klammapi.StoreAtOthers
 	}
 	return s

@@ -94,7 +94,7 @@ func (b *state) checkClusterID(ctx context.Context) error {
 	}
 	if stored != "" && stored != id {
 		return fmt.Errorf("%s/meta.properties belongs to cluster.id=%s, but the coordination store (%s) belongs to cluster %s; use log.dirs and a coordination store of the same cluster",
-			b.dirs[0].Path, stored, b.coordination.Name, id)
+			b.dirs[0].Path, stored, b.coordination().Name, id)
 	}
 	b.clusterID = id
 	return b.resolveBrokerID(ctx)
@@ -130,5 +130,5 @@ func (b *state) refuseEmptyStore(ctx context.Context) error {
 		return settled
 	}
 	return fmt.Errorf("%s/meta.properties belongs to cluster.id=%s, but the coordination store (%s) does not contain cluster %s: it is empty. Configure the store of that cluster, or restore its state "+
-		"with `klamm cluster restore` or `klamm migrate`; nothing was written", b.dirs[0].Path, b.clusterID, b.coordination.Name, b.clusterID)
+		"with `klamm cluster restore` or `klamm migrate`; nothing was written", b.dirs[0].Path, b.clusterID, b.coordination().Name, b.clusterID)
 }

@@ -124,13 +124,13 @@ type entrance struct {
 // state has the coordination store, and the broker's view of it.
 type state struct {
 	*entrance
-	coordination *Coordination
-	store        coord.Store
-	clientStore  *lifecycle.MigrationGuard // of store
-	version      *lifecycle.ClusterVersion
-	dynamic      *config.Dynamic
-	quotas       quotas
-	settings     *settings.Follower // applies the settings in the store
+	stores      *storeHost
+	store       coord.Store               // follows moves to other stores
+	clientStore *lifecycle.MigrationGuard // of store
+	version     *lifecycle.ClusterVersion
+	dynamic     *config.Dynamic
+	quotas      quotas
+	settings    *settings.Follower // applies the settings in the store
 }
 
 // member has the logs, and the parts that compare them with the store and keep the broker registered.
@@ -138,7 +138,7 @@ type member struct {
 	*state
 	logs         *commitlog.Manager
 	evidence     *lifecycle.StartEvidence
-	storeWitness *lifecycle.StoreWitness
+	storeWitness *witness
 	retention    *lifecycle.RetentionWitness
 	registration *lifecycle.Registration
 }
@@ -202,6 +202,13 @@ func Run(ctx context.Context, o Options) error {
 	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor(), later: &cycles{}}}
 	limitHeap()
 	err := b.start(ctx)
+	if b.mustStartAgain(err) && ctx.Err() == nil {
+		b.log.Info("starting again, because the cluster moves to another coordination store")
+		if err := b.stop(); err != nil {
+			b.log.Warn("cannot end the first start cleanly", "err", err)
+		}
+		return Run(ctx, o)
+	}
 	if err == nil {
 		b.serving = true
 		b.state.printBanner(o.Banner)
@@ -245,6 +252,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.service = newService(b.storage, coordinators, control)
+	if err := b.state.stores.agent.Attach(moving{b.member}); err != nil {
+		return err
+	}
 	return inOrder(ctx, b.service.startBackground, b.service.serve, b.service.awaitReady, b.service.seed)
 }
 
@@ -332,7 +342,7 @@ func (b *base) files() lifecycle.Files {
 
 // checkLogs compares the logs with the coordination store, before the broker registers.
 func (b *member) checkLogs(ctx context.Context) error {
-	b.storeWitness = lifecycle.NewStoreWitness(b.self(), b.coordination.Name, b.files())
+	b.storeWitness = b.newWitness()
 	if err := b.storeWitness.Compare(ctx); err != nil {
 		return err
 	}
@@ -347,8 +357,9 @@ func (b *member) register(ctx context.Context) error {
 	var err error
 	b.registration, err = lifecycle.Register(ctx, lifecycle.RegistrationOptions{
 		Config: b.cfg, Store: b.store, Log: b.log, Endpoints: b.endpoints(), Web: b.webAdvertised(), Files: b.files(),
-		Compare: b.storeWitness.Compare,
-		Renewed: b.later.registeredAgain,
+		StoreConfig: func() *config.Broker { return b.coordination().Config },
+		Compare:     b.storeWitness.Compare,
+		Renewed:     b.later.registeredAgain,
 	})
 	if err != nil {
 		return err
@@ -427,7 +438,7 @@ func newControl(from *storage, groups *coordinator.Coordinator) (*control, error
 	}
 	b.presence = lifecycle.NewPresence(lifecycle.PresenceOptions{
 		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Reconciler: b.reconciler, Controller: b.driver.ActiveControllerID,
-		Together: b.opts.Together, Address: b.interBrokerAddress(), StoreName: b.coordination.Name,
+		Together: b.opts.Together, Address: b.interBrokerAddress(), StoreName: b.storeName,
 	})
 	b.later.driver, b.later.presence = b.driver, b.presence
 	return b, nil
@@ -514,9 +525,10 @@ func (b *storage) dialBroker(ctx context.Context, id cluster.BrokerID) (*wire.Cl
 
 func (b *control) driverOptions() driver.Options {
 	dial := b.dialer(b.cfg.ControllerListener())
+	store, reregister := b.controllerStore()
 	return driver.Options{
 		Config: b.dynamic.Broker(), FileMinISR: b.cfg.MinInSyncReplicas, TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
-		Store: b.store, Session: b.registration.Session(), Reregister: b.registration.Renew,
+		Store: store, Session: b.registration.Session(), Reregister: reregister,
 		BeforeElection: func(ctx context.Context) { b.presence.AwaitOlderBrokers(ctx) },
 		Log:            b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),
 		Dial: func(ctx context.Context, addr string) (driver.Conn, error) { return dial(ctx, addr) },
@@ -633,7 +645,7 @@ func (b *broker) leave(ctx context.Context, registration *lifecycle.Registration
 		if registration != nil {
 			err = registration.Leave(ctx)
 		}
-		if b.state != nil && b.state.coordination != nil && b.state.coordination.Private {
+		if b.state != nil && b.state.stores != nil && b.state.coordination().Private {
 			err = errors.Join(err, b.close.run())
 		}
 		left <- err

@@ -111,13 +111,13 @@ func (b *service) seedTopic(ctx context.Context, t topics.NewTopic) error {
 			}
 			return "", nil
 		}
-		if len(image.Brokers()) < copies && !b.coordination.Private {
+		if len(image.Brokers()) < copies && !b.coordination().Private {
 			return fmt.Sprintf("%d brokers for the copies of topic %s", copies, t.Name), nil
 		}
 		if time.Since(asked) >= time.Second {
 			asked, refused = time.Now(), b.handlers.CreateOwnTopic(ctx, t)
 		}
-		if refused != nil && !b.coordination.Private { // the cause may pass, and others need this broker meanwhile
+		if refused != nil && !b.coordination().Private { // the cause may pass, and others need this broker meanwhile
 			return "another attempt to " + refused.Error(), nil
 		}
 		return "the creation of topic " + t.Name, refused

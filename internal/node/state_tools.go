@@ -19,6 +19,10 @@ import (
 // running or stopped. While a single broker runs, the tool reaches its etcd through a socket in etcd.data.dir.
 // Otherwise the tool runs that etcd in its own process.
 func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Coordination, error) {
+	c, err := AtItsStore(c)
+	if err != nil {
+		return nil, err
+	}
 	if c.ZooKeeper.Connect != "" {
 		return ExamineZooKeeper(ctx, c.ZooKeeper, log)
 	}

@@ -41,7 +41,11 @@ func (b *base) nowDoing(what, next string) {
 
 // waitsForStore is nowDoing for the connection to the coordination store.
 func (b *base) waitsForStore() {
-	switch c := b.cfg; {
+	c, err := AtItsStore(b.cfg)
+	if err != nil { // the start reports it
+		c = b.cfg
+	}
+	switch {
 	case c.ZooKeeper.Connect != "":
 		b.nowDoing("waits for ZooKeeper", "check that the servers in zookeeper.connect run, have a majority, and can be reached from here")
 	case len(c.Etcd.Endpoints) > 0:
@@ -125,18 +129,22 @@ func (b *service) findings() []metrics.Finding {
 	return out
 }
 
-// databaseFile returns nil if no etcd runs in this process.
-func (b *state) databaseFile() func() metrics.Database {
-	if b.coordination.Database == nil {
-		return nil
+// storeMetrics returns the metrics of the engine that is in use.
+func (b *state) storeMetrics() []metrics.Source {
+	c := b.coordination()
+	var database func() metrics.Database
+	if c.Database != nil {
+		database = func() metrics.Database {
+			d := c.Database()
+			return metrics.Database{Bytes: d.Bytes, Unused: d.Bytes - d.Used, Defragmentations: d.Defragmentations}
+		}
 	}
-	return func() metrics.Database {
-		d := b.coordination.Database()
-		return metrics.Database{Bytes: d.Bytes, Unused: d.Bytes - d.Used, Defragmentations: d.Defragmentations}
+	sources := []metrics.Source{metrics.Coordination(func() bool { return c.Full != nil && c.Full() }, database)}
+	if c.ZooKeeper != nil {
+		sources = append(sources, metrics.ZooKeeper(c.ZooKeeper.figures))
 	}
+	return sources
 }
-
-func (b *state) stateIsFull() bool { return b.coordination.Full != nil && b.coordination.Full() }
 
 func (b *coordinators) lagReader() lag.Reader {
 	return lag.Reader{Groups: b.groups, Logs: b.logs, Topics: b.cache, Dial: b.dialBroker}
@@ -146,7 +154,7 @@ func (b *coordinators) lagReader() lag.Reader {
 func (b *service) metrics() prometheus.Gatherer {
 	sources := []metrics.Source{
 		metrics.Controller(b.driver),
-		metrics.Coordination(b.stateIsFull, b.databaseFile()),
+		metrics.Changing(b.storeMetrics),
 		metrics.Replicas(b.replicas),
 		metrics.OpenTransactions(b.replicas.OpenTransactions, b.cfg.TransactionMaxTimeout),
 		metrics.Logs(b.logs),
@@ -169,9 +177,6 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Process(func() bool { problem, _ := b.presence.Problem(); return problem == "" }),
 		metrics.Idle(),
 		metrics.Findings(b.findings),
-	}
-	if z := b.coordination.ZooKeeper; z != nil {
-		sources = append(sources, metrics.ZooKeeper(z.figures))
 	}
 	return metrics.New(sources...)
 }

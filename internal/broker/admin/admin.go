@@ -55,9 +55,10 @@ type Options struct {
 
 // Coordination describes the coordination store.
 type Coordination struct {
-	Name   string
+	Name   func() string
+	Moves  Moves
 	Status func() klammapi.StoreStatus
-	// Voters asks the members that vote whether they run. It is nil unless one runs in this process.
+	// Voters asks the members that vote whether they run. It returns none unless one runs in this process.
 	Voters func(context.Context) (reached, missing []int32)
 	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
 	Members func(context.Context) ([]klammapi.EtcdMember, error)

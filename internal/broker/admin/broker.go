@@ -38,7 +38,7 @@ type Listener struct {
 func (s *Server) describeBroker(*request) (any, error) {
 	b := s.Broker
 	v := brokerView{ID: b.ID, Epoch: b.Epoch(), ClusterID: b.ClusterID, Version: b.Version, Started: b.Started,
-		Coordination: s.Coordination.Name, Listeners: b.Listeners}
+		Coordination: s.Coordination.Name(), Listeners: b.Listeners}
 	partitions, removals := map[string]int{}, map[string]int{}
 	for _, l := range s.Logs.Logs() {
 		partitions[l.Dir()]++

@@ -24,6 +24,12 @@ var requests = []row{
 	{kafka, "/throttles/keep", altersCluster, (*Server).keepThrottles, "note the throttles before a balance"},
 	{kafka, "/throttles/forget", altersCluster, (*Server).forgetThrottles, "end the throttle of a balance"},
 
+	{kafka, "/engine", describesCluster, (*Server).engine, "the coordination store, and its moves"},
+	{kafka, "/engine/plan", describesCluster, (*Server).planMove, "the target of a move to another coordination store"},
+	{kafka, "/engine/try", altersCluster, (*Server).tryMove, "try a move to another coordination store"},
+	{kafka, "/engine/move", altersCluster, (*Server).beginMove, "begin a move to another coordination store"},
+	{kafka, "/engine/abort", altersCluster, (*Server).abortMove, "take back the move to another coordination store"},
+
 	{both, "/controller", anyClient, (*Server).controllerStatus, "the controller: epoch, queue, last events"},
 	{kafka, "/controller/move", altersCluster, (*Server).moveController, "move the controller"},
 	{kafka, "/recoveries", anyClient, (*Server).recoveries, "partitions that wait for a more complete replica"},

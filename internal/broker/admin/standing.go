@@ -32,9 +32,6 @@ func (s *Server) ownStanding() klammapi.Standing {
 }
 
 func (s *Server) askVoters() klammapi.Voters {
-	if s.Coordination.Voters == nil {
-		return klammapi.Voters{}
-	}
 	s.voters.Lock()
 	defer s.voters.Unlock()
 	if time.Since(s.voters.at) > votersLife {

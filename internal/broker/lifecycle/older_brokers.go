@@ -27,7 +27,7 @@ const (
 // AwaitOlderBrokers returns when this broker may stand for election as the controller. It returns at once if a
 // controller has announced it since its latest registration.
 func (p *Presence) AwaitOlderBrokers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*sessionTTL(p.o.Registration.o.Config))
+	ctx, cancel := context.WithTimeout(ctx, 2*sessionTTL(p.o.Registration.storeConfig()))
 	defer cancel()
 	began, noticed := time.Now(), false
 	isAnnounced := func(im *metadata.Image) bool { return im.IsFor(p.o.Registration.Epoch()) }

@@ -32,9 +32,9 @@ type PresenceOptions struct {
 	Reconciler   *Reconciler
 	// Controller returns the id of the active controller, as the coordination store has it.
 	Controller func() cluster.BrokerID
-	Together   int    // the number of brokers that must know each other before this one is ready; 0 for any
-	Address    string // of this broker, for other brokers
-	StoreName  string // for people
+	Together   int           // the number of brokers that must know each other before this one is ready; 0 for any
+	Address    string        // of this broker, for other brokers
+	StoreName  func() string // for people
 }
 
 // Presence makes sure that clients get complete metadata. Their requests wait at its gate until a controller has sent
@@ -78,6 +78,12 @@ func (p *Presence) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-session.Done():
+			if session = p.o.Registration.Session(); isAlive(session) { // see Registration.Adopt
+				if p.missing.Load() == nil {
+					continue
+				}
+				break
+			}
 			p.gate.Doubt(doubtAtMost)
 			select {
 			case <-p.renewed:
@@ -212,7 +218,7 @@ func (p *Presence) Problem() (reason, next string) {
 	case p.stopping.Load():
 		return "the broker is stopping", "nothing; start it again when it is needed"
 	case !p.o.Registration.Alive():
-		return fmt.Sprintf("the broker has no session with the coordination store (%s)", p.o.StoreName),
+		return fmt.Sprintf("the broker has no session with the coordination store (%s)", p.o.StoreName()),
 			"check that the store runs, has a majority, and can be reached from here; the broker then registers by itself"
 	case active == cluster.NoBroker:
 		return "no broker is the controller", "wait a few seconds for the election; if it does not end, look for \"controller\" in the logs of the brokers"

@@ -13,14 +13,16 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// RegistrationOptions configures a Registration. All fields are required.
+// RegistrationOptions configures a Registration. All fields but StoreConfig are required.
 type RegistrationOptions struct {
-	Config    *config.Broker
-	Store     coord.Store
-	Log       *slog.Logger
-	Endpoints []cluster.Endpoint // advertised
-	Web       string             // address for other brokers; "" for none
-	Files     Files
+	Config *config.Broker
+	// StoreConfig returns the configuration for the store that is in use, which differs from Config after a move.
+	StoreConfig func() *config.Broker
+	Store       coord.Store
+	Log         *slog.Logger
+	Endpoints   []cluster.Endpoint // advertised
+	Web         string             // address for other brokers; "" for none
+	Files       Files
 	// Compare is called before each registration but the first, because the store may have been restored from a backup
 	// in the meantime.
 	Compare func(context.Context) error
@@ -51,7 +53,7 @@ func Register(ctx context.Context, o RegistrationOptions) (*Registration, error)
 	r.endFormerSessions(ctx)
 	// After a crash the former registration may still exist although its session is unknown here. It ends with that
 	// session, so waiting is better than refusing to start.
-	_, err := r.open(ctx, coord.RegisterOptions{Wait: 2 * o.Config.CoordinationSession()})
+	_, err := r.open(ctx, coord.RegisterOptions{Wait: 2 * r.storeConfig().CoordinationSession()})
 	var conflict *coord.BrokerConflictError
 	if errors.As(err, &conflict) {
 		return nil, fmt.Errorf("refusing to start: %w", err)
@@ -78,13 +80,11 @@ func sessionTTL(c *config.Broker) time.Duration {
 
 func (r *Registration) open(ctx context.Context, o coord.RegisterOptions) (coord.Session, error) {
 	id := r.o.Config.ID
-	s, err := r.o.Store.OpenSession(ctx, sessionTTL(r.o.Config))
+	s, err := r.o.Store.OpenSession(ctx, sessionTTL(r.storeConfig()))
 	if err != nil {
 		return nil, fmt.Errorf("open a coordination session: %w", err)
 	}
-	if err := r.o.Files.rememberSession(formerSession{s.ID(), coord.SessionKey(s)}); err != nil {
-		r.o.Log.Warn("cannot write the session to the log dirs: a restart after a crash will wait until the session has expired", "err", err)
-	}
+	r.remember(s)
 	if err := coord.EnsurePath(ctx, r.o.Store, coord.KlammBrokerPath(id), nil); err != nil {
 		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 	}
@@ -98,8 +98,17 @@ func (r *Registration) open(ctx context.Context, o coord.RegisterOptions) (coord
 	return s, nil
 }
 
+func (r *Registration) remember(s coord.Session) {
+	if err := r.o.Files.rememberSession(formerSession{s.ID(), coord.SessionKey(s)}); err != nil {
+		r.o.Log.Warn("cannot write the session to the log dirs: a restart after a crash will wait until the session has expired", "err", err)
+	}
+}
+
 // Renew registers again after the session expired. The new registration has a new broker epoch.
 func (r *Registration) Renew(ctx context.Context, previous int64) (coord.Session, error) {
+	if s := r.Session(); isAlive(s) && s.ID() != previous {
+		return s, nil // see Adopt
+	}
 	// The engine may keep the former session for a while, and with it both the registration and /controller.
 	if ender, ok := r.o.Store.(coord.SessionEnder); ok {
 		var key []byte

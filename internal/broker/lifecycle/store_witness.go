@@ -25,6 +25,9 @@ const storeWitnessInterval = 10 * time.Second
 
 // StoreWitness notices that the coordination store is older than this broker's logs, see Compare.
 type StoreWitness struct {
+	// CameFrom reports whether the cluster has moved to the store from the one with this coord.StoreID. It may be nil.
+	CameFrom func(store uint64) bool
+
 	b     Broker
 	name  string // of the store
 	files Files
@@ -103,6 +106,10 @@ func (w *StoreWitness) wentBack(ctx context.Context) (now storeMoment, evidence 
 	_, _ = engine.Write([]byte(w.name)) // it never fails
 	now = storeMoment{int64(engine.Sum32())<<32 ^ node.Stat.Czxid, teller.LastChange(), id}
 	known := w.files.latestMoment()
+	if !known.sameStore(now) && w.CameFrom != nil && w.CameFrom(known.store) {
+		w.isOther = false
+		return now, "", nil // it continues that store, with other numbers
+	}
 	w.isOther = known.origin != 0 && !known.sameStore(now)
 	// After a move to another store, the numbers of changes cannot be compared. But a store with another id and the same
 	// origin may be a snapshot from before it had an id.

@@ -103,7 +103,7 @@ func User(dir string) string {
 
 // inEmptyDir are the entries that an unused directory may have: klamm's own, and those that the root of a new volume
 // has with ext4, NetApp and ZFS.
-var inEmptyDir = []string{lockName, SocketName, markerName + ".tmp", "lost+found", ".snapshot", ".zfs"}
+var inEmptyDir = []string{lockName, leftName, SocketName, markerName + ".tmp", "lost+found", ".snapshot", ".zfs"}
 
 // readMarker sets the kind of the directory. It returns an error if the directory does not belong to klamm.
 func (d *dataDir) readMarker() error {

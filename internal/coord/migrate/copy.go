@@ -102,13 +102,19 @@ func create(ctx context.Context, to coord.Store, nodes []coord.Node) error {
 	for i, n := range nodes {
 		ops[i] = coord.Create(n.Path, n.Data)
 	}
+	return write(ctx, to, ops)
+}
+
+// write applies operations. It accepts a node that was created or deleted already, because the caller compares the
+// result.
+func write(ctx context.Context, to coord.Store, ops []coord.Op) error {
 	results, err := to.Batch(ctx, nil, ops)
 	if err != nil {
 		return err
 	}
 	for i, r := range results {
-		if r.Err != nil && !errors.Is(r.Err, coord.ErrNodeExists) { // a retry of the engine; Same compares the data
-			return fmt.Errorf("create %s: %w", nodes[i].Path, r.Err)
+		if isDone := errors.Is(r.Err, coord.ErrNodeExists) || ops[i].Kind == coord.OpDelete && errors.Is(r.Err, coord.ErrNoNode); r.Err != nil && !isDone {
+			return fmt.Errorf("%s %s: %w", ops[i].Kind, ops[i].Path, r.Err)
 		}
 	}
 	return nil

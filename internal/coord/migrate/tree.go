@@ -10,7 +10,9 @@
 //   - ephemeral nodes;
 //   - notifications: they make running brokers read state that they also read at their start, and the target numbers
 //     them from 0 again;
-//   - /zookeeper, which belongs to the engine, and the id of the store.
+//   - /zookeeper, which belongs to the engine, the id of the store, and its record of moves.
+//
+// Mirror makes the copy for the move of a running cluster (package mover).
 package migrate
 
 import (
@@ -20,9 +22,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/move"
 )
 
 // Tree is the part of a store that is copied.
@@ -73,10 +77,13 @@ func readNodes(ctx context.Context, s coord.Store, progress func(nodes int)) ([]
 
 // choose selects the nodes to copy. With mustRest it returns an error if the cluster is running.
 func choose(nodes []coord.Node, mustRest bool) (Tree, error) {
+	if err := checkCounts(nodes); err != nil {
+		return Tree{}, err
+	}
 	var t Tree
 	for _, n := range nodes {
 		switch {
-		case n.Path == coord.StoreIDPath:
+		case n.Path == coord.StoreIDPath, n.Path == coord.EnginePath:
 			continue
 		case !mustRest && n.Stat.EphemeralOwner != 0:
 			t.Skipped++
@@ -95,6 +102,19 @@ func choose(nodes []coord.Node, mustRest bool) (Tree, error) {
 		t.Bytes += int64(len(n.Data))
 	}
 	return t, nil
+}
+
+// checkCounts returns an error if the cluster's state has been moved away from a store, or has not arrived there.
+func checkCounts(nodes []coord.Node) error {
+	at := slices.IndexFunc(nodes, func(n coord.Node) bool { return n.Path == coord.EnginePath })
+	if at < 0 {
+		return nil
+	}
+	record, err := move.Decode(nodes[at].Data)
+	if err != nil || record.Counts() {
+		return err
+	}
+	return fmt.Errorf("this store is not in use since `klamm engine move`: the cluster's state is in %s", move.Locate(record, "").Next)
 }
 
 // Checksum returns a SHA-256 over the paths and data of all nodes and the version of /brokers/seqid. Brokers see no

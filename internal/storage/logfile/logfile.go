@@ -23,6 +23,8 @@ const (
 	Store = ".klamm_store"
 	// Retention has the settings that decide which records the broker deletes.
 	Retention = ".klamm_retention"
+	// Engine has the coordination store to which the cluster has moved.
+	Engine = ".klamm_engine"
 	// Session has the broker's session with the coordination store.
 	Session = ".klamm_session"
 	// Audit has the changes that the broker remembers, one JSON object a line.

@@ -14,7 +14,7 @@ const Version = 1
 
 // Versioned lists the files at the top of a log dir that have one of klamm's own formats.
 func Versioned() []string {
-	return []string{Replicas, Leaderships, Store, Retention, Session, Audit, CleanShutdown}
+	return []string{Replicas, Leaderships, Store, Retention, Session, Engine, Audit, CleanShutdown}
 }
 
 // VersionError reports a file that a later release of klamm has written.

@@ -79,8 +79,11 @@ var allowedImports = map[string][]string{
 	"tools/cli":                  {"protocol/finding", "base/textfile", "tools/clientprops", "protocol/config", "protocol/klammapi", "tools/ops", "tools/schemas", "base/spelling"},
 	"tools/kafkatool":            {"base/textfile", "tools/clientprops", "protocol/cluster", "protocol/config", "tools/ops", "tools/producer", "protocol/record", "security/acl", "storage/logfile", "base/javatime"},
 	"tools/producer":             {},
-	"tools/doctor":               {"protocol/finding", "protocol/cluster", "coord", "base/loglevel", "storage/logfile"},
-	"coord/migrate":              {"protocol/cluster", "coord"},
+	"tools/doctor":               {"coord/move", "protocol/finding", "protocol/cluster", "coord", "base/loglevel", "storage/logfile"},
+	"coord/migrate":              {"protocol/cluster", "coord", "coord/move"},
+	"coord/move":                 {},
+	"coord/mover":                {"protocol/cluster", "protocol/klammapi", "coord", "coord/migrate", "coord/move", "coord/relay"},
+	"coord/relay":                {"coord"},
 	"broker/replica":             {"base/budget", "protocol/cluster", "protocol/record", "protocol/wire", "broker/metadata", "storage/commitlog", "protocol/config", "base/quota"},
 	"broker/topics":              {"protocol/cluster", "controller", "protocol/config", "coord", "broker/metadata"},
 	"broker/settings":            {"protocol/cluster", "protocol/config", "coord", "base/quota", "broker/topics", "security/scram", "security/users"},
@@ -145,6 +148,7 @@ var forbiddenImports = map[string][]string{
 
 	"protocol/kraft": {"net", "os", "time", "sync", "context", "log/slog", "log"},
 	"tools/convert":  {"net", "os", "time", "sync", "context", "log/slog", "log", "crypto/rand"},
+	"coord/move":     {"net", "os", "time", "sync", "math/rand", "math/rand/v2", "context", "log/slog", "log", "crypto/rand"},
 
 	"security/scram": {"net", "os", "time", "sync", "context", "log/slog", "log"},
 	"security/acl":   {"net", "os", "time", "sync", "context", "log/slog", "log"},

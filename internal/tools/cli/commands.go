@@ -5,7 +5,7 @@ import "slices"
 // commands is the table of all commands.
 func commands() []Command {
 	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(),
-		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(), controllerCommands(), contextCommands(), setupCommands())
+		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -24,6 +24,7 @@ var nounHelp = map[string]string{
 	"partition":  "Find partitions with problems, and elect leaders",
 	"cluster":    "Show, check and balance the cluster, manage the members of its etcd, back up its state",
 	"controller": "Show the controller's work, and move it to another broker",
+	"engine":     "Show where the cluster keeps its state, and move it between ZooKeeper and etcd",
 	"log":        "Show the directories of partitions, move partitions, and read their files",
 	"context":    "Name clusters, and choose one",
 }

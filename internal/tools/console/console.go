@@ -49,7 +49,7 @@ type Options struct {
 	Audit func(klammapi.Change)
 	// Memory counts sessions, lists, records and pages; nil for no limit.
 	Memory  *budget.Budget
-	Engine  string // the coordination engine, in readable form
+	Engine  func() string // the coordination engine that is in use, in readable form; it may be nil
 	Version string
 	Log     *slog.Logger
 	Now     func() time.Time
@@ -402,7 +402,11 @@ func withQuery(address, query string) string {
 
 // newFrame returns a frame without the answers of brokers.
 func (s *Server) newFrame(v view, asked request) *frame {
-	return &frame{Nav: v.nav, Engine: s.o.Engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
+	engine := ""
+	if s.o.Engine != nil {
+		engine = s.o.Engine()
+	}
+	return &frame{Nav: v.nav, Engine: engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
 		Live: asked.url.RequestURI(), Typed: asked.url.Query()}
 }
 

@@ -35,6 +35,9 @@ const DefaultDeletionGrace = time.Minute
 // Analyse returns the findings, the worst first.
 func Analyse(o Observation) []finding.Finding {
 	v := o.view(o.First)
+	if moved := v.moved(); moved != nil {
+		return moved
+	}
 	findings := append(v.examine(), v.disks(o.LogDirs)...)
 	if o.Second != nil {
 		earlier := v

@@ -16,6 +16,15 @@ type ZooKeeperClient struct {
 // omits.
 func ZooKeeper(read func() ZooKeeperClient) Source { return func(e emitter) { e.zooKeeper(read()) } }
 
+// Changing returns the metrics of sources that are chosen for each scrape.
+func Changing(choose func() []Source) Source {
+	return func(e emitter) {
+		for _, source := range choose() {
+			source(e)
+		}
+	}
+}
+
 func (e emitter) zooKeeper(z ZooKeeperClient) {
 	e.summary("kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms", "latency of requests to ZooKeeper, in milliseconds", z.Latency)
 	const p = "kafka_server_sessionexpirelistener_zookeeper"
