@@ -28,7 +28,7 @@ migration.
 All brokers must be stopped: the command fails while a broker is registered or is the
 controller. The target must be empty, or have a part of the same state, as after an
 interrupted copy, which then continues. The source is not changed. Nodes are only added
-to the target.
+to the target. A cluster that runs can move without a stop: klamm engine move.
 
 Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
 		Example: "klamm migrate zookeeper-to-etcd --zookeeper zk1:2181/kafka --etcd-data-dir /var/lib/klamm/etcd",

@@ -1,7 +1,6 @@
 package move
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 )
@@ -72,8 +71,10 @@ func (p Place) String() string {
 	switch {
 	case p.IsZooKeeper():
 		return "ZooKeeper at " + p[ZooKeeperKey]
+	case p.IsSingle():
+		return "the broker's own etcd"
 	case p.InBrokers():
-		return "etcd in " + cmp.Or(p[MembersKey], "the broker")
+		return "the brokers' etcd at " + p[MembersKey]
 	}
 	return "etcd at " + p[EndpointsKey]
 }

@@ -18,7 +18,8 @@ func TestAMoveOfTheStateIsOnlyAProblemIfItIsStuck(t *testing.T) {
 		{klammapi.StoreStatus{Move: &klammapi.RunningMove{State: "gone", Stuck: true}}, "store-move-stuck", Error},
 		{klammapi.StoreStatus{Setting: "etcd.endpoints=e:2379"}, "store-setting-outdated", Info},
 	} {
-		s := State{Brokers: []klammapi.Broker{{ID: 1}, {ID: 2, Status: &klammapi.BrokerStatus{Store: c.store}}}}
+		s := State{Brokers: []klammapi.Broker{{ID: 1}, {ID: 2}}}
+		s.Brokers[1].SetStatus(klammapi.BrokerStatus{Store: c.store})
 		if found := s.engineFindings(); len(found) != 1 || found[0].Code != c.code || found[0].Severity != c.severity {
 			t.Errorf("want %s as %s, got %+v", c.code, c.severity, found)
 		}

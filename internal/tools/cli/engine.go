@@ -187,6 +187,7 @@ func moveEngine(in *input) (*result, error) {
 	if plan, err = in.client.BeginMove(in, e, m); err != nil {
 		return nil, notMoved(err)
 	}
+	before := e.Engine.Engine
 	if e, err = in.followMove(plan.Move); err != nil {
 		return nil, err
 	}
@@ -202,9 +203,9 @@ func moveEngine(in *input) (*result, error) {
 	}
 	r.head = []string{fmt.Sprintf("Moved %s to %s.", size, e.Store),
 		fmt.Sprintf("The copy took %d ms. The state was frozen for %d ms, for the last %s.", last.CopyMs, last.FrozenMs, ops.Plural(last.Changed, "change")),
-		fmt.Sprintf("%s is not used any more.", e.Previous)}
-	if back, _, _ := strings.Cut(strings.ToLower(e.Previous), " "); back != e.Engine.Engine {
-		r.head[2] += " To go back: klamm engine move --to " + back
+		fmt.Sprintf("The cluster no longer uses %s.", e.Previous)}
+	if before != e.Engine.Engine {
+		r.head[2] += " To go back: klamm engine move --to " + before
 	}
 	r.tail = advice(e)
 	return r, nil
