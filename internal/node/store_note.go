@@ -78,8 +78,8 @@ func writePrivate(dir vfs.FS, name string, data []byte) error {
 	return dir.SyncDir(".")
 }
 
-// AtItsStore returns a broker's configuration with the store that the broker uses. After `klamm engine move` that is the
-// one in the note in its log dirs, until the configuration names another than the one that was left.
+// AtItsStore returns a broker's configuration with the store that the broker uses. After `klamm engine move` that is
+// the one in the note in its log dirs, until the configuration names another than the one that was left.
 func AtItsStore(c *config.Broker) (*config.Broker, error) {
 	note, err := readNote(c, slog.New(slog.DiscardHandler))
 	if err != nil {

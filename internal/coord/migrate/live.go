@@ -12,8 +12,8 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// Roots are the nodes of the first level that belong to a cluster. Other applications may use the same ZooKeeper, so the
-// move of a running cluster leaves all others alone.
+// Roots are the nodes of the first level that belong to a cluster. Other applications may use the same ZooKeeper, so
+// the move of a running cluster leaves all others alone.
 func Roots() []string {
 	return []string{"/admin", "/brokers", "/cluster", coord.ConfigPath, coord.ConsumersPath, coord.ControllerPath, coord.ControllerEpochPath,
 		"/delegation_token", coord.FeaturePath, coord.ISRChangePath, coord.ACLPath, coord.ACLChangesPath, coord.ACLExtendedPath,

@@ -32,9 +32,9 @@ func NewMirror(to coord.Store, nodes []coord.Node) *Mirror {
 	return m
 }
 
-// Ahead copies a tree that may still change. registered is the id of the change that created the last registration in the
-// target. All partition states are written after it, because a controller takes a broker that has registered later for
-// one that has restarted.
+// Ahead copies a tree that may still change. registered is the id of the change that created the last registration in
+// the target. All partition states are written after it, because a controller takes a broker that has registered later
+// for one that has restarted.
 func (m *Mirror) Ahead(ctx context.Context, source Tree, registered int64) error {
 	if _, err := m.sync(ctx, m.convert(source), func(string) bool { return true }, registered); err != nil {
 		return err

@@ -48,11 +48,12 @@ func (r raiser) raise(data []byte) []byte {
 	return raised
 }
 
-// formerRegistration replaces the broker epochs in reports. No registration has it, so each running broker reports again.
+// formerRegistration replaces the broker epochs in reports. No registration has it, so each running broker reports
+// again.
 const formerRegistration = 1
 
-// renumberTrash converts the nodes below coord.TrashPath, which are sorted by path. before and now have the creation ids
-// of the markers of waiting deletions in the two engines, by topic.
+// renumberTrash converts the nodes below coord.TrashPath, which are sorted by path. before and now have the creation
+// ids of the markers of waiting deletions in the two engines, by topic.
 func renumberTrash(nodes []coord.Node, before, now map[string]int64) (out []coord.Node) {
 	byTopic := map[string][]coord.Node{}
 	for _, n := range nodes {
@@ -66,9 +67,9 @@ func renumberTrash(nodes []coord.Node, before, now map[string]int64) (out []coor
 	return out
 }
 
-// renumberTrashed converts one deleted topic. The id of a marker names a deletion of the topic in its record, in reports
-// and in the names of transaction markers. A waiting deletion gets the id of its new marker. The others get 1, 2, ... in
-// their order, which is below the id of every later marker.
+// renumberTrashed converts one deleted topic. The id of a marker names a deletion of the topic in its record, in
+// reports and in the names of transaction markers. A waiting deletion gets the id of its new marker. The others get 1,
+// 2, ... in their order, which is below the id of every later marker.
 func renumberTrashed(record coord.Node, children []coord.Node, before, now map[string]int64) []coord.Node {
 	topic, err := coord.DecodeTrashedTopic(record.Data)
 	if err != nil {

@@ -163,8 +163,8 @@ func (a *Agent) Attach(b Broker) error {
 	return nil
 }
 
-// AwaitDecision waits while the store is frozen. A start calls it beside Run, which takes the move back if its mover has
-// failed. The freeze may be allowed to last longer than the calls of a start wait.
+// AwaitDecision waits while the store is frozen. A start calls it beside Run, which takes the move back if its mover
+// has failed. The freeze may be allowed to last longer than the calls of a start wait.
 func (a *Agent) AwaitDecision(ctx context.Context) {
 	for a.known.Load().State == move.Leaving && !a.HasFailed() && wait.Sleep(ctx, lookPause) {
 	}

@@ -56,8 +56,8 @@ func Start(ctx context.Context, o Options) (*Agent, error) {
 	return a, nil
 }
 
-// openFirst opens the store in the note. That store may be off for good if the broker has not seen the end of a move, or
-// if its log dirs are an older copy. So it also asks the target of that move and the store in the configuration, and
+// openFirst opens the store in the note. That store may be off for good if the broker has not seen the end of a move,
+// or if its log dirs are an older copy. So it also asks the target of that move and the store in the configuration, and
 // returns one of them if it knows more than the note.
 func (a *Agent) openFirst(ctx context.Context) (c *Connection, decided string, err error) {
 	type answer struct {
@@ -122,8 +122,8 @@ func (a *Agent) await(ctx context.Context, p move.Place, cond func(record) bool)
 	return nil
 }
 
-// locate follows the records from a store to the one that counts. It never closes first. It returns no connection with an
-// error.
+// locate follows the records from a store to the one that counts. It never closes first. It returns no connection with
+// an error.
 func (a *Agent) locate(ctx context.Context, first *Connection, decided string) (_ *Connection, r record, err error) {
 	c := first
 	for range hopsMax {
@@ -163,8 +163,8 @@ func (a *Agent) locate(ctx context.Context, first *Connection, decided string) (
 	return nil, r, err
 }
 
-// settle notes the present store in the log dirs, and sets the data of this broker's former etcd aside. left is the store
-// that the cluster has left, or nil.
+// settle notes the present store in the log dirs, and sets the data of this broker's former etcd aside. left is the
+// store that the cluster has left, or nil.
 func (a *Agent) settle(left move.Place) {
 	a.noting.Lock()
 	defer a.noting.Unlock()

@@ -117,8 +117,8 @@ func arrive(ctx context.Context, s coord.Store, r record) error {
 	return nil // another broker was faster
 }
 
-// claim marks a target as being filled and closes its door. It returns the guard for the writes of the copy, which fences
-// those of earlier movers.
+// claim marks a target as being filled and closes its door. It returns the guard for the writes of the copy, which
+// fences those of earlier movers.
 func claim(ctx context.Context, s coord.Store, r record, source move.Record) (coord.Guard, error) {
 	needed := []coord.Op{coord.Create(coord.KlammPath, nil), coord.Create("/brokers", nil), coord.Create(coord.BrokerIDsPath, nil),
 		coord.Create("/cluster", nil), coord.Create(coord.ClusterIDPath, closedID(source.Cluster)), coord.Create(coord.ControllerPath, closedControllerNode())}

@@ -18,8 +18,9 @@ import (
 //   - The ids of the last changes of settings continue above all earlier ones.
 //
 // Numbers that brokers exchange are left as they are, because each process has seen other switches, and Kafka's brokers
-// none: the versions of partition states, of /brokers/seqid and of /feature, and all other change ids, which include the
-// broker epochs. Their users compare leader epochs or controller epochs first, which are data and grow with each move.
+// none: the versions of partition states, of /brokers/seqid and of /feature, and all other change ids, which include
+// the broker epochs. Their users compare leader epochs or controller epochs first, which are data and grow with each
+// move.
 const (
 	versionStep  = 1 << 24
 	versionSteps = 64 // then the shift begins again, so that it fits an int32
