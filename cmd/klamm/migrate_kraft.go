@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/convert"
