@@ -406,7 +406,7 @@ func newCoordinators(from *storage) *coordinators {
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
 	b.newShareParts()
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
-		TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
+		ShareState: b.shareState, TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,

@@ -242,7 +242,7 @@ func guardedClusterRequests() []guardedRequest {
 
 // Each request is refused until the client has the permission that Kafka 3.9's KafkaApis requires.
 func TestEachRequestNeedsItsPermission(t *testing.T) {
-	requests := append(append(guardedTopicRequests(t), guardedGroupRequests()...), append(guardedTransactionRequests(), guardedClusterRequests()...)...)
+	requests := append(append(guardedTopicRequests(t), append(guardedGroupRequests(), guardedShareGroupRequests()...)...), append(guardedTransactionRequests(), guardedClusterRequests()...)...)
 	for _, g := range requests {
 		inBubble(t, withAuthorizer, func(b *testBroker) {
 			b.lead(guardedTopic, 1)
@@ -273,7 +273,7 @@ func TestNoServedRequestIsLeftOutOfAuthorization(t *testing.T) {
 	}
 	inBubble(t, withAuthorizer, func(b *testBroker) {
 		guarded := map[int16]bool{}
-		for _, g := range append(append(guardedTopicRequests(t), guardedGroupRequests()...), append(guardedTransactionRequests(), guardedClusterRequests()...)...) {
+		for _, g := range append(append(guardedTopicRequests(t), append(guardedGroupRequests(), guardedShareGroupRequests()...)...), append(guardedTransactionRequests(), guardedClusterRequests()...)...) {
 			guarded[g.req.Key()] = true
 		}
 		for _, a := range b.h.apis() {

@@ -113,7 +113,7 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	replicas := newTestReplicas(t, ctx, b, log)
 	b.addShareParts(log, replicas)
 	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory, State: b.state,
-		TopicsGone: func(context.Context, map[string]cluster.TopicCommits) ([]string, error) { return nil, nil }})
+		ShareState: b.shareState, TopicsGone: func(context.Context, map[string]cluster.TopicCommits) ([]string, error) { return nil, nil }})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
 		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial, Proof: func() []byte { return []byte(testProof) }})
 	}

@@ -234,7 +234,7 @@ func (g *Group) survey() int64 {
 		ready := g.assignable(t)
 		g.wantsState = g.wantsState || len(ready) < int(t.Partitions) || !g.topics[t.ID].confirmed
 		if len(ready) > 0 {
-			_, _ = h.Write(binary.BigEndian.AppendUint32(t.ID[:], uint32(len(ready)))) // never fails
+			_, _ = h.Write(binary.BigEndian.AppendUint32(append(t.ID[:], t.Name...), uint32(len(ready)))) // never fails
 		}
 	}
 	return int64(h.Sum64())
@@ -298,18 +298,19 @@ func (g *Group) lacksState() bool {
 
 // release answers the heartbeats that wait for a job.
 func (g *Group) release() {
-	waiting := slices.DeleteFunc(g.inOrder(), func(m *member) bool { return m.held == nil })
-	if len(waiting) == 0 {
+	members := g.inOrder()
+	if !slices.ContainsFunc(members, func(m *member) bool { return m.held != nil }) {
 		return
 	}
 	if g.advance(); g.job != nil && g.Now() < g.job.holdsUntil {
 		return // a deletion has ended, and the initialization follows
 	}
-	for _, m := range waiting {
-		e := m.held
-		m.held = nil
-		g.keepAlive(m)
-		g.answer(m, e)
+	for _, m := range members {
+		if e := m.held; e != nil { // a job that ended at once may have answered it
+			m.held = nil
+			g.keepAlive(m)
+			g.answer(m, e)
+		}
 	}
 }
 

@@ -164,6 +164,9 @@ func (g *Group) loadTombstone(recordType int16, memberID string) {
 	case recordType == typeCurrent:
 		m.epoch, m.previousEpoch, m.assigned = 0, 0, nil
 	}
+	if m := g.members[memberID]; m != nil && m.topics == nil && m.target == nil && m.assigned == nil {
+		delete(g.members, memberID) // compaction has removed its other records
+	}
 }
 
 // loadedMember returns a member, which it adds if needed: compaction can leave its records in any order.
