@@ -106,6 +106,24 @@ func (f osFile) writeBack() {
 	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // the next sync returns its errors
 }
 
+func (f osFile) syncData() error {
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := conn.Control(func(fd uintptr) {
+		for err = unix.EINTR; err == unix.EINTR; {
+			err = unix.Fdatasync(int(fd))
+		}
+	}); closed != nil {
+		err = os.ErrClosed
+	}
+	if err != nil {
+		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
+	}
+	return nil
+}
+
 // syncVolume makes all data on d's file system durable.
 func syncVolume(d *os.File) error {
 	if err := unix.Syncfs(int(d.Fd())); err != nil {

@@ -65,6 +65,14 @@ func WriteBack(f File) {
 	}
 }
 
+// SyncData is like Sync, but the file's times need not become durable. That saves work on systems with such a call.
+func SyncData(f File) error {
+	if s, ok := f.(interface{ syncData() error }); ok {
+		return s.syncData()
+	}
+	return f.Sync()
+}
+
 // Identity returns a word that differs between a file and its copies, and stays the same while the file exists. It
 // returns "" if the system has none.
 func Identity(fsys FS, name string) string {

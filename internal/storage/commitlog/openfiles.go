@@ -229,7 +229,7 @@ func (h *segmentFile) Sync() error {
 		return err
 	}
 	defer h.end()
-	return f.Sync()
+	return vfs.SyncData(f)
 }
 
 // Truncate changes the size of the file.

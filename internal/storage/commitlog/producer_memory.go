@@ -14,7 +14,7 @@ const guardBytes = 120
 
 // ProducerMemory returns the approximate memory of the producers in all logs.
 func (m *Manager) ProducerMemory() (bytes int64) {
-	for _, l := range m.Logs() {
+	for _, l := range m.liveLogs() {
 		l.mu.Lock()
 		bytes += l.producers.memory()
 		l.mu.Unlock()
