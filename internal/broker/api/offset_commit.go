@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,6 +38,10 @@ func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		refused := c.checkTopic(t.Topic)
+		if known, ok := h.d.Cache.Image().Topic(t.Topic); ok && refused == cluster.None {
+			n := min(len(t.Partitions), len(known.Partitions))
+			c.Offsets, c.codes = slices.Grow(c.Offsets, n), slices.Grow(c.codes, n)
+		}
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
 			c.add(group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,

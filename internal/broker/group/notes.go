@@ -16,13 +16,13 @@ import (
 //
 // A receipt is a tombstone for a topic name that is not valid, so it removes nothing.
 
-// offsetNote returns nil for an offset whose topic id is not known.
-func offsetNote(o offset) []byte {
+// appendOffsetNote returns nil for an offset whose topic id is not known.
+func appendOffsetNote(b []byte, o offset) []byte {
 	switch {
 	case o.restoredFrom != 0:
-		return binary.BigEndian.AppendUint64(o.topicID[:], uint64(o.restoredFrom))
+		return binary.BigEndian.AppendUint64(append(b, o.topicID[:]...), uint64(o.restoredFrom))
 	case !o.topicID.IsZero():
-		return o.topicID[:]
+		return append(b, o.topicID[:]...)
 	}
 	return nil
 }

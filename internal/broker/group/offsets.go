@@ -195,8 +195,9 @@ func (c *Core) handleCommit(e Commit) {
 		}
 	}
 	errs := make([]cluster.ErrorCode, len(e.Offsets))
-	var accepted []int                       // indexes in the request
-	last := map[cluster.TopicPartition]int{} // of a repeated partition only the last offset is written, as in Kafka
+	accepted := make([]int, 0, len(e.Offsets)) // indexes in the request
+	// Of a repeated partition only the last offset is written, as in Kafka.
+	last := make(map[cluster.TopicPartition]int, len(e.Offsets))
 	for i, o := range e.Offsets {
 		if e.Restored && !g.accepts(o) {
 			continue
@@ -211,16 +212,19 @@ func (c *Core) handleCommit(e Commit) {
 		}
 		accepted, last[o.TopicPartition] = append(accepted, i), i
 	}
-	var records []Record
-	written := map[int]offset{} // by index in the request
-	for _, i := range slices.Sorted(maps.Values(last)) {
+	written := accepted
+	if len(last) < len(accepted) {
+		written = slices.Sorted(maps.Values(last))
+	}
+	records, values := make([]Record, 0, len(written)), make([]offset, 0, len(written))
+	for _, i := range written {
 		o := e.Offsets[i]
 		v := c.toStore(o, c.nextAppend+1)
 		if e.Restored {
 			// With its old time, it could expire at once, or pass for an offset of a topic that had the name in between.
 			v.committed, v.restoredFrom = c.now, Time(o.CommitTimestamp)
 		}
-		written[i] = v
+		values = append(values, v)
 		records = append(records, offsetRecord(e.Group, o.TopicPartition, v.shifted(c.shift)))
 		g.inFlight[o.TopicPartition]++
 		if e.Txn != nil {
@@ -237,8 +241,8 @@ func (c *Core) handleCommit(e Commit) {
 		for _, i := range accepted {
 			errs[i] = commitAppendError(code)
 		}
-		for _, i := range sortedKeys(written) {
-			c.settle(g, e.Offsets[i].TopicPartition, written[i], e.Txn, code)
+		for n, i := range written {
+			c.settle(g, e.Offsets[i].TopicPartition, values[n], e.Txn, code)
 		}
 		c.reply(e.Token, CommitResult{errs})
 		g.MaybeForget()

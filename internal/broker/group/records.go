@@ -12,9 +12,13 @@ import (
 // set a retention). The kinds have the records of members. notes.go describes klamm's additions.
 
 func offsetKey(group string, tp cluster.TopicPartition) []byte {
+	return appendOffsetKey(nil, group, tp)
+}
+
+func appendOffsetKey(b []byte, group string, tp cluster.TopicPartition) []byte {
 	k := kmsg.NewOffsetCommitKey()
 	k.Version, k.Group, k.Topic, k.Partition = 1, group, tp.Topic, tp.Partition
-	return k.AppendTo(nil)
+	return k.AppendTo(b)
 }
 
 func offsetRecord(group string, tp cluster.TopicPartition, o offset) Record {
@@ -24,7 +28,12 @@ func offsetRecord(group string, tp cluster.TopicPartition, o offset) Record {
 	if o.expires >= 0 {
 		v.Version, v.ExpireTimestamp = 1, int64(o.expires)
 	}
-	return Record{offsetKey(group, tp), v.AppendTo(nil), offsetNote(o)}
+	// One allocation has the key, the value and the note.
+	const numbersAndNote = 64
+	b := appendOffsetKey(make([]byte, 0, len(group)+len(tp.Topic)+len(o.metadata)+numbersAndNote), group, tp)
+	key := len(b)
+	b = v.AppendTo(b)
+	return Record{b[:key:key], b[key:len(b):len(b)], appendOffsetNote(b[len(b):], o)}
 }
 
 func offsetTombstone(group string, tp cluster.TopicPartition) Record {
