@@ -182,6 +182,7 @@ func (d *Driver) handle(it *item) {
 		operations++
 		effects = d.own.core.Step(d.now(), d.runStore(*op))
 	}
+	d.own.body = nil // after a failover it has all partitions
 	d.status.setCore(d.own.core, d.queue.size() > 0)
 }
 
