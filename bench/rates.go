@@ -114,17 +114,20 @@ func eventTexts() [][]byte {
 // microseconds.
 func commits(ctx context.Context, srv *server, admin *kadm.Client) (float64, error) {
 	const rounds = 2000
-	var before time.Duration
-	for round := range rounds + 1 { // the first one may create __consumer_offsets
+	commit := func(offset int64) error {
 		var offsets kadm.Offsets
 		for p := range int32(100) {
-			offsets.AddOffset("committed", p, int64(round), -1)
+			offsets.AddOffset("committed", p, offset, -1)
 		}
-		if err := admin.CommitAllOffsets(ctx, "committing", offsets); err != nil {
+		return admin.CommitAllOffsets(ctx, "committing", offsets)
+	}
+	for commit(0) != nil && ctx.Err() == nil { // until __consumer_offsets is created and loaded
+		pause(ctx, 100*time.Millisecond)
+	}
+	before := srv.cpu()
+	for round := range int64(rounds) {
+		if err := commit(round); err != nil {
 			return 0, err
-		}
-		if round == 0 {
-			before = srv.cpu()
 		}
 	}
 	return micros(srv.cpu()-before, rounds), nil
