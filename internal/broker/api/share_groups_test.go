@@ -80,6 +80,7 @@ func TestShareGroupsShowAndChangeOnlyPermittedTopics(t *testing.T) {
 		b.lead(cluster.GroupOffsetsTopic, 1)
 		b.lead(cluster.ShareStateTopic, 1)
 		id := b.lead("t", 1)
+		synctest.Wait() // the coordinators have loaded
 		for _, op := range []acl.Operation{acl.Read, acl.Delete} {
 			b.grant(op, acl.Group, "g")
 		}
@@ -110,6 +111,7 @@ func TestOperatorsMoveShareGroupsAndAreAudited(t *testing.T) {
 	inQueueBubble(t, map[string]string{"offsets.topic.num.partitions": "1"}, func(q queue) {
 		q.lead(cluster.GroupOffsetsTopic, 1)
 		q.add(10)
+		synctest.Wait() // the coordinator has loaded
 		told := audited(q.testBroker)
 		same(t, cluster.None, q.alterShareOffset("jobs", "t", 4))
 		same(t, []string{"t 4 6 NONE", "unknown -1 -1 NONE"}, q.shareOffsets("jobs", "t", "unknown"))
