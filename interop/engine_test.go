@@ -98,13 +98,19 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 	c.restartAndRejoin(1, l)
 
 	// A broker that is down during a move learns the way from the ZooKeeper in its file.
+	c.createTopic("half")
+	commandInput(t, "kept\n", klammBinary, "produce", "half", "--brokers", c.brokers[0].addr).ok(t)
 	c.brokers[2].stop()
+	c.tool("topic", "delete", "half", "--yes", "--timeout", "2s") // it may wait for that broker
 	external := etcdserver.Start(t, etcdserver.Options{User: "klamm", Password: "secret", Address: process.ReserveAddress})
 	toExternal := []string{"engine", "move", "--yes", "--to", "etcd", "--endpoints", external.Endpoints, "--set", "etcd.user=klamm"}
 	if r := c.tool(append(toExternal, "--set", "etcd.password=wrong")...); r.exit != 1 || !strings.Contains(r.stderr, "cannot open") {
 		t.Errorf("with a wrong password: %+v", r)
 	}
-	c.tool(append(toExternal, "--set", "etcd.password=secret")...).ok(t)
+	eventually(t, 3*time.Minute, "the state moves without that broker", func() (bool, string) {
+		r := c.tool(append(toExternal, "--set", "etcd.password=secret")...)
+		return r.exit == 0 || strings.Contains(r.stderr, "already"), r.stderr
+	})
 	c.tool("topic", "set", "n", "retention.ms=987654321").ok(t)
 	c.start(2)
 	z.stop()
@@ -113,12 +119,11 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 	}
 	c.awaitInSync("n")
 
-	eventually(t, time.Minute, "the deleted topic is restored", func() (bool, string) {
-		r := c.tool("trash", "restore", "deleted", "--yes")
-		return r.exit == 0, r.stderr
-	})
-	if out := c.tool("consume", "deleted", "--limit", "1").ok(t); !strings.Contains(out, "kept") {
-		t.Errorf("the restored topic has %q", out)
+	for _, topic := range []string{"deleted", "half"} {
+		eventually(t, time.Minute, "the deleted topic is restored with its record", func() (bool, string) {
+			restored, read := c.tool("trash", "restore", topic, "--yes"), c.tool("consume", topic)
+			return strings.Contains(read.stdout, "kept"), restored.stderr + read.stderr
+		})
 	}
 	l.finish()
 	c.wantTopicsCanChange()

@@ -91,9 +91,8 @@ func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
 	c.stop(c.brokers...)
 	c.compareTreeWithKafka(zk)
 
-	c.run(0, "migrate", "zookeeper-to-etcd", "--zookeeper", zk, "--etcd-data-dir", c.brokers[0].dir+"/etcd")
-	c.configureKlamm(etcdOn(c.brokers[:1]))
 	c.start(klamm)
+	c.run(0, "engine", "move", "--to", "etcd", "--members", quorumOf(c.brokers[:1]), "--set", "etcd.without.tls=true", "--allow-freeze", "60s", "--yes", "-b", c.brokers[0].plain)
 	u.live("klamm-on-etcd")
 	c.stop(c.brokers[1], c.brokers[0])
 

@@ -153,3 +153,17 @@ func TestARequestForARegistrationToComeEndsTheOneBefore(t *testing.T) {
 		})
 	}
 }
+
+// After a move to another coordination store, the broker's epoch may be lower than before.
+func TestALateRequestFromBeforeAMoveDoesNotBlockTheNextController(t *testing.T) {
+	b := newTestBroker(t, brokerOptions{epochNow: func() cluster.BrokerEpoch { return 7 }})
+	lateRequests(cluster.NewTopicID())["UpdateMetadata"](b, 0)
+	req := kmsg.NewPtrUpdateMetadataRequest()
+	req.Version, req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = 8, 1, 2, 7
+	if resp := b.Manager.HandleUpdateMetadata(req, 0); resp == nil || resp.ErrorCode != 0 {
+		t.Errorf("the answer is %+v", resp)
+	}
+	if im := b.cache.Image(); !im.IsFor(7) || im.IsFor(8) {
+		t.Errorf("the metadata is for this registration: %t, and for a later one: %t", im.IsFor(7), im.IsFor(8))
+	}
+}

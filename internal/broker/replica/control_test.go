@@ -108,6 +108,10 @@ func TestLeaderAndISRTable(t *testing.T) {
 		after   state
 	}{
 		{name: "new partition, led here", request: leading, after: led},
+		{name: "after a move of the store, the leader's partition epoch begins again", before: []leadState{leading},
+			request: leadState{topic: "t", id: id, leader: 1, le: 5, isr: []int32{1, 2}}, after: change(led, func(s *state) { s.LE, s.PE = 5, 0 })},
+		{name: "after a move of the store, the follower's partition epoch begins again", before: []leadState{following},
+			request: leadState{topic: "t", id: id, leader: 2, le: 5, isr: []int32{1, 2}}, after: change(followed, func(s *state) { s.LE, s.PE = 5, 0 })},
 		{name: "new partition, led elsewhere", request: following, after: followed},
 		{name: "new partition, not a replica", request: leadState{topic: "t", id: id, leader: 2, le: 4, isr: []int32{2, 3}}, want: cluster.UnknownTopicOrPartition, after: none},
 		{name: "new to this broker, but a log dir is offline and may have it", offline: true, request: leadState{topic: "t", id: id, leader: 1, le: 4, isr: []int32{1}}, want: cluster.KafkaStorageError, after: state{Hosted: HostedOffline}},
@@ -123,7 +127,6 @@ func TestLeaderAndISRTable(t *testing.T) {
 		{name: "greater leader epoch without a topic id", before: []leadState{leading}, request: leadState{topic: "t", leader: 1, le: 5, pe: 10, isr: []int32{1}},
 			after: state{HostedOnline, true, 1, 5, 10, []cluster.BrokerID{1}, id}},
 		{name: "greater leader epoch, no longer a replica", before: []leadState{leading}, request: leadState{topic: "t", id: id, leader: 2, le: 5, isr: []int32{2}}, want: cluster.UnknownTopicOrPartition, after: led},
-		{name: "greater leader epoch but smaller partition epoch", before: []leadState{leading}, request: leadState{topic: "t", id: id, leader: 1, le: 5, pe: 8, isr: []int32{1}}, after: led},
 		{name: "smaller leader epoch", before: []leadState{leading}, request: leadState{topic: "t", id: id, leader: 2, le: 3, pe: 10, isr: []int32{1, 2}}, want: cluster.StaleControllerEpoch, after: led},
 		{name: "equal leader epoch", before: []leadState{leading}, request: leading, want: cluster.StaleControllerEpoch, after: led},
 		{name: "equal leader epoch from a KRaft controller", before: []leadState{leading}, kraft: true, request: leadState{topic: "t", id: id, leader: 1, le: 4, pe: 10, isr: []int32{1}, replicas: []int32{1, 2}},

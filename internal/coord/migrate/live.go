@@ -127,7 +127,7 @@ const readChunk = 10_000
 func readExisting(ctx context.Context, s coord.Store, paths []string) ([]coord.Node, error) {
 	nodes := make([]coord.Node, 0, len(paths))
 	for chunk := range slices.Chunk(paths, readChunk) {
-		reads, err := s.GetMany(ctx, chunk)
+		reads, err := readEach(ctx, s, chunk)
 		if err != nil {
 			return nil, err
 		}
@@ -140,6 +140,15 @@ func readExisting(ctx context.Context, s coord.Store, paths []string) ([]coord.N
 		}
 	}
 	return nodes, nil
+}
+
+func readEach(ctx context.Context, s coord.Store, paths []string) ([]*coord.Found[struct{}], error) {
+	var reads coord.Reads
+	found := make([]*coord.Found[struct{}], len(paths))
+	for i, path := range paths {
+		found[i] = reads.Presence(path)
+	}
+	return found, reads.Do(ctx, s)
 }
 
 // BrokersWithReplicas returns the brokers in the assignments of the topics that are not marked for deletion, ascending.

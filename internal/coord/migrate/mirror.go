@@ -141,7 +141,7 @@ func (m *Mirror) apply(ctx context.Context, ops []coord.Op) error {
 		for i, op := range chunk {
 			paths[i] = op.Path
 		}
-		reads, err := m.to.GetMany(ctx, paths)
+		reads, err := readEach(ctx, m.to, paths)
 		if err != nil {
 			return fmt.Errorf("read the target back: %w", err)
 		}
@@ -149,8 +149,8 @@ func (m *Mirror) apply(ctx context.Context, ops []coord.Op) error {
 			switch op := chunk[i]; {
 			case op.Kind == coord.OpDelete && errors.Is(r.Err, coord.ErrNoNode):
 				delete(m.has, op.Path)
-			case op.Kind != coord.OpDelete && r.Err == nil && bytes.Equal(r.Node.Data, op.Data):
-				m.has[op.Path] = coord.Node{Data: op.Data, Stat: r.Node.Stat}
+			case op.Kind != coord.OpDelete && r.Err == nil && bytes.Equal(r.Data, op.Data):
+				m.has[op.Path] = coord.Node{Data: op.Data, Stat: r.Stat}
 			default:
 				return fmt.Errorf("after the copy, %s differs in the target", op.Path)
 			}

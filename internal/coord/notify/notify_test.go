@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/coord/relay"
 )
 
 // harness runs a consumer in a synctest bubble and records the handled notifications.
@@ -356,5 +357,21 @@ func TestAChangeReadsOnlyItsOwnNotificationAtOnce(t *testing.T) {
 		if h.want(append(earlier, "a", "b")...); paths.Load() != 1 {
 			t.Errorf("%d nodes were read", paths.Load())
 		}
+	})
+}
+
+func TestEverythingIsReadAgainAfterASwitchOfTheEngine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, next := newHarness(t), newHarness(t)
+		h.notify("old")
+		next.notify("new") // it has the same name
+		open := func(context.Context, coord.Store) (*coord.Guard, bool, error) { return nil, true, nil }
+		store := relay.New(h.reader, open)
+		c := &Consumer{Root: coord.ConfigChangesPath, Handle: h.handle, Log: slog.New(slog.DiscardHandler),
+			OnStart: func(ctx context.Context) error { return h.handle(ctx, []byte("all")) }}
+		go func() { _ = c.Run(t.Context(), store) }()
+		h.want("old", "all")
+		store.Switch(next.reader, open)
+		h.want("old", "all", "new", "all")
 	})
 }

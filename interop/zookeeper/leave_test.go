@@ -1,0 +1,121 @@
+//go:build interop
+
+package zookeeper
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/coord"
+	"klamm/internal/testkit/testsize"
+	"klamm/interop/process"
+)
+
+// TestTheGuideForLeavingZooKeeper takes the steps of docs/guide/leave-zookeeper.md and their way back, under load. In
+// between, Kafka's brokers start on the ZooKeeper that was left. Each release has its own ZooKeeper, from 3.5 on.
+func TestTheGuideForLeavingZooKeeper(t *testing.T) {
+	testsize.SkipUnlessLong(t, "starts Kafka five times")
+	for _, p := range []peer{{release: kafka241, protocol: "2.4"}, {release: kafka282, protocol: "2.8"}, {release: kafka, protocol: "3.9"}} {
+		t.Run(p.String(), func(t *testing.T) {
+			c := newClusterOf(t, setup{properties: "inter.broker.protocol.version=" + p.protocol + "\nbroker.session.timeout.ms=18000", session: 10 * time.Second,
+				offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm, p.release}})
+			c.leaveAndReturn(p.release)
+		})
+	}
+}
+
+// wantSays runs one of klamm's commands against broker 1, and checks its exit code and its output.
+func (c *cluster) wantSays(exit int, want string, args ...string) {
+	c.Helper()
+	out, code := c.klamm("", append(args, "-b", c.brokers[1].addr)...)
+	if c.Logf("klamm %s\n%s", strings.Join(args, " "), out); code != exit || !strings.Contains(out, want) {
+		c.Fatalf("exit code %d, want %d and %q", code, exit, want)
+	}
+}
+
+func (c *cluster) leaveAndReturn(release kind) {
+	c.start(0, 1)
+	c.createTopic("load", 2, nil)
+	c.awaitISR("load")
+	l := c.startLoad("load")
+	c.progress(l)
+	move := []string{"engine", "move", "--to", "etcd", "--members", "1@" + process.ReserveAddress(c.T), "--yes"}
+	c.wantSays(1, "", move...)
+	c.swap(0, klamm)
+	c.awaitISR("load")
+	c.wantSays(0, "has version 4", "cluster", "version")
+	c.step("all brokers run klamm")
+
+	if out, exit := c.klamm("", "cluster", "backup", c.dir+"/state.backup", "--config", c.brokers[0].conf()); exit != 0 {
+		c.Fatalf("the backup has failed: %s", out)
+	}
+	c.wantSays(0, "Nothing has changed", append(move, "--dry-run")...)
+	c.wantSays(0, "remove zookeeper.connect", move...)
+	c.wantSays(0, "the brokers' etcd", "engine", "status")
+	c.progress(l)
+	if out, _ := c.klamm("", "doctor", "--zookeeper", c.zk); !strings.Contains(out, "store-left") {
+		c.Errorf("the doctor says of the ZooKeeper that was left:\n%s", out)
+	}
+	c.step("the state is in etcd")
+
+	c.stop(0)
+	c.wantKafkaLockedOut(c.brokers[0], c.brokers[2], release)
+	c.brokers[0].kind = klamm
+	c.brokers[0].launch()
+	c.eventually(2*time.Minute, "both replicas are in sync", func() (bool, string) {
+		topics, err := c.admin.ListTopics(c.Context(), "load")
+		partitions := topics["load"].Partitions
+		return err == nil && len(partitions[0].ISR) == 2 && len(partitions[1].ISR) == 2, fmt.Sprint(partitions, err)
+	})
+	c.step("Kafka cannot use the ZooKeeper that was left")
+
+	c.eventually(2*time.Minute, "the state is back, once the session of the idle broker has ended", func() (bool, string) {
+		out, exit := c.klamm("", "engine", "move", "--to", "zookeeper", "--yes", "-b", c.brokers[1].addr)
+		return exit == 0, out
+	})
+	c.swap(0, release)
+	c.awaitISR("load")
+	c.moveController(0)
+	c.createTopic("after", 2, nil)
+	c.awaitISR("after")
+	c.progress(l)
+	c.finish(l)
+	c.step("Kafka is back, and is the controller")
+}
+
+// wantKafkaLockedOut starts Kafka on log dirs with data, and on empty ones.
+func (c *cluster) wantKafkaLockedOut(withData, empty *broker, release kind) {
+	c.Helper()
+	withData.kind = release
+	withData.launch()
+	empty.launch()
+	c.eventually(3*time.Minute, "the broker with data has ended", func() (bool, string) { return !withData.proc.Running(), tail(withData.proc.log) })
+	if log, _ := os.ReadFile(withData.proc.log); !strings.Contains(string(log), "is-not-here") {
+		c.Errorf("it has not ended because of the cluster id:\n%s", tail(withData.proc.log))
+	}
+	c.eventually(3*time.Minute, "the empty broker has started", func() (bool, string) {
+		log, _ := os.ReadFile(empty.proc.log)
+		return strings.Contains(string(log), "started (kafka.server.KafkaServer)"), tail(empty.proc.log)
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(empty.addr))
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
+	defer cancel()
+	if m, _ := kadm.NewClient(client).Metadata(ctx); len(m.Topics) > 0 || len(m.Brokers) > 0 {
+		c.Errorf("the empty broker tells clients of %+v", m)
+	}
+	if holder := c.get(coord.ControllerPath); !strings.Contains(holder, "2147483647") {
+		c.Errorf("the controller is %s", holder)
+	}
+	c.kill(empty.id)
+}
