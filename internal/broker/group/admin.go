@@ -9,14 +9,10 @@ import (
 
 // describe describes a group that the classic kind does not have.
 func (c *Core) describe(id string) Description {
-	switch g := c.groups[id]; {
-	case g == nil:
-		return Description{Group: id, State: Dead.String()}
-	case g.members == nil:
-		return Description{Group: id, Type: Classic, State: Empty.String()}
-	default:
-		return Description{Group: id, Type: g.Status().Type, State: Dead.String()}
+	if g := c.groups[id]; g != nil && g.members == nil {
+		return Description{Group: id, State: Empty.String()}
 	}
+	return Description{Group: id, State: Dead.String()}
 }
 
 // States returns all states.

@@ -141,7 +141,6 @@ type (
 	Description struct {
 		Err          cluster.ErrorCode
 		Group        string
-		Type         Type // empty for an unknown group
 		State        string
 		ProtocolType string
 		Protocol     string

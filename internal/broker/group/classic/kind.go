@@ -162,7 +162,7 @@ func (g *Group) Close(code cluster.ErrorCode) {
 
 // describe returns the members' metadata only while the group is stable, because otherwise there is no common protocol.
 func (g *Group) describe() group.Description {
-	d := group.Description{Group: g.id, Type: group.Classic, State: g.state.String(), ProtocolType: g.protocolType}
+	d := group.Description{Group: g.id, State: g.state.String(), ProtocolType: g.protocolType}
 	if g.state == group.Stable {
 		d.Protocol = g.protocol
 	}

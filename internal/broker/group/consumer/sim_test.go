@@ -240,13 +240,25 @@ func (w *world) compact(log []group.Record) (kept []group.Record) {
 	return kept
 }
 
-// calmDown ends the faults, and gives the group time for the sessions of dead members and a few heartbeats.
+// calmDown ends the faults, and gives the group time for the sessions of dead members. After that, a change of a topic
+// must take only a few heartbeats.
 func (w *world) calmDown() {
 	w.faults = false
 	for _, c := range w.clients {
 		c.frozenUntil = 0
 	}
-	for range 2*sessionMs/intervalMs + 15 {
+	w.beat(2*sessionMs/intervalMs + 15)
+	w.checkSettled()
+	w.changeTopic(simTopics[w.rnd.IntN(len(simTopics))])
+	w.beat(12)
+	w.checkSettled()
+	w.checkOffsets()
+	w.load(nil)
+}
+
+// beat lets each client send a request in each interval.
+func (w *world) beat(intervals int) {
+	for range intervals {
 		for _, c := range w.clients {
 			c.poll()
 			for len(w.network)+len(w.unacked)+len(w.refused) > 0 {
@@ -257,7 +269,4 @@ func (w *world) calmDown() {
 		}
 		w.advance(intervalMs)
 	}
-	w.checkSettled()
-	w.checkOffsets()
-	w.load(nil)
 }
