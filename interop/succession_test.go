@@ -72,5 +72,17 @@ func TestARemovedBrokerHandsItsEtcdMemberOver(t *testing.T) {
 	remove("2", fifth)
 	wantMembers("3 4 5")
 	c.writeNumbers("n", &a)
+
+	// The successors form a majority after a restart, although their files do not name them as members.
+	eventually(t, time.Minute, "the new members are noted", func() (bool, string) {
+		noted := func(i int) bool { return c.brokers[i].stderr.contains("etcd.cluster=3@") }
+		return noted(fourth) && noted(fifth), ""
+	})
+	for _, i := range []int{fourth, fifth, 2} {
+		c.brokers[i].stop()
+	}
+	c.start(fourth, fifth)
+	c.start(2)
+	wantMembers("3 4 5")
 	a.verify(t, stays, "n")
 }

@@ -29,8 +29,8 @@ func (c *trio) processLosses() []loss {
 }
 
 // wantFinding waits until the doctor and the web API of a broker both have one of the codes, or no finding without
-// codes.
-func (c *trio) wantFinding(i int, what string, exit int, codes ...string) {
+// codes. exits has the digits of the doctor's possible exit codes.
+func (c *trio) wantFinding(i int, what, exits string, codes ...string) {
 	c.t.Helper()
 	b := c.brokers[i]
 	eventually(c.t, time.Minute, fmt.Sprintf("broker %d reports %v %s", i+1, codes, what), func() (bool, string) {
@@ -42,7 +42,7 @@ func (c *trio) wantFinding(i int, what string, exit int, codes ...string) {
 		if len(codes) == 0 {
 			return doctor.exit == 0 && strings.TrimSpace(api) == "[]", doctor.stdout + doctor.stderr + api
 		}
-		return doctor.exit >= exit && has(doctor.stdout) && has(api), doctor.stdout + doctor.stderr + api
+		return strings.Contains(exits, fmt.Sprint(doctor.exit)) && has(doctor.stdout) && has(api), doctor.stdout + doctor.stderr + api
 	})
 }
 
@@ -74,7 +74,7 @@ func (c *trio) loseEach(losses []loss, check func(what string, victims []int, ho
 		}
 		c.start(ended...)
 		for i := range c.brokers {
-			c.wantFinding(i, "back "+what, 0)
+			c.wantFinding(i, "back "+what, "0")
 		}
 	}
 }
@@ -97,9 +97,13 @@ func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
 				switch v := slices.Index(victims, i); {
 				case v >= 0 && !how[v].answers:
 				case v >= 0: // the doctor also asks the others, which may have a majority
-					c.wantFinding(i, what, 2, "store-without-majority", "broker-cut-off")
+					c.wantFinding(i, what, "2", "store-without-majority", "broker-cut-off")
+				case len(victims) == 2:
+					c.wantFinding(i, what, "2", "store-without-majority")
+				case how[0].answers: // the doctor may ask that broker, too
+					c.wantFinding(i, what, "12", "store-at-risk")
 				default:
-					c.wantFinding(i, what, len(victims), []string{"store-at-risk", "store-without-majority"}[len(victims)-1])
+					c.wantFinding(i, what, "1", "store-at-risk")
 				}
 			}
 		})
@@ -111,16 +115,16 @@ func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
 		c.createTopic("orders")
 		c.loseEach(c.processLosses(), func(what string, victims []int, _ []loss) {
 			for _, i := range c.others(victims...) {
-				c.wantFinding(i, what, 1, "broker-down")
+				c.wantFinding(i, what, "12", "broker-down")
 			}
 		})
 		z.stop()
 		for i := range c.brokers {
-			c.wantFinding(i, "without ZooKeeper", 2, "store-unreachable")
+			c.wantFinding(i, "without ZooKeeper", "2", "store-unreachable")
 		}
 		z.start()
 		for i := range c.brokers {
-			c.wantFinding(i, "with ZooKeeper back", 0)
+			c.wantFinding(i, "with ZooKeeper back", "0")
 		}
 	})
 }

@@ -200,8 +200,8 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 	testsize.SkipUnlessLong(t, "runs a cluster of each kind")
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
-		// A klamm cluster would complete the deletion without the dead broker.
-		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\n" +
+		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.
+		c := newClusterOf(t, setup{brokers: []kind{k, k}, properties: "topic.deletion.offline.replicas=wait\nbroker.crash.detection.enable=false\n" +
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS"})
 		c.start(0) // the first one is elected, in the first epoch
 		c.start(1)
