@@ -75,6 +75,41 @@ func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
 	u.live("klamm-again")
 }
 
+// A cluster that Kafka has formatted has its latest features: a dynamic quorum, and eligible leader replicas, with which
+// the ISRs are empty after a stop.
+func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
+	testsize.SkipUnlessLong(t, "it starts six JVMs")
+	c := newCluster(t, 2)
+	u, first := newUsers(c), c.brokers[0]
+	c.controllers = c.brokers[:1]
+	c.configureKafka("controller.quorum.voters=", "controller.quorum.bootstrap.servers="+first.quorum, "min.insync.replicas=2")
+	for i, quorum := range []string{"--standalone", "--no-initial-controllers"} {
+		n := c.brokers[i]
+		c.launch(n, "java", c.java(kafka4, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAqw", "-c", n.kafkaConfig, quorum)...)
+		<-n.Exited
+	}
+	c.start(kafka4)
+	u.live("kafka")
+	c.stop(c.brokers[1], first)
+	c.compareLogWithKafka(filepath.Join(first.dir, "a"))
+	c.configureKlamm(etcdOn(c.brokers[:1]))
+	c.expect(c.run(1, "serve", first.klammConfig), "klamm migrate from-kraft")
+	c.migrate("from-kraft")
+
+	c.launch(first, "java", c.java(kafka4, "kafka.Kafka", first.kafkaConfig)...) // by mistake
+	select {
+	case <-first.Exited:
+	case <-time.After(3 * time.Minute):
+		t.Fatal("Kafka has started on klamm's disks")
+	}
+	log, err := os.ReadFile(first.log)
+	c.must(err)
+	c.expect(string(log), kraft.LogDir)
+	c.start(klamm)
+	u.live("klamm")
+	c.expectNoDoubts()
+}
+
 // A cluster of Kafka 2.8 leaves ZooKeeper by klamm, goes on to Kafka 4 with a separate controller, and returns.
 func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it starts six JVMs")

@@ -172,7 +172,14 @@ func (c *cluster) launch(n *node, name string, args ...string) {
 }
 
 func (c *cluster) java(release string, args ...string) []string {
-	return slices.Concat(jvm.Options(jvm.Jars(c, release)), []string{"-Xmx400M", "-XX:+UseSerialGC"}, args)
+	options := append(jvm.Options(jvm.Jars(c, release)), "-Xmx400M", "-XX:+UseSerialGC", "-Dlog4j.configuration=file:"+c.write(c.brokers[0], "log4j.properties",
+		"log4j.rootLogger=WARN,out", "log4j.appender.out=org.apache.log4j.ConsoleAppender", "log4j.appender.out.Target=System.err",
+		"log4j.appender.out.layout=org.apache.log4j.SimpleLayout"))
+	if release == kafka4 { // its jars have no logger
+		logger, _ := filepath.Glob(filepath.Join(jvm.Jars(c, "3.9.1"), "*reload4j*"))
+		options = append(options, "-cp", strings.Join(append(logger, filepath.Join(jvm.Jars(c, release), "*")), ":"))
+	}
+	return append(options, args...)
 }
 
 // start starts klamm or a release of Kafka on all its nodes.

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -221,7 +220,45 @@ func (u *users) consume(group string, options ...kgo.Opt) {
 	if got, want := slices.Sorted(slices.Values(u.read[group])), slices.Sorted(slices.Values(u.written)); !slices.Equal(got, want) {
 		u.Fatalf("group %s has read %q, want %q", group, got, want)
 	}
-	u.must(cl.CommitUncommittedOffsets(ctx))
+	if group == "share" {
+		cl.MarkAcks(kgo.AckAccept)
+		u.must(cl.FlushAcks(ctx))
+	} else {
+		u.must(cl.CommitUncommittedOffsets(ctx))
+	}
+}
+
+// expectType checks that a group has the type that is its name. A client falls back to the classic one silently.
+func (u *users) expectType(group string) {
+	u.as("group "+group+" has its type", func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		list, err := (&kmsg.ListGroupsRequest{TypesFilter: []string{group}}).RequestWith(ctx, cl)
+		if err == nil && (len(list.Groups) != 1 || list.Groups[0].Group != group) {
+			return fmt.Errorf("the groups of that type are %+v", list.Groups)
+		}
+		return err
+	})
+}
+
+// setUpShareGroup gives the share group a setting in its first life. In each life, it waits until all brokers have it.
+func (u *users) setUpShareGroup() {
+	const key, value = "share.auto.offset.reset", "earliest"
+	u.as("the share group has its setting", func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		if u.read["share"] == nil {
+			set := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: 32, ResourceName: "share",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: new(value)}}}
+			if _, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{set}}).RequestWith(ctx, cl); err != nil {
+				return err
+			}
+		}
+		for _, n := range u.brokers {
+			ask := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: 32, ResourceName: "share", ConfigNames: []string{key}}}}
+			got, err := ask.RequestWith(ctx, cl.Broker(n.id))
+			if err != nil || len(got.Resources[0].Configs) != 1 || *got.Resources[0].Configs[0].Value != value {
+				return fmt.Errorf("broker %d has %+v: %v", n.id, got, err)
+			}
+		}
+		return nil
+	})
 }
 
 // live uses the cluster while one program serves it, and leaves a transaction open.
@@ -237,9 +274,15 @@ func (u *users) live(life string) {
 	producer := u.client(manual)
 	u.produce(producer, &u.written, life)
 	producer.Close()
-	groups := map[string][]kgo.Opt{"classic": {kgo.ConsumerGroup("classic")}}
-	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		u.consume(group, groups[group]...)
+	u.consume("classic", kgo.ConsumerGroup("classic"))
+	if life != "kafka2" {
+		u.consume("consumer", kgo.ConsumerGroup("consumer"), kgo.ServerSideBalancer())
+		u.expectType("consumer")
+	}
+	if life != "kafka2" && kafka4 >= "4.2" {
+		u.setUpShareGroup()
+		u.consume("share", kgo.ShareGroup("share"))
+		u.expectType("share")
 	}
 	u.txn = u.client(manual, kgo.TransactionalID("open"), kgo.TransactionTimeout(14*time.Minute))
 	u.Cleanup(u.txn.Close)
@@ -251,7 +294,9 @@ func (u *users) live(life string) {
 			if u.state, err = describe(ctx, cl, admin); err != nil {
 				return err
 			}
-			if want := fmt.Sprint(" message.max.bytes ", 2000000+len(u.written)-2); strings.Contains(u.state, "deleted-by-") || !strings.Contains(u.state, want) {
+			// The life's name is in a partition, a setting, two rules and a quota.
+			if strings.Contains(u.state, "deleted-by-") || strings.Count(u.state, "of-"+life) < 4 || !strings.Contains(u.state, "<"+life+">") ||
+				!strings.Contains(u.state, fmt.Sprint(" message.max.bytes ", 2000000+len(u.written)-2)) {
 				return errors.New(u.state)
 			}
 			return nil

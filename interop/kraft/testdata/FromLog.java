@@ -19,7 +19,10 @@ public class FromLog {
             for (var batch : FileRecords.open(new File(name), false).batches()) {
                 for (var r : batch) {
                     if (!batch.isControlBatch() && r.offset() >= next) {
-                        delta.replay(MetadataRecordSerde.INSTANCE.read(new ByteBufferAccessor(r.value()), r.valueSize()).message());
+                        var m = MetadataRecordSerde.INSTANCE.read(new ByteBufferAccessor(r.value()), r.valueSize()).message();
+                        if (!(m instanceof BeginTransactionRecord || m instanceof EndTransactionRecord)) {
+                            delta.replay(m);
+                        }
                     }
                 }
             }
