@@ -126,7 +126,7 @@ func (m *kraftMigration) loadConfigs(env []string) (err error) {
 		}
 	}
 	if m.kafka, err = convert.ParseKafkaNode(settings); err != nil {
-		return fmt.Errorf("%s is not a configuration of Kafka 4: %w. Name one with --kafka-config. It needs lines like these:%s", name, err, kafkaLines)
+		return fmt.Errorf("%s is not a configuration of Kafka 4: %w. Such a file has lines like these:%s\nName it with --kafka-config", name, err, kafkaLines)
 	}
 	if len(m.kafka.Voters) == 0 && m.direction == convert.ToKRaft {
 		return fmt.Errorf("%s must name the controllers in controller.quorum.voters, as ID@HOST:PORT, in place of controller.quorum.bootstrap.servers. "+
@@ -144,7 +144,9 @@ func (m *kraftMigration) loadConfigs(env []string) (err error) {
 	if !slices.Equal(canonical(m.klamm.LogDirs), canonical(m.kafka.LogDirs)) {
 		return fmt.Errorf("klamm's configuration has the log.dirs %v, and Kafka's has %v; they must be the same", m.klamm.LogDirs, m.kafka.LogDirs)
 	}
-	m.klamm, err = node.AtItsStore(m.klamm.WithID(m.kafka.ID))
+	if m.klamm = m.klamm.WithID(m.kafka.ID); m.direction == convert.ToKRaft { // the other direction begins a new store
+		m.klamm, err = node.AtItsStore(m.klamm)
+	}
 	return err
 }
 
@@ -243,7 +245,7 @@ func (m *kraftMigration) saveReport(r convert.Report) error {
 	if err := writeNew(m.outcome.Report, func(w io.Writer) error { _, err := w.Write(r.Encode()); return err }); err != nil {
 		return err
 	}
-	fmt.Fprintf(m.stdout, "Written to %s, which has password hashes. Nothing else was changed.\nNext: copy the reports of all nodes into one directory on each node, and run the command with --reports.\n", m.outcome.Report)
+	fmt.Fprintf(m.stdout, "Written to %s, which has secrets such as password hashes. Nothing else was changed.\nNext: copy the reports of all nodes into one directory on each node, and run the command with --reports.\n", m.outcome.Report)
 	return nil
 }
 

@@ -119,7 +119,7 @@ func (r *treeReader) child(parent, name string, data []byte) error {
 	case coord.OwnTopicConfigsPath:
 		if s, err := coord.DecodeTopicSettings(data); err == nil && r.image.Topics[name] != nil {
 			for key := range s.For(r.image.Topics[name].ID) {
-				r.notes.add(unknownToKafka, "%s of topic %s", key, name)
+				r.notes.add("Kafka does not protect topics or keep deleted ones. These settings are left out", "%s of topic %s", key, name)
 			}
 		}
 	case coord.RetiredPath:
