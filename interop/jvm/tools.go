@@ -4,6 +4,7 @@ package jvm
 
 import (
 	"bufio"
+	"bytes"
 	_ "embed"
 	"encoding/json"
 	"os"
@@ -61,7 +62,11 @@ func StartTools(t testing.TB, jars string, options ...string) *Tools {
 	t.Helper()
 	dir := t.TempDir()
 	source, logging := filepath.Join(dir, "Tools.java"), filepath.Join(dir, "silent.properties")
-	for path, text := range map[string][]byte{source: toolsSource, logging: []byte("log4j.rootLogger=OFF\n")} {
+	program := toolsSource
+	if _, err := os.Stat(filepath.Join(jars, "kafka-clients-4.4.0.jar")); err == nil { // which has moved a class
+		program = bytes.Replace(program, []byte("common.utils.Exit;"), []byte("common.utils.internals.Exit;"), 1)
+	}
+	for path, text := range map[string][]byte{source: program, logging: []byte("log4j.rootLogger=OFF\n")} {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}

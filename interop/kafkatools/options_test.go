@@ -57,7 +57,7 @@ func TestEveryOptionOfKafkasToolsIsKnownOrRefusedWithTheNextStep(t *testing.T) {
 	java := startJava(t)
 	for script := range kafkatool.Names() {
 		tool := strings.TrimSuffix(script, ".sh")
-		if tool == "kafka-groups" { // new in Kafka 4
+		if jvm.ToolClasses[tool] == "" { // new in Kafka 4
 			continue
 		}
 		// Some tools check their required options before they print the help.
@@ -96,6 +96,7 @@ func TestEveryOptionIsCompared(t *testing.T) {
 			}
 		}
 	}
+	used["kafka-configs --group"] = true // of Kafka 4; see shareSteps
 	// klamm adds --web. The others are in the test above, or are added to each step.
 	elsewhere := []string{"--help", "--version", "--bootstrap-server", "--web"}
 	for tool := range jvm.ToolClasses {

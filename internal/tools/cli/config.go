@@ -11,7 +11,7 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-const thingHelp = `THING is topic/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
+const thingHelp = `THING is topic/NAME, group/NAME, broker/ID, or brokers for the settings that hold for all brokers.`
 
 func configCommands() []Command {
 	return []Command{
@@ -103,7 +103,7 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 			return nil, err
 		}
 	}
-	return changed(in, changes, name, "klamm "+noun+" set "+name, "klamm "+noun+" unset "+name), nil
+	return changed(in, changes, name, "klamm "+noun+" set "+ops.ShellWord(name), "klamm "+noun+" unset "+ops.ShellWord(name)), nil
 }
 
 // configurables completes the THING of a command, and after it the keys of its settings.

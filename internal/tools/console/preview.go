@@ -64,10 +64,10 @@ func previewSetting(r *request) (any, error) {
 	c := changes[0]
 	p := preview{Title: fmt.Sprintf("Change %s of %s?", c.Key, strings.Replace(t.String(), "/", " ", 1)), Lead: "No record is deleted because of it now. You can undo it.",
 		Facts:   []fact{{"Now", settingText(c.Key, c.Was)}, {"Afterwards", settingText(c.Key, c.Value)}},
-		Command: fmt.Sprintf("klamm config unset %s %s", t, c.Key), Back: settingsAddress(t), Button: "Change", Action: "/settings",
+		Command: fmt.Sprintf("klamm config unset %s %s", ops.ShellWord(t.String()), c.Key), Back: settingsAddress(t), Button: "Change", Action: "/settings",
 		Fields: url.Values{"of": {t.String()}, "key": {c.Key}, "value": {c.Value}}}
 	if c.Value != "" {
-		p.Command = fmt.Sprintf("klamm config set %s %s", t, ops.ShellWord(c.Key+"="+ops.Typed(c.Key, c.Value)))
+		p.Command = fmt.Sprintf("klamm config set %s %s", ops.ShellWord(t.String()), ops.ShellWord(c.Key+"="+ops.Typed(c.Key, c.Value)))
 	}
 	if loss != "" {
 		p.Lead, p.Loss, p.Confirm = "This change deletes records.", loss, c.Key

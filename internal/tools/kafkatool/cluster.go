@@ -139,7 +139,19 @@ func describeFeatures(c *call) error {
 
 // Requests that only KRaft clusters answer. The tools say so as Kafka's do against ZooKeeper mode.
 var (
-	quorumTool = tool{name: "kafka-metadata-quorum.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
+	quorumTool = tool{name: "kafka-metadata-quorum.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
+		switch names, err := c.configResources(kmsg.ConfigResourceTypeClientMetrics); {
+		case tooOld(err):
+		case err != nil:
+			return err
+		case c.has("list"):
+			c.printf("%s\n", strings.Join(names, "\n"))
+			return nil
+		case len(names) == 0:
+			return nil
+		default:
+			return says("klamm cannot describe subscriptions to client metrics. %s", onlyKRaft)
+		}
 		text := kafkaErrors + "UnsupportedVersionException: The node does not support DESCRIBE_QUORUM"
 		c.errorf("%s\njava.util.concurrent.ExecutionException: %s\n", text, text)
 		return exit(1)
@@ -153,7 +165,7 @@ var (
 		c.printf("Error while executing client metrics command : %s\n", text)
 		c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
 		return exit(1)
-	}, options: []option{bootstrapOption, configOption, {name: "list", help: noEffect}, {name: "describe", help: noEffect},
+	}, options: []option{bootstrapOption, configOption, {name: "list", help: "List the subscriptions."}, {name: "describe", help: noEffect},
 		{name: "alter", instead: onlyKRaft}, {name: "delete", instead: onlyKRaft}, {name: "name", arg: "name", instead: onlyKRaft},
 		{name: "generate-name", instead: onlyKRaft}, {name: "interval", arg: "ms", instead: onlyKRaft},
 		{name: "match", arg: "selectors", instead: onlyKRaft}, {name: "metrics", arg: "prefixes", instead: onlyKRaft},

@@ -17,7 +17,7 @@ import (
 	"klamm/internal/tools/clientprops"
 )
 
-var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, brokers, users, clients and addresses", check: checkConfigOptions, report: reportConfigsError, run: runConfigs, options: []option{
+var configsTool = tool{name: "kafka-configs.sh", does: "describe and change settings of topics, groups, brokers, users, clients and addresses", check: checkConfigOptions, report: reportConfigsError, run: runConfigs, options: []option{
 	{name: "add-config", many: true, arg: "k1=v1,k2=[v1,v2]", help: "Settings to add or change. Square brackets hold values with commas."},
 	{name: "add-config-file", arg: "file", help: "The same from a file of properties."},
 	{name: "all", help: "With --describe: all settings, also defaults."},
@@ -33,8 +33,9 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "describe", help: "List settings."},
 	{name: "entity-default", help: "Stands in place of an --entity-name, for the defaults."},
 	{name: "entity-name", many: true, arg: "name", help: "The name. The first belongs to the first --entity-type, and the second to the second."},
-	{name: "entity-type", many: true, arg: "type", help: "topics, clients, users, brokers, broker-loggers or ips."},
+	{name: "entity-type", many: true, arg: "type", help: "topics, groups, clients, users, brokers, broker-loggers or ips."},
 	{name: "force", help: "Ask nothing."},
+	{name: "group", arg: "id", help: "The group (Kafka 4)."},
 	{name: "ip", arg: "address", help: "The address."},
 	{name: "ip-defaults", help: "The defaults of all addresses."},
 	{name: "topic", arg: "name", help: "The topic."},
@@ -72,7 +73,7 @@ func (a *arguments) entities() (out []entity, _ error) {
 	for i, o := range names[:min(len(names), len(out))] {
 		out[i] = named(out[i].kind, o.value)
 	}
-	for _, option := range []string{"topic", "client", "user", "broker", "broker-logger", "ip", "client-defaults", "user-defaults", "broker-defaults", "ip-defaults"} {
+	for _, option := range []string{"topic", "group", "client", "user", "broker", "broker-logger", "ip", "client-defaults", "user-defaults", "broker-defaults", "ip-defaults"} {
 		if a.has(option) {
 			out = append(out, named(strings.TrimSuffix(option, "-defaults")+"s", a.value(option)))
 		}
@@ -111,11 +112,11 @@ func checkConfigOptions(a *arguments) error {
 
 func (e entity) check(alters bool) error {
 	_, errID := strconv.ParseInt(deref(e.name), 10, 32)
-	hasDefault := e.kind != "topics" && e.kind != "broker-loggers"
+	hasDefault := e.kind != "topics" && e.kind != "groups" && e.kind != "broker-loggers"
 	switch {
-	case !slices.Contains(entityKinds, e.kind):
+	case !slices.Contains(entityKinds, e.kind) && e.kind != "groups":
 		return says("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
-			e.kind, strings.Join(entityKinds, ", "))
+			e.kind, strings.Join(entityKinds, ", ")+byRelease("", ", groups"))
 	case e.kind == "client-metrics":
 		return says("klamm does not support the entity type client-metrics. %s", onlyKRaft)
 	case e.name != nil && strings.HasPrefix(e.kind, "broker") && errID != nil:
@@ -233,7 +234,7 @@ func alterConfigs(c *call, entities []entity) error {
 	}
 	first := entities[0]
 	switch first.kind {
-	case "topics", "brokers", "broker-loggers":
+	case "topics", "groups", "brokers", "broker-loggers":
 		err = alterResource(c, first, add, del)
 	default:
 		err = alterClients(c, entities, add, del)
@@ -250,14 +251,15 @@ func alterConfigs(c *call, entities []entity) error {
 	return nil
 }
 
-var resourceTypes = map[string]kmsg.ConfigResourceType{"topics": kmsg.ConfigResourceTypeTopic, "brokers": kmsg.ConfigResourceTypeBroker, "broker-loggers": kmsg.ConfigResourceTypeBrokerLogger}
+var resourceTypes = map[string]kmsg.ConfigResourceType{"topics": kmsg.ConfigResourceTypeTopic, "groups": kmsg.ConfigResourceTypeGroupConfig,
+	"brokers": kmsg.ConfigResourceTypeBroker, "broker-loggers": kmsg.ConfigResourceTypeBrokerLogger}
 
 func alterResource(c *call, e entity, add map[string]string, del []string) error {
 	name, existing, text := deref(e.name), del, "Invalid config(s): %s"
 	if e.kind == "broker-loggers" {
 		existing, text = slices.Concat(del, slices.Sorted(maps.Keys(add))), "Invalid broker logger(s): %s"
 	}
-	if len(existing) > 0 {
+	if len(existing) > 0 && e.kind != "groups" { // Kafka 4 removes a setting that is not set without complaint
 		present, err := describeResource(c, e.kind, name, e.kind == "broker-loggers")
 		if err != nil {
 			return err
@@ -307,6 +309,8 @@ func describeConfigs(c *call, entities []entity) error {
 	switch entities[0].kind {
 	case "topics", "brokers", "broker-loggers":
 		return describeResources(c, entities[0])
+	case "groups":
+		return describeGroupConfigs(c, entities[0].name)
 	}
 	if err := describeQuotas(c, entities); err != nil {
 		return err
@@ -381,7 +385,11 @@ func printResource(c *call, kind, name string) error {
 			if s.Value != nil {
 				v = *s.Value
 			}
-			synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", s.Source, s.Name, v))
+			source := s.Source.String()
+			if s.Source == kmsg.ConfigSourceGroupConfig {
+				source = "DYNAMIC_GROUP_CONFIG"
+			}
+			synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", source, s.Name, v))
 		}
 		c.printf("  %s=%s sensitive=%v synonyms={%s}\n", x.Name, value, x.IsSensitive, strings.Join(synonyms, ", "))
 	}
@@ -395,7 +403,8 @@ func describeResource(c *call, kind, name string, all bool) ([]kmsg.DescribeConf
 	res := kmsg.NewDescribeConfigsRequestResource()
 	res.ResourceType, res.ResourceName = resourceTypes[kind], name
 	req.Resources = append(req.Resources, res)
-	own := map[string]kmsg.ConfigSource{"topics": kmsg.ConfigSourceDynamicTopicConfig, "brokers": kmsg.ConfigSourceDynamicBrokerConfig, "broker-loggers": kmsg.ConfigSourceDynamicBrokerLoggerConfig}[kind]
+	own := map[string]kmsg.ConfigSource{"topics": kmsg.ConfigSourceDynamicTopicConfig, "groups": kmsg.ConfigSourceGroupConfig,
+		"brokers": kmsg.ConfigSourceDynamicBrokerConfig, "broker-loggers": kmsg.ConfigSourceDynamicBrokerLoggerConfig}[kind]
 	if kind == "brokers" && name == "" {
 		own = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,7 +48,7 @@ func (c *call) formatter() (formatter, error) {
 			words = append(words, part+".deserializer="+class)
 		}
 	}
-	p, err := readProperties(c.value("formatter-config"), append(words, c.all("property")...))
+	p, err := readProperties(c.value("formatter-config"), slices.Concat(words, c.all("property"), c.all("formatter-property")))
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +62,7 @@ func (c *call) formatter() (formatter, error) {
 	add("timestamp", func(r *kgo.Record) (string, error) { return timestampText(r), nil })
 	add("partition", func(r *kgo.Record) (string, error) { return fmt.Sprint("Partition:", r.Partition), nil })
 	add("offset", func(r *kgo.Record) (string, error) { return fmt.Sprint("Offset:", r.Offset), nil })
+	add("delivery", func(r *kgo.Record) (string, error) { return deliveryText(r), nil })
 	add("headers", func(r *kgo.Record) (string, error) { return headersText(r, header, p.text("headers.separator", ",")) })
 	add("key", func(r *kgo.Record) (string, error) { return key(r.Key) })
 	add("value", func(r *kgo.Record) (string, error) { return value(r.Value) })
@@ -89,6 +91,13 @@ func timestampText(r *kgo.Record) string {
 		return fmt.Sprint("LogAppendTime:", r.Timestamp.UnixMilli())
 	}
 	return "NO_TIMESTAMP"
+}
+
+func deliveryText(r *kgo.Record) string {
+	if n := r.DeliveryCount(); n > 0 {
+		return fmt.Sprint("Delivery:", n)
+	}
+	return "Delivery:NOT_PRESENT"
 }
 
 func headersText(r *kgo.Record, deserialize deserializer, separator string) (_ string, faults error) {

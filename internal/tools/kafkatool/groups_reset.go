@@ -139,11 +139,16 @@ func (r *reset) scope(group string, committed kadm.Offsets) (set kadm.TopicsSet,
 }
 
 // plan returns the new offsets of a group.
-func (r *reset) plan(group string) (rows []groupOffset, _ error) {
+func (r *reset) plan(group string) ([]groupOffset, error) {
 	committed, err := r.committedOffsets(group)
 	if err != nil {
 		return nil, err
 	}
+	return r.planFrom(group, committed)
+}
+
+// planFrom is plan for a group with the given offsets. A negative one is none.
+func (r *reset) planFrom(group string, committed kadm.Offsets) (rows []groupOffset, _ error) {
 	set, inFile, err := r.scope(group, committed)
 	if err != nil {
 		return nil, err
@@ -166,7 +171,7 @@ func (r *reset) plan(group string) (rows []groupOffset, _ error) {
 			case "to-earliest":
 				offset = start.Offset
 			case "to-current":
-				if hasCommitted {
+				if hasCommitted && now.At >= 0 {
 					offset = now.At
 				}
 			case "to-offset":

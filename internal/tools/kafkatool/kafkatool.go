@@ -41,8 +41,8 @@ type tool struct {
 
 // tools lists all tools.
 func tools() []tool {
-	return []tool{topicsCommand, configsTool, groupsTool, allGroupsTool, getOffsetsTool, electionTool, deleteRecordsTool, logDirsTool, apiVersionsTool, aclsTool,
-		reassignTool, consoleProducerTool, consoleConsumerTool, transactionsTool, clusterTool,
+	return []tool{topicsCommand, configsTool, groupsTool, allGroupsTool, shareGroupsTool, getOffsetsTool, electionTool, deleteRecordsTool, logDirsTool, apiVersionsTool, aclsTool,
+		reassignTool, consoleProducerTool, consoleConsumerTool, consoleShareConsumerTool, transactionsTool, clusterTool,
 		dumpLogTool, producerPerfTool, consumerPerfTool, tokensTool, featuresTool, quorumTool, clientMetricsTool}
 }
 

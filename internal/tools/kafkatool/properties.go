@@ -36,12 +36,12 @@ func (p properties) with(words []string) properties {
 // line, and those over the file. No tool reads these sources by itself, because it could miss a setting such as
 // security.protocol.
 func (c *call) readClientProperties(table []option) (err error) {
-	words := slices.Concat(c.all("producer-property"), c.all("consumer-property"), c.all("producer-props"))
+	words := slices.Concat(c.all("producer-property"), c.all("consumer-property"), c.all("command-property"), c.all("producer-props"))
 	if c.has("producer-props") { // takes several words
 		words = append(words, c.words...)
 	}
 	for _, o := range table {
-		if o.client {
+		if o.client && c.has(o.name) {
 			c.clientFile = c.value(o.name)
 		}
 		if o.property != "" && c.has(o.name) {

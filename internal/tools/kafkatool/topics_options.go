@@ -53,7 +53,7 @@ func topicsNotes() string {
 	return "Settings for --config: " + strings.Join(names, ", ")
 }
 
-var internalTopics = []string{"__consumer_offsets", "__transaction_state"}
+var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
 
 var (
 	topicsActions = []string{"list", "create", "delete", "alter", "describe"}

@@ -7,18 +7,21 @@ import (
 	"strings"
 )
 
-// Configurable has settings. It is a topic, a broker, or all brokers.
+// Configurable has settings. It is a topic, a group, a broker, or all brokers.
 type Configurable struct {
 	Topic  string
-	Broker int32 // if Topic is ""; -1 for all
+	Group  string
+	Broker int32 // if both are ""; -1 for all
 }
 
-// ParseConfigurable reads topic/NAME, broker/ID or brokers.
+// ParseConfigurable reads topic/NAME, group/NAME, broker/ID or brokers.
 func ParseConfigurable(text string) (Configurable, error) {
 	kind, name, _ := strings.Cut(text, "/")
 	switch {
 	case kind == "topic" && name != "":
 		return Configurable{Topic: name}, nil
+	case kind == "group" && name != "":
+		return Configurable{Group: name}, nil
 	case text == "brokers":
 		return Configurable{Broker: -1}, nil
 	case kind == "broker":
@@ -26,7 +29,7 @@ func ParseConfigurable(text string) (Configurable, error) {
 			return Configurable{Broker: int32(id)}, nil
 		}
 	}
-	return Configurable{}, &Error{Kind: Usage, Text: fmt.Sprintf("%q has no settings", text), Next: "Write topic/NAME, broker/ID or brokers."}
+	return Configurable{}, &Error{Kind: Usage, Text: fmt.Sprintf("%q has no settings", text), Next: "Write topic/NAME, group/NAME, broker/ID or brokers."}
 }
 
 // String returns the form that ParseConfigurable reads.
@@ -34,6 +37,8 @@ func (t Configurable) String() string {
 	switch {
 	case t.Topic != "":
 		return "topic/" + t.Topic
+	case t.Group != "":
+		return "group/" + t.Group
 	case t.Broker < 0:
 		return "brokers"
 	}
@@ -42,6 +47,9 @@ func (t Configurable) String() string {
 
 // Settings returns all settings, by key.
 func (c *Client) Settings(ctx context.Context, t Configurable) ([]Setting, error) {
+	if t.Group != "" {
+		return c.groupSettings(ctx, t.Group)
+	}
 	if t.Topic == "" {
 		return c.BrokerSettings(ctx, t.Broker)
 	}
@@ -51,6 +59,9 @@ func (c *Client) Settings(ctx context.Context, t Configurable) ([]Setting, error
 
 // ChangeSettings sets the values of set and removes the settings named in unset. With dry it only checks them.
 func (c *Client) ChangeSettings(ctx context.Context, t Configurable, set map[string]string, unset []string, dry bool) ([]Change, error) {
+	if t.Group != "" {
+		return c.changeGroupSettings(ctx, t.Group, set, unset, dry)
+	}
 	if t.Topic == "" {
 		return c.ChangeBrokerSettings(ctx, t.Broker, set, unset, dry)
 	}
@@ -72,8 +83,8 @@ func (c *Client) suggestTopic(ctx context.Context, topic string, err error) erro
 // PreviewSettings checks a change of settings without making it. loss describes the records that brokers would delete
 // because of it; it is "" if there are none now.
 func (c *Client) PreviewSettings(ctx context.Context, t Configurable, set map[string]string, unset []string) (changes []Change, loss string, err error) {
-	if changes, err = c.ChangeSettings(ctx, t, set, unset, true); err != nil {
-		return nil, "", err
+	if changes, err = c.ChangeSettings(ctx, t, set, unset, true); err != nil || t.Group != "" {
+		return changes, "", err
 	}
 	if loss, err = c.lossBySettings(ctx, t.Topic, changes); err != nil {
 		loss = "The brokers may delete records because of this change. Their number is not known: " + strings.TrimSuffix(err.Error(), ".") + "."

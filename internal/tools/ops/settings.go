@@ -31,16 +31,20 @@ type Setting struct {
 // HiddenValue stands for a secret. Brokers do not report those.
 const HiddenValue = "(hidden)"
 
-// Own reports whether the setting was made for this topic or broker, and is not a default.
-func (s Setting) Own() bool { return s.Source == "topic" || s.Source == "broker" }
+// Own reports whether the setting was made for this topic, group or broker, and is not a default.
+func (s Setting) Own() bool {
+	return s.Source == "topic" || s.Source == "group" || s.Source == "broker"
+}
 
-// Source is the origin of a value: topic, broker, all brokers, file, default, logger.
+// Source is the origin of a value: topic, group, broker, all brokers, file, default, logger.
 type Source string
 
 func sourceOf(s kmsg.ConfigSource) Source {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:
 		return "topic"
+	case kmsg.ConfigSourceGroupConfig:
+		return "group"
 	case kmsg.ConfigSourceDynamicBrokerConfig:
 		return "broker"
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
