@@ -27,6 +27,7 @@ var coreTests = map[string][]string{
 	"broker/api/senders":    {"broker/api"},
 	"broker/group":          {"broker/txn", "broker/group/consumer"},
 	"broker/group/consumer": {"broker/group/consumer"},
+	"broker/group/share":    {"broker/group/share"},
 	"broker/lifecycle":      {"broker/lifecycle"},
 	"broker/replica":        {"broker/replica"},
 	"broker/settings":       {"broker/settings"},
