@@ -15,11 +15,23 @@ type Group struct {
 	Behind  Count    `json:"behind" col:"BEHIND"`               // records; -1 if not known
 	Age     Age      `json:"ageMs,omitempty" col:"TIME,drop=2"` // of the oldest unread record
 	Broker  int32    `json:"coordinator" col:"COORDINATOR,wide"`
+	Type    string   `json:"type" col:"TYPE,wide"` // classic, consumer or share
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
 	Next Count `json:"next"`
 	End  Count `json:"end"`
 	// Falling is nil unless the group has members that fall behind.
 	Falling *Falling `json:"falling,omitempty"`
+}
+
+// Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.
+func (g Group) Kind() string {
+	switch g.Type {
+	case "", "classic":
+		return ""
+	case "consumer":
+		return "consumer protocol"
+	}
+	return g.Type + " group"
 }
 
 // SomeTopics returns the first topics of the group, and the number of the others.

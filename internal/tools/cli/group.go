@@ -20,7 +20,7 @@ import (
 
 func groupCommands() []Command {
 	return []Command{
-		{Path: "group list", Args: "[PATTERN]", Max: 1, Short: "List consumer groups, with the longest lag first", Example: "klamm group list 'billing*'",
+		{Path: "group list", Args: "[PATTERN]", Max: 1, Short: "List groups of all types, with the longest lag first", Example: "klamm group list 'billing*'",
 			Complete: groupNames, Run: func(in *input) (*result, error) {
 				pattern := ""
 				if len(in.args) > 0 {
@@ -60,6 +60,9 @@ func showGroup(in *input) (*result, error) {
 		return nil, err
 	}
 	head := fmt.Sprintf("%s, %s, %s, %s", clean(g.Name), g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
+	if kind := g.Kind(); kind != "" {
+		head += " (" + clean(kind) + ")"
+	}
 	r := &result{data: g, head: []string{head}, rows: g.Offsets}
 	if why := g.Why(); why != "" {
 		r.head = append(r.head, "  why       "+why)

@@ -4,11 +4,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/tools/groups"
 )
 
 // failure is the error of a command, with the text that Kafka's tools print.
@@ -45,10 +45,8 @@ func asFailure(err error) *failure {
 	return &failure{class: "java.lang.RuntimeException", message: err.Error()}
 }
 
-// tooOld reports whether no broker supports the request. The client library exports no error for this.
-func tooOld(err error) bool {
-	return err != nil && (errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(err.Error(), "broker is too old"))
-}
+// tooOld reports whether no broker supports the request.
+func tooOld(err error) bool { return groups.IsUnsupported(err) }
 
 // unknownBroker reports whether a request was for a broker that the cluster does not list. The client library exports
 // no error for this.

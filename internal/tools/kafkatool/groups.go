@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/textfile"
+	"klamm/internal/tools/groups"
 )
 
 var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe and delete consumer groups, reset their offsets", check: checkGroupOptions, report: reportGroupsError, run: runGroups, options: []option{
@@ -43,7 +44,7 @@ var groupsTool = tool{name: "kafka-consumer-groups.sh", does: "list, describe an
 	{name: "topic", many: true, arg: "topic[:partitions]", help: "The topic."},
 	{name: "type", arg: "types", optional: true, help: "With --list: with types, or only those."},
 	{name: "validate-regex", help: noEffect},
-	{name: "verbose", help: "With --describe --members: what each is assigned."},
+	{name: "verbose", help: "With --describe: the assignments of members, and epochs."},
 	zooKeeperOption,
 }}
 
@@ -100,9 +101,9 @@ func isConsumerGroup(protocolType string) bool {
 }
 
 func (c *call) consumerGroups() (kadm.ListedGroups, error) {
-	groups, err := c.adm.ListGroups(c)
-	maps.DeleteFunc(groups, func(_ string, g kadm.ListedGroup) bool { return !isConsumerGroup(g.ProtocolType) })
-	return groups, err
+	listed, err := c.adm.ListGroups(c)
+	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return !isConsumerGroup(g.ProtocolType) })
+	return listed, err
 }
 
 // groupNames returns --group, or all consumer groups, in order.
@@ -110,8 +111,8 @@ func (c *call) groupNames() ([]string, error) {
 	if !c.has("all-groups") {
 		return slices.Compact(slices.Sorted(slices.Values(c.all("group")))), nil
 	}
-	groups, err := c.consumerGroups()
-	return groups.Groups(), err
+	listed, err := c.consumerGroups()
+	return listed.Groups(), err
 }
 
 var (
@@ -140,18 +141,18 @@ func listGroups(c *call) error {
 	if err := cmp.Or(errType, errState); err != nil {
 		return err
 	}
-	groups, err := c.consumerGroups()
+	listed, err := c.consumerGroups()
 	if err != nil {
 		return err
 	}
 	if c.count("state", "type") == 0 {
-		for _, name := range groups.Groups() {
+		for _, name := range listed.Groups() {
 			c.printf("%s\n", name)
 		}
 		return nil
 	}
 	width, rows := minWidth, [][3]string{{"GROUP", "TYPE", "STATE"}}
-	for _, g := range groups.Sorted() {
+	for _, g := range listed.Sorted() {
 		kind := cmp.Or(g.GroupType, "classic")
 		if hasState(g.State) && hasType(kind) {
 			width, rows = max(width, len(g.Group)), append(rows, [3]string{g.Group, strings.ToUpper(kind[:1]) + kind[1:], g.State})
@@ -169,28 +170,29 @@ func listGroups(c *call) error {
 	return nil
 }
 
-// describedGroups returns consumer groups. One that does not exist has the state Dead.
-func (c *call) describedGroups(names []string) (kadm.DescribedGroups, error) {
-	if len(names) == 0 { // kadm would describe all groups
-		return nil, nil
+// describedGroups returns consumer groups of both protocols. One that does not exist has the state Dead.
+func (c *call) describedGroups(names []string) (map[string]groups.Group, error) {
+	errorIn := func(all map[string]groups.Group) (err error) {
+		for _, g := range all {
+			err = errors.Join(err, g.Err)
+		}
+		return err
 	}
-	groups, err := askCoordinator(c, func() (kadm.DescribedGroups, error) { return c.adm.DescribeGroups(c, names...) }, kadm.DescribedGroups.Error)
-	if err != nil && len(groups) == 0 {
+	described, err := askCoordinator(c, func() (map[string]groups.Group, error) { return groups.Describe(c, c.client(), names...) }, errorIn)
+	if err != nil && len(described) == 0 {
 		return nil, err
 	}
 	for _, name := range names {
-		g, answered := groups[name]
+		g, answered := described[name]
 		switch {
 		case !answered:
 			g.Err = cmp.Or(err, errNoAnswer)
-		case errors.Is(g.Err, kerr.GroupIDNotFound):
-			g.Err, g.State = nil, "Dead"
 		case g.Err == nil && !isConsumerGroup(g.ProtocolType):
 			g.Err = illegalArgument("GroupId %s is not a consumer group (%s).", name, g.ProtocolType)
 		}
-		groups[name] = g
+		described[name] = g
 	}
-	return groups, nil
+	return described, nil
 }
 
 func deleteGroups(c *call) error {

@@ -29,8 +29,8 @@ func (a ages) oldest(positions []Position) (age Age) {
 }
 
 // unread returns the first unread records of a group, the longest lags first.
-func unread(g kadm.DescribedGroupLag) (all []Position) {
-	lags := slices.DeleteFunc(g.Lag.Sorted(), func(p kadm.GroupMemberLag) bool { return p.Lag <= 0 })
+func unread(lag kadm.GroupLag) (all []Position) {
+	lags := slices.DeleteFunc(lag.Sorted(), func(p kadm.GroupMemberLag) bool { return p.Lag <= 0 })
 	slices.SortStableFunc(lags, func(a, b kadm.GroupMemberLag) int { return cmp.Compare(b.Lag, a.Lag) })
 	var rest []Position
 	seen := map[string]bool{} // each topic gets one in first, because the list is cut at PositionsMax

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,9 @@ type answerMemory struct {
 	coordinatorBytes, mostTopics atomic.Int64
 }
 
+// aboutGroups are the requests for the list of groups.
+var aboutGroups = []kmsg.Key{kmsg.ListGroups, kmsg.DescribeGroups, kmsg.OffsetFetch, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets}
+
 // OnBrokerRead implements kgo.HookBrokerRead. kgo calls it before it decodes an answer.
 func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _, _ time.Duration, _ error) {
 	kind := kmsg.Key(key)
@@ -56,7 +60,7 @@ func (m *answerMemory) OnBrokerRead(_ kgo.BrokerMetadata, key int16, size int, _
 		return
 	}
 	switch {
-	case (kind == kmsg.ListGroups || kind == kmsg.DescribeGroups || kind == kmsg.OffsetFetch) && m.groups.isHeld():
+	case slices.Contains(aboutGroups, kind) && m.groups.isHeld():
 		used := int(meter.account.Used())
 		m.groups.addOrCancel(meter.share(used+size*answerCost, groupsShare) - used)
 	case key == klammapi.Key:

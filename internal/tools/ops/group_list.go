@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/tools/groups"
 )
 
 // The list of all groups is read in batches, and only a few bytes of each offset are kept. The requests go directly to
@@ -41,6 +42,7 @@ const (
 // listedGroup is a group in the list of all groups.
 type listedGroup struct {
 	name, state string
+	kind        groups.Type
 	coordinator int32
 	members     int
 	readings    []reading // by topic
@@ -63,13 +65,19 @@ func (c *Client) listedName(name string) string {
 	return strings.ToValidUTF8(name[:listedNameMax], "") + "…"
 }
 
+// shelf has the groups that one request can describe.
+type shelf struct {
+	broker int32
+	kind   groups.Type
+}
+
 // GroupNames returns the sorted names of the groups whose coordinators answer.
 func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
-	byBroker, held, err := c.listGroups(ctx)
+	shelves, held, err := c.listGroups(ctx)
 	defer held.Release()
 	var names []string
 	size := 0
-	for _, some := range byBroker {
+	for _, some := range shelves {
 		for _, name := range some {
 			name = c.listedName(name)
 			names, size = append(names, name), size+groupCost+len(name)
@@ -84,7 +92,7 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 
 // listGroups returns the groups of the brokers that answer in time. It fails if none does, or if one refuses. The
 // caller must release held when it no longer needs the names.
-func (c *Client) listGroups(ctx context.Context) (byBroker map[int32][]string, held *Hold, err error) {
+func (c *Client) listGroups(ctx context.Context) (shelves map[shelf][]string, held *Hold, err error) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -101,7 +109,7 @@ func (c *Client) listGroups(ctx context.Context) (byBroker map[int32][]string, h
 	if err := held.Seal(); err != nil || !slices.Contains(errs, nil) {
 		return nil, held, cmp.Or(err, cmp.Or(errs...))
 	}
-	byBroker = map[int32][]string{}
+	shelves = map[shelf][]string{}
 	for i, id := range cluster.Brokers {
 		if errs[i] != nil {
 			continue
@@ -111,22 +119,23 @@ func (c *Client) listGroups(ctx context.Context) (byBroker map[int32][]string, h
 			return nil, held, err
 		}
 		for _, g := range listed.Groups {
-			byBroker[id] = append(byBroker[id], g.Group)
+			at := shelf{id, groups.TypeOf(g.GroupType)}
+			shelves[at] = append(shelves[at], g.Group)
 		}
 	}
-	return byBroker, held, nil
+	return shelves, held, nil
 }
 
 // askGroups returns the groups whose coordinators answer, by name. Their readings are not measured yet.
 func (c *Client) askGroups(ctx context.Context) ([]listedGroup, error) {
-	byBroker, held, err := c.listGroups(ctx)
+	shelves, held, err := c.listGroups(ctx)
 	defer held.Release()
 	if err != nil {
 		return nil, err
 	}
-	list := groupList{c: c, seen: map[string]bool{}}
-	for broker, names := range byBroker {
-		if err := list.readFrom(ctx, broker, names); err != nil {
+	list := groupList{c: c, seen: map[string]bool{}, last: map[int32]error{}}
+	for at, names := range shelves {
+		if err := list.readFrom(ctx, at, names); err != nil {
 			return nil, err
 		}
 	}
@@ -139,6 +148,7 @@ type groupList struct {
 	c             *Client
 	groups        []listedGroup
 	seen          map[string]bool // two brokers list a group while it moves
+	last          map[int32]error // the result of the last request to each broker
 	cost, counted int
 }
 
@@ -188,24 +198,25 @@ func (l *groupList) fit(limit int) bool {
 	return false
 }
 
-// readFrom adds the groups of one broker. Those without an answer get an error of their own.
-func (l *groupList) readFrom(ctx context.Context, broker int32, names []string) error {
+// readFrom adds the groups of one shelf. Those without an answer get an error of their own.
+func (l *groupList) readFrom(ctx context.Context, at shelf, names []string) error {
 	atOnce := groupsAtOnce
 	if l.c.forConsole() {
 		// The size of a group is not known in advance. In random order, each batch has a small part of the large ones.
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		atOnce = min(max(len(names)/consoleBatches, consoleBatchMin), consoleBatchMax)
 	}
-	var failed error
+	failed := l.last[at.broker]
 	for some := range slices.Chunk(names, atOnce) {
 		if !timedOut(failed) { // a silent broker is not asked again
-			failed = l.readBatch(ctx, broker, some)
+			failed = l.readBatch(ctx, at, some)
+			l.last[at.broker] = failed
 		}
 		if LacksMemory(failed) {
 			return failed
 		}
 		for _, name := range some {
-			if err := l.add(ctx, listedGroup{name: name, coordinator: broker, err: cmp.Or(failed, errGroupLeftOut)}); err != nil {
+			if err := l.add(ctx, listedGroup{name: name, kind: at.kind, coordinator: at.broker, err: cmp.Or(failed, groups.ErrLeftOut)}); err != nil {
 				return err
 			}
 		}
@@ -213,28 +224,30 @@ func (l *groupList) readFrom(ctx context.Context, broker int32, names []string) 
 	return nil
 }
 
-var errGroupLeftOut = errors.New("the answer of the coordinator lacks the group")
-
-// readBatch adds some groups of a broker, with their members and offsets.
-func (l *groupList) readBatch(ctx context.Context, broker int32, names []string) error {
+// readBatch adds some groups of a shelf, with their members and offsets.
+func (l *groupList) readBatch(ctx context.Context, at shelf, names []string) error {
 	ctx, held := l.c.answers.groups.hold(ctx)
 	defer held.Release()
-	described, err := l.c.readFrom(ctx, broker, &kmsg.DescribeGroupsRequest{Groups: names})
+	described, err := l.c.readFrom(ctx, at.broker, groups.Request(at.kind, names))
 	var offsets map[string]groupCommits
-	if err == nil {
-		offsets, err = l.c.askCommits(ctx, broker, names)
+	switch {
+	case err != nil:
+	case at.kind == groups.Share:
+		offsets, err = l.c.askShareOffsets(ctx, at.broker, names)
+	default:
+		offsets, err = l.c.askCommits(ctx, at.broker, names)
 	}
 	if err = cmp.Or(held.Seal(), err); err != nil {
 		return err
 	}
-	for _, d := range described.(*kmsg.DescribeGroupsResponse).Groups {
-		o, ok := offsets[d.Group]
+	for _, d := range groups.In(described) {
+		o, ok := offsets[d.Name]
 		if !ok {
 			continue
 		}
-		g := listedGroup{name: d.Group, coordinator: broker, state: d.State, members: len(d.Members), err: kerr.ErrorForCode(cmp.Or(d.ErrorCode, o.code))}
+		g := listedGroup{name: d.Name, kind: at.kind, coordinator: at.broker, state: d.State, members: len(d.Members), err: cmp.Or(d.Err, kerr.ErrorForCode(o.code))}
 		if g.err == nil {
-			g.readings = readingsOf(d, o.byTopic)
+			g.readings = readingsOf(d, o)
 		}
 		if err := l.add(ctx, g); err != nil {
 			return err
@@ -244,24 +257,22 @@ func (l *groupList) readBatch(ctx context.Context, broker int32, names []string)
 }
 
 // readingsOf returns the topics in which a group has commits, and those that its members want or are assigned.
-func readingsOf(d kmsg.DescribeGroupsResponseGroup, commits map[string][]commit) []reading {
-	topics := slices.Collect(maps.Keys(commits))
-	if d.ProtocolType == "consumer" {
-		for _, m := range d.Members {
-			var wanted kmsg.ConsumerMemberMetadata
-			var assigned kmsg.ConsumerMemberAssignment
-			_, _ = wanted.ReadFrom(m.ProtocolMetadata), assigned.ReadFrom(m.MemberAssignment) // both are empty during a rebalance
-			topics = append(topics, wanted.Topics...)
-			for _, t := range assigned.Topics {
-				topics = append(topics, t.Topic)
-			}
+func readingsOf(d groups.Group, offsets groupCommits) []reading {
+	topics := slices.Collect(maps.Keys(offsets.byTopic))
+	for _, m := range d.Members {
+		topics = append(topics, m.Topics...)
+		for _, t := range m.Assigned {
+			topics = append(topics, t.Topic)
 		}
 	}
 	slices.Sort(topics)
 	topics = slices.Compact(topics)
 	out := make([]reading, len(topics))
 	for i, topic := range topics {
-		out[i] = reading{topic: topic, commits: commits[topic]}
+		out[i] = reading{topic: topic, commits: offsets.byTopic[topic]}
+		if d.Type == groups.Share {
+			out[i].told = new(offsets.told[topic])
+		}
 	}
 	return out
 }
@@ -270,6 +281,7 @@ func readingsOf(d kmsg.DescribeGroupsResponseGroup, commits map[string][]commit)
 type groupCommits struct {
 	code    int16
 	byTopic map[string][]commit
+	told    map[string]toldLag // only for share groups
 }
 
 func (g *groupCommits) add(topic string, partition int32, offset int64, code int16) {

@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/groups"
 )
 
 // Groups returns the groups that match a pattern. Groups that are furthest behind come first.
@@ -26,26 +27,27 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 	if err != nil {
 		return nil, c.failed("list groups", err)
 	}
-	groups, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
+	all, ages := make([]Group, 0, len(lags)), c.lagAges(ctx, lags)
 	for _, l := range lags {
 		if !klammapi.Matches(cmp.Or(pattern, "*"), l.name) {
 			continue
 		}
-		g := Group{Name: l.name, State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
+		g := Group{Name: l.name, Type: string(l.kind), State: strings.ToLower(l.state), Members: l.members, Topics: []string{}, Broker: l.coordinator, Behind: l.behind()}
 		for _, r := range l.readings {
 			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
 			g.Next, g.End = g.Next+Count(r.next), g.End+Count(r.end)
 		}
-		groups = append(groups, g)
+		all = append(all, g)
 	}
-	c.addFalling(ctx, groups)
-	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(b.Behind, a.Behind) })
-	return groups, nil
+	c.addFalling(ctx, all)
+	slices.SortStableFunc(all, func(a, b Group) int { return cmp.Compare(b.Behind, a.Behind) })
+	return all, nil
 }
 
 // GroupReport is the output of `group show`.
 type GroupReport struct {
 	Name        string        `json:"name" col:"GROUP,name"`
+	Type        string        `json:"type"` // classic, consumer or share
 	State       string        `json:"state"`
 	Protocol    string        `json:"protocol"`
 	Coordinator int32         `json:"coordinator"`
@@ -65,24 +67,50 @@ type Member struct {
 	Behind Count  // records in these partitions
 }
 
-// membersOf returns the members of a group by name.
-func membersOf(l kadm.DescribedGroupLag) []Member {
-	var out []Member
-	for _, m := range l.Members {
-		x := Member{Name: cmp.Or(deref(m.InstanceID), m.ClientID), Host: strings.TrimPrefix(m.ClientHost, "/")}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			var topics []string
-			for _, t := range assigned.Topics {
-				topics = append(topics, t.Topic+" "+spans(t.Partitions))
-				for _, p := range t.Partitions {
-					if lag, ok := l.Lag.Lookup(t.Topic, p); ok {
-						x.Behind += Count(max(lag.Lag, 0))
-					}
+// Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.
+func (g *GroupReport) Kind() string { return Group{Type: g.Type}.Kind() }
+
+func nameOf(m groups.Member) (name, host string) {
+	return cmp.Or(deref(m.InstanceID), m.ClientID), strings.TrimPrefix(m.Host, "/")
+}
+
+// ownersOf returns the text for the members of each partition. Only share groups have more than one.
+func ownersOf(members []groups.Member) map[Position]string {
+	owners, count := map[Position]string{}, map[Position]int{}
+	for _, m := range members {
+		name, host := nameOf(m)
+		text := fmt.Sprintf("%s (%s)", name, host)
+		for _, t := range m.Assigned {
+			for _, p := range t.Partitions {
+				at := Position{Topic: t.Topic, Partition: p}
+				if count[at]++; count[at] > 1 {
+					owners[at] = Plural(count[at], "member")
+				} else {
+					owners[at] = text
 				}
 			}
-			slices.Sort(topics)
-			x.Reads = strings.Join(topics, ", ")
 		}
+	}
+	return owners
+}
+
+// membersOf returns the members of a group by name.
+func membersOf(l groupLag) []Member {
+	var out []Member
+	for _, m := range l.Members {
+		var x Member
+		x.Name, x.Host = nameOf(m)
+		var topics []string
+		for _, t := range m.Assigned {
+			topics = append(topics, t.Topic+" "+spans(t.Partitions))
+			for _, p := range t.Partitions {
+				if lag, ok := l.lag.Lookup(t.Topic, p); ok {
+					x.Behind += Count(max(lag.Lag, 0))
+				}
+			}
+		}
+		slices.Sort(topics)
+		x.Reads = strings.Join(topics, ", ")
 		out = append(out, x)
 	}
 	slices.SortFunc(out, func(a, b Member) int {
@@ -123,21 +151,19 @@ type GroupOffset struct {
 
 // Group reports on one group.
 func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
-	l, err := c.groupLag(ctx, name)
+	l, err := c.existingGroup(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	r := &GroupReport{Name: name, State: strings.ToLower(l.State), Protocol: l.Protocol, Coordinator: l.Coordinator.NodeID, Members: len(l.Members), Offsets: []GroupOffset{}, Consumers: membersOf(l),
-		Behind: totalBehind(l.Lag)}
-	ages := c.agesOf(ctx, unread(l))
-	for _, p := range l.Lag.Sorted() {
+	r := &GroupReport{Name: name, Type: string(l.Type), State: strings.ToLower(l.State), Protocol: l.Assignor, Coordinator: l.Coordinator.NodeID, Members: len(l.Members),
+		Offsets: []GroupOffset{}, Consumers: membersOf(l), Behind: totalBehind(l.lag)}
+	ages, owners := c.agesOf(ctx, unread(l.lag)), ownersOf(l.Members)
+	for _, p := range l.lag.Sorted() {
 		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
 		if p.End.Err == nil {
 			o.End = Count(p.End.Offset)
 		}
-		if p.Member != nil {
-			o.Member = fmt.Sprintf("%s (%s)", cmp.Or(deref(p.Member.InstanceID), p.Member.ClientID), strings.TrimPrefix(p.Member.ClientHost, "/"))
-		}
+		o.Member = owners[Position{Topic: p.Topic, Partition: p.Partition}]
 		r.Age = max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
@@ -162,7 +188,7 @@ func (g *GroupReport) Why() string {
 		return ""
 	case g.Members == 0:
 		return "It has no members. Start its consumers."
-	case strings.Contains(g.State, "rebalance") && g.Trend.Falling == nil:
+	case (strings.Contains(g.State, "rebalance") || g.State == "assigning" || g.State == "reconciling") && g.Trend.Falling == nil:
 		return "Its members are being assigned new partitions. They continue in a moment."
 	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:
 		return fmt.Sprintf("More than half of it is in partition %d of %s. Possible causes are many records with the same key, or one slow member.", most.Partition, most.Topic)
@@ -192,29 +218,28 @@ func notYet(errs ...error) bool {
 	})
 }
 
-// groupLag returns a group with its offsets. A "dead" group does not exist: Kafka returns this state for any unknown
-// name.
-func (c *Client) groupLag(ctx context.Context, name string) (kadm.DescribedGroupLag, error) {
+// existingGroup returns a group with its offsets, or an error if it does not exist.
+func (c *Client) existingGroup(ctx context.Context, name string) (groupLag, error) {
 	l, err := c.lagOf(ctx, name)
-	for try := 0; try < coordinatorTries && notYet(err, l.DescribeErr, l.FetchErr); try++ {
+	for try := 0; try < coordinatorTries && notYet(err, l.Err, l.fetchErr); try++ {
 		if !wait.Sleep(ctx, coordinatorPause) {
-			return kadm.DescribedGroupLag{}, c.failed("look up the group", ctx.Err())
+			return groupLag{}, c.failed("look up the group", ctx.Err())
 		}
 		l, err = c.lagOf(ctx, name)
 	}
 	if deniedKind(err) != "" {
-		return kadm.DescribedGroupLag{}, refused("look up", "group "+name, err, "")
+		return groupLag{}, refused("look up", "group "+name, err, "")
 	}
 	if err != nil {
-		return kadm.DescribedGroupLag{}, c.failed("look up the group", err)
+		return groupLag{}, c.failed("look up the group", err)
 	}
-	if l.DescribeErr == nil && l.FetchErr != nil { // without its offsets, the group would seem to have none
-		return l, refused("read the offsets of", "group "+name, l.FetchErr, "")
+	if l.Err == nil && l.fetchErr != nil && !errors.Is(l.fetchErr, kerr.GroupIDNotFound) { // without its offsets, the group would seem to have none
+		return l, refused("read the offsets of", "group "+name, l.fetchErr, "")
 	}
-	if l.DescribeErr != nil && !errors.Is(l.DescribeErr, kerr.GroupIDNotFound) {
-		return l, refused("look up", "group "+name, l.DescribeErr, "")
+	if l.Err != nil {
+		return l, refused("look up", "group "+name, l.Err, "")
 	}
-	if l.DescribeErr != nil || l.State == "Dead" && len(l.Lag) == 0 {
+	if l.State == groups.Dead && len(l.lag) == 0 {
 		all, _ := c.GroupNames(ctx) // only for a suggestion
 		return l, missing("group", name, all)
 	}
@@ -265,7 +290,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 		}
 		to.Offsets = offsets
 	}
-	l, err := c.groupLag(ctx, group)
+	l, err := c.existingGroup(ctx, group)
 	if NotFound.Is(err) && (len(topics) > 0 || to.Offsets != nil) {
 		err = nil // a seek can set the first offsets of a group
 	}
@@ -277,7 +302,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 	case to.Offsets != nil:
 		topics = slices.Sorted(maps.Keys(to.Offsets))
 	default:
-		topics = slices.Sorted(maps.Keys(l.Lag))
+		topics = slices.Sorted(maps.Keys(l.lag))
 	}
 	if len(topics) == 0 {
 		return nil, &Error{Kind: NotFound, Text: "group " + cmp.Or(to.Group, group) + " has no offsets", Next: "Name the topics with --topic."}
@@ -309,7 +334,7 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 				return nil, c.suggestTopic(ctx, topic, refused("read the offsets of", fmt.Sprintf("partition %d of %s", p, topic), err, ""))
 			}
 			s := SeekStep{Topic: topic, Partition: p, Was: -1}
-			if lag, ok := l.Lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
+			if lag, ok := l.lag.Lookup(topic, p); ok && lag.Commit.At >= 0 {
 				s.Was = Count(lag.Commit.At)
 			}
 			if to.Offsets != nil && to.target(s, start.Offset, end.Offset, after) == klammapi.NoOffset {
@@ -328,9 +353,9 @@ func (c *Client) PlanSeek(ctx context.Context, group string, topics []string, to
 
 // committed returns the committed offsets of a group.
 func (c *Client) committed(ctx context.Context, group string) (klammapi.Offsets, error) {
-	l, err := c.groupLag(ctx, group)
+	l, err := c.existingGroup(ctx, group)
 	offsets := klammapi.Offsets{}
-	for _, p := range l.Lag.Sorted() {
+	for _, p := range l.lag.Sorted() {
 		if p.Commit.At >= 0 {
 			offsets.Add(p.Topic, p.Partition, p.Commit.At)
 		}
@@ -362,13 +387,16 @@ func (to SeekTo) target(s SeekStep, start, end int64, after kadm.ListedOffsets) 
 
 // Seek commits the offsets of a plan. It returns an error while the group has members.
 func (c *Client) Seek(ctx context.Context, group string, steps []SeekStep) error {
-	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, group)
-	if err != nil && len(described) == 0 {
+	described, err := c.describeGroup(ctx, group)
+	if err != nil {
 		return c.failed("look up the group", err)
 	}
-	if n := len(described[group].Members); n > 0 {
+	if n := len(described.Members); n > 0 {
 		return &Error{Kind: TimedOut, Text: fmt.Sprintf("group %s has %s; its offsets can only be changed while it has none", group, Plural(n, "member")),
 			Next: "Stop them and run this again, or add --wait."}
+	}
+	if described.Type == groups.Share {
+		return c.seekShare(ctx, group, steps)
 	}
 	var offsets kadm.Offsets
 	gone := kadm.TopicsSet{}
@@ -411,7 +439,8 @@ func OffsetsBefore(steps []SeekStep) klammapi.Offsets {
 
 // DeleteGroup deletes a group with its offsets, or only its offsets in the given topics.
 func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string) error {
-	if _, err := c.groupLag(ctx, group); err != nil {
+	l, err := c.existingGroup(ctx, group)
+	if err != nil {
 		return err
 	}
 	if len(topics) == 0 {
@@ -420,6 +449,9 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 			return c.failed("delete the group", err)
 		}
 		return refused("delete", "group "+group, resp.Err, "")
+	}
+	if l.Type == groups.Share {
+		return c.forgetShare(ctx, group, topics)
 	}
 	set := kadm.TopicsSet{}
 	for _, topic := range topics {

@@ -4,37 +4,63 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/tools/groups"
 )
 
 // kadm's Lag waits for a silent broker until its context ends, and then has no time for the others. The functions in
 // this file leave out only the part of that broker.
 
-// lagOf returns the lag of a group. It has an error if the coordinator does not answer, and so have partitions whose
-// leaders do not answer in time.
-func (c *Client) lagOf(ctx context.Context, name string) (l kadm.DescribedGroupLag, _ error) {
-	described, err := viaCoordinators(ctx, c.adm.DescribeGroups, name)
+// groupLag is a group with its progress.
+type groupLag struct {
+	groups.Group
+	lag      kadm.GroupLag // without members
+	fetchErr error         // of the offsets
+}
+
+// describeGroup returns a group of any type. It returns an error if the coordinator does not answer.
+func (c *Client) describeGroup(ctx context.Context, name string) (groups.Group, error) {
+	describe := func(ctx context.Context, names ...string) (map[string]groups.Group, error) {
+		return groups.Describe(ctx, c.conn, names...)
+	}
+	described, err := viaCoordinators(ctx, describe, name)
 	g, ok := described[name]
 	if !ok {
-		return l, cmp.Or(err, errGroupLeftOut)
+		return g, cmp.Or(err, groups.ErrLeftOut)
 	}
-	l = kadm.DescribedGroupLag{Group: name, Coordinator: g.Coordinator, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-		Members: g.Members, DescribeErr: g.Err}
-	if g.Err != nil {
-		return l, nil
+	return g, nil
+}
+
+// lagOf returns the lag of a group. It has an error if the coordinator does not answer, and so have partitions whose
+// leaders do not answer in time.
+func (c *Client) lagOf(ctx context.Context, name string) (l groupLag, err error) {
+	if l.Group, err = c.describeGroup(ctx, name); err != nil || l.Err != nil {
+		return l, err
 	}
-	named := namedByMembers(g)
+	named := namedByMembers(l.Members)
 	if err := c.answers.pages.add(ctx, partitionLagCost*named); err != nil {
 		return l, err
 	}
-	fetched := c.adm.FetchManyOffsets(ctx, name)
-	read := described.AssignedPartitions()
-	read.MergeTopics(described.JoinTopics())
-	read.Merge(fetched.CommittedPartitions())
+	var offsets kadm.OffsetResponses
+	var told map[Position]int64
+	if l.Type == groups.Share {
+		offsets, told, l.fetchErr = c.shareOffsetsOf(ctx, l.Coordinator.NodeID, name)
+	} else {
+		fetched := c.adm.FetchManyOffsets(ctx, name)[name]
+		offsets, l.fetchErr = fetched.Fetched, fetched.Err
+	}
+	if l.fetchErr != nil {
+		return l, nil
+	}
+	offsets = withUncommitted(offsets, l.Members)
+	read := offsets.Partitions()
+	read.MergeTopics(slices.Collect(maps.Keys(offsets)))
 	b, err := c.boundsOfTopics(ctx, read.Topics())
 	if err == nil {
 		err = c.answers.pages.add(ctx, partitionLagCost*(partitionsIn(read, b.ends)-named))
@@ -42,26 +68,45 @@ func (c *Client) lagOf(ctx context.Context, name string) (l kadm.DescribedGroupL
 	if err != nil {
 		return l, err
 	}
-	if l.FetchErr = fetched[name].Err; l.FetchErr == nil {
-		l.Lag = kadm.CalculateGroupLagWithStartOffsets(g, fetched[name].Fetched, b.starts, b.endsOf(read))
+	l.lag = kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{}, offsets, b.starts, b.endsOf(read))
+	if l.Type == groups.Share {
+		correctShareLag(l.lag, told)
 	}
 	return l, nil
+}
+
+// withUncommitted adds the topics that members want, and their partitions without an offset.
+func withUncommitted(offsets kadm.OffsetResponses, members []groups.Member) kadm.OffsetResponses {
+	if offsets == nil {
+		offsets = kadm.OffsetResponses{}
+	}
+	for _, m := range members {
+		for _, topic := range m.Topics {
+			if offsets[topic] == nil {
+				offsets[topic] = map[int32]kadm.OffsetResponse{}
+			}
+		}
+		for _, t := range m.Assigned {
+			for _, p := range t.Partitions {
+				if _, ok := offsets.Lookup(t.Topic, p); !ok {
+					offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: t.Topic, Partition: p, At: -1}})
+				}
+			}
+		}
+	}
+	return offsets
 }
 
 // partitionLagCost is the memory for a partition of a group, in kadm and in a report.
 const partitionLagCost = 800
 
 // namedByMembers counts the assigned partitions, and the topics of the largest subscription. They need not exist.
-func namedByMembers(g kadm.DescribedGroup) int {
+func namedByMembers(members []groups.Member) int {
 	partitions, topics := 0, 0
-	for _, m := range g.Members {
-		if wanted, ok := m.Join.AsConsumer(); ok {
-			topics = max(topics, len(wanted.Topics))
-		}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range assigned.Topics {
-				partitions += max(len(t.Partitions), 1)
-			}
+	for _, m := range members {
+		topics = max(topics, len(m.Topics))
+		for _, t := range m.Assigned {
+			partitions += max(len(t.Partitions), 1)
 		}
 	}
 	return partitions + topics

@@ -27,6 +27,7 @@ type commit struct {
 type reading struct {
 	topic   string
 	commits []commit // after measure only the valid ones, by partition
+	told    *toldLag // nil unless it is a share group
 
 	behind    int64 // as far as the leaders have answered
 	next, end int64 // summed over the commits
@@ -101,6 +102,13 @@ func (r *reading) measure(e *extent, positions int) {
 		if _, found := committedIn(r.commits, p.partition); !found {
 			lags = append(lags, p)
 		}
+	}
+	if r.told != nil {
+		r.behind, r.isPartial = r.told.records, r.told.isPartial
+		lags = slices.DeleteFunc(lags, func(p partitionLag) bool {
+			_, hasBegun := committedIn(r.commits, p.partition)
+			return !hasBegun || r.behind == 0
+		})
 	}
 	slices.SortFunc(lags, longestFirst)
 	for _, p := range lags[:min(len(lags), positions)] {

@@ -47,7 +47,7 @@ func TestTheListHasTheSameLagAsTheReportOfAGroup(t *testing.T) {
 		if got := g.behind(); got != totalBehind(want) {
 			t.Fatalf("seed %d: %d records behind, want %d", seed, got, totalBehind(want))
 		}
-		if got, want := g.readings[0].unread, unread(kadm.DescribedGroupLag{Lag: want}); !slices.Equal(got, want) {
+		if got, want := g.readings[0].unread, unread(want); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: the unread records are %v, want %v", seed, got, want)
 		}
 	}
