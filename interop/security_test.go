@@ -88,6 +88,9 @@ func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
 		t.Fatal(err, made)
 	}
 	command(t, env(t, "INTEROP_PYTHON"), "testdata/secured.py", secured, ca, "alice", "secret", "t", "g-librdkafka").ok(t)
+	// Debian's librdkafka can be older than 2.6.1, whose nonce differs.
+	command(t, "kcat", "-b", secured, "-C", "-t", "t", "-e", "-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+ca,
+		"-X", "ssl.endpoint.identification.algorithm=none", "-X", "sasl.mechanism=SCRAM-SHA-512", "-X", "sasl.username=alice", "-X", "sasl.password=secret").ok(t)
 	if err := readAs(t, secured, ca, alice); err != nil {
 		t.Errorf("franz-go: %v", err)
 	}

@@ -26,6 +26,24 @@ func TestProofsAreThoseOfTheRFC(t *testing.T) {
 	}
 }
 
+func TestOldReleasesOfLibrdkafkaMayRepeatTheirNonce(t *testing.T) {
+	salt := []byte("salt")
+	salted := SHA256.Salted("pencil", salt, 4096)
+	credential := SHA256.FromSalted(salted, salt, 4096)
+	for prefix, valid := range map[string]bool{"": true, "abc": true, "abcabc": false, "x": false} {
+		s := SHA256.NewServer(func(string, bool) (Credential, bool) { return credential, true }, nil)
+		first, _, err := s.Step([]byte("n,,n=user,r=abc"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		final := "c=biws,r=" + prefix + s.nonce
+		proof := xor(SHA256.hmac(salted, []byte("Client Key")), SHA256.hmac(credential.StoredKey, []byte("n=user,r=abc,"+string(first)+","+final)))
+		if _, done, err := s.Step([]byte(final + ",p=" + base64.StdEncoding.EncodeToString(proof))); done != valid {
+			t.Errorf("with %q before the nonce: %v, %v", prefix, done, err)
+		}
+	}
+}
+
 // talk runs a whole exchange and returns the result of each side.
 func talk(s *Server, c *Client) (serverErr, clientErr error) {
 	var answer []byte

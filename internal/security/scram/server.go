@@ -29,7 +29,8 @@ type Server struct {
 	token       bool
 	known       bool
 	credential  Credential
-	nonce       string
+	clientNonce string
+	nonce       string // the client's part and the server's
 	gs2         string
 	firstBare   string
 	serverFirst string
@@ -98,7 +99,8 @@ func (s *Server) first(message string) ([]byte, error) {
 	if s.credential, s.known = s.lookup(s.user, s.token); !s.known {
 		s.credential = s.standIn(s.credential)
 	}
-	s.nonce = fields[1][1] + newNonce()
+	s.clientNonce = fields[1][1]
+	s.nonce = s.clientNonce + newNonce()
 	s.serverFirst = "r=" + s.nonce + ",s=" + base64.StdEncoding.EncodeToString(s.credential.Salt) + ",i=" + strconv.Itoa(s.credential.Iterations)
 	return []byte(s.serverFirst), nil
 }
@@ -159,7 +161,8 @@ func (s *Server) final(message string) ([]byte, error) {
 	if fields[0][1] != base64.StdEncoding.EncodeToString([]byte(s.gs2)) {
 		return nil, errors.New("channel binding differs from the first message's")
 	}
-	if !hmac.Equal([]byte(fields[1][1]), []byte(s.nonce)) { // CVE-2024-56128
+	// librdkafka before 2.6.1 repeats its own part, which Kafka 3.9 accepts. Any other nonce would be CVE-2024-56128.
+	if nonce := fields[1][1]; nonce != s.nonce && nonce != s.clientNonce+s.nonce {
 		return nil, errors.New("nonce differs from the one that was given")
 	}
 	auth := []byte(s.firstBare + "," + s.serverFirst + "," + withoutProof)
