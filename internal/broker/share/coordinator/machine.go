@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/budget"
@@ -30,6 +31,8 @@ type machine struct {
 	serving bool
 	held    []answer // wait for the open records
 	damaged int      // records that the load has skipped
+
+	abandoned atomic.Bool // the core may have records that the log lacks; set on any goroutine
 
 	size, keys int // as last reported
 }
@@ -69,6 +72,8 @@ func (m *machine) timeOfDay() int64 { return m.NowMs() + m.ShiftMs() }
 
 func (m *machine) do(r state.Request, done func(state.Result)) {
 	switch {
+	case m.abandoned.Load():
+		done(state.Refusal(cluster.NotCoordinator))
 	case !m.serving:
 		done(state.Refusal(cluster.CoordinatorLoadInProgress))
 	case r.Op == state.Initialize && !m.core.Has(r.Key) && !m.c.o.State.Admits("", budget.Offsets, false):
@@ -144,12 +149,13 @@ func (m *machine) flush() (ok bool) {
 	} else {
 		m.core.Appended()
 	}
-	return !refused
+	return !refused && !m.abandoned.Load()
 }
 
 // settle passes answers on. It runs on any goroutine. code is the reason of a refusal.
 func (m *machine) settle(held []answer, outcome replica.CommitOutcome, code cluster.ErrorCode) {
 	if outcome == replica.LeadershipEnded {
+		m.abandoned.Store(true)
 		m.Abandon()
 		code = cluster.NotCoordinator
 	}
