@@ -181,6 +181,20 @@ func (w *world) checkConfirmation(p *Partition, finished []int64) {
 	}
 }
 
+// checkNothingIsLeftUnwritten checks that a leader without changes to write has stored all its finished records.
+func (w *world) checkNothingIsLeftUnwritten(p *Partition) {
+	if p.changed || p.writing || w.stored.StateEpoch != p.stateEpoch {
+		return
+	}
+	for _, s := range p.spans {
+		for offset := s.first; s.state.Finished() && offset <= s.last; offset++ {
+			if w.exists[offset] && !w.storedState(offset).State.Finished() {
+				w.fail("the leader has finished offset %d, and does not tell the coordinator", offset)
+			}
+		}
+	}
+}
+
 // checkEnd checks that no record was lost, and no request.
 func (w *world) checkEnd() {
 	if w.unanswered != 0 || w.stored.StartOffset < w.end {

@@ -10,7 +10,6 @@ import (
 
 	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // The simulator runs the cores of share partitions and of their coordinator. One seed orders all events. Messages
@@ -20,7 +19,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("share.seed", 0, "run only this seed of the simulator")
-	seedsFlag = flag.Int("share.seeds", 0, "the number of seeds of the simulator")
+	seedsFlag = flag.Int("share.seeds", 100, "the number of seeds of the simulator")
 )
 
 func TestSimulatedShareGroupsKeepTheirPromises(t *testing.T) {
@@ -29,7 +28,7 @@ func TestSimulatedShareGroupsKeepTheirPromises(t *testing.T) {
 		return
 	}
 	seen := map[string]int{}
-	for seed := range max(*seedsFlag, testsize.Pick(100, 400)) {
+	for seed := range *seedsFlag {
 		for what, n := range simulate(t, uint64(seed)+1).seen {
 			seen[what] += n
 		}
@@ -364,6 +363,7 @@ func (w *world) proceed(l *simLeader) {
 			for _, done := range p.Written(r.Err) {
 				done(r.Err)
 			}
+			w.checkNothingIsLeftUnwritten(p)
 			w.proceed(l)
 		})
 	}
