@@ -39,6 +39,7 @@ var steps = []step{
 	{"load", 3, always, load},
 	{"rates", 3, unlessQuick, rates},
 	{"transactions", 3, always, transactions},
+	{"share", 3, unlessQuick, shareGroup},
 	{"ids", 1, unlessQuick, manyIDs},
 	{"crash", 5, onlyNamed, crash},
 	{"exit", 1, unlessQuick, exitBig},
