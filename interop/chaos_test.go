@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -69,8 +70,8 @@ func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
 	(&chaos{trio: c, faults: klammFaults, state: z}).run()
 }
 
-var chaosProperties = append([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500"},
-	watchedGroupProperties...)
+var chaosProperties = slices.Concat([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500"},
+	watchedGroupProperties, queueProperties)
 
 // run runs random faults under load. Each starts when all replicas are in sync. At the end, no acknowledged record
 // may be lost, duplicated or out of order, each transaction must be whole, and replicas must be equal.
@@ -97,6 +98,7 @@ func (x *chaos) run() {
 	g.awaitProgress("its start")
 	modern.awaitProgress("its start")
 	finishMixedGroup := x.startMixedGroup(modern)
+	queue := x.startQueue("n")
 	ctx, cancel := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	others.Go(func() { g.watch(ctx) })
@@ -130,6 +132,7 @@ func (x *chaos) run() {
 		})
 		stage("records", func() { l.awaitProgress(60 * time.Second) })
 		stage("transactions", func() { txns.awaitProgress(60 * time.Second) })
+		stage("share group", func() { queue.awaitProgress(60 * time.Second) })
 		stage("newcomer", func() { c.writeAsNewcomer(round) })
 		l.wantEnds()
 		t.Logf("%.1fs:%s", time.Since(began).Seconds(), took)
@@ -143,6 +146,7 @@ func (x *chaos) run() {
 	txns.finish()
 	l.finish()
 	l.readAgain()
+	queue.finish()
 	c.verifyNewcomers(rounds)
 	table.finish()
 	for _, p := range foreign {
