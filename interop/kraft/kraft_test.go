@@ -75,8 +75,8 @@ func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
 	u.live("klamm-again")
 }
 
-// A cluster that Kafka has formatted has its latest features: a dynamic quorum, and eligible leader replicas, with which
-// the ISRs are empty after a stop.
+// A cluster that Kafka has formatted has its latest features: a dynamic quorum, and eligible leader replicas, with
+// which the ISRs are empty after a stop.
 func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it starts six JVMs")
 	c := newCluster(t, 2)
@@ -127,6 +127,7 @@ func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
 	c.compareTreeWithKafka(zk)
 
 	c.start(klamm)
+	u.awaitInSync()
 	c.run(0, "engine", "move", "--to", "etcd", "--members", quorumOf(c.brokers[:1]), "--set", "etcd.without.tls=true", "--allow-freeze", "60s", "--yes", "-b", c.brokers[0].plain)
 	u.live("klamm-on-etcd")
 	c.stop(c.brokers[1], c.brokers[0])
@@ -246,5 +247,6 @@ func (c *cluster) compareTreeWithKafka(zk string) {
 	state, _ := convert.StateOfTree(tree.Nodes, nil)
 	log := kraft.NewReplay()
 	c.must(log.Snapshot(bytes.NewReader(state.Snapshot), kraft.Position{Offset: 1}))
+	delete(log.Image.Configs, kraft.Resource{Type: kraft.GroupResource, Name: "share"}) // Kafka 3.9 has no such settings
 	c.compare(log.Image, "3.9.1", "FromZooKeeper.java", zk)
 }
