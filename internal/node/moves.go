@@ -61,6 +61,9 @@ func (b *member) controllerStore() (coord.Store, func(context.Context, int64) (c
 // moving is a broker that takes part in moves. It is the mover.Broker.
 type moving struct{ *member }
 
+// joinMoves lets the broker take part in moves. Its controller must run, because that takes over the new session.
+func (b *member) joinMoves(context.Context) error { return b.stores.agent.Attach(moving{b}) }
+
 // Check implements mover.Broker. A move applies all settings again, which would end the doubt about them.
 func (b moving) Check() error {
 	if _, earlier := b.settings.Held(); len(earlier) > 0 {

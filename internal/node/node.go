@@ -252,10 +252,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.service = newService(b.storage, coordinators, control)
-	if err := b.state.stores.agent.Attach(moving{b.member}); err != nil {
-		return err
-	}
-	return inOrder(ctx, b.service.startBackground, b.service.serve, b.service.awaitReady, b.service.seed)
+	return inOrder(ctx, b.service.startBackground, b.service.serve, b.member.joinMoves, b.service.awaitReady, b.service.seed)
 }
 
 // inOrder runs steps until one fails.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestTheGuideForLeavingZooKeeper(t *testing.T) {
 	for _, p := range []peer{{release: kafka241, protocol: "2.4"}, {release: kafka282, protocol: "2.8"}, {release: kafka, protocol: "3.9"}} {
 		t.Run(p.String(), func(t *testing.T) {
 			c := newClusterOf(t, setup{properties: "inter.broker.protocol.version=" + p.protocol + "\nbroker.session.timeout.ms=18000", session: 10 * time.Second,
-				offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm, p.release}})
+				offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm}})
 			c.leaveAndReturn(p.release)
 		})
 	}
@@ -42,7 +43,7 @@ func (c *cluster) wantSays(exit int, want string, args ...string) {
 
 func (c *cluster) leaveAndReturn(release kind) {
 	c.start(0, 1)
-	c.createTopic("load", 2, nil)
+	c.createTopic("load", 4, nil)
 	c.awaitISR("load")
 	l := c.startLoad("load")
 	c.progress(l)
@@ -66,13 +67,13 @@ func (c *cluster) leaveAndReturn(release kind) {
 	c.step("the state is in etcd")
 
 	c.stop(0)
-	c.wantKafkaLockedOut(c.brokers[0], c.brokers[2], release)
+	c.wantKafkaLockedOut(c.brokers[0], release)
 	c.brokers[0].kind = klamm
 	c.brokers[0].launch()
 	c.eventually(2*time.Minute, "both replicas are in sync", func() (bool, string) {
 		topics, err := c.admin.ListTopics(c.Context(), "load")
 		partitions := topics["load"].Partitions
-		return err == nil && len(partitions[0].ISR) == 2 && len(partitions[1].ISR) == 2, fmt.Sprint(partitions, err)
+		return err == nil && len(partitions) == 4 && !slices.ContainsFunc(partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 2 }), fmt.Sprint(partitions, err)
 	})
 	c.step("Kafka cannot use the ZooKeeper that was left")
 
@@ -91,11 +92,14 @@ func (c *cluster) leaveAndReturn(release kind) {
 }
 
 // wantKafkaLockedOut starts Kafka on log dirs with data, and on empty ones.
-func (c *cluster) wantKafkaLockedOut(withData, empty *broker, release kind) {
+func (c *cluster) wantKafkaLockedOut(withData *broker, release kind) {
 	c.Helper()
 	withData.kind = release
 	withData.launch()
+	empty := &broker{c: c, id: 2, kind: release, dir: c.dir + "/empty", addr: process.ReserveAddress(c.T)}
+	empty.writeProperties()
 	empty.launch()
+	defer empty.proc.Kill()
 	c.eventually(3*time.Minute, "the broker with data has ended", func() (bool, string) { return !withData.proc.Running(), tail(withData.proc.log) })
 	if log, _ := os.ReadFile(withData.proc.log); !strings.Contains(string(log), "is-not-here") {
 		c.Errorf("it has not ended because of the cluster id:\n%s", tail(withData.proc.log))
@@ -117,5 +121,4 @@ func (c *cluster) wantKafkaLockedOut(withData, empty *broker, release kind) {
 	if holder := c.get(coord.ControllerPath); !strings.Contains(holder, "2147483647") {
 		c.Errorf("the controller is %s", holder)
 	}
-	c.kill(empty.id)
 }

@@ -93,6 +93,9 @@ const (
 	openTimeout = 20 * time.Second
 	// leaveTimeout limits the wait for the end of the session in a store that was left. It expires otherwise.
 	leaveTimeout = 200 * time.Millisecond
+	// memberLingers keeps the majority of an etcd that was left, so that the other brokers can read the decision there.
+	// Otherwise they would only look at the target after callTimeout.
+	memberLingers = time.Second
 	// emptyTimeout limits the removal of a copy that is not needed.
 	emptyTimeout = time.Minute
 )
@@ -441,7 +444,7 @@ func (a *Agent) abandon(ctx context.Context) {
 			err = empty(ctx, j.target.Store, j.ID)
 		}
 		if err != nil {
-			a.o.Log.Warn("cannot remove the copy of a move that was taken back; it is not used, and the next move there replaces it", "store", j.To, "err", err)
+			a.o.Log.Warn("cannot remove the copy of a move that was taken back; it is not used, and the next move there replaces it", "store", j.To.String(), "err", err)
 		}
 	}
 	a.closeTarget()
@@ -484,9 +487,12 @@ func (a *Agent) switchStore(ctx context.Context, v move.View) error {
 	endSession(former, leaveTimeout)
 	a.held = false
 	a.relay.Switch(c.Store, fence(r.Generation))
-	a.o.Log.Info("the cluster has moved to another coordination store", "from", left, "to", c.Place, "generation", r.Generation)
+	a.o.Log.Info("the cluster has moved to another coordination store", "from", left.String(), "to", c.Place.String(), "generation", r.Generation)
 	if registration != nil {
 		b.Switched(ctx)
+	}
+	if len(left.Members()) > 1 {
+		wait.Sleep(ctx, memberLingers)
 	}
 	if c != old {
 		a.close(old)

@@ -85,7 +85,7 @@ func targetOf(req klammapi.EngineMove, here, previous move.Place, running []move
 		return nil, refusal(fmt.Sprintf("%s is no address of %s", to.Address(), req.To))
 	case isNamed:
 	case here.Engine() == req.To:
-		return nil, refusal(fmt.Sprintf("the cluster's state is in %s already", here))
+		return nil, refusal(fmt.Sprintf("the cluster's state is in %s already; another store of that engine needs its address", here))
 	case previous != nil && previous.Engine() == req.To:
 		to = maps.Clone(previous)
 	case req.To == "zookeeper":

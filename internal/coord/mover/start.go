@@ -43,7 +43,7 @@ func Start(ctx context.Context, o Options) (*Agent, error) {
 	a.relay = relay.New(c.Store, fence(r.Generation))
 	switch joined := a.note.Joined; {
 	case c.Place.Address() != a.note.Here.Address():
-		o.Log.Info("the cluster has moved to another coordination store", "from", a.note.Here, "to", c.Place)
+		o.Log.Info("the cluster has moved to another coordination store", "from", a.note.Here.String(), "to", c.Place.String())
 		a.settle(a.note.Here)
 	case joined != nil:
 		a.joined = &attempt{Move: *joined, report: move.Report{Move: joined.ID, Phase: move.Announced}}
@@ -214,6 +214,6 @@ func (a *Agent) use(c *Connection, r record) {
 
 func (a *Agent) close(c *Connection) {
 	if err := c.Close(); err != nil {
-		a.o.Log.Warn("cannot close a coordination store that is no longer in use", "store", c.Place, "err", err)
+		a.o.Log.Warn("cannot close a coordination store that is no longer in use", "store", c.Place.String(), "err", err)
 	}
 }
