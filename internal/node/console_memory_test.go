@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"runtime"
 	"runtime/metrics"
 	"strings"
@@ -64,6 +65,8 @@ func peakHeap(call func()) (peak int64) {
 	}
 }
 
+var ranOutOfTime = regexp.MustCompile("This page retries by itself|The console is busy")
+
 func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 	testsize.SkipInSample(t, "it collects garbage for five seconds")
 	const pages, memory = 40, 64 << 20
@@ -76,7 +79,7 @@ func TestManyPagesWithRecordsStayWithinTheClientsMemory(t *testing.T) {
 		for i := range bodies {
 			all.Go(func() {
 				// The collections slow the broker down. A page that runs out of time retries by itself, and so does this.
-				for try := 0; try == 0 || try < 10 && strings.Contains(bodies[i], "This page retries by itself"); try++ {
+				for try := 0; try == 0 || try < 10 && ranOutOfTime.MatchString(bodies[i]); try++ {
 					if resp, err := http.Get(r.web + "/topics/t?from=oldest&filter=nothing"); err == nil {
 						body, _ := io.ReadAll(resp.Body)
 						bodies[i] = string(body)

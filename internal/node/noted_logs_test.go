@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
@@ -18,16 +19,16 @@ func (s *stores) wantFinding(code string, severity finding.Severity, pattern str
 		s.t.Fatal(err)
 	}
 	defer client.Close()
-	state, err := client.Examine(s.t.Context())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	var state finding.State
 	dirs, _ := filepath.Glob(filepath.Join(s.dir, pattern))
-	all := state.FindingsWithInfo()
-	if len(dirs) != 1 || !slices.ContainsFunc(all, func(f finding.Finding) bool {
-		return f.Code == code && f.Severity == severity && len(f.Evidence) == 1 && f.Evidence[0].Where == dirs[0]
+	// A busy broker may answer too late for one examination.
+	if len(dirs) != 1 || !within(30*time.Second, func() bool {
+		state, err = client.Examine(s.t.Context())
+		return err == nil && slices.ContainsFunc(state.FindingsWithInfo(), func(f finding.Finding) bool {
+			return f.Code == code && f.Severity == severity && len(f.Evidence) == 1 && f.Evidence[0].Where == dirs[0]
+		})
 	}) {
-		s.t.Errorf("no %s %s names %v: %+v", severity, code, dirs, all)
+		s.t.Errorf("no %s %s names %v: %+v, %v", severity, code, dirs, state.FindingsWithInfo(), err)
 	}
 	return state
 }

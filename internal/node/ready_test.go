@@ -125,8 +125,8 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 	}
 	client.Reconnect()
 	await("the broker registers again", func() bool {
-		_, err := admin.Get(t.Context(), coord.BrokerPath(1))
-		return err == nil
+		_, body := r.get(t, "/readyz") // the store knows of the registration before the broker does
+		return !strings.Contains(body, "no session with the coordination store")
 	})
 	brokers, topics, err := namesOf(t.Context(), r.addr)
 	if err != nil || brokers != 1 || !slices.Equal(topics, []string{"kept"}) {

@@ -54,7 +54,7 @@ func TestAStopDoesNotWaitForAClientThatDoesNotRead(t *testing.T) {
 	if err := r.stop(); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > drainTimeout+time.Second {
+	if took := time.Since(began); took > stopReserve { // the logs must be closed in that time, too
 		t.Errorf("the stop took %v", took)
 	}
 }
