@@ -14,7 +14,7 @@ launch() { # FOLDER HEAP CLASS CONFIG: starts a server. The folder gets its pid 
 }
 
 await() { # FOLDER PORT: waits until the server accepts connections
-  local end=$((SECONDS + 90))
+  local end=$((SECONDS + 300)) # a broker with 10,000 partitions opens its port only after it has loaded them
   until (exec 3<>"/dev/tcp/127.0.0.1/$2") 2>/dev/null; do
     if [ $SECONDS -ge $end ]; then
       echo "the server in $1 did not start:" && tail -n 5 "$1/out.log"
