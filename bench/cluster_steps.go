@@ -295,7 +295,10 @@ func largeOfThree(ctx context.Context, o options, c *column, t *trio) error {
 		return err
 	}
 	c.add(f[2].name, ms(p50))
-	return t.shutDown(ctx, c, watched, moveFigures{f[3].name, f[4].name})
+	if err := t.shutDown(ctx, c, watched, moveFigures{f[3].name, f[4].name}); err != nil {
+		return err
+	}
+	return t.ready(ctx, watched)
 }
 
 func (o options) largeClusterFigures() []figure {
