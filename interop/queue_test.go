@@ -28,9 +28,10 @@ func setShareGroup(t *testing.T, cl *kgo.Client, group string, settings ...strin
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
 	}
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
-	if resp, err := req.RequestWith(t.Context(), cl); err != nil || resp.Resources[0].ErrorCode != 0 {
-		t.Fatalf("change the settings of %s: %+v, %v", group, resp, err)
-	}
+	eventually(t, time.Minute, "the settings of "+group+" are changed", func() (bool, string) {
+		resp, err := req.RequestWith(t.Context(), cl)
+		return err == nil && resp.Resources[0].ErrorCode == 0, fmt.Sprintf("%+v, %v", resp, err)
+	})
 }
 
 // awaitNoLag waits until a share group has finished all records of its topics.
