@@ -52,7 +52,7 @@ func (c *trio) moveEngine(options ...string) {
 	c.t.Helper()
 	want := c.awaitEngine().Generation + 1
 	eventually(c.t, 3*time.Minute, fmt.Sprint("the state moves ", options), func() (bool, string) {
-		r := c.tool(append([]string{"engine", "move", "--yes"}, options...)...)
+		r := c.tool(append([]string{"engine", "move", "--yes", "--allow-freeze", "60s"}, options...)...)
 		c.t.Logf("klamm engine move %s: exit %d\n%s%s", options, r.exit, r.stdout, r.stderr)
 		return c.awaitEngine().Generation == want, r.stderr
 	})
@@ -71,7 +71,7 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 	c.tool("topic", "delete", "deleted", "--yes").ok(t)
 	l := c.startLoad("n")
 
-	if out := c.tool(append([]string{"engine", "move", "--dry-run"}, c.toMembers()...)...).ok(t); c.awaitEngine().Generation != 0 {
+	if out := c.tool(append([]string{"engine", "move", "--dry-run", "--allow-freeze", "60s"}, c.toMembers()...)...).ok(t); c.awaitEngine().Generation != 0 {
 		t.Fatalf("a dry run has moved the state:\n%s", out)
 	}
 	move := func(options ...string) {
