@@ -37,23 +37,32 @@ func apiVersions(c *call) error {
 		for _, x := range apisOfRelease() {
 			line := fmt.Sprintf("\t%s(%d): UNSUPPORTED", x.name, x.key)
 			if low, high, ok := v.KeyVersions(x.key); ok {
-				span := strconv.Itoa(int(low))
-				if high > low {
-					span += " to " + strconv.Itoa(int(high))
-				}
 				usable := fmt.Sprint("usable: ", min(high, x.max))
 				if low > x.max {
 					usable = "unusable: node too new"
 				}
-				line = fmt.Sprintf("\t%s(%d): %s [%s]", x.name, x.key, span, usable)
+				line = fmt.Sprintf("\t%s(%d): %s [%s]", x.name, x.key, versionSpan(low, high), usable)
 			} else if likeKafka4() && slices.Contains(notOfKafka4Brokers, x.key) {
 				continue
 			}
 			lines = append(lines, line)
 		}
+		known := apisOfRelease()
+		v.EachKeySorted(func(key, low, high int16) {
+			if key > known[len(known)-1].key { // of a later release
+				lines = append(lines, fmt.Sprintf("\tUNKNOWN(%d): %s", key, versionSpan(low, high)))
+			}
+		})
 		c.printf("(\n%s\n)\n", strings.Join(lines, ",\n"))
 	}
 	return nil
+}
+
+func versionSpan(low, high int16) string {
+	if high > low {
+		return fmt.Sprint(low, " to ", high)
+	}
+	return strconv.Itoa(int(low))
 }
 
 var clusterTool = tool{name: "kafka-cluster.sh", does: "print the id of the cluster", commands: []string{"cluster-id", "unregister"}, run: runCluster, options: []option{
@@ -139,7 +148,16 @@ func describeFeatures(c *call) error {
 
 // Requests that only KRaft clusters answer. The tools say so as Kafka's do against ZooKeeper mode.
 var (
-	quorumTool = tool{name: "kafka-metadata-quorum.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
+	quorumTool = tool{name: "kafka-metadata-quorum.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
+		text := kafkaErrors + "UnsupportedVersionException: The node does not support DESCRIBE_QUORUM"
+		c.errorf("%s\njava.util.concurrent.ExecutionException: %s\n", text, text)
+		return exit(1)
+	}, options: []option{bootstrapOption, configOption, controllerOption,
+		{name: "status", help: noEffect}, {name: "replication", help: noEffect}, {name: "human-readable", help: noEffect},
+		{name: "controller-id", short: "i", arg: "id", instead: noQuorum}, {name: "controller-directory-id", short: "d", arg: "id", instead: noQuorum},
+		{name: "dry-run", instead: noQuorum},
+	}, notes: func() string { return noQuorum }}
+	clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
 		switch names, err := c.configResources(kmsg.ConfigResourceTypeClientMetrics); {
 		case tooOld(err):
 		case err != nil:
@@ -152,15 +170,6 @@ var (
 		default:
 			return says("klamm cannot describe subscriptions to client metrics. %s", onlyKRaft)
 		}
-		text := kafkaErrors + "UnsupportedVersionException: The node does not support DESCRIBE_QUORUM"
-		c.errorf("%s\njava.util.concurrent.ExecutionException: %s\n", text, text)
-		return exit(1)
-	}, options: []option{bootstrapOption, configOption, controllerOption,
-		{name: "status", help: noEffect}, {name: "replication", help: noEffect}, {name: "human-readable", help: noEffect},
-		{name: "controller-id", short: "i", arg: "id", instead: noQuorum}, {name: "controller-directory-id", short: "d", arg: "id", instead: noQuorum},
-		{name: "dry-run", instead: noQuorum},
-	}, notes: func() string { return noQuorum }}
-	clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
 		text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
 		c.printf("Error while executing client metrics command : %s\n", text)
 		c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)

@@ -111,7 +111,7 @@ func consoleShareConsume(c *call) error {
 		return err
 	}
 	err = p.printAll(ctx)
-	p.consumer.Close() // sends the acknowledgements, and releases the other records
+	p.leave()
 	c.errorf("Processed a total of %d messages\n", p.processed)
 	return err
 }
@@ -124,6 +124,27 @@ type shareConsumer struct {
 	out              *bufio.Writer
 	timeout          time.Duration // the longest time without a record
 	processed, limit int64         // a negative limit is none
+}
+
+// leaveTimeout limits the end of a consumer whose group has no coordinator.
+const leaveTimeout = 30 * time.Second
+
+// leave sends the acknowledgements, releases the other records, and leaves the group.
+func (p *shareConsumer) leave() {
+	timeout := leaveTimeout
+	if p.processed == 0 { // there are no acknowledgements to lose
+		timeout = 5 * time.Second
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		p.consumer.Close()
+	}()
+	select {
+	case <-closed:
+	case <-time.After(timeout):
+		p.logged("WARN", consoleShareConsumerClass, "Cannot leave the group: its coordinator does not answer")
+	}
 }
 
 // checkCluster returns a permanent error if the cluster has no share groups. The client library would wait for them.
