@@ -96,7 +96,9 @@ func advice(e *ops.Engines) (lines []string) {
 		}
 		if b.Configured != b.Setting {
 			outdated = append(outdated, b.Broker)
-			remove, _, _ = strings.Cut(b.Configured, "=")
+			if key, value, _ := strings.Cut(b.Configured, "="); value != "" {
+				remove = key
+			}
 		}
 		if e.Engine.Engine == "zookeeper" && !b.SharesWithKafka {
 			restart = append(restart, b.Broker)
@@ -107,7 +109,7 @@ func advice(e *ops.Engines) (lines []string) {
 		switch {
 		case strings.HasSuffix(e.Setting, "="): // the etcd of a single broker needs no key
 			change = "remove " + remove
-		case !strings.HasPrefix(e.Setting, remove+"="):
+		case remove != "" && !strings.HasPrefix(e.Setting, remove+"="):
 			change = "remove " + remove + ", and " + change
 		}
 		lines = append(lines, fmt.Sprintf("When it suits, in server.properties of broker %s: %s", outdated, change))
