@@ -27,7 +27,7 @@ func (h *Handlers) handleShareFetch(ctx context.Context, r *wire.Request) {
 	f := leader.Fetch{MaxWait: time.Duration(req.MaxWaitMillis) * time.Millisecond, MaxBytes: min(req.MaxBytes, int32(h.d.Config.Broker().FetchMaxBytes)),
 		MaxRecords: req.MaxRecords, Strict: req.ShareAcquireMode == acquireRecordLimit}
 	if most, ok := h.d.Quotas.WindowMax(quota.Fetch, clientOf(r)); ok {
-		f.MaxBytes = int32(min(most, float64(f.MaxBytes)))
+		f.MaxBytes = int32(min(max(most, 1), float64(f.MaxBytes)))
 	}
 	f.MinBytes = min(req.MinBytes, f.MaxBytes)
 	for _, t := range req.ForgottenTopicsData {

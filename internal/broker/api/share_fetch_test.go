@@ -60,6 +60,9 @@ func TestLargeBatchesAreSentFromTheMiddleOfARead(t *testing.T) {
 			q.produce(9, "t", 1, batch(t, record.BuilderOptions{}, strings.Repeat("x", 100_000)))
 		}
 		a := q.worker("a")
+		none := a.request(10)
+		none.MaxBytes = 0
+		a.wantAnswer("", none)
 		small := a.request(10)
 		small.MaxBytes = 10
 		same(t, []int64{0}, batchesIn(t, a.wantAnswer("0-0*1", small)))

@@ -140,7 +140,7 @@ func (p *partition) offer() {
 				if log, _, code := p.m.log(p.tp, p.key.TopicID); code != cluster.None || log.HighWatermark() <= p.awaited.Load() {
 					break
 				}
-				r.retry()
+				r.step(p, false)
 			}
 		}
 	}()

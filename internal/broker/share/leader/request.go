@@ -145,13 +145,13 @@ func (r *request) begin(e entry) {
 		return
 	}
 	r.fetching = true
-	failures := r.fetch(r.Fetch.MaxWait <= 0)
+	failures := r.fetch(r.fetched, r.Fetch.MaxWait <= 0)
 	// A client that is slow to give up a partition learns of its error with each answer, but does not spin.
 	if r.m.noteFailures(e.session, failures) {
 		r.stopFetching()
 	}
 	if r.fetching {
-		r.timer = time.AfterFunc(r.Fetch.MaxWait, func() { r.step(true) })
+		r.timer = time.AfterFunc(r.Fetch.MaxWait, func() { r.step(nil, true) })
 	}
 }
 
@@ -213,12 +213,12 @@ func (r *request) await(p *partition, stored func(cluster.ErrorCode)) {
 	}
 }
 
-// fetch acquires records, or makes the request wait at its partitions. With isLast it ends the wait in any case. It
+// fetch acquires records of partitions, or makes the request wait there. With isLast it ends the wait in any case. It
 // returns the number of partitions with errors.
-func (r *request) fetch(isLast bool) (failures int) {
+func (r *request) fetch(results []*Result, isLast bool) (failures int) {
 	acquires := isLast || r.Fetch.MinBytes <= 1 || r.available() >= int(r.Fetch.MinBytes)
-	want, bytes := share.Want{Member: r.Member, Records: int64(r.Fetch.MaxRecords), Strict: r.Fetch.Strict}, max(r.Fetch.MaxBytes, 1)
-	for _, res := range r.fetched {
+	want, bytes := share.Want{Member: r.Member, Records: int64(r.Fetch.MaxRecords), Strict: r.Fetch.Strict}, r.Fetch.MaxBytes
+	for _, res := range results {
 		if want.Records <= 0 || bytes <= 0 {
 			break
 		}
@@ -329,21 +329,26 @@ func (r *request) stopFetching() {
 }
 
 // retry lets a waiting fetch look at its partitions again.
-func (r *request) retry() { r.step(false) }
+func (r *request) retry() { r.step(nil, false) }
 
-func (r *request) step(isLast bool) {
+// step continues a waiting fetch. If only one partition has news, it leaves the others alone, unless the fetch waits
+// for the bytes of all. They make offers of their own.
+func (r *request) step(news *partition, isLast bool) {
 	r.mu.Lock()
 	defer r.unlock()
 	if !r.fetching {
 		return
 	}
-	before := 0
-	for _, res := range r.fetched {
+	results, before := r.fetched, 0
+	if i := slices.IndexFunc(results, func(res *Result) bool { return res.source == news }); news != nil && i >= 0 && r.Fetch.MinBytes <= 1 {
+		results = results[i : i+1]
+	}
+	for _, res := range results {
 		if res.Err != cluster.None {
 			before++
 		}
 	}
-	if r.fetch(isLast) > before {
+	if r.fetch(results, isLast) > before {
 		r.stopFetching()
 	}
 }
