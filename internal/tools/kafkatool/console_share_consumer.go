@@ -147,7 +147,8 @@ func (p *shareConsumer) leave() {
 	}
 }
 
-// checkCluster returns a permanent error if the cluster has no share groups. The client library would wait for them.
+// checkCluster returns a permanent error if the cluster has no share groups, or a group of another type has the name.
+// The client library would retry without a word.
 func (p *shareConsumer) checkCluster(ctx context.Context) error {
 	if err := p.client().Ping(ctx); err != nil {
 		return err
@@ -156,7 +157,16 @@ func (p *shareConsumer) checkCluster(ctx context.Context) error {
 	if err == nil && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.ShareGroupHeartbeat.Int16() }) {
 		return &answerError{kerr.UnsupportedVersion, noShareGroups}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	groups, _ := p.adm.ListGroups(ctx) // a broker that does not answer must not stop the consumer
+	if g := groups[p.props.trimmed("group.id", consoleShareConsumer)]; g.ProtocolType != "" && g.GroupType != "share" {
+		return &answerError{kerr.GroupIDNotFound, "Group " + g.Group + " is not a share group. Choose another --group, or delete that group."}
+	}
+	return nil
 }
 
 // printAll prints records until the limit, the timeout or the end of ctx.
