@@ -106,6 +106,7 @@ func (g *Group) classicJoin(e *group.Join) group.JoinResult {
 	}
 	m, reason := g.admit(&a)
 	reason = g.advance(reason, true) // it would have to join again for a later assignment
+	m.namesFirst = false
 	g.reconcile(m, owned)
 	g.keepAlive(m)
 	g.setDue(m) // for its sync

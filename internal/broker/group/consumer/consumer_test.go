@@ -299,6 +299,28 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 	s.want(as(s.beating("b")), "5: p-secret0")
 }
 
+func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
+	s := newStory(t)
+	s.view = s.view.with("u", 1)
+	e := joining("a", "u")
+	e.Regex = new("t")
+	s.want(e, "1: u0")
+	s.want(s.beating("a"), "1: t0 t1 t2 t3 u0")
+}
+
+func TestAMemberThatHasJustLeftMayJoinWithItsSubscriptionAlone(t *testing.T) {
+	s := newStory(t)
+	e := joining("a", "t")
+	e.Assignor = new("range")
+	s.send(e)
+	s.send(Heartbeat{Group: "g", MemberID: "a", Epoch: LeaveEpoch})
+	s.wantRefusal(Heartbeat{Group: "g", MemberID: "b", RebalanceTimeoutMs: -1, Topics: []string{"t"}}, cluster.InvalidRequest)
+	s.want(Heartbeat{Group: "g", MemberID: "a", RebalanceTimeoutMs: -1, Topics: []string{"t"}}, "3: t0 t1 t2 t3")
+	if got := s.describe().Assignor; got != "range" {
+		t.Errorf("its assignor is %s", got)
+	}
+}
+
 func TestALoadBeginsNoRebalance(t *testing.T) {
 	s := newStory(t)
 	s.pair()

@@ -21,6 +21,7 @@ type Group struct {
 	assignmentEpoch int32
 	assignedAt      group.Time // or when the last member left; negative if unknown
 	members         map[string]*member
+	leavers         []leaver    // the latest first
 	reported        group.State // in the last StateChange
 
 	// Indexes of the members, with which a heartbeat need not look at the other ones.
@@ -45,6 +46,7 @@ type member struct {
 	topics      *subscription           // its names, and the topics of its pattern that it may describe
 	mayDescribe func(topic string) bool // nil until its first heartbeat at this coordinator
 	unknown     bool                    // during a load: it has no record of its profile
+	namesFirst  bool                    // during its join: it gets only the topics that it names
 	settledAt   int32                   // the group epoch at which it had all of its target, and nothing else
 	deadline    group.Time              // end of its session
 	dueAt       group.Time              // when it must have revoked, or have joined or synced again; 0 if it owes nothing

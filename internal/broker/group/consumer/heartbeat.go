@@ -16,6 +16,7 @@ const waitingIntervalMs = 500
 // heartbeat changes nothing if it returns an error.
 func (k *kind) heartbeat(e *Heartbeat) HeartbeatResult {
 	var r HeartbeatResult
+	k.completeReturn(e)
 	err := e.check(k.cfg.Assignors)
 	switch {
 	case err != nil:
@@ -59,6 +60,8 @@ func (k *kind) stay(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 	reason = g.advance(reason, isNew)
 	// A member that has missed an answer first gets that again. One more step could leave it two epochs behind.
 	missed := !a.joins && e.Epoch != m.epoch
+	// As in Kafka, the topics of a pattern follow those that are named. librdkafka's tests rely on these two steps.
+	m.namesFirst = a.joins && m.regex != "" && len(m.names) > 0
 	changed := !missed && g.reconcile(m, e.Owned)
 	g.keepAlive(m)
 	g.report(reason)

@@ -1,7 +1,10 @@
 package consumer
 
 import (
+	"slices"
+
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/assign"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -16,9 +19,10 @@ func (k *kind) leave(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		return HeartbeatResult{}, k.notFound(e.Group)
 	}
 	m, err := g.identify(e.MemberID, e.instance())
-	switch {
-	case err != nil:
+	if err != nil {
 		return HeartbeatResult{}, err
+	}
+	switch g.rememberLeaver(m); {
 	case e.Epoch == LeaveEpoch:
 		g.dismiss("member "+m.id+" left", m)
 	case m.epoch != PauseEpoch:
@@ -28,6 +32,44 @@ func (k *kind) leave(e *Heartbeat) (HeartbeatResult, *cluster.APIError) {
 		g.report("")
 	}
 	return HeartbeatResult{MemberID: e.MemberID, Epoch: e.Epoch}, nil
+}
+
+// leaver has what a member that has just left need not repeat.
+type leaver struct {
+	id, instance, rack, assignor string
+	rebalanceTimeoutMs           int32
+}
+
+// The limits for the leavers of a group, whose memory is not counted.
+const leaversMax, leaverBytesMax = 8, 256
+
+func (g *Group) rememberLeaver(m *member) {
+	if len(m.id)+len(m.instance)+len(m.rack) <= leaverBytesMax {
+		g.leavers = slices.Insert(g.leavers[:min(len(g.leavers), leaversMax-1)], 0, leaver{m.id, m.instance, m.rack, m.assignor, m.rebalanceTimeoutMs})
+	}
+}
+
+// completeReturn fills in the join of a member that has just left. If librdkafka subscribes while its leave is under
+// way, it joins with nothing but the subscription. INVALID_REQUEST would end that client.
+func (k *kind) completeReturn(e *Heartbeat) {
+	if e.Epoch != JoinEpoch || e.RebalanceTimeoutMs != -1 || e.Owned != nil {
+		return
+	}
+	g := k.find(e.Group)
+	if g == nil {
+		return
+	}
+	orElse := func(given *string, before string) *string {
+		if given == nil && before != "" {
+			return &before
+		}
+		return given
+	}
+	if i := slices.IndexFunc(g.leavers, func(l leaver) bool { return l.id == e.MemberID }); i >= 0 {
+		l := g.leavers[i]
+		e.RebalanceTimeoutMs, e.Owned = l.rebalanceTimeoutMs, []assign.Partition{}
+		e.InstanceID, e.Rack, e.Assignor = orElse(e.InstanceID, l.instance), orElse(e.Rack, l.rack), orElse(e.Assignor, l.assignor)
+	}
 }
 
 // dismiss removes members. The others get their partitions with their next heartbeats.

@@ -93,6 +93,11 @@ func (g *Group) isFree(p assign.Partition, m *member) bool {
 	return holders == 0
 }
 
+func (p *profile) hasName(topic string) bool {
+	_, found := slices.BinarySearch(p.names, topic)
+	return found
+}
+
 // reconcile takes a member one step towards its target (Kafka: CurrentAssignmentBuilder). owned is the sorted list of
 // its request, or nil. It reports whether the assigned partitions have changed.
 func (g *Group) reconcile(m *member, owned []assign.Partition) bool {
@@ -110,7 +115,7 @@ func (g *Group) reconcile(m *member, owned []assign.Partition) bool {
 		next.previousEpoch = m.epoch
 	}
 	for _, p := range add {
-		if g.isFree(p, m) {
+		if g.isFree(p, m) && (!m.namesFirst || m.hasName(g.topicIDs[p.Topic].Name)) {
 			next.assigned = append(next.assigned, held{p, next.epoch})
 		} else {
 			next.state = unreleased
