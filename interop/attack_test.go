@@ -51,6 +51,7 @@ func startTarget(t *testing.T, properties ...string) *target {
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:broker;User:alice",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=2", "group.initial.rebalance.delay.ms=0",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=2",
+		"share.coordinator.state.topic.num.partitions=2",
 		"delegation.token.secret.key=s", "auto.create.topics.enable=false", "klamm.login.timeout.ms=3000",
 	}, properties...)...)
 	x := &target{broker: b, t: t}
