@@ -26,10 +26,11 @@ if [ ! -x /usr/sbin/krb5kdc ] || [ ! -x /usr/sbin/kadmin.local ] || ! command -v
 fi
 
 venv=$cache/interop-venv
-if [ ! -f "$venv/ok-4" ]; then
+if [ ! -f "$venv/ok-5" ]; then
   python3 -m venv "$venv" >&2
-  "$venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.1 kafka-python==3.0.0 aiokafka==0.14.0 cramjam==2.14.0 lz4 python-snappy zstandard >&2
-  touch "$venv/ok-4"
+  "$venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.1 kafka-python==3.0.0 aiokafka==0.14.0 cramjam==2.14.0 lz4 python-snappy zstandard \
+    ruff==0.17.8 mypy==2.5.0 >&2
+  touch "$venv/ok-5"
 fi
 
 if ! command -v npm >/dev/null; then
