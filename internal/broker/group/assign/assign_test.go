@@ -40,7 +40,7 @@ func TestRangeGivesRunsAndPutsStaticMembersFirst(t *testing.T) {
 func TestUniformSpreadsEachTopic(t *testing.T) {
 	g := &Group{Topics: topics(4, 4), Subscriptions: [][]int{{0, 1}}, Members: []Member{{}}}
 	g.Members = []Member{{Current: Uniform(g)[0]}, {}}
-	if got, want := show(Uniform(g)), "a1 a3 b1 b3 | a0 a2 b0 b2"; got != want {
+	if got, want := show(Uniform(g)), "a0 a1 b0 b1 | a2 a3 b2 b3"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

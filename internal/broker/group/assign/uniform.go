@@ -45,14 +45,21 @@ func (t *table) keepCurrent() {
 // level balances members with the same topics.
 func (t *table) level() {
 	topics, quotas := t.Subscriptions[0], t.quotas()
-	// A member gives up partitions at even distances, and free ones are dealt in turns. So a busy topic is spread, too.
-	had, seen := slices.Clone(t.loads), make([]int, len(t.Members))
+	// A member gives up the same share of each topic, and free partitions are dealt in turns. So a busy topic is
+	// spread, too. As in Kafka, it keeps the first partitions of a topic.
+	had, seen, surplus := slices.Clone(t.loads), make([]int, len(t.Members)), make([]int, len(t.Members))
 	for _, topic := range topics {
-		for p, m := range t.owners[topic] {
+		for _, m := range t.owners[topic] {
 			if m == nobody || had[m] <= quotas[m] {
 				continue
 			}
 			if seen[m]++; seen[m]*quotas[m]/had[m] == (seen[m]-1)*quotas[m]/had[m] {
+				surplus[m]++
+			}
+		}
+		for p, m := range slices.Backward(t.owners[topic]) {
+			if m != nobody && surplus[m] > 0 {
+				surplus[m]--
 				t.give(topic, p, nobody)
 			}
 		}

@@ -107,16 +107,16 @@ func (s *story) wantGroup(want string) {
 	}
 }
 
-// pair makes a stable group at epoch 2, in which a has had t1 and t3 since epoch 1.
+// pair makes a stable group at epoch 2, in which a has had t0 and t1 since epoch 1.
 func (s *story) pair() {
 	s.t.Helper()
 	s.want(joining("a", "t"), "1: t0 t1 t2 t3")
 	s.want(joining("b", "t"), "2:")
-	s.want(s.beating("a"), "1: t1 t3")
+	s.want(s.beating("a"), "1: t0 t1")
 	s.want(s.beating("b"), "2:")
 	s.wantGroup("consumer Reconciling 2")
-	s.want(s.beating("a"), "2: t1 t3")
-	s.want(s.beating("b"), "2: t0 t2")
+	s.want(s.beating("a"), "2: t0 t1")
+	s.want(s.beating("b"), "2: t2 t3")
 	s.wantGroup("consumer Stable 2")
 }
 
@@ -134,9 +134,9 @@ func TestAMemberThatWaitsIsToldToComeBackSoon(t *testing.T) {
 		t.Errorf("intervals of %d and %d ms", a, b)
 	}
 	s.advance(1000)
-	s.want(s.beating("a"), "1: t1 t3")
-	s.want(s.beating("a"), "2: t1 t3")
-	if s.want(s.beating("b"), "2: t0 t2"); s.told["b"].IntervalMs != 5000 {
+	s.want(s.beating("a"), "1: t0 t1")
+	s.want(s.beating("a"), "2: t0 t1")
+	if s.want(s.beating("b"), "2: t2 t3"); s.told["b"].IntervalMs != 5000 {
 		t.Errorf("a stable member has an interval of %d ms", s.told["b"].IntervalMs)
 	}
 }
@@ -161,8 +161,8 @@ func TestWrongHeartbeatsChangeNothing(t *testing.T) {
 	s.wantRefusal(joining("c", "t"), cluster.GroupMaxSizeReached)
 	s.core.SetRoom(func(group.Growth) bool { return false })
 	s.wantRefusal(with(func(e *Heartbeat) { e.Topics = []string{"t", "more"} }), cluster.PolicyViolation)
-	s.want(with(func(e *Heartbeat) { e.Epoch, e.Topics = 1, nil }), "2: t1 t3") // it has missed an answer
-	s.want(joining("b", "t"), "2: t0 t2")                                       // it joins again
+	s.want(with(func(e *Heartbeat) { e.Epoch, e.Topics = 1, nil }), "2: t0 t1") // it has missed an answer
+	s.want(joining("b", "t"), "2: t2 t3")                                       // it joins again
 }
 
 func TestMembersThatDoNotFollowAreRemoved(t *testing.T) {
@@ -172,7 +172,7 @@ func TestMembersThatDoNotFollowAreRemoved(t *testing.T) {
 	silent := s.beating("a")
 	silent.Owned = nil
 	for range rebalanceMs / intervalMs {
-		s.want(silent, "1: t1 t3")
+		s.want(silent, "1: t0 t1")
 		s.want(s.beating("b"), "2:")
 		s.advance(intervalMs)
 	}
@@ -216,13 +216,13 @@ func TestOffsetsAreFencedByPartition(t *testing.T) {
 	}{
 		"present epoch":                    {commit("a", 2, 1), cluster.None},
 		"earlier epoch, kept partition":    {commit("a", 1, 1), cluster.None},
-		"earlier epoch, lost partition":    {commit("a", 1, 0), cluster.StaleMemberEpoch},
-		"before it got the partition":      {commit("b", 1, 0), cluster.StaleMemberEpoch},
+		"earlier epoch, lost partition":    {commit("a", 1, 2), cluster.StaleMemberEpoch},
+		"before it got the partition":      {commit("b", 1, 2), cluster.StaleMemberEpoch},
 		"later epoch":                      {commit("a", 3, 1), cluster.StaleMemberEpoch},
 		"stranger":                         {commit("c", 2, 1), cluster.UnknownMemberID},
 		"operator":                         {commit("", -1, 1), cluster.UnknownMemberID},
 		"transaction, kept partition":      {inTxn(commit("a", 1, 1)), cluster.None},
-		"transaction, lost partition":      {inTxn(commit("a", 1, 0)), cluster.IllegalGeneration},
+		"transaction, lost partition":      {inTxn(commit("a", 1, 2)), cluster.IllegalGeneration},
 		"transaction that names no member": {inTxn(commit("", -1, 0)), cluster.None},
 	} {
 		if got := result[group.CommitResult](s, c.commit).Errs[0]; got != c.want {
@@ -294,9 +294,9 @@ func TestAPatternFollowsTopicsAtOnceWithTheRightsOfEachMember(t *testing.T) {
 	s.want(as(s.beating("b")), "4:")
 
 	secretAllowed, s.now = true, s.now+group.Time(s.cfg.RegexRefreshMs)
-	s.want(as(s.beating("a")), "3: p-secret1")
-	s.want(as(s.beating("a")), "5: p-secret1")
-	s.want(as(s.beating("b")), "5: p-secret0")
+	s.want(as(s.beating("a")), "3: p-secret0")
+	s.want(as(s.beating("a")), "5: p-secret0")
+	s.want(as(s.beating("b")), "5: p-secret1")
 }
 
 func TestThePartitionsOfAPatternFollowThoseOfNames(t *testing.T) {
@@ -328,8 +328,8 @@ func TestALoadBeginsNoRebalance(t *testing.T) {
 	byPattern.Regex = new("u.*")
 	s.view = s.view.with("u", 1)
 	s.want(byPattern, "3: u0")
-	s.want(s.beating("a"), "3: t1 t3")
-	s.want(s.beating("b"), "3: t0 t2")
+	s.want(s.beating("a"), "3: t0 t1")
+	s.want(s.beating("b"), "3: t2 t3")
 	s.load(s.log)
 	records := len(s.log)
 	for _, id := range []string{"a", "b", "c"} {
@@ -364,7 +364,7 @@ func TestMembersStayAliveWhileNothingCanBeStored(t *testing.T) {
 	s.failure = cluster.None
 	s.advance(intervalMs)
 	s.load(s.log)
-	s.want(s.beating("a"), "4: t1 t3")
+	s.want(s.beating("a"), "4: t0 t1")
 	s.wantGroup("consumer Reconciling 2")
 }
 
@@ -397,16 +397,16 @@ func TestAGroupChangesItsProtocolWhileItRuns(t *testing.T) {
 		t.Errorf("its join: %+v", got)
 	}
 	var a kmsg.ConsumerMemberAssignment
-	if err := a.ReadFrom(result[group.SyncResult](s, group.Sync{Group: "g", MemberID: "old", Generation: 2}).Assignment); err != nil || fmt.Sprint(a.Topics) != "[{t [1 3]}]" {
+	if err := a.ReadFrom(result[group.SyncResult](s, group.Sync{Group: "g", MemberID: "old", Generation: 2}).Assignment); err != nil || fmt.Sprint(a.Topics) != "[{t [0 1]}]" {
 		t.Errorf("its assignment: %+v, %v", a, err)
 	}
-	s.want(s.beating("new"), "2: t0 t2")
+	s.want(s.beating("new"), "2: t2 t3")
 	mixed := slices.Clone(s.log)
 
 	s.send(Heartbeat{Group: "g", MemberID: "new", Epoch: LeaveEpoch})
 	s.wantGroup("classic PreparingRebalance 1")
 	s.load(s.log)
-	s.wantGroup("classic PreparingRebalance 1") // or nobody would read t0 and t2
+	s.wantGroup("classic PreparingRebalance 1") // or nobody would read t2 and t3
 
 	s.load(mixed)
 	s.advance(3000) // a classic member keeps its own session timeout
