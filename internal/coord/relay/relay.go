@@ -59,6 +59,8 @@ type Relay struct {
 	*View
 	mu    sync.Mutex // held while state is replaced
 	state atomic.Pointer[state]
+
+	sessions sessions
 }
 
 // New returns a relay in front of an engine. The caller closes the engines.
@@ -101,7 +103,7 @@ func (r *Relay) Close() error {
 }
 
 // Switch lets the calls continue at another engine. It may be the same connection, if the state has been elsewhere in
-// the meantime. Sessions stay with their engine, so the caller ends them first.
+// the meantime. Sessions stay with their engine, so the caller ends those that it knows first.
 func (r *Relay) Switch(to coord.Store, fence Fence) {
 	r.Hold()
 	next := &engine{Store: to, fence: fence}

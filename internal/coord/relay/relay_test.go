@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
@@ -160,5 +161,21 @@ func TestWatchesFollowASwitch(t *testing.T) {
 		if err := coord.EnsurePath(t.Context(), pinned, "/n", nil); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestASessionThatWasOpenedBeforeASwitchCreatesNothingAfterIt(t *testing.T) {
+	r, next := New(engineWith(t), fenceNode), engineWith(t)
+	late := must[coord.Session](t)(r.OpenSession(t.Context(), time.Hour))
+	other := must[coord.Session](t)(next.OpenSession(t.Context(), time.Hour))
+	if late.ID() != other.ID() {
+		t.Fatal("the test needs two sessions with one id")
+	}
+	r.Switch(next, fenceNode)
+	if _, err := r.Multi(t.Context(), coord.CreateEphemeral("/a", nil, late)); !errors.Is(err, coord.ErrSessionExpired) {
+		t.Errorf("with the session of the former engine: %v", err)
+	}
+	if _, err := r.Multi(t.Context(), coord.CreateEphemeral("/a", nil, other)); err != nil {
+		t.Errorf("with a session of the present engine: %v", err)
 	}
 }

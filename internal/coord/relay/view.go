@@ -161,6 +161,10 @@ func (v *View) Children(ctx context.Context, path string) ([]string, error) {
 // Multi implements coord.Store.
 func (v *View) Multi(ctx context.Context, ops ...coord.Op) (results []coord.OpResult, err error) {
 	err = v.write(ctx, func(e *engine, guard *coord.Guard) (again bool, err error) {
+		if v.relay.sessions.haveLeft(e, ops) {
+			results = nil
+			return false, errSessionLeft
+		}
 		results, again, err = GuardedMulti(ctx, e, guard, e.conditions(ops))
 		e.showResults(ops, results)
 		return again, err
@@ -230,7 +234,13 @@ func (v *View) DeleteTree(ctx context.Context, guard *coord.Guard, path string) 
 
 // OpenSession implements coord.Store.
 func (v *View) OpenSession(ctx context.Context, ttl time.Duration) (coord.Session, error) {
-	return read(ctx, v, func(e *engine) (coord.Session, error) { return e.OpenSession(ctx, ttl) })
+	return read(ctx, v, func(e *engine) (coord.Session, error) {
+		s, err := e.OpenSession(ctx, ttl)
+		if err == nil {
+			v.relay.sessions.add(s, e)
+		}
+		return s, err
+	})
 }
 
 // EndSession implements coord.SessionEnder. With an engine that is none, the session expires by itself.
