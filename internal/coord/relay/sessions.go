@@ -15,24 +15,24 @@ var errSessionLeft = fmt.Errorf("%w: it belongs to the store that the cluster ha
 // afterwards. The next engine may know its id as that of another session.
 type sessions struct {
 	mu      sync.Mutex
-	engines map[coord.Session]*engine
+	engines map[<-chan struct{}]*engine // by Done, which a session shares with its wrappers
 }
 
 func (s *sessions) add(session coord.Session, e *engine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.engines == nil {
-		s.engines = map[coord.Session]*engine{}
+		s.engines = map[<-chan struct{}]*engine{}
 	}
-	maps.DeleteFunc(s.engines, func(old coord.Session, _ *engine) bool {
+	maps.DeleteFunc(s.engines, func(done <-chan struct{}, _ *engine) bool {
 		select {
-		case <-old.Done():
+		case <-done:
 			return true
 		default:
 			return false
 		}
 	})
-	s.engines[session] = e
+	s.engines[session.Done()] = e
 }
 
 // haveLeft reports whether an operation has a session of another engine than e.
@@ -43,7 +43,7 @@ func (s *sessions) haveLeft(e *engine, ops []coord.Op) bool {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		own := s.engines[op.Session]
+		own := s.engines[op.Session.Done()]
 		return own != nil && own != e
 	})
 }
