@@ -83,10 +83,15 @@ func (p properties) groupOptions() ([]kgo.Opt, error) {
 	heartbeat, errHeartbeat := p.duration("heartbeat.interval.ms", 3*time.Second)
 	rebalance, errRebalance := p.duration("max.poll.interval.ms", 5*time.Minute)
 	opts := []kgo.Opt{kgo.Balancers(balancers...), kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(max(rebalance, shortestWait))}
+	serverAssigns, errProtocol := choose(p, "group.protocol", "classic", map[string]bool{"classic": false, "consumer": true})
+	remote, errRemote := choose(p, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{"uniform": kgo.CooperativeStickyBalancer(), "range": kgo.RangeBalancer()})
+	if serverAssigns && errRemote == nil {
+		opts = append(opts, kgo.ServerSideBalancer(), kgo.Balancers(remote))
+	}
 	if id := p.trimmed("group.instance.id", ""); id != "" {
 		opts = append(opts, kgo.InstanceID(id))
 	}
-	return opts, errors.Join(errSession, errHeartbeat, errRebalance)
+	return opts, errors.Join(errSession, errHeartbeat, errRebalance, errProtocol, errRemote)
 }
 
 // options returns the options of a client. It commits only records that were marked.
