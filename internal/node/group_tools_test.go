@@ -82,6 +82,9 @@ func TestTheToolsKnowGroupsOfTheConsumerProtocol(t *testing.T) {
 	r.awaitCommand(t, "group show new", "new, empty, 0 members, .* t 0 1 5 4")
 	r.awaitCommand(t, "group delete new --yes", "Deleted group new")
 	r.awaitCommand(t, describe, "'new' does not exist")
+
+	r.awaitCommand(t, "kafka-console-consumer --topic t --from-beginning --max-messages 1 --group tool --consumer-property group.protocol=consumer", "total of 1 messages")
+	r.awaitCommand(t, "group show tool", `\(consumer protocol\)`)
 }
 
 func TestTheToolsKnowShareGroups(t *testing.T) {
@@ -112,6 +115,7 @@ func TestTheToolsKnowShareGroups(t *testing.T) {
 	r.awaitCommand(t, "group show jobs", `jobs, stable, 1 member, .*\(share group\).* t 0 1 5 2 .*worker \(127.0.0.1\)`)
 	r.awaitCommand(t, "topic delete t --dry-run", "jobs")
 	r.pageShows(t, "/groups", "share group")
+	r.pageShows(t, "/metrics", `kafka_consumergroup_lag_sum{consumergroup="jobs",topic="t"} 2`)
 	r.awaitCommand(t, "kafka-groups --list --share", "jobs Share share")
 	r.awaitCommand(t, "kafka-consumer-groups --describe --group jobs", `jobs is not a consumer group \(share\)`)
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -43,7 +44,7 @@ type Group struct {
 // Offset is the position of a group in one partition.
 type Offset struct {
 	cluster.TopicPartition
-	Next int64 // committed
+	Next int64 // committed; for a share group, End less the records that are not done
 	End  int64 // -1 if unknown
 }
 
@@ -66,17 +67,34 @@ func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []G
 	answers := make([]chan any, len(listed))
 	for i, g := range listed {
 		answers[i] = make(chan any, 1)
-		r.Groups.Ask("", group.FetchOffsets{Group: g.Group, All: true}, func(v any) { answers[i] <- v })
+		r.Groups.Ask("", offsetsRequest(g), func(v any) { answers[i] <- v })
 	}
+	var undone [][]int64 // parallel to groups
 	for i, g := range listed {
-		if offsets := committed(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
-			groups = append(groups, Group{g.Group, g.Generation, g.Members, offsets})
+		if offsets, lags := offsetsIn(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
+			groups, undone = append(groups, Group{g.Group, g.Generation, g.Members, offsets}), append(undone, lags)
 			offsetsMax -= len(offsets)
 		}
 	}
 	complete = ctx.Err() == nil && list.Err == cluster.None
 	r.fillEnds(ctx, groups)
+	for i, lags := range undone {
+		for j, lag := range lags {
+			if o := &groups[i].Offsets[j]; lag >= 0 {
+				o.Next = max(o.Next, o.End-lag)
+			}
+		}
+	}
 	return groups, complete
+}
+
+func offsetsRequest(g group.Overview) group.Request {
+	if g.Type != group.Share {
+		return group.FetchOffsets{Group: g.Group, All: true}
+	}
+	r := share.DescribeOffsets{All: true}
+	r.Group = g.Group
+	return r
 }
 
 // await returns the answer to a request, or the zero value if there is none when ctx ends.
@@ -91,15 +109,24 @@ func await[T any](ctx context.Context, answered <-chan T) (answer T) {
 	return answer
 }
 
-// committed returns the offsets in the answer to FetchOffsets.
-func committed(answer any) (out []Offset) {
-	result, _ := answer.(group.FetchOffsetsResult) // an error of another kind has no offsets
-	for _, o := range result.Offsets {
-		if o.Err == cluster.None && o.Offset >= 0 {
-			out = append(out, Offset{o.TopicPartition, o.Offset, -1})
+// offsetsIn returns the offsets in the answer to an offsetsRequest. For a share group it also returns the number of
+// records after each that are not done, or -1 if that is unknown. An error has no offsets.
+func offsetsIn(answer any) (out []Offset, undone []int64) {
+	switch result := answer.(type) {
+	case group.FetchOffsetsResult:
+		for _, o := range result.Offsets {
+			if o.Err == cluster.None && o.Offset >= 0 {
+				out = append(out, Offset{o.TopicPartition, o.Offset, -1})
+			}
+		}
+	case share.OffsetsResult:
+		for _, o := range result.Offsets {
+			if !o.Err.Failed() && o.StartOffset >= 0 {
+				out, undone = append(out, Offset{o.TopicPartition, o.StartOffset, -1}), append(undone, o.Lag)
+			}
 		}
 	}
-	return out
+	return out, undone
 }
 
 // fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader.

@@ -107,7 +107,7 @@ var allowedImports = map[string][]string{
 	"broker/trash":               {"base/cowmap", "base/chunk", "protocol/cluster", "storage/commitlog", "protocol/config", "coord", "broker/group", "protocol/klammapi", "broker/metadata", "protocol/record", "broker/replica"},
 	"web":                        {"base/budget", "base/connlimit", "broker/admin", "coord", "protocol/klammapi", "protocol/wire", "security/acl", "tools/console", "tools/ops"},
 	"broker/admin":               {"base/budget", "base/loglevel", "base/quota", "broker/audit", "broker/lag", "broker/lifecycle", "broker/metadata", "broker/replica", "broker/trash", "controller", "controller/driver", "coord", "protocol/cluster", "protocol/config", "protocol/finding", "protocol/klammapi", "protocol/wire", "security/acl", "security/authorizer", "storage/commitlog"},
-	"broker/lag":                 {"protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "protocol/klammapi", "protocol/wire"},
+	"broker/lag":                 {"broker/group/share", "protocol/cluster", "storage/commitlog", "broker/group", "broker/metadata", "protocol/klammapi", "protocol/wire"},
 	"web/metrics":                {"broker/share", "broker/share/coordinator", "broker/share/leader", "protocol/klammapi", "base/budget", "protocol/cluster", "storage/commitlog", "controller/driver", "coord", "broker/group", "broker/group/coordinator", "broker/lag", "broker/metadata", "base/quota", "broker/replica", "broker/txn", "broker/txn/coordinator", "protocol/wire"},
 	"testkit/upset":              {},
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
