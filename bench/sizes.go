@@ -255,6 +255,8 @@ func lifeOfPartitions(ctx context.Context, o options, c *column, size int) error
 		}
 		return awaitDeleted(ctx, cl, c.srv.data, prefix+"-", last)
 	})
-	c.add(deleteAllFigure.at(size).name, cpu.Seconds())
+	if err == nil {
+		c.add(deleteAllFigure.at(size).name, cpu.Seconds())
+	}
 	return err
 }
