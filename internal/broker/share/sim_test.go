@@ -46,7 +46,7 @@ type world struct {
 	rand   *rand.Rand
 	now    Time
 	config Config
-	calm   bool // there are no more faults
+	calm   bool // the faults have ended
 	trace  []string
 	seen   map[string]int
 

@@ -215,7 +215,7 @@ func (a *AutoCreation) newTopic(name string) NewTopic {
 		if t.ReplicationFactor < b.ShareState.ReplicationFactor { // one broker may still fail
 			minISR = min(minISR, max(int(t.ReplicationFactor)-1, 1))
 		}
-		set("cleanup.policy", "delete") // the coordinator deletes what it has written anew
+		set("cleanup.policy", "delete") // the coordinator deletes the records before its checkpoints
 		set("retention.ms", "-1")
 		set("retention.bytes", "-1")
 		set("compression.type", "producer")

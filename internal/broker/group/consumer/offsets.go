@@ -9,7 +9,7 @@ import (
 )
 
 // CheckCommit implements group.Membership. A member at an earlier epoch may commit for the partitions that it has held
-// since then (KIP-1251), so that a rebalance of others fails none of its commits and transactions.
+// since then (KIP-1251), so that its commits and transactions succeed while other members rebalance.
 func (g *Group) CheckCommit(e *group.Commit) cluster.ErrorCode {
 	m := g.members[e.MemberID]
 	isStale := func(o group.CommitOffset) bool { return !g.heldSince(m, o.TopicPartition, e.Generation) }

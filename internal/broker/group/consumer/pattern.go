@@ -150,7 +150,7 @@ func (g *Group) refreshPattern(p *pattern) (changed bool) {
 }
 
 // visibleTo returns the topics of the pattern for a member. Until its rights are known after a load, those are the
-// stored ones. It learns of none of them without a heartbeat, which tells its rights.
+// stored ones. That is safe, because the member only gets them in a heartbeat, which brings its rights.
 func (p *pattern) visibleTo(m *member) []string {
 	if m.mayDescribe == nil {
 		return p.topics

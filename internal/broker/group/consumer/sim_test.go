@@ -39,7 +39,7 @@ func TestSimulatedGroupsKeepThePromises(t *testing.T) {
 	}
 }
 
-// counts tells what the schedules have reached.
+// counts has the numbers of the events that the schedules have caused.
 type counts struct{ commits, fencedCommits, upgrades, downgrades, comparedLoads int }
 
 const simGroup = "g"

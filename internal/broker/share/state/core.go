@@ -229,7 +229,7 @@ func (c *Core) Appended() {
 	c.close()
 }
 
-// Refused reports that the log has taken none of the open records. It undoes their changes, and the results since the
+// Refused reports that the log has refused all open records. It undoes their changes, and the results since the
 // last append are void.
 func (c *Core) Refused() {
 	for _, u := range slices.Backward(c.undo) {
