@@ -282,3 +282,16 @@ type Session interface {
 	// Close ends the session immediately and deletes its ephemeral nodes.
 	Close(ctx context.Context) error
 }
+
+// IsAlive reports whether a session has not ended, as far as this process knows. It returns false for nil.
+func IsAlive(s Session) bool {
+	if s == nil {
+		return false
+	}
+	select {
+	case <-s.Done():
+		return false
+	default:
+		return true
+	}
+}

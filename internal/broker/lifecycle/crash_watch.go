@@ -149,7 +149,7 @@ func (c CrashWatch) Answer(ctx context.Context) error {
 	for pause := storePause; ctx.Err() == nil; {
 		session := c.Registration.Session()
 		err := coord.ErrSessionExpired
-		if isAlive(session) {
+		if coord.IsAlive(session) {
 			err = coord.AnswerSuspicion(ctx, o.Store, session, o.Config.ID)
 		}
 		switch {
@@ -158,7 +158,7 @@ func (c CrashWatch) Answer(ctx context.Context) error {
 			if err := awaitChangeIn(ctx, session, w); err != nil {
 				return err
 			}
-		case errors.Is(err, coord.ErrEvicted) && isAlive(session):
+		case errors.Is(err, coord.ErrEvicted) && coord.IsAlive(session):
 			o.Log.Warn("the registration of this broker was removed while it ran, so it registers again. Its peers remove it if they are refused at its port "+
 				"and it does not answer at once through the coordination store: check proxies and firewalls, and the load", "unwatched_for", unwatchedFor)
 			_ = session.Close(ctx) // it ends for this broker even after an error, and Renew ends it again

@@ -78,7 +78,7 @@ func (p *Presence) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-session.Done():
-			if session = p.o.Registration.Session(); isAlive(session) { // see Registration.Adopt
+			if session = p.o.Registration.Session(); coord.IsAlive(session) { // see Registration.Adopt
 				if p.missing.Load() == nil {
 					continue
 				}

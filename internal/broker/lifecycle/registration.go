@@ -106,7 +106,7 @@ func (r *Registration) remember(s coord.Session) {
 
 // Renew registers again after the session expired. The new registration has a new broker epoch.
 func (r *Registration) Renew(ctx context.Context, previous int64) (coord.Session, error) {
-	if s := r.Session(); isAlive(s) && s.ID() != previous {
+	if s := r.Session(); coord.IsAlive(s) && s.ID() != previous {
 		return s, nil // see Adopt
 	}
 	// The engine may keep the former session for a while, and with it both the registration and /controller.
@@ -169,19 +169,7 @@ func (r *Registration) Epoch() cluster.BrokerEpoch {
 }
 
 // Alive reports whether the session has not ended, as far as this broker knows.
-func (r *Registration) Alive() bool { return isAlive(r.Session()) }
-
-func isAlive(s coord.Session) bool {
-	if s == nil {
-		return false
-	}
-	select {
-	case <-s.Done():
-		return false
-	default:
-		return true
-	}
-}
+func (r *Registration) Alive() bool { return coord.IsAlive(r.Session()) }
 
 // whileAlive returns a context that also ends with a session.
 func whileAlive(ctx context.Context, s coord.Session) (context.Context, context.CancelFunc) {

@@ -188,19 +188,10 @@ func (a *Agent) broker() Broker {
 
 // session returns the session of the broker's registration, or nil if it has none.
 func (a *Agent) session() coord.Session {
-	if b := a.broker(); b != nil && isAlive(b.Session()) {
+	if b := a.broker(); b != nil && coord.IsAlive(b.Session()) {
 		return b.Session()
 	}
 	return nil
-}
-
-func isAlive(s coord.Session) bool {
-	select {
-	case <-s.Done():
-		return false
-	default:
-		return true
-	}
 }
 
 func (a *Agent) runsMember(p move.Place) bool {
@@ -303,7 +294,7 @@ func (j *attempt) takeResults() {
 		}
 	default:
 	}
-	if j.report.Phase == move.Registered && !isAlive(j.registration.Session) {
+	if j.report.Phase == move.Registered && !coord.IsAlive(j.registration.Session) {
 		j.registration, j.report.Phase, j.report.Epoch = nil, move.Opened, 0
 	}
 }

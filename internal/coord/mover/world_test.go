@@ -317,7 +317,7 @@ func (p *process) update(change func(*process)) {
 func (p *process) isReady() bool {
 	var ok bool
 	p.w.locked(func() { ok = !p.dead && !time.Now().Before(p.frozenUntil) })
-	return ok && p.agent.Load() != nil && isAlive(p.Session())
+	return ok && p.agent.Load() != nil && coord.IsAlive(p.Session())
 }
 
 // hook gives each call a duration, and holds it while the process is frozen.
@@ -433,7 +433,7 @@ func (p *process) run(ctx context.Context) {
 	p.agent.Store(a)
 	parts.Go(func() { p.write(ctx, a.Store()) })
 	for wait.Sleep(ctx, 100*time.Millisecond) {
-		if s := p.Session(); isAlive(s) {
+		if s := p.Session(); coord.IsAlive(s) {
 			p.elect(ctx, a.Store(), s)
 		} else if r, err := p.Register(ctx, nil, a.Store()); err == nil {
 			p.Adopt(&r)
@@ -447,7 +447,7 @@ func (p *process) elect(ctx context.Context, s coord.Store, session coord.Sessio
 		return
 	}
 	epoch, version, err := coord.ControllerEpoch(ctx, s)
-	if err != nil || !isAlive(session) {
+	if err != nil || !coord.IsAlive(session) {
 		return
 	}
 	if _, err := coord.Elect(ctx, s, session, coord.ControllerNode{BrokerID: p.id}, epoch+1, version); err == nil {
