@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -219,6 +220,51 @@ func (c withoutList) Write(b []byte) (int, error) {
 		return 0, errors.New("this broker does not answer")
 	}
 	return c.Conn.Write(b)
+}
+
+// beforeRequest is a connection that calls a function before it sends a request with some key.
+type beforeRequest struct {
+	net.Conn
+	key  kmsg.Key
+	call func()
+}
+
+func (c beforeRequest) Write(b []byte) (int, error) {
+	if len(b) >= 6 && binary.BigEndian.Uint16(b[4:]) == uint16(c.key) {
+		c.call()
+	}
+	return c.Conn.Write(b)
+}
+
+func TestATopicThatIsDeletedDuringTheSearchHasNoHangingTransactions(t *testing.T) {
+	t.Parallel()
+	r, other := withTransactions(t)
+	if _, err := other.CreateTopic(t.Context(), ops.NewTopic{Name: "last", Partitions: 1, Copies: 1}, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, topic := range []string{"t", "last"} {
+		var requests atomic.Int32
+		deleteTopic := func() {
+			if requests.Add(1) != 2 { // the first request lists the topics, and the second looks for their leaders
+				return
+			}
+			if _, err := other.DeleteTopics(t.Context(), []string{topic}); err != nil {
+				t.Error(err)
+			}
+		}
+		c, err := ops.Open(t.Context(), []string{r.addr}, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
+			return beforeRequest{conn, kmsg.Metadata, deleteTopic}, err
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := c.HangingTransactions(t.Context(), "", time.Minute)
+		c.Close()
+		if len(found) > 0 || err != nil || requests.Load() < 2 {
+			t.Errorf("%s: %+v, %v, after %d requests for metadata", topic, found, err, requests.Load())
+		}
+	}
 }
 
 // If a coordinator does not list its transactions, its open transactions must not be taken for hanging ones.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -167,11 +168,14 @@ func (c *Client) topicsOrAll(ctx context.Context, topic string) (kadm.TopicDetai
 // unended returns the open transactions of partitions whose last write is before a time. unread names the partitions
 // without an answer.
 func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Time) (found []HangingTransaction, unread, err error) {
-	all, err := c.describeProducers(ctx, set)
-	if err != nil {
-		return nil, nil, c.failed("ask for the producers", err)
+	all, failure := c.describeProducers(ctx, set)
+	if unread = unreadPartitions(set, all); unread != nil && !timedOut(failure) {
+		set = c.withoutDeleted(ctx, set)
+		unread = unreadPartitions(set, all)
 	}
-	unread = unreadPartitions(set, all)
+	if failure != nil && unread != nil {
+		return nil, nil, c.failed("ask for the producers", failure)
+	}
 	found = []HangingTransaction{}
 	for _, p := range all.SortedProducers() {
 		if last := time.UnixMilli(p.LastTimestamp).UTC(); p.CurrentTxnStartOffset >= 0 && last.Before(before) {
@@ -193,6 +197,25 @@ func (c *Client) unended(ctx context.Context, set kadm.TopicsSet, before time.Ti
 		}
 	}
 	return found, unread, nil
+}
+
+// withoutDeleted returns the topics of a set that still exist, or all of them if no broker answers.
+func (c *Client) withoutDeleted(ctx context.Context, set kadm.TopicsSet) kadm.TopicsSet {
+	req := kmsg.NewPtrMetadataRequest() // by name, because a list of all topics also lacks those that the client may not see
+	for _, name := range set.Topics() {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := c.askSeeds(ctx, req)
+	if err != nil {
+		return set
+	}
+	left := maps.Clone(set)
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			delete(left, deref(t.Topic))
+		}
+	}
+	return left
 }
 
 // unreadPartitions returns an error with the partitions of a set whose producers are not known, or nil.
