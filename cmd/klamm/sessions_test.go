@@ -28,18 +28,19 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"klamm": checkedMain})
 }
 
-// TestSessions runs the sessions in testdata/sessions like a user, with three brokers. Each script has its own topics,
-// because the scripts run at the same time.
+// TestSessions runs the sessions in testdata/sessions like a user. Each script has its own three brokers, because many
+// commands see or change the whole cluster.
 func TestSessions(t *testing.T) {
 	t.Parallel()
-	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
-	running := make(chan struct{}, 4) // more would delay each other's commands
+	settings := map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"}
+	running := make(chan struct{}, 3) // more would delay each other's commands
 	testscript.Run(t, testscript.Params{
 		Dir: filepath.Join("testdata", "sessions"),
 		Setup: func(e *testscript.Env) error {
+			t := e.T().(testing.TB)
 			running <- struct{}{}
-			e.Defer(func() { <-running })
-			useCluster(e, cluster)
+			t.Cleanup(func() { <-running })
+			useCluster(e, devCluster(t, settings))
 			return nil
 		},
 	})
@@ -54,18 +55,18 @@ func useCluster(e *testscript.Env, cluster node.DevCluster) {
 }
 
 // devCluster runs three brokers until the test ends.
-func devCluster(t *testing.T, settings map[string]string) node.DevCluster {
+func devCluster(t testing.TB, settings map[string]string) node.DevCluster {
 	t.Helper()
 	c, _ := devClusterWithDir(t, settings)
 	return c
 }
 
-func devClusterWithDir(t *testing.T, settings map[string]string) (node.DevCluster, string) {
+func devClusterWithDir(t testing.TB, settings map[string]string) (node.DevCluster, string) {
 	t.Helper()
 	return adjustedCluster(t, settings, nil)
 }
 
-func adjustedCluster(t *testing.T, settings map[string]string, adjust func(int, map[string]string)) (node.DevCluster, string) {
+func adjustedCluster(t testing.TB, settings map[string]string, adjust func(int, map[string]string)) (node.DevCluster, string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "klamm-sessions-") // not t.TempDir: the brokers' directories go in the background
 	if err != nil {
