@@ -58,5 +58,7 @@ func (b *service) adminOptions() admin.Options {
 		Connections: func() []*wire.Conn { return b.server.Connections() },
 		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		Limits:      func() []klammapi.Limit { return b.limits.now() },
+
+		LacksOfBrokers: func() []klammapi.LackOfBrokers { return b.handlers.LacksOfBrokers() },
 	}
 }

@@ -51,6 +51,8 @@ type Options struct {
 	Connections func() []*wire.Conn
 	Writers     func(topic string) []klammapi.Writer
 	Limits      func() []klammapi.Limit
+
+	LacksOfBrokers func() []klammapi.LackOfBrokers
 }
 
 // Coordination describes the coordination store.

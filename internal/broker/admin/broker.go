@@ -67,6 +67,7 @@ func (s *Server) ownStatus() klammapi.BrokerStatus {
 	status.In, status.Out = s.History.Rates()
 	status.Store = s.Coordination.Status()
 	status.Limits = slices.DeleteFunc(s.Limits(), func(l klammapi.Limit) bool { return !l.IsNear() })
+	status.LacksOfBrokers = s.LacksOfBrokers()
 	return status
 }
 

@@ -245,6 +245,14 @@ func (h *Handlers) EndWaits(ctx context.Context) error { return h.topics.EndWait
 // AutoCreated returns the topics that this broker created for clients, see topics.AutoCreation.Created.
 func (h *Handlers) AutoCreated() []topics.AutoCreated { return h.autoTopics.Created() }
 
+// LacksOfBrokers returns the internal topics that wait for more brokers, see topics.AutoCreation.LacksOfBrokers.
+func (h *Handlers) LacksOfBrokers() (out []klammapi.LackOfBrokers) {
+	for _, lack := range h.autoTopics.LacksOfBrokers() {
+		out = append(out, klammapi.LackOfBrokers(lack))
+	}
+	return out
+}
+
 // PartitionUsage returns the state of klamm.partitions.max.
 func (h *Handlers) PartitionUsage() topics.PartitionUsage { return h.topics.PartitionUsage() }
 

@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -154,22 +155,46 @@ func (a *AutoCreation) noteRefusal(client Client, topic string, e cluster.APIErr
 	if silent > 0 {
 		attrs = append(attrs, "refused_before", silent)
 	}
-	b, live := a.topics.Config.Broker(), len(a.topics.Cache.Image().Brokers())
-	key, want := "", int16(0)
-	switch topic {
-	case cluster.GroupOffsetsTopic:
-		key, want = "offsets.topic.replication.factor", b.OffsetsTopicReplicationFactor
-	case cluster.TransactionStateTopic:
-		key, want = "transaction.state.log.replication.factor", b.TransactionStateLogReplicationFactor
-	case cluster.ShareStateTopic:
-		key, want = "share.coordinator.state.topic.replication.factor", a.shareStateReplicas()
-	}
-	if key == "" || int(want) <= live {
-		a.Log.Info("topic could not be auto-created", attrs...)
+	if lack, ok := a.lackOfBrokers(topic); ok {
+		a.Log.Warn("could not create an internal topic: start more brokers, or set a lower replication factor",
+			append(attrs, "key", lack.Setting, "value", lack.Replicas, "live_brokers", lack.Brokers)...)
 		return
 	}
-	a.Log.Warn("could not create an internal topic: start more brokers, or set a lower replication factor",
-		append(attrs, "key", key, "value", want, "live_brokers", live)...)
+	a.Log.Info("topic could not be auto-created", attrs...)
+}
+
+// LackOfBrokers is an internal topic that needs more brokers than are live.
+type LackOfBrokers struct {
+	Topic             string
+	Setting           string // of its replication factor
+	Replicas, Brokers int
+}
+
+// lackOfBrokers reports whether an internal topic needs more brokers than are live.
+func (a *AutoCreation) lackOfBrokers(topic string) (LackOfBrokers, bool) {
+	key := replicationFactorKeys[topic]
+	lack := LackOfBrokers{Topic: topic, Setting: key, Replicas: int(a.newTopic(topic).ReplicationFactor), Brokers: len(a.topics.Cache.Image().Brokers())}
+	return lack, key != "" && lack.Replicas > lack.Brokers
+}
+
+// replicationFactorKeys has the setting for the replicas of each internal topic.
+var replicationFactorKeys = map[string]string{
+	cluster.GroupOffsetsTopic:     "offsets.topic.replication.factor",
+	cluster.TransactionStateTopic: "transaction.state.log.replication.factor",
+	cluster.ShareStateTopic:       "share.coordinator.state.topic.replication.factor",
+}
+
+// LacksOfBrokers returns the internal topics that clients have needed, and for which there are still too few brokers.
+func (a *AutoCreation) LacksOfBrokers() (out []LackOfBrokers) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, topic := range slices.Sorted(maps.Keys(replicationFactorKeys)) {
+		_, exists := a.topics.Cache.Image().Partition(cluster.TopicPartition{Topic: topic})
+		if lack, ok := a.lackOfBrokers(topic); ok && !exists && a.refused[topic] != nil {
+			out = append(out, lack)
+		}
+	}
+	return out
 }
 
 // refusalDue reports whether a refusal should be logged, and how many refusals since the last log line were not.

@@ -58,6 +58,8 @@ func catalogue() []kind {
 			"logs that a broker keeps, because [the store was older](../guide/recovery.md) and did not know them"},
 		{"records-set-aside", from{brokers: {Info, Warning}, logDirs: {Warning}},
 			"records that recovery cut off a log and keeps for 7 days. `klamm log dump DIRECTORY` shows them. Brokers report them as information if their partitions have other replicas"},
+		{"too-few-brokers", from{brokers: {Error}},
+			"clients wait for groups or transactions, whose internal topic cannot be created: its replication factor is above the number of running brokers"},
 		{"broker-down", from{brokers: {Warning}, tree: {Warning}}, "a broker with copies is down"},
 		{"broker-silent", from{brokers: {Warning}, treeAndBrokers: {Error}},
 			"a registered broker does not answer. The metrics have it while a request of the controller or a fetch of a follower waits for that broker"},

@@ -33,7 +33,11 @@ type Broker struct {
 
 	fullest float64 // see BrokerStatus.Fullest
 	store   StoreStatus
+	lacks   []LackOfBrokers
 }
+
+// LacksOfBrokers returns the internal topics that the broker cannot create.
+func (b Broker) LacksOfBrokers() []LackOfBrokers { return b.lacks }
 
 // Store returns what the broker has reported about the coordination store.
 func (b Broker) Store() StoreStatus { return b.store }
@@ -49,7 +53,7 @@ func (b Broker) FullestDisk() float64 { return max(b.fullest, usedPercent(b.Free
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
 	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
-	b.Dirs, b.fullest, b.store = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store
+	b.Dirs, b.fullest, b.store, b.lacks = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store, s.LacksOfBrokers
 }
 
 // BrokerStatus is the answer of a klamm broker about itself. Negative sizes are unknown.
@@ -68,6 +72,16 @@ type BrokerStatus struct {
 	Fullest float64     `json:"fullest,omitempty"`
 	Store   StoreStatus `json:"store,omitzero"`
 	Limits  []Limit     `json:"limits,omitempty"` // that are near or reached
+
+	LacksOfBrokers []LackOfBrokers `json:"lacksOfBrokers,omitempty"`
+}
+
+// LackOfBrokers is an internal topic that clients wait for, because it needs more brokers than are live.
+type LackOfBrokers struct {
+	Topic    string `json:"topic"`
+	Setting  string `json:"setting"`  // of its replication factor
+	Replicas int    `json:"replicas"` // that it would have
+	Brokers  int    `json:"brokers"`  // that are live
 }
 
 // StoreStatus is what a broker knows about the etcd with the cluster's state.

@@ -97,7 +97,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
 		// Waiting does not end these, and a restart does not make them worse.
-		if f.Code != "disk-nearly-full" && f.Code != "store-unprotected" {
+		if f.Code != "disk-nearly-full" && f.Code != "store-unprotected" && f.Code != "too-few-brokers" {
 			h.Findings = append(h.Findings, f)
 		}
 	}
