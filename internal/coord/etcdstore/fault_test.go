@@ -22,6 +22,7 @@ type faultyBackend struct {
 	mute    atomic.Bool  // requests are run and not answered
 	feeds   chan feed    // subscribe takes from here first
 	fails   atomic.Int32 // that many subscriptions are refused
+	elected atomic.Bool  // the next request meets a new leader
 }
 
 func (b *faultyBackend) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
@@ -29,12 +30,15 @@ func (b *faultyBackend) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResp
 		<-ctx.Done()
 		return clientv3.OpResponse{}, ctx.Err()
 	}
-	resp, err := b.backend.Do(ctx, op)
-	if b.mute.Load() {
-		<-ctx.Done()
-		return clientv3.OpResponse{}, ctx.Err()
+	if b.elected.Swap(false) {
+		return clientv3.OpResponse{}, rpctypes.ErrLeaderChanged
 	}
-	return resp, err
+	if b.mute.Load() {
+		_, err := b.backend.Do(context.WithoutCancel(ctx), op) // it runs, however slow the machine is
+		<-ctx.Done()
+		return clientv3.OpResponse{}, errors.Join(err, ctx.Err())
+	}
+	return b.backend.Do(ctx, op)
 }
 
 func (b *faultyBackend) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
@@ -133,6 +137,16 @@ func TestACancelledWriteHasAnUnknownOutcome(t *testing.T) {
 	defer cancel()
 	_, err := s.Multi(ctx, coord.Create("/a", nil))
 	if !errors.Is(err, coord.ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// etcd may answer the first read of a single member with the news of its own election.
+func TestAReadIsRepeatedAfterAnElection(t *testing.T) {
+	b := &faultyBackend{}
+	s, _ := newFaulty(t, b, time.Minute)
+	b.elected.Store(true)
+	if _, err := s.Get(t.Context(), "/a"); !errors.Is(err, coord.ErrNoNode) {
 		t.Errorf("got %v", err)
 	}
 }

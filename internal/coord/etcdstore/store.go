@@ -135,6 +135,9 @@ func (s *Store) read(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, 
 		var err error
 		known := s.revision.Load()
 		resp, err = s.backend.Do(try, op)
+		if errors.Is(err, rpctypes.ErrLeaderChanged) { // also in a single member, which elects itself at its start
+			resp, err = s.backend.Do(try, op)
+		}
 		switch {
 		case err == nil:
 			s.compareRevision(known, revisionOf(resp))
