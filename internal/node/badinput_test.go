@@ -213,9 +213,9 @@ func TestABrokerIsNotElectedWhileTheClusterMigratesToKRaft(t *testing.T) {
 // put writes a node with its parents, and replaces an existing one.
 func put(t *testing.T, s coord.Store, path, data string) {
 	t.Helper()
-	err := coord.EnsurePath(t.Context(), s, path, nil)
-	if err == nil {
-		_, err = s.Multi(t.Context(), coord.Set(path, []byte(data), coord.AnyVersion))
+	_, err := s.Multi(t.Context(), coord.Set(path, []byte(data), coord.AnyVersion))
+	if errors.Is(err, coord.ErrNoNode) { // in one step, because a broker deletes notifications at once
+		err = coord.EnsurePath(t.Context(), s, path, []byte(data))
 	}
 	if err != nil {
 		t.Fatal(err)
