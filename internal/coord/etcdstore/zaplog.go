@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -62,8 +63,13 @@ func (lonePanics) OnWrite(e *zapcore.CheckedEntry, _ []zapcore.Field) {
 	}
 }
 
-// leaseGone is the error of ending a session that has already ended. It is not logged.
-const leaseGone = "lease not found"
+// harmless contains the ends of errors that are not logged.
+var harmless = []string{
+	context.Canceled.Error(),
+	"lease not found",                // a session that has already ended is ended
+	fileutil.ErrLocked.Error(),       // every 30 s, while the oldest file of the raft log is needed until the next snapshot
+	"interrupted due to stop signal", // a compaction, which the next start continues
+}
 
 // Enabled implements zapcore.Core.
 func (z *zapLogger) Enabled(l zapcore.Level) bool { return l >= zapcore.WarnLevel }
@@ -94,8 +100,8 @@ func (z *zapLogger) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for _, f := range append(slices.Clip(z.fields), fields...) {
 		f.AddTo(enc)
 	}
-	// Errors of canceled requests are not logged.
-	if text, _ := enc.Fields["error"].(string); text == leaseGone || strings.HasSuffix(text, context.Canceled.Error()) {
+	text, _ := enc.Fields["error"].(string)
+	if slices.ContainsFunc(harmless, func(end string) bool { return strings.HasSuffix(text, end) }) {
 		return nil
 	}
 	attrs := []slog.Attr{slog.String("message", e.Message)}

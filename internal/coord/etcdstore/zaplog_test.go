@@ -26,6 +26,8 @@ func TestOnlyProblemsOfEtcdAreLogged(t *testing.T) {
 	log.Warn("prober detected unhealthy status")
 	log.Error("failed to revoke lease", zap.Error(errors.New("lease not found")))
 	log.Error("unexpected error during readonly txn", zap.Error(fmt.Errorf("applyTxn: failed Range: %w", context.Canceled)))
+	log.Warn("failed to lock file", zap.Error(errors.New("fileutil: file already locked")))
+	log.Warn("Failed compaction", zap.Error(errors.New("interrupted due to stop signal")))
 	log.With(zap.String("b", "2")).Warn("apply request took too long", zap.String("a", "1"))
 	log.Error("failed to save Raft hard state and entries", zap.Error(errors.New("disk full")))
 	want := `level=WARN msg=etcd message="apply request took too long" a=1 b=2
