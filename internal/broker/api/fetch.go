@@ -97,6 +97,7 @@ func (h *Handlers) handleFetch(ctx context.Context, r *wire.Request) {
 	}
 	r.Exempt = !f.limited
 	ask.MinBytes = min(req.MinBytes, ask.MaxBytes)
+	ask.Partitions, f.asked = make([]replica.FetchPartition, 0, len(f.partitions)), make([]int, 0, len(f.partitions))
 	topic, mayRead := "", sender != senders.Client
 	for i := range f.partitions {
 		p := f.partitions[i]
