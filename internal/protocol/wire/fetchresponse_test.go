@@ -160,12 +160,14 @@ func TestRecordsThatCannotBeReadCloseTheConnection(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				before, after := &trackedSource{data: make([]byte, 10)}, &trackedSource{data: make([]byte, 10)}
 				behind := &trackedSource{data: make([]byte, 10)}
+				var first *Request
 				h := start(t, func(_ context.Context, r *Request) {
-					if r.CorrelationID == 1 {
-						r.Respond(answerWith(before, broken, after), 0)
+					if first == nil { // its answer would close the connection before the second request arrives
+						first = r
 						return
 					}
 					r.Respond(answerWith(behind), 0)
+					first.Respond(answerWith(before, broken, after), 0)
 				})
 				p := h.dial()
 				p.send(fetchFrameOf(1), fetchFrameOf(2))
