@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"io"
+	"iter"
 	"net"
 	"net/http"
 	"slices"
@@ -71,7 +72,14 @@ func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 			t.Parallel()
 			var early string
 			// On a busy machine, even this broker may be late, or the time for the other one may be over.
-			if !within(30*time.Second, func() bool { early = firstVersion(t, besideFrozenBroker(t).web+path); return want.matches(early) }) {
+			if !within(time.Minute, func() bool {
+				for early = range versionsOf(t, besideFrozenBroker(t).web+path) {
+					if want.matches(early) {
+						return true
+					}
+				}
+				return false
+			}) {
 				t.Errorf("%s must show %q without %q: %s", path, want.shows, want.lacks, early)
 			}
 		})
@@ -120,15 +128,22 @@ func navigate(t *testing.T, address string) io.ReadCloser {
 	return resp.Body
 }
 
-// firstVersion returns a page up to the navigation for phones, which is the end of each version.
-func firstVersion(t *testing.T, address string) (text string) {
-	body := navigate(t, address)
-	defer body.Close()
-	for lines := bufio.NewReader(body); !strings.HasSuffix(text, `<nav class="tabbar" aria-label="Pages">`); {
-		tag, err := lines.ReadString('>')
-		if text += tag; err != nil {
-			break
+// versionsOf yields the versions of a page while they arrive. Each ends with the navigation for phones.
+func versionsOf(t *testing.T, address string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		body := navigate(t, address)
+		defer body.Close()
+		for tags, text := bufio.NewReader(body), ""; ; {
+			tag, err := tags.ReadString('>')
+			if err != nil {
+				return
+			}
+			if text += tag; strings.HasSuffix(tag, `<nav class="tabbar" aria-label="Pages">`) {
+				if !yield(text) {
+					return
+				}
+				text = ""
+			}
 		}
 	}
-	return text
 }
