@@ -113,7 +113,9 @@ func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
+	const patience = 2 * time.Minute // the race detector makes 12 MB of JSON slow
 	adm := kadm.NewClient(r.client(t))
+	adm.SetTimeoutMillis(int32(patience.Milliseconds()))
 	for _, c := range []struct {
 		topic, group, metadata string
 		partitions             int32
@@ -132,7 +134,7 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 		if err := createWith(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
 			t.Fatal(err)
 		}
-		if !within(30*time.Second, func() bool {
+		if !within(patience, func() bool {
 			offsets, _ := adm.FetchOffsets(t.Context(), c.group)
 			offsets.KeepFunc(func(o kadm.OffsetResponse) bool { return o.At == 7 && o.Metadata == c.metadata })
 			return len(offsets["old-"+c.topic]) == int(c.partitions)
