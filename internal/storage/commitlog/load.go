@@ -253,7 +253,7 @@ func (ld *loader) readPartitionMeta() error {
 		}
 	}
 	if !id.IsZero() {
-		if held := l.dir.register.held[l.tp].ID; held != id && !l.future.Load() {
+		if held := l.dir.register.entryOf(l.tp).ID; held != id && !l.future.Load() {
 			l.otherID = held
 		}
 		l.topicID.Store(&id)
@@ -261,7 +261,7 @@ func (ld *loader) readPartitionMeta() error {
 		return nil
 	}
 	if id = l.TopicID(); id.IsZero() { // only Open uses the register's id
-		id = l.dir.register.held[l.tp].ID
+		id = l.dir.register.entryOf(l.tp).ID
 	}
 	if l.future.Load() || id.IsZero() {
 		return nil

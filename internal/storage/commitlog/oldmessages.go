@@ -21,7 +21,7 @@ var errOldMessages = errors.New("the log has messages of the format before Kafka
 // findOldMessages returns errOldMessages if the log begins with such a message. It only looks if the log dir comes from
 // another program. Recovery finds the others.
 func (ld *loader) findOldMessages() error {
-	if ld.l.dir.register.start.Whole {
+	if ld.l.dir.register.isWhole() {
 		return nil
 	}
 	for _, name := range ld.segmentFiles() {

@@ -243,7 +243,8 @@ func (m *Manager) loadLogs(ctx context.Context, d *logDir, logs []unloadedLog) e
 				l.name.Store(&u.name)
 				l.future.Store(u.future)
 				l.checkpointed.Store(inCheckpoints)
-				l.learn(func(f *integrity.Facts) { f.Noted = d.register.held[u.tp].Missing })
+				noted := d.register.entryOf(u.tp).Missing
+				l.learn(func(f *integrity.Facts) { f.Noted = noted })
 				if err := m.loadLog(l, u.at); err != nil {
 					return err
 				}

@@ -39,6 +39,20 @@ type register struct {
 	unfinished bool
 }
 
+// entryOf returns the entry of a partition, or the zero value.
+func (r *register) entryOf(tp cluster.TopicPartition) logfile.Registered {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.held[tp]
+}
+
+// isWhole reports whether the register lists every replica of its dir.
+func (r *register) isWhole() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.start.Whole
+}
+
 // DirHistory describes a log dir at this start.
 type DirHistory struct {
 	// New is set if the dir had no meta.properties. It is empty, or was emptied.

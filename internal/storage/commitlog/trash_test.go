@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"strings"
 	"syscall"
@@ -310,5 +311,30 @@ func TestALogIsInTheInventoryAtEveryStepOfItsDeletion(t *testing.T) {
 	look = nil
 	if in := b.Inventory(); steps < 2 || len(in.Topics) > 0 || len(in.Held) != 1 || !in.Whole {
 		t.Errorf("after %d steps: %+v", steps, in)
+	}
+}
+
+// A held log is loaded while the broker runs, and other replicas come and go. The race detector checks this test.
+func TestAHeldLogIsLoadedWhileTheRegisterChanges(t *testing.T) {
+	b := holding(t)
+	mustAppend(t, b.log("t", 0), batchOf(3, 100, nowMs))
+	b.deleteTopicOf(tp("t", 0))
+	b.close()
+	b = b.open()
+	other, err := b.GetOrCreate(tp("other", 0), cluster.TopicID{7}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed := make(chan error)
+	go func() {
+		var err error
+		for range 100 {
+			err = errors.Join(err, b.RecordReplicas([]*Log{other}), other.dir.setWhole(), other.dir.leave([]cluster.TopicPartition{other.tp}))
+		}
+		changed <- err
+	}()
+	report, err := b.Examine(b.Held()[0])
+	if err = errors.Join(err, <-changed); err != nil || report.End != 3 {
+		t.Errorf("%+v, %v", report, err)
 	}
 }
