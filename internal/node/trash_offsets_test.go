@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/ops"
 )
 
@@ -113,13 +114,11 @@ func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	const patience = 2 * time.Minute // the race detector makes 12 MB of JSON slow
 	adm := kadm.NewClient(r.client(t))
-	adm.SetTimeoutMillis(int32(patience.Milliseconds()))
 	for _, c := range []struct {
 		topic, group, metadata string
 		partitions             int32
-	}{{"binary", "gr\xfcn", "\xff", 1}, {"long", "wide", strings.Repeat("\x01", 4000), 500}, {"later", "billing", "m", 1}} {
+	}{{"binary", "gr\xfcn", "\xff", 1}, {"long", "wide", strings.Repeat("\x01", 4000), testsize.Pick[int32](50, 500)}, {"later", "billing", "m", 1}} {
 		made, err := adm.CreateTopic(t.Context(), c.partitions, 1, nil, c.topic)
 		if err != nil {
 			t.Fatal(err)
@@ -134,7 +133,7 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 		if err := createWith(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
 			t.Fatal(err)
 		}
-		if !within(patience, func() bool {
+		if !within(30*time.Second, func() bool {
 			offsets, _ := adm.FetchOffsets(t.Context(), c.group)
 			offsets.KeepFunc(func(o kadm.OffsetResponse) bool { return o.At == 7 && o.Metadata == c.metadata })
 			return len(offsets["old-"+c.topic]) == int(c.partitions)
