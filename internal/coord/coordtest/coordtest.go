@@ -31,8 +31,11 @@ type Engine struct {
 // longer, because an engine may notice an expired session only at its next heartbeat.
 const SessionTTL = 8 * time.Second
 
-// eventTimeout limits every wait for an event that must happen.
+// eventTimeout limits the time of a single event that must happen.
 const eventTimeout = 60 * time.Second
+
+// testTimeout only ends a test that hangs. The largest writes and deletes 100,000 nodes.
+const testTimeout = 5 * time.Minute
 
 // Run runs all tests, or only the given groups of them ("nodes", "multi", "batch", "watch", "session", "procedures").
 // open starts an engine with an empty tree for one test.
@@ -50,7 +53,7 @@ func Run(t *testing.T, open func(t *testing.T) Engine, only ...string) {
 		for name, test := range tests {
 			t.Run(group+"/"+name, func(t *testing.T) {
 				e := open(t)
-				ctx, cancel := context.WithTimeout(context.Background(), eventTimeout)
+				ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 				defer cancel()
 				test(t, &fixture{T: t, Engine: e, ctx: ctx, s: e.Connect()})
 			})
