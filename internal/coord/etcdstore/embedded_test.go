@@ -58,7 +58,7 @@ func TestConformance(t *testing.T) {
 		})
 		return coordtest.Engine{
 			Small:   !testsize.IsFull(),
-			Connect: func() coord.Store { return e.connect(t) },
+			Connect: func() coord.Store { return patient(e.connect(t)) },
 			Expire: func(s coord.Session) {
 				if _, err := e.client.Revoke(context.Background(), s.(*session).id); err != nil {
 					t.Errorf("revoke: %v", err)
@@ -66,6 +66,12 @@ func TestConformance(t *testing.T) {
 			},
 		}
 	})
+}
+
+// patient lets a new store wait for slow answers. In a test without faults, only the other tests can delay them.
+func patient(s *Store) *Store {
+	s.options.tryTimeout = time.Minute
+	return s
 }
 
 func embeddedError(dir string) error {

@@ -160,8 +160,8 @@ func clear(t *testing.T, c *clientv3.Client) {
 	}
 }
 
+// This test runs alone. Beside others and with the race detector, its largest write can outlast etcd's own timeout.
 func TestThreeMembersConform(t *testing.T) {
-	t.Parallel()
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
 	remote := g.dial()
@@ -181,7 +181,7 @@ func TestThreeMembersConform(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = s.Close() })
-				return s
+				return patient(s)
 			},
 			Expire: func(s coord.Session) {
 				if _, err := remote.client.Revoke(context.Background(), clientv3.LeaseID(s.ID())); err != nil {
@@ -240,7 +240,7 @@ func TestAnExternalEtcdConforms(t *testing.T) {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = s.Close() })
-				return s
+				return patient(s)
 			},
 			Expire: func(s coord.Session) {
 				if _, err := d.client.Revoke(context.Background(), clientv3.LeaseID(s.ID())); err != nil {
