@@ -168,7 +168,7 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 	l.awaitPods(3)
 	l.klamm("topic", "create", "orders", "-p", strconv.Itoa(partitions))
 
-	outside := kgo.SeedBrokers("192.0.2.10:31090", "192.0.2.11:31091")
+	outside := kgo.SeedBrokers("192.0.2.10:30040", "192.0.2.11:30041")
 	producer := newClient(t, dial, login, outside, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	guest := newClient(t, dial, outside, kgo.SASL(scram.Auth{User: "guest", Pass: "guest"}.AsSha256Mechanism()))
 	eventually(t, "a user without rights is refused", func() error {

@@ -48,7 +48,7 @@ external:
   type: none # or NodePort, LoadBalancer
   host: "" # such as kafka-{id}.example.net; with NodePort, empty for the address of the broker's node
   port: 9094 # of a load balancer
-  firstNodePort: 31090 # of broker 0; broker 1 has the next
+  firstNodePort: 30040 # of broker 0; broker 1 has the next. Kubernetes gives ports up to 30085 to other services last
   annotations: {} # of the services
   withoutLogin: false # true accepts that everybody who reaches these addresses can do everything
 
