@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -181,9 +182,9 @@ func (s *site) wantEnds(name string, want ...int64) {
 			return false
 		}
 		ends, err := adm.ListEndOffsets(ctx, name)
-		got = make([]int64, len(ends[name]))
-		for n, end := range ends[name] {
-			got[max(n, 0)] = end.Offset
+		got = nil
+		for _, n := range slices.Sorted(maps.Keys(ends[name])) {
+			got = append(got, ends[name][n].Offset)
 		}
 		return errors.Join(err, ends.Error()) == nil && slices.Equal(got, want)
 	})
