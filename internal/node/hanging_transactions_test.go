@@ -211,27 +211,19 @@ func TestTransactionsThatTheClientMayNotSeeDoNotHang(t *testing.T) {
 	}
 }
 
-// withoutList is a connection that fails when the client lists transactions. Other requests must succeed: without them
-// the search for hanging transactions ends before it needs the list.
-type withoutList struct{ net.Conn }
-
-func (c withoutList) Write(b []byte) (int, error) {
-	if len(b) >= 6 && binary.BigEndian.Uint16(b[4:]) == uint16(kmsg.ListTransactions) {
-		return 0, errors.New("this broker does not answer")
-	}
-	return c.Conn.Write(b)
-}
-
-// beforeRequest is a connection that calls a function before it sends a request with some key.
+// beforeRequest is a connection that calls a function before it sends a request with some key. An error of the
+// function fails the connection.
 type beforeRequest struct {
 	net.Conn
 	key  kmsg.Key
-	call func()
+	call func() error
 }
 
 func (c beforeRequest) Write(b []byte) (int, error) {
 	if len(b) >= 6 && binary.BigEndian.Uint16(b[4:]) == uint16(c.key) {
-		c.call()
+		if err := c.call(); err != nil {
+			return 0, err
+		}
 	}
 	return c.Conn.Write(b)
 }
@@ -244,13 +236,14 @@ func TestATopicThatIsDeletedDuringTheSearchHasNoHangingTransactions(t *testing.T
 	}
 	for _, topic := range []string{"t", "last"} {
 		var requests atomic.Int32
-		deleteTopic := func() {
+		deleteTopic := func() error {
 			if requests.Add(1) != 2 { // the first request lists the topics, and the second looks for their leaders
-				return
+				return nil
 			}
 			if _, err := other.DeleteTopics(t.Context(), []string{topic}); err != nil {
 				t.Error(err)
 			}
+			return nil
 		}
 		c, err := ops.Open(t.Context(), []string{r.addr}, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
@@ -290,8 +283,8 @@ func TestTransactionsOfACoordinatorThatDoesNotAnswerDoNotHang(t *testing.T) {
 	for _, gone := range cluster.Bootstrap {
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
-			if err == nil && addr == gone {
-				conn = withoutList{conn}
+			if err == nil && addr == gone { // other requests must succeed, or the search ends before it needs the list
+				conn = beforeRequest{conn, kmsg.ListTransactions, func() error { return errors.New("this broker does not answer") }}
 			}
 			return conn, err
 		}
