@@ -146,7 +146,16 @@ func (o *OS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return lockedFile{f}, nil
+}
+
+// lockedFile is a file with the lock of tryLock.
+type lockedFile struct{ *os.File }
+
+// Close ends the lock explicitly, because a child process that is starting has a copy of the descriptor.
+func (f lockedFile) Close() error {
+	unlock(f.File)
+	return f.File.Close()
 }
 
 // Usage returns the size of the volume and its free space.

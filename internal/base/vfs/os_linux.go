@@ -100,6 +100,10 @@ func tryLock(f *os.File) (bool, error) {
 	return true, nil
 }
 
+func unlock(f *os.File) {
+	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}) // fails only for a closed file
+}
+
 // writeBack begins the writing of dirty pages. It does not use the file system's journal, so it does not delay writers
 // of other files.
 func (f osFile) writeBack() {

@@ -34,6 +34,10 @@ func tryLock(f *os.File) (bool, error) {
 	return true, nil
 }
 
+func unlock(f *os.File) {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // fails only for a closed file
+}
+
 // writeBack is Linux's.
 func (osFile) writeBack() {}
 

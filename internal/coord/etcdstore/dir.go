@@ -28,7 +28,7 @@ const (
 	clusterKind kind = "This directory holds the coordination data of klamm (a member of an etcd cluster, layout 1).\n"
 )
 
-// dataDir is a data directory that this process has locked. Close releases the lock.
+// dataDir is a data directory that this process has locked.
 type dataDir struct {
 	*os.File // the lock
 	path     string
@@ -58,9 +58,19 @@ func claimDir(dir string) (*dataDir, error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, lock.Close())
+		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+// Close releases the lock.
+func (d *dataDir) Close() error { return release(d.File) }
+
+// release closes a lock file. It ends the lock explicitly, because a child process that is starting has a copy of the
+// descriptor.
+func release(lock *os.File) error {
+	_ = unix.Flock(int(lock.Fd()), unix.LOCK_UN) // fails only for a closed file
+	return lock.Close()
 }
 
 // ErrInUse reports that another process uses the directory.
@@ -94,7 +104,7 @@ func User(dir string) string {
 	if err != nil {
 		return ""
 	}
-	defer func() { _ = lock.Close() }() // also ends the lock
+	defer func() { _ = release(lock) }() // it was only read
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		return owner(lock)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
@@ -102,6 +103,25 @@ func TestADirectoryInUseIsRefused(t *testing.T) {
 	}
 	if err := embeddedError(dir); err != nil {
 		t.Errorf("after the first one closed: %v", err)
+	}
+}
+
+// A process that is being started has copies of all descriptors until it runs its program.
+func TestADirectoryIsFreeAfterCloseWhileACopyOfItsLockIsOpen(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		d, err := claimDir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		copied, err := unix.FcntlInt(d.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(copied)
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package etcdstore
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -205,7 +206,6 @@ func TestMembersAndClientsUseNoProxy(t *testing.T) {
 		joinBehindProxy(t)
 		return
 	}
-	t.Parallel()
 	asked := make(chan string, 10_000)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked <- r.Host
@@ -214,8 +214,14 @@ func TestMembersAndClientsUseNoProxy(t *testing.T) {
 	defer proxy.Close()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
 	cmd.Env = append(os.Environ(), inner+"=1", "HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=", "no_proxy=")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel() // only now: while a process starts, it holds the ports and etcd's locks that other tests have closed
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("%v\n%s", err, &out)
 	}
 	var got []string
 	for len(asked) > 0 {
