@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/tools/ops"
 )
 
 // runDevCluster runs a dev cluster in dir until the returned function stops it.
@@ -65,6 +67,32 @@ func TestADevClusterShowsDeletionsWhicheverBrokerControls(t *testing.T) {
 	defer func() { _ = resp.Body.Close() }()
 	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK || strings.TrimSpace(string(body)) != "[]" {
 		t.Errorf("deletions: %v, %s, %s", err, resp.Status, body)
+	}
+}
+
+func TestTheWebAddressShowsDeletionsWhileTheControllerChanges(t *testing.T) {
+	t.Parallel()
+	c, stop := runDevCluster(t, t.TempDir(), 3)
+	defer stop()
+	client, err := ops.Open(t.Context(), c.Bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for range 10 {
+		moved := make(chan error, 1)
+		go func() {
+			_, _, err := client.MoveController(t.Context())
+			moved <- err
+		}()
+		for len(moved) == 0 {
+			if _, err := ops.Web(c.Web).Deletions(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := <-moved; err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

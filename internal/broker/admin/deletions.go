@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
@@ -20,6 +21,8 @@ const (
 	// ForwardedHeader marks a request that another broker has forwarded. It is not forwarded again.
 	ForwardedHeader = "Klamm-Forwarded"
 	forwardTimeout  = 5 * time.Second
+	// A request waits for an election for electionWait, and asks again after each electionPause.
+	electionWait, electionPause = 5 * time.Second, 50 * time.Millisecond
 	// deletionsBytesMax limits the controller's answer. Each replica takes a few hundred bytes.
 	deletionsBytesMax = 64 << 20
 )
@@ -28,7 +31,19 @@ const (
 // directly.
 func (r *request) isLocal() bool { return r.over == kafka || r.Forwarded }
 
-func (s *Server) deletions(r *request) (any, error) { return s.deletionsOf(r, r.isLocal(), r.Sees) }
+func (s *Server) deletions(r *request) (any, error) { return s.awaitDeletions(r) }
+
+// awaitDeletions is like deletionsOf, but waits for an election, because a client of the web address cannot follow it.
+func (s *Server) awaitDeletions(r *request) ([]klammapi.Deletion, error) {
+	election, cancel := context.WithTimeout(r, electionWait)
+	defer cancel()
+	for {
+		all, err := s.deletionsOf(r, r.isLocal(), r.Sees)
+		if r.isLocal() || klammapi.StatusOf(err) != http.StatusServiceUnavailable || !wait.Sleep(election, electionPause) {
+			return all, err
+		}
+	}
+}
 
 // deletionsOf returns the running and waiting deletions of the topics that pass sees. Only the controller knows them.
 // Other brokers forward the question to its web address, unless the question was forwarded to them.
@@ -56,7 +71,7 @@ func (s *Server) allDeletions(ctx context.Context, forwarded bool) ([]klammapi.D
 
 func (s *Server) deletion(r *request) (any, error) {
 	topic := r.args["topic"]
-	all, err := s.deletionsOf(r, r.isLocal(), r.Sees)
+	all, err := s.awaitDeletions(r)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +93,7 @@ func (s *Server) deletion(r *request) (any, error) {
 // askController forwards a request for deletions to the controller.
 func (s *Server) askController(ctx context.Context, forwarded bool) ([]klammapi.Deletion, error) {
 	id := s.Controller.ActiveControllerID()
-	if id == cluster.NoBroker || forwarded {
+	if id == cluster.NoBroker || id == s.Broker.ID || forwarded {
 		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is not the controller, and does not know the controller at the moment; try again", s.Broker.ID)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
@@ -88,6 +103,9 @@ func (s *Server) askController(ctx context.Context, forwarded bool) ([]klammapi.
 		return nil, err
 	}
 	out, err := fetchDeletions(ctx, addr)
+	if errors.Is(err, errUnavailable) {
+		return nil, &klammapi.Refusal{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("broker %d is busy, or is not the controller at the moment; try again", id)}
+	}
 	if err != nil {
 		return nil, &klammapi.Refusal{Status: http.StatusBadGateway, Text: fmt.Sprintf("broker %d, the controller, gave no usable answer on %s: %v; ask it directly, or set its web.listen to an address that other brokers can reach", id, addr, err)}
 	}
@@ -110,6 +128,8 @@ func (s *Server) webAddressOf(ctx context.Context, id cluster.BrokerID) (string,
 	return reg.Klamm.Web, nil
 }
 
+var errUnavailable = errors.New("the web address cannot answer at the moment")
+
 func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/api/v1/deletions", http.NoBody)
 	if err != nil {
@@ -121,6 +141,9 @@ func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, erro
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return nil, errUnavailable
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("status %s", resp.Status)
 	}
