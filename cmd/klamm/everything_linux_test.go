@@ -77,24 +77,20 @@ func TestEverythingSwitchedOn(t *testing.T) {
 
 	files, err := filepath.Glob(filepath.Join("testdata", "sessions", "*.txtar"))
 	must(t, err)
-	t.Run("sessions", func(t *testing.T) {
-		running := make(chan struct{}, 4)
-		testscript.Run(t, testscript.Params{
-			Files: slices.DeleteFunc(files, func(file string) bool {
-				return slices.Contains(sessionsAboutAddresses, strings.TrimSuffix(filepath.Base(file), ".txtar"))
-			}),
-			Setup: func(e *testscript.Env) error {
-				running <- struct{}{}
-				e.Defer(func() { <-running })
-				useCluster(e, cluster)
-				e.Setenv("KLAMM_BROKERS", "")
-				e.Setenv("ONE_BROKER", plain)
-				e.Setenv("PRINCIPAL", "User:admin")
-				run(filepath.Join(e.Getenv("XDG_CONFIG_HOME"), "klamm"), useContext...)
-				return nil
-			},
-		})
-	})
+	setup := func(e *testscript.Env) error {
+		useCluster(e, cluster)
+		e.Setenv("KLAMM_BROKERS", "")
+		e.Setenv("ONE_BROKER", plain)
+		e.Setenv("PRINCIPAL", "User:admin")
+		run(filepath.Join(e.Getenv("XDG_CONFIG_HOME"), "klamm"), useContext...)
+		return nil
+	}
+	// The sessions share the cluster, so that the console has much to show. They take turns: some change all of it.
+	for _, file := range files {
+		if !slices.Contains(sessionsAboutAddresses, strings.TrimSuffix(filepath.Base(file), ".txtar")) {
+			t.Run("session", func(t *testing.T) { testscript.Run(t, testscript.Params{Files: []string{file}, Setup: setup}) })
+		}
+	}
 	t.Run("console", func(t *testing.T) { visitEveryKindOfPage(t, cluster.Web) })
 }
 
