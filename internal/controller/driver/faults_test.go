@@ -205,8 +205,9 @@ func TestASettingThatChangesAsTheSessionEndsHoldsForTheNextTerm(t *testing.T) {
 // unknownEvent is an event that no core knows.
 type unknownEvent struct{ controller.Event }
 
+func init() { panics.Expect("unknownEvent") }
+
 func TestABrokenCoreResignsAndStartsAgainAfterAPause(t *testing.T) {
-	panics.Expect("unknownEvent")
 	bubble(t, func(t *testing.T, c *testCluster) {
 		one := c.start(1)
 		defer one.stop()
