@@ -26,7 +26,7 @@ func (c *Cluster) fill(ctx context.Context) error {
 	if len(c.plan.topics) == 0 && len(c.plan.users) == 0 {
 		return nil
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.brokers[0].inner.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.brokers[0].inner.Addr))
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *Cluster) logIn(ctx context.Context, b *broker) error {
 		return nil
 	}
 	u := c.plan.users[len(c.plan.users)-1]
-	options := []kgo.Opt{kgo.SeedBrokers(b.client.addr), kgo.SASL(scram.Auth{User: u.name, Pass: u.password}.AsSha512Mechanism())}
+	options := []kgo.Opt{kgo.SeedBrokers(b.client.Addr), kgo.SASL(scram.Auth{User: u.name, Pass: u.password}.AsSha512Mechanism())}
 	if c.tls != nil {
 		options = append(options, kgo.DialTLSConfig(c.TLSConfig()))
 	}
@@ -142,7 +142,7 @@ func (b *broker) awaitInSync(ctx context.Context) error {
 
 // await waits until check accepts the broker's own view of the cluster.
 func (b *broker) await(ctx context.Context, check func(*kmsg.MetadataResponse) error) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.inner.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.inner.Addr))
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testport"
 )
 
 // patience limits each step. It is long because test machines can be very busy.
@@ -41,8 +43,8 @@ type Cluster struct {
 
 type broker struct {
 	id     int
-	client *port // for the test's clients
-	inner  *port // for brokers and this package; the same port unless clients need TLS or a login
+	client *testport.Port // for the test's clients
+	inner  *testport.Port // for brokers and this package; the same port unless clients need TLS or a login
 
 	mu      sync.Mutex
 	process *process // nil while the broker is down
@@ -134,11 +136,11 @@ func (c *Cluster) start() (err error) {
 }
 
 func (b *broker) reservePorts(two bool) (err error) {
-	if b.client, err = reservePort(); err != nil {
+	if b.client, err = testport.Reserve(); err != nil {
 		return err
 	}
 	if b.inner = b.client; two {
-		b.inner, err = reservePort()
+		b.inner, err = testport.Reserve()
 	}
 	return err
 }
@@ -155,7 +157,7 @@ func (c *Cluster) logOf(id int) string { return filepath.Join(c.dir, fmt.Sprint(
 func (c *Cluster) Addrs() []string {
 	addrs := make([]string, len(c.brokers))
 	for i, b := range c.brokers {
-		addrs[i] = b.client.addr
+		addrs[i] = b.client.Addr
 	}
 	return addrs
 }
@@ -239,8 +241,8 @@ func (c *Cluster) Close() error {
 		for _, b := range c.brokers {
 			b.mu.Lock()
 			errs = append(errs, b.kill())
-			b.client.release()
-			b.inner.release()
+			b.client.Release()
+			b.inner.Release()
 			b.closed = true
 			b.mu.Unlock()
 		}

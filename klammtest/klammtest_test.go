@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"klamm/internal/testkit/testport"
 )
 
 func connect(t *testing.T, c *Cluster, options ...kgo.Opt) *kgo.Client {
@@ -226,7 +228,7 @@ func TestAClusterEndsWithATestBinaryThatIsKilled(t *testing.T) {
 	must(t, errors.Join(err, cmd.Process.Kill()))
 	_ = cmd.Wait() // killed
 	addr, dir, _ := strings.Cut(strings.TrimSpace(line), " ")
-	if !strings.HasPrefix(addr, host) {
+	if !strings.HasPrefix(addr, testport.Host) {
 		t.Fatalf("the inner test printed %q", line)
 	}
 	eventually(t, func() error {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"klamm/internal/security/certs"
+	"klamm/internal/testkit/testport"
 )
 
 // An Option changes the cluster that Start or New creates.
@@ -85,9 +86,9 @@ func (p *plan) check() error {
 func (c *Cluster) jobOf(b *broker, together int) job {
 	s := map[string]string{"controlled.shutdown.enable": "true"}
 	maps.Copy(s, c.plan.settings)
-	listeners := "PLAINTEXT://" + b.client.addr
+	listeners := "PLAINTEXT://" + b.client.Addr
 	if c.plan.isSecured() {
-		listeners = "CLIENTS://" + b.client.addr + ",BROKERS://" + b.inner.addr
+		listeners = "CLIENTS://" + b.client.Addr + ",BROKERS://" + b.inner.Addr
 		c.secure(s)
 	}
 	return job{Dir: c.dir, Broker: b.id, Brokers: len(c.brokers), Together: together, Listeners: listeners, Settings: s}
@@ -127,7 +128,7 @@ func issueCertificate(dir string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := authority.Issue(host)
+	file, err := authority.Issue(testport.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -139,5 +140,5 @@ func issueCertificate(dir string) (*tls.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(root)
-	return &tls.Config{RootCAs: roots, ServerName: host}, os.WriteFile(filepath.Join(dir, keyStoreFile), append(key, cert...), 0o600)
+	return &tls.Config{RootCAs: roots, ServerName: testport.Host}, os.WriteFile(filepath.Join(dir, keyStoreFile), append(key, cert...), 0o600)
 }

@@ -3,24 +3,13 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
 )
-
-// freeAddress returns a loopback address at which no process listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }() // nothing was sent
-	return l.Addr().String()
-}
 
 // brokerWith runs a broker with more settings until the test ends, and returns its address.
 func brokerWith(t *testing.T, settings string) string {
@@ -36,7 +25,7 @@ func brokerWith(t *testing.T, settings string) string {
 }
 
 func TestABrokerListsTheMembersOfItsEtcd(t *testing.T) {
-	member := freeAddress(t)
+	member := testport.Address(t)
 	broker := brokerWith(t, "listeners=PLAINTEXT://127.0.0.1:0\netcd.cluster=1@"+member)
 	for _, source := range []string{"--brokers=" + broker, "--endpoints=" + member} {
 		out := command(t, 0, "cluster", "members", "-o", "json", source)

@@ -25,6 +25,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/cli"
 )
@@ -49,7 +50,7 @@ func TestEverythingSwitchedOn(t *testing.T) {
 		"listener.name.sasl_ssl.plain.sasl.jaas.config": login + ` user_admin="secret";`, "max.connection.creation.rate": "10000",
 		"ssl.keystore.type": "PEM", "ssl.keystore.location": store, "ssl.truststore.type": "PEM", "ssl.truststore.location": store + ".crt",
 	}, func(broker int, s map[string]string) {
-		address := unusedAddress(t, broker)
+		address := testport.Address(t)
 		if broker == 1 {
 			plain = address
 		}
@@ -99,14 +100,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// unusedAddress returns a free port on a loopback address that no other test uses.
-func unusedAddress(t *testing.T, broker int) string {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.45.%d:0", broker))
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // writeKeyAndCertificate returns a PEM file with both. The certificate alone has the same name with ".crt".

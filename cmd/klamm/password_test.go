@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/cli"
 )
 
 func TestThePasswordComesFromACommandTheEnvironmentOrAPrompt(t *testing.T) {
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required"
-	addr := freeAddress(t)
+	addr := testport.Address(t)
 	brokerWith(t, `listeners=INNER://127.0.0.1:0,OUTER://`+addr+`
 inter.broker.listener.name=INNER
 listener.security.protocol.map=INNER:PLAINTEXT,OUTER:SASL_PLAINTEXT

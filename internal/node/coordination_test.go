@@ -2,25 +2,20 @@ package node
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
 )
 
 func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = free.Close()
-	dir := t.TempDir()
+	dir, member := t.TempDir(), testport.Address(t)
 	settings := func(withoutTLS string) *config.Broker {
-		return configure(t, dir, map[string]string{"etcd.cluster": "1@" + free.Addr().String(), "etcd.without.tls": withoutTLS,
+		return configure(t, dir, map[string]string{"etcd.cluster": "1@" + member, "etcd.without.tls": withoutTLS,
 			"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
 	}
 	wantRefusal := func(what string) {

@@ -10,17 +10,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/cli"
 )
 
 // Three brokers with etcd members start and stop one after the other.
 func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	t.Parallel()
-	members := fmt.Sprintf("1@%s,2@%s,3@%s", freePort(t), freePort(t), freePort(t))
+	members := fmt.Sprintf("1@%s,2@%s,3@%s", testport.Address(t), testport.Address(t), testport.Address(t))
 	var brokers [4]*running
 	var banners [4]*bannerWaiter
 	var ends [4]chan error
-	web := freePort(t)
+	web := testport.Address(t)
 	run := func(id int, web string) {
 		brokers[id], banners[id], ends[id] = begin(t, Options{Config: configure(t, t.TempDir(), map[string]string{
 			"broker.id": fmt.Sprint(id), "etcd.cluster": members, "web.listen": web, "controlled.shutdown.max.retries": "1"})})

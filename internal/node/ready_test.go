@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,18 +15,8 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/testport"
 )
-
-// freePort returns a port that was free a moment ago.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
 
 // namesOf requests the names of all topics from a broker, on a new connection.
 func namesOf(ctx context.Context, addr string) (brokers int, topics []string, err error) {
@@ -49,7 +38,7 @@ func namesOf(ctx context.Context, addr string) (brokers int, topics []string, er
 }
 
 func TestABrokerThatStartsNamesAllTopicsInItsFirstAnswer(t *testing.T) {
-	dir, addr := t.TempDir(), freePort(t)
+	dir, addr := t.TempDir(), testport.Address(t)
 	cfg := configure(t, dir, map[string]string{"listeners": "PLAINTEXT://" + addr})
 	r := start(t, cfg)
 	adm := kadm.NewClient(r.client(t))

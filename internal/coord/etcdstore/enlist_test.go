@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testport"
 )
 
 func TestAClientOfASingleMemberBecomesAMemberOverTLS(t *testing.T) {
@@ -33,7 +34,7 @@ func TestAClientOfASingleMemberBecomesAMemberOverTLS(t *testing.T) {
 	}
 
 	stale := heir
-	stale.Self = Peer{3, freeAddress(t)}
+	stale.Self = Peer{3, testport.Address(t)}
 	if _, err := Enlist(t.Context(), m, stale, 9); err == nil || !strings.Contains(err.Error(), "data of an earlier member") {
 		t.Errorf("with the directory of another member: %v", err)
 	}

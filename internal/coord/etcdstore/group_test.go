@@ -7,10 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -21,6 +19,7 @@ import (
 	"klamm/internal/coord/coordtest"
 	"klamm/internal/protocol/cluster"
 	_ "klamm/internal/testkit/testdisk"
+	"klamm/internal/testkit/testport"
 )
 
 // group is a cluster of members in this process, each with a listener on loopback.
@@ -48,27 +47,9 @@ func newGroup(t *testing.T, size int) *group {
 		all.Wait()
 	})
 	for i := range size {
-		g.peers = append(g.peers, Peer{cluster.BrokerID(i + 1), freeAddress(t)})
+		g.peers = append(g.peers, Peer{cluster.BrokerID(i + 1), testport.Address(t)})
 	}
 	return g
-}
-
-var lastPort atomic.Int32
-
-// freeAddress returns an address that nothing else uses, even while no member listens on it. The system takes ports
-// from 32768 on for port 0 and for clients.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 1000 {
-		port := 10_000 + (os.Getpid()*100+int(lastPort.Add(1)))%10_000
-		addr := fmt.Sprintf("127.0.0.1:%d", port)
-		if l, err := net.Listen("tcp", addr); err == nil {
-			_ = l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 func bind(t *testing.T, addr string) net.Listener {

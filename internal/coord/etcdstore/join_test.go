@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testport"
 )
 
 func (g *group) wantStartError(i int, change func(*MemberConfig), words ...string) {
@@ -196,7 +197,7 @@ func TestAMemberMayMoveToAnotherAddress(t *testing.T) {
 	g := newGroup(t, 3)
 	g.start(0, 1, 2)
 	g.stop(1)
-	g.peers[1].Addr = freeAddress(t)
+	g.peers[1].Addr = testport.Address(t)
 	g.start(1)
 	g.stop(0)
 	g.stop(2)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testport"
 )
 
 func (g *group) loseVolume(i int) {
@@ -81,7 +82,7 @@ func TestOneMemberOfThreeIsNoMajorityForAReplacement(t *testing.T) {
 	former := g.members[2].server.MemberID()
 	g.loseVolume(2)
 	g.stop(1)
-	g.peers[2].Addr = freeAddress(t) // a new machine
+	g.peers[2].Addr = testport.Address(t) // a new machine
 
 	ended := g.startUntil(2, "cannot replace")
 	if g.members[0].server.Cluster().Member(former) == nil {

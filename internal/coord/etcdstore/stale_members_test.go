@@ -10,6 +10,8 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
+	"klamm/internal/testkit/testport"
 )
 
 // listingPeer returns the address of a peer that answers with the first list of members once, and then with the later.
@@ -73,7 +75,7 @@ func TestAPeerThatIsBehindDoesNotDecideHowAMemberJoins(t *testing.T) {
 	} {
 		t.Run(missed, func(t *testing.T) {
 			t.Parallel()
-			peers := []Peer{{1, listingPeer(t, c.stale, c.current)}, {2, listingPeer(t, c.current, c.current)}, self, {4, freeAddress(t)}}
+			peers := []Peer{{1, listingPeer(t, c.stale, c.current)}, {2, listingPeer(t, c.current, c.current)}, self, {4, testport.Address(t)}}
 			if got := joinOutcome(t, MemberConfig{Self: self, Peers: peers}); !strings.Contains(got, c.want) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
+	"klamm/internal/testkit/testport"
 )
 
 // aclOf reads a node's ACL in its encoded form (operation getACL).
@@ -146,7 +147,7 @@ func makeCertificates(t *testing.T) (dir string) {
 
 func TestTLSWithAClientCertificateOwnsItsNodes(t *testing.T) {
 	dir := makeCertificates(t)
-	secure := freeAddr(t)
+	secure := testport.Address(t)
 	_, port, _ := net.SplitHostPort(secure)
 	startServer(t, fmt.Sprintf(`secureClientPort=%s
 serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testport"
 )
 
 // jarsOf returns a directory that interop/setup.sh has filled.
@@ -36,7 +38,7 @@ func startServer(t *testing.T, config string, jvm ...string) string {
 func startServerOf(t *testing.T, jars, config string, jvm ...string) string {
 	t.Helper()
 	dir := t.TempDir()
-	addr := freeAddr(t)
+	addr := testport.Address(t)
 	_, port, _ := net.SplitHostPort(addr)
 	write := func(name, text string) string {
 		file := filepath.Join(dir, name)
@@ -79,13 +81,3 @@ func startServerOf(t *testing.T, jars, config string, jvm ...string) string {
 }
 
 func tail(s string, n int) string { return s[max(0, len(s)-n):] }
-
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}

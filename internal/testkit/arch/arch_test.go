@@ -46,6 +46,7 @@ var allowedImports = map[string][]string{
 	"protocol/record/recordtest": {"protocol/record"},
 	"protocol/wire/wiretest":     {},
 	"testkit/testdisk":           {},
+	"testkit/testport":           {},
 	"testkit/testsize":           {},
 	"testkit/fuzz":               {},
 	"protocol/config":            {"base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling"},
