@@ -97,7 +97,7 @@ func (s *Server) changing(act action) http.Handler {
 		se.client.Refresh()
 		s.o.Log.Info("change requested in the console", "request", r.URL.Path, "user", se.user, "client", r.RemoteAddr, "outcome", outcome(err))
 		if err != nil {
-			said, next, req.undo = "Not done: "+err.Error(), s.site.backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
+			said, next, req.undo = failureNote(err), s.site.backTo(r), note{Failed: true, typed: typedOf(r.PostForm)}
 		}
 		if said == "" { // the next page shows the result
 			http.Redirect(w, r, next, http.StatusSeeOther)
@@ -313,4 +313,12 @@ func elect(r *request, _ url.Values) (string, string, error) {
 func cancelMoves(r *request, form url.Values) (string, string, error) {
 	n, err := r.client.CancelReassignments(r, form.Get("topic"))
 	return "Cancelled the moves of " + ops.Plural(n, "partition") + ".", "/moves", err
+}
+
+// failureNote returns the note about a change that ended with an error. Without an answer, its outcome is unknown.
+func failureNote(err error) string {
+	if e, ok := errors.AsType[*ops.Error](err); ok && isUnanswered(e) {
+		return capital(e.Text) + ". The change may still happen. Check that before you repeat it."
+	}
+	return "Not done: " + err.Error()
 }

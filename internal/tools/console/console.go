@@ -490,11 +490,14 @@ func sentence(err error) string {
 		return capital(err.Error()) + "."
 	}
 	next := e.Next
-	if strings.Contains(next, "--timeout") { // a page has no flags
+	if isUnanswered(e) {
 		next = "This page retries by itself."
 	}
 	return strings.TrimSpace(capital(e.Text) + ". " + next)
 }
+
+// isUnanswered reports whether a broker did not answer in time. The next step then names a flag, which a page lacks.
+func isUnanswered(e *ops.Error) bool { return strings.Contains(e.Next, "--timeout") }
 
 func capital(s string) string {
 	if s == "" {
