@@ -54,7 +54,9 @@ func TestAllThreeStopTogether(t *testing.T) {
 	}
 	all.Wait()
 	t.Logf("stopped after %v with codes %v", time.Since(began), codes)
-	if took := time.Since(began); took > withoutHelp {
+	// The last broker may become the controller just before etcd loses its majority. It then waits for its own answer
+	// until its session ends.
+	if took := time.Since(began); took > c.session+withoutHelp {
 		t.Errorf("it took %v", took)
 	}
 	c.start(2, 0, 1)
