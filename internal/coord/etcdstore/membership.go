@@ -201,7 +201,9 @@ func (m *Membership) Add(ctx context.Context, p Peer) error {
 			return fmt.Errorf("broker %d already has a member, at %s; remove it first", p.Broker, addrOfURL(o.PeerURLs[0]))
 		}
 	}
-	err = whenHealthy(ctx, func() error { _, err := m.client.MemberAddAsLearner(ctx, []string{url}); return err })
+	err = changeMembers(ctx,
+		func(try context.Context) error { _, err := m.client.MemberAddAsLearner(try, []string{url}); return err },
+		func() bool { return m.isAdded(ctx, url) })
 	if err != nil {
 		return fmt.Errorf("add member %s: %w", p, membershipError(err))
 	}
@@ -231,11 +233,12 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 			return MemberInfo{}, err
 		}
 		m.moveLeaderFrom(ctx, o, members)
-		err = whenHealthy(ctx, func() error { _, err := m.client.MemberRemove(ctx, o.ID); return err })
-		if err != nil && !m.isRemoved(ctx, o.ID) {
+		err = changeMembers(ctx,
+			func(try context.Context) error { _, err := m.client.MemberRemove(try, o.ID); return err },
+			func() bool { return m.isRemoved(ctx, o.ID) })
+		if err != nil {
 			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, membershipError(err))
 		}
-		err = nil
 		if full[o.ID] { // its alarm would block changes of the cluster's state forever
 			err = m.liftAlarm(ctx, o.ID)
 		}
@@ -276,8 +279,13 @@ func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, member
 	}
 }
 
-// isRemoved reports whether a member has left the cluster. If the member itself handled the request for its removal, it
-// can stop before it answers.
+// isAdded reports whether a member has the peer URL.
+func (m *Membership) isAdded(ctx context.Context, url string) bool {
+	members, err := m.members(ctx)
+	return err == nil && slices.ContainsFunc(members, func(o *pb.Member) bool { return slices.Contains(o.PeerURLs, url) })
+}
+
+// isRemoved reports whether a member has left the cluster.
 func (m *Membership) isRemoved(ctx context.Context, id uint64) bool {
 	members, err := m.members(ctx)
 	return err == nil && !slices.ContainsFunc(members, func(o *pb.Member) bool { return o.ID == id })
@@ -286,11 +294,27 @@ func (m *Membership) isRemoved(ctx context.Context, id uint64) bool {
 // healthyAfter is a little longer than etcd requires members to be connected before it changes the list of members.
 const healthyAfter = 6 * time.Second
 
-// whenHealthy retries a change that etcd rejects because members were not connected for long enough.
-func whenHealthy(ctx context.Context, change func() error) error {
-	for end := time.Now().Add(healthyAfter); ; {
-		err := change()
-		if !errors.Is(err, rpctypes.ErrUnhealthy) || time.Now().After(end) || !wait.Sleep(ctx, promoteEvery) {
+// changeTries is how often a change of the members is sent without an answer.
+const changeTries = 3
+
+// changeMembers retries a change that etcd rejects because members were not connected for long enough, and one that
+// gets no answer: Raft drops changes around an election, and etcd does not notice. isDone decides after an error,
+// because a change can succeed late, and a member that removes itself can stop before it answers.
+func changeMembers(ctx context.Context, change func(context.Context) error, isDone func() bool) error {
+	for end, unanswered := time.Now().Add(healthyAfter), 0; ; {
+		deadline := time.Now().Add(groupTryTimeout)
+		try, cancel := context.WithDeadline(ctx, deadline)
+		err := change(try)
+		cancel()
+		again := errors.Is(err, rpctypes.ErrUnhealthy) && time.Now().Before(end)
+		if time.Now().After(deadline) {
+			unanswered++
+			again, end = unanswered < changeTries, time.Now().Add(healthyAfter)
+		}
+		if err == nil || isDone() {
+			return nil
+		}
+		if !again || !wait.Sleep(ctx, promoteEvery) {
 			return err
 		}
 	}
