@@ -43,6 +43,8 @@ func newBroker(t *testing.T, binary string, id int, settings ...string) *broker 
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS", "group.initial.rebalance.delay.ms=0",
 		"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+		"share.coordinator.state.topic.num.partitions=1", "share.coordinator.state.topic.replication.factor=1",
+		"share.coordinator.state.topic.min.isr=1", "log.cleaner.backoff.ms=100",
 		// The recorded data must not expire.
 		"log.retention.ms=-1", "offsets.retention.minutes=52560000", "log.trash.retention.ms=3153600000000", "log.trash.disk.percent=100",
 	}, settings...)

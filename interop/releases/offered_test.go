@@ -6,11 +6,14 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 )
 
 // A line of offered.txt is one of:
@@ -22,24 +25,31 @@ import (
 //	field /api/v1/topics .partitions.leader
 //	field topic list .name
 //	metric klamm_findings
+//	go func Brokers(n int) Option
+//	chart .tls.secret
 
 var (
 	routes = []string{"/healthz", "/readyz", "/metrics", "/api/v1/", "/api/v1/broker", "/api/v1/controller", "/api/v1/findings", "/api/v1/topics",
-		"/api/v1/topics/orders", "/api/v1/deletions", "/api/v1/leftovers", "/api/v1/trash", "/api/v1/transactions/open"}
+		"/api/v1/topics/orders", "/api/v1/deletions", "/api/v1/leftovers", "/api/v1/trash", "/api/v1/transactions/open",
+		"/insyncz", "/api/v1/version"}
 	jsonCommands = []string{"topic list", "topic show orders", "group list", "group show billing", "broker list", "broker show 1", "cluster show",
 		"controller show", "config show topic/orders", "acl list", "user list", "quota list", "trash list", "txn list", "audit", "doctor",
-		"context list", "consume orders --last 1", "topic delete payments --dry-run", "trash restore deleted --dry-run", "reassign plan"}
+		"context list", "consume orders --last 1", "topic delete payments --dry-run", "trash restore deleted --dry-run", "reassign plan",
+		"cluster version", "cluster health", "cluster balance --dry-run", "broker can-stop 1", "engine status",
+		"partition list", "txn show payer", "group show shipping", "group show workers", "config show group/workers"}
 
 	// listedCommand matches a command in the lists of the help, and usedCommand one in the lines of usage.
 	listedCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z.-]+) +[A-Z]`)
 	usedCommand   = regexp.MustCompile(`(?m)^(?:Usage:)? +klamm ((?:[a-z][a-z-]+ ?)+)`)
 	listedOption  = regexp.MustCompile(`(?m)^ *(?:-\w, )?(--[a-z][a-z.-]+)`)
 	metricName    = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
+	goDeclaration = regexp.MustCompile(`(?m)^(func .*|(type|const|var) \w+)`)
 )
 
 // offered returns the interface of a running broker that fill has filled, in order.
 func (b *broker) offered() []string {
 	lines := b.answers()
+	b.addSourceInterface(lines)
 	var visit func(command string)
 	visit = func(command string) {
 		help, err := b.command(strings.Fields(command + " --help")...).CombinedOutput()
@@ -65,6 +75,20 @@ func (b *broker) offered() []string {
 	visit("")
 	delete(lines, "command ")
 	return slices.Sorted(maps.Keys(lines))
+}
+
+// addSourceInterface adds what users take from this tree instead of the binary: klammtest, and the chart's values.
+func (b *broker) addSourceInterface(lines map[string]bool) {
+	doc, err := exec.Command("go", "doc", "-all", "klamm/klammtest").Output()
+	b.must(err)
+	for _, declaration := range goDeclaration.FindAllString(string(doc), -1) {
+		lines["go "+declaration] = true
+	}
+	values, err := os.ReadFile("../../packaging/chart/values.yaml")
+	b.must(err)
+	values, err = yaml.YAMLToJSON(values)
+	b.must(err)
+	addFields(lines, "chart ", string(values))
 }
 
 // answers returns the part of the interface that a running broker shows.
@@ -97,6 +121,10 @@ func (b *broker) answers() map[string]bool {
 	}
 	for _, c := range ofTopic[0].Configs {
 		lines["setting topic "+c.Key] = true
+	}
+	ofGroup, _ := b.run("config show group/workers -o name") // releases before 0.3.0 have none
+	for name := range strings.FieldsSeq(ofGroup) {
+		lines["setting group "+name] = true
 	}
 	return lines
 }

@@ -16,12 +16,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/coord"
 	"klamm/internal/testkit/testsize"
 	"klamm/interop/process"
 )
 
-// commits has the source of each release.
-var commits = map[string]string{"0.1.0": "25d9a0a", "0.2.0": "306c88c8"}
+// sources has the commit of each release, and the version of its clusters.
+var sources = map[string]struct {
+	commit  string
+	version int
+}{"0.1.0": {"25d9a0a", 1}, "0.2.0": {"306c88c8", 3}, "0.3.0": {"c12f2550", 4}}
 
 func build(t *testing.T, commit string) string {
 	dir := t.TempDir()
@@ -35,16 +39,17 @@ func build(t *testing.T, commit string) string {
 // The steps are those of docs/guide/upgrade.md. A producer writes all the time, and each record is read once, in order.
 func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it builds the earlier releases")
-	for release, commit := range commits {
+	for release, source := range sources {
 		t.Run(release, func(t *testing.T) {
-			old := build(t, commit)
+			old := build(t, source.commit)
 			var members []string
 			for id := range 3 {
 				members = append(members, fmt.Sprintf("%d@%s", id+1, process.ReserveAddress(t)))
 			}
 			var brokers []*broker
 			for id := range 3 {
-				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true", "klamm.cluster.version.max=3",
+				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true",
+					fmt.Sprint("klamm.cluster.version.max=", max(source.version, coord.VersionTrash)),
 					"offsets.topic.replication.factor=3", "min.insync.replicas=2")
 				b.launch()
 				brokers = append(brokers, b)
@@ -77,7 +82,9 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 					before := written.Load()
 					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
 					if b == one && binary == current {
-						one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
+						if source.version < coord.KlammVersion {
+							one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
+						}
 						one.wantIn("cluster version", "need klamm "+release)
 						if out := one.mustRun("broker list -o wide"); strings.Contains(out, "Kafka") {
 							t.Errorf("an older release is taken for Kafka:\n%s", out)

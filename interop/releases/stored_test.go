@@ -3,7 +3,6 @@
 package releases
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,6 +24,9 @@ var (
 
 // first is the release without transactions, a trash, backups and contexts.
 const first = "0.1.0"
+
+// hasNewGroups reports whether a release has consumer groups and share groups.
+func hasNewGroups(release string) bool { return release != first && release != "0.2.0" }
 
 const records = 100
 
@@ -90,6 +91,10 @@ func (b *broker) fill(release string) {
 		write(txn, "payments", 2)
 		b.must(txn.EndTransaction(ctx, end))
 	}
+	if hasNewGroups(release) {
+		b.fillNewGroups()
+		b.fillZstd()
+	}
 	b.mustRun("topic protect orders")
 	b.mustRun("topic delete deleted --yes")
 	b.eventually("the trash has the offsets", func() bool {
@@ -101,7 +106,7 @@ func (b *broker) fill(release string) {
 // releases returns the numbers of the recorded releases.
 func releases(t *testing.T) (numbers []string) {
 	entries, err := os.ReadDir("testdata")
-	if err != nil || len(entries) < 2 {
+	if err != nil || len(entries) < len(sources) {
 		t.Fatalf("%d releases: %v", len(entries), err)
 	}
 	for _, e := range entries {
@@ -183,6 +188,10 @@ func (b *broker) wantAll(release string) {
 		offsets, err := admin.FetchOffsets(b.Context(), "billing")
 		return err == nil && offsets["orders"][1].At == 7 && offsets["deleted"][0].At == 9
 	})
+	if hasNewGroups(release) {
+		b.wantNewGroups()
+		b.read("events", events)
+	}
 	b.wantIn("acl list", "mira", "orders")
 	b.wantIn("user list", "mira")
 	b.wantIn("quota list -o json", "12345")
@@ -194,10 +203,8 @@ func (b *broker) read(topic string, n int) (values []string) {
 	b.Helper()
 	c, _ := b.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-	defer cancel()
-	for len(values) < n && ctx.Err() == nil {
-		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })
+	for _, r := range b.poll(c, n) {
+		values = append(values, string(r.Value))
 	}
 	if len(values) != n {
 		b.Fatalf("%s has %d records, want %d", topic, len(values), n)
