@@ -5,6 +5,7 @@ package interop
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -106,17 +107,18 @@ func runPython(t *testing.T, script string) {
 	}
 }
 
+var franzGoCodecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
 func TestFranzGoProducesAndConsumesWithEveryCodec(t *testing.T) {
 	b := startBroker(t)
-	byName := map[string]kgo.CompressionCodec{
-		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
-		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
-	}
 	for _, codec := range codecs {
 		t.Run(codec, func(t *testing.T) {
 			topic := "franz-" + codec
 			b.topics("--create", "--topic", topic, "--partitions", "3").ok(t)
-			cl := client(t, b, kgo.ProducerBatchCompression(byName[codec]), kgo.ConsumeTopics(topic),
+			cl := client(t, b, kgo.ProducerBatchCompression(franzGoCodecs[codec]), kgo.ConsumeTopics(topic),
 				kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 			want := map[string]string{}
 			var records []*kgo.Record
@@ -160,4 +162,16 @@ func client(t *testing.T, b *broker, opts ...kgo.Opt) *kgo.Client {
 		t.Fatal(err)
 	}
 	return cl
+}
+
+// buildGoClient builds a command of the module in testdata/goclients, and returns its path.
+func buildGoClient(t *testing.T, folder string) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "client")
+	build := exec.Command("go", "build", "-o", binary, folder)
+	build.Dir = filepath.Join("testdata", "goclients")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the client: %v\n%s", err, out)
+	}
+	return binary
 }

@@ -420,12 +420,7 @@ func (p *protocol) fetchOne(topic string) kmsg.FetchResponseTopicPartition {
 
 // Producing to a missing topic creates it, with the default behaviour of sarama and kafka-go, on three brokers.
 func TestProducingMakesATopicThatWorksAtOnce(t *testing.T) {
-	clients := filepath.Join(t.TempDir(), "goclients")
-	build := exec.Command("go", "build", "-o", clients, ".")
-	build.Dir = filepath.Join("testdata", "goclients")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the clients: %v\n%s", err, out)
-	}
+	clients := buildGoClient(t, ".")
 	r := command(t, klammBinary, "dev", "--port", "0", "--", "sh", "-c", clients+` "$BOOTSTRAP"`)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)

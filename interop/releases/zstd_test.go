@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -52,5 +54,27 @@ func (b *broker) fillZstd() {
 	b.eventually("the zstd batch is accepted", func() bool {
 		return write("gzipped", kgo.ProducerBatchCompression(kgo.GzipCompression())) == nil &&
 			write("events", kgo.WithCompressor(zstdStream{})) == nil
+	})
+}
+
+// After a restart, 0.3.0 could neither search, dump nor compact the batch.
+func TestAStoredZstdBatchIsSearchedAndCompacted(t *testing.T) {
+	b := onDataOf(t, "0.3.0")
+	b.wantIn("kafka-dump-log.sh --print-data-log --files data/log/events-0/00000000000000000000.log", event(events-1))
+	b.start()
+	_, admin := b.client()
+	found, err := admin.ListOffsetsAfterMilli(b.Context(), firstEventMs+2900, "events")
+	if at := found["events"][0]; err != nil || at.Offset != 2900 {
+		t.Errorf("the search by time finds %+v, %v", at, err)
+	}
+
+	b.mustRun("topic set events cleanup.policy=compact max.compaction.lag.ms=1 --yes")
+	var want strings.Builder
+	for i := events - eventKeys; i < events; i++ {
+		fmt.Fprintln(&want, event(i))
+	}
+	b.eventually("only the last record of each key is left", func() bool {
+		b.mustRun("produce events later --key other") // only a write closes the segment
+		return strings.HasPrefix(b.mustRun("consume events"), want.String())
 	})
 }

@@ -79,8 +79,8 @@ func releaseScratch(b *[]byte) {
 }
 
 // Decompress appends the decompressed src to dst. It returns a *BatchError with MESSAGE_TOO_LARGE if the output exceeds
-// maxBytes (0 means DefaultMaxDecompressed), and with CORRUPT_MESSAGE if src is invalid. The actual output determines
-// the allocated memory, not the size that src claims. After an error it returns dst.
+// maxBytes (0 means DefaultMaxDecompressed), and with CORRUPT_MESSAGE if src is invalid. The memory depends on what
+// the blocks of src can produce, not on a size that src claims. After an error it returns dst.
 func Decompress(dst, src []byte, c Codec, maxBytes int) ([]byte, error) {
 	if maxBytes <= 0 {
 		maxBytes = DefaultMaxDecompressed
@@ -291,27 +291,29 @@ var zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-const zstdRetryGrowth = 4
+// zstdSlack is the room after the output with which the decoder uses its faster copies.
+const zstdSlack = 64
 
+// unzstd takes the size of its buffer from the headers of the blocks. It cannot try a smaller one first, because the
+// decoder reports a full buffer like damaged data. For the same reason, damaged blocks that could have exceeded the
+// limit count as too large. A Reader then opens a stream, which finds the damage.
 func unzstd(dst, src []byte, limit int) ([]byte, error) {
-	start := len(dst)
-	dst = grow(dst, min(4*len(src), limit-start))
-	for {
-		room := min(cap(dst), limit)
-		out, err := zstdDecoder().DecodeAll(src, dst[:start:room])
-		if err == nil {
-			return out, nil
-		}
-		if !errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-			return dst[:start], err
-		}
-		if room >= limit {
-			return dst[:start], errTooLarge
-		}
-		// Decode again from the start into a larger buffer. That costs at most a third more time, and avoids trust in a
-		// claimed size.
-		dst = grow(dst[:start], min((room-start)*zstdRetryGrowth, limit-start))
+	outputMax, err := zstdOutputMax(src)
+	if err != nil {
+		return dst, err
 	}
+	start := len(dst)
+	room := int(min(outputMax+zstdSlack, uint64(limit-start)))
+	dst = grow(dst, room)
+	out, err := zstdDecoder().DecodeAll(src, dst[start:start:start+room])
+	switch {
+	case err != nil && outputMax > uint64(room):
+		return dst, errTooLarge
+	case err != nil:
+		return dst, err
+	}
+	// The copy costs nothing unless the decoder has moved its output. dst keeps its capacity for the pool.
+	return dst[:start+copy(dst[start:start+room], out)], nil
 }
 
 // Compress appends the compressed src to dst, in the format that Kafka's clients expect.

@@ -157,13 +157,13 @@ func (r *Reader) fill() (large int, err error) {
 		switch {
 		case n < 0, r.strict && n > binary.MaxVarintLen32, n > 0 && (length < 0 || length > 1<<31-1):
 			return 0, nil // parseRecord returns the error
-		case n > 0 && want <= len(r.data):
-			return 0, nil
 		case n > 0 && r.keepMax > 0 && want > r.keepMax:
 			r.data = r.data[n:]
 			return int(length), nil
 		case n > 0 && want > DefaultMaxDecompressed:
 			return 0, errTooLarge
+		case n > 0 && want <= len(r.data): // after the limits, so that they do not depend on the size of the buffer
+			return 0, nil
 		}
 		if more, err := r.more(); err != nil || !more {
 			return 0, err

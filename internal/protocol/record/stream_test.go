@@ -257,3 +257,19 @@ func TestTheCheckOfALargeSnappyBlockDoesNotPauseWithItsLock(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A conversion for an old consumer only reserves memory for a record that the reader has skipped.
+func TestALargeRecordIsSkippedAlsoIfTheBufferHoldsIt(t *testing.T) {
+	batch := first(t, largeBatch(t, LZ4, 1, wholeMax+1000))
+	for _, capacity := range []int{scratchStart, wholeMax * 3 / 2} {
+		r := Reader{keepMax: wholeMax}
+		if err := r.Reset(batch, 0); err != nil {
+			t.Fatal(err)
+		}
+		*r.scratch = make([]byte, 0, capacity)
+		if !r.Next() || !r.rec.isSkimmed {
+			t.Errorf("a buffer of %d bytes: got a value of %d bytes, %v", capacity, len(r.rec.Value), r.Err())
+		}
+		r.Close()
+	}
+}

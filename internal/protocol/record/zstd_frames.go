@@ -60,6 +60,23 @@ func readZstdFrame(src []byte) (f zstdFrame, err error) {
 	return f, nil
 }
 
+// zstdOutputMax returns an upper bound for the output of all frames. Those of Java and librdkafka state no size.
+func zstdOutputMax(src []byte) (total uint64, err error) {
+	for len(src) > 0 {
+		f, err := readZstdFrame(src)
+		if err != nil {
+			return 0, err
+		}
+		if f.HasFCS {
+			total += f.FrameContentSize
+		} else {
+			total += f.outputMax
+		}
+		src = src[f.size:]
+	}
+	return total, nil
+}
+
 // window returns the memory that the frame asks of a decoder.
 func (f *zstdFrame) window() uint64 {
 	if f.SingleSegment {

@@ -1,4 +1,4 @@
-// Package recordtest builds record batches in unusual forms, for tests.
+// Package recordtest builds record batches in unusual forms, and values like those of applications, for tests.
 package recordtest
 
 import (
