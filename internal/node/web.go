@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,7 +69,7 @@ func (b *entrance) webURL() string {
 // consoleURL returns the address of the console in browsers, if that is not plain HTTP at webAdvertised.
 func (b *state) consoleURL() string {
 	switch site := b.cfg.WebSite; {
-	case b.webListener == nil:
+	case b.webListener == nil || site.Console == "off":
 		return ""
 	case site.URL != "":
 		return strings.TrimSuffix(site.URL, "/")
@@ -183,48 +184,34 @@ func (b *service) metrics() prometheus.Gatherer {
 
 // consoleClient returns the configuration with which the console connects to this broker.
 func (b *service) consoleClient() web.Console {
-	l := b.consoleListener()
-	at := l.net.Addr().(*net.TCPAddr)
-	host := at.IP.String()
-	if at.IP.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	s := b.access.listeners[l.name]
-	c := web.Console{Addr: hostPort(host, int32(at.Port)), NeedsLogin: s.sasl != nil, Changes: b.cfg.WebChanges, Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry,
-		URL: b.cfg.WebSite.URL, Audit: b.audit.Note}
-	if s.login != nil {
-		c.Mechanisms = s.login.Mechanisms
-	}
+	site := b.cfg.WebSite
+	c := web.Console{Off: site.Console == "off", Open: site.Console == "open", URL: site.URL, Changes: b.cfg.WebChanges,
+		Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry, Audit: b.audit.Note}
 	if o := b.cfg.WebOIDC; o.Issuer != "" {
 		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL, Scopes: o.Scopes, Token: o.Token}
-		if s.login != nil && s.login.OAuth != nil {
-			c.Provider.UserClaim = s.login.OAuth.SubClaim
-		}
 	}
-	if s.certs != nil {
-		c.TLS = func() *tls.Config { return s.certs.Client(l.advertised.Host) }
+	for _, l := range b.bound {
+		c.Listeners = append(c.Listeners, b.describeForConsole(l))
 	}
 	return c
 }
 
-// consoleListener returns a listener for clients. It prefers one with a login.
-func (b *entrance) consoleListener() boundListener {
-	best := b.bound[0]
-	for _, l := range b.bound {
-		forBrokers := len(b.bound) > 1 && (l.name == b.cfg.InterBrokerListener || l.name == b.cfg.ControlPlaneListener)
-		if b.access.listeners[l.name].sasl != nil && b.access.listeners[best.name].sasl == nil || !forBrokers && best.name == b.cfg.InterBrokerListener {
-			best = l
+func (b *entrance) describeForConsole(l boundListener) web.Listener {
+	s, at := b.access.listeners[l.name], l.net.Addr().(*net.TCPAddr).AddrPort()
+	out := web.Listener{
+		Name: l.name, Bound: netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), AdvertisedHost: l.advertised.Host,
+		InterBroker: l.name == b.cfg.InterBrokerListener, ControlPlane: l.name == b.cfg.ControlPlaneListener,
+		SASL: s.sasl != nil,
+	}
+	if s.login != nil {
+		out.Mechanisms = s.login.Mechanisms
+		if s.login.OAuth != nil {
+			out.UserClaim = s.login.OAuth.SubClaim
 		}
 	}
-	// In a container, an advertised loopback address is for the host, and does not lead to the other brokers.
-	for _, l := range b.bound {
-		if l.name == b.cfg.InterBrokerListener && l.protocol == "PLAINTEXT" && best.protocol == "PLAINTEXT" && best.advertisesLoopback() && !l.advertisesLoopback() {
-			return l
-		}
+	if s.certs != nil {
+		out.TLS = func() *tls.Config { return s.certs.Client(l.advertised.Host) }
+		out.NeedsCertificate = b.cfg.Security[l.name].TLS.ClientAuth == "required"
 	}
-	return best
-}
-
-func (l boundListener) advertisesLoopback() bool {
-	return strings.EqualFold(l.advertised.Host, "localhost") || net.ParseIP(l.advertised.Host).IsLoopback()
+	return out
 }

@@ -22,57 +22,78 @@ type Provider = console.Provider
 
 // Console configures the console. It is a client of this broker and logs in as the person who uses it.
 type Console struct {
-	Addr       string // of a listener for clients
-	NeedsLogin bool   // clients log in there by SASL
-	Mechanisms []string
-	TLS        func() *tls.Config // makes the configuration of a client; nil without TLS
-	Changes    bool               // people may change topics and groups
-	URL        string             // web.url
-	Registry   string             // web.schema.registry.url
-	Masks      []string           // the entries of web.mask
-	Provider   *Provider          // where people can sign in instead; nil for none
-	Audit      func(klammapi.Change)
+	Listeners []Listener
+	Off       bool      // web.console=off
+	Open      bool      // web.console=open: visitors need not reach its listener
+	Changes   bool      // people may change topics and groups
+	URL       string    // web.url
+	Registry  string    // web.schema.registry.url
+	Masks     []string  // the entries of web.mask
+	Provider  *Provider // where people can sign in instead; nil for none
+	Audit     func(klammapi.Change)
 }
 
-// newConsole returns nil if people cannot log in although there are access rules. The console would give them the
-// rights of the broker's own address.
+// newConsole returns nil if the console is off. It also is if people cannot log in although there are ACLs, because it
+// would give them the rights of the broker's own address.
 func (s *Server) newConsole() (*console.Server, error) {
-	c, addr := s.o.Console, s.o.Address.o.Listener.Addr().String()
-	shared := !s.access.loopback || c.URL != "" // other machines reach the console
-	if !c.NeedsLogin && s.access.allows != nil && shared {
-		s.o.Log.Info("the console is off: access rules are on, but people cannot log in without a SASL listener", "web", addr)
+	c, l, addr := s.o.Console, s.listener, s.o.Address.o.Listener.Addr().String()
+	shared := !s.access.loopback || c.URL != "" // other machines reach the HTTP listener
+	switch {
+	case c.Off:
 		return nil, nil
+	case !shared:
+	case !l.SASL && s.access.allows != nil:
+		s.o.Log.Info("the console is off: ACLs are on, but people cannot log in without a SASL listener", "web", addr)
+		return nil, nil
+	case l.isAnonymous():
+		s.warnOfAnonymousConsole(addr)
 	}
-	if !c.NeedsLogin && c.Changes && shared {
-		s.o.Log.Warn("everybody who can connect to the web address can change topics and groups, because clients need no login and web.access is full", "web", addr)
+	if c.Provider != nil {
+		c.Provider.UserClaim = l.UserClaim
 	}
 	return console.New(console.Options{
-		Connect: c.logIn, Memory: s.o.Memory, NeedsLogin: c.NeedsLogin, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
+		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now,
 	})
 }
 
+// warnOfAnonymousConsole logs who can use a console without a login, and for what.
+func (s *Server) warnOfAnonymousConsole(addr string) {
+	who, what := "everybody who reaches both web.listen and a listener without authentication", "read all records"
+	switch c := s.o.Console; {
+	case c.URL != "":
+		who = "everybody whom the proxy at web.url admits"
+	case c.Open:
+		who = "everybody who reaches web.listen"
+	}
+	if s.o.Console.Changes {
+		what += ", and change topics and groups"
+	}
+	s.o.Log.Warn("the console has no login: "+who+" can "+what+". web.console=off leaves only metrics, probes and the API",
+		"web", addr, "listener", s.listener.Name)
+}
+
 // logIn opens a client of this broker for a user. It tries all mechanisms, because a user may have a password for only
 // one of those of SCRAM.
-func (c Console) logIn(ctx context.Context, l console.Login) (*ops.Client, error) {
+func (l Listener) logIn(ctx context.Context, as console.Login) (*ops.Client, error) {
 	base := []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)} // a page does not wait for a broker that is stuck
-	if c.TLS != nil {
+	if l.TLS != nil {
 		base = append(base, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			cfg := c.TLS()
+			cfg := l.TLS()
 			cfg.Certificates, cfg.GetClientCertificate = nil, nil // the broker's own certificate has more rights than a visitor
 			return (&tls.Dialer{Config: cfg}).DialContext(ctx, network, addr)
 		}))
 	}
-	if !c.NeedsLogin {
-		return ops.Open(ctx, []string{c.Addr}, base...)
+	if !l.SASL {
+		return ops.Open(ctx, []string{l.dialAddress()}, base...)
 	}
 	failed := errors.New("no listener of the broker accepts this kind of login")
-	for _, mechanism := range c.Mechanisms {
-		login := loginBy(mechanism, l)
+	for _, mechanism := range l.Mechanisms {
+		login := loginBy(mechanism, as)
 		if login == nil {
 			continue
 		}
-		client, err := ops.Open(ctx, []string{c.Addr}, append(base, login)...)
+		client, err := ops.Open(ctx, []string{l.dialAddress()}, append(base, login)...)
 		if err == nil {
 			if _, err = client.Cluster(ctx); err == nil { // the first request logs in
 				return client, nil

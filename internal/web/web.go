@@ -41,9 +41,10 @@ type Options struct {
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.
 type Server struct {
-	o      Options
-	access access
-	// Console is nil if it would have more rights than its visitors. It has to run while the Server runs.
+	o        Options
+	access   access
+	listener Listener // that the console uses
+	// Console is nil if it is off. It has to run while the Server runs.
 	Console *console.Server
 }
 
@@ -60,6 +61,7 @@ func New(o Options) (*Server, error) {
 	if public, err := url.Parse(o.Console.URL); err == nil {
 		s.access.proxy = hostOf(public.Host)
 	}
+	s.listener = consoleListener(o.Console.Listeners, at.AddrPort().Addr().Unmap())
 	var err error
 	if s.Console, err = s.newConsole(); err != nil {
 		return nil, err
@@ -96,11 +98,14 @@ func (s *Server) routes() http.Handler {
 		mux.HandleFunc("GET /{$}", s.serveIndex)
 	} else {
 		pages := formsOnly(s.Console)
-		if !s.o.Console.NeedsLogin {
+		if !s.listener.SASL {
 			pages = s.access.forOurHosts(pages)
 		}
 		if s.o.Address.certificate != nil {
 			pages = withTLSOnly(pages)
+		}
+		if !s.o.Console.Open {
+			pages = forClientsOf(s.listener, s.o.Console.Listeners, pages)
 		}
 		streams := newStreams().limited(pages)
 		for _, pattern := range s.Console.Patterns() {

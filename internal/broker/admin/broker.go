@@ -23,6 +23,7 @@ type Broker struct {
 	Started    time.Time
 	Web        string // the web address for other brokers; "" for none
 	ConsoleURL string // its address in browsers; "" for plain HTTP at Web
+	ConsoleOff bool
 	Listeners  []Listener
 	APIs       func() []wire.API // as ApiVersions lists them
 }
@@ -109,6 +110,9 @@ func (s *Server) release(*request) (any, error) {
 }
 
 func (s *Server) consoleAddress(*request) (any, error) {
+	if s.Broker.ConsoleOff {
+		return map[string]string{"address": "", "url": ""}, nil
+	}
 	return map[string]string{"address": s.Broker.Web, "url": s.Broker.ConsoleURL}, nil
 }
 

@@ -242,5 +242,6 @@ func (c *Client) ConsoleAddress(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "", &Error{Kind: NotFound, Text: "no broker has a web address", Next: "Set web.listen in a broker's configuration and restart it."}
+	return "", &Error{Kind: NotFound, Text: "no broker serves the console",
+		Next: "Set web.listen in a broker's configuration, remove web.console=off, and restart it."}
 }

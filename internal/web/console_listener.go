@@ -1,0 +1,97 @@
+package web
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// The console is a client on the broker's machine, so it reaches listeners that its visitors may not. This file decides
+// which listener it uses, and who may use that listener through it.
+
+// Listener is a listener of the broker for Kafka's protocol.
+type Listener struct {
+	Name             string
+	Bound            netip.AddrPort
+	AdvertisedHost   string
+	InterBroker      bool
+	ControlPlane     bool
+	SASL             bool
+	Mechanisms       []string
+	UserClaim        string             // the claim of an OAUTHBEARER token that names the user
+	TLS              func() *tls.Config // makes the configuration of a client; nil without TLS
+	NeedsCertificate bool               // ssl.client.auth=required, which the console cannot fulfil
+}
+
+// isAt reports whether a client that reaches this machine at an address also reaches the listener. A client of a
+// loopback address runs on this machine, and reaches all listeners.
+func (l Listener) isAt(at netip.Addr) bool {
+	return at.IsLoopback() || l.Bound.Addr().IsUnspecified() || l.Bound.Addr() == at
+}
+
+func (l Listener) isAnonymous() bool { return !l.SASL && !l.NeedsCertificate }
+func (l Listener) isPlaintext() bool { return !l.SASL && l.TLS == nil }
+
+// admitsConsole reports whether the console has a way to authenticate.
+func (l Listener) admitsConsole() bool {
+	return !l.NeedsCertificate && !slices.Equal(l.Mechanisms, []string{"GSSAPI"})
+}
+
+func (l Listener) advertisesLoopback() bool {
+	return strings.EqualFold(l.AdvertisedHost, "localhost") || net.ParseIP(l.AdvertisedHost).IsLoopback()
+}
+
+// dialAddress returns the address of the listener for a client on this machine.
+func (l Listener) dialAddress() string {
+	if l.Bound.Addr().IsUnspecified() {
+		return fmt.Sprint("127.0.0.1:", l.Bound.Port())
+	}
+	return l.Bound.String()
+}
+
+// consoleListener returns the listener for a console at the address web. One with SASL always comes first, and the
+// brokers' own never replaces one that demands certificates: only a firewall may protect the others.
+func consoleListener(listeners []Listener, web netip.Addr) Listener {
+	rank := func(l Listener) (rank int) {
+		isReached := l.isAt(web) || web.IsUnspecified() && !l.Bound.Addr().IsLoopback()
+		for _, holds := range []bool{ // the most important first
+			l.SASL, l.SASL && l.admitsConsole(), l.SASL && isReached, !l.ControlPlane, !l.InterBroker, l.admitsConsole(),
+		} {
+			rank *= 2
+			if holds {
+				rank++
+			}
+		}
+		return rank
+	}
+	best := slices.MaxFunc(listeners, func(a, b Listener) int { return cmp.Compare(rank(a), rank(b)) })
+	// In a container, an advertised loopback address is for the host, and does not lead to the other brokers.
+	for _, l := range listeners {
+		if l.InterBroker && l.isPlaintext() && best.isPlaintext() && best.advertisesLoopback() && !l.advertisesLoopback() {
+			return l
+		}
+	}
+	return best
+}
+
+// forClientsOf refuses visitors who could not connect to the console's listener themselves, or to one with the same
+// rights. It goes by the address that they have connected to. Their own is a loopback address behind a sidecar.
+func forClientsOf(used Listener, all []Listener, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+		at := local.AddrPort().Addr().Unmap()
+		isEqual := func(l Listener) bool { return used.isAnonymous() && l.isAnonymous() && l.isAt(at) }
+		if !used.isAt(at) && !slices.ContainsFunc(all, isEqual) {
+			http.Error(rw, fmt.Sprintf("the console is closed at %s, because the Kafka listener %s is not bound to that address. "+
+				"Use the listener's address or an SSH tunnel. To give its rights to everybody who can connect here, "+
+				"set web.console=open on the broker", at, used.Name), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(rw, r)
+	})
+}
