@@ -21,6 +21,7 @@ tls: {secret: clients}
 sasl: {enabled: true, usersSecret: users}
 authorization: {enabled: true, superUsers: ["User:app"]}
 external: {type: NodePort}
+networkPolicy: {enabled: true}
 `
 
 const others = `
@@ -38,6 +39,8 @@ podLabels: {a: b}
 nodeSelector: {a: b}
 tolerations: [{key: a, operator: Exists}]
 priorityClassName: high
+console: {enabled: false}
+networkPolicy: {enabled: true, clients: [{podSelector: {}}], web: [{ipBlock: {cidr: 192.0.2.0/24}}]}
 env: [{name: A, value: b}]
 extraVolumes: [{name: more, emptyDir: {}}]
 extraVolumeMounts: [{name: more, mountPath: /more}]
@@ -93,6 +96,8 @@ func TestTheChartRefusesWrongValuesWithTheReason(t *testing.T) {
 		"tls: {clientAuth: required}":    "tls.secret",
 		"external: {type: NodePort}":     "withoutLogin",
 		"external: {type: LoadBalancer}": "external.host",
+
+		"monitor: {enabled: true}\nnetworkPolicy: {enabled: true}": "networkPolicy.web",
 	} {
 		if out, err := k.helm(values, "template"); err == nil || !strings.Contains(out, reason) {
 			t.Errorf("%s: %v: %s", values, err, lastLines(out, 5))
@@ -113,6 +118,43 @@ func TestTheMonitorSelectsTheWebPortOfTheBrokers(t *testing.T) {
 	must(t, yaml.Unmarshal([]byte(k.mustHelm("monitor: {enabled: true, labels: {release: own}}", "template", "--show-only", "templates/monitor.yaml")), &monitor))
 	if monitor.Metadata.Labels["release"] != "own" || monitor.Spec.Selector.MatchLabels["app.kubernetes.io/component"] != "broker" || monitor.Spec.PodMetricsEndpoints[0].Port != "web" {
 		t.Errorf("%+v", monitor)
+	}
+}
+
+func TestTheChartSecuresTheConsoleOrTurnsItOff(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	for values, want := range map[string]string{
+		"":                                   "",
+		"console: null\nnetworkPolicy: null": "", // the values of 0.3.0
+		"console: {enabled: false}":          "web.console=off",
+		"tls: {secret: s}":                   "web.tls.cert=/etc/klamm/tls/tls.crt web.tls.key=/etc/klamm/tls/tls.key",
+
+		"tls: {secret: s}\nconfig: {web.tls.cert: '', web.tls.key: ''}": "web.tls.cert= web.tls.key=",
+	} {
+		got := regexp.MustCompile(`web\.(console|tls)\S*`).FindAllString(k.mustHelm(values, "template"), -1)
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestTheNetworkPolicyOpensOnlyThePortsOfClients(t *testing.T) {
+	t.Parallel()
+	k := &kubernetes{t: t, dir: t.TempDir()}
+	const own = "{from: [{podSelector: {matchLabels: {app.kubernetes.io/name: klamm, app.kubernetes.io/instance: k}}}]}, "
+	for values, rules := range map[string]string{
+		"networkPolicy: {enabled: true}": own + "{ports: [{port: 9092}]}",
+		others: own + "{ports: [{port: 9092}], from: [{podSelector: {}}]}, {ports: [{port: 9094}]}, " +
+			"{ports: [{port: 8080}], from: [{ipBlock: {cidr: 192.0.2.0/24}}]}",
+	} {
+		var got struct{ Spec struct{ Ingress any } }
+		var want any
+		text := k.mustHelm(values, "template", "k", "--show-only", "templates/network-policy.yaml")
+		must(t, errors.Join(yaml.Unmarshal([]byte(text), &got), yaml.Unmarshal([]byte("["+rules+"]"), &want)))
+		if d := cmp.Diff(want, got.Spec.Ingress); d != "" {
+			t.Error(d)
+		}
 	}
 }
 

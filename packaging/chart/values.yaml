@@ -32,7 +32,7 @@ rackLabel: ""
 clusterSecret: ""
 
 tls:
-  secret: "" # with tls.crt, tls.key and ca.crt; turns on TLS for clients
+  secret: "" # with tls.crt, tls.key and ca.crt; turns on TLS for clients and for the console
   clientAuth: none # or requested, required
 
 sasl:
@@ -51,6 +51,15 @@ external:
   firstNodePort: 30040 # of broker 0; broker 1 has the next. Kubernetes gives ports up to 30085 to other services last
   annotations: {} # of the services
   withoutLogin: false # true accepts that everybody who reaches these addresses can do everything
+
+console:
+  enabled: true # false leaves only probes, metrics and the API at port 8080
+
+# A NetworkPolicy for connections to the brokers. The lists have its peers, such as {podSelector: {matchLabels: {app: shop}}}.
+networkPolicy:
+  enabled: false
+  clients: [] # who reaches port 9092; empty for everybody
+  web: [] # who reaches port 8080, such as Prometheus; empty for nobody
 
 # A PodMonitor for the Prometheus Operator.
 monitor:

@@ -23,6 +23,11 @@ app.kubernetes.io/component: broker
 {{ if .Values.sasl.enabled }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{/* Not empty if the console is on. The reused values of a release of 0.3.0 have no console. */}}
+{{- define "klamm.console" -}}
+{{ if dig "enabled" true (.Values.console | default dict) }}on{{ end }}
+{{- end -}}
+
 {{/* The number of brokers before this upgrade. It is that of the values if helm cannot ask the cluster. */}}
 {{- define "klamm.replicasBefore" -}}
 {{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "klamm.name" .) | dig "spec" "replicas" .Values.replicas | int -}}

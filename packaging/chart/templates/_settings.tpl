@@ -32,6 +32,7 @@
 {{- $own = merge $own (dict "authorizer.class.name" "kafka.security.authorizer.AclAuthorizer"
   "super.users" (prepend $v.authorization.superUsers "User:klamm-broker" | join ";")) }}
 {{- end }}
+{{- if not (include "klamm.console" .) }}{{ $_ := set $own "web.console" "off" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $own "broker.rack" "${directory:/etc/klamm/rack:rack}" }}{{ end }}
 
 {{- $copies := min 3 $v.members }}
@@ -46,6 +47,10 @@
   "share.coordinator.state.topic.min.isr" $inSync
   "etcd.member.replace" (gt (int $v.members) 1)
 }}
+{{- if $v.tls.secret }}
+{{- $_ := set $all "web.tls.cert" "/etc/klamm/tls/tls.crt" }}
+{{- $_ := set $all "web.tls.key" "/etc/klamm/tls/tls.key" }}
+{{- end }}
 {{- if $v.sasl.enabled }}{{ $_ := set $all "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $all "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}{{ end }}
 {{- range $key, $value := $v.config }}

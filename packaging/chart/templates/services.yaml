@@ -8,7 +8,8 @@ spec:
   selector: {{- include "klamm.selector" . | nindent 4 }}
   ports:
     - {name: tcp-client, port: 9092, targetPort: client}
-    - {name: http-web, port: 8080, targetPort: web}
+    # With TLS the port serves both HTTP and HTTPS, so a mesh must not take its protocol from its name.
+    - {name: http-web, port: 8080, targetPort: web{{ if .Values.tls.secret }}, appProtocol: tcp{{ end }}}
   sessionAffinity: ClientIP # each broker has its own sessions of the console
 ---
 apiVersion: v1
