@@ -70,7 +70,7 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 		{Path: "user create", Args: "NAME", Min: 1, Max: 1, Short: "Create a user with a password (SCRAM)", Example: "klamm user create billing", Changes: true, Run: createUser,
 			Long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
 			Flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
-		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user", Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword},
+		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user, for all its mechanisms", Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword},
 		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete the passwords of a user; access rules remain", Example: "klamm user delete billing", Changes: true, Complete: userNames,
 			Run: func(in *input) (*result, error) {
 				if _, err := in.client.User(in, in.args[0]); err != nil {
@@ -236,16 +236,16 @@ func createUser(in *input) (*result, error) {
 	return setPassword(in, in.on("sha256"), "User:%s can log in.")
 }
 
-// changePassword changes the password and keeps the user's mechanism.
+// changePassword changes the password and keeps the user's mechanisms.
 func changePassword(in *input) (*result, error) {
 	u, err := in.client.User(in, in.args[0])
 	if err != nil {
 		return nil, err
 	}
-	return setPassword(in, len(u.Mechanisms) == 1 && u.Mechanisms[0] == "SCRAM-SHA-256", "User:%s has a new password. Connected clients stay connected.")
+	return setPassword(in, u.HasOnlySHA256(), "User:%s has a new password. Connected clients stay connected.")
 }
 
-func setPassword(in *input, sha256 bool, done string) (*result, error) {
+func setPassword(in *input, sha256 bool, outcome string) (*result, error) {
 	name := in.args[0]
 	if in.dryRun {
 		return said(name, "Would set the password of User:%s. Nothing has changed.", name), nil
@@ -258,15 +258,13 @@ func setPassword(in *input, sha256 bool, done string) (*result, error) {
 	if made {
 		password = strings.ToLower(rand.Text())
 	}
-	if err := in.client.SetPassword(in, name, password, sha256); err != nil {
-		return nil, err
-	}
-	r := said(map[string]string{"name": name}, done, name)
+	err = in.client.SetPassword(in, name, password, sha256)
+	r := said(map[string]string{"name": name}, outcome, name)
 	if made {
 		r.data = map[string]string{"name": name, "password": password}
 		r.head[0] += fmt.Sprintf(" Password: %s (shown once)", password)
 	}
-	return r, nil
+	return done(r, err)
 }
 
 // quotaRow is a quota with its effect.

@@ -106,12 +106,11 @@ func changePassword(r *request, form url.Values) (string, string, error) {
 	}
 	password := rand.Text()
 	said := fmt.Sprintf("User %s has the password %s now. It is shown only now.", u.Name, password)
-	for i, mechanism := range u.Mechanisms {
-		if err := r.client.SetPassword(r, u.Name, password, mechanism == "SCRAM-SHA-256"); err != nil && i == 0 {
-			return "", "", err
-		} else if err != nil { // an error would hide the password that already counts
-			said += fmt.Sprintf(" For %s, the former one may still work: %s", mechanism, sentence(err))
-		}
+	switch err := r.client.SetPassword(r, u.Name, password, u.HasOnlySHA256()); {
+	case ops.Partial.Is(err): // an error would hide the password that already counts
+		said += " " + sentence(err)
+	case err != nil:
+		return "", "", err
 	}
 	return said, "/access", nil
 }
