@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
@@ -130,7 +131,8 @@ func (c *stateCommand) backup(ctx context.Context) (err error) {
 	if err := writeNew(c.file, b.Write); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "Written to %s. Check it at any time: klamm cluster restore %s --config FILE --dry-run\n", c.file, c.file)
+	fmt.Fprintf(c.stdout, "Written to %s. Check it at any time: %s\n", c.file,
+		shell.Command("klamm cluster restore", c.file, shell.Option("--config", "FILE"), shell.Option("--dry-run")))
 	return nil
 }
 

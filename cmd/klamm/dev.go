@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/base/shell"
 	"klamm/internal/node"
 	"klamm/internal/tools/cli"
 )
@@ -167,7 +168,7 @@ func printDev(w io.Writer, c node.DevCluster, o devOptions, place string, took t
 	if c.Web != "" {
 		fmt.Fprintf(w, "  web   %s\n", c.Web)
 	}
-	fmt.Fprintf(w, "  try   klamm topic create orders -b %s\n", c.Bootstrap[0])
+	fmt.Fprintf(w, "  try   %s\n", shell.Command("klamm topic create orders", shell.Option("-b", c.Bootstrap[0])))
 	fmt.Fprintf(w, "  stop  Ctrl-C\n")
 }
 

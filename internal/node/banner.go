@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"klamm/internal/base/shell"
 )
 
 // printBanner prints the addresses and directories of the broker for a person at a terminal.
@@ -34,11 +36,11 @@ func (b *state) printBanner(w io.Writer) {
 	} {
 		fmt.Fprintf(w, "  %-13s %s\n", row[0], row[1])
 	}
-	at := ""
+	var at shell.Flag
 	if e := b.endpoint(); e.Bootstrap != "127.0.0.1:9092" {
-		at = " -b " + e.Bootstrap
+		at = shell.Option("-b", e.Bootstrap)
 	}
-	fmt.Fprintf(w, "  %-13s klamm topic create orders%s\n  %-13s Ctrl-C\n", "try", at, "stop")
+	fmt.Fprintf(w, "  %-13s %s\n  %-13s Ctrl-C\n", "try", shell.Command("klamm topic create orders", at), "stop")
 }
 
 func (b *entrance) endpoint() Endpoint {

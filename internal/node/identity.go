@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -30,7 +31,7 @@ func (b *base) openDirs() error {
 			b.log.Error("cannot use a log dir; the broker starts with the others", "dir", d.Path, "err", d.Err)
 		} else if info, err := os.Stat(d.Path); err == nil && info.Mode().Perm()&0o005 != 0 {
 			b.log.Warn("every user of this machine can open the log dir, and read records in files that were written with old permissions", "dir", d.Path,
-				"next", "chmod o-rwx "+d.Path)
+				"next", shell.Command("chmod o-rwx", d.Path))
 		}
 	}
 	meta, found, err := commitlog.ReadMeta(b.dirs)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -129,8 +130,8 @@ func (m *Manager) protected(name string, t *Stored) cluster.APIError {
 	if key == "" {
 		return cluster.APIError{}
 	}
-	return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' is protected against deletion by %s. To delete it, run \"klamm topic unprotect %s --for 10m\" first, or set %s=false for the topic.",
-		name, key, name, config.DeletionProtectionKey)
+	return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' is protected against deletion by %s. To delete it, run \"%s\" first, or set %s=false for the topic.",
+		name, key, shell.Command("klamm topic unprotect", name, shell.Option("--for", "10m")), config.DeletionProtectionKey)
 }
 
 // deletable checks that the topic exists and is the one that the client means. A marked topic that has left this

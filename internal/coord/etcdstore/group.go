@@ -244,8 +244,8 @@ func (e *Engine) peersNow() []Peer {
 // whyStopped returns the reason why a member stopped by itself.
 func (e *Engine) whyStopped() error {
 	if e.wasRemoved() {
-		return fmt.Errorf("it was removed from the etcd cluster. Remove broker %d from etcd.cluster too; or add it again with `klamm cluster members add %s`, after you moved its directory %s away",
-			e.group.config.Self.Broker, e.group.config.Self, e.dir.path)
+		return fmt.Errorf("it was removed from the etcd cluster. Remove broker %d from etcd.cluster too; or add it again with `%s`, after you moved its directory %s away",
+			e.group.config.Self.Broker, e.group.config.Self.addCommand(), e.dir.path)
 	}
 	return errors.New("etcd stopped; the log above has the reason")
 }

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 )
 
@@ -119,11 +120,11 @@ func (c MemberConfig) joinOf(members []*membership.Member) (initial types.URLsMa
 	me := c.entryIn(members)
 	switch {
 	case me == nil:
-		return nil, false, fmt.Errorf("the etcd cluster has no member at %s, it has %s. Add it first: klamm cluster members add %s",
-			c.Self.Addr, describeMembers(members), c.Self)
+		return nil, false, fmt.Errorf("the etcd cluster has no member at %s, it has %s. Add it first: %s",
+			c.Self.Addr, describeMembers(members), c.Self.addCommand())
 	case len(me.ClientURLs) > 0:
 		return nil, false, fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If the data is lost, start with etcd.member.replace=true. Or: "+
-			"klamm cluster members remove %d, then klamm cluster members add %s, then start again", c.Self.Broker, c.Dir, c.Self.Broker, c.Self)
+			"klamm cluster members remove %d, then %s, then start again", c.Self.Broker, c.Dir, c.Self.Broker, c.Self.addCommand())
 	case me.ID == c.foundingID():
 		initial, err = urlsMap(c, c.Peers)
 		return initial, true, err
@@ -201,3 +202,5 @@ func describeMembers(members []*membership.Member) string {
 	}
 	return strings.Join(out, ", ")
 }
+
+func (p Peer) addCommand() string { return shell.Command("klamm cluster members add", p) }

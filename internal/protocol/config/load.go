@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
 )
@@ -188,7 +189,8 @@ func openSecret(path string, s settings) []Warning {
 	}
 	for _, key := range slices.Sorted(maps.Keys(s)) {
 		if d := brokerDefinition(key); d != nil && d.Type == Password && reference().ReplaceAllString(s[key].value, "") != "" {
-			return []Warning{{key, fmt.Sprintf("%s holds a password (%s), and every account of this machine can read it: run chmod o-r %s", path, key, path)}}
+			return []Warning{{key, fmt.Sprintf("%s holds a password (%s), and every account of this machine can read it: run %s",
+				path, key, shell.Command("chmod o-r", path))}}
 		}
 	}
 	return nil

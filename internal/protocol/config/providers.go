@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/shell"
 	"klamm/internal/base/textfile"
 )
 
@@ -166,7 +167,8 @@ func (s settings) resolve() ([]Fault, []Warning) {
 	var open []Warning
 	for _, path := range slices.Sorted(maps.Keys(r.files)) {
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
-			open = append(open, Warning{"", fmt.Sprintf("%s holds values of the configuration, and every account of this machine can read it: run chmod o-r %s", path, path)})
+			open = append(open, Warning{"", fmt.Sprintf("%s holds values of the configuration, and every account of this machine can read it: run %s",
+				path, shell.Command("chmod o-r", path))})
 		}
 	}
 	return faults, open

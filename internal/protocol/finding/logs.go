@@ -3,6 +3,7 @@ package finding
 import (
 	"fmt"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -10,13 +11,15 @@ func heldFindings(h klammapi.HeldTopics) (out []Finding) {
 	if n := len(h.Unknown); n > 0 {
 		out = append(out, Finding{Code: "settings-unknown", Severity: Warning, Subject: "topic " + h.Unknown[0], What: "The settings of " + klammapi.Plural(n, "topic") + " cannot be read.",
 			Means: "Brokers neither delete nor compact the records, for example of " + h.Unknown[0] + ". The disks may become full.",
-			Ends:  "It ends when the coordination store returns the settings. The brokers' logs have the reason.", Next: "klamm topic show " + h.Unknown[0]})
+			Ends:  "It ends when the coordination store returns the settings. The brokers' logs have the reason.",
+			Next:  shell.Command("klamm topic show", h.Unknown[0])})
 	}
 	if n := len(h.Earlier); n > 0 {
 		out = append(out, Finding{Code: "retention-in-doubt", Severity: Warning, Subject: "topic " + h.Earlier[0],
 			What:  "The coordination store has an earlier retention of " + klammapi.Plural(n, "topic") + " than before.",
 			Means: "Brokers neither delete nor compact the records, for example of " + h.Earlier[0] + ". The disks may become full.",
-			Ends:  "It does not end by itself. Set the retention of each topic again, whatever the value.", Next: "klamm topic set " + h.Earlier[0] + " retention.ms=..."})
+			Ends:  "It does not end by itself. Set the retention of each topic again, whatever the value.",
+			Next:  shell.Command("klamm topic set", h.Earlier[0], "retention.ms=...")})
 	}
 	return out
 }
@@ -33,25 +36,29 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("The coordination store was older than the logs of broker %d: %s.", n.Broker, n.OlderStore),
 			Means: "A backup was restored, or the configuration names a former store. Later topics and settings are missing, but no log was deleted. If this is the wrong store, stop all brokers and correct their configuration.",
-			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/guide/recovery.md.", Next: "klamm topic list"})
+			Ends:  "The broker has raised the leader epochs, and reports this for a day or until its restart. See docs/guide/recovery.md.",
+			Next:  "klamm topic list"})
 	}
 	if len(n.Stray.First) > 0 {
 		out = append(out, Finding{Code: "stray-replicas", Severity: Info, Subject: subject, Evidence: n.Stray.First,
 			What:  fmt.Sprintf("Broker %d has %s without an assignment.", n.Broker, klammapi.Plural(n.Stray.Count, "log")),
 			Means: "They take disk space. A deletion or a move of their partition is running, or has left them.",
-			Ends:  "It ends with the deletion or the move. Otherwise stop the broker and move the directories away.", Next: "klamm deletion list"})
+			Ends:  "It ends with the deletion or the move. Otherwise stop the broker and move the directories away.",
+			Next:  "klamm deletion list"})
 	}
 	if len(n.Kept.First) > 0 {
 		out = append(out, Finding{Code: "kept-logs", Severity: Warning, Subject: subject, Evidence: n.Kept.First,
 			What:  fmt.Sprintf("Broker %d keeps %s outside of the cluster's partitions.", n.Broker, klammapi.Plural(n.Kept.Count, "log")),
 			Means: "The coordination store was older than the disks, or a log was lost during a move. No other replica may have these records.",
-			Ends:  "It ends when you use the logs again as docs/guide/recovery.md describes, or stop the broker and remove them.", Next: "klamm log dump " + n.Kept.First[0].Where})
+			Ends:  "It ends when you use the logs again as docs/guide/recovery.md describes, or stop the broker and remove them.",
+			Next:  shell.Command("klamm log dump", n.Kept.First[0].Where)})
 	}
 	if len(n.Cut.First) > 0 {
 		f := Finding{Code: "records-set-aside", Severity: Info, Subject: subject, Evidence: n.Cut.First,
 			What:  fmt.Sprintf("Broker %d keeps %s of records that recovery cut off its logs.", n.Broker, klammapi.Plural(n.Cut.Count, "set")),
 			Means: "After a crash or damage, a log ends at its first invalid batch. The broker copies later records again if another replica has them.",
-			Ends:  "It ends after 7 days, when the broker removes them.", Next: "klamm log dump " + n.Cut.First[0].Where}
+			Ends:  "It ends after 7 days, when the broker removes them.",
+			Next:  shell.Command("klamm log dump", n.Cut.First[0].Where)}
 		if n.OnlyCopy {
 			f.Severity, f.Means = Warning, "Some of their partitions have no other replica, so readers do not get these records. Produce them again, or copy them to a safe place."
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -42,7 +43,8 @@ func (s State) FindingsWithInfo() []Finding {
 		if len(d.Reasons) > 0 {
 			waits, ends := d.Reasons[0].Sentences()
 			out = append(out, Finding{Code: "deletion-waits", Severity: Warning, Subject: "topic " + d.Topic, What: fmt.Sprintf("The deletion of %s waits.", d.Topic),
-				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends, Next: "klamm deletion why " + d.Topic})
+				Means: waits + " Clients no longer see the topic; its files still take disk space.", Ends: ends,
+				Next: shell.Command("klamm deletion why", d.Topic)})
 		}
 	}
 	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.groupFindings())

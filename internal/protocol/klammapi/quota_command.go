@@ -3,6 +3,8 @@ package klammapi
 import (
 	"cmp"
 	"strconv"
+
+	"klamm/internal/base/shell"
 )
 
 // QuotaNames are the short names of Kafka's quota keys.
@@ -15,7 +17,7 @@ var QuotaNames = map[string]string{
 func QuotaCommand(client, key string, value float64) string {
 	name := cmp.Or(QuotaNames[key], key)
 	if value == 0 {
-		return "klamm quota unset " + ShellWord(client) + " " + ShellWord(name)
+		return shell.Command("klamm quota unset", client, name)
 	}
-	return "klamm quota set " + ShellWord(client) + " " + ShellWord(name+"="+strconv.FormatFloat(value, 'f', -1, 64))
+	return shell.Command("klamm quota set", client, name+"="+strconv.FormatFloat(value, 'f', -1, 64))
 }

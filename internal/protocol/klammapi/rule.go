@@ -2,8 +2,9 @@ package klammapi
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
+
+	"klamm/internal/base/shell"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -80,12 +81,14 @@ func (r Rule) permission() string {
 }
 
 // AddCommand returns the command that adds the rule, or "" if no command can name it.
-func (r Rule) AddCommand() string { return r.command(r.permission(), "") }
+func (r Rule) AddCommand() string { return r.command(r.permission()) }
 
 // RemoveCommand returns the command that removes the rule, or "" if no command can name it.
-func (r Rule) RemoveCommand() string { return r.command("remove", " --only "+r.permission()) }
+func (r Rule) RemoveCommand() string {
+	return r.command("remove", shell.Option("--only", r.permission()))
+}
 
-func (r Rule) command(verb, options string) string {
+func (r Rule) command(verb string, args ...any) string {
 	name := r.Name
 	if r.Prefix {
 		name += "*"
@@ -94,9 +97,9 @@ func (r Rule) command(verb, options string) string {
 		return ""
 	}
 	if r.Host != "*" && r.Host != "" {
-		options += " --host " + ShellWord(r.Host)
+		args = append(args, shell.Option("--host", r.Host))
 	}
-	return fmt.Sprintf("klamm acl %s %s %s %s %s%s", verb, ShellWord(r.Principal), r.Operation, r.Kind, ShellWord(name), options)
+	return shell.Command("klamm acl", append(args, verb, r.Principal, r.Operation, r.Kind, name)...)
 }
 
 // complete fills the fields for tables.

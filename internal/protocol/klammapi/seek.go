@@ -3,6 +3,8 @@ package klammapi
 import (
 	"encoding/json"
 	"strings"
+
+	"klamm/internal/base/shell"
 )
 
 // NoOffset means that a group has no committed offset in a partition. Its auto.offset.reset decides where it begins.
@@ -27,10 +29,7 @@ func (o Offsets) String() string {
 
 // SeekCommand returns the command that moves a group to the given position.
 func SeekCommand(group, to string) string {
-	if strings.HasPrefix(group, "-") { // it would be taken for an option
-		return "klamm group seek --to " + ShellWord(to) + " -- " + ShellWord(group)
-	}
-	return "klamm group seek " + ShellWord(group) + " --to " + ShellWord(to)
+	return shell.Command("klamm group seek", group, shell.Option("--to", to))
 }
 
 // OffsetsOf returns the offsets in a command that SeekCommand has made for the group, or "".
@@ -43,7 +42,7 @@ func OffsetsOf(command, group string) string {
 
 // ParseSeekCommand returns the arguments of SeekCommand, or "" twice for another command.
 func ParseSeekCommand(command string) (group, to string) {
-	switch w := ShellWords(command); {
+	switch w := shell.Words(command); {
 	case !strings.HasPrefix(command, "klamm group seek "):
 	case len(w) == 6 && w[4] == "--to":
 		return w[3], w[5]
@@ -51,46 +50,4 @@ func ParseSeekCommand(command string) (group, to string) {
 		return w[6], w[4]
 	}
 	return "", ""
-}
-
-// ShellWord quotes a text for a shell, if it needs that.
-func ShellWord(s string) string {
-	if s != "" && strings.IndexFunc(s, func(r rune) bool {
-		return !strings.ContainsRune("-_.,:/+@%=", r) && (r < '0' || r > 'z' || r > '9' && r < 'A' || r > 'Z' && r < 'a')
-	}) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// ShellWords splits a line as a shell does, for quotes and for backslashes outside of them.
-func ShellWords(line string) []string {
-	var out []string
-	var word strings.Builder
-	quote, open, escaped := rune(0), false, false
-	for _, r := range line {
-		switch {
-		case escaped:
-			escaped = false
-			word.WriteRune(r)
-		case quote == 0 && r == '\\':
-			escaped = true
-		case quote != 0 && r == quote:
-			quote = 0
-		case quote == 0 && (r == '\'' || r == '"'):
-			quote, open = r, true
-		case quote == 0 && r == ' ':
-			if open || word.Len() > 0 {
-				out = append(out, word.String())
-			}
-			word.Reset()
-			open = false
-		default:
-			word.WriteRune(r)
-		}
-	}
-	if open || word.Len() > 0 {
-		out = append(out, word.String())
-	}
-	return out
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
@@ -85,7 +86,8 @@ func (l *Log) setAside(c cutOff) error {
 		return err
 	}
 	l.m.log.Warn("recovery truncated a log and kept the records that it cut off", "partition", l.tp.String(), "reason", c.why, "offset", a.Offset, "records", a.Records,
-		"bytes", a.Bytes, "dir", a.Path(), "until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339), "command", "klamm log dump "+a.Path())
+		"bytes", a.Bytes, "dir", a.Path(), "until", a.Since.Add(AsideAge).UTC().Format(time.RFC3339),
+		"command", shell.Command("klamm log dump", a.Path()))
 	return nil
 }
 

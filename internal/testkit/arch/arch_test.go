@@ -34,6 +34,7 @@ var allowedImports = map[string][]string{
 	"base/javatime":              {},
 	"base/javaregexp":            {},
 	"base/textfile":              {},
+	"base/shell":                 {},
 	"base/startup":               {},
 	"protocol/cluster":           {},
 	"protocol/record":            {"protocol/cluster"},
@@ -264,7 +265,7 @@ func TestImportsOnlyPointDown(t *testing.T) {
 					t.Errorf("%s imports %q, which internal/%s must not", path, name, pkg)
 				}
 				inner, isOurs := strings.CutPrefix(name, module+"/internal/")
-				if inner == "base/lazy" || (inner == "base/panics" || inner == "base/clock" || inner == "base/wait") && !slices.Contains(forbiddenImports[pkg], "time") {
+				if inner == "base/lazy" || inner == "base/shell" || (inner == "base/panics" || inner == "base/clock" || inner == "base/wait") && !slices.Contains(forbiddenImports[pkg], "time") {
 					continue // they stand beside the standard library's time
 				}
 				if isOurs && !slices.Contains(allowed, inner) && !slices.Contains(allowed, "*") {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -177,7 +178,8 @@ func removeRules(in *input) (*result, error) {
 		return nil, err
 	}
 	if n == 0 {
-		return nil, &ops.Error{Kind: ops.NotFound, Text: "there is no such rule", Next: "klamm acl list " + in.args[0] + " shows the present rules."}
+		return nil, &ops.Error{Kind: ops.NotFound, Text: "there is no such rule",
+			Next: "See the present ACLs: " + shell.Command("klamm acl list", in.args[0])}
 	}
 	if in.dryRun {
 		return said(rules, "Would remove %s. Nothing has changed.", ops.Plural(n, "rule")), nil
@@ -231,7 +233,8 @@ func userNames(in *input) []string {
 
 func createUser(in *input) (*result, error) {
 	if _, err := in.client.User(in, in.args[0]); err == nil {
-		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already", Next: "To change the password: klamm user password " + in.args[0]}
+		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already",
+			Next: "To change the password: " + shell.Command("klamm user password", in.args[0])}
 	}
 	return setPassword(in, in.on("sha256"), "User:%s can log in.")
 }

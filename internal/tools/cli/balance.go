@@ -234,7 +234,7 @@ func removeBroker(in *input) (*result, error) {
 	}
 	r = said(first, "Broker %d is empty and gets no new copies. You can stop it for good.", id)
 	if s := left.Successor; s != nil {
-		r.head = append(r.head, fmt.Sprintf("Broker %d runs an etcd member in its place, at %s.", s.Broker, clean(s.Address)))
+		r.head = append(r.head, fmt.Sprintf("Broker %d runs an etcd member in its place, at %s.", s.Broker, s.Address))
 	}
 	if left.HasMember || left.Successor != nil {
 		r.head = append(r.head, "New brokers need the present members in their etcd.cluster: klamm cluster members")
@@ -275,7 +275,7 @@ func previewRemoval(b *ops.Retirement, rate int64) *result {
 		r.tail = append(r.tail, fmt.Sprintf("No other broker has anything of: %s. To keep them, restore them first: klamm trash restore", klammapi.Some(b.Unrestorable)))
 	}
 	if s := b.Successor; s != nil {
-		r.tail = append(r.tail, fmt.Sprintf("Broker %d takes over its etcd member. The other brokers must be able to reach %s.", s.Broker, clean(s.Address)))
+		r.tail = append(r.tail, fmt.Sprintf("Broker %d takes over its etcd member. The other brokers must be able to reach %s.", s.Broker, s.Address))
 	} else if b.HasMember {
 		r.tail = append(r.tail, "Removes its etcd member.")
 	}

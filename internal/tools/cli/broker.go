@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/tools/ops"
 )
@@ -107,7 +108,8 @@ func logLevel(in *input) (*result, error) {
 		return nil, err
 	}
 	now := all[slices.IndexFunc(all, func(l ops.Logger) bool { return l.Name == logger })]
-	return said(now, "%s on broker %d is %s until the broker stops. Undo: klamm broker log-level %d %s default", logger, id, now.Level, id, logger), nil
+	return said(now, "%s on broker %d is %s until the broker stops. Undo: %s", logger, id, now.Level,
+		shell.Command("klamm broker log-level", id, logger, "default")), nil
 }
 
 // lostShown is the highest number of listed partitions without another copy.

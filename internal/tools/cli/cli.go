@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/tools/ops"
 )
@@ -90,7 +91,7 @@ func (in *input) list(name string) []string { return must(in.flags.GetStringArra
 
 // note writes a sentence to the standard error, folded to the width of the terminal.
 func (e Env) note(format string, args ...any) {
-	for line := range strings.SplitSeq(e.aimed(fmt.Sprintf(format, args...)), "\n") {
+	for line := range strings.SplitSeq(e.aimed(shell.CleanLines(fmt.Sprintf(format, args...))), "\n") {
 		fmt.Fprintln(e.Stderr, strings.Join(fold(line, e.Width), "\n"))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/base/shell"
 )
 
 func testEnv(stdout, stderr *bytes.Buffer) Env {
@@ -42,7 +42,7 @@ func TestEveryExampleParses(t *testing.T) {
 		for _, line := range strings.Split(c.Example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
-			args := klammapi.ShellWords(call)
+			args := shell.Words(call)
 			var out, errs bytes.Buffer
 			root := tree(testEnv(&out, &errs), "test", nil)
 			cmd, rest, err := root.Find(args)

@@ -103,7 +103,7 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 			return nil, err
 		}
 	}
-	return changed(in, changes, name, "klamm "+noun+" set "+ops.ShellWord(name), "klamm "+noun+" unset "+ops.ShellWord(name)), nil
+	return changed(in, changes, noun, name), nil
 }
 
 // configurables completes the THING of a command, and after it the keys of its settings.

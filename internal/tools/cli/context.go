@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/base/textfile"
 	"klamm/internal/tools/clientprops"
@@ -184,15 +185,15 @@ func (in *input) warnOfProperties() {
 		return
 	}
 	for _, w := range clientprops.Warnings(at.CommandConfig) {
-		in.note("klamm: %s", clean(w))
+		in.note("klamm: %s", shell.Clean(w))
 	}
 	if own := clientprops.Brokers(in.commandConfig); own != "" && in.brokers == "" && !shareBroker(own, at.Brokers) {
-		in.note("klamm: connecting to %s, not to bootstrap.servers of %s. To use those, add -b %s.", clean(at.Brokers), in.commandConfig, clean(own))
+		in.note("klamm: connecting to %s, not to bootstrap.servers of %s. To use those, add -b %s.", shell.Clean(at.Brokers), in.commandConfig, shell.Word(own))
 	}
 }
 
 func noContext(name string, all contexts) error {
-	next := "klamm context add " + name + " -b HOST:PORT creates it."
+	next := shell.Command("klamm context add", name, shell.Option("-b", "HOST:PORT")) + " creates it."
 	if near := spelling.Nearest(name, slices.Collect(maps.Keys(all.Contexts))); near != "" {
 		next = "Did you mean " + near + "?"
 	}
@@ -362,7 +363,7 @@ func addContext(in *input) (*result, error) {
 	}
 	r := said(name, "Context %s reaches %s of cluster %s.", name, ops.Plural(len(info.Brokers), "broker"), info.ID)
 	if all.Current != name {
-		r.head[0] += " Use it with: klamm context use " + name
+		r.head[0] += " Use it with: " + shell.Command("klamm context use", name)
 	}
 	return done(r, in.writeContexts(all))
 }
@@ -419,7 +420,7 @@ func completion(cmd *cobra.Command, env Env, g globals, complete completer, args
 	}
 	var out []string
 	for _, name := range complete(in) {
-		if strings.HasPrefix(name, prefix) {
+		if strings.HasPrefix(name, prefix) && shell.Clean(name) == name {
 			out = append(out, name)
 		}
 	}

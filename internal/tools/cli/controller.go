@@ -58,7 +58,7 @@ func showController(in *input) (*result, error) {
 		r.head = append(r.head, fmt.Sprintf("The last event (%s) took %s, %s ago.", last.Name, short(last.Worked), in.age(last.At)))
 	}
 	for _, p := range c.Problems {
-		r.head = append(r.head, "  problem  "+clean(p))
+		r.head = append(r.head, "  problem  "+p)
 	}
 	return r, nil
 }

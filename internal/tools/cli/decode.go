@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/schemas"
 )
@@ -32,7 +33,7 @@ func (d *decoder) decode(r *ops.Record) {
 	r.Value, _, valueErr = d.registry.Decode(d.in, schemas.Value(r))
 	if err := cmp.Or(valueErr, keyErr); err != nil {
 		if d.failed++; d.failed == 1 {
-			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, clean(err.Error()))
+			d.in.note("Offset %d of partition %d: %s.", r.Offset, r.Partition, shell.Clean(err.Error()))
 		}
 	}
 }

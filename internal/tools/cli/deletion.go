@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -107,7 +108,7 @@ func (in *input) deletions(all []ops.Deletion, left []ops.Leftover) *result {
 	}
 	for _, l := range left {
 		r.tail = append(r.tail, fmt.Sprintf("When broker %d and its log dirs are back, it removes %s of %s, deleted or moved away %s ago.",
-			l.Broker, ops.Plural(len(l.Partitions), "replica"), clean(l.Topic), in.age(l.Since)))
+			l.Broker, ops.Plural(len(l.Partitions), "replica"), l.Topic, in.age(l.Since)))
 	}
 	return r
 }
@@ -132,7 +133,7 @@ func whyDeletion(in *input) (*result, error) {
 
 func finishDeletion(in *input) (*result, error) {
 	if in.str("without") == "" {
-		return nil, usageNext("See which brokers it waits for: klamm deletion why "+in.args[0], "--without is missing")
+		return nil, usageNext("See which brokers it waits for: "+shell.Command("klamm deletion why", in.args[0]), "--without is missing")
 	}
 	without, err := brokerID(in.str("without"))
 	if err != nil {
@@ -170,16 +171,17 @@ func (in *input) explain(d *ops.Deletion) *result {
 	}
 	r := &result{data: d, head: []string{fmt.Sprintf("%s: %s for %s, %d of %d replicas are deleted.", d.Topic, d.Phase, in.age(d.QueuedAt), d.Gone(), len(d.Replicas))}}
 	for _, reason := range d.Reasons {
-		r.head = append(r.head, "  waits for  "+clean(reason.String()), "  ends with  "+clean(reason.LiftedBy))
+		r.head = append(r.head, "  waits for  "+reason.String(), "  ends with  "+reason.LiftedBy)
 		if reason.RetryAt != nil {
 			r.head = append(r.head, "             by itself in "+ops.Duration(max(0, reason.RetryAt.Sub(in.Now())).Round(time.Second)))
 		}
 	}
 	for _, id := range d.Absent() {
-		r.tail = append(r.tail, fmt.Sprintf("To end it without broker %d: klamm deletion finish %s --without %d", id, d.Topic, id))
+		r.tail = append(r.tail, fmt.Sprintf("To end it without broker %d: %s", id,
+			shell.Command("klamm deletion finish", d.Topic, shell.Option("--without", id))))
 	}
 	if d.LastError != "" {
-		r.head = append(r.head, "  last error "+clean(d.LastError))
+		r.head = append(r.head, "  last error "+d.LastError)
 	}
 	if in.output == "wide" {
 		rows := []replicaRow{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
@@ -207,7 +208,7 @@ func moveEngine(in *input) (*result, error) {
 		fmt.Sprintf("The copy took %d ms. The state was frozen for %d ms, for the last %s.", last.CopyMs, last.FrozenMs, ops.Plural(last.Changed, "change")),
 		fmt.Sprintf("The cluster no longer uses %s.", e.Previous)}
 	if before != e.Engine.Engine {
-		r.head[2] += " To go back: klamm engine move --to " + before
+		r.head[2] += " To go back: " + shell.Command("klamm engine move", shell.Option("--to", before))
 	}
 	r.tail = advice(e)
 	return r, nil

@@ -3,7 +3,7 @@ package cli
 import (
 	"strings"
 
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/base/shell"
 )
 
 // Example is a command line of the help.
@@ -23,7 +23,7 @@ func Examples(more ...Command) []Example {
 		for _, line := range strings.Split(c.Example, "\n") {
 			_, call, _ := strings.Cut(line, "klamm ")
 			call, _, _ = strings.Cut(call, " > ")
-			out = append(out, Example{Args: klammapi.ShellWords(call), Changes: c.Changes, Local: c.Local || c.Offline})
+			out = append(out, Example{Args: shell.Words(call), Changes: c.Changes, Local: c.Local || c.Offline})
 		}
 	}
 	return out

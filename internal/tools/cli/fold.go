@@ -1,6 +1,10 @@
 package cli
 
-import "strings"
+import (
+	"strings"
+
+	"klamm/internal/base/shell"
+)
 
 // labelled is the column of the text after a label, as in "  keeps     7 days".
 const labelled = 16
@@ -12,7 +16,7 @@ func fold(line string, width int) []string {
 		return []string{line}
 	}
 	command := ""
-	if at := strings.LastIndex(line, ": klamm "); at > 0 {
+	if at := strings.LastIndex(shell.MaskQuoted(line), ": klamm "); at > 0 {
 		line, command = line[:at+1], line[at+2:]
 	}
 	indent := strings.Repeat(" ", hanging(line))

@@ -59,9 +59,9 @@ func showGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := fmt.Sprintf("%s, %s, %s, %s", clean(g.Name), g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
+	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
 	if kind := g.Kind(); kind != "" {
-		head += " (" + clean(kind) + ")"
+		head += " (" + kind + ")"
 	}
 	r := &result{data: g, head: []string{head}, rows: g.Offsets}
 	if why := g.Why(); why != "" {

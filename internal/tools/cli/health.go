@@ -43,7 +43,7 @@ func clusterHealth(in *input) (*result, error) {
 		}
 		r := said(h, "The cluster is not healthy. For the next steps: klamm doctor")
 		for _, f := range h.Findings {
-			r.head = append(r.head, "  "+clean(f.What))
+			r.head = append(r.head, "  "+f.What)
 		}
 		return r, false, nil
 	})
@@ -64,7 +64,7 @@ func brokerCanStop(in *input) (*result, error) {
 			r = said(c, "Broker %d can stop now.", id)
 		}
 		for _, o := range c.Obstacles {
-			r.head = append(r.head, "  "+clean(o.Reason))
+			r.head = append(r.head, "  "+o.Reason)
 		}
 		if !c.CanStop && !slices.ContainsFunc(c.Obstacles, func(o ops.Obstacle) bool { return !o.Unavoidable }) {
 			r.tail = []string{"Waiting does not change this. To accept it, add --accept-unavoidable."}

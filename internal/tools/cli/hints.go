@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"klamm/internal/base/lazy"
-	"klamm/internal/protocol/klammapi"
+	"klamm/internal/base/shell"
 )
 
 // asksCluster is the annotation of the commands that act on the cluster of -b and -c.
@@ -28,10 +28,10 @@ func aimHints(root *cobra.Command, text string) string {
 			if o.Shorthand != "" {
 				spelling = "-" + o.Shorthand
 			}
-			options += spelling + " " + klammapi.ShellWord(o.Value.String()) + " "
+			options += spelling + " " + shell.Word(o.Value.String()) + " "
 		}
 	}
-	return hint().ReplaceAllStringFunc(text, func(found string) string {
+	aim := func(found string) string {
 		words := hint().FindStringSubmatch(found)
 		cmd, rest, err := root.Find(strings.Fields(words[1] + words[2]))
 		if err != nil || cmd.Annotations[asksCluster] == "" {
@@ -41,7 +41,14 @@ func aimHints(root *cobra.Command, text string) string {
 			words[3] = " --" + words[3] // the name of a topic or group that begins with a dash
 		}
 		return "klamm " + options + words[1] + words[2] + words[3]
-	})
+	}
+	var out strings.Builder
+	end := 0
+	for _, at := range hint().FindAllStringIndex(shell.MaskQuoted(text), -1) {
+		out.WriteString(text[end:at[0]] + hint().ReplaceAllStringFunc(text[at[0]:at[1]], aim))
+		end = at[1]
+	}
+	return out.String() + text[end:]
 }
 
 // isOption reports whether a word that begins with a dash is an option of the command.

@@ -20,6 +20,7 @@ func TestPrintedCommandsActOnTheClusterThatWasNamed(t *testing.T) {
 		"Undo: klamm trash restore -dash":                    "Undo: " + aimed + "trash restore -- -dash",
 		klammapi.SeekCommand("-dash", "oldest"):              aimed + "group seek --to oldest -- -dash",
 		"klamm context add prod -b HOST:PORT creates it":     "klamm context add prod -b HOST:PORT creates it",
+		"See: klamm group show 'a: klamm topic list'":        "See: " + aimed + "group show 'a: klamm topic list'",
 		"only klamm brokers have a trash":                    "only klamm brokers have a trash",
 	} {
 		if got := aimHints(root, text); got != want {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"sigs.k8s.io/yaml"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -257,7 +258,7 @@ func consume(in *input) (*result, error) {
 	}
 	if err == nil && skipped > 0 {
 		err = &ops.Error{Kind: ops.Partial, Text: fmt.Sprintf("could not read %s of %s: no leader answers", ops.Plural(skipped, "partition"), read.Topic),
-			Next: "See the leaders: klamm partition list " + read.Topic}
+			Next: "See the leaders: " + shell.Command("klamm partition list", read.Topic)}
 	}
 	if err == nil && in.Terminal && shown == 0 {
 		if looked > 0 {
@@ -341,12 +342,12 @@ func recordWriter(in *input, w io.Writer) (func(*ops.Record), error) {
 	return func(r *ops.Record) {
 		line := fmt.Sprintf("%s  %d %s  ", r.Timestamp.Local().Format("15:04:05.000"), r.Partition, ops.Count(r.Offset))
 		if len(r.Key) > 0 {
-			line += clean(string(r.Key)) + "  "
+			line += shell.Clean(string(r.Key)) + "  "
 		}
 		if r.Value == nil {
 			line += "(no value)"
 		} else {
-			line += clean(string(r.Value))
+			line += shell.Clean(string(r.Value))
 		}
 		fmt.Fprintln(w, line)
 	}, nil

@@ -32,7 +32,7 @@ func (in *input) loginPassword(at clusterEntry) (string, error) {
 	asking := *in // the command's timeout has not begun
 	asking.untimed, asking.endTimeout = in.Context, func() {}
 	defer func() { asking.endTimeout() }()
-	return asking.password("Password of " + clean(user) + ":")
+	return asking.password("Password of " + user + ":")
 }
 
 // runPasswordCommand returns the first line that the password command prints.

@@ -9,13 +9,14 @@ import (
 
 	"golang.org/x/term"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
 // await returns the answer that read gets from a person, or an error after Ctrl-C. The time for the answer does not
 // count for --timeout.
 func (in *input) await(question string, read func() []byte) (string, error) {
-	question = strings.Join(fold(question, in.Width), "\n")
+	question = strings.Join(fold(shell.Clean(question), in.Width), "\n")
 	if at, _ := in.cluster(); at.Careful && in.Colour {
 		question = red + question + plain
 	}
@@ -119,7 +120,7 @@ func (in *input) completeName(err error) bool {
 	}
 	name, at := e.Longer[0], slices.Index(in.args, e.Asked)
 	if at >= 0 && len(e.Longer) > 1 {
-		name, _ = in.ask(clean(strings.Join(e.Longer, " or ")) + "?") // Ctrl-C chooses none
+		name, _ = in.ask(strings.Join(e.Longer, " or ") + "?") // Ctrl-C chooses none
 	}
 	if at < 0 || !slices.Contains(e.Longer, name) {
 		return false

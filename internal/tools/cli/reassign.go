@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -228,7 +229,7 @@ func startReassignment(in *input) (*result, error) {
 		if err != nil {
 			return r, err
 		}
-		r.tail = []string{"Undo: klamm reassign start " + ops.ShellWord(file)}
+		r.tail = []string{"Undo: " + shell.Command("klamm reassign start", file)}
 	}
 	return r, nil
 }

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -91,10 +91,10 @@ func (in *input) write(r *result) {
 		_, _ = in.Stdout.Write(out) // a closed pipe ends the process
 	case "name":
 		for _, name := range append(r.names, namesOf(r.data, rows)...) {
-			fmt.Fprintln(in.Stdout, name)
+			fmt.Fprintln(in.Stdout, shell.Clean(name))
 		}
 	default:
-		fmt.Fprint(in.Stdout, in.aimed(r.text))
+		fmt.Fprint(in.Stdout, in.aimed(shell.CleanLines(r.text)))
 		in.say(r.head)
 		t := tableOf(rows, in.output == "wide")
 		for _, c := range t.columns {
@@ -111,7 +111,7 @@ func (in *input) write(r *result) {
 // say writes sentences, folded to the width of the terminal.
 func (in *input) say(lines []string) {
 	for _, line := range lines {
-		for _, part := range fold(in.aimed(line), in.Width) {
+		for _, part := range fold(in.aimed(shell.Clean(line)), in.Width) {
 			if in.Colour && strings.HasPrefix(line, "  problem ") {
 				part = amber + part + plain
 			}
@@ -229,7 +229,7 @@ func cell(v reflect.Value) string {
 		return t.Local().Format("2006-01-02 15:04")
 	}
 	if s, ok := v.Interface().(fmt.Stringer); ok {
-		return clean(s.String())
+		return shell.Clean(s.String())
 	}
 	if v.Kind() == reflect.Slice {
 		parts := make([]string, v.Len())
@@ -244,21 +244,11 @@ func cell(v reflect.Value) string {
 	if v.Kind() == reflect.Bool {
 		return map[bool]string{true: "yes", false: "-"}[v.Bool()]
 	}
-	text := clean(fmt.Sprint(v.Interface()))
+	text := shell.Clean(fmt.Sprint(v.Interface()))
 	if text == "" {
 		return "-"
 	}
 	return text
-}
-
-// clean replaces control characters, which would change the terminal.
-func clean(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 || r == utf8.RuneError {
-			return '�'
-		}
-		return r
-	}, s)
 }
 
 // namesOf returns the name of the one thing that data describes, or else the names of the rows.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -103,9 +104,9 @@ func (in *input) ForPeople() bool {
 // Progress returns the place for text that is not the result. It is the standard error if a program reads the output.
 func (in *input) Progress() io.Writer {
 	if in.ForPeople() {
-		return in.Stdout
+		return shell.CleanWriter(in.Stdout)
 	}
-	return in.Stderr
+	return shell.CleanWriter(in.Stderr)
 }
 
 // warnOfSilence names the brokers that a successful command has stopped waiting for.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/protocol/config"
 	"klamm/internal/tools/ops"
@@ -128,7 +129,7 @@ func showTopic(in *input) (*result, error) {
 		if i > 0 {
 			label = ""
 		}
-		add(label, fmt.Sprintf("%s, %s, %s", clean(reader.Group), ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
+		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
 	}
 	if t.LacksReaders {
 		add("not known", "some groups cannot be read now, see klamm group list")
@@ -150,7 +151,7 @@ func showTopic(in *input) (*result, error) {
 func (in *input) writtenBy(writers []ops.Writer) string {
 	names := make([]string, len(writers))
 	for i, w := range writers {
-		names[i] = clean(ops.WriterName(w))
+		names[i] = ops.WriterName(w)
 	}
 	return fmt.Sprintf("%s ago, by %s", in.age(writers[0].At), strings.Join(names, ", "))
 }
@@ -239,7 +240,7 @@ func createTopic(in *input) (*result, error) {
 	if in.dryRun {
 		return said(t, "Would create %s%s. Nothing has changed.", t.Name, shape), nil
 	}
-	return said(t, "Created %s%s. Write to it: klamm produce %s", t.Name, shape, t.Name), nil
+	return said(t, "Created %s%s. Write to it: %s", t.Name, shape, shell.Command("klamm produce", t.Name)), nil
 }
 
 // withSettingHint adds the next step if a broker refuses a setting.
@@ -282,7 +283,7 @@ func nearestSetting(key string, keys []string) string {
 }
 
 // changed reports changed settings, with the commands that undo them.
-func changed(in *input, changes []ops.Change, thing, set, unset string) *result {
+func changed(in *input, changes []ops.Change, noun, thing string) *result {
 	r := &result{data: changes, rows: []struct{}{}}
 	for _, c := range changes {
 		was := ops.Readable(c.Key, c.Was)
@@ -300,9 +301,9 @@ func changed(in *input, changes []ops.Change, thing, set, unset string) *result 
 			line += ". Nothing has changed."
 		case c.Was == ops.HiddenValue:
 		case c.WasOwn:
-			line += fmt.Sprintf(". Undo: %s %s=%s", set, c.Key, ops.ShellWord(ops.Typed(c.Key, c.Was)))
+			line += ". Undo: " + shell.Command("klamm", noun, "set", thing, c.Key+"="+ops.Typed(c.Key, c.Was))
 		case c.Value != "":
-			line += fmt.Sprintf(". Undo: %s %s", unset, c.Key)
+			line += ". Undo: " + shell.Command("klamm", noun, "unset", thing, c.Key)
 		}
 		r.head = append(r.head, line)
 	}
@@ -391,7 +392,7 @@ func protectTopic(in *input) (*result, error) {
 		return nil, err
 	}
 	p, err := in.client.ProtectFor(in, in.args[0], lasts, in.dryRun)
-	undo := " Undo: klamm topic unprotect " + p.Topic
+	undo := " Undo: " + shell.Command("klamm topic unprotect", p.Topic)
 	if p.Was { // the command would also end the earlier protection
 		undo = ""
 	}
@@ -420,5 +421,5 @@ func unprotectTopic(in *input) (*result, error) {
 	case p.Until != nil:
 		return said(p, "%s can be deleted for %s, until %s. Then it is protected again.", p.Topic, ops.Duration(pause), p.Until.Format("15:04:05")), nil
 	}
-	return said(p, "%s is no longer protected. Undo: klamm topic protect %s", p.Topic, p.Topic), nil
+	return said(p, "%s is no longer protected. Undo: %s", p.Topic, shell.Command("klamm topic protect", p.Topic)), nil
 }

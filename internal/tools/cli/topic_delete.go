@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -43,7 +44,7 @@ func deleteTopics(in *input) (*result, error) {
 	}
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
 	if restorable.For > 0 && len(restorable.Full) == 0 && !slices.Contains(restorable.Final, gone[0]) {
-		r.tail = []string{fmt.Sprintf("Undo, for %s: klamm trash restore %s", ops.Duration(restorable.For), gone[0])}
+		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", ops.Duration(restorable.For), shell.Command("klamm trash restore", gone[0]))}
 	}
 	if purge && err == nil {
 		err = in.client.PurgeDeleted(in, topics)
@@ -109,7 +110,7 @@ func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, ops.Plural(t.Partitions, "partition"), ops.Plural(int(use.Records()), "record"), t.Bytes),
-			"  last write  "+clean(use.Written(in.Now())), "  read by     "+clean(use.ReadBy()))
+			"  last write  "+shell.Clean(use.Written(in.Now())), "  read by     "+shell.Clean(use.ReadBy()))
 		if use.Rules > 0 {
 			lines = append(lines, fmt.Sprintf("  rules       %d for this topic only; they stay", use.Rules))
 		}

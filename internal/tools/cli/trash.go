@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -65,8 +66,9 @@ func restoreTopic(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := said(t, "Restored %s with %s. See it: klamm topic show %s", t.Name, ops.Plural(t.Partitions, "partition"), t.Name)
-	keep := "To keep them, run this now: klamm topic set " + t.Name + " retention.ms=forever"
+	r := said(t, "Restored %s with %s. See it: %s", t.Name, ops.Plural(t.Partitions, "partition"),
+		shell.Command("klamm topic show", t.Name))
+	keep := "To keep them, run this now: " + shell.Command("klamm topic set", t.Name, "retention.ms=forever")
 	if in.dryRun {
 		r, keep = said(t, "Would restore %s. Nothing has changed.", t.Name), "To keep them, add a longer retention to this command: retention.ms=forever"
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -293,7 +294,8 @@ func createUser(r *request, form url.Values) (string, string, error) {
 		return "", "", err
 	}
 	if slices.ContainsFunc(all, func(u ops.User) bool { return u.Name == name }) {
-		return "", "", fmt.Errorf("user %s exists already, and would lose the present password. To change it: klamm user password %s", name, ops.ShellWord(name))
+		return "", "", fmt.Errorf("user %s exists already, and would lose the present password. To change it: %s",
+			name, shell.Command("klamm user password", name))
 	}
 	password := rand.Text()
 	if err := r.client.SetPassword(r, name, password, false); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/shell"
 	pause "klamm/internal/base/wait"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
@@ -91,13 +92,15 @@ func previewRemoval(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := balancePage{Removes: true, Options: removalOptions(r.url.Query()), Address: removalAddress(id), Command: fmt.Sprintf("klamm broker remove %d --wait", id)}
+	p := balancePage{Removes: true, Options: removalOptions(r.url.Query()), Address: removalAddress(id)}
+	args := []any{id, shell.Option("--wait")}
 	if p.Options.FewerRacks {
-		p.Command += " --fewer-racks"
+		args = append(args, shell.Option("--fewer-racks"))
 	}
 	if p.Options.Successor != "" {
-		p.Command += " --successor " + ops.ShellWord(p.Options.Successor)
+		args = append(args, shell.Option("--successor", p.Options.Successor))
 	}
+	p.Command = shell.Command("klamm broker remove", args...)
 	plan, err := r.client.PlanRetirement(r, id, p.Options)
 	switch p.Broker = id; {
 	case ops.NotFound.Is(err):

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/shell"
 	turns "klamm/internal/base/wait"
 	"klamm/internal/tools/ops"
 )
@@ -58,7 +59,8 @@ func (r *request) deletionToCancel() (*ops.Deletion, error) {
 	case d == nil:
 		return nil, &ops.Error{Kind: ops.NotFound, Text: "this deletion has ended", Next: "The page Deletions & trash shows whether the topic can be restored."}
 	case !canCancel(*d, trash):
-		return nil, &ops.Error{Kind: ops.Usage, Text: "the deletion of " + d.Topic + " cannot be cancelled now", Next: "See what it waits for: klamm deletion why " + d.Topic}
+		return nil, &ops.Error{Kind: ops.Usage, Text: "the deletion of " + d.Topic + " cannot be cancelled now",
+			Next: "See what it waits for: " + shell.Command("klamm deletion why", d.Topic)}
 	}
 	return d, nil
 }
@@ -73,9 +75,9 @@ func previewCancelDeletion(r *request) (any, error) {
 		Warnings: []string{"If only an absent broker may have the records of a partition, the topic stays in the trash. Restore it when the broker is back."}}
 	for _, id := range d.Absent() {
 		p.Facts = append(p.Facts, fact{fmt.Sprint("Broker ", id), "A klamm broker catches up when it returns. On a Kafka broker, remove the copies of " + d.Topic + " by hand before it starts."})
-		p.Command += fmt.Sprintf("klamm deletion finish %s --without %d && ", d.Topic, id)
+		p.Command += shell.Command("klamm deletion finish", d.Topic, shell.Option("--without", id)) + " && "
 	}
-	p.Command += "klamm trash restore " + d.Topic
+	p.Command += shell.Command("klamm trash restore", d.Topic)
 	return p, nil
 }
 

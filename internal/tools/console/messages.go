@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -70,22 +71,22 @@ func (c recordChoice) scan(topic string) (*ops.Scan, error) {
 
 // command returns the command that reads the records of a scan.
 func (c recordChoice) command(s *ops.Scan) string {
-	text := "klamm consume " + s.Read.Topic
+	args := []any{s.Read.Topic}
 	if s.Backward && c.Filter == "" {
-		text += fmt.Sprint(" --last ", messagesShown)
+		args = append(args, shell.Option("--last", messagesShown))
 	}
 	if !s.Read.Since.IsZero() {
-		text += " --since " + s.Read.Since.Format(time.RFC3339)
+		args = append(args, shell.Option("--since", s.Read.Since.Format(time.RFC3339)))
 	} else if s.Read.Offset >= 0 {
-		text += fmt.Sprint(" --offset ", s.Read.Offset)
+		args = append(args, shell.Option("--offset", s.Read.Offset))
 	}
 	if c.Filter != "" {
-		text += " --filter " + ops.ShellWord(expressionOf(c.Filter))
+		args = append(args, shell.Option("--filter", expressionOf(c.Filter)))
 	}
 	if s.Read.Partition >= 0 {
-		text += fmt.Sprint(" --partition ", s.Read.Partition)
+		args = append(args, shell.Option("--partition", s.Read.Partition))
 	}
-	return text
+	return shell.Command("klamm consume", args...)
 }
 
 // scanProgress is how far the pages of a choice have come, including the present one.

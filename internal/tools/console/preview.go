@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -64,10 +65,10 @@ func previewSetting(r *request) (any, error) {
 	c := changes[0]
 	p := preview{Title: fmt.Sprintf("Change %s of %s?", c.Key, strings.Replace(t.String(), "/", " ", 1)), Lead: "No record is deleted because of it now. You can undo it.",
 		Facts:   []fact{{"Now", settingText(c.Key, c.Was)}, {"Afterwards", settingText(c.Key, c.Value)}},
-		Command: fmt.Sprintf("klamm config unset %s %s", ops.ShellWord(t.String()), c.Key), Back: settingsAddress(t), Button: "Change", Action: "/settings",
+		Command: shell.Command("klamm config unset", t.String(), c.Key), Back: settingsAddress(t), Button: "Change", Action: "/settings",
 		Fields: url.Values{"of": {t.String()}, "key": {c.Key}, "value": {c.Value}}}
 	if c.Value != "" {
-		p.Command = fmt.Sprintf("klamm config set %s %s", ops.ShellWord(t.String()), ops.ShellWord(c.Key+"="+ops.Typed(c.Key, c.Value)))
+		p.Command = shell.Command("klamm config set", t.String(), c.Key+"="+ops.Typed(c.Key, c.Value))
 	}
 	if loss != "" {
 		p.Lead, p.Loss, p.Confirm = "This change deletes records.", loss, c.Key
@@ -170,11 +171,12 @@ func previewTopic(r *request) (any, error) {
 		return nil, err
 	}
 	p := preview{Title: "Create " + t.Name + "?", Back: "/topics/new?" + r.url.RawQuery, Button: "Create", Action: "/topics", Fields: r.url.Query(),
-		Facts:   []fact{{"Partitions", strconv.Itoa(made.Partitions)}, {"Copies", strconv.Itoa(made.Copies)}, {"Keeps records", keepsText(t.Settings)}},
-		Command: fmt.Sprintf("klamm topic create %s -p %d -r %d", t.Name, made.Partitions, made.Copies)}
+		Facts: []fact{{"Partitions", strconv.Itoa(made.Partitions)}, {"Copies", strconv.Itoa(made.Copies)}, {"Keeps records", keepsText(t.Settings)}}}
+	args := []any{t.Name, shell.Option("-p", made.Partitions), shell.Option("-r", made.Copies)}
 	for _, key := range slices.Sorted(maps.Keys(t.Settings)) {
-		p.Command += " " + key + "=" + ops.Typed(key, t.Settings[key])
+		args = append(args, key+"="+ops.Typed(key, t.Settings[key]))
 	}
+	p.Command = shell.Command("klamm topic create", args...)
 	if cluster, err := r.client.Cluster(r); err == nil && made.Copies < min(3, len(cluster.Brokers)) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("With %s, the loss of %s loses records. The cluster has enough brokers for more copies.", ops.Plural(made.Copies, "copy"), ops.Plural(made.Copies, "disk")))
 	}
@@ -207,7 +209,8 @@ func previewFinish(r *request) (any, error) {
 	}
 	effect, err := ops.FinishEffect(d, without)
 	return preview{Title: fmt.Sprintf("Finish the deletion of %s without broker %d?", d.Topic, without), Lead: effect,
-		Command: fmt.Sprintf("klamm deletion finish %s --without %d", d.Topic, without), Back: "/deletions", Button: "Finish", Action: r.url.Path}, err
+		Command: shell.Command("klamm deletion finish", d.Topic, shell.Option("--without", without)),
+		Back:    "/deletions", Button: "Finish", Action: r.url.Path}, err
 }
 
 func finishDeletion(r *request, _ url.Values) (string, string, error) {
@@ -239,7 +242,7 @@ func previewCancel(r *request) (any, error) {
 	p := preview{Title: "Cancel the moves?", Lead: "The moves have ended. To go back, plan new ones.", Back: "/moves", Button: "Cancel the moves",
 		Command: "klamm reassign cancel", Fields: url.Values{"topic": {topic}}}
 	if topic != "" {
-		p.Command += " " + ops.ShellWord(topic)
+		p.Command = shell.Command(p.Command, topic)
 	}
 	var copied ops.Bytes
 	for _, m := range moves {

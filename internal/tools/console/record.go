@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -86,7 +87,8 @@ func previewRecord(r *request) (any, error) {
 	}
 	p := preview{Title: "Write this record to " + name + "?", Lead: "This cannot be undone. Consumers can read the record at once.",
 		Facts:   []fact{{"Partition", where}, {"Key", key}, {"Value", cut(string(rec.Value), valueOpened)}, {"Size of the value", ops.Bytes(len(rec.Value)).String()}},
-		Command: "klamm produce " + name, Back: topicAddress(name) + "?draft=" + r.query("draft"), Button: "Write", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
+		Command: shell.Command("klamm produce", name),
+		Back:    topicAddress(name) + "?draft=" + r.query("draft"), Button: "Write", Action: "/topics/" + url.PathEscape(name) + "/produce", Fields: form}
 	for _, h := range rec.Headers[:min(len(rec.Headers), headersShown)] {
 		p.Facts = append(p.Facts, fact{"Header", cut(h.Key+"="+string(h.Value), valueShown)})
 	}

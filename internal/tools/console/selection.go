@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -74,7 +75,7 @@ func previewDeleteSelected(r *request) (any, error) {
 	}
 	p.Title, p.Confirm = "Delete "+ops.Plural(len(deleted), "topic")+"?", deletionWords(deleted)
 	p.Lead = r.client.Restorable(r, deleted).Text("them")
-	p.Command, p.Action, p.Fields = "klamm topic delete "+strings.Join(deleted, " "), "/selected/delete", url.Values{"topic": deleted}
+	p.Command, p.Action, p.Fields = shell.Command("klamm topic delete", deleted), "/selected/delete", url.Values{"topic": deleted}
 	return p, nil
 }
 

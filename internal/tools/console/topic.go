@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
@@ -63,7 +64,8 @@ const (
 
 func topic(r *request) builder {
 	name := r.path("topic")
-	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: "klamm topic show " + name, recordChoice: recordChoiceOf(r.url.Query())}
+	asked := topicPage{Tab: cmp.Or(r.query("tab"), "messages"), Command: shell.Command("klamm topic show", name),
+		recordChoice: recordChoiceOf(r.url.Query())}
 	t := r.beginTraffic()
 	outline, err := r.client.TopicOutline(r, name)
 	if err != nil {
@@ -123,7 +125,7 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 	case "messages":
 		err = p.readMessages(r, name)
 	case "settings":
-		p.Command = "klamm config show topic/" + name
+		p.Command = shell.Command("klamm config show", "topic/"+name)
 		together(func() { p.Settings, err = r.client.TopicSettings(r, name) }, func() { p.Changes, _ = r.changesOf(name) })
 		own := slices.DeleteFunc(slices.Clone(p.Settings), func(s ops.Setting) bool { return !s.Own() })
 		p.Settings = append(own, slices.DeleteFunc(p.Settings, ops.Setting.Own)...)

@@ -5,13 +5,18 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
 // undoAddress returns the preview of the change that a command from the audit makes, or "" if there is none. The
 // console never runs the command itself: the cluster may have changed since, and clients may write to the audit topic.
 func undoAddress(command string) string {
-	w := klammapi.ShellWords(command)
+	w := shell.Words(command)
+	if end := slices.Index(w, "--"); end >= 0 { // put the names after it before the options
+		options := slices.IndexFunc(w, func(word string) bool { return strings.HasPrefix(word, "-") })
+		w = slices.Concat(w[:options], w[end+1:], w[options:end])
+	}
 	if len(w) < 4 {
 		return ""
 	}

@@ -11,6 +11,8 @@ func TestCommandsOfTheAuditLeadToTheirPreviews(t *testing.T) {
 	rule := ops.Rule{Principal: "User:o'hara", Deny: true, Operation: "read", Kind: "topic", Name: "pay", Prefix: true, Host: "10.0.0.0/8"}
 	for command, want := range map[string]string{
 		"klamm trash restore orders":                             "/trash/orders",
+		"klamm trash restore -- -orders":                         "/trash/-orders",
+		ops.SeekCommand("-a\nb", "{}"):                           "/groups/-a%0Ab/seek?to=%7B%7D",
 		"klamm topic delete ../logout":                           "/topics/..%2Flogout/delete",
 		"klamm config set brokers 'a=b c'":                       "/settings?key=a&of=brokers&value=b+c",
 		"klamm config unset topic/orders retention.ms":           "/settings?key=retention.ms&of=topic%2Forders&value=",

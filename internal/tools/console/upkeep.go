@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/ops"
 )
 
@@ -27,7 +28,8 @@ func previewDeleteGroup(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := preview{Title: "Delete group " + name + "?", Back: groupAddress(name), Button: "Delete", Command: "klamm group delete " + ops.ShellWord(name)}
+	p := preview{Title: "Delete group " + name + "?", Back: groupAddress(name), Button: "Delete",
+		Command: shell.Command("klamm group delete", name)}
 	if g.Members > 0 {
 		p.Lead = "It has " + ops.Plural(g.Members, "member") + ". Stop its consumers first."
 		return p, nil
@@ -68,7 +70,7 @@ func previewGrow(r *request) (any, error) {
 	return preview{Title: "Add " + ops.Plural(after-before, "partition") + " to " + name + "?", Lead: "This cannot be undone. The present records stay where they are.",
 		Facts:    []fact{{"Now", ops.Plural(before, "partition")}, {"Afterwards", ops.Plural(after, "partition")}},
 		Warnings: []string{"New records of a key may go to another partition than its earlier ones. Consumers can then get them out of order, and compaction keeps the earlier value, too."},
-		Command:  fmt.Sprintf("klamm topic grow %s %d", name, after), Back: topicAddress(name) + "?tab=partitions", Button: "Add",
+		Command:  shell.Command("klamm topic grow", name, after), Back: topicAddress(name) + "?tab=partitions", Button: "Add",
 		Action: "/topics/" + url.PathEscape(name) + "/grow", Fields: url.Values{"partitions": {strconv.Itoa(after)}}}, err
 }
 
@@ -84,7 +86,8 @@ func (r *request) previewOfUser(action, command string) (p preview, name string,
 	if err != nil {
 		return p, "", err
 	}
-	p = preview{Facts: []fact{{"Logs in by", strings.Join(u.Mechanisms, ", ")}}, Command: command + " " + ops.ShellWord(u.Name), Back: "/access", Action: action, Fields: url.Values{"name": {u.Name}}}
+	p = preview{Facts: []fact{{"Logs in by", strings.Join(u.Mechanisms, ", ")}}, Command: shell.Command(command, u.Name),
+		Back: "/access", Action: action, Fields: url.Values{"name": {u.Name}}}
 	if u.Name == r.session.user {
 		p.Warnings = []string{"You are signed in as this user. Your session will end."}
 	}

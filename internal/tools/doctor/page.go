@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/finding"
 )
 
@@ -28,7 +29,7 @@ func (p *page) heading(s finding.Severity, text string) {
 // line writes text that is one line in a pipe, so that grep finds all of it. For a terminal it also splits long words,
 // such as the content of a node.
 func (p *page) line(label, text string) {
-	text = printable(text)
+	text = shell.Clean(text)
 	if p.columns <= len(label) {
 		p.WriteString(label + text + "\n")
 		return
@@ -43,8 +44,11 @@ func (p *page) line(label, text string) {
 }
 
 func (p *page) paragraph(label, text string) {
-	p.wrap(label, strings.Fields(printable(text)), min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
+	p.wrap(label, strings.Fields(shell.Clean(text)), min(cmp.Or(p.columns, paragraphWidth), paragraphWidth))
 }
+
+// command writes one line of any length. If it were folded and pasted, a shell would run a name on the second line.
+func (p *page) command(label, text string) { p.WriteString(label + shell.Clean(text) + "\n") }
 
 // wrap writes words in indented lines, with the label before the first.
 func (p *page) wrap(label string, words []string, width int) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/base/shell"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
@@ -116,36 +117,30 @@ func writeFinding(p *page, f finding.Finding, sameWhy bool) {
 			p.line(indent+"  ", fmt.Sprintf("... and %d more; -o json lists all", len(f.Evidence)-i))
 			break
 		}
-		p.line(indent+"| ", e.Where+": "+loglevel.Clip(printable(e.Value), valueWidthMax))
+		p.line(indent+"| ", e.Where+": "+loglevel.Clip(shell.Clean(e.Value), valueWidthMax))
 	}
 	if !sameWhy {
 		p.paragraph(indent+"why:  ", f.Why())
 	}
-	p.paragraph(indent+"next: ", f.Next)
-}
-
-// printable replaces bytes that would change the terminal.
-func printable(s string) string {
-	return strings.Map(func(c rune) rune {
-		if c < ' ' || c == 0x7f || c >= 0x80 && c < 0xa0 {
-			return '?'
-		}
-		return c
-	}, strings.ToValidUTF8(s, "?"))
+	if strings.HasPrefix(f.Next, "klamm ") {
+		p.command(indent+"next: ", f.Next)
+	} else {
+		p.paragraph(indent+"next: ", f.Next)
+	}
 }
 
 // WritePlan writes repairs in readable form, each with the old content.
 func WritePlan(w io.Writer, plan []finding.Repair) {
 	for i, r := range plan {
-		fmt.Fprintf(w, "%3d. %s\n", i+1, printable(r.What))
-		if was := printable(string(r.Was)); was != "" {
+		fmt.Fprintf(w, "%3d. %s\n", i+1, shell.Clean(r.What))
+		if was := shell.Clean(string(r.Was)); was != "" {
 			fmt.Fprintf(w, "     was  %s\n", was)
 		}
 		if r.Data != nil {
-			fmt.Fprintf(w, "     now  %s\n", printable(string(r.Data)))
+			fmt.Fprintf(w, "     now  %s\n", shell.Clean(string(r.Data)))
 		}
 		if r.Absent != "" {
-			fmt.Fprintf(w, "     only while %s is absent\n", printable(r.Absent))
+			fmt.Fprintf(w, "     only while %s is absent\n", shell.Clean(r.Absent))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 )
 
@@ -72,7 +73,8 @@ func (c *Client) awaitDeletions(ctx context.Context, topics []string) (begun []s
 				return topics, blockedError(d)
 			}
 			if isNotKlamm(err) || !wait.Sleep(ctx, deletionPause/5) {
-				return topics[:i], &Error{Kind: TimedOut, Text: "the deletion of " + topic + " has not ended in time, and may continue", Next: "See why: klamm deletion why " + topic}
+				return topics[:i], &Error{Kind: TimedOut, Text: "the deletion of " + topic + " has not ended in time, and may continue",
+					Next: "See why: " + shell.Command("klamm deletion why", topic)}
 			}
 		}
 	}
@@ -110,5 +112,5 @@ func isBlocked(d *Deletion) bool {
 
 func blockedError(d *Deletion) error {
 	return &Error{Kind: TimedOut, Text: fmt.Sprintf("%s is gone for clients, but its name is not free yet: %s", d.Topic, d.Waits()),
-		Next: "See why: klamm deletion why " + d.Topic}
+		Next: "See why: " + shell.Command("klamm deletion why", d.Topic)}
 }

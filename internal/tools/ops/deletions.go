@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+
+	"klamm/internal/base/shell"
 )
 
 // Deletions returns the deletions that run or wait, by topic. Only klamm's controllers have this list.
@@ -26,7 +28,7 @@ func (c *Client) Deletion(ctx context.Context, topic string) (*Deletion, error) 
 		if _, missing := c.topicDetail(ctx, topic); missing != nil {
 			return nil, missing
 		}
-		e.Next = "It exists: klamm topic show " + topic
+		e.Next = "It exists: " + shell.Command("klamm topic show", topic)
 	}
 	return d, err
 }
@@ -50,5 +52,6 @@ func FinishEffect(d *Deletion, without int32) (string, error) {
 				Plural(b.All-b.Gone, "copy"), d.Topic, without), nil
 		}
 	}
-	return "", &Error{Kind: Usage, Text: fmt.Sprintf("the deletion of %s cannot finish without broker %d", d.Topic, without), Next: "See what it waits for: klamm deletion why " + d.Topic}
+	return "", &Error{Kind: Usage, Text: fmt.Sprintf("the deletion of %s cannot finish without broker %d", d.Topic, without),
+		Next: "See what it waits for: " + shell.Command("klamm deletion why", d.Topic)}
 }

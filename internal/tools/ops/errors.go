@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/protocol/klammapi"
 )
@@ -145,9 +146,13 @@ func missing(noun, name string, existing []string) error {
 	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name), Asked: name}
 	e.Longer = slices.DeleteFunc(slices.Sorted(slices.Values(existing)), func(s string) bool { return !strings.HasPrefix(s, name) })
 	if n := len(e.Longer); n > 0 && n <= klammapi.SomeNames {
-		e.Next = fmt.Sprintf("Did you mean %s?", strings.Join(e.Longer, " or "))
+		words := make([]string, n)
+		for i, longer := range e.Longer {
+			words[i] = shell.Word(longer)
+		}
+		e.Next = fmt.Sprintf("Did you mean %s?", strings.Join(words, " or "))
 	} else if near := spelling.Nearest(name, existing); near != "" {
-		e.Next = fmt.Sprintf("Did you mean %s?", near)
+		e.Next = fmt.Sprintf("Did you mean %s?", shell.Word(near))
 	}
 	return e
 }

@@ -472,6 +472,3 @@ func (c *Client) DeleteGroup(ctx context.Context, group string, topics ...string
 
 // SeekCommand returns the command that moves a group to a position, such as the text of OffsetsBefore.
 func SeekCommand(group, to string) string { return klammapi.SeekCommand(group, to) }
-
-// ShellWord quotes a text for a shell, if it needs that.
-func ShellWord(s string) string { return klammapi.ShellWord(s) }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/tools/producer"
 )
 
@@ -76,7 +77,8 @@ func (c *Client) CheckWrite(ctx context.Context, topic string, partition int32) 
 		return err
 	}
 	if _, ok := detail.Partitions[partition]; !ok && partition >= 0 {
-		return &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", topic, partition), Next: "See its partitions: klamm partition list " + topic}
+		return &Error{Kind: NotFound, Text: fmt.Sprintf("topic %s has no partition %d", topic, partition),
+			Next: "See its partitions: " + shell.Command("klamm partition list", topic)}
 	}
 	if !(&TopicReport{allowed: detail.AuthorizedOperations}).Allows("write") {
 		return refused("write to", "topic "+topic, kerr.TopicAuthorizationFailed, "")
@@ -89,7 +91,8 @@ func (c *Client) CheckWrite(ctx context.Context, topic string, partition int32) 
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		if errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, kerr.LeaderNotAvailable) { // at the timeout, the client reports its last error
-			err = &Error{Kind: TimedOut, Text: "no broker accepted a record for topic " + p.topic + " in time", Next: "See the leaders: klamm partition list " + p.topic, Cause: err}
+			err = &Error{Kind: TimedOut, Text: "no broker accepted a record for topic " + p.topic + " in time",
+				Next: "See the leaders: " + shell.Command("klamm partition list", p.topic), Cause: err}
 		} else if err != nil {
 			err = refused("write to", "topic "+p.topic, err, "")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/security/acl"
 )
 
@@ -78,13 +79,14 @@ func neededRule(action, thing, kind string) *Rule {
 
 // missingPermission names a permission, and the command that grants it to a user.
 func missingPermission(needed *Rule, user string) (reason, grant string) {
-	on, words := "the "+needed.Kind, needed.Kind+" NAME"
+	on, words := "the "+needed.Kind, []string{needed.Kind, "NAME"}
 	if needed.Kind == "cluster" {
-		words = needed.Kind
+		words = words[:1]
 	} else if needed.Name != "" {
-		on, words = needed.Kind+" "+needed.Name, needed.Kind+" "+ShellWord(needed.Name)
+		on, words[1] = needed.Kind+" "+needed.Name, needed.Name
 	}
-	return fmt.Sprintf("this needs the permission %s on %s", needed.Operation, on), fmt.Sprintf("klamm acl allow %s %s %s", ShellWord(user), needed.Operation, words)
+	return fmt.Sprintf("this needs the permission %s on %s", needed.Operation, on),
+		shell.Command("klamm acl allow", user, needed.Operation, words)
 }
 
 // ExplainRefusal adds the user to the error about a missing permission, and the rule that denies it if the user may

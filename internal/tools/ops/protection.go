@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/shell"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -163,5 +165,6 @@ func ProtectedError(topics []string) error {
 	if len(topics) > 1 {
 		text += ": " + strings.Join(topics[:min(len(topics), 5)], ", ")
 	}
-	return &Error{Kind: Protected, Text: text, Next: fmt.Sprintf("If you are sure: klamm topic unprotect %s --for 10m", topics[0])}
+	return &Error{Kind: Protected, Text: text,
+		Next: "If you are sure: " + shell.Command("klamm topic unprotect", topics[0], shell.Option("--for", "10m"))}
 }

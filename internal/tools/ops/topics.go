@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -441,7 +442,8 @@ func (c *Client) createTopic(ctx context.Context, t NewTopic, dry bool) (*Topic,
 	}
 	r := resp[t.Name]
 	if errors.Is(r.Err, kerr.TopicAlreadyExists) {
-		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name), Next: "See it: klamm topic show " + t.Name, Cause: r.Err}
+		return nil, nil, &Error{Kind: Failed, Text: fmt.Sprintf("topic %s exists already", t.Name),
+			Next: "See it: " + shell.Command("klamm topic show", t.Name), Cause: r.Err}
 	}
 	if r.Err != nil {
 		verb := "create"
@@ -494,7 +496,7 @@ func (c *Client) TruncateTopic(ctx context.Context, name string, before map[int3
 	resp, err := c.adm.DeleteRecords(ctx, offsets)
 	if failure := cmp.Or(err, resp.Error()); failure != nil && slices.ContainsFunc(resp.Sorted(), func(r kadm.DeleteRecordsResponse) bool { return r.Err == nil }) {
 		return nil, &Error{Kind: Partial, Text: "only some partitions of " + name + " have confirmed the deletion",
-			Next: "See their leaders and first offsets: klamm topic show " + name, Cause: failure}
+			Next: "See their leaders and first offsets: " + shell.Command("klamm topic show", name), Cause: failure}
 	}
 	if err != nil {
 		return nil, c.failed("delete records", err)

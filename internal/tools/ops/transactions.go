@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 )
 
@@ -344,11 +345,13 @@ func (c *Client) AbortTransaction(ctx context.Context, t *TransactionReport) err
 		committed := strings.HasSuffix(now.State, "Commit") // it is being committed, or was
 		switch same := now.Open() && sameTime(now.Since, t.Since); {
 		case committed && (same || !now.Open()):
-			return &Error{Kind: Failed, Text: "transaction " + t.ID + " is not aborted: its producer has committed it", Next: "klamm txn show " + t.ID + " reports its state."}
+			return &Error{Kind: Failed, Text: "transaction " + t.ID + " is not aborted: its producer has committed it",
+				Next: "See its state: " + shell.Command("klamm txn show", t.ID)}
 		case !same && asked:
 			return nil
 		case !same:
-			return &Error{Kind: Failed, Text: "transaction " + t.ID + " has ended in the meantime. Nothing has changed", Next: "klamm txn show " + t.ID + " reports its state."}
+			return &Error{Kind: Failed, Text: "transaction " + t.ID + " has ended in the meantime. Nothing has changed",
+				Next: "See its state: " + shell.Command("klamm txn show", t.ID)}
 		case now.State == "Ongoing":
 			resp, err := req.RequestWith(ctx, c.conn)
 			if err != nil {

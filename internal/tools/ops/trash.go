@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 )
@@ -170,7 +171,8 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	maps.Copy(request.Settings, r.Settings)
 	t, err := c.restore(ctx, request, dry)
 	if d != nil && errors.Is(err, kerr.TopicAlreadyExists) && c.isBeingDeleted(ctx, d) {
-		return nil, &Error{Kind: TimedOut, Text: d.Topic + " can only be restored after its deletion has ended", Next: "See why: klamm deletion why " + d.Topic, Cause: err}
+		return nil, &Error{Kind: TimedOut, Text: d.Topic + " can only be restored after its deletion has ended",
+			Next: "See why: " + shell.Command("klamm deletion why", d.Topic), Cause: err}
 	}
 	if r.Swap && errors.Is(err, kerr.TopicAlreadyExists) {
 		t, err = c.swap(ctx, request, dry)
@@ -184,7 +186,8 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 	}
 	var e *Error
 	if !r.Swap && errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
-		e.Next = fmt.Sprintf("Restore the deleted one under another name: klamm trash restore %s --as %s-restored. Or swap the two: --swap", r.Topic, name)
+		e.Next = fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: --swap",
+			shell.Command("klamm trash restore", r.Topic, shell.Option("--as", name+"-restored")))
 	}
 	return t, err
 }
@@ -302,7 +305,8 @@ func (c *Client) PurgeDeleted(ctx context.Context, topics []Topic) error {
 	for _, t := range topics {
 		err := c.change(ctx, "/trash/purge", map[string]string{"topicId": t.ID})
 		if err != nil && !NotFound.Is(err) {
-			return &Error{Kind: Partial, Text: fmt.Sprintf("%s is deleted, but still in the trash: %v", t.Name, err), Next: "Try again: klamm trash purge -- " + t.ID, Cause: err}
+			return &Error{Kind: Partial, Text: fmt.Sprintf("%s is deleted, but still in the trash: %v", t.Name, err),
+				Next: "Try again: " + shell.Command("klamm trash purge", t.ID), Cause: err}
 		}
 	}
 	return nil

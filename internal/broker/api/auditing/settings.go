@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -160,9 +160,9 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 		switch {
 		case address == "" || before == nil || isSecret(c.key):
 		case had:
-			item.Undo = fmt.Sprintf("klamm config set %s '%s=%s'", address, c.key, strings.ReplaceAll(was, "'", `'\''`))
+			item.Undo = shell.Command("klamm config set", address, shell.Quoted(c.key+"="+was))
 		default:
-			item.Undo = fmt.Sprintf("klamm config unset %s %s", address, c.key)
+			item.Undo = shell.Command("klamm config unset", address, c.key)
 		}
 		out = append(out, item)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
@@ -16,7 +17,7 @@ func UndoOfCreation(topic string) string {
 	if cluster.IsInternalTopic(topic) {
 		return ""
 	}
-	return "klamm topic delete " + topic
+	return shell.Command("klamm topic delete", topic)
 }
 
 // TopicsCreated describes the topics that a request has created.
@@ -73,7 +74,7 @@ func undoOfDeletion(name string, id cluster.TopicID) string {
 	if text := id.String(); !id.IsZero() && text[0] != '-' { // old Kafka made ids that look like options
 		name = text
 	}
-	return "klamm trash restore " + name
+	return shell.Command("klamm trash restore", name)
 }
 
 // PartitionsCreated describes the partitions that a request has created.

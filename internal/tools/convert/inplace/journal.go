@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"klamm/internal/base/shell"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/kraft"
 	"klamm/internal/storage/logfile"
@@ -216,7 +217,8 @@ func (n *Node) CanUndo(s Status) error {
 	if err != nil {
 		return err
 	} else if written {
-		return convert.Refuse("%s has run on this node, so the former state is out of date. The way back is klamm migrate %s", n.Direction.Target(), back)
+		return convert.Refuse("%s has run on this node, so the former state is out of date. The way back is %s",
+			n.Direction.Target(), shell.Command("klamm migrate", back))
 	}
 	all, changed := s.journal.Dirs, []vfs.FS{}
 	for _, d := range n.dirs {
@@ -228,7 +230,8 @@ func (n *Node) CanUndo(s Status) error {
 	for i, c := range all {
 		for _, m := range c.Moves {
 			if !exists(changed[i], m.To) {
-				return convert.Refuse("%s/%s was removed. The way back is klamm migrate %s", c.Path, m.To, back)
+				return convert.Refuse("%s/%s was removed. The way back is %s",
+					c.Path, m.To, shell.Command("klamm migrate", back))
 			}
 		}
 	}

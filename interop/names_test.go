@@ -1,0 +1,89 @@
+//go:build interop
+
+package interop
+
+import (
+	"encoding/json"
+	"html"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const withEscapes = "pay\x1b[2J\a\rments"
+
+func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
+	t.Parallel()
+	groups := []string{"--help", `it's  a: klamm topic list \`, "my app $(echo x)", withEscapes, strings.Repeat("very long ", 12)}
+	b := startGroupBroker(t)
+	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
+	commandInput(t, numbers(0, 11_000), klammBinary, "produce", "orders", "-b", b.addr).ok(t) // enough lag for a finding
+	admin := kadm.NewClient(client(t, b))
+	var oldest kadm.Offsets
+	oldest.AddOffset("orders", 0, 0, -1)
+	// paste returns the groups that the commands in a text show.
+	paste := func(text, pattern string, unescape func(string) string) (shown []string) {
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+			script := `at=$1; klamm() { "$0" -b "$at" -o json "$@"; }; ` + unescape(m[1])
+			var group struct{ Name string }
+			if err := json.Unmarshal([]byte(command(t, "bash", "-c", script, klammBinary, b.addr).ok(t)), &group); err != nil {
+				t.Fatalf("%s: %v", m[1], err)
+			}
+			shown = append(shown, group.Name)
+		}
+		return slices.Sorted(slices.Values(shown))
+	}
+	for _, group := range groups {
+		if err := admin.CommitAllOffsets(t.Context(), group, oldest); err != nil {
+			t.Fatal(err)
+		}
+		var page string
+		eventually(t, time.Minute, "the group has a page", func() (bool, string) {
+			_, page = b.get("/groups/" + url.PathEscape(group))
+			return strings.Contains(page, ">klamm group show"), page
+		})
+		if shown := paste(page, `>(klamm group show[^<]*)`, html.UnescapeString); !slices.Equal(shown, []string{group}) {
+			t.Errorf("the command on the page of %q shows %q", group, shown)
+		}
+	}
+	report := b.klamm("doctor", "-b", b.addr).stdout
+	if shown := paste(report, `next: (klamm .*group show.*)`, strings.TrimSpace); !slices.Equal(shown, groups) {
+		t.Errorf("the doctor's commands show %q:\n%s", shown, report)
+	}
+}
+
+func TestCommandsPassNoEscapeCodesOfNamesToTheTerminal(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
+		"transaction.state.log.min.isr=1")
+	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
+	producer := client(t, b, kgo.TransactionalID(withEscapes), kgo.ClientID(withEscapes), kgo.TransactionTimeout(10*time.Minute))
+	if err := producer.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var oldest kadm.Offsets
+	oldest.AddOffset("orders", 0, 0, -1)
+	if err := kadm.NewClient(producer).CommitAllOffsets(t.Context(), withEscapes, oldest); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{
+		"txn list", "txn show NAME", "txn show pay", "txn abort NAME --dry-run", "topic show orders",
+		"topic delete orders --dry-run", "group list -o name", "group show NAME", "group show pay",
+		"group seek NAME --to 1 --yes", "group delete NAME --yes", "user create NAME", "user create NAME",
+		"user password pay", "quota set user=NAME produce=1MB/s", "audit",
+	} {
+		r := b.klamm(strings.Split(strings.ReplaceAll(line, "NAME", withEscapes)+" -b "+b.addr, " ")...)
+		if out := r.stdout + r.stderr; strings.ContainsAny(out, "\x1b\a\r") || !strings.Contains(out, "[2J") {
+			t.Errorf("klamm %s does not print the name without its escape codes: %q", line, out)
+		}
+	}
+}
