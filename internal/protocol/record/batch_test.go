@@ -42,6 +42,9 @@ func records(t testing.TB, b Batch) []plainRecord {
 	var out []plainRecord
 	err := b.ForEach(0, func(r *Record) error {
 		hs, err := r.Headers()
+		for i := range hs {
+			hs[i].Value = bytes.Clone(hs[i].Value) // it is part of a pooled buffer
+		}
 		out = append(out, plainRecord{r.Offset, r.Timestamp, string(r.Key), string(r.Value), hs})
 		return err
 	})
