@@ -83,7 +83,10 @@ User:CN=app. Without --host, only rules for all addresses decide.`,
 				if err := in.confirm("User:" + in.args[0] + " will no longer be able to log in. Continue?"); err != nil {
 					return nil, err
 				}
-				return done(said(in.args[0], "User:%s can no longer log in.", in.args[0]), in.client.DeleteUser(in, in.args[0]))
+				if err := in.client.DeleteUser(in, in.args[0]); err != nil { // also if one mechanism is left
+					return nil, err
+				}
+				return said(in.args[0], "User:%s can no longer log in.", in.args[0]), nil
 			}},
 
 		{Path: "quota list", Short: "List the limits of clients", Example: "klamm quota list", Run: listQuotas},

@@ -76,7 +76,7 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 			mechanisms = append(mechanisms, credential.Mechanism)
 		}
 	}
-	return setCredentials(mechanisms, func(some ...kadm.ScramMechanism) error {
+	return alterCredentials(mechanisms, func(some ...kadm.ScramMechanism) error {
 		var upserts []kadm.UpsertSCRAM
 		for _, m := range some {
 			upserts = append(upserts, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: scramIterations, Password: password})
@@ -89,19 +89,19 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, sha256 
 	})
 }
 
-// setCredentials sets all mechanisms with one request, which is atomic. Kafka with KRaft takes only one change of a
-// user in a request, so it gets one after the other.
-func setCredentials(mechanisms []kadm.ScramMechanism, set func(...kadm.ScramMechanism) error) error {
-	if err := set(mechanisms...); !errors.Is(err, kerr.DuplicateResource) {
+// alterCredentials changes all mechanisms with one request, which is atomic. Kafka with KRaft takes only one change
+// of a user in a request, so it gets one after the other.
+func alterCredentials(mechanisms []kadm.ScramMechanism, alter func(...kadm.ScramMechanism) error) error {
+	if err := alter(mechanisms...); !errors.Is(err, kerr.DuplicateResource) {
 		return err
 	}
 	for i, m := range mechanisms {
-		switch err := set(m); {
+		switch err := alter(m); {
 		case err != nil && i == 0:
 			return err
 		case err != nil:
 			return &Error{Kind: Partial, Text: fmt.Sprintf("the former password may still work for %s: %v", m, err),
-				Next: "Change the password again.", Cause: err}
+				Next: "Try again.", Cause: err}
 		}
 	}
 	return nil
@@ -113,11 +113,11 @@ func (c *Client) DeleteUser(ctx context.Context, user string) error {
 	if err != nil {
 		return c.failed("look up the user", err)
 	}
-	var del []kadm.DeleteSCRAM
+	var mechanisms []kadm.ScramMechanism
 	for _, i := range resp[user].CredInfos {
-		del = append(del, kadm.DeleteSCRAM{User: user, Mechanism: i.Mechanism})
+		mechanisms = append(mechanisms, i.Mechanism)
 	}
-	if len(del) == 0 {
+	if len(mechanisms) == 0 {
 		all, _ := c.Users(ctx) // only for a suggestion
 		var names []string
 		for _, u := range all {
@@ -125,9 +125,15 @@ func (c *Client) DeleteUser(ctx context.Context, user string) error {
 		}
 		return missing("user", user, names)
 	}
-	gone, err := c.adm.AlterUserSCRAMs(ctx, del, nil)
-	if err != nil {
-		return c.failed("delete the user", err)
-	}
-	return refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
+	return alterCredentials(mechanisms, func(some ...kadm.ScramMechanism) error {
+		var del []kadm.DeleteSCRAM
+		for _, m := range some {
+			del = append(del, kadm.DeleteSCRAM{User: user, Mechanism: m})
+		}
+		gone, err := c.adm.AlterUserSCRAMs(ctx, del, nil)
+		if err != nil {
+			return c.failed("delete the user", err)
+		}
+		return refused("delete", "User:"+user, gone[user].Err, gone[user].ErrMessage)
+	})
 }

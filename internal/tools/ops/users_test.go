@@ -12,7 +12,7 @@ func TestKRaftGetsOneMechanismAfterTheOtherAndAHalfChangeIsReported(t *testing.T
 	both := []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256}
 	for accepted := range 3 {
 		var changed []kadm.ScramMechanism
-		err := setCredentials(both, func(some ...kadm.ScramMechanism) error {
+		err := alterCredentials(both, func(some ...kadm.ScramMechanism) error {
 			switch {
 			case len(some) > 1:
 				return refused("set the password of", "User:app", kerr.DuplicateResource, "")
