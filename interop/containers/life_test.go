@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,6 +141,24 @@ func newClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
+// signInToConsole checks that the console takes a password only by HTTPS, with the certificate of the clients.
+func (l *kubelet) signInToConsole(trust *tls.Config, user, password string) {
+	r, _ := l.find("klamm-0")
+	named := &tls.Config{RootCAs: trust.RootCAs, ServerName: "klamm-0.klamm-brokers.default.svc.cluster.local"}
+	browser := &http.Client{
+		Transport:     &http.Transport{TLSClientConfig: named, DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	for scheme, want := range map[string]int{"http": http.StatusForbidden, "https": http.StatusSeeOther} {
+		resp, err := browser.PostForm(scheme+"://"+r.port("web")+"/login", url.Values{"user": {user}, "password": {password}})
+		must(l.t, err)
+		must(l.t, resp.Body.Close())
+		if resp.StatusCode != want {
+			l.t.Errorf("a login by %s has status %d, want %d", scheme, resp.StatusCode, want)
+		}
+	}
+}
+
 func TestTheChartRunsOneOpenBroker(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it starts an API server and its controllers")
 	k := startKubernetes(t)
@@ -163,10 +182,12 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 	k := startKubernetes(t)
 	k.startControllers()
 	l := k.startKubelet()
-	dial, login := l.dialer(k.createSecrets()), kgo.SASL(scram.Auth{User: "app", Pass: `a "secret"`}.AsSha512Mechanism())
+	trust := k.createSecrets()
+	dial, login := l.dialer(trust), kgo.SASL(scram.Auth{User: "app", Pass: `a "secret"`}.AsSha512Mechanism())
 	k.mustHelm(everything, "install", "klamm", "--wait")
 	l.awaitPods(3)
 	l.klamm("topic", "create", "orders", "-p", strconv.Itoa(partitions))
+	l.signInToConsole(trust, "app", `a "secret"`)
 
 	outside := kgo.SeedBrokers("192.0.2.10:30040", "192.0.2.11:30041")
 	producer := newClient(t, dial, login, outside, kgo.RecordPartitioner(kgo.ManualPartitioner()))
