@@ -157,7 +157,7 @@ func (r *Reader) fill() (large int, err error) {
 		switch {
 		case n < 0, r.strict && n > binary.MaxVarintLen32, n > 0 && (length < 0 || length > 1<<31-1):
 			return 0, nil // parseRecord returns the error
-		case n > 0 && r.keepMax > 0 && want > r.keepMax:
+		case length > 0 && r.keepMax > 0 && want > r.keepMax:
 			r.data = r.data[n:]
 			return int(length), nil
 		case n > 0 && want > DefaultMaxDecompressed:
