@@ -18,6 +18,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
+	"klamm/internal/testkit/testproc"
 )
 
 // clusterSize is the number of brokers in a cluster. The scripts that start Kafka use the same number.
@@ -106,15 +107,15 @@ func (e etcdRegistry) Close() error { return e.client.Close() }
 // startMembers writes three configurations and starts a process for each. The caller must stop the trio, even after an
 // error.
 func (k klammCluster) startMembers(ctx context.Context, t *trio, dir string, port int, engine func(id int) string) error {
-	var running []*process
+	var running []*testproc.Process
 	also := t.stop
 	t.stop = func() error {
 		var errs []error
 		for _, p := range running {
-			_ = p.signal(syscall.SIGTERM)
+			p.Signal(syscall.SIGTERM)
 		}
 		for _, p := range running {
-			if err := p.wait(); err != nil && !p.killed {
+			if err := p.Wait(); err != nil && !p.WasKilled() {
 				errs = append(errs, err)
 			}
 		}
@@ -137,7 +138,7 @@ func (k klammCluster) startMembers(ctx context.Context, t *trio, dir string, por
 			running[i], err = startProcess(filepath.Join(dir, fmt.Sprintf("klamm%d.log", id)), k.bin, append([]string{"serve", conf}, k.argsOf(id)...)...)
 			return err
 		}
-		m.pid = func() (int, error) { return running[i].cmd.Process.Pid, nil }
+		m.pid = func() (int, error) { return running[i].Pid(), nil }
 		if err := m.restart(ctx); err != nil {
 			running = running[:i]
 			return err
@@ -156,39 +157,10 @@ func (k klammCluster) argsOf(id int) []string {
 	return out
 }
 
-// process is a broker that this program started.
-type process struct {
-	cmd    *exec.Cmd
-	exited chan struct{}
-	err    error // valid once exited is closed
-	killed bool
-}
-
-func startProcess(logFile, bin string, args ...string) (*process, error) {
-	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	p := &process{cmd: exec.Command(bin, args...), exited: make(chan struct{})}
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the terminal's interrupt reaches only this program
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() {
-		p.err = p.cmd.Wait()
-		p.killed = p.cmd.ProcessState != nil && p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
-		close(p.exited)
-	}()
-	return p, nil
-}
-
-func (p *process) signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
-
-func (p *process) wait() error {
-	<-p.exited
-	return p.err
+func startProcess(logFile, bin string, args ...string) (*testproc.Process, error) {
+	cmd := exec.Command(bin, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the terminal's interrupt reaches only this program
+	return testproc.Start(cmd, logFile)
 }
 
 // klammOnZooKeeper is three klamm processes with their state in the ZooKeeper of Kafka's release.

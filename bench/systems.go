@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"klamm/internal/testkit/testproc"
 )
 
 // system is the software of a broker. Each start uses a new folder below work.
@@ -84,27 +86,23 @@ func (k klamm) start(_ context.Context, dir, config string) (*server, error) {
 		return nil, err
 	}
 	s := &server{addr: addr, data: data}
-	var p *process
+	var p *testproc.Process
 	launch := func() (err error) {
 		s.began = time.Now()
 		if p, err = startProcess(filepath.Join(dir, "klamm.log"), k.bin, append([]string{"serve", conf}, k.args...)...); err == nil {
-			s.pids = []int{p.cmd.Process.Pid}
+			s.pids = []int{p.Pid()}
 		}
 		return err
 	}
 	s.stop = func() (time.Duration, error) {
 		t := time.Now()
-		if err := p.signal(syscall.SIGTERM); err != nil {
-			return 0, err
-		}
-		err := p.wait()
+		p.Signal(syscall.SIGTERM)
+		err := p.Wait()
 		return time.Since(t), err
 	}
 	s.restart = func(_ context.Context, end syscall.Signal) error {
-		if err := p.signal(end); err != nil {
-			return err
-		}
-		if err := p.wait(); err != nil && !p.killed {
+		p.Signal(end)
+		if err := p.Wait(); err != nil && !p.WasKilled() {
 			return err
 		}
 		return launch()

@@ -20,8 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // crowd is an attack with many connections at the same time.
@@ -228,7 +229,7 @@ func (x *target) during(c *crowd, phase time.Duration) (latencies []time.Duratio
 	done := make(chan int64, 1)
 	before := c.sent.Load()
 	go func() { done <- c.run(ctx, x) }()
-	eventually(x.t, 20*time.Second, c.name+" have begun", func() (bool, string) {
+	testcluster.Await(x.t, c.name+" have begun", func() (bool, string) {
 		n := c.sent.Load() - before
 		return n >= int64(c.connections), fmt.Sprint(n)
 	})
@@ -286,16 +287,16 @@ func (x *target) withstand(crowds []*crowd) {
 // continues.
 func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
 	testsize.SkipUnlessLong(t, "waits for the timeouts of three ports")
-	etcd := process.ReserveAddress(t)
+	etcd := testport.Address(t)
 	x := startTarget(t, securedMember(t, etcd)...)
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
-	web := strings.TrimPrefix(x.web, "http://")
+	web := strings.TrimPrefix(x.Web, "http://")
 	const each = 200
 	var open atomic.Int64
 	var all sync.WaitGroup
 	const form = "POST /login HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 9000\r\n\r\n"
 	const handshake = "\x16\x03\x01\x10\x00" // announces 4 KiB of TLS
-	for port, bytes := range map[string]string{etcd: handshake, x.addr: "\x00\x00\x10\x00\x00\x12\x00\x03", web: "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"} {
+	for port, bytes := range map[string]string{etcd: handshake, x.Addr: "\x00\x00\x10\x00\x00\x12\x00\x03", web: "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"} {
 		for n := range each {
 			c, err := net.DialTimeout("tcp", port, 5*time.Second)
 			if err != nil {
@@ -323,7 +324,7 @@ func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
 	if rate := x.tester.rate(func() { time.Sleep(time.Second) }); rate < 1 {
 		t.Errorf("the other client got through %.1f records/s", rate)
 	}
-	eventually(t, 30*time.Second, "all slow connections are closed", func() (bool, string) { n := open.Load(); return n == 0, fmt.Sprint(n, " are open") })
+	testcluster.Await(t, "all slow connections are closed", func() (bool, string) { n := open.Load(); return n == 0, fmt.Sprint(n, " are open") })
 	all.Wait()
 	x.alive()
 	x.settled(goroutines, files)
@@ -337,7 +338,7 @@ func securedMember(t *testing.T, addr string) []string {
 	if err := os.WriteFile(file, []byte("broker.id=1\n"+member), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(klammBinary, "cluster", "certificates", filepath.Join(dir, "certificates"), "--config", file).CombinedOutput()
+	out, err := exec.Command(testcluster.Binary(), "cluster", "certificates", filepath.Join(dir, "certificates"), "--config", file).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -70,7 +71,7 @@ func (x *target) fillTrash(topics int) {
 			x.t.Fatal(err)
 		}
 	}
-	eventually(x.t, 2*time.Minute, "the deletions have ended", func() (bool, string) {
+	testcluster.Await(x.t, "the deletions have ended", func() (bool, string) {
 		n := x.metric("kafka_controller_kafkacontroller_topicstodeletecount")
 		return n == 0, fmt.Sprint(n)
 	})
@@ -157,7 +158,7 @@ func (x *target) sendWithoutReading(ctx context.Context, frame []byte) {
 
 // open asks for a page from an address.
 func (x *target) open(ctx context.Context, from net.IP, page string, cookie *http.Cookie) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, x.web+page, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, x.Web+page, nil)
 	if err != nil {
 		return nil, err
 	}

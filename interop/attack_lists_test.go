@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -77,7 +78,7 @@ func TestListsDoNotTakeABrokerDown(t *testing.T) {
 				if name == "invented assignments" && strings.HasPrefix(page, "/groups/mallory-0") {
 					continue // the details of such a group never fit
 				}
-				eventually(t, time.Minute, "another user gets "+page, func() (bool, string) {
+				testcluster.Await(t, "another user gets "+page, func() (bool, string) {
 					statuses := x.openMany(page, 1, cookies[2:])
 					return statuses[http.StatusOK]+statuses[http.StatusNotFound] == 1, fmt.Sprint(statuses)
 				})
@@ -120,7 +121,7 @@ func TestSessionsOfTheConsoleDoNotTakeABrokerDown(t *testing.T) {
 	for range sessions {
 		cookie := x.signIn("mallory", "m")
 		for range 3 {
-			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, x.web+"/moves/plan", strings.NewReader(form))
+			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, x.Web+"/moves/plan", strings.NewReader(form))
 			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			req.AddCookie(cookie)
 			resp, err := browserAt(net.ParseIP(attackerHost)).Do(req)
@@ -190,7 +191,7 @@ func browserAt(host net.IP) *http.Client {
 // signIn returns the cookie of a new session of the console.
 func (x *target) signIn(user, password string) *http.Cookie {
 	x.t.Helper()
-	resp, err := browserAt(net.ParseIP(attackerHost)).PostForm(x.web+"/login", url.Values{"user": {user}, "password": {password}})
+	resp, err := browserAt(net.ParseIP(attackerHost)).PostForm(x.Web+"/login", url.Values{"user": {user}, "password": {password}})
 	if err != nil {
 		x.t.Fatal(err)
 	}

@@ -40,8 +40,8 @@ func TestLastingStateIsLimited(t *testing.T) {
 			attack(x, kadm.NewClient(x.client("mallory", "m", kgo.RequestTimeoutOverhead(time.Minute))))
 			x.wantUnharmed("the attack")
 			x.tester.stop()
-			x.kill()
-			x.start()
+			x.Kill()
+			x.Start()
 			x.tester = x.startOrdinaryClient()
 			x.wantUnharmed("the start")
 		})
@@ -64,7 +64,7 @@ func (x *target) partitionsMax() int { return int(x.metric("klamm_partitions_max
 
 func (x *target) wantReached(setting string) {
 	x.t.Helper()
-	if _, text := x.get("/readyz"); !strings.Contains(text, setting) {
+	if _, text := x.Get("/readyz"); !strings.Contains(text, setting) {
 		x.t.Errorf("/readyz does not name %s: %s", setting, text)
 	}
 }
@@ -105,7 +105,7 @@ func (x *target) rewriteLargeSettings(adm *kadm.Client) {
 			x.t.Fatal(err, got)
 		}
 	}
-	for n := 0; n < 150 || isLongAttack() && !x.stderr.contains("delaying requests of a client"); n++ {
+	for n := 0; n < 150 || isLongAttack() && !x.Log.Contains("delaying requests of a client"); n++ {
 		if rewrite(adm); n == 20_000 {
 			x.t.Fatal("the client is not delayed")
 		}
@@ -143,7 +143,7 @@ func (x *target) startSegments(*kadm.Client) {
 		}
 	}
 	x.wantReached("klamm.small.segments.max")
-	if segments, err := filepath.Glob(filepath.Join(x.dir, "data", "mallory-*", "*.log")); err != nil || len(segments) > most+100 {
+	if segments, err := filepath.Glob(filepath.Join(x.Dir, "data", "mallory-*", "*.log")); err != nil || len(segments) > most+100 {
 		x.t.Errorf("the topic has %d segments (%v), and the limit is %d", len(segments), err, most)
 	}
 }

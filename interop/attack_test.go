@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,7 +84,7 @@ func startTarget(t *testing.T, properties ...string) *target {
 
 func (x *target) client(user, password string, opts ...kgo.Opt) *kgo.Client {
 	x.t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(x.addr), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))...)
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(x.Addr), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))...)
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -133,7 +135,7 @@ func (o *ordinaryClient) latencies(d time.Duration) []time.Duration {
 func (x *target) startOrdinaryClient() *ordinaryClient {
 	x.t.Helper()
 	cmd := exec.CommandContext(x.t.Context(), os.Args[0], "-test.run=^TestOrdinaryClient$")
-	cmd.Env = append(os.Environ(), "KLAMM_INTEROP_BINARY="+klammBinary, "KLAMM_ATTACK_TARGET="+x.addr)
+	cmd.Env = append(os.Environ(), "KLAMM_INTEROP_BINARY="+testcluster.Binary(), "KLAMM_ATTACK_TARGET="+x.Addr)
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -154,7 +156,7 @@ func (x *target) startOrdinaryClient() *ordinaryClient {
 	}()
 	o.stop = sync.OnceFunc(func() { _ = cmd.Process.Kill(); <-done; _ = cmd.Wait() })
 	x.t.Cleanup(o.stop)
-	eventually(x.t, 30*time.Second, "the ordinary client is served", func() (bool, string) { return o.served.Load() > 10, "" })
+	testcluster.Await(x.t, "the ordinary client is served", func() (bool, string) { return o.served.Load() > 10, "" })
 	return o
 }
 
@@ -205,7 +207,7 @@ type attacker struct {
 // logIn opens a connection from the attacker's address. It logs in unless user is empty.
 func (x *target) logIn(user, password string) (net.Conn, error) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(attackerHost)}, Timeout: 5 * time.Second}
-	c, err := d.Dial("tcp", x.addr)
+	c, err := d.Dial("tcp", x.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -291,21 +293,21 @@ func (x *target) ask(timeout time.Duration, frames ...[]byte) (answers, size int
 
 // peakMiB returns the peak memory of the process since the last call.
 func (x *target) peakMiB() int {
-	pid := x.Cmd.Process.Pid
+	pid := x.Pid()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err == nil {
 		err = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0) // resets the mark
 	}
 	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(status)
 	if err != nil || m == nil {
-		x.t.Fatalf("the broker is gone: %v\n%s", err, x.stderr.tail(60))
+		x.t.Fatalf("the broker is gone: %v\n%s", err, x.Log.Tail(60))
 	}
 	kib, _ := strconv.Atoi(string(m[1]))
 	return kib / 1024
 }
 
 func (x *target) metric(name string) float64 {
-	_, text := x.get("/metrics")
+	_, text := x.Get("/metrics")
 	m := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindStringSubmatch(text)
 	if m == nil {
 		x.t.Fatalf("no metric %s", name)
@@ -320,7 +322,7 @@ func (x *target) metric(name string) float64 {
 // settled waits until the broker has freed the resources of the attack.
 func (x *target) settled(goroutines, files float64) {
 	x.t.Helper()
-	eventually(x.t, 30*time.Second, "what the attack took is given back", func() (bool, string) {
+	testcluster.Await(x.t, "what the attack took is given back", func() (bool, string) {
 		memory, g, f := x.metric("klamm_client_memory_bytes"), x.metric("go_goroutines"), x.metric("process_open_fds")
 		return memory < 4<<20 && g <= goroutines+30 && f <= files+30, fmt.Sprintf("%.0f bytes, %.0f goroutines (%.0f before), %.0f files (%.0f before)", memory, g, goroutines, f, files)
 	})
@@ -329,10 +331,10 @@ func (x *target) settled(goroutines, files float64) {
 func (x *target) alive() {
 	x.t.Helper()
 	if !x.Running() {
-		x.t.Fatalf("the broker is gone:\n%s", x.stderr.tail(60))
+		x.t.Fatalf("the broker is gone:\n%s", x.Log.Tail(60))
 	}
-	if x.stderr.contains("panic") {
-		x.t.Errorf("something panicked:\n%s", x.stderr.tail(60))
+	if x.Log.Contains("panic") {
+		x.t.Errorf("something panicked:\n%s", x.Log.Tail(60))
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 // dialRaw opens a plain connection that is closed at the end of the test.
 func dialRaw(t *testing.T, b *broker) net.Conn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", b.addr, 5*time.Second)
+	c, err := net.DialTimeout("tcp", b.Addr, 5*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,9 +50,9 @@ func header(key, version int16) []byte {
 func alive(t *testing.T, b *broker) {
 	t.Helper()
 	if !b.Running() {
-		t.Fatalf("klamm is gone:\n%s", b.stderr.tail(40))
+		t.Fatalf("klamm is gone:\n%s", b.Log.Tail(40))
 	}
-	command(t, "kcat", "-b", b.addr, "-L").ok(t)
+	command(t, "kcat", "-b", b.Addr, "-L").ok(t)
 }
 
 func TestHostileBytesCloseTheConnectionAndNothingElse(t *testing.T) {
@@ -93,7 +93,7 @@ func TestHostileBytesCloseTheConnectionAndNothingElse(t *testing.T) {
 			for range random.IntN(60) {
 				body = append(body, byte(random.Uint32()))
 			}
-			c, err := net.DialTimeout("tcp", b.addr, 5*time.Second)
+			c, err := net.DialTimeout("tcp", b.Addr, 5*time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,7 +121,7 @@ func TestHalfAFrameDoesNotHoldMemoryNorOthers(t *testing.T) {
 
 func rssMiB(t *testing.T, b *broker) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.Cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.Pid()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestBatchesWithWrongCRCOrSizesAreRefused(t *testing.T) {
 	if got := produceRaw(t, b, "crc", good); got != 0 {
 		t.Errorf("the good batch was answered with error %d", got)
 	}
-	if got := command(t, "kcat", "-b", b.addr, "-C", "-t", "crc", "-e", "-q", "-o", "beginning").ok(t); got != "value\n" {
+	if got := command(t, "kcat", "-b", b.Addr, "-C", "-t", "crc", "-e", "-q", "-o", "beginning").ok(t); got != "value\n" {
 		t.Errorf("the topic holds %q", got)
 	}
 }
@@ -226,9 +226,9 @@ func produceRaw(t *testing.T, b *broker, topic string, records []byte) int16 {
 func recordBatch(t *testing.T) []byte {
 	t.Helper()
 	b := startBroker(t)
-	commandInput(t, "value\n", "kcat", "-b", b.addr, "-P", "-t", "template").ok(t)
-	b.stop()
-	raw, err := os.ReadFile(filepath.Join(b.dir, "data", "template-0", "00000000000000000000.log"))
+	commandInput(t, "value\n", "kcat", "-b", b.Addr, "-P", "-t", "template").ok(t)
+	b.Stop()
+	raw, err := os.ReadFile(filepath.Join(b.Dir, "data", "template-0", "00000000000000000000.log"))
 	if err != nil {
 		t.Fatal(err)
 	}

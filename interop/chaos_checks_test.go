@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -22,7 +24,7 @@ func (l *traffic) wantEnds() {
 	adm := kadm.NewClient(l.c.client())
 	defer adm.Close()
 	var ends kadm.ListedOffsets
-	eventually(l.c.t, 60*time.Second, "all partitions tell their ends", func() (bool, string) {
+	testcluster.Await(l.c.t, "all partitions tell their ends", func() (bool, string) {
 		ctx, cancel := context.WithTimeout(l.c.t.Context(), 5*time.Second)
 		defer cancel()
 		var err error

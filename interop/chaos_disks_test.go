@@ -26,7 +26,7 @@ func (x *chaos) cutPower() string {
 		victims = []int{0, 1, 2}
 	}
 	for _, i := range victims {
-		x.brokers[i].kill()
+		x.brokers[i].Kill()
 	}
 	cut := x.cutToSynced(x.brokers[v].logDir())
 	if x.r.IntN(2) == 0 {
@@ -39,7 +39,7 @@ func (x *chaos) cutPower() string {
 // removeSegments removes one completed segment from each log of a stopped broker.
 func (x *chaos) removeSegments() string {
 	v := x.r.IntN(3)
-	x.brokers[v].signal(syscall.SIGTERM) // after a kill, the newest segments may not be listed yet
+	x.brokers[v].Signal(syscall.SIGTERM) // after a kill, the newest segments may not be listed yet
 	<-x.brokers[v].Exited
 	dirs, err := filepath.Glob(filepath.Join(x.brokers[v].logDir(), "*-[0-9]"))
 	if err != nil {
@@ -155,7 +155,7 @@ func (x *chaos) fillDisk() string {
 	case <-b.Exited:
 		left = "ended"
 	case <-time.After(between(x.r, time.Second, 3*x.session)):
-		b.signal(syscall.SIGKILL)
+		b.Signal(syscall.SIGKILL)
 		<-b.Exited
 	}
 	if err := os.Remove(filler); err != nil {

@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // TestThreeBrokersSurviveChaosWhileTheStateMoves moves the state between ZooKeeper and the brokers' etcd, with faults
 // during the moves and between them. The files name ZooKeeper all the time.
 func TestThreeBrokersSurviveChaosWhileTheStateMoves(t *testing.T) {
 	testsize.SkipUnlessLong(t, "repeats the faults of the other chaos tests")
-	m := &stateMoves{zooKeeper: startZooKeeper(t), took: 2 * time.Second}
-	c := newTrioOn(t, m.zooKeeper.addr, append(chaosProperties, fmt.Sprint("broker.session.timeout.ms=", trioSession.Milliseconds()))...)
+	m := &stateMoves{zooKeeper: testcluster.StartZooKeeper(t), took: 2 * time.Second}
+	c := newTrioOn(t, m.zooKeeper.Addr, append(chaosProperties, fmt.Sprint("broker.session.timeout.ms=", trioSession.Milliseconds()))...)
 	faults := []func(*chaos) string{(*chaos).breakProcesses, (*chaos).freezeProcesses, (*chaos).emptyLogDir, (*chaos).putOldLogDirBack}
 	for range 2 * len(faults) {
 		faults = append(faults, m.move)
@@ -28,7 +28,7 @@ func TestThreeBrokersSurviveChaosWhileTheStateMoves(t *testing.T) {
 
 // stateMoves is the state of a cluster that moves. No fault restores it.
 type stateMoves struct {
-	zooKeeper *zooKeeper
+	zooKeeper *testcluster.ZooKeeper
 	took      time.Duration // the last move without a fault
 }
 
@@ -41,9 +41,9 @@ func (m *stateMoves) move(x *chaos) string {
 	if before.Engine == "zookeeper" {
 		options = x.toMembers()
 	}
-	cmd := exec.Command(klammBinary, append([]string{"engine", "move", "--yes", "--brokers", strings.Join(x.addresses(), ",")}, options...)...)
+	cmd := exec.Command(testcluster.Binary(), append([]string{"engine", "move", "--yes", "--brokers", strings.Join(x.addresses(), ",")}, options...)...)
 	var said strings.Builder
-	cmd.Env, cmd.Stderr = process.Env(), &said
+	cmd.Env, cmd.Stderr = testcluster.Env(), &said
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		x.t.Fatal(err)
@@ -58,9 +58,9 @@ func (m *stateMoves) move(x *chaos) string {
 	case 3:
 		fault = x.freezeProcesses()
 	case 4:
-		m.zooKeeper.stop()
+		m.zooKeeper.Stop()
 		x.pass()
-		m.zooKeeper.start()
+		m.zooKeeper.Start()
 		fault = "kill -9 of ZooKeeper"
 	}
 	if err := cmd.Wait(); err == nil && kind == 0 {

@@ -6,8 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -17,15 +16,15 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/jvm"
 )
 
 // TestChaosBesideKafka is like TestThreeBrokersSurviveChaosOnZooKeeper, in a cluster of klamm and Kafka 3.9.1. Both
 // kinds are the controller, and both coordinate groups and transactions. make chaos-mixed runs it.
 func TestChaosBesideKafka(t *testing.T) {
 	c, faults := newMixedTrio(t)
-	c.brokers[1].jars = env(t, "KAFKA_JARS_3_9_1")
+	c.brokers[1].become(testcluster.Kafka3)
 	all := []func(*chaos) string{
 		faults.restart, faults.restart, faults.restart, faults.freeze, faults.freeze, faults.moveController, faults.moveController, faults.exchange,
 	}
@@ -50,13 +49,13 @@ func TestAClusterIsSwappedWhileTransactionsRun(t *testing.T) {
 
 func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
 	testsize.SkipUnlessLong(t, "restarts Kafka brokers many times")
-	z := startZooKeeper(t)
-	c := newTrioOn(t, z.addr, append([]string{
+	z := testcluster.StartZooKeeper(t)
+	c := newTrioOn(t, z.Addr, append([]string{
 		"inter.broker.protocol.version=3.9", "auto.create.topics.enable=false", "log.cleaner.dedupe.buffer.size=8388608",
 		"leader.imbalance.check.interval.seconds=5", "leader.imbalance.per.broker.percentage=0", // all lead again after a fault
 	}, chaosProperties...)...)
 	c.timeouts = []kgo.Opt{kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProduceRequestTimeout(5 * time.Second)}
-	store, err := zkstore.Open(t.Context(), zkstore.Options{Connect: z.addr, SessionTimeout: c.session, ConnectionTimeout: time.Minute})
+	store, err := zkstore.Open(t.Context(), zkstore.Options{Connect: z.Addr, SessionTimeout: c.session, ConnectionTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,24 +67,8 @@ func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
 // broker that came back without its last records, and the others then truncate theirs.
 type mixedFaults struct{ store *zkstore.Store }
 
-// kafka returns the arguments that run a Kafka with a broker's properties. It logs to standard error, like klamm.
-func (b *broker) kafka(properties string) []string {
-	log4j := filepath.Join(b.dir, "log4j.properties")
-	if err := os.WriteFile(log4j, []byte(`log4j.rootLogger=INFO,out
-log4j.appender.out=org.apache.log4j.ConsoleAppender
-log4j.appender.out.target=System.err
-log4j.appender.out.layout=org.apache.log4j.PatternLayout
-log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
-log4j.logger.org=WARN
-log4j.logger.kafka.log=WARN
-`), 0o600); err != nil {
-		b.t.Error(err)
-	}
-	return append(append([]string{"java"}, jvm.Options(b.jars)...), "-Xmx400M", "-Duser.timezone=UTC", "-Dlog4j.configuration=file:"+log4j, "kafka.Kafka", properties)
-}
-
 func (x *chaos) kind(i int) string {
-	if x.brokers[i].jars != "" {
+	if x.brokers[i].Program.IsKafka() {
 		return "Kafka"
 	}
 	return "klamm"
@@ -120,7 +103,7 @@ func (f mixedFaults) restart(x *chaos) string {
 func (f mixedFaults) unlessDeposed(fault func(*chaos) string) func(*chaos) string {
 	return func(x *chaos) string {
 		for v, b := range x.brokers {
-			if b.wasDeposed.Load() {
+			if b.Program.IsKafka() && strings.Contains(b.Log.Latest(), "Controller moved to another broker when moving") {
 				what := x.end(v)
 				f.start(x, v)
 				return what + " (Kafka, deposed in the middle of a state change)"
@@ -134,7 +117,7 @@ func (f mixedFaults) unlessDeposed(fault func(*chaos) string) func(*chaos) strin
 // partition without a log, fails the next request as a whole, and does not follow its leaders until a restart.
 func (f mixedFaults) restartStuck(x *chaos) {
 	for v, b := range x.brokers {
-		if b.lostRequest.Load() {
+		if b.Program.IsKafka() && strings.Contains(b.Log.Latest(), "Session expired for /config/topics/") {
 			x.t.Logf("%s (Kafka, its session expired during a LeaderAndIsr request)", x.end(v))
 			f.start(x, v)
 		}
@@ -160,13 +143,13 @@ func (f mixedFaults) exchange(x *chaos) string {
 }
 
 func (f mixedFaults) swap(x *chaos, v int) string {
-	from, jars := x.kind(v), ""
+	from, to := x.kind(v), testcluster.Klamm
 	if from == "klamm" {
-		jars = env(x.t, "KAFKA_JARS_3_9_1")
+		to = testcluster.Kafka3
 	}
-	x.brokers[v].signal(syscall.SIGTERM)
+	x.brokers[v].Signal(syscall.SIGTERM)
 	<-x.brokers[v].Exited
-	x.brokers[v].jars = jars
+	x.brokers[v].become(to)
 	f.start(x, v)
 	return fmt.Sprintf("broker %d changed from %s to %s", v+1, from, x.kind(v))
 }
@@ -177,15 +160,15 @@ func (f mixedFaults) moveController(x *chaos) string {
 	before, kind := f.controller(x), []string{"klamm", "Kafka"}[x.r.IntN(2)]
 	for i := range x.brokers {
 		if x.kind(i) != kind {
-			x.brokers[i].signal(syscall.SIGSTOP)
-			defer x.brokers[i].signal(syscall.SIGCONT)
+			x.brokers[i].Freeze()
+			defer x.brokers[i].Thaw()
 		}
 	}
 	if _, err := f.store.Multi(x.t.Context(), coord.Delete(coord.ControllerPath, coord.AnyVersion)); err != nil && !errors.Is(err, coord.ErrNoNode) {
 		x.t.Fatal(err)
 	}
 	after := -1
-	eventually(x.t, 30*time.Second, kind+" is the controller", func() (bool, string) {
+	testcluster.Await(x.t, kind+" is the controller", func() (bool, string) {
 		after = f.controller(x)
 		return after >= 0 && x.kind(after) == kind, fmt.Sprint("broker ", after+1)
 	})
@@ -208,8 +191,8 @@ func (f mixedFaults) controller(x *chaos) int {
 
 // start starts a broker. Kafka refuses to start while the session of its killed predecessor lasts.
 func (f mixedFaults) start(x *chaos, v int) {
-	if x.brokers[v].jars != "" {
-		eventually(x.t, 30*time.Second, "the broker's session ends", func() (bool, string) {
+	if x.brokers[v].Program.IsKafka() {
+		testcluster.Await(x.t, "the broker's session ends", func() (bool, string) {
 			_, err := f.store.Get(context.Background(), coord.BrokerPath(cluster.BrokerID(v+1)))
 			return errors.Is(err, coord.ErrNoNode), fmt.Sprint(err)
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -60,7 +61,7 @@ func (x *chaos) startQueue(topic string) *queueLoad {
 	q := &queueLoad{c: c, topic: topic, admin: c.client(), jobs: map[job]*jobHistory{}}
 	setShareGroup(c.t, q.admin, queueGroup, "share.auto.offset.reset", "earliest")
 	for i := range c.brokers {
-		eventually(c.t, time.Minute, "the broker knows the settings of the share group", func() (bool, string) {
+		testcluster.Await(c.t, "the broker knows the settings of the share group", func() (bool, string) {
 			req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 				ResourceName: queueGroup, ConfigNames: []string{"share.auto.offset.reset"}}}}
 			resp, err := req.RequestWith(c.t.Context(), q.admin.Broker(i+1))
@@ -73,7 +74,7 @@ func (x *chaos) startQueue(topic string) *queueLoad {
 		q.members.Go(q.member(ctx))
 	}
 	c.t.Cleanup(q.members.Wait)
-	q.awaitProgress(time.Minute)
+	q.awaitProgress()
 	return q
 }
 
@@ -134,7 +135,7 @@ func (q *queueLoad) confirmed(records []*kgo.Record) {
 	q.accepted += len(records)
 }
 
-func (q *queueLoad) awaitProgress(within time.Duration) {
+func (q *queueLoad) awaitProgress() {
 	if q == nil {
 		return
 	}
@@ -142,7 +143,7 @@ func (q *queueLoad) awaitProgress(within time.Duration) {
 	q.mu.Lock()
 	before := q.accepted
 	q.mu.Unlock()
-	eventually(q.c.t, within, "the share group accepts records", func() (bool, string) {
+	testcluster.Await(q.c.t, "the share group accepts records", func() (bool, string) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.accepted > before, fmt.Sprint(q.accepted, " are accepted")
@@ -160,7 +161,7 @@ func (q *queueLoad) finish() {
 	q.stop()
 	q.members.Wait()
 	var ends kadm.ListedOffsets
-	eventually(t, time.Minute, "the ends of the topic are known", func() (bool, string) {
+	testcluster.Await(t, "the ends of the topic are known", func() (bool, string) {
 		var err error
 		ends, err = kadm.NewClient(q.admin).ListEndOffsets(t.Context(), q.topic)
 		return err == nil && ends.Error() == nil, fmt.Sprint(err, ends)

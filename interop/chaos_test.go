@@ -19,8 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // chaos makes processes, disks and the cluster's state fail in random order while clients work. Every fault leaves at
@@ -65,9 +65,9 @@ func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
 
 func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
 	testsize.SkipUnlessLong(t, "repeats the test on etcd")
-	z := startZooKeeper(t)
-	c := newTrioOn(t, z.addr, chaosProperties...)
-	(&chaos{trio: c, faults: klammFaults, state: z}).run()
+	z := testcluster.StartZooKeeper(t)
+	c := newTrioOn(t, z.Addr, chaosProperties...)
+	(&chaos{trio: c, faults: klammFaults, state: zooKeeperBackups{z, t}}).run()
 }
 
 var chaosProperties = slices.Concat([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500"},
@@ -111,7 +111,7 @@ func (x *chaos) run() {
 		x.keepFirstCopies()
 		// After that restart an ISR may lack a replica. Its partition then rightly waits for a member that stays away.
 		c.awaitInSync("n", newcomersTopic, tableTopic, "librdkafka", "java", txns.source, txns.target)
-		l.awaitProgress(60 * time.Second)
+		l.awaitProgress()
 	}
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt)
 	defer stop()
@@ -130,9 +130,9 @@ func (x *chaos) run() {
 		stage("in sync", func() {
 			c.awaitInSync("n", newcomersTopic, tableTopic, "librdkafka", "java", txns.source, txns.target)
 		})
-		stage("records", func() { l.awaitProgress(60 * time.Second) })
-		stage("transactions", func() { txns.awaitProgress(60 * time.Second) })
-		stage("share group", func() { queue.awaitProgress(60 * time.Second) })
+		stage("records", func() { l.awaitProgress() })
+		stage("transactions", func() { txns.awaitProgress() })
+		stage("share group", func() { queue.awaitProgress() })
 		stage("newcomer", func() { c.writeAsNewcomer(round) })
 		l.wantEnds()
 		t.Logf("%.1fs:%s", time.Since(began).Seconds(), took)
@@ -186,13 +186,13 @@ func (x *chaos) end(victims ...int) (how string) {
 		s, how = syscall.SIGTERM, "SIGTERM"
 	}
 	for _, v := range victims {
-		x.brokers[v].signal(s)
+		x.brokers[v].Signal(s)
 	}
 	for _, v := range victims {
 		select {
 		case <-x.brokers[v].Exited:
 		case <-time.After(60 * time.Second):
-			x.t.Fatalf("broker %d still runs 60 s after %s\n%s", v+1, how, x.brokers[v].stderr.tail(40))
+			x.t.Fatalf("broker %d still runs 60 s after %s\n%s", v+1, how, x.brokers[v].Log.Tail(40))
 		}
 	}
 	return fmt.Sprintf("%s of brokers %v", how, ids(victims))
@@ -229,12 +229,12 @@ func (x *chaos) freezeProcesses() string { return x.freeze(x.someBrokers()...) }
 
 func (x *chaos) freeze(victims ...int) string {
 	for _, v := range victims {
-		x.brokers[v].signal(syscall.SIGSTOP)
+		x.brokers[v].Freeze()
 	}
 	began := time.Now()
 	x.pass()
 	for _, v := range victims {
-		x.brokers[v].signal(syscall.SIGCONT)
+		x.brokers[v].Thaw()
 	}
 	return fmt.Sprintf("SIGSTOP of brokers %v for %v", ids(victims), time.Since(began).Round(time.Millisecond))
 }
@@ -285,14 +285,14 @@ func (x *chaos) putOldLogDirBack() string {
 func (x *chaos) keepOneAway() string {
 	order := x.r.Perm(3)
 	for _, v := range order {
-		x.brokers[v].signal(syscall.SIGKILL)
+		x.brokers[v].Signal(syscall.SIGKILL)
 	}
 	for _, b := range x.brokers {
 		<-b.Exited
 	}
 	absent := x.r.IntN(3)
 	x.start(x.others(absent)...)
-	x.load.awaitProgress(60 * time.Second)
+	x.load.awaitProgress()
 	x.start(absent)
 	return fmt.Sprintf("kill -9 of brokers %v, and broker %d stays away until the others accept records", ids(order), absent+1)
 }
@@ -302,9 +302,9 @@ func (x *chaos) keepOneAway() string {
 func (x *chaos) rollBackVolume() string {
 	order := x.r.Perm(3)
 	rollBack := x.brokers[order[0]].snapshotVolume(x.t)
-	x.load.awaitProgress(60 * time.Second)
+	x.load.awaitProgress()
 	for _, b := range x.brokers {
-		b.kill()
+		b.Kill()
 	}
 	rollBack()
 	x.start(order[:2]...)
@@ -317,7 +317,7 @@ func (x *chaos) rollBackVolume() string {
 func (x *chaos) copyOlderFilesOver() string {
 	v := x.r.IntN(3)
 	putBack := x.brokers[v].snapshotFiles(x.t)
-	x.load.awaitProgress(60 * time.Second)
+	x.load.awaitProgress()
 	x.pass()
 	what := x.end(0, 1, 2)
 	putBack()
@@ -348,13 +348,13 @@ func (x *chaos) registerWrongAddress() string {
 	v := x.r.IntN(3)
 	what := x.end(v)
 	b := x.brokers[v]
-	wrong := exec.Command(klammBinary, "serve", filepath.Join(b.dir, "server.properties"), "--override", "advertised.listeners=PLAINTEXT://127.0.0.1:1")
-	wrong.Dir, wrong.Env = b.dir, process.Env()
+	wrong := exec.Command(testcluster.Binary(), "serve", filepath.Join(b.Dir, "server.properties"), "--override", "advertised.listeners=PLAINTEXT://127.0.0.1:1")
+	wrong.Dir, wrong.Env = b.Dir, testcluster.Env()
 	if err := wrong.Start(); err != nil {
 		x.t.Fatal(err)
 	}
 	defer func() { _ = wrong.Process.Kill(); _ = wrong.Wait() }()
-	eventually(x.t, 60*time.Second, "the wrong address is registered", func() (bool, string) {
+	testcluster.Await(x.t, "the wrong address is registered", func() (bool, string) {
 		for _, known := range x.metadata().Brokers {
 			if int(known.NodeID) == v+1 && known.Port == 1 {
 				return true, ""
@@ -392,13 +392,13 @@ func (s *etcdState) save(dir string) {
 		s.c.t.Fatal(err)
 	}
 	s.each(func(b *broker, name string) {
-		replaceDir(s.c.t, filepath.Join(dir, name), filepath.Join(b.dir, "etcd"))
+		replaceDir(s.c.t, filepath.Join(dir, name), filepath.Join(b.Dir, "etcd"))
 	})
 }
 
 func (s *etcdState) restore(dir string) {
 	s.each(func(b *broker, name string) {
-		replaceDir(s.c.t, filepath.Join(b.dir, "etcd"), filepath.Join(dir, name))
+		replaceDir(s.c.t, filepath.Join(b.Dir, "etcd"), filepath.Join(dir, name))
 	})
 }
 
@@ -436,8 +436,8 @@ func (c *trio) wantTopicsCanChange() {
 	c.t.Helper()
 	c.createTopic("after")
 	c.brokers[1].topics("--delete", "--topic", "after").ok(c.t)
-	eventually(c.t, 60*time.Second, "a topic is deleted", func() (bool, string) {
-		left, _ := filepath.Glob(filepath.Join(c.brokers[0].dir, "data", "after-?"))
+	testcluster.Await(c.t, "a topic is deleted", func() (bool, string) {
+		left, _ := filepath.Glob(filepath.Join(c.brokers[0].Dir, "data", "after-?"))
 		return len(left) == 0, fmt.Sprint(left)
 	})
 }

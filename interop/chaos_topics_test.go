@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/testkit/upset"
 	"klamm/internal/tools/ops"
@@ -119,7 +120,7 @@ func TestTopicsSurviveUpsetsInAnyOrder(t *testing.T) {
 
 func (x *topicChaos) retry(what string, do func(context.Context) error) {
 	x.t.Helper()
-	eventually(x.t, 90*time.Second, what, func() (bool, string) {
+	testcluster.Await(x.t, what, func() (bool, string) {
 		ctx, cancel := context.WithTimeout(x.t.Context(), 20*time.Second)
 		defer cancel()
 		err := do(ctx)
@@ -339,7 +340,7 @@ func (x *topicChaos) wantRecords(s *subject, partition int32) {
 func (x *topicChaos) wantNoPurgedDirs() {
 	for id, s := range x.subjects {
 		for _, b := range x.brokers {
-			eventually(x.t, 60*time.Second, "the purged topic "+s.name+" is removed", func() (bool, string) {
+			testcluster.Await(x.t, "the purged topic "+s.name+" is removed", func() (bool, string) {
 				left, err := filepath.Glob(filepath.Join(b.logDir(), "*."+hex.EncodeToString(id[:])+"*"))
 				return !s.purged || s.unknown || err == nil && len(left) == 0, fmt.Sprint(left, err)
 			})

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -25,8 +27,8 @@ func TestKcatProducesAndConsumesWithEveryCodec(t *testing.T) {
 			for i := range 500 {
 				fmt.Fprintf(&in, "key%d:value %d %s\n", i, i, strings.Repeat("x", i%100))
 			}
-			commandInput(t, in.String(), "kcat", "-b", b.addr, "-P", "-t", topic, "-K:", "-z", codec).ok(t)
-			got := command(t, "kcat", "-b", b.addr, "-C", "-t", topic, "-K:", "-e", "-q", "-o", "beginning").ok(t)
+			commandInput(t, in.String(), "kcat", "-b", b.Addr, "-P", "-t", topic, "-K:", "-z", codec).ok(t)
+			got := command(t, "kcat", "-b", b.Addr, "-C", "-t", topic, "-K:", "-e", "-q", "-o", "beginning").ok(t)
 			if got != in.String() {
 				t.Errorf("consumed %d bytes that differ from the %d produced", len(got), in.Len())
 			}
@@ -37,8 +39,8 @@ func TestKcatProducesAndConsumesWithEveryCodec(t *testing.T) {
 func TestKcatListsBrokerAndTopics(t *testing.T) {
 	b := startBroker(t)
 	b.topics("--create", "--topic", "orders", "--partitions", "3").ok(t)
-	out := command(t, "kcat", "-b", b.addr, "-L").ok(t)
-	for _, want := range []string{"broker 1 at " + b.addr + " (controller)", `topic "orders" with 3 partitions:`, "partition 2, leader 1, replicas: 1, isrs: 1"} {
+	out := command(t, "kcat", "-b", b.Addr, "-L").ok(t)
+	for _, want := range []string{"broker 1 at " + b.Addr + " (controller)", `topic "orders" with 3 partitions:`, "partition 2, leader 1, replicas: 1, isrs: 1"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("kcat -L lacks %q:\n%s", want, out)
 		}
@@ -55,7 +57,7 @@ func TestOldAndNewProtocolsOfKcatReadEachOthersRecords(t *testing.T) {
 			t.Run(version+" "+codec, func(t *testing.T) {
 				kcat := func(stdin string, with []string, args ...string) string {
 					t.Helper()
-					return commandInput(t, stdin, "kcat", append(append([]string{"-b", b.addr}, args...), with...)...).ok(t)
+					return commandInput(t, stdin, "kcat", append(append([]string{"-b", b.Addr}, args...), with...)...).ok(t)
 				}
 				topic := version + "-" + codec
 				kcat(in, old, "-P", "-t", topic+"-old", "-z", codec)
@@ -77,12 +79,12 @@ func TestOldAndNewProtocolsOfKcatReadEachOthersRecords(t *testing.T) {
 
 func TestJavaClientsOfOldReleases(t *testing.T) {
 	classes := t.TempDir()
-	oldest := env(t, "KAFKA_CLIENTS_0_10")
+	oldest := testcluster.Installed(t, "KAFKA_CLIENTS_0_10")
 	command(t, "javac", "-nowarn", "-cp", oldest+"/*", "-d", classes, filepath.Join("testdata", "OldClient.java")).ok(t)
 	b := startGroupBroker(t)
-	for release, jars := range map[string]string{"0.10.2": oldest, "1.1": env(t, "KAFKA_CLIENTS_1_1"), "2.4": env(t, "KAFKA_CLIENTS_2_4")} {
+	for release, jars := range map[string]string{"0.10.2": oldest, "1.1": testcluster.Installed(t, "KAFKA_CLIENTS_1_1"), "2.4": testcluster.Installed(t, "KAFKA_CLIENTS_2_4")} {
 		t.Run(release, func(t *testing.T) {
-			r := command(t, "java", "-Xmx256M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+jars+"/*", "OldClient", b.addr, "java-"+release)
+			r := command(t, "java", "-Xmx256M", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+jars+"/*", "OldClient", b.Addr, "java-"+release)
 			if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 				t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
 			}
@@ -101,7 +103,7 @@ func TestKafkaPythonProducesAndConsumesWithEveryCodec(t *testing.T) {
 func runPython(t *testing.T, script string) {
 	t.Helper()
 	b := startBroker(t)
-	r := command(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", script), b.addr)
+	r := command(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", script), b.Addr)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
 	}
@@ -151,7 +153,7 @@ func TestFranzGoProducesAndConsumesWithEveryCodec(t *testing.T) {
 func client(t *testing.T, b *broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	// A broker closes a connection if it has no metadata yet. franz-go would take that for missing SASL.
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.addr), kgo.MetadataMinAge(50 * time.Millisecond), kgo.AlwaysRetryEOF()}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addr), kgo.MetadataMinAge(50 * time.Millisecond), kgo.AlwaysRetryEOF()}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

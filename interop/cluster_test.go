@@ -25,13 +25,13 @@ func TestAControlledShutdownHandsLeadershipsOver(t *testing.T) {
 	victim := c.leader("n", 0)
 	l.resetPauses()
 	starved := l.starved.Load()
-	if code := c.brokers[victim].stop(); code != 0 {
+	if code := c.brokers[victim].Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	if !c.brokers[victim].stderr.contains("leaderships moved to other brokers") {
-		t.Errorf("the log does not tell of the hand-over:\n%s", c.brokers[victim].stderr.tail(20))
+	if !c.brokers[victim].Log.Contains("leaderships moved to other brokers") {
+		t.Errorf("the log does not tell of the hand-over:\n%s", c.brokers[victim].Log.Tail(20))
 	}
-	l.awaitProgress(20 * time.Second)
+	l.awaitProgress()
 	if held, which := l.paused(); held > goodByePause+time.Duration(l.starved.Load()-starved) {
 		t.Errorf("%s was held up for %v", which, held)
 	}
@@ -49,7 +49,7 @@ func TestAllThreeStopTogether(t *testing.T) {
 	var all sync.WaitGroup
 	codes := make([]int, 3)
 	for i, b := range c.brokers {
-		b.signal(syscall.SIGTERM)
+		b.Signal(syscall.SIGTERM)
 		all.Go(func() { <-b.Exited; codes[i] = b.Cmd.ProcessState.ExitCode() })
 	}
 	all.Wait()
@@ -78,15 +78,15 @@ func TestANewTopicWorksThroughAnyBroker(t *testing.T) {
 				for p := range int32(4) {
 					r := &kgo.Record{Topic: name, Partition: p, Value: []byte("v")}
 					if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
-						t.Fatalf("%s partition %d through %s: %v", name, p, other.addr, err)
+						t.Fatalf("%s partition %d through %s: %v", name, p, other.Addr, err)
 					}
 				}
 				ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), name)
 				if err != nil || ends.Error() != nil || len(ends[name]) != 4 {
-					t.Fatalf("ends of %s through %s: %v, %v", name, other.addr, err, ends.Error())
+					t.Fatalf("ends of %s through %s: %v, %v", name, other.Addr, err, ends.Error())
 				}
 				if took := time.Since(began); took > time.Second {
-					t.Errorf("%s through %s: %v", name, other.addr, took)
+					t.Errorf("%s through %s: %v", name, other.Addr, took)
 				}
 				cl.Close()
 			}

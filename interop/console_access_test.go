@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // The broker has a network namespace, so the test is a visitor from another machine.
 func TestTheConsoleServesRecordsOnlyToClientsOfItsListener(t *testing.T) {
-	n := newNetwork(t, 1)
-	host := n.addr(1).String()
+	machine := testcluster.NewNetwork(t).AddHost()
+	host := machine.IP.String()
 	const local = "PLAINTEXT://127.0.0.1:9092"
 	sasl := "SASL_PLAINTEXT://" + host + ":9093"
 	secured := `
@@ -34,10 +36,10 @@ listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.secu
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBroker(t, "broker.id=1", "web.listen=0.0.0.0:8080", "listeners="+c.listeners, c.settings)
-			b.space = n.space(0)
-			b.start()
-			command(t, "ip", "netns", "exec", b.space, klammBinary, "topic", "create", "pay").ok(t)
-			command(t, "ip", "netns", "exec", b.space, klammBinary, "produce", "pay", record).ok(t)
+			b.Enter = machine.Enter()
+			b.Start()
+			command(t, "env", append(machine.Enter(), testcluster.Binary(), "topic", "create", "pay")...).ok(t)
+			command(t, "env", append(machine.Enter(), testcluster.Binary(), "produce", "pay", record)...).ok(t)
 			for path, want := range map[string]string{
 				"/topics/pay/download": c.shown, "/topics/pay": c.shown, "/readyz": "ready", "/metrics": "klamm_",
 			} {

@@ -11,11 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/testkit/testcluster"
 )
 
 // visitor is a browser that looks at the console.
@@ -30,7 +30,7 @@ type says map[string][]string
 
 func newVisitor(t *testing.T) *visitor {
 	t.Helper()
-	cmd := exec.Command("node", filepath.Join("testdata", "console_states.mjs"), env(t, "INTEROP_NODE_MODULES"), os.Getenv("KLAMM_CONSOLE_PICTURES"))
+	cmd := exec.Command("node", filepath.Join("testdata", "console_states.mjs"), testcluster.Installed(t, "INTEROP_NODE_MODULES"), os.Getenv("KLAMM_CONSOLE_PICTURES"))
 	cmd.Stderr = os.Stderr
 	asks, err := cmd.StdinPipe()
 	if err != nil {
@@ -54,7 +54,7 @@ func newVisitor(t *testing.T) *visitor {
 // browser reports an error, or if a page scrolls sideways.
 func (v *visitor) sees(state string, b *broker, user string, pages says) {
 	v.t.Helper()
-	v.ask(state, map[string]any{"web": b.web, "user": user, "password": user, "pages": pages})
+	v.ask(state, map[string]any{"web": b.Web, "user": user, "password": user, "pages": pages})
 }
 
 // missedEarly is the answer if the browser has missed the early version, and has found no other problem.
@@ -67,14 +67,14 @@ func (v *visitor) seesEarly(state string, b, frozen *broker, pages says) {
 	for path, texts := range pages {
 		answer := missedEarly
 		for try := 0; try < 5 && answer == missedEarly; try++ { // a busy machine may miss the time in which the page waits
-			frozen.signal(syscall.SIGCONT)
-			eventually(v.t, 30*time.Second, "all brokers answer the console", func() (bool, string) {
-				_, page := b.get("/groups")
+			frozen.Thaw()
+			testcluster.Await(v.t, "all brokers answer the console", func() (bool, string) {
+				_, page := b.Get("/groups")
 				return !strings.Contains(page, "No answer from"), page
 			})
-			frozen.signal(syscall.SIGSTOP)
+			frozen.Freeze()
 			wait.Sleep(v.t.Context(), 1100*time.Millisecond) // the console uses answers again for a second
-			answer = v.answerTo(state, map[string]any{"web": b.web, "early": true, "mayMiss": try < 4, "pages": says{path: texts}})
+			answer = v.answerTo(state, map[string]any{"web": b.Web, "early": true, "mayMiss": try < 4, "pages": says{path: texts}})
 		}
 		if answer != "ok\n" {
 			v.t.Errorf("%s: %s", state, answer)
@@ -113,7 +113,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	v := newVisitor(t)
 	c := newPlane(t, "log.trash.retention.ms=3600000", "offsets.topic.num.partitions=1")
 	const disk = 2 // the broker with a failing disk
-	dir := filepath.Join(c.brokers[disk].dir, "b")
+	dir := filepath.Join(c.brokers[disk].Dir, "b")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 		t.Fatal("the small file system took 16 MiB")
 	}
 	for p := range 4 {
-		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].addr, "-P", "-t", "orders", "-p", fmt.Sprint(p), "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
+		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].Addr, "-P", "-t", "orders", "-p", fmt.Sprint(p), "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
 	}
 	v.sees("a failed log dir", c.brokers[0], "", says{
 		"/":          {"Broker 3 has a failed log dir: " + dir, "orders"},
@@ -146,7 +146,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	frozen := (controller + 1) % 3
 	watch := c.brokers[(controller+2)%3]
 	c.freeze(frozen)
-	command(t, klammBinary, "-b", watch.addr, "topic", "delete", "old", "--yes")
+	command(t, testcluster.Binary(), "-b", watch.Addr, "topic", "delete", "old", "--yes")
 	waits := fmt.Sprintf("It waits for broker %d", frozen+1)
 	v.sees("a deletion that waits", watch, "", says{
 		"/":                             {"The deletion of old waits.", fmt.Sprintf("Broker %d does not answer.", frozen+1), "orders", fmt.Sprintf("The traffic lacks broker %d", frozen+1)},
@@ -196,8 +196,8 @@ func TestTheConsoleWithoutPermissions(t *testing.T) {
 	b := startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0,LOGIN://127.0.0.1:0", "inter.broker.listener.name=PLAINTEXT",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512", "web.access=full",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")
-	command(t, klammBinary, "-b", b.addr, "topic", "create", "orders").ok(t)
-	commandInput(t, "guest\n", klammBinary, "-b", b.addr, "user", "create", "guest", "--yes").ok(t)
+	command(t, testcluster.Binary(), "-b", b.Addr, "topic", "create", "orders").ok(t)
+	commandInput(t, "guest\n", testcluster.Binary(), "-b", b.Addr, "user", "create", "guest", "--yes").ok(t)
 	newVisitor(t).sees("no permissions", b, "guest", says{
 		"/":              {"You see no partitions"},
 		"/topics":        {"klamm acl allow guest"},

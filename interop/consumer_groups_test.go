@@ -19,8 +19,8 @@ import (
 	"klamm/internal/broker/group/classic"
 	"klamm/internal/broker/group/consumer"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/jvm"
 )
 
 // quickConsumerGroups are settings with which members of the consumer protocol soon learn of changes.
@@ -60,7 +60,7 @@ func (g *mixedGroup) check(what, groupType string) {
 	ctx := g.t.Context()
 	what = g.name + ": " + what
 	g.awaitShares(what, len(g.ends))
-	eventually(g.t, time.Minute, "the group is stable and "+groupType+" after "+what, func() (bool, string) {
+	testcluster.Await(g.t, "the group is stable and "+groupType+" after "+what, func() (bool, string) {
 		listed, err := g.adm.ListGroupsByType(ctx, []string{groupType}, "Stable")
 		return slices.Contains(listed.Groups(), g.name), fmt.Sprint(listed, err)
 	})
@@ -76,7 +76,7 @@ func (g *mixedGroup) check(what, groupType string) {
 	if again := g.awaitReads(what, g.ends); again > 0 {
 		g.t.Fatalf("%d records were read again after %s", again, what)
 	}
-	eventually(g.t, time.Minute, "all is committed after "+what, func() (bool, string) {
+	testcluster.Await(g.t, "all is committed after "+what, func() (bool, string) {
 		offsets, err := g.adm.FetchOffsets(ctx, g.name)
 		for p, end := range g.ends {
 			if o, _ := offsets.Lookup(g.name, int32(p)); o.At != int64(end) {
@@ -100,7 +100,7 @@ func (g *mixedGroup) epoch() int32 {
 func TestClientsOfBothProtocolsShareAGroup(t *testing.T) {
 	b := startGroupBroker(t, append([]string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "auto.create.topics.enable=false"}, quickConsumerGroups...)...)
-	f := startForeignMembers(t, b.addr)
+	f := startForeignMembers(t, b.Addr)
 	for _, assignor := range []string{"range", "cooperative-sticky"} {
 		g := newMixedGroup(f, b, assignor)
 		old := []string{"rdkafka-old", "java-old", "franz-old"}
@@ -130,8 +130,8 @@ func TestClientsOfBothProtocolsShareAGroup(t *testing.T) {
 		g.add("consumer", name)
 	}
 	g.check("restarts of static members", "consumer")
-	b.kill()
-	b.start()
+	b.Kill()
+	b.Start()
 	g.check("a restart of the broker", "consumer")
 	if now := g.epoch(); now != epoch {
 		t.Errorf("restarts have moved the group from epoch %d to %d", epoch, now)
@@ -142,7 +142,7 @@ func TestClientsOfBothProtocolsShareAGroup(t *testing.T) {
 
 // checkDeletion checks that a deleted topic leaves no assignment, and comes back with its offsets.
 func (g *mixedGroup) checkDeletion(b *broker) {
-	b.klamm("topic", "delete", g.name, "--yes", "--bootstrap-server", b.addr).ok(g.t)
+	b.klamm("topic", "delete", g.name, "--yes", "--bootstrap-server", b.Addr).ok(g.t)
 	g.await("the members give up a deleted topic", func() (bool, string) {
 		for _, share := range g.has {
 			if len(share) > 0 {
@@ -154,11 +154,11 @@ func (g *mixedGroup) checkDeletion(b *broker) {
 	for _, name := range []string{"java-static-pattern", "rdkafka-static-pattern", "franz-static-pattern"} {
 		g.leave(name) // the offsets return a moment after the topic
 	}
-	eventually(g.t, time.Minute, "the topic is restored", func() (bool, string) {
-		r := b.klamm("trash", "restore", g.name, "--bootstrap-server", b.addr)
+	testcluster.Await(g.t, "the topic is restored", func() (bool, string) {
+		r := b.klamm("trash", "restore", g.name, "--bootstrap-server", b.Addr)
 		return r.exit == 0, r.stderr
 	})
-	eventually(g.t, time.Minute, "the offsets are back", func() (bool, string) {
+	testcluster.Await(g.t, "the offsets are back", func() (bool, string) {
 		offsets, err := g.adm.FetchOffsets(g.t.Context(), g.name)
 		return len(offsets[g.name]) == len(g.ends), fmt.Sprint(offsets, err)
 	})
@@ -195,7 +195,7 @@ func checkGroupRecords(t *testing.T, b *broker) {
 	if len(types) != 8 {
 		t.Errorf("the log has values of the types %v, want 1, 2, 3, 5, 6, 7, 8 and 16", types)
 	}
-	args := append(jvm.Options(env(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "GroupRecords.java"))
+	args := append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "GroupRecords.java"))
 	theirs := strings.Split(strings.TrimSpace(commandInput(t, strings.Join(ours, "\n"), "java", args...).ok(t)), "\n")
 	for i, line := range ours {
 		if line != theirs[i] {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -30,7 +32,7 @@ func TestDeletionsInThreeProcesses(t *testing.T) {
 		scenario{"deletion is switched off at run time", switchDeletionOff},
 	)
 	c.brokers[0].t = t
-	if code := c.brokers[0].stop(); code != 0 {
+	if code := c.brokers[0].Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -43,7 +45,7 @@ func deleteWithADeadBroker(c *plane) {
 	controller := c.controller()
 	victim := c.others(controller)[0]
 	live := c.others(victim)
-	c.brokers[victim].kill()
+	c.brokers[victim].Kill()
 	if code, took := c.delete("gone", 10*time.Second); code != 0 || took > 5*time.Second {
 		c.t.Errorf("DeleteTopics: error %d after %v", code, took)
 	}
@@ -64,7 +66,7 @@ func deleteWithADeadBroker(c *plane) {
 			c.t.Errorf("broker %d has lost the new topic", i+1)
 		}
 	}
-	if got := command(c.t, "kcat", "-b", c.brokers[victim].addr, "-C", "-t", "gone", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
+	if got := command(c.t, "kcat", "-b", c.brokers[victim].Addr, "-C", "-t", "gone", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
 		c.t.Errorf("the new topic holds %q", got)
 	}
 	if code, _ := c.delete("gone", 10*time.Second); code != 0 {
@@ -101,12 +103,12 @@ func deleteWithAFrozenBroker(c *plane) {
 	}
 	c.write("cold", 1, live[0])
 	left := fmt.Sprintf("broker %d and its log dirs are back, it removes 4 replicas of cold", victim+1)
-	eventually(c.t, 10*time.Second, "the watch shows what the frozen broker has to remove", func() (bool, string) { return seen.contains(left), seen.tail(6) })
+	testcluster.Await(c.t, "the watch shows what the frozen broker has to remove", func() (bool, string) { return seen.contains(left), seen.tail(6) })
 	c.thaw(victim)
 	c.awaitIdle(0, 1, 2)
 	c.awaitNoFolders("cold", victim)
-	eventually(c.t, 10*time.Second, "the broker that was frozen knows the new topic only", func() (bool, string) {
-		p := dialProtocol(c.t, c.brokers[victim].addr).topic("cold").Partitions
+	testcluster.Await(c.t, "the broker that was frozen knows the new topic only", func() (bool, string) {
+		p := dialProtocol(c.t, c.brokers[victim].Addr).topic("cold").Partitions
 		return len(p) == 1, fmt.Sprint(len(p), " partitions")
 	})
 	if n := c.brokers[live[0]].folders("cold"); n == 0 {
@@ -128,7 +130,7 @@ func deleteWithAFrozenBroker(c *plane) {
 func startWatch(c *plane, i int) (out *lines, stop func() string) {
 	c.t.Helper()
 	out = &lines{}
-	cmd := exec.Command(klammBinary, "deletion", "list", "--watch=100ms", "-b", c.brokers[i].addr)
+	cmd := exec.Command(testcluster.Binary(), "deletion", "list", "--watch=100ms", "-b", c.brokers[i].Addr)
 	pipe, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -157,14 +159,14 @@ func deleteAndKillTheController(c *plane) {
 		victim := c.controller()
 		live := c.others(victim)
 		_, watch := startWatch(c, live[0])
-		p := dialProtocol(c.t, c.brokers[victim].addr)
+		p := dialProtocol(c.t, c.brokers[victim].Addr)
 		answered := make(chan bool, 1)
 		go func() {
 			resp, err := p.try(deleteRequest(6, "half"))
 			answered <- err == nil && resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode == 0
 		}()
 		<-time.After(after)
-		c.brokers[victim].kill()
+		c.brokers[victim].Kill()
 		acknowledged := <-answered
 		if next := c.controller(victim); next == victim {
 			c.t.Errorf("the controller is %d, which was killed", next+1)
@@ -188,8 +190,8 @@ func deleteAndKillTheController(c *plane) {
 			c.t.Errorf("after %v, deleting the new topic: error %d", after, code)
 		}
 		for i, b := range c.brokers {
-			if b.stderr.contains("the controller stopped because of a bug: its state is inconsistent. Please report this with the log") || b.stderr.contains("panic") {
-				c.t.Fatalf("broker %d:\n%s", i+1, b.stderr.tail(30))
+			if b.Log.Contains("the controller stopped because of a bug: its state is inconsistent. Please report this with the log") || b.Log.Contains("panic") {
+				c.t.Fatalf("broker %d:\n%s", i+1, b.Log.Tail(30))
 			}
 		}
 	}
@@ -205,7 +207,7 @@ func deleteConcurrently(c *plane) {
 		codes := make([]int16, 6)
 		for i := range codes {
 			wg.Go(func() {
-				p := dialProtocol(c.t, controller.addr)
+				p := dialProtocol(c.t, controller.Addr)
 				resp, err := p.try(deleteRequest(6, "twice"))
 				if err != nil {
 					c.t.Error(err)
@@ -239,7 +241,7 @@ func deleteConcurrently(c *plane) {
 func deleteThroughAnyBroker(c *plane) {
 	c.createOnAll("asked", 2)
 	other := c.brokers[c.others(c.controller())[0]]
-	if code := dialProtocol(c.t, other.addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 41 {
+	if code := dialProtocol(c.t, other.Addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 41 {
 		c.t.Errorf("a broker that is not the controller answers %d", code)
 	}
 	other.topics("--delete", "--topic", "asked").ok(c.t)
@@ -276,7 +278,7 @@ func switchDeletionOff(c *plane) {
 	c.createOnAll("kept", 1)
 	c.setForAll("delete.topic.enable", "false")
 	// The topic does not exist, because the deletion of another one would begin if the change is not applied yet.
-	eventually(c.t, 10*time.Second, "deletion is refused", func() (bool, string) {
+	testcluster.Await(c.t, "deletion is refused", func() (bool, string) {
 		code := c.ask(deleteRequest(6, "unknown")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode
 		return code == 73, fmt.Sprint("error ", code)
 	})
@@ -289,7 +291,7 @@ func switchDeletionOff(c *plane) {
 	c.awaitISR("kept", 1, 3)
 	c.write("kept", 1)
 	c.setForAll("delete.topic.enable", "true")
-	eventually(c.t, 10*time.Second, "deletion works again", func() (bool, string) {
+	testcluster.Await(c.t, "deletion works again", func() (bool, string) {
 		code, _ := c.delete("kept", 10*time.Second)
 		return code == 0, fmt.Sprint("error ", code)
 	})
@@ -316,10 +318,10 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	const victim = 2
 	b := c.brokers[victim]
 	// The dir is moved to a small file system, which can be filled.
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
-	dir := filepath.Join(b.dir, "b")
+	dir := filepath.Join(b.Dir, "b")
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=12m", "klamm-plane", dir).CombinedOutput(); err != nil {
 		t.Fatalf("mount a small file system: %v: %s", err, out)
 	}
@@ -337,11 +339,11 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 		t.Fatal("the small file system took 16 MiB")
 	}
 	for _, p := range inB {
-		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].addr, "-P", "-t", "split", "-p", p, "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
+		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].Addr, "-P", "-t", "split", "-p", p, "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
 	}
-	eventually(t, 30*time.Second, "the partitions of the failed dir have left the ISR, and only they", func() (bool, string) {
+	testcluster.Await(t, "the partitions of the failed dir have left the ISR, and only they", func() (bool, string) {
 		state, good := "", true
-		for _, p := range dialProtocol(t, c.brokers[0].addr).topic("split").Partitions {
+		for _, p := range dialProtocol(t, c.brokers[0].Addr).topic("split").Partitions {
 			want := 3
 			if strings.Contains(strings.Join(inB, " "), fmt.Sprint(p.Partition)) {
 				want = 2
@@ -364,8 +366,8 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	for _, i := range []int{controller, victim} {
 		c.awaitDeletionList(i, "No topic is being deleted.", fmt.Sprintf("broker %d and its log dirs are back, it removes 2 replicas of split", victim+1))
 	}
-	eventually(t, 10*time.Second, "the broker's metrics count what it has to remove", func() (bool, string) {
-		_, body := b.get("/metrics")
+	testcluster.Await(t, "the broker's metrics count what it has to remove", func() (bool, string) {
+		_, body := b.Get("/metrics")
 		return strings.Contains(body, "\nklamm_log_deleted_topics_to_remove 1\n"), "not yet"
 	})
 	// The name is also free on the broker with the failed dir.
@@ -377,17 +379,17 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	c.start(victim)
 	c.awaitIdle(0, 1, 2)
-	eventually(t, 20*time.Second, "what is left is the new topic's", func() (bool, string) {
+	testcluster.Await(t, "what is left is the new topic's", func() (bool, string) {
 		a, n := b.partitionsIn("a", "split"), b.folders("split")
 		return len(a) == 4 && n == 4, fmt.Sprintf("%v in a, %d folders in all", a, n)
 	})
 	c.awaitISR("split", 4, 3)
-	if got := command(t, "kcat", "-b", b.addr, "-C", "-t", "split", "-e", "-q", "-o", "beginning").ok(t); got != "row\nrow\nrow\nrow\n" {
+	if got := command(t, "kcat", "-b", b.Addr, "-C", "-t", "split", "-e", "-q", "-o", "beginning").ok(t); got != "row\nrow\nrow\nrow\n" {
 		t.Errorf("the new topic holds %q", got)
 	}
 }
@@ -395,7 +397,7 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 // partitionsIn returns a topic's partitions in one of the log dirs.
 func (b *broker) partitionsIn(dir, topic string) (out []string) {
 	b.t.Helper()
-	entries, err := os.ReadDir(filepath.Join(b.dir, dir))
+	entries, err := os.ReadDir(filepath.Join(b.Dir, dir))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -419,16 +421,16 @@ func TestABrokerWithoutALogDirStops(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 8<<20), 0o600); err == nil {
 		t.Fatal("the small file system took 8 MiB")
 	}
-	commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", b.addr, "-P", "-t", "t", "-X", "message.timeout.ms=3000")
+	commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", b.Addr, "-P", "-t", "t", "-X", "message.timeout.ms=3000")
 	select {
 	case <-b.Exited:
 	case <-time.After(30 * time.Second):
-		t.Fatalf("the broker still runs\n%s", b.stderr.tail(20))
+		t.Fatalf("the broker still runs\n%s", b.Log.Tail(20))
 	}
 	if code := b.Cmd.ProcessState.ExitCode(); code == 0 {
 		t.Error("exit code 0")
 	}
-	if !b.stderr.contains("every log dir has failed") {
-		t.Errorf("the log does not tell why:\n%s", b.stderr.tail(20))
+	if !b.Log.Contains("every log dir has failed") {
+		t.Errorf("the log does not tell why:\n%s", b.Log.Tail(20))
 	}
 }

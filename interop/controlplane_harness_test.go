@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,8 +21,9 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/interop/etcdserver"
-	"klamm/interop/process"
 )
 
 // plane is three brokers, each in its own process, with an external etcd. So any of them can die or freeze, also
@@ -48,17 +48,17 @@ func startPlane(t *testing.T, properties ...string) *plane {
 func newPlane(t *testing.T, properties ...string) *plane {
 	t.Helper()
 	c := &plane{processes: processes{t: t, session: 2 * time.Second}}
-	etcd := etcdserver.Start(t, etcdserver.Options{Address: process.ReserveAddress})
+	etcd := etcdserver.Start(t, etcdserver.Options{})
 	c.etcd, c.stopEtcd = etcd.Endpoints, func() { etcd.Stop() }
 	for i := range 3 {
 		b := newBroker(t)
-		b.conf = append(b.conf,
-			fmt.Sprint("broker.id=", i+1), "etcd.endpoints="+c.etcd, "listeners=PLAINTEXT://"+process.ReserveAddress(t),
-			fmt.Sprintf("log.dirs=%s,%s", filepath.Join(b.dir, "a"), filepath.Join(b.dir, "b")),
+		b.Set(
+			fmt.Sprint("broker.id=", i+1), "etcd.endpoints="+c.etcd, "listeners=PLAINTEXT://"+testport.Address(t),
+			fmt.Sprintf("log.dirs=%s,%s", filepath.Join(b.Dir, "a"), filepath.Join(b.Dir, "b")),
 			fmt.Sprint("broker.session.timeout.ms=", c.session.Milliseconds()), "default.replication.factor=3",
 			"auto.create.topics.enable=false", "auto.leader.rebalance.enable=false", "log.segment.delete.delay.ms=300", "log.trash.retention.ms=0",
 			"log.initial.task.delay.ms=100", "offsets.topic.replication.factor=1")
-		b.conf = append(b.conf, properties...)
+		b.Set(properties...)
 		c.brokers = append(c.brokers, b)
 	}
 	return c
@@ -69,7 +69,7 @@ func newPlane(t *testing.T, properties ...string) *plane {
 func (c *plane) freeze(i int) {
 	c.t.Helper()
 	c.release[i] = c.holdSession(i)
-	c.brokers[i].signal(syscall.SIGSTOP)
+	c.brokers[i].Freeze()
 	c.t.Cleanup(func() { c.thaw(i) })
 }
 
@@ -84,11 +84,11 @@ func (c *plane) endSession(i int) {
 // thaw lets a frozen broker continue.
 func (c *plane) thaw(i int) {
 	c.endSession(i)
-	c.brokers[i].signal(syscall.SIGCONT)
+	c.brokers[i].Thaw()
 }
 
 func (c *plane) kill(i int) {
-	c.brokers[i].kill()
+	c.brokers[i].Kill()
 	c.endSession(i)
 }
 
@@ -139,7 +139,7 @@ func (c *plane) holdSession(i int) (release func()) {
 // without.
 func (c *plane) controller(without ...int) (index int) {
 	c.t.Helper()
-	eventually(c.t, 20*time.Second, "one broker is the controller", func() (bool, string) {
+	testcluster.Await(c.t, "one broker is the controller", func() (bool, string) {
 		var found bool
 		index, found = c.whoSaysItIsTheController(without...)
 		return found, "none"
@@ -184,7 +184,7 @@ var webClient = &http.Client{Timeout: time.Second}
 
 // getJSON reads one page of the broker's web address. It returns an error if the broker is down or frozen.
 func (b *broker) getJSON(path string, into any) error {
-	resp, err := webClient.Get(b.web + path)
+	resp, err := webClient.Get(b.Web + path)
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (c *plane) createOnAll(name string, partitions int) {
 // ask sends a request to the present controller. It retries after NOT_CONTROLLER and after connection errors.
 func (c *plane) ask(req kmsg.Request) (resp kmsg.Response) {
 	c.t.Helper()
-	eventually(c.t, 30*time.Second, kmsg.NameForKey(req.Key())+" is answered by a controller", func() (bool, string) {
+	testcluster.Await(c.t, kmsg.NameForKey(req.Key())+" is answered by a controller", func() (bool, string) {
 		i, found := c.whoSaysItIsTheController()
 		if !found {
 			return false, "no controller"
@@ -237,7 +237,7 @@ func (c *plane) ask(req kmsg.Request) (resp kmsg.Response) {
 
 // askOnce sends a request on a new connection. It returns an error if the broker is down or not listening yet.
 func (b *broker) askOnce(req kmsg.Request) (kmsg.Response, error) {
-	conn, err := net.DialTimeout("tcp", b.addr, time.Second)
+	conn, err := net.DialTimeout("tcp", b.Addr, time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -268,7 +268,7 @@ func (b *broker) topicError(name string) (code int16) {
 func (c *plane) awaitForgotten(name string, indices ...int) {
 	c.t.Helper()
 	for _, i := range indices {
-		eventually(c.t, 20*time.Second, fmt.Sprintf("broker %d forgets %s", i+1, name), func() (bool, string) {
+		testcluster.Await(c.t, fmt.Sprintf("broker %d forgets %s", i+1, name), func() (bool, string) {
 			code := c.brokers[i].topicError(name)
 			return code == 3, fmt.Sprint("error ", code)
 		})
@@ -278,8 +278,8 @@ func (c *plane) awaitForgotten(name string, indices ...int) {
 // awaitPartition waits until a broker's metadata shows partition 0 of a topic as wanted.
 func (c *plane) awaitPartition(i int, topic, what string, want func(kmsg.MetadataResponseTopicPartition) bool) {
 	c.t.Helper()
-	eventually(c.t, 30*time.Second, fmt.Sprintf("broker %d shows %s with %s", i+1, topic, what), func() (bool, string) {
-		ps := dialProtocol(c.t, c.brokers[i].addr).topic(topic).Partitions
+	testcluster.Await(c.t, fmt.Sprintf("broker %d shows %s with %s", i+1, topic, what), func() (bool, string) {
+		ps := dialProtocol(c.t, c.brokers[i].Addr).topic(topic).Partitions
 		if len(ps) == 0 {
 			return false, "no partition"
 		}
@@ -315,7 +315,7 @@ func (c *plane) awaitISR(name string, partitions, members int, without ...int) {
 	c.t.Helper()
 	for _, i := range c.others(without...) {
 		b := c.brokers[i]
-		eventually(c.t, 30*time.Second, fmt.Sprintf("broker %d shows %s with %d in sync", i+1, name, members), func() (bool, string) {
+		testcluster.Await(c.t, fmt.Sprintf("broker %d shows %s with %d in sync", i+1, name, members), func() (bool, string) {
 			resp, err := b.askOnce(metadataRequest(12, name))
 			if err != nil {
 				return false, err.Error()
@@ -335,7 +335,7 @@ func (c *plane) awaitISR(name string, partitions, members int, without ...int) {
 func (b *broker) folders(topic string) (n int) {
 	b.t.Helper()
 	for _, dir := range []string{"a", "b"} {
-		entries, err := os.ReadDir(filepath.Join(b.dir, dir))
+		entries, err := os.ReadDir(filepath.Join(b.Dir, dir))
 		if err != nil {
 			b.t.Fatal(err)
 		}
@@ -352,7 +352,7 @@ func (b *broker) folders(topic string) (n int) {
 func (c *plane) awaitNoFolders(topic string, indices ...int) {
 	c.t.Helper()
 	for _, i := range indices {
-		eventually(c.t, 20*time.Second, fmt.Sprintf("broker %d removes the folders of %s", i+1, topic), func() (bool, string) {
+		testcluster.Await(c.t, fmt.Sprintf("broker %d removes the folders of %s", i+1, topic), func() (bool, string) {
 			n := c.brokers[i].folders(topic)
 			return n == 0, fmt.Sprint(n, " folders")
 		})
@@ -366,20 +366,20 @@ func (c *plane) write(topic string, partitions int, via ...int) {
 		via = []int{0}
 	}
 	for p := range partitions {
-		commandInput(c.t, "row\n", "kcat", "-b", c.brokers[via[0]].addr, "-P", "-t", topic, "-p", fmt.Sprint(p), "-X", "message.timeout.ms=20000").ok(c.t)
+		commandInput(c.t, "row\n", "kcat", "-b", c.brokers[via[0]].Addr, "-P", "-t", topic, "-p", fmt.Sprint(p), "-X", "message.timeout.ms=20000").ok(c.t)
 	}
 }
 
 // deletionTool runs `klamm deletion` with a broker.
 func (b *broker) deletionTool(args ...string) result {
 	b.t.Helper()
-	return b.klamm(append([]string{"deletion"}, append(args, "-b", b.addr)...)...)
+	return b.klamm(append([]string{"deletion"}, append(args, "-b", b.Addr)...)...)
 }
 
 // awaitDeletionList waits until `klamm deletion list` with a broker prints all of the texts.
 func (c *plane) awaitDeletionList(i int, texts ...string) {
 	c.t.Helper()
-	eventually(c.t, 20*time.Second, fmt.Sprintf("the list of deletions at broker %d shows %q", i+1, texts), func() (bool, string) {
+	testcluster.Await(c.t, fmt.Sprintf("the list of deletions at broker %d shows %q", i+1, texts), func() (bool, string) {
 		r := c.brokers[i].deletionTool("list")
 		for _, text := range texts {
 			if !strings.Contains(r.stdout, text) {
@@ -394,7 +394,7 @@ func (c *plane) awaitDeletionList(i int, texts ...string) {
 func (c *plane) awaitIdle(indices ...int) {
 	c.t.Helper()
 	for _, i := range indices {
-		eventually(c.t, 20*time.Second, fmt.Sprintf("broker %d shows no deletion", i+1), func() (bool, string) {
+		testcluster.Await(c.t, fmt.Sprintf("broker %d shows no deletion", i+1), func() (bool, string) {
 			r := c.brokers[i].deletionTool("list")
 			return r.stdout == "No topic is being deleted.\n", r.stdout + r.stderr
 		})

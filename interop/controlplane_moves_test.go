@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"klamm/internal/testkit/testport"
 
-	"klamm/interop/process"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestMovesAndElectionsInThreeProcesses reassigns partitions to brokers that die, deletes topics during a reassignment,
@@ -144,7 +144,7 @@ func moveOverAFailover(c *plane) {
 	c.freeze(target)
 	c.mustReassign("stay", id(other), id(target))
 	c.wantMoves("stay")
-	c.brokers[controller].kill()
+	c.brokers[controller].Kill()
 	c.thaw(target)
 	for _, i := range []int{other, target} {
 		c.awaitPartition(i, "stay", "the replicas asked for", hasReplicas(id(other), id(target)))
@@ -153,7 +153,7 @@ func moveOverAFailover(c *plane) {
 	c.start(controller)
 	c.awaitIdle(0, 1, 2)
 	c.awaitNoFolders("stay", controller)
-	if got := command(c.t, "kcat", "-b", c.brokers[target].addr, "-C", "-t", "stay", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
+	if got := command(c.t, "kcat", "-b", c.brokers[target].Addr, "-C", "-t", "stay", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
 		c.t.Errorf("the moved partition holds %q", got)
 	}
 }
@@ -205,7 +205,7 @@ func (c *plane) elect(kind int8, topic string) int16 {
 func electPreferred(c *plane) {
 	_, other, target := c.cast()
 	c.createAt("lead", id(target), id(other))
-	c.brokers[target].kill()
+	c.brokers[target].Kill()
 	c.awaitPartition(other, "lead", "its second replica as leader", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == id(other) })
 	if code := c.elect(0, "lead"); code != 80 {
 		c.t.Errorf("election of a dead preferred leader: error %d", code)
@@ -228,11 +228,11 @@ func electPreferred(c *plane) {
 func electUnclean(c *plane) {
 	controller, other, target := c.cast()
 	c.createAt("risk", id(target), id(other))
-	c.brokers[other].kill()
+	c.brokers[other].Kill()
 	c.awaitPartition(controller, "risk", "one replica in sync", func(p kmsg.MetadataResponseTopicPartition) bool {
 		return p.Leader == id(target) && len(p.ISR) == 1
 	})
-	c.brokers[target].kill()
+	c.brokers[target].Kill()
 	c.start(other)
 	c.awaitPartition(controller, "risk", "no leader", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == -1 })
 	if code := c.elect(1, "risk"); code != 0 {
@@ -248,17 +248,17 @@ func electUnclean(c *plane) {
 func startWithTheIDOfAnother(c *plane) {
 	first := c.brokers[1]
 	other := c.t.TempDir()
-	addr := process.ReserveAddress(c.t)
+	addr := testport.Address(c.t)
 	said := first.refused(c.t, "listeners=PLAINTEXT://"+addr, "log.dirs="+filepath.Join(other, "data"))
-	wantAll(c.t, said, "refusing to start", "broker 2", first.addr)
+	wantAll(c.t, said, "refusing to start", "broker 2", first.Addr)
 	if strings.Count(said, "\n") > 40 {
 		c.t.Errorf("the refusal has %d lines", strings.Count(said, "\n"))
 	}
 	c.createAt("seen", 2)
 	c.awaitPartition(0, "seen", "the first process as leader", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 2 })
-	for _, b := range dialProtocol(c.t, c.brokers[0].addr).do(metadataRequest(12)).(*kmsg.MetadataResponse).Brokers {
-		if at := fmt.Sprintf("%s:%d", b.Host, b.Port); b.NodeID == 2 && at != first.addr {
-			c.t.Errorf("broker 2 is at %s now, it was at %s", at, first.addr)
+	for _, b := range dialProtocol(c.t, c.brokers[0].Addr).do(metadataRequest(12)).(*kmsg.MetadataResponse).Brokers {
+		if at := fmt.Sprintf("%s:%d", b.Host, b.Port); b.NodeID == 2 && at != first.Addr {
+			c.t.Errorf("broker 2 is at %s now, it was at %s", at, first.Addr)
 		}
 	}
 }

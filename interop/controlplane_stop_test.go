@@ -25,11 +25,11 @@ func TestStopsInThreeProcesses(t *testing.T) {
 func (c *plane) stopWithin(i int, limit time.Duration) (code int) {
 	c.t.Helper()
 	b, began := c.brokers[i], time.Now()
-	b.signal(syscall.SIGTERM)
+	b.Signal(syscall.SIGTERM)
 	select {
 	case <-b.Exited:
 	case <-time.After(limit):
-		c.t.Fatalf("broker %d still runs %v after SIGTERM\n%s", i+1, limit, b.stderr.tail(40))
+		c.t.Fatalf("broker %d still runs %v after SIGTERM\n%s", i+1, limit, b.Log.Tail(40))
 	}
 	c.t.Logf("broker %d ended after %v with code %d", i+1, time.Since(began).Round(10*time.Millisecond), b.Cmd.ProcessState.ExitCode())
 	return b.Cmd.ProcessState.ExitCode()
@@ -50,7 +50,7 @@ func stopWithNothingToHandOver(c *plane) {
 	}
 	c.start(victim)
 	c.awaitPartition(controller, "alone", "its leader back", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == id(victim) })
-	if got := command(c.t, "kcat", "-b", c.brokers[victim].addr, "-C", "-t", "alone", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
+	if got := command(c.t, "kcat", "-b", c.brokers[victim].Addr, "-C", "-t", "alone", "-e", "-q", "-o", "beginning").ok(c.t); got != "row\n" {
 		c.t.Errorf("the partition holds %q", got)
 	}
 	c.createAt("next", id(victim), id(other))
@@ -60,7 +60,7 @@ func stopWithNothingToHandOver(c *plane) {
 // A broker that stops just after the controller's death does not wait for a new one.
 func stopWithoutController(c *plane) {
 	controller, _, victim := c.cast()
-	c.brokers[controller].kill()
+	c.brokers[controller].Kill()
 	if code := c.stopWithin(victim, 60*time.Second); code != 0 {
 		c.t.Errorf("exit code %d", code)
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -85,19 +87,19 @@ func TestKillNineUnderLoadLosesNothingAcknowledged(t *testing.T) {
 	go func() { defer close(producing); a.produceUntil(ctx, t, cl, "n") }()
 	for round := range 5 {
 		start := a.next[0].Load()
-		eventually(t, 30*time.Second, "the producer goes on", func() (bool, string) {
+		testcluster.Await(t, "the producer goes on", func() (bool, string) {
 			n := a.next[0].Load()
 			return n > start+2000, fmt.Sprint("round ", round, ": ", n-start, " acknowledged")
 		})
-		b.kill()
-		b.start()
+		b.Kill()
+		b.Start()
 	}
 	cancel()
 	<-producing
 	cl.Close()
 	a.verify(t, b, "n")
-	b.kill()
-	b.start()
+	b.Kill()
+	b.Start()
 	a.verify(t, b, "n")
 }
 
@@ -112,13 +114,13 @@ func TestCleanStopUnderLoadLosesNothingAcknowledged(t *testing.T) {
 	go func() { defer close(producing); a.produceUntil(ctx, t, cl, "n") }()
 	for range 3 {
 		start := a.next[0].Load()
-		eventually(t, 30*time.Second, "the producer goes on", func() (bool, string) {
+		testcluster.Await(t, "the producer goes on", func() (bool, string) {
 			return a.next[0].Load() > start+2000, "waiting"
 		})
-		if code := b.stop(); code != 0 {
+		if code := b.Stop(); code != 0 {
 			t.Fatalf("exit code %d after SIGTERM", code)
 		}
-		b.start()
+		b.Start()
 	}
 	cancel()
 	<-producing

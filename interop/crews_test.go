@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -210,14 +211,14 @@ func (g *watchedGroup) awaitProgress(what string) {
 	t := g.l.c.t
 	t.Helper()
 	var ends kadm.ListedOffsets
-	eventually(t, 20*time.Second, "all partitions tell their ends after "+what, func() (bool, string) {
+	testcluster.Await(t, "all partitions tell their ends after "+what, func() (bool, string) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		var err error
 		ends, err = g.adm.ListCommittedOffsets(ctx, g.l.topic)
 		return err == nil && ends.Error() == nil && len(ends[g.l.topic]) == trioPartitions, fmt.Sprint(err, ends.Error())
 	})
-	eventually(t, 40*time.Second, "the group goes on after "+what, func() (bool, string) {
+	testcluster.Await(t, "the group goes on after "+what, func() (bool, string) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for p := range int32(trioPartitions) {
@@ -241,7 +242,7 @@ func (g *watchedGroup) some(r *rand.Rand) *watchedMember {
 func (g *watchedGroup) coordinator() int {
 	g.l.c.t.Helper()
 	id := -1
-	eventually(g.l.c.t, 20*time.Second, "the group has a coordinator", func() (bool, string) {
+	testcluster.Await(g.l.c.t, "the group has a coordinator", func() (bool, string) {
 		got := g.adm.FindGroupCoordinators(g.l.c.t.Context(), g.name)[g.name]
 		id = int(got.NodeID) - 1
 		return got.Err == nil && id >= 0, fmt.Sprint(got.Err)
@@ -277,15 +278,15 @@ func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
 	}
 	killCoordinator := func() {
 		i := g.coordinator()
-		restart(i, "kill -9 of its coordinator", c.brokers[i].kill)
+		restart(i, "kill -9 of its coordinator", c.brokers[i].Kill)
 	}
 	events := map[string]func(){
 		"1 kill coordinator":  killCoordinator,
 		"2 kill coordinator":  killCoordinator,
-		"kill another broker": func() { i := (g.coordinator() + 1) % 3; restart(i, "kill -9 of another broker", c.brokers[i].kill) },
+		"kill another broker": func() { i := (g.coordinator() + 1) % 3; restart(i, "kill -9 of another broker", c.brokers[i].Kill) },
 		"stop coordinator": func() {
 			i := g.coordinator()
-			restart(i, "SIGTERM of its coordinator", func() { c.brokers[i].signal(syscall.SIGTERM); <-c.brokers[i].Exited })
+			restart(i, "SIGTERM of its coordinator", func() { c.brokers[i].Signal(syscall.SIGTERM); <-c.brokers[i].Exited })
 		},
 		"1 join": g.join,
 		"2 join": g.joinNew,

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +23,7 @@ import (
 // dirs returns the number of the topic's partition folders by kind.
 func (b *broker) dirs(topic string) (live, deleted int) {
 	b.t.Helper()
-	entries, err := os.ReadDir(filepath.Join(b.dir, "data"))
+	entries, err := os.ReadDir(filepath.Join(b.Dir, "data"))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -54,7 +56,7 @@ func load(ctx context.Context, b *broker, topic string) (wait func() map[string]
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1), kgo.RecordRetries(1),
+			cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1), kgo.RecordRetries(1),
 				kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 			if err != nil {
 				note(err)
@@ -69,7 +71,7 @@ func load(ctx context.Context, b *broker, topic string) (wait func() map[string]
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.ConsumeTopics(topic), kgo.KeepRetryableFetchErrors())
+		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ConsumeTopics(topic), kgo.KeepRetryableFetchErrors())
 		if err != nil {
 			note(err)
 			return
@@ -84,7 +86,7 @@ func load(ctx context.Context, b *broker, topic string) (wait func() map[string]
 
 func TestDeletionOfATopicUnderLoad(t *testing.T) {
 	b := startBroker(t, "log.segment.delete.delay.ms=1500", "log.trash.retention.ms=0", "log.initial.task.delay.ms=100", "auto.create.topics.enable=false")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	const topic = "orders"
 	b.topics("--create", "--topic", topic, "--partitions", "12").ok(t)
 	first := p.topic(topic)
@@ -94,7 +96,7 @@ func TestDeletionOfATopicUnderLoad(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	wait := load(ctx, b, topic)
-	eventually(t, 20*time.Second, "all 12 partitions hold data", func() (bool, string) {
+	testcluster.Await(t, "all 12 partitions hold data", func() (bool, string) {
 		live, _ := b.dirs(topic)
 		return live == 12, fmt.Sprint(live, " directories")
 	})
@@ -103,7 +105,7 @@ func TestDeletionOfATopicUnderLoad(t *testing.T) {
 	if got := p.topic(topic).ErrorCode; got != 3 {
 		t.Errorf("right after the deletion Metadata says error %d", got)
 	}
-	eventually(t, 5*time.Second, "all directories are renamed", func() (bool, string) {
+	testcluster.Await(t, "all directories are renamed", func() (bool, string) {
 		live, deleted := b.dirs(topic)
 		return live == 0 && deleted == 12, fmt.Sprintf("%d live, %d deleted", live, deleted)
 	})
@@ -123,15 +125,15 @@ func TestDeletionOfATopicUnderLoad(t *testing.T) {
 			t.Errorf("clients saw %d times: %s", n, message)
 		}
 	}
-	eventually(t, 10*time.Second, "the deleted directories are removed after the delay", func() (bool, string) {
+	testcluster.Await(t, "the deleted directories are removed after the delay", func() (bool, string) {
 		_, deleted := b.dirs(topic)
 		return deleted == 0, fmt.Sprint(deleted, " left")
 	})
-	if status, body := b.get("/api/v1/deletions"); status != 200 || strings.TrimSpace(body) != "[]" {
+	if status, body := b.Get("/api/v1/deletions"); status != 200 || strings.TrimSpace(body) != "[]" {
 		t.Errorf("after the deletion the web address shows %d %s", status, body)
 	}
-	if b.stderr.contains("level=ERROR") {
-		t.Errorf("klamm logged an error:\n%s", b.stderr.tail(30))
+	if b.Log.Contains("level=ERROR") {
+		t.Errorf("klamm logged an error:\n%s", b.Log.Tail(30))
 	}
 }
 
@@ -147,7 +149,7 @@ func TestATopicCreatedAgainStartsEmpty(t *testing.T) {
 		if o, _ := ends.Lookup("again", 0); o.Offset != 0 {
 			t.Fatalf("round %d: the new topic ends at offset %d", round, o.Offset)
 		}
-		commandInput(t, "a\nb\n", "kcat", "-b", b.addr, "-P", "-t", "again").ok(t)
+		commandInput(t, "a\nb\n", "kcat", "-b", b.Addr, "-P", "-t", "again").ok(t)
 		b.topics("--delete", "--topic", "again").ok(t)
 	}
 }
@@ -162,22 +164,22 @@ func TestDeletionEndsByItselfAfterKillNineAtAnyMoment(t *testing.T) {
 			b := startBroker(t, "log.segment.delete.delay.ms=300", "log.trash.retention.ms=0", "log.initial.task.delay.ms=100", "auto.create.topics.enable=false")
 			b.topics("--create", "--topic", "doomed", "--partitions", "30").ok(t)
 			b.topics("--create", "--topic", "kept", "--partitions", "2").ok(t)
-			commandInput(t, strings.Repeat("row\n", 2000), "kcat", "-b", b.addr, "-P", "-t", "doomed").ok(t)
-			commandInput(t, "precious\n", "kcat", "-b", b.addr, "-P", "-t", "kept", "-p", "0").ok(t)
-			deleter := dialProtocol(t, b.addr)
+			commandInput(t, strings.Repeat("row\n", 2000), "kcat", "-b", b.Addr, "-P", "-t", "doomed").ok(t)
+			commandInput(t, "precious\n", "kcat", "-b", b.Addr, "-P", "-t", "kept", "-p", "0").ok(t)
+			deleter := dialProtocol(t, b.Addr)
 			answered := make(chan error, 1)
 			go func() {
 				_, err := deleter.try(deleteRequest(6, "doomed"))
 				answered <- err
 			}()
 			<-time.After(after)
-			b.kill()
+			b.Kill()
 			acknowledged := <-answered == nil
-			b.start()
+			b.Start()
 
-			p := dialProtocol(t, b.addr)
+			p := dialProtocol(t, b.Addr)
 			if acknowledged {
-				eventually(t, 10*time.Second, "an acknowledged deletion goes on after the restart", func() (bool, string) {
+				testcluster.Await(t, "an acknowledged deletion goes on after the restart", func() (bool, string) {
 					code := p.topic("doomed").ErrorCode
 					return code == 3, fmt.Sprint("error ", code)
 				})
@@ -187,15 +189,15 @@ func TestDeletionEndsByItselfAfterKillNineAtAnyMoment(t *testing.T) {
 			if code := p.do(deleteRequest(6, "doomed")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 0 && code != 3 {
 				t.Fatalf("deleting again: error %d", code)
 			}
-			eventually(t, 20*time.Second, "the deletion ends", func() (bool, string) {
+			testcluster.Await(t, "the deletion ends", func() (bool, string) {
 				live, deleted := b.dirs("doomed")
 				return live == 0 && deleted == 0, fmt.Sprintf("%d live, %d deleted directories", live, deleted)
 			})
 			b.topics("--create", "--topic", "doomed", "--partitions", "3").ok(t)
-			if got := command(t, "kcat", "-b", b.addr, "-C", "-t", "doomed", "-e", "-q", "-o", "beginning").ok(t); got != "" {
+			if got := command(t, "kcat", "-b", b.Addr, "-C", "-t", "doomed", "-e", "-q", "-o", "beginning").ok(t); got != "" {
 				t.Errorf("the new topic holds %q", got)
 			}
-			if got := command(t, "kcat", "-b", b.addr, "-C", "-t", "kept", "-e", "-q", "-o", "beginning").ok(t); got != "precious\n" {
+			if got := command(t, "kcat", "-b", b.Addr, "-C", "-t", "kept", "-e", "-q", "-o", "beginning").ok(t); got != "precious\n" {
 				t.Errorf("the other topic holds %q", got)
 			}
 		})

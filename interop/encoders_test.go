@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/record/recordtest"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // The name of each topic has the producer's codec, its level (0 for the default), and the bytes of its batches.
@@ -61,13 +61,13 @@ func TestBatchesOfEachClientAreAcceptedSearchedAndCompacted(t *testing.T) {
 	}
 	program := func(name string, args ...string) func(*testing.T, *broker) {
 		return func(t *testing.T, b *broker) {
-			commandInput(t, input.String(), name, slices.Concat(args, []string{b.addr}, encodedTopics)...).ok(t)
+			commandInput(t, input.String(), name, slices.Concat(args, []string{b.Addr}, encodedTopics)...).ok(t)
 		}
 	}
-	java := append(jvm.Options(env(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "Encoders.java"))
+	java := append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "Encoders.java"))
 	for name, write := range map[string]func(*testing.T, *broker){
 		"Java":       program("java", java...),
-		"librdkafka": program(env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "encoders_confluent.py")),
+		"librdkafka": program(testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "encoders_confluent.py")),
 		"sarama":     program(buildGoClient(t, "./encoders")),
 		"franz-go":   func(t *testing.T, b *broker) { encodeWithFranzGo(t, b, records) },
 	} {
@@ -78,8 +78,8 @@ func TestBatchesOfEachClientAreAcceptedSearchedAndCompacted(t *testing.T) {
 				b.topics("--create", "--topic", topic, "--partitions", "1").ok(t)
 			}
 			write(t, b)
-			b.kill() // the next process has empty pools
-			b.start()
+			b.Kill() // the next process has empty pools
+			b.Start()
 			for _, topic := range encodedTopics {
 				checkEncodedTopic(t, b, topic, records)
 			}
@@ -129,8 +129,8 @@ func checkEncodedTopic(t *testing.T, b *broker, topic string, records []kgo.Reco
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("last")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, time.Minute, topic+" is compacted", func() (bool, string) {
-		return b.stderr.contains(`"compacted a log" partition=` + topic + "-0"), b.stderr.tail(5)
+	testcluster.Await(t, topic+" is compacted", func() (bool, string) {
+		return b.Log.Contains(`"compacted a log" partition=` + topic + "-0"), b.Log.Tail(5)
 	})
 	consumeEqual(t, b, topic, records[len(records)-applicationKeys:])
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/interop/etcdserver"
-	"klamm/interop/process"
 )
 
 // tool runs one of klamm's own commands against all brokers.
@@ -35,7 +35,7 @@ type engineStatus struct {
 // awaitEngine waits until no move is under way and all brokers use the same store.
 func (c *trio) awaitEngine() (s engineStatus) {
 	c.t.Helper()
-	eventually(c.t, 2*time.Minute, "all brokers use one store", func() (bool, string) {
+	testcluster.Await(c.t, "all brokers use one store", func() (bool, string) {
 		r := c.tool("engine", "status", "-o", "json")
 		s = engineStatus{}
 		ok := r.exit == 0 && json.Unmarshal([]byte(r.stdout), &s) == nil && s.Move == nil && len(s.Brokers) == len(c.brokers)
@@ -51,7 +51,7 @@ func (c *trio) awaitEngine() (s engineStatus) {
 func (c *trio) moveEngine(options ...string) {
 	c.t.Helper()
 	want := c.awaitEngine().Generation + 1
-	eventually(c.t, 3*time.Minute, fmt.Sprint("the state moves ", options), func() (bool, string) {
+	testcluster.Await(c.t, fmt.Sprint("the state moves ", options), func() (bool, string) {
 		r := c.tool(append([]string{"engine", "move", "--yes", "--allow-freeze", "60s"}, options...)...)
 		c.t.Logf("klamm engine move %s: exit %d\n%s%s", options, r.exit, r.stdout, r.stderr)
 		return c.awaitEngine().Generation == want, r.stderr
@@ -61,13 +61,13 @@ func (c *trio) moveEngine(options ...string) {
 // TestTheStateMovesToAndFroUnderLoad leaves ZooKeeper for the etcd in the brokers, returns, and goes on to an external
 // etcd. Clients work all the time, and no file is edited.
 func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
-	z := startZooKeeper(t)
-	c := newTrioOn(t, z.addr+"/kafka", "offsets.topic.num.partitions=3", "zookeeper.session.timeout.ms=18000", "broker.session.timeout.ms=18000")
+	z := testcluster.StartZooKeeper(t)
+	c := newTrioOn(t, z.Addr+"/kafka", "offsets.topic.num.partitions=3", "zookeeper.session.timeout.ms=18000", "broker.session.timeout.ms=18000")
 	c.loadEvery = 5 * loadEvery
 	c.start(0, 1, 2)
 	c.createTopic("n")
 	c.createTopic("deleted")
-	commandInput(t, "kept\n", klammBinary, "produce", "deleted", "--brokers", c.brokers[0].addr).ok(t)
+	commandInput(t, "kept\n", testcluster.Binary(), "produce", "deleted", "--brokers", c.brokers[0].Addr).ok(t)
 	c.tool("topic", "delete", "deleted", "--yes").ok(t)
 	l := c.startLoad("n")
 
@@ -79,48 +79,48 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 		began := time.Now()
 		l.resetPauses()
 		c.moveEngine(options...)
-		l.awaitProgress(time.Minute)
+		l.awaitProgress()
 		pause, _ := l.paused()
 		t.Logf("the longest wait for an acknowledgement was %v", pause)
 		for i, b := range c.brokers {
 			for _, alarm := range []string{`msg="broker is gone"`, "level=ERROR"} {
-				if at := b.stderr.said(began, alarm); !at.IsZero() {
+				if at := b.Log.Said(began, alarm); !at.IsZero() {
 					t.Errorf("during the move, broker %d has logged %s at %v", i+1, alarm, at)
 				}
 			}
 		}
 	}
 	move(c.toMembers()...)
-	z.stop()
+	z.Kill()
 	c.restartAndRejoin(0, l)
-	z.start()
+	z.Start()
 	move("--to", "zookeeper")
 	c.restartAndRejoin(1, l)
 
 	// A broker that is down during a move learns the way from the ZooKeeper in its file.
 	c.createTopic("half")
-	commandInput(t, "kept\n", klammBinary, "produce", "half", "--brokers", c.brokers[0].addr).ok(t)
-	c.brokers[2].stop()
+	commandInput(t, "kept\n", testcluster.Binary(), "produce", "half", "--brokers", c.brokers[0].Addr).ok(t)
+	c.brokers[2].Stop()
 	c.tool("topic", "delete", "half", "--yes", "--timeout", "2s") // it may wait for that broker
-	external := etcdserver.Start(t, etcdserver.Options{User: "klamm", Password: "secret", Address: process.ReserveAddress})
+	external := etcdserver.Start(t, etcdserver.Options{User: "klamm", Password: "secret"})
 	toExternal := []string{"engine", "move", "--yes", "--to", "etcd", "--endpoints", external.Endpoints, "--set", "etcd.user=klamm"}
 	if r := c.tool(append(toExternal, "--set", "etcd.password=wrong")...); r.exit != 1 || !strings.Contains(r.stderr, "cannot open") {
 		t.Errorf("with a wrong password: %+v", r)
 	}
-	eventually(t, 3*time.Minute, "the state moves without that broker", func() (bool, string) {
+	testcluster.Await(t, "the state moves without that broker", func() (bool, string) {
 		r := c.tool(append(toExternal, "--set", "etcd.password=secret")...)
 		return r.exit == 0 || strings.Contains(r.stderr, "already"), r.stderr
 	})
 	c.tool("topic", "set", "n", "retention.ms=987654321").ok(t)
 	c.start(2)
-	z.stop()
+	z.Kill()
 	if s := c.awaitEngine(); s.Engine != "etcd" || s.Generation != 3 {
 		t.Errorf("the status is %+v", s)
 	}
 	c.awaitInSync("n")
 
 	for _, topic := range []string{"deleted", "half"} {
-		eventually(t, time.Minute, "the deleted topic is restored with its record", func() (bool, string) {
+		testcluster.Await(t, "the deleted topic is restored with its record", func() (bool, string) {
 			restored, read := c.tool("trash", "restore", topic, "--yes"), c.tool("consume", topic)
 			return strings.Contains(read.stdout, "kept"), restored.stderr + read.stderr
 		})
@@ -129,7 +129,7 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 	c.wantTopicsCanChange()
 	for i, b := range c.brokers {
 		for _, alarm := range []string{"older than the logs", "earlier retention", "at an earlier state", "was removed while it ran"} {
-			if b.stderr.contains(alarm) {
+			if b.Log.Contains(alarm) {
 				t.Errorf("broker %d has logged %q", i+1, alarm)
 			}
 		}
@@ -139,8 +139,8 @@ func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
 // restartAndRejoin kills a broker and starts it with its file. So the ISRs shrink and grow.
 func (c *trio) restartAndRejoin(i int, l *traffic) {
 	c.t.Helper()
-	c.brokers[i].kill()
+	c.brokers[i].Kill()
 	c.start(i)
 	c.awaitInSync(l.topic)
-	l.awaitProgress(time.Minute)
+	l.awaitProgress()
 }

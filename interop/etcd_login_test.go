@@ -10,13 +10,12 @@ import (
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/interop/etcdserver"
-	"klamm/interop/process"
 )
 
 // A login at one of three etcd servers is not known to the others at once, and a watch can use any of them. Connecting
 // must tolerate this.
 func TestALoginThatAnotherEtcdServerDoesNotKnowYetIsNoFailure(t *testing.T) {
-	etcd := etcdserver.Start(t, etcdserver.Options{Members: 3, TLS: true, User: "klamm", Password: "secret", Address: process.ReserveAddress})
+	etcd := etcdserver.Start(t, etcdserver.Options{Members: 3, TLS: true, User: "klamm", Password: "secret"})
 	c, _, err := config.FromProperties(map[string]string{
 		"etcd.endpoints": etcd.Endpoints, "etcd.tls.ca": etcd.Certificate, "etcd.tls.cert": etcd.Certificate, "etcd.tls.key": etcd.Key,
 		"etcd.user": "klamm", "etcd.password": "secret",

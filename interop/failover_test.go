@@ -4,9 +4,10 @@ package interop
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // The sessions last ten minutes, so only an eviction lets the writes continue.
@@ -17,7 +18,7 @@ func TestAKilledBrokerIsReplacedWhileItsSessionLasts(t *testing.T) {
 			c := newTrio(t, "broker.session.timeout.ms=600000")
 			victims := []func() int{c.etcdLeader}
 			if store == "ZooKeeper" {
-				c, victims = newTrioOn(t, startZooKeeper(t).addr, "zookeeper.session.timeout.ms=600000"), nil
+				c, victims = newTrioOn(t, testcluster.StartZooKeeper(t).Addr, "zookeeper.session.timeout.ms=600000"), nil
 			}
 			c.start(0, 1, 2)
 			c.createTopic("n")
@@ -25,16 +26,16 @@ func TestAKilledBrokerIsReplacedWhileItsSessionLasts(t *testing.T) {
 			c.writeNumbers("n", &a)
 
 			frozen, began := c.others(c.controller())[0], time.Now()
-			c.brokers[frozen].signal(syscall.SIGSTOP)
+			c.brokers[frozen].Freeze()
 			<-time.After(time.Second) // the length of the fault
-			c.brokers[frozen].signal(syscall.SIGCONT)
+			c.brokers[frozen].Thaw()
 			c.writeNumbers("n", &a)
 			c.wantNoFailover(began, "SIGSTOP")
 
 			for _, choose := range append(victims, c.controller, func() int { return c.others(c.controller())[0] }) {
 				victim, began := choose(), time.Now()
-				c.brokers[victim].kill()
-				eventually(t, time.Minute, "the others notice", func() (bool, string) {
+				c.brokers[victim].Kill()
+				testcluster.Await(t, "the others notice", func() (bool, string) {
 					return !c.noticed(victim, began).IsZero(), fmt.Sprint("broker ", victim+1, " is still taken for alive")
 				})
 				c.writeNumbers("n", &a)

@@ -9,9 +9,10 @@ import (
 	"os"
 	"strconv"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -35,20 +36,20 @@ type fault struct {
 // kinds are the possible faults. r makes the random choices of a fault.
 var kinds = []func(r *rand.Rand) fault{
 	func(*rand.Rand) fault {
-		return fault{name: "kill -9", do: func(l *traffic, v int) { l.c.brokers[v].kill() }, undo: startAgain, sudden: true}
+		return fault{name: "kill -9", do: func(l *traffic, v int) { l.c.brokers[v].Kill() }, undo: startAgain, sudden: true}
 	},
 	func(*rand.Rand) fault {
-		return fault{name: "kill -9 and start at once", do: func(l *traffic, v int) { l.c.brokers[v].kill(); l.c.start(v) }, undo: nothing, sudden: true}
+		return fault{name: "kill -9 and start at once", do: func(l *traffic, v int) { l.c.brokers[v].Kill(); l.c.start(v) }, undo: nothing, sudden: true}
 	},
 	func(*rand.Rand) fault {
 		return fault{name: "SIGSTOP past the session", do: func(l *traffic, v int) {
-			l.c.brokers[v].signal(syscall.SIGSTOP)
+			l.c.brokers[v].Freeze()
 			l.awaitNoticed(v, time.Now())
 		}, undo: func(l *traffic, v int) { l.c.thaw(v) }, sudden: true, silent: true}
 	},
 	func(*rand.Rand) fault {
 		return fault{name: "SIGTERM", do: func(l *traffic, v int) {
-			if code := l.c.brokers[v].stop(); code != 0 {
+			if code := l.c.brokers[v].Stop(); code != 0 {
 				l.c.t.Errorf("exit code %d after SIGTERM", code)
 			}
 		}, undo: startAgain}
@@ -79,18 +80,18 @@ func freeze(name string, length time.Duration) fault {
 	f := fault{name: fmt.Sprint(name, ", ", length.Milliseconds(), " ms"), undo: nothing, silent: true, frozen: new(time.Duration)}
 	f.do = func(l *traffic, v int) {
 		began, b := time.Now(), l.c.brokers[v]
-		b.signal(syscall.SIGSTOP)
+		b.Freeze()
 		<-time.After(length)
 		woke := time.Now()
-		b.signal(syscall.SIGCONT)
+		b.Thaw()
 		*f.frozen = time.Since(began)
 		if *f.frozen <= trioLease/2 {
 			return
 		}
-		eventually(l.c.t, 30*time.Second, "the broker has kept its session or has another", func() (bool, string) {
-			kept := b.stderr.said(woke, `msg="session renewed late, because this process or the coordination store was paused or overloaded"`)
-			another := b.stderr.said(woke, `msg="broker registered again under a new session"`)
-			return !kept.IsZero() || !another.IsZero(), b.stderr.tail(3)
+		testcluster.Await(l.c.t, "the broker has kept its session or has another", func() (bool, string) {
+			kept := b.Log.Said(woke, `msg="session renewed late, because this process or the coordination store was paused or overloaded"`)
+			another := b.Log.Said(woke, `msg="broker registered again under a new session"`)
+			return !kept.IsZero() || !another.IsZero(), b.Log.Tail(3)
 		})
 	}
 	return f
@@ -99,7 +100,7 @@ func freeze(name string, length time.Duration) fault {
 // awaitNoticed waits until the other brokers know that a broker is gone.
 func (l *traffic) awaitNoticed(victim int, since time.Time) {
 	l.c.t.Helper()
-	eventually(l.c.t, l.c.session+10*time.Second, "the others notice", func() (bool, string) {
+	testcluster.Await(l.c.t, "the others notice", func() (bool, string) {
 		return !l.c.noticed(victim, since).IsZero(), fmt.Sprint("broker ", victim+1, " is still taken for alive")
 	})
 }
@@ -108,15 +109,15 @@ func (l *traffic) awaitNoticed(victim int, since time.Time) {
 func (c *trio) thaw(i int) {
 	c.t.Helper()
 	began := time.Now()
-	c.brokers[i].signal(syscall.SIGCONT)
+	c.brokers[i].Thaw()
 	c.awaitReturn(i, began)
 }
 
 // awaitReturn waits until a broker whose session had expired has a new one.
 func (c *trio) awaitReturn(i int, since time.Time) {
 	c.t.Helper()
-	eventually(c.t, 30*time.Second, "the broker registers again", func() (bool, string) {
-		return !c.brokers[i].stderr.said(since, `msg="broker registered again under a new session"`).IsZero(), c.brokers[i].stderr.tail(3)
+	testcluster.Await(c.t, "the broker registers again", func() (bool, string) {
+		return !c.brokers[i].Log.Said(since, `msg="broker registered again under a new session"`).IsZero(), c.brokers[i].Log.Tail(3)
 	})
 }
 
@@ -143,7 +144,7 @@ func (l *traffic) probe(victim int) {
 	var others []string
 	for i, b := range l.c.brokers {
 		if i != victim {
-			others = append(others, b.addr)
+			others = append(others, b.Addr)
 		}
 	}
 	var all sync.WaitGroup
@@ -195,7 +196,7 @@ func (l *traffic) strike(f fault, victim int) {
 		l.probe(victim)
 		served = time.Since(began)
 	}
-	l.awaitProgress(l.c.session + 20*time.Second)
+	l.awaitProgress()
 	held, which := l.paused()
 	waited := time.Duration(l.starved.Load() - starved)
 	limit, noticed := l.allowed(f, victim, began)
@@ -213,7 +214,7 @@ func (l *traffic) strike(f fault, victim int) {
 	starved = l.starved.Load()
 	f.undo(l, victim)
 	l.c.awaitInSync(l.topic)
-	l.awaitProgress(20 * time.Second)
+	l.awaitProgress()
 	back, late := l.paused()
 	if back > goodByePause+time.Duration(l.starved.Load()-starved) {
 		l.c.t.Errorf("return of broker %d after %s: %s was held up for %v", victim+1, what, late, back)
@@ -245,7 +246,7 @@ func (l *traffic) allowed(f fault, victim int, began time.Time) (limit, noticed 
 func (c *trio) wantSessions(brokers []int, since time.Time, what string) {
 	c.t.Helper()
 	for _, i := range brokers {
-		if !c.brokers[i].stderr.said(since, `msg="session expired, this broker resigns if it is the controller"`).IsZero() {
+		if !c.brokers[i].Log.Said(since, `msg="session expired, this broker resigns if it is the controller"`).IsZero() {
 			c.t.Errorf("%s: broker %d lost its session", what, i+1)
 		}
 	}
@@ -257,7 +258,7 @@ func (c *trio) wantNoFailover(since time.Time, what string) {
 	c.wantSessions(c.others(), since, what)
 	for i, b := range c.brokers {
 		for _, message := range []string{"broker is gone", "broker registered again", "elected as controller"} {
-			if !b.stderr.said(since, fmt.Sprintf("msg=%q", message)).IsZero() {
+			if !b.Log.Said(since, fmt.Sprintf("msg=%q", message)).IsZero() {
 				c.t.Errorf("%s: broker %d said %q", what, i+1, message)
 			}
 		}

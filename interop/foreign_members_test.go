@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"klamm/internal/testkit/testcluster"
 
-	"klamm/interop/jvm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // foreignMembers runs members of groups with Java 4.4, librdkafka and franz-go. The name of a member begins with java,
@@ -44,8 +44,8 @@ type foreignMembers struct {
 func startForeignMembers(t *testing.T, brokers string) *foreignMembers {
 	f := &foreignMembers{t: t, brokers: brokers, inputs: map[string]io.Writer{}, leaves: map[string]func(){},
 		has: map[string][]int{}, reads: map[[2]int]int{}}
-	f.start("java", "java", append(jvm.Options(env(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "Members.java"), brokers)...)
-	f.start("rdkafka", env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "members_confluent.py"), brokers)
+	f.start("java", "java", append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), filepath.Join("testdata", "Members.java"), brokers)...)
+	f.start("rdkafka", testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "members_confluent.py"), brokers)
 	return f
 }
 
@@ -172,7 +172,7 @@ func (f *foreignMembers) joinFranz(name, group, topic, protocol string) {
 // await waits for a condition on the reports of the members.
 func (f *foreignMembers) await(what string, cond func() (bool, string)) {
 	f.t.Helper()
-	eventually(f.t, 90*time.Second, what, func() (bool, string) {
+	testcluster.Await(f.t, what, func() (bool, string) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if len(f.fatal) > 0 {

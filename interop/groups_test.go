@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -43,8 +45,8 @@ func TestKcatConsumesInAGroup(t *testing.T) {
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "kg", "--partitions", "3").ok(t)
 	for _, first := range []int{0, 300} {
-		commandInput(t, numbers(first, 300), "kcat", "-b", b.addr, "-P", "-t", "kg", "-X", "sticky.partitioning.linger.ms=0").ok(t)
-		got := command(t, "kcat", "-b", b.addr, "-G", "kcat-group", "-q", "-c", "300", "-X", "auto.offset.reset=earliest", "kg").ok(t)
+		commandInput(t, numbers(first, 300), "kcat", "-b", b.Addr, "-P", "-t", "kg", "-X", "sticky.partitioning.linger.ms=0").ok(t)
+		got := command(t, "kcat", "-b", b.Addr, "-G", "kcat-group", "-q", "-c", "300", "-X", "auto.offset.reset=earliest", "kg").ok(t)
 		if want := numbers(first, 300); sorted(got) != want {
 			t.Fatalf("from %d: consumed %d lines that are not those produced since the last time", first, strings.Count(got, "\n"))
 		}
@@ -64,7 +66,7 @@ func TestPlatformaticKafka(t *testing.T) { runNodeScript(t, "platformatic.mjs") 
 func runNodeScript(t *testing.T, script string) {
 	t.Helper()
 	b := startGroupBroker(t)
-	r := command(t, "node", filepath.Join("testdata", script), env(t, "INTEROP_NODE_MODULES"), b.addr)
+	r := command(t, "node", filepath.Join("testdata", script), testcluster.Installed(t, "INTEROP_NODE_MODULES"), b.Addr)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
 	}
@@ -73,7 +75,7 @@ func runNodeScript(t *testing.T, script string) {
 func runGroupScript(t *testing.T, script string) {
 	t.Helper()
 	b := startGroupBroker(t)
-	r := command(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", script), b.addr)
+	r := command(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", script), b.Addr)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
 	}
@@ -177,7 +179,7 @@ func TestFranzGoGroupsRebalance(t *testing.T) {
 			}
 			balanced := func(want ...int) {
 				t.Helper()
-				eventually(t, 30*time.Second, fmt.Sprint("partitions per member ", want), func() (bool, string) {
+				testcluster.Await(t, fmt.Sprint("partitions per member ", want), func() (bool, string) {
 					got := c.owners(adm)
 					return slices.Equal(got, want), fmt.Sprint(got)
 				})
@@ -192,7 +194,7 @@ func TestFranzGoGroupsRebalance(t *testing.T) {
 			members[0].leave()
 			produce()
 			balanced(3, 3)
-			eventually(t, 30*time.Second, "all records read", func() (bool, string) {
+			testcluster.Await(t, "all records read", func() (bool, string) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				return len(c.seen) == total, fmt.Sprint(len(c.seen), " of ", total)
@@ -244,7 +246,7 @@ func TestGroupsAndOffsetsSurviveKill(t *testing.T) {
 		if err := producer.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, 60*time.Second, "records read by the member", func() (bool, string) {
+		testcluster.Await(t, "records read by the member", func() (bool, string) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return len(c.seen) == total, fmt.Sprint(len(c.seen), " of ", total)
@@ -252,8 +254,8 @@ func TestGroupsAndOffsetsSurviveKill(t *testing.T) {
 	}
 	round()
 	for range 3 {
-		b.kill()
-		b.start()
+		b.Kill()
+		b.Start()
 		got, err := adm.FetchOffsets(t.Context(), "by-hand")
 		if err != nil {
 			t.Fatal(err)
@@ -274,7 +276,7 @@ func TestGroupsAndOffsetsSurviveKill(t *testing.T) {
 
 func (k kafkaTools) groups(args ...string) result {
 	k.t.Helper()
-	return k.run("", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", append([]string{"--bootstrap-server", k.b.addr}, args...)...)
+	return k.run("", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", append([]string{"--bootstrap-server", k.b.Addr}, args...)...)
 }
 
 // wantText looks for words in an output, and ignores the kind of whitespace between them: Kafka 3.9 prints some tables
@@ -289,7 +291,7 @@ func wantText(t *testing.T, out, want string) {
 func TestKafkaConsoleConsumerContinuesAtTheOffsetsOfItsGroup(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			k := kafkaTools{t, env(t, r.variable), startGroupBroker(t), r.v4}
+			k := kafkaTools{t, testcluster.Installed(t, r.variable), startGroupBroker(t), r.v4}
 			k.topics("--create", "--topic", "cg", "--partitions", "2").ok(t)
 			for _, first := range []int{0, 200} {
 				k.produce(numbers(first, 200), "--topic", "cg").ok(t)
@@ -306,7 +308,7 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
-			k := kafkaTools{t, env(t, r.variable), b, r.v4}
+			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
 			b.topics("--create", "--topic", "managed", "--partitions", "2").ok(t)
 			cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 			for i := range 20 {
@@ -318,7 +320,7 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 			c := &crew{t: t, b: b, group: "shift", topic: "managed", seen: map[string]int{}, opts: []kgo.Opt{kgo.ClientID("worker")}}
 			m := c.join()
 			adm := kadm.NewClient(cl)
-			eventually(t, 30*time.Second, "offsets committed", func() (bool, string) {
+			testcluster.Await(t, "offsets committed", func() (bool, string) {
 				lag, err := adm.Lag(t.Context(), "shift")
 				return err == nil && slices.Equal(c.owners(adm), []int{2}) && lag["shift"].Lag.Total() == 0, fmt.Sprint(lag["shift"].Lag, err)
 			})
@@ -331,7 +333,7 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 			wantText(t, describe, "shift managed 0 10 10 0 worker-")
 			wantText(t, describe, "shift managed 1 10 10 0 worker-")
 			wantText(t, k.groups("--describe", "--group", "shift", "--members", "--verbose").ok(t), "shift worker-")
-			wantText(t, k.groups("--describe", "--group", "shift", "--state").ok(t), "shift "+b.addr+" (1) cooperative-sticky Stable 1")
+			wantText(t, k.groups("--describe", "--group", "shift", "--state").ok(t), "shift "+b.Addr+" (1) cooperative-sticky Stable 1")
 			if out := k.groups("--delete", "--group", "shift"); !strings.Contains(out.stdout+out.stderr, "GroupNotEmptyException") {
 				t.Errorf("deletion of a group with members: %+v", out)
 			}
@@ -364,7 +366,7 @@ func TestKafkaReadsTheRecordsOfTheOffsetsTopic(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
-			k := kafkaTools{t, env(t, r.variable), b, r.v4}
+			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
 			b.topics("--create", "--topic", "jobs", "--partitions", "1").ok(t)
 			cl := client(t, b, kgo.DefaultProduceTopic("jobs"))
 			for range 5 {
@@ -376,7 +378,7 @@ func TestKafkaReadsTheRecordsOfTheOffsetsTopic(t *testing.T) {
 			c := &crew{t: t, b: b, group: "workers", topic: "jobs", seen: map[string]int{}, opts: []kgo.Opt{kgo.InstanceID("first")}}
 			m := c.join()
 			adm := kadm.NewClient(cl)
-			eventually(t, 30*time.Second, "offsets committed", func() (bool, string) {
+			testcluster.Await(t, "offsets committed", func() (bool, string) {
 				// Do not use the lag for this, because it is also empty before the first commit.
 				committed, err := adm.FetchOffsets(t.Context(), "workers")
 				o, there := committed.Lookup("jobs", 0)
@@ -423,12 +425,12 @@ func TestAStopDoesNotWaitForJoins(t *testing.T) {
 	c := &crew{t: t, b: b, group: "workers", topic: "jobs", seen: map[string]int{}}
 	m := c.join() // its join waits for ten minutes
 	adm := kadm.NewClient(client(t, b))
-	eventually(t, 20*time.Second, "the group waits for more members", func() (bool, string) {
+	testcluster.Await(t, "the group waits for more members", func() (bool, string) {
 		groups, err := adm.DescribeGroups(t.Context(), "workers")
 		return err == nil && groups["workers"].State == "PreparingRebalance", fmt.Sprint(groups, err)
 	})
 	start := time.Now()
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	if took := time.Since(start); took > 3*time.Second {

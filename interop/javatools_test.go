@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	"klamm/interop/jvm"
 )
 
 // kafkaTools runs the command line tools of one Kafka release.
@@ -35,24 +34,24 @@ var releases = []struct {
 func eachRelease(t *testing.T, f func(t *testing.T, k kafkaTools)) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			f(t, kafkaTools{t, env(t, r.variable), startBroker(t), r.v4})
+			f(t, kafkaTools{t, testcluster.Installed(t, r.variable), startBroker(t), r.v4})
 		})
 	}
 }
 
 func (k kafkaTools) run(stdin, class string, args ...string) result {
 	k.t.Helper()
-	return commandInput(k.t, stdin, "java", append(append(jvm.Options(k.jars), "-Xmx256M", "-XX:+UseSerialGC", class), args...)...)
+	return commandInput(k.t, stdin, "java", append(append(testcluster.JavaOptions(k.jars), "-Xmx256M", class), args...)...)
 }
 
 func (k kafkaTools) topics(args ...string) result {
 	k.t.Helper()
-	return k.run("", "org.apache.kafka.tools.TopicCommand", append([]string{"--bootstrap-server", k.b.addr}, args...)...)
+	return k.run("", "org.apache.kafka.tools.TopicCommand", append([]string{"--bootstrap-server", k.b.Addr}, args...)...)
 }
 
 func (k kafkaTools) configs(args ...string) result {
 	k.t.Helper()
-	return k.run("", "kafka.admin.ConfigCommand", append([]string{"--bootstrap-server", k.b.addr}, args...)...)
+	return k.run("", "kafka.admin.ConfigCommand", append([]string{"--bootstrap-server", k.b.Addr}, args...)...)
 }
 
 func (k kafkaTools) produce(in string, args ...string) result {
@@ -61,13 +60,13 @@ func (k kafkaTools) produce(in string, args ...string) result {
 	if k.v4 {
 		class = "org.apache.kafka.tools.ConsoleProducer"
 	}
-	return k.run(in, class, append([]string{"--bootstrap-server", k.b.addr}, args...)...)
+	return k.run(in, class, append([]string{"--bootstrap-server", k.b.Addr}, args...)...)
 }
 
 func (k kafkaTools) consume(args ...string) result {
 	k.t.Helper()
 	return k.run("", "org.apache.kafka.tools.consumer.ConsoleConsumer",
-		append([]string{"--bootstrap-server", k.b.addr, "--from-beginning"}, args...)...)
+		append([]string{"--bootstrap-server", k.b.Addr, "--from-beginning"}, args...)...)
 }
 
 func TestKafkaConsoleToolsProduceAndConsumeWithEveryCodec(t *testing.T) {
@@ -149,7 +148,7 @@ func TestKafkaConfigsToolReadsAndChangesConfigs(t *testing.T) {
 			t.Errorf("an unknown key was accepted: %q", r.stdout)
 		}
 		k.configs("--alter", "--entity-type", "brokers", "--entity-name", "1", "--add-config", "log.cleaner.threads=2").ok(t)
-		eventually(t, 10*time.Second, "the broker shows its dynamic config", func() (bool, string) {
+		testcluster.Await(t, "the broker shows its dynamic config", func() (bool, string) {
 			out := k.configs("--describe", "--entity-type", "brokers", "--entity-name", "1").ok(t)
 			return strings.Contains(out, "DYNAMIC_BROKER_CONFIG:log.cleaner.threads=2"), out
 		})
@@ -164,7 +163,7 @@ func TestKafkaOffsetsRecordsAndLogDirTools(t *testing.T) {
 		k.topics("--create", "--topic", "d", "--partitions", "1").ok(t)
 		k.produce(strings.Repeat("line\n", 50), "--topic", "d").ok(t)
 		offsets := func(time string) string {
-			return strings.TrimSpace(k.run("", "org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", k.b.addr, "--topic", "d", "--time", time).ok(t))
+			return strings.TrimSpace(k.run("", "org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", k.b.Addr, "--topic", "d", "--time", time).ok(t))
 		}
 		if got := offsets("-1"); got != "d:0:50" {
 			t.Errorf("latest offset: %q", got)
@@ -173,13 +172,13 @@ func TestKafkaOffsetsRecordsAndLogDirTools(t *testing.T) {
 		if err := os.WriteFile(file, []byte(`{"partitions":[{"topic":"d","partition":0,"offset":20}],"version":1}`), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if out := k.run("", "org.apache.kafka.tools.DeleteRecordsCommand", "--bootstrap-server", k.b.addr, "--offset-json-file", file).ok(t); !strings.Contains(out, "partition: d-0\tlow_watermark: 20") {
+		if out := k.run("", "org.apache.kafka.tools.DeleteRecordsCommand", "--bootstrap-server", k.b.Addr, "--offset-json-file", file).ok(t); !strings.Contains(out, "partition: d-0\tlow_watermark: 20") {
 			t.Errorf("delete records printed %q", out)
 		}
 		if got := offsets("-2"); got != "d:0:20" {
 			t.Errorf("earliest offset: %q", got)
 		}
-		if out := k.run("", "org.apache.kafka.tools.LogDirsCommand", "--bootstrap-server", k.b.addr, "--describe").ok(t); !strings.Contains(out, `"partition":"d-0"`) {
+		if out := k.run("", "org.apache.kafka.tools.LogDirsCommand", "--bootstrap-server", k.b.Addr, "--describe").ok(t); !strings.Contains(out, `"partition":"d-0"`) {
 			t.Errorf("log dirs printed %q", out)
 		}
 	})
@@ -194,12 +193,12 @@ func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
 		for i := range 400 {
 			fmt.Fprintf(&in, "k%d:%s\n", i, strings.Repeat("v", 100+i%200))
 		}
-		commandInput(t, in.String(), "kcat", "-b", b.addr, "-P", "-t", "dump", "-p", "0", "-K:", "-z", codec, "-X", "batch.num.messages=20", "-X", "enable.idempotence=true").ok(t)
+		commandInput(t, in.String(), "kcat", "-b", b.Addr, "-P", "-t", "dump", "-p", "0", "-K:", "-z", codec, "-X", "batch.num.messages=20", "-X", "enable.idempotence=true").ok(t)
 	}
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Fatalf("clean stop gave exit code %d", code)
 	}
-	dir := filepath.Join(b.dir, "data", "dump-0")
+	dir := filepath.Join(b.Dir, "data", "dump-0")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -219,7 +218,7 @@ func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
 	}
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			k := kafkaTools{t, env(t, r.variable), b, r.v4}
+			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
 			out := k.run("", "kafka.tools.DumpLogSegments", "--deep-iteration", "--files", strings.Join(files, ","))
 			if out.exit != 0 || strings.Contains(out.stdout, "Found timestamp mismatch") || strings.Contains(out.stdout, "Index offset mismatch") ||
 				strings.Contains(out.stdout, "Mismatches in") || strings.Contains(out.stdout, "isvalid: false") || strings.Contains(out.stderr, "Exception") {
@@ -237,10 +236,10 @@ func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
 func TestKafkaReassignPartitionsMovesReplicasBetweenLogDirs(t *testing.T) {
 	dirs := []string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}
 	b := startBroker(t, "log.dirs="+strings.Join(dirs, ","))
-	k := kafkaTools{t, env(t, releases[0].variable), b, false}
+	k := kafkaTools{t, testcluster.Installed(t, releases[0].variable), b, false}
 	b.topics("--create", "--topic", "m", "--partitions", "1", "--config", "segment.bytes=65536").ok(t)
 	in := numbers(0, 20000)
-	commandInput(t, in, "kcat", "-b", b.addr, "-P", "-t", "m", "-X", "batch.num.messages=100").ok(t)
+	commandInput(t, in, "kcat", "-b", b.Addr, "-P", "-t", "m", "-X", "batch.num.messages=100").ok(t)
 	from, to := dirs[0], dirs[1]
 	if _, err := os.Stat(filepath.Join(from, "m-0")); err != nil {
 		from, to = to, from
@@ -250,19 +249,19 @@ func TestKafkaReassignPartitionsMovesReplicasBetweenLogDirs(t *testing.T) {
 		t.Fatal(err)
 	}
 	reassign := func(action string) string {
-		return k.run("", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "--bootstrap-server", b.addr, "--reassignment-json-file", plan, action).ok(t)
+		return k.run("", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "--bootstrap-server", b.Addr, "--reassignment-json-file", plan, action).ok(t)
 	}
 	if out := reassign("--execute"); !strings.Contains(out, "Successfully started moving log directory to "+to+" for replica m-0 with broker 1") {
 		t.Errorf("execute printed %q", out)
 	}
-	eventually(t, 20*time.Second, "the tool sees the move end", func() (bool, string) {
+	testcluster.Await(t, "the tool sees the move end", func() (bool, string) {
 		out := reassign("--verify")
 		return strings.Contains(out, "Reassignment of replica m-0-1 completed successfully."), out
 	})
-	if got := command(t, "kcat", "-b", b.addr, "-C", "-t", "m", "-o", "beginning", "-e", "-q").ok(t); got != in {
+	if got := command(t, "kcat", "-b", b.Addr, "-C", "-t", "m", "-o", "beginning", "-e", "-q").ok(t); got != in {
 		t.Errorf("%d bytes, not the %d that were produced", len(got), len(in))
 	}
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("clean stop gave exit code %d", code)
 	}
 	if left, err := filepath.Glob(filepath.Join(from, "m-0*")); err != nil || len(left) != 1 || !strings.HasSuffix(left[0], "-delete") {

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // realm is a Kerberos realm with a KDC of MIT's release.
@@ -30,7 +28,7 @@ const (
 func startRealm(t *testing.T) *realm {
 	t.Helper()
 	r := &realm{t, t.TempDir()}
-	addr := process.ReserveAddress(t)
+	addr := testport.Address(t)
 	files := map[string]string{
 		"krb5.conf": "[libdefaults]\ndefault_realm = " + realmName + "\ndns_canonicalize_hostname = false\nrdns = false\ndns_lookup_kdc = false\n" +
 			"[realms]\n" + realmName + " = {\nkdc = " + addr + "\n}\n",
@@ -46,15 +44,8 @@ func startRealm(t *testing.T) *realm {
 	t.Setenv("KRB5_KDC_PROFILE", filepath.Join(r.dir, "kdc.conf"))
 	t.Setenv("KRB5CCNAME", filepath.Join(r.dir, "tickets"))
 	command(t, "/usr/sbin/kdb5_util", "create", "-s", "-P", "master").ok(t)
-	kdc, err := process.Start(exec.Command("/usr/sbin/krb5kdc", "-n"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = kdc.Cmd.Process.Kill()
-		<-kdc.Exited
-	})
-	eventually(t, 20*time.Second, "the KDC answers", func() (bool, string) {
+	testcluster.NewNode(t, "the KDC").Exec("/usr/sbin/krb5kdc", "-n")
+	testcluster.Await(t, "the KDC answers", func() (bool, string) {
 		c, err := net.Dial("tcp", addr)
 		if err == nil {
 			err = c.Close()
@@ -76,8 +67,6 @@ func (r *realm) keytab(principal string) string {
 	return file
 }
 
-var kerberosLine = regexp.MustCompile(`listeners.*KERBEROS://(\S+)`)
-
 // Java's and MIT's GSSAPI differ: only the latter, in librdkafka, demands that the broker proves its identity. The
 // broker is localhost, because Java clients ask for a ticket for the name of an address.
 func TestClientsLogInWithKerberos(t *testing.T) {
@@ -86,13 +75,7 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,KERBEROS:SASL_PLAINTEXT", "sasl.kerberos.service.name=kafka",
 		"listener.name.kerberos.gssapi.sasl.jaas.config="+keytabModule+`keyTab="`+r.keytab("kafka/localhost")+`" principal="kafka/localhost@`+realmName+`";`,
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS;User:java;User:librdkafka")
-	b.stdout.mu.Lock()
-	m := kerberosLine.FindStringSubmatch(strings.Join(b.stdout.all, "\n"))
-	b.stdout.mu.Unlock()
-	if m == nil {
-		t.Fatalf("the banner has no listener for Kerberos: %q", b.stdout.all)
-	}
-	addr := m[1]
+	addr := b.Listener("KERBEROS")
 
 	t.Run("Java", func(t *testing.T) {
 		config := filepath.Join(r.dir, "client.properties")
@@ -102,7 +85,7 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.krb5.conf="+os.Getenv("KRB5_CONFIG"))
-		k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), b, false}
+		k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}
 		k.run("", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", addr, "--command-config", config, "--create", "--topic", "t").ok(t)
 	})
 	t.Run("librdkafka", func(t *testing.T) {
@@ -119,24 +102,21 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 			t.Errorf("a user without permissions gets %+v", got)
 		}
 	})
-	if t.Failed() {
-		t.Log(b.stderr.tail(20))
-	}
 }
 
 // Each kind of broker leads one partition and follows the other, so records are only acknowledged if both can log in.
 func TestBrokersAndCommandsLogInWithKerberos(t *testing.T) {
-	r, z := startRealm(t), startZooKeeper(t)
+	r, z := startRealm(t), testcluster.StartZooKeeper(t)
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.krb5.conf="+os.Getenv("KRB5_CONFIG"))
 	entry := keytabModule + `keyTab="` + r.keytab("kafka/localhost") + `" principal="kafka/localhost@` + realmName + `";`
 	var port string
-	for i, jars := range []string{"", env(t, "KAFKA_JARS_3_9_1")} {
-		_, port, _ = net.SplitHostPort(process.ReserveAddress(t))
-		b := newBroker(t, fmt.Sprint("broker.id=", i+1), "zookeeper.connect="+z.addr, "inter.broker.protocol.version=3.9", "min.insync.replicas=2",
+	for i, program := range []testcluster.Program{testcluster.Klamm, testcluster.Kafka3} {
+		_, port, _ = net.SplitHostPort(testport.Address(t))
+		b := newBroker(t, fmt.Sprint("broker.id=", i+1), "zookeeper.connect="+z.Addr, "inter.broker.protocol.version=3.9", "min.insync.replicas=2",
 			"listeners=SASL_PLAINTEXT://localhost:"+port, "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.kerberos.service.name=kafka",
 			"listener.name.sasl_plaintext.gssapi.sasl.jaas.config="+entry, "log.cleaner.enable=false")
-		b.jars = jars
-		b.start()
+		b.become(program)
+		b.Start()
 	}
 	with := func(host, jaas string, args ...string) []string {
 		file := filepath.Join(t.TempDir(), "client.properties")
@@ -145,15 +125,15 @@ func TestBrokersAndCommandsLogInWithKerberos(t *testing.T) {
 		}
 		return append(args, "--bootstrap-server", net.JoinHostPort(host, port), "--command-config", file)
 	}
-	command(t, klammBinary, with("localhost", entry, "topics", "--create", "--topic", "t", "--replica-assignment", "1:2,2:1")...).ok(t)
-	if got := command(t, klammBinary, with("localhost", "", "topic", "list")...); !strings.Contains(got.stderr, "kinit") {
+	command(t, testcluster.Binary(), with("localhost", entry, "topics", "--create", "--topic", "t", "--replica-assignment", "1:2,2:1")...).ok(t)
+	if got := command(t, testcluster.Binary(), with("localhost", "", "topic", "list")...); !strings.Contains(got.stderr, "kinit") {
 		t.Errorf("without tickets: %+v", got)
 	}
 	command(t, "kinit", "-k", "-t", r.keytab("alice"), "alice").ok(t)
 	for _, partition := range []string{"0", "1"} {
-		commandInput(t, "value\n", klammBinary, with("localhost", "", "produce", "t", "--partition", partition)...).ok(t)
+		commandInput(t, "value\n", testcluster.Binary(), with("localhost", "", "produce", "t", "--partition", partition)...).ok(t)
 	}
-	got := command(t, klammBinary, with("127.0.0.1", "", "topic", "list")...)
+	got := command(t, testcluster.Binary(), with("127.0.0.1", "", "topic", "list")...)
 	if t.Log(got.stderr); !strings.Contains(got.stderr, "kafka/127.0.0.1@"+realmName) {
 		t.Errorf("with an address instead of the principal's host: %+v", got)
 	}
@@ -181,8 +161,8 @@ func TestCommandsLogInWithTheFilesThatKinitReads(t *testing.T) {
 	alice := r.keytab("alice")
 	t.Setenv("KRB5_CONFIG", stock)
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.auth.login.config="+jaas)
-	_, port, _ := net.SplitHostPort(process.ReserveAddress(t))
-	newBroker(t, "broker.id=1", "listeners=SASL_PLAINTEXT://localhost:"+port, "security.inter.broker.protocol=SASL_PLAINTEXT").start()
+	_, port, _ := net.SplitHostPort(testport.Address(t))
+	newBroker(t, "broker.id=1", "listeners=SASL_PLAINTEXT://localhost:"+port, "security.inter.broker.protocol=SASL_PLAINTEXT").Start()
 	command(t, "kinit", "-k", "-t", alice, "alice").ok(t)
-	command(t, klammBinary, "topic", "create", "t", "-b", "localhost:"+port, "--command-config", client).ok(t)
+	command(t, testcluster.Binary(), "topic", "create", "t", "-b", "localhost:"+port, "--command-config", client).ok(t)
 }

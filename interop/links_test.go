@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -41,7 +42,7 @@ func (c *trio) refuses(i int, batch []byte) {
 		rt.Topic, rp.Partition, rp.Records = probeTopic, p, slices.Clone(batch)
 		rt.Partitions = append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
-		got := dialProtocol(c.t, c.brokers[i].addr).do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		got := dialProtocol(c.t, c.brokers[i].Addr).do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 		if got.ErrorCode == 0 {
 			c.t.Errorf("broker %d, cut off, acknowledged a record of partition %d", i+1, p)
 		}
@@ -49,7 +50,7 @@ func (c *trio) refuses(i int, batch []byte) {
 }
 
 // linkFaults are the faults of all links of a broker. If its cable is unplugged, its acknowledgements are not checked.
-func linkFaults(n *network, c *trio, batch []byte) []fault {
+func linkFaults(n network, c *trio, batch []byte) []fault {
 	refusing := func(name string, lose func(victim, other int)) fault {
 		f := linkFault(name, func(v int) {
 			for _, j := range c.others(v) {
@@ -60,7 +61,7 @@ func linkFaults(n *network, c *trio, batch []byte) []fault {
 		f.do = func(l *traffic, v int) { cut(l, v); c.refuses(v, batch) }
 		return f
 	}
-	unplugged := linkFault("cable pulled", func(v int) { n.plug(v, false) }, func(v int) { n.plug(v, true) })
+	unplugged := linkFault("cable pulled", func(v int) { n[v].Unplug() }, func(v int) { n[v].Plug() })
 	unplugged.answers = false
 	return []fault{
 		refusing("cut off from the others", n.cut),
@@ -87,7 +88,7 @@ var roles = []struct {
 func (c *trio) etcdLeader() int {
 	c.t.Helper()
 	leader := -1
-	eventually(c.t, 20*time.Second, "a member leads etcd", func() (bool, string) {
+	testcluster.Await(c.t, "a member leads etcd", func() (bool, string) {
 		out := c.brokers[0].members("list").ok(c.t)
 		for line := range strings.Lines(out) {
 			if row := strings.Fields(line); len(row) > 2 && row[2] == "leader" {
@@ -108,8 +109,8 @@ func TestThreeBrokersSurviveCutLinks(t *testing.T) {
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))
-	n := newNetwork(t, 3)
-	c := startTrioIn(n, fmt.Sprint("replica.lag.time.max.ms=", linkLagMax.Milliseconds()), fmt.Sprint("replica.socket.timeout.ms=", linkSocketTimeout.Milliseconds()))
+	n := newNetwork(t)
+	c := startTrioIn(t, n, fmt.Sprint("replica.lag.time.max.ms=", linkLagMax.Milliseconds()), fmt.Sprint("replica.socket.timeout.ms=", linkSocketTimeout.Milliseconds()))
 	c.createTopic("n")
 	c.createTopic(probeTopic)
 	l := c.startLoad("n")
@@ -149,18 +150,18 @@ const linkSocketTimeout = 1500 * time.Millisecond
 // ways are the directions in which packets between two brokers can be lost.
 var ways = []struct {
 	name string
-	lose func(n *network, victim, other int)
+	lose func(n network, victim, other int)
 }{
-	{"lost link to broker", (*network).cut},
-	{"lost way to broker", (*network).lose},
-	{"lost way from broker", func(n *network, victim, other int) { n.lose(other, victim) }},
+	{"lost link to broker", network.cut},
+	{"lost way to broker", network.lose},
+	{"lost way from broker", func(n network, victim, other int) { n.lose(other, victim) }},
 }
 
 // cutBetween cuts the link of two brokers that both reach the third. If one of them has the etcd leader, the other one
 // loses its session. Otherwise their leaders remove the other one from the ISR after one to one and a half times
 // replica.lag.time.max.ms. They ask the controller for that, or write the ISR themselves if the other one is the
 // controller.
-func (l *traffic) cutBetween(n *network, a, b, way int) {
+func (l *traffic) cutBetween(n network, a, b, way int) {
 	l.c.t.Helper()
 	victim, other := a, b
 	etcd := l.c.etcdLeader()
@@ -175,7 +176,7 @@ func (l *traffic) cutBetween(n *network, a, b, way int) {
 		// A controller elects the preferred leaders five seconds after its own election. If no broker has noticed the
 		// cut by then, the lag time starts again (docs/guide/recovery.md). The limit of strike is for the cut alone.
 		l.c.electPreferredLeaders(l.topic, probeTopic)
-		l.awaitProgress(20 * time.Second)
+		l.awaitProgress()
 		l.strike(lagFault(name, lose, n.heal), victim)
 	}
 }
@@ -185,7 +186,7 @@ func (c *trio) electPreferredLeaders(topics ...string) {
 	c.t.Helper()
 	admin := kadm.NewClient(c.client())
 	defer admin.Close()
-	eventually(c.t, 30*time.Second, "the preferred replicas lead", func() (bool, string) {
+	testcluster.Await(c.t, "the preferred replicas lead", func() (bool, string) {
 		var others kadm.TopicsSet
 		c.metadata(topics...).Topics.EachPartition(func(p kadm.PartitionDetail) {
 			if p.Leader != p.Replicas[0] {
@@ -210,4 +211,20 @@ func lagFault(name string, lose, restore func(victim int)) fault {
 		restore(v)
 		l.c.wantSessions([]int{v}, began, name)
 	}, sudden: true, silent: true, answers: true}
+}
+
+// network has the hosts of the brokers, by their indices.
+type network []*testcluster.Host
+
+func newNetwork(t *testing.T) network {
+	n := testcluster.NewNetwork(t)
+	return network{n.AddHost(), n.AddHost(), n.AddHost()}
+}
+
+func (n network) lose(from, to int) { n[from].Drop(n[to]) }
+func (n network) heal(i int)        { n[i].Heal() }
+
+func (n network) cut(a, b int) {
+	n.lose(a, b)
+	n.lose(b, a)
 }

@@ -11,7 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // The commands in docs/guide/security.md that secure a broker work when they are copied.
@@ -27,15 +28,15 @@ func TestTheWayFromOpenToLockedWorksByCopying(t *testing.T) {
 		text += block[1]
 	}
 	text += "kill $(jobs -p)\nwait\n"
-	_, open, _ := net.SplitHostPort(process.ReserveAddress(t))
-	_, locked, _ := net.SplitHostPort(process.ReserveAddress(t))
+	_, open, _ := net.SplitHostPort(testport.Address(t))
+	_, locked, _ := net.SplitHostPort(testport.Address(t))
 	text = strings.NewReplacer("9092", open, "9093", locked, "broker.id=1\n", "broker.id=1\nweb.listen=\n").Replace(text)
 	dir := t.TempDir()
-	if err := os.Symlink(klammBinary, filepath.Join(dir, "klamm")); err != nil {
+	if err := os.Symlink(testcluster.Binary(), filepath.Join(dir, "klamm")); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-m", "-c", text)
-	cmd.Dir, cmd.Env = dir, append(process.Env(), "PATH="+dir+":"+os.Getenv("PATH"), "HOME="+dir, "KLAMM_BROKERS=127.0.0.1:"+open)
+	cmd.Dir, cmd.Env = dir, append(testcluster.Env(), "PATH="+dir+":"+os.Getenv("PATH"), "HOME="+dir, "KLAMM_BROKERS=127.0.0.1:"+open)
 	out, err := cmd.CombinedOutput()
 	_, proof, found := strings.Cut(string(out), "probably requires TLS")
 	refused, read, allowed := strings.Cut(proof, "User:billing may read topic orders")

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -30,7 +32,7 @@ var damages = []damage{
 	{"its logs are cut to half", halveLogs},
 }
 
-func (b *broker) logDir() string { return filepath.Join(b.dir, "data") }
+func (b *broker) logDir() string { return filepath.Join(b.Dir, "data") }
 
 func emptyLogDir(t *testing.T, b *broker) {
 	t.Helper()
@@ -94,7 +96,7 @@ func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
 				c.writeNumbers("n", &a)
 				victim := c.controller()
 				t.Logf("round %d: the controller, broker %d, is killed", round, victim+1)
-				c.brokers[victim].kill()
+				c.brokers[victim].Kill()
 				d.do(t, c.brokers[victim])
 				c.start(victim)
 				c.verifyEach("n", &a)
@@ -113,13 +115,13 @@ func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
 		{"stopped in order", func(c *trio) {
 			var done sync.WaitGroup
 			for _, b := range c.brokers {
-				done.Go(func() { b.stop() })
+				done.Go(func() { b.Stop() })
 			}
 			done.Wait()
 		}},
 		{"killed", func(c *trio) {
 			for _, b := range c.brokers {
-				b.kill()
+				b.Kill()
 			}
 		}},
 	} {
@@ -149,7 +151,7 @@ func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
 	for absent := range c.brokers {
 		c.writeNumbers("n", &a)
 		for _, b := range c.brokers {
-			b.kill()
+			b.Kill()
 		}
 		c.start((absent+1)%3, (absent+2)%3)
 		c.writeNumbers("n", &a)
@@ -161,7 +163,7 @@ func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
 // The controller concluded from its own min.insync.replicas that the two other replicas had all records.
 func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
 	t.Parallel()
-	c := newTrioOn(t, startZooKeeper(t).addr)
+	c := newTrioOn(t, testcluster.StartZooKeeper(t).Addr)
 	c.start(0, 1, 2)
 	c.createTopic("n")
 	var a acked
@@ -170,11 +172,11 @@ func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) 
 	if err != nil || got[0].Err != nil {
 		t.Fatal(got, err)
 	}
-	c.brokers[1].stop()
-	c.brokers[2].stop()
+	c.brokers[1].Stop()
+	c.brokers[2].Stop()
 	c.writeNumbers("n", &a)
 	last, volume := c.brokers[0], filepath.Join(t.TempDir(), "unmounted")
-	last.stop()
+	last.Stop()
 	if err := os.Rename(last.logDir(), volume); err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +184,7 @@ func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) 
 	c.start(0)
 	c.wantNoLeaders("n")
 
-	last.stop()
+	last.Stop()
 	emptyLogDir(t, last)
 	if err := os.Rename(volume, last.logDir()); err != nil {
 		t.Fatal(err)
@@ -196,10 +198,10 @@ func TestAMoveAwayFromAStoppedBrokerCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t)
 	c.brokers[0].topics("--create", "--topic", "n", "--replica-assignment", "1").ok(t)
-	c.brokers[0].stop()
+	c.brokers[0].Stop()
 	admin := kadm.NewClient(client(t, c.brokers[1]))
 	for _, target := range [][]int32{{2}, nil} {
-		eventually(t, 20*time.Second, "the controller accepts the request", func() (bool, string) {
+		testcluster.Await(t, "the controller accepts the request", func() (bool, string) {
 			got, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"n": {0: target}})
 			err = errors.Join(err, got.Error())
 			return err == nil, errText(err)

@@ -10,16 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
-
-	"klamm/interop/process"
 )
 
 // members runs `klamm cluster members` with the configuration of one broker.
 func (b *broker) members(args ...string) result {
 	b.t.Helper()
-	return b.klamm(append(append([]string{"cluster", "members"}, args...), "--config", filepath.Join(b.dir, "server.properties"))...)
+	return b.klamm(append(append([]string{"cluster", "members"}, args...), "--config", filepath.Join(b.Dir, "server.properties"))...)
 }
 
 func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
@@ -27,9 +28,9 @@ func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
 	if out := c.brokers[0].members("list").ok(t); strings.Count(out, "runs") != 3 || strings.Count(out, "leader") != 1 {
 		t.Errorf("with all up:\n%s", out)
 	}
-	c.brokers[2].kill()
+	c.brokers[2].Kill()
 	// There is no leader until the next election.
-	eventually(t, 20*time.Second, "broker 3 is shown as down, and the others run", func() (bool, string) {
+	testcluster.Await(t, "broker 3 is shown as down, and the others run", func() (bool, string) {
 		out := c.brokers[0].members("list").ok(t)
 		return strings.Count(out, "runs") == 2 && strings.Contains(out, "does not answer"), out
 	})
@@ -46,16 +47,16 @@ func TestABrokerLogsInToAnEtcdOfOthers(t *testing.T) {
 		return newBroker(t, "broker.id=1", "etcd.endpoints="+endpoint, "etcd.user=klamm", "etcd.password="+password)
 	}
 	wrong := login("wrong")
-	if err := wrong.tryStart(); err == nil || !wrong.stderr.contains("authentication failed") {
-		t.Errorf("a wrong password: %v\n%s", err, wrong.stderr.tail(5))
+	if err := wrong.tryStart(); err == nil || !wrong.Log.Contains("authentication failed") {
+		t.Errorf("a wrong password: %v\n%s", err, wrong.Log.Tail(5))
 	}
 	b := login("secret")
-	b.start()
+	b.Start()
 	b.topics("--create", "--topic", "t").ok(t)
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	b.start()
+	b.Start()
 	if out := b.topics("--list").ok(t); out != "t\n" {
 		t.Errorf("topics after the restart: %q", out)
 	}
@@ -64,7 +65,7 @@ func TestABrokerLogsInToAnEtcdOfOthers(t *testing.T) {
 // startGuardedEtcd runs an etcd in this process that has authentication and the user klamm. It returns the endpoint.
 func startGuardedEtcd(t *testing.T) string {
 	t.Helper()
-	address := func() []url.URL { return []url.URL{{Scheme: "http", Host: process.ReserveAddress(t)}} }
+	address := func() []url.URL { return []url.URL{{Scheme: "http", Host: testport.Address(t)}} }
 	c := embed.NewConfig()
 	c.Dir, c.LogLevel, c.LogOutputs = t.TempDir(), "fatal", []string{filepath.Join(t.TempDir(), "log")}
 	c.ListenClientUrls, c.ListenPeerUrls = address(), address()

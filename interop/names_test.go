@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -23,7 +25,7 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 	groups := []string{"--help", `it's  a: klamm topic list \`, "my app $(echo x)", withEscapes, strings.Repeat("very long ", 12)}
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
-	commandInput(t, numbers(0, 11_000), klammBinary, "produce", "orders", "-b", b.addr).ok(t) // enough lag for a finding
+	commandInput(t, numbers(0, 11_000), testcluster.Binary(), "produce", "orders", "-b", b.Addr).ok(t) // enough lag for a finding
 	admin := kadm.NewClient(client(t, b))
 	var oldest kadm.Offsets
 	oldest.AddOffset("orders", 0, 0, -1)
@@ -32,7 +34,7 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 			script := `at=$1; klamm() { "$0" -b "$at" -o json "$@"; }; ` + unescape(m[1])
 			var group struct{ Name string }
-			if err := json.Unmarshal([]byte(command(t, "bash", "-c", script, klammBinary, b.addr).ok(t)), &group); err != nil {
+			if err := json.Unmarshal([]byte(command(t, "bash", "-c", script, testcluster.Binary(), b.Addr).ok(t)), &group); err != nil {
 				t.Fatalf("%s: %v", m[1], err)
 			}
 			shown = append(shown, group.Name)
@@ -44,15 +46,15 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 			t.Fatal(err)
 		}
 		var page string
-		eventually(t, time.Minute, "the group has a page", func() (bool, string) {
-			_, page = b.get("/groups/" + url.PathEscape(group))
+		testcluster.Await(t, "the group has a page", func() (bool, string) {
+			_, page = b.Get("/groups/" + url.PathEscape(group))
 			return strings.Contains(page, ">klamm group show"), page
 		})
 		if shown := paste(page, `>(klamm group show[^<]*)`, html.UnescapeString); !slices.Equal(shown, []string{group}) {
 			t.Errorf("the command on the page of %q shows %q", group, shown)
 		}
 	}
-	report := b.klamm("doctor", "-b", b.addr).stdout
+	report := b.klamm("doctor", "-b", b.Addr).stdout
 	if shown := paste(report, `next: (klamm .*group show.*)`, strings.TrimSpace); !slices.Equal(shown, groups) {
 		t.Errorf("the doctor's commands show %q:\n%s", shown, report)
 	}
@@ -81,7 +83,7 @@ func TestCommandsPassNoEscapeCodesOfNamesToTheTerminal(t *testing.T) {
 		"group seek NAME --to 1 --yes", "group delete NAME --yes", "user create NAME", "user create NAME",
 		"user password pay", "quota set user=NAME produce=1MB/s", "audit",
 	} {
-		r := b.klamm(strings.Split(strings.ReplaceAll(line, "NAME", withEscapes)+" -b "+b.addr, " ")...)
+		r := b.klamm(strings.Split(strings.ReplaceAll(line, "NAME", withEscapes)+" -b "+b.Addr, " ")...)
 		if out := r.stdout + r.stderr; strings.ContainsAny(out, "\x1b\a\r") || !strings.Contains(out, "[2J") {
 			t.Errorf("klamm %s does not print the name without its escape codes: %q", line, out)
 		}

@@ -13,11 +13,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -79,8 +80,6 @@ func (p *tokenProvider) token(subject, audience string) string {
 	return text
 }
 
-var ssoLine = regexp.MustCompile(`listeners.*SSO://(\S+)`)
-
 // Java, librdkafka and franz-go log in with tokens, and each has the subject of its token as principal.
 func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 	p := startTokenProvider(t)
@@ -90,13 +89,7 @@ func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 		"sasl.oauthbearer.jwks.endpoint.url="+p.url+"/keys", "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer="+p.url,
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS;User:java;User:librdkafka;User:franz",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
-	b.stdout.mu.Lock()
-	m := ssoLine.FindStringSubmatch(strings.Join(b.stdout.all, "\n"))
-	b.stdout.mu.Unlock()
-	if m == nil {
-		t.Fatalf("the banner has no listener for tokens: %q", b.stdout.all)
-	}
-	sso := m[1]
+	sso := b.Listener("SSO")
 
 	t.Run("franz-go", func(t *testing.T) {
 		p.life = 6 * time.Second
@@ -113,7 +106,7 @@ func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 		if p.issued.Load() < issued+2 {
 			t.Error("the client kept its first token")
 		}
-		if n := strings.Count(b.stderr.tail(200), "the client did not repeat its authentication in time"); n > 0 {
+		if n := strings.Count(b.Log.Tail(200), "the client did not repeat its authentication in time"); n > 0 {
 			t.Errorf("%d connections were closed at the end of a token", n)
 		}
 	})
@@ -125,10 +118,10 @@ func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 		}
 	})
 	t.Run("librdkafka", func(t *testing.T) {
-		command(t, env(t, "INTEROP_PYTHON"), "testdata/oauth.py", sso, p.url+"/token", "librdkafka", clientSecret, "python").ok(t)
+		command(t, testcluster.Installed(t, "INTEROP_PYTHON"), "testdata/oauth.py", sso, p.url+"/token", "librdkafka", clientSecret, "python").ok(t)
 	})
 	t.Run("Java", func(t *testing.T) {
-		config := filepath.Join(b.dir, "client.properties")
+		config := filepath.Join(b.Dir, "client.properties")
 		text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=" + p.url + "/token\n" +
 			"sasl.login.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler\n" +
 			`sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="java" clientSecret="` + clientSecret + `";` + "\n"
@@ -136,7 +129,7 @@ func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("JAVA_TOOL_OPTIONS", "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+p.url+"/token")
-		k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), b, false}
+		k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}
 		k.run("", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", sso, "--command-config", config, "--create", "--topic", "java").ok(t)
 	})
 }

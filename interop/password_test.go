@@ -6,19 +6,19 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-
-	"klamm/interop/process"
 )
 
 func TestAChangedPasswordReplacesTheOldOneForEachMechanism(t *testing.T) {
 	t.Parallel()
-	secured := process.ReserveAddress(t)
-	b := startBroker(t, "listeners=PLAINTEXT://"+process.ReserveAddress(t)+",SASL_PLAINTEXT://"+secured,
+	secured := testport.Address(t)
+	b := startBroker(t, "listeners=PLAINTEXT://"+testport.Address(t)+",SASL_PLAINTEXT://"+secured,
 		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0")
 	// accepting returns the mechanisms that accept a password.
 	accepting := func(user, password string) (names []string) {
@@ -39,17 +39,17 @@ func TestAChangedPasswordReplacesTheOldOneForEachMechanism(t *testing.T) {
 		"both": {"SCRAM-SHA-256", "SCRAM-SHA-512"}, "short": {"SCRAM-SHA-256"}, "long": {"SCRAM-SHA-512"},
 	} {
 		awaitOnly := func(password, not string) {
-			eventually(t, time.Minute, fmt.Sprintf("%s only has the %s password", user, password), func() (bool, string) {
+			testcluster.Await(t, fmt.Sprintf("%s only has the %s password", user, password), func() (bool, string) {
 				got, others := accepting(user, password), accepting(user, not)
 				return slices.Equal(got, mechanisms) && len(others) == 0, fmt.Sprintln(password, got, not, others)
 			})
 		}
 		for _, m := range mechanisms {
-			b.klamm("kafka-configs.sh", "--bootstrap-server", b.addr, "--alter", "--user", user,
+			b.klamm("kafka-configs.sh", "--bootstrap-server", b.Addr, "--alter", "--user", user,
 				"--add-config", m+"=[password=old]").ok(t)
 		}
 		awaitOnly("old", "new")
-		commandInput(t, "new\n", klammBinary, "user", "password", user, "-b", b.addr).ok(t)
+		commandInput(t, "new\n", testcluster.Binary(), "user", "password", user, "-b", b.Addr).ok(t)
 		awaitOnly("new", "old")
 	}
 }

@@ -3,11 +3,11 @@
 package interop
 
 import (
-	"errors"
 	"slices"
-	"sync"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // processes are the brokers of a cluster, each in its own process.
@@ -20,15 +20,11 @@ type processes struct {
 // start starts brokers at the same time, because their order does not matter.
 func (c *processes) start(indices ...int) {
 	c.t.Helper()
-	var all sync.WaitGroup
-	errs := make([]error, len(c.brokers))
+	var brokers []*testcluster.Broker
 	for _, i := range indices {
-		all.Go(func() { errs[i] = c.brokers[i].tryStart() })
+		brokers = append(brokers, c.brokers[i].Broker)
 	}
-	all.Wait()
-	if err := errors.Join(errs...); err != nil {
-		c.t.Fatalf("%v\n%s", err, c.brokers[indices[0]].stderr.tail(40))
-	}
+	testcluster.StartAll(brokers...)
 }
 
 // others returns the indices that are not in than.

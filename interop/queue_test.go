@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/share/state"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // setShareGroup changes settings of a group, given as keys and values.
@@ -28,7 +28,7 @@ func setShareGroup(t *testing.T, cl *kgo.Client, group string, settings ...strin
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
 	}
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
-	eventually(t, time.Minute, "the settings of "+group+" are changed", func() (bool, string) {
+	testcluster.Await(t, "the settings of "+group+" are changed", func() (bool, string) {
 		resp, err := req.RequestWith(t.Context(), cl)
 		return err == nil && resp.Resources[0].ErrorCode == 0, fmt.Sprintf("%+v, %v", resp, err)
 	})
@@ -37,7 +37,7 @@ func setShareGroup(t *testing.T, cl *kgo.Client, group string, settings ...strin
 // awaitNoLag waits until a share group has finished all records of its topics.
 func awaitNoLag(t *testing.T, cl *kgo.Client, group string) {
 	t.Helper()
-	eventually(t, 2*time.Minute, group+" has finished all records", func() (bool, string) {
+	testcluster.Await(t, group+" has finished all records", func() (bool, string) {
 		req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
 		resp, err := req.RequestWith(t.Context(), cl)
 		if err != nil || len(resp.Groups) != 1 || len(resp.Groups[0].Topics) == 0 {
@@ -86,8 +86,8 @@ func TestShareConsumersOfAllClientsGetEachRecordAsOftenAsTheyAsk(t *testing.T) {
 
 	n := fmt.Sprint(len(want))
 	out := workWithFranzGo(t, b, len(want))
-	out += command(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "queue_confluent.py"), b.addr, "jobs", n).ok(t)
-	out += command(t, "java", append(jvm.Options(env(t, "KAFKA_JARS_4_4_0")), "-Dfile.encoding=UTF-8", filepath.Join("testdata", "Queue.java"), b.addr, "jobs", n)...).ok(t)
+	out += command(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "queue_confluent.py"), b.Addr, "jobs", n).ok(t)
+	out += command(t, "java", append(testcluster.JavaOptions(testcluster.Installed(t, "KAFKA_JARS_4_4_0")), "-Dfile.encoding=UTF-8", filepath.Join("testdata", "Queue.java"), b.Addr, "jobs", n)...).ok(t)
 	lines := map[string][]string{}
 	for line := range strings.Lines(out) {
 		kind, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")

@@ -18,13 +18,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // Quotas are tested with Kafka's own tool and a producer that supports KIP-219.
 func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
-	k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), startBroker(t), false}
+	k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), startBroker(t), false}
 	alter := func(entity string, config ...string) {
 		t.Helper()
 		out := k.configs(append(append([]string{"--alter"}, strings.Fields(entity)...), config...)...).ok(t)
@@ -43,17 +43,17 @@ func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
 	describe("--entity-type clients", "Quota configs for client-id 'slow' are producer_byte_rate=100000.0, request_percentage=150.0")
 	describe("--entity-type users --entity-type clients", "Quota configs for user-principal 'CN=me,O=x', the default client-id are controller_mutation_rate=2.5")
 	k.b.topics("--create", "--topic", "q").ok(t)
-	if took, throttled := produceBytes(t, k.b.addr, "slow", 1_300_000); took < 2*time.Second || took > 8*time.Second || throttled == 0 {
+	if took, throttled := produceBytes(t, k.b.Addr, "slow", 1_300_000); took < 2*time.Second || took > 8*time.Second || throttled == 0 {
 		t.Errorf("1.3 MB at 100 kB/s after a second's burst of ten took %v, the client was asked to wait %v", took, throttled)
 	}
-	if took, throttled := produceBytes(t, k.b.addr, "fast", 1_300_000); throttled > 0 {
+	if took, throttled := produceBytes(t, k.b.Addr, "fast", 1_300_000); throttled > 0 {
 		t.Errorf("a client without a quota was throttled for %v of %v", throttled, took)
 	}
-	if _, page := k.b.get("/metrics"); !strings.Contains(page, `kafka_server_quota_throttle_time{clientId="slow",resource="Produce"}`) {
+	if _, page := k.b.Get("/metrics"); !strings.Contains(page, `kafka_server_quota_throttle_time{clientId="slow",resource="Produce"}`) {
 		t.Error("/metrics lacks the client's throttle")
 	}
 	alter("--entity-type clients --entity-name slow", "--delete-config", "producer_byte_rate,request_percentage")
-	if took, throttled := produceBytes(t, k.b.addr, "slow", 1_300_000); throttled > 0 {
+	if took, throttled := produceBytes(t, k.b.Addr, "slow", 1_300_000); throttled > 0 {
 		t.Errorf("1.3 MB without the quota were throttled for %v of %v", throttled, took)
 	}
 }
@@ -92,8 +92,8 @@ func startDev(t *testing.T, options ...string) (bootstrap string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	args := append([]string{"dev", "--port", "0", "--web", ""}, options...)
-	cmd := exec.CommandContext(ctx, klammBinary, append(args, "--", "sh", "-c", `echo "at=$BOOTSTRAP"; exec cat`)...)
-	cmd.Env = process.Env()
+	cmd := exec.CommandContext(ctx, testcluster.Binary(), append(args, "--", "sh", "-c", `echo "at=$BOOTSTRAP"; exec cat`)...)
+	cmd.Env = testcluster.Env()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
 	testsize.SkipUnlessLong(t, "waits for a throttled move")
 	const records, size, rate = 16, 500_000, 1_000_000
 	bootstrap := startDev(t)
-	k := kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), &broker{t: t, addr: bootstrap}, false}
+	k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), &broker{t: t, Broker: &testcluster.Broker{Addr: bootstrap}}, false}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
 	}
 	moved := kadm.TopicsSet{}
 	moved.Add("moved", 0)
-	eventually(t, 60*time.Second, "the move ends", func() (bool, string) {
+	testcluster.Await(t, "the move ends", func() (bool, string) {
 		under, err := admin.ListPartitionReassignments(ctx, moved)
 		return err == nil && len(under) == 0, fmt.Sprint(under, err)
 	})

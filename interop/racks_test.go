@@ -9,29 +9,27 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/interop/jvm"
-	"klamm/interop/process"
 )
 
 // rackReaders are consumers that run until the test ends, in the rack of the second broker.
 func rackReaders(c *trio, topic, rack string) map[string]*lines {
 	c.t.Helper()
 	java := func(variable, class, isolation string) []string {
-		return append(append([]string{"java"}, jvm.Options(env(c.t, variable))...), "-Xmx256M", "-XX:+UseSerialGC", class, "--bootstrap-server", strings.Join(c.addresses(), ","),
+		return append(append([]string{"java"}, testcluster.JavaOptions(testcluster.Installed(c.t, variable))...), "-Xmx256M", class, "--bootstrap-server", strings.Join(c.addresses(), ","),
 			"--topic", topic, "--partition", "0", "--offset", "earliest", "--isolation-level", isolation, "--consumer-property", "client.rack="+rack, "--consumer-property", "metadata.max.age.ms=300000")
 	}
 	readers := map[string]*lines{}
 	for name, args := range map[string][]string{
 		"Java 3.9.1, committed": java("KAFKA_JARS_3_9_1", "org.apache.kafka.tools.consumer.ConsoleConsumer", "read_committed"),
 		"Java 2.4.1":            java("KAFKA_JARS_2_4_1", "kafka.tools.ConsoleConsumer", "read_uncommitted"),
-		"librdkafka":            {env(c.t, "INTEROP_PYTHON"), "testdata/racks_confluent.py", strings.Join(c.addresses(), ","), topic, rack},
+		"librdkafka":            {testcluster.Installed(c.t, "INTEROP_PYTHON"), "testdata/racks_confluent.py", strings.Join(c.addresses(), ","), topic, rack},
 	} {
 		cmd := exec.CommandContext(c.t.Context(), args[0], args[1:]...)
-		cmd.Env = process.Env()
+		cmd.Env = testcluster.Env()
 		out, err := cmd.StdoutPipe()
 		if err != nil {
 			c.t.Fatal(err)
@@ -63,7 +61,7 @@ func rackReaders(c *trio, topic, rack string) map[string]*lines {
 // bytesOut returns the number of bytes of a topic that a broker has sent to consumers.
 func bytesOut(b *broker, topic string) float64 {
 	b.t.Helper()
-	_, metrics := b.get("/metrics")
+	_, metrics := b.Get("/metrics")
 	for line := range strings.Lines(metrics) {
 		if strings.HasPrefix(line, "kafka_server_brokertopicmetrics_bytesout") && strings.Contains(line, `topic="`+topic+`"`) {
 			n, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
@@ -80,7 +78,7 @@ func bytesOut(b *broker, topic string) float64 {
 func TestConsumersReadFromTheReplicaInTheirRack(t *testing.T) {
 	c := newTrio(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	for i, b := range c.brokers {
-		b.conf = append(b.conf, fmt.Sprint("broker.rack=rack-", i+1))
+		b.Set(fmt.Sprint("broker.rack=rack-", i+1))
 	}
 	c.start(0, 1, 2)
 	const topic = "near"
@@ -105,9 +103,9 @@ func TestConsumersReadFromTheReplicaInTheirRack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	everybodyReads := func(within time.Duration) {
+	everybodyReads := func() {
 		t.Helper()
-		eventually(t, within, "everybody has read everything", func() (bool, string) {
+		testcluster.Await(t, "everybody has read everything", func() (bool, string) {
 			whole, state := true, ""
 			for name, got := range readers {
 				n := got.count()
@@ -118,17 +116,17 @@ func TestConsumersReadFromTheReplicaInTheirRack(t *testing.T) {
 		})
 	}
 	produce(1)
-	everybodyReads(time.Minute)
+	everybodyReads()
 	leader, near := bytesOut(c.brokers[0], topic), bytesOut(c.brokers[1], topic)
 	produce(200)
-	everybodyReads(30 * time.Second)
+	everybodyReads()
 	leader, near = bytesOut(c.brokers[0], topic)-leader, bytesOut(c.brokers[1], topic)-near
 	if all := float64(len(readers) * 200 * 500); near < all || leader > 0 {
 		t.Errorf("the replica in the rack sent %.0f bytes and the leader %.0f, want at least %.0f and none", near, leader, all)
 	}
-	c.brokers[1].kill()
+	c.brokers[1].Kill()
 	produce(100)
-	everybodyReads(time.Minute)
+	everybodyReads()
 	for name, got := range readers {
 		for i := range sent {
 			if line := got.at(i); !strings.HasPrefix(line, fmt.Sprint(i, " ")) {

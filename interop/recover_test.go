@@ -10,15 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 
-	"klamm/interop/process"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // state runs `klamm cluster` with the configuration of one broker.
 func (b *broker) state(args ...string) result {
 	b.t.Helper()
-	return b.klamm(append(append([]string{"cluster"}, args...), "--config", filepath.Join(b.dir, "server.properties"))...)
+	return b.klamm(append(append([]string{"cluster"}, args...), "--config", filepath.Join(b.Dir, "server.properties"))...)
 }
 
 // Two of three machines are lost permanently. The member of the third one becomes the only one, its broker serves all
@@ -34,10 +35,10 @@ func TestAClusterThatLostItsMajorityForGoodIsRecovered(t *testing.T) {
 		}
 	}
 	for _, b := range c.brokers {
-		b.kill()
+		b.Kill()
 	}
 	for _, b := range c.brokers[1:] {
-		if err := os.RemoveAll(b.dir); err != nil {
+		if err := os.RemoveAll(b.Dir); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -46,12 +47,12 @@ func TestAClusterThatLostItsMajorityForGoodIsRecovered(t *testing.T) {
 		t.Errorf("a dry run says\n%s", out)
 	}
 	left.state("recover").ok(t)
-	left.start()
-	c.members[1] = process.ReserveAddress(t)
+	left.Start()
+	c.members[1] = testport.Address(t)
 	left.members("add", "2@"+c.members[1]).ok(t)
-	c.brokers[1] = newBroker(t, c.properties(1, process.ReserveAddress(t))...)
+	c.brokers[1] = newBroker(t, c.properties(1, testport.Address(t))...)
 	c.start(1)
-	eventually(t, 30*time.Second, "the new member votes", func() (bool, string) {
+	testcluster.Await(t, "the new member votes", func() (bool, string) {
 		out := left.members("list").ok(t)
 		return strings.Count(out, "runs") == 2 && !strings.Contains(out, "learner"), out
 	})

@@ -5,9 +5,9 @@ package interop
 import (
 	"strings"
 	"testing"
-	"time"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // The machine of broker 3 is lost permanently. Its member is replaced by one with another address and empty
@@ -17,25 +17,25 @@ func TestADeadMemberIsReplaced(t *testing.T) {
 	c := startTrio(t)
 	c.createTopic("n")
 	l := c.startLoad("n")
-	c.brokers[2].kill()
+	c.brokers[2].Kill()
 
-	refused := newBroker(t, c.properties(2, process.ReserveAddress(t))...) // the member's address, but empty directories
-	c.members[2] = process.ReserveAddress(t)
-	c.brokers[2] = newBroker(t, c.properties(2, process.ReserveAddress(t))...)
-	if err := refused.tryStart(); err == nil || !refused.stderr.contains("members remove 3") {
-		t.Errorf("a broker whose member's data is gone: %v\n%s", err, refused.stderr.tail(5))
+	refused := newBroker(t, c.properties(2, testport.Address(t))...) // the member's address, but empty directories
+	c.members[2] = testport.Address(t)
+	c.brokers[2] = newBroker(t, c.properties(2, testport.Address(t))...)
+	if err := refused.tryStart(); err == nil || !refused.Log.Contains("members remove 3") {
+		t.Errorf("a broker whose member's data is gone: %v\n%s", err, refused.Log.Tail(5))
 	}
 	c.brokers[0].members("remove", "3").ok(t)
 	c.brokers[0].members("add", "3@"+c.members[2]).ok(t)
 	c.start(2)
 	c.awaitInSync("n")
-	eventually(t, 30*time.Second, "the new member votes", func() (bool, string) {
+	testcluster.Await(t, "the new member votes", func() (bool, string) {
 		out := c.brokers[2].members("list").ok(t)
 		return strings.Count(out, "runs") == 3 && !strings.Contains(out, "learner") && strings.Contains(out, c.members[2]), out
 	})
-	l.awaitProgress(20 * time.Second)
-	c.brokers[0].kill()
-	l.awaitProgress(20 * time.Second)
+	l.awaitProgress()
+	c.brokers[0].Kill()
+	l.awaitProgress()
 	c.start(0)
 	l.finish()
 }

@@ -12,23 +12,23 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"klamm/interop/process"
 )
 
 // A flush or roll during a deletion's rename must not fail the log dir.
 func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 	b := startBroker(t, "log.segment.delete.delay.ms=100", "log.trash.retention.ms=0", "auto.create.topics.enable=false", "log.flush.interval.messages=10")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	p.do(createRequest(7, newTopic("other", 1)))
 	cl := client(t, b, kgo.DefaultProduceTopic("hot"), kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.DisableIdempotentWrite())
 	other := client(t, b, kgo.DefaultProduceTopic("other"))
@@ -54,7 +54,7 @@ func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 	if len(dirs.Dirs) != 1 || dirs.Dirs[0].ErrorCode != 0 {
 		t.Errorf("log dirs: %+v", dirs.Dirs)
 	}
-	if got := strings.Count(command(t, "kcat", "-b", b.addr, "-C", "-t", "other", "-e", "-q", "-o", "beginning").ok(t), "\n"); got != 50 {
+	if got := strings.Count(command(t, "kcat", "-b", b.Addr, "-C", "-t", "other", "-e", "-q", "-o", "beginning").ok(t), "\n"); got != 50 {
 		t.Errorf("the other topic holds %d of 50 records", got)
 	}
 }
@@ -62,7 +62,7 @@ func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 // Topics are only auto-created if the client requests it and it is allowed. The client is logged and counted.
 func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 	b := startBroker(t, "num.partitions=3")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	quiet := metadataRequest(12, "phoenix")
 	if got := p.do(quiet).(*kmsg.MetadataResponse).Topics[0].ErrorCode; got != 3 {
 		t.Errorf("without the flag the answer is error %d, want 3", got)
@@ -70,15 +70,15 @@ func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 	asked := metadataRequest(12, "phoenix")
 	asked.AllowAutoTopicCreation = true
 	p.do(asked)
-	eventually(t, 10*time.Second, "the topic is there", func() (bool, string) {
+	testcluster.Await(t, "the topic is there", func() (bool, string) {
 		m := p.do(metadataRequest(12, "phoenix")).(*kmsg.MetadataResponse).Topics[0]
 		return m.ErrorCode == 0 && len(m.Partitions) == 3, fmt.Sprint(m.ErrorCode)
 	})
-	if !b.stderr.contains("phoenix") || !b.stderr.contains("client=interop") {
-		t.Errorf("the log does not name the topic and its client:\n%s", b.stderr.tail(10))
+	if !b.Log.Contains("phoenix") || !b.Log.Contains("client=interop") {
+		t.Errorf("the log does not name the topic and its client:\n%s", b.Log.Tail(10))
 	}
 	off := startBroker(t, "auto.create.topics.enable=false")
-	p = dialProtocol(t, off.addr)
+	p = dialProtocol(t, off.Addr)
 	for _, version := range []int16{0, 3, 12} {
 		req := metadataRequest(version, "phoenix")
 		req.AllowAutoTopicCreation = true
@@ -91,7 +91,7 @@ func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 // DescribeConfigs returns the configs of CreateTopics as soon as the call has returned.
 func TestConfigsAreThereWhenCreateReturns(t *testing.T) {
 	b := startBroker(t)
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	for i := range 50 {
 		name := fmt.Sprint("compacted-", i)
 		p.do(createRequest(5, newTopic(name, 1, "cleanup.policy", "compact")))
@@ -110,10 +110,10 @@ func TestConfigsAreThereWhenCreateReturns(t *testing.T) {
 func (b *broker) refused(t *testing.T, properties ...string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte(strings.Join(append(append([]string{}, b.conf...), properties...), "\n")), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(strings.Join(append(append([]string{}, b.Settings...), properties...), "\n")), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	r := command(t, klammBinary, "serve", file)
+	r := command(t, testcluster.Binary(), "serve", file)
 	if r.exit == 0 {
 		t.Errorf("exit code 0; stdout: %s", r.stdout)
 	}
@@ -141,9 +141,9 @@ func TestStartIsRefusedOnForeignData(t *testing.T) {
 	})
 	t.Run("on a port in use", func(t *testing.T) {
 		other := t.TempDir()
-		wantAll(t, b.refused(t, "listeners=PLAINTEXT://"+b.addr, "log.dirs="+other, "etcd.data.dir="+filepath.Join(other, "etcd")), "address already in use", b.addr)
+		wantAll(t, b.refused(t, "listeners=PLAINTEXT://"+b.Addr, "log.dirs="+other, "etcd.data.dir="+filepath.Join(other, "etcd")), "address already in use", b.Addr)
 	})
-	b.stop()
+	b.Stop()
 	t.Run("with another broker id", func(t *testing.T) {
 		wantAll(t, b.refused(t, "broker.id=2"), "meta.properties", "broker.id=1", "broker.id=2")
 	})
@@ -159,7 +159,7 @@ func TestStartIsRefusedOnForeignData(t *testing.T) {
 		said := b.refused(t, "log.dirs=/proc/klamm-cannot-write-here", "broker.id=1")
 		wantAll(t, said, "/proc/klamm-cannot-write-here")
 	})
-	b.start()
+	b.Start()
 	if out := b.topics("--list").ok(t); out != "x\n" {
 		t.Errorf("after all refusals the broker lists %q", out)
 	}
@@ -170,7 +170,7 @@ func TestStartIsRefusedOnForeignData(t *testing.T) {
 func TestDeletionsAreIdempotent(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
 	for round := range 20 {
-		p := dialProtocol(t, b.addr)
+		p := dialProtocol(t, b.Addr)
 		p.do(createRequest(7, newTopic("twice", 3)))
 		var wg sync.WaitGroup
 		codes := make([]int16, 8)
@@ -178,7 +178,7 @@ func TestDeletionsAreIdempotent(t *testing.T) {
 			wg.Add(1)
 			go func() {
 				defer wg.Done()
-				q := dialProtocol(t, b.addr)
+				q := dialProtocol(t, b.Addr)
 				resp, err := q.try(deleteRequest(6, "twice"))
 				if err != nil {
 					t.Error(err)
@@ -214,7 +214,7 @@ func TestDeletionsAreIdempotent(t *testing.T) {
 // long poll.
 func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	created := p.do(createRequest(7, newTopic("byname", 1), newTopic("byid", 1))).(*kmsg.CreateTopicsResponse)
 	ids := map[string][16]byte{}
 	for _, c := range created.Topics {
@@ -231,7 +231,7 @@ func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 	polled := make(chan int16, 1)
 	started := time.Now()
 	go func() {
-		resp, err := dialProtocol(t, b.addr).try(fetch)
+		resp, err := dialProtocol(t, b.Addr).try(fetch)
 		if err != nil {
 			polled <- -100
 			return
@@ -280,7 +280,7 @@ func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 // ApiVersions works in every version, and for a newer one as in KIP-511. Every advertised version is served.
 func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 	b := startBroker(t)
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	versions := p.do(at(kmsg.NewPtrApiVersionsRequest(), 0)).(*kmsg.ApiVersionsResponse)
 	if versions.ErrorCode != 0 || len(versions.ApiKeys) < 20 {
 		t.Fatalf("ApiVersions v0: error %d, %d keys", versions.ErrorCode, len(versions.ApiKeys))
@@ -310,7 +310,7 @@ func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 				case *kmsg.ProduceRequest:
 					r.Acks = -1
 				}
-				if _, err := dialProtocol(t, b.addr).try(req); err != nil {
+				if _, err := dialProtocol(t, b.Addr).try(req); err != nil {
 					t.Error(err)
 				}
 			})
@@ -322,7 +322,7 @@ func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 // Invalid names do not affect the others.
 func TestMetadataListsAndErrors(t *testing.T) {
 	b := startBroker(t, "auto.create.topics.enable=false")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	p.do(createRequest(7, newTopic("a", 2), newTopic("b", 1)))
 	names := func(m kmsg.Response) string {
 		var out []string
@@ -353,7 +353,7 @@ func TestMetadataListsAndErrors(t *testing.T) {
 // Each listener returns its own advertised address. Wildcard addresses are not advertised, and [::1] works
 // everywhere.
 func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
-	one, two := process.ReserveAddress(t), net.JoinHostPort("::1", strconv.Itoa(process.ReservePort(t)))
+	one, two := testport.Address(t), net.JoinHostPort("::1", fmt.Sprint(testport.Number(t)))
 	b := startBroker(t, "listeners=PLAINTEXT://"+one+",SIX://"+two,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT", "advertised.listeners=PLAINTEXT://"+one+",SIX://"+two)
 	for _, addr := range []string{one, two} {
@@ -364,11 +364,11 @@ func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 		}
 	}
 	b.klamm("topics", "--bootstrap-server", two, "--create", "--topic", "six").ok(t)
-	b.stop()
+	b.Stop()
 	wantAll(t, b.refused(t, "advertised.listeners=PLAINTEXT://0.0.0.0:9092,SIX://"+two), "0.0.0.0", "advertised.listeners")
 
 	local := startBroker(t, "listeners=PLAINTEXT://localhost:0")
-	_, port, _ := net.SplitHostPort(local.addr)
+	_, port, _ := net.SplitHostPort(local.Addr)
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		dialProtocol(t, net.JoinHostPort(host, port)).do(metadataRequest(12))
 	}
@@ -378,7 +378,7 @@ func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 func TestANewTopicWorksAtOnce(t *testing.T) {
 	b := startBroker(t)
 	batch := recordBatch(t)
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	for i := range 30 {
 		name := fmt.Sprint("fresh-", i)
 		if got := p.do(createRequest(7, newTopic(name, 4))).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; got != 0 {
@@ -421,7 +421,7 @@ func (p *protocol) fetchOne(topic string) kmsg.FetchResponseTopicPartition {
 // Producing to a missing topic creates it, with the default behaviour of sarama and kafka-go, on three brokers.
 func TestProducingMakesATopicThatWorksAtOnce(t *testing.T) {
 	clients := buildGoClient(t, ".")
-	r := command(t, klammBinary, "dev", "--port", "0", "--", "sh", "-c", clients+` "$BOOTSTRAP"`)
+	r := command(t, testcluster.Binary(), "dev", "--port", "0", "--", "sh", "-c", clients+` "$BOOTSTRAP"`)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
 		t.Errorf("stdout: %s\nstderr: %s", out, r.stderr)
 	}
@@ -436,7 +436,7 @@ func TestAnIdleIdempotentProducerContinues(t *testing.T) {
 	producers := func(want string, is func([]kadm.DescribedProducer) bool) []kadm.DescribedProducer {
 		t.Helper()
 		var got []kadm.DescribedProducer
-		eventually(t, 20*time.Second, want, func() (bool, string) {
+		testcluster.Await(t, want, func() (bool, string) {
 			all, err := adm.DescribeProducers(t.Context(), kadm.TopicsSet{"idle": {0: {}}})
 			if err == nil {
 				got = all["idle"].Partitions[0].ActiveProducers.Sorted()
@@ -447,7 +447,7 @@ func TestAnIdleIdempotentProducerContinues(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	producer := exec.CommandContext(ctx, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "idle_confluent.py"), b.addr, "idle")
+	producer := exec.CommandContext(ctx, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "idle_confluent.py"), b.Addr, "idle")
 	var complaints bytes.Buffer
 	producer.Stderr = &complaints
 	lines, err := producer.StdinPipe()
@@ -486,7 +486,7 @@ func TestAnIdleIdempotentProducerContinues(t *testing.T) {
 // The results of CreateTopics that are visible to users.
 func TestCreateVerdicts(t *testing.T) {
 	b := startBroker(t, "num.partitions=3", "default.replication.factor=1")
-	p := dialProtocol(t, b.addr)
+	p := dialProtocol(t, b.Addr)
 	two := newTopic("two", 1)
 	two.ReplicationFactor = 2
 	defaults := newTopic("defaults", -1)
@@ -520,10 +520,10 @@ func TestABrokerKilledAndStartedAtOnceServesAgain(t *testing.T) {
 	b := startBroker(t, "broker.session.timeout.ms=18000")
 	b.topics("--create", "--topic", "t").ok(t)
 	for range 3 {
-		b.kill()
+		b.Kill()
 		started := time.Now()
-		b.start()
-		commandInput(t, "x\n", "kcat", "-b", b.addr, "-P", "-t", "t", "-X", "message.timeout.ms=5000").ok(t)
+		b.Start()
+		commandInput(t, "x\n", "kcat", "-b", b.Addr, "-P", "-t", "t", "-X", "message.timeout.ms=5000").ok(t)
 		if took := time.Since(started); took > 10*time.Second {
 			t.Errorf("back after %v", took)
 		}
@@ -552,17 +552,17 @@ func TestAFullDiskFailsTheLogDirAndLosesNothing(t *testing.T) {
 	if acked == 0 || acked == 2000 {
 		t.Fatalf("%d records acknowledged on a disk of 6 MiB", acked)
 	}
-	eventually(t, 20*time.Second, "the log names the failed dir", func() (bool, string) {
-		return b.stderr.contains("no space left on device"), b.stderr.tail(5)
+	testcluster.Await(t, "the log names the failed dir", func() (bool, string) {
+		return b.Log.Contains("no space left on device"), b.Log.Tail(5)
 	})
 	if b.Running() {
-		b.stop()
+		b.Stop()
 	}
 	if out, err := exec.Command("mount", "-o", "remount,size=32m", dir).CombinedOutput(); err != nil {
 		t.Fatalf("grow the file system: %v: %s", err, out)
 	}
-	b.start()
-	got := strings.Count(command(t, "kcat", "-b", b.addr, "-C", "-t", "big", "-e", "-q", "-o", "beginning").ok(t), "\n")
+	b.Start()
+	got := strings.Count(command(t, "kcat", "-b", b.Addr, "-C", "-t", "big", "-e", "-q", "-o", "beginning").ok(t), "\n")
 	if got < acked {
 		t.Errorf("%d of %d acknowledged records are there after the disk grew", got, acked)
 	}

@@ -20,8 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // restartProducers is the number of producers in each program of this test.
@@ -43,7 +43,7 @@ type foreignProducers struct {
 func startProducers(t *testing.T, topic, name string, args ...string) *foreignProducers {
 	t.Helper()
 	p := &foreignProducers{t: t, topic: topic, cmd: exec.CommandContext(t.Context(), name, args...)}
-	p.cmd.Env, p.cmd.Stderr = process.Env(), &p.stderr
+	p.cmd.Env, p.cmd.Stderr = testcluster.Env(), &p.stderr
 	var err error
 	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
@@ -65,17 +65,17 @@ func startProducers(t *testing.T, topic, name string, args ...string) *foreignPr
 // startForeignProducers starts producers of librdkafka and of Kafka's own client, each with its own topic.
 func (c *trio) startForeignProducers() []*foreignProducers {
 	c.t.Helper()
-	jars, classes := env(c.t, "KAFKA_JARS_3_9_1"), c.t.TempDir()
+	jars, classes := testcluster.Installed(c.t, "KAFKA_JARS_3_9_1"), c.t.TempDir()
 	command(c.t, "javac", "-nowarn", "-cp", jars+"/*", "-d", classes, filepath.Join("testdata", "Restarts.java")).ok(c.t)
 	c.createTopic("librdkafka")
 	c.createTopic("java")
 	all, pause := strings.Join(c.addresses(), ","), fmt.Sprint(10*cmp.Or(c.loadEvery, loadEvery).Milliseconds())
-	librdkafka := startProducers(c.t, "librdkafka", env(c.t, "INTEROP_PYTHON"), filepath.Join("testdata", "restarts_confluent.py"), all, "librdkafka", pause)
+	librdkafka := startProducers(c.t, "librdkafka", testcluster.Installed(c.t, "INTEROP_PYTHON"), filepath.Join("testdata", "restarts_confluent.py"), all, "librdkafka", pause)
 	// librdkafka sends messages again with a new epoch if a new leader first refuses to lead and then misses sequence
 	// numbers (its issue 4953). Kafka's brokers do this while they become leaders.
-	librdkafka.repeats = slices.ContainsFunc(c.brokers, func(b *broker) bool { return b.jars != "" })
+	librdkafka.repeats = slices.ContainsFunc(c.brokers, func(b *broker) bool { return b.Program.IsKafka() })
 	return []*foreignProducers{librdkafka,
-		startProducers(c.t, "java", "java", "-Xmx256M", "-XX:+UseSerialGC", "-cp", classes+":"+jars+"/*", "Restarts", all, "java", pause),
+		startProducers(c.t, "java", "java", "-Xmx256M", "-cp", classes+":"+jars+"/*", "Restarts", all, "java", pause),
 	}
 }
 
@@ -120,13 +120,13 @@ func TestIdempotentProducersLiveThroughRestartsInTurnAndOfAllBrokers(t *testing.
 	producers := c.startForeignProducers()
 	for round := range int(setting("KLAMM_INTEROP_ROUNDS", 6)) {
 		victim := round % 3
-		c.brokers[victim].kill()
+		c.brokers[victim].Kill()
 		c.start(victim)
 		c.awaitInSync("librdkafka")
 		c.awaitInSync("java")
 	}
 	for _, b := range c.brokers {
-		b.signal(syscall.SIGTERM)
+		b.Signal(syscall.SIGTERM)
 	}
 	for _, b := range c.brokers {
 		<-b.Exited

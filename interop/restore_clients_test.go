@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/ops"
 )
@@ -130,7 +131,7 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "log.trash.retention.ms=3600000")
 	ctx, adm := t.Context(), kadm.NewClient(client(t, b))
 	topics := []string{"java", "java-txn", "rdkafka", "rdkafka-txn", "franz", "franz-txn"}
-	tools, err := ops.Open(ctx, []string{b.addr})
+	tools, err := ops.Open(ctx, []string{b.Addr})
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -142,13 +143,13 @@ func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
 	made, err := adm.CreateTopics(ctx, 1, 1, nil, topics...)
 	check(errors.Join(err, made.Error()))
 	c := &counters{last: map[string]int{}}
-	c.follow(t, "java", "-XX:TieredStopAtLevel=1", "-cp", env(t, "KAFKA_JARS_3_9_1")+"/*", filepath.Join("testdata", "Swap.java"), b.addr, topics[0], topics[1])
-	c.follow(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "swap_confluent.py"), b.addr, topics[2], topics[3])
+	c.follow(t, "java", "-XX:TieredStopAtLevel=1", "-cp", testcluster.Installed(t, "KAFKA_JARS_3_9_1")+"/*", filepath.Join("testdata", "Swap.java"), b.Addr, topics[0], topics[1])
+	c.follow(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "swap_confluent.py"), b.Addr, topics[2], topics[3])
 	c.runFranz(t, b, topics[4], topics[5])
 	awaitProgress := func(after string, verbs ...string) {
 		t.Helper()
 		before, _ := c.now()
-		eventually(t, 45*time.Second, "the clients continue after "+after, func() (bool, string) {
+		testcluster.Await(t, "the clients continue after "+after, func() (bool, string) {
 			now, fatal := c.now()
 			if len(fatal) > 0 {
 				t.Fatalf("after %s: %q", after, fatal)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -108,7 +109,7 @@ func (x *trashRun) round(name, how string) {
 // until repeats an attempt until it succeeds.
 func (x *trashRun) until(what string, attempt func(context.Context) error) {
 	x.t.Helper()
-	eventually(x.t, 60*time.Second, what, func() (bool, string) {
+	testcluster.Await(x.t, what, func() (bool, string) {
 		ctx, cancel := context.WithTimeout(x.t.Context(), 10*time.Second)
 		defer cancel()
 		err := attempt(ctx)
@@ -138,7 +139,7 @@ func (x *trashRun) step(what string, leader int, attempt func(context.Context) e
 		[]string{"before", "after", fmt.Sprint("at ", delay), fmt.Sprint("at ", delay)}[moment], stays)
 	done := make(chan error, 1)
 	kill := func() {
-		x.brokers[victim].kill()
+		x.brokers[victim].Kill()
 		if stays {
 			done <- nil
 			return
@@ -172,7 +173,7 @@ func (x *trashRun) heal() {
 		x.down = -1
 	}
 	x.awaitInSync("n")
-	x.load.awaitProgress(60 * time.Second)
+	x.load.awaitProgress()
 }
 
 // fill creates a topic with a setting, records and the offsets of a group.

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -56,7 +58,7 @@ func (c *trio) restoreTopic(name, value string) {
 	c.t.Helper()
 	cl := c.client()
 	defer cl.Close()
-	eventually(c.t, 60*time.Second, "the topic is restored", func() (bool, string) {
+	testcluster.Await(c.t, "the topic is restored", func() (bool, string) {
 		_, err := kadm.NewClient(cl).CreateTopic(c.t.Context(), -1, -1, map[string]*string{"trash.restore": &value}, name)
 		return err == nil, fmt.Sprint(err)
 	})
@@ -68,13 +70,13 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 		"stopped": func(c *trio) {
 			var done sync.WaitGroup
 			for _, b := range c.brokers {
-				done.Go(func() { b.stop() })
+				done.Go(func() { b.Stop() })
 			}
 			done.Wait()
 		},
 		"killed": func(c *trio) {
 			for _, b := range c.brokers {
-				b.kill()
+				b.Kill()
 			}
 		},
 	} {
@@ -106,15 +108,15 @@ func TestATopicWithAnEmptyPartitionIsRestoredWhileABrokerIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := func(args ...string) string {
-		return c.brokers[0].klamm(append(args, "--bootstrap-server", c.brokers[0].addr)...).ok(t)
+		return c.brokers[0].klamm(append(args, "--bootstrap-server", c.brokers[0].Addr)...).ok(t)
 	}
 	run("topic", "delete", "n", "--yes")
-	eventually(t, 30*time.Second, "all brokers have reported their copies", func() (bool, string) {
+	testcluster.Await(t, "all brokers have reported their copies", func() (bool, string) {
 		var deleted []struct{ On map[string]int64 }
 		list := run("trash", "list", "-o", "json")
 		return json.Unmarshal([]byte(list), &deleted) == nil && len(deleted) == 1 && len(deleted[0].On) == 3, list
 	})
-	c.brokers[2].stop()
+	c.brokers[2].Stop()
 	run("trash", "restore", "n")
 	if got := run("consume", "n"); !strings.Contains(got, "kept") {
 		t.Errorf("the restored topic has %q", got)
@@ -137,10 +139,10 @@ func TestAdminClientsRestoreATopicByCreateTopics(t *testing.T) {
 	latest := "latest"
 	for name, restore := range map[string]func(){
 		"Java": func() {
-			kafkaTools{t: t, jars: env(t, "KAFKA_JARS_3_9_1")}.run("", filepath.Join("testdata", "Restore.java"), b.addr, "n", latest).ok(t)
+			kafkaTools{t: t, jars: testcluster.Installed(t, "KAFKA_JARS_3_9_1")}.run("", filepath.Join("testdata", "Restore.java"), b.Addr, "n", latest).ok(t)
 		},
 		"librdkafka": func() {
-			command(t, env(t, "INTEROP_PYTHON"), filepath.Join("testdata", "restore_confluent.py"), b.addr, "n", latest).ok(t)
+			command(t, testcluster.Installed(t, "INTEROP_PYTHON"), filepath.Join("testdata", "restore_confluent.py"), b.Addr, "n", latest).ok(t)
 		},
 		"franz-go": func() {
 			if _, err := adm.CreateTopic(t.Context(), -1, -1, map[string]*string{"trash.restore": &latest}, "n"); err != nil {

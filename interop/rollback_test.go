@@ -9,18 +9,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // copyLogDir copies the log dir of a running broker at one instant, and returns the path of the copy.
 func (b *broker) copyLogDir(t *testing.T) string {
 	t.Helper()
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	b.signal(syscall.SIGSTOP)
-	defer b.signal(syscall.SIGCONT)
-	eventually(t, 10*time.Second, "the log dir is copied", func() (bool, string) { // a file can vanish before all threads stop
+	b.Freeze()
+	defer b.Thaw()
+	testcluster.Await(t, "the log dir is copied", func() (bool, string) { // a file can vanish before all threads stop
 		err := os.RemoveAll(snapshot)
 		if err == nil {
 			err = os.CopyFS(snapshot, os.DirFS(b.logDir()))
@@ -73,21 +74,21 @@ func (c *trio) wantNoLeaders(topic string) {
 // No controller waits for replicas outside of the ISR, so the broker must notice the rollback by itself.
 func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
 	t.Parallel()
-	c := newTrioOn(t, startZooKeeper(t).addr)
+	c := newTrioOn(t, testcluster.StartZooKeeper(t).Addr)
 	c.start(0, 1, 2)
 	c.createTopic("n")
 	var a acked
 	c.writeNumbers("n", &a)
 	rollBack := c.brokers[0].snapshotVolume(t)
 	c.writeNumbers("n", &a)
-	c.brokers[1].stop()
-	c.brokers[2].stop()
-	c.brokers[0].kill()
+	c.brokers[1].Stop()
+	c.brokers[2].Stop()
+	c.brokers[0].Kill()
 	rollBack()
 	c.start(0)
 	c.wantNoLeaders("n")
 	for _, args := range []string{"doctor", "partition list --leaderless", "partition elect n --unclean --dry-run"} {
-		r := c.brokers[0].klamm(append(strings.Fields(args), "--bootstrap-server", c.brokers[0].addr)...)
+		r := c.brokers[0].klamm(append(strings.Fields(args), "--bootstrap-server", c.brokers[0].Addr)...)
 		said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
 		for _, want := range []string{"n-0 waits:", "Start broker 2 and broker 3", "elect broker 1 by an unclean leader election", "end offset 100"} {
 			if !strings.Contains(said, want) {
@@ -101,7 +102,7 @@ func TestTheLastInSyncReplicaDoesNotLeadAfterARollback(t *testing.T) {
 
 func TestTheLastInSyncReplicaDoesNotLeadWithOlderFiles(t *testing.T) {
 	t.Parallel()
-	c := newTrioOn(t, startZooKeeper(t).addr)
+	c := newTrioOn(t, testcluster.StartZooKeeper(t).Addr)
 	c.start(0, 1, 2)
 	c.createTopic("n")
 	var a acked
@@ -109,7 +110,7 @@ func TestTheLastInSyncReplicaDoesNotLeadWithOlderFiles(t *testing.T) {
 	putBack := c.brokers[0].snapshotFiles(t)
 	c.writeNumbers("n", &a)
 	for _, i := range []int{1, 2, 0} {
-		c.brokers[i].stop()
+		c.brokers[i].Stop()
 	}
 	putBack()
 	c.start(0)
@@ -127,7 +128,7 @@ func TestTwoReplicasThatAreRolledBackWaitForTheThird(t *testing.T) {
 	rollBacks := []func(){c.brokers[0].snapshotVolume(t), c.brokers[1].snapshotVolume(t)}
 	c.writeNumbers("n", &a)
 	for _, b := range c.brokers {
-		b.kill()
+		b.Kill()
 	}
 	for _, rollBack := range rollBacks {
 		rollBack()

@@ -4,22 +4,15 @@ package interop
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
-	"math/big"
-	"net"
 	"os"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,45 +20,24 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-var securedLine = regexp.MustCompile(`listeners.*SECURED://(\S+)`)
-
 // securedBroker starts a broker with two listeners: on one, every client is a super user; the other has TLS and SCRAM.
 // It returns the address of the latter, and the file with its certificate.
 func securedBroker(t *testing.T) (b *broker, secured, ca string) {
 	t.Helper()
-	dir := t.TempDir()
-	store, ca := filepath.Join(dir, "key.pem"), filepath.Join(dir, "ca.pem")
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
-	der, err1 := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	pkcs8, err2 := x509.MarshalPKCS8PrivateKey(key)
-	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), chain...)
-	if err := errors.Join(err1, err2, os.WriteFile(store, both, 0o600), os.WriteFile(ca, chain, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	issuer := testcluster.NewCA(t)
+	store, ca := issuer.Issue("broker", testport.Host).KeyStore, issuer.CertFile
 	b = startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0,SECURED://127.0.0.1:0", "inter.broker.listener.name=PLAINTEXT",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SECURED:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512",
 		"listener.name.secured.ssl.keystore.type=PEM", "listener.name.secured.ssl.keystore.location="+store,
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0")
-	b.stdout.mu.Lock()
-	defer b.stdout.mu.Unlock()
-	m := securedLine.FindStringSubmatch(strings.Join(b.stdout.all, "\n"))
-	if m == nil {
-		t.Fatalf("the banner has no secured listener: %q", b.stdout.all)
-	}
-	return b, m[1], ca
+	return b, b.Listener("SECURED"), ca
 }
 
 // librdkafka and franz-go write and read over SASL_SSL only if rules allow it.
 func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
 	b, secured, ca := securedBroker(t)
-	super, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	super, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +51,7 @@ func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
 		t.Fatal(err, users.Error())
 	}
 	alice := scram.Auth{User: "alice", Pass: "secret"}
-	eventually(t, 20*time.Second, "alice is known and may do nothing", func() (bool, string) {
+	testcluster.Await(t, "alice is known and may do nothing", func() (bool, string) {
 		err := readAs(t, secured, ca, alice)
 		return errors.Is(err, kerr.TopicAuthorizationFailed), errText(err)
 	})
@@ -87,7 +59,7 @@ func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
 	if made, err := adm.CreateACLs(ctx, rules); err != nil || len(made) == 0 || made[0].Err != nil {
 		t.Fatal(err, made)
 	}
-	command(t, env(t, "INTEROP_PYTHON"), "testdata/secured.py", secured, ca, "alice", "secret", "t", "g-librdkafka").ok(t)
+	command(t, testcluster.Installed(t, "INTEROP_PYTHON"), "testdata/secured.py", secured, ca, "alice", "secret", "t", "g-librdkafka").ok(t)
 	// Debian's librdkafka can be older than 2.6.1, whose nonce differs.
 	command(t, "kcat", "-b", secured, "-C", "-t", "t", "-e", "-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+ca,
 		"-X", "ssl.endpoint.identification.algorithm=none", "-X", "sasl.mechanism=SCRAM-SHA-512", "-X", "sasl.username=alice", "-X", "sasl.password=secret").ok(t)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
@@ -34,21 +36,15 @@ func keytoolBroker(t *testing.T) (k kafkaTools, secured, ca string) {
 		"listener.name.secured.ssl.key.password=keypass", "delegation.token.secret.key=shared",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0")
-	b.stdout.mu.Lock()
-	defer b.stdout.mu.Unlock()
-	m := securedLine.FindStringSubmatch(strings.Join(b.stdout.all, "\n"))
-	if m == nil {
-		t.Fatalf("the banner has no secured listener: %q", b.stdout.all)
-	}
-	return kafkaTools{t, env(t, "KAFKA_JARS_3_9_1"), b, false}, m[1], ca
+	return kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}, b.Listener("SECURED"), ca
 }
 
 // Kafka's own tools of 3.9.1 create users, rules and tokens. Java, librdkafka and franz-go write and read over SASL_SSL
 // as the user with these permissions.
 func TestRulesOfKafkasToolsApplyToClientsOverSASLSSL(t *testing.T) {
 	k, secured, ca := keytoolBroker(t)
-	plain := []string{"--bootstrap-server", k.b.addr}
-	config := filepath.Join(k.b.dir, "client.properties")
+	plain := []string{"--bootstrap-server", k.b.Addr}
+	config := filepath.Join(k.b.Dir, "client.properties")
 	if err := os.WriteFile(config, []byte(fmt.Sprintf(`security.protocol=SASL_SSL
 ssl.truststore.type=PEM
 ssl.truststore.location=%s
@@ -82,7 +78,7 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 	if read != "from Java\n" {
 		t.Errorf("Java reads %q", read)
 	}
-	command(t, env(t, "INTEROP_PYTHON"), "testdata/secured.py", secured, ca, "alice", "secret", "t", "g-librdkafka").ok(t)
+	command(t, testcluster.Installed(t, "INTEROP_PYTHON"), "testdata/secured.py", secured, ca, "alice", "secret", "t", "g-librdkafka").ok(t)
 	if err := readAs(t, secured, ca, scram.Auth{User: "alice", Pass: "secret"}); err != nil {
 		t.Errorf("franz-go: %v", err)
 	}

@@ -59,7 +59,7 @@ if [ ! -f "$kubernetes/ok-1" ]; then
   touch "$kubernetes/ok-1"
 fi
 
-classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (interop/jvm)
+classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (testcluster.JavaOptions)
   local dir=$cache/kafka-$1
   if [ ! -f "$dir/classes.jsa" ]; then
     java -XX:TieredStopAtLevel=1 -XX:ArchiveClassesAtExit="$dir/classes.part" -cp "$dir/lib/*" testdata/Archive.java >"$dir/classes.log" 2>&1 ||

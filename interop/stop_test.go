@@ -9,22 +9,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 
-	"klamm/interop/process"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // startPair starts two brokers. Only the first has an etcd member, and the second is a client of it.
 func startPair(t *testing.T, properties ...string) (member, remote *broker) {
 	t.Helper()
-	etcd := "etcd.cluster=1@" + process.ReserveAddress(t)
+	etcd := "etcd.cluster=1@" + testport.Address(t)
 	one := func(id int) *broker {
-		return newBroker(t, append([]string{fmt.Sprint("broker.id=", id), etcd, "listeners=PLAINTEXT://" + process.ReserveAddress(t),
+		return newBroker(t, append([]string{fmt.Sprint("broker.id=", id), etcd, "listeners=PLAINTEXT://" + testport.Address(t),
 			fmt.Sprint("broker.session.timeout.ms=", trioSession.Milliseconds()), "default.replication.factor=2"}, properties...)...)
 	}
 	member, remote = one(1), one(2)
-	member.start()
-	remote.start()
+	member.Start()
+	remote.Start()
 	return member, remote
 }
 
@@ -32,11 +33,11 @@ func startPair(t *testing.T, properties ...string) (member, remote *broker) {
 func (b *broker) stopsWithin(t *testing.T, limit time.Duration) {
 	t.Helper()
 	began := time.Now()
-	code := b.stop()
+	code := b.Stop()
 	took := time.Since(began)
 	t.Logf("stopped after %v", took.Round(time.Millisecond))
 	if code != 0 || took > limit {
-		t.Errorf("exit code %d after %v, the limit is %v\n%s", code, took, limit, b.stderr.tail(20))
+		t.Errorf("exit code %d after %v, the limit is %v\n%s", code, took, limit, b.Log.Tail(20))
 	}
 }
 
@@ -45,14 +46,14 @@ func TestABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
 	t.Run("no majority", func(t *testing.T) {
 		c := startTrio(t)
 		c.createTopic("n")
-		c.brokers[1].kill()
-		c.brokers[2].kill()
+		c.brokers[1].Kill()
+		c.brokers[2].Kill()
 		c.brokers[0].stopsWithin(t, withoutHelp)
 	})
 	t.Run("no etcd", func(t *testing.T) {
 		member, remote := startPair(t)
 		remote.topics("--create", "--topic", "n", "--partitions", "4").ok(t)
-		member.kill()
+		member.Kill()
 		remote.stopsWithin(t, withoutHelp)
 	})
 	t.Run("no controller", func(t *testing.T) {
@@ -61,7 +62,7 @@ func TestABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
 				c := startTrio(t)
 				c.createTopic("n")
 				controller := c.controller()
-				c.brokers[controller].signal(end)
+				c.brokers[controller].Signal(end)
 				// The next controller is elected up to a second after the session of this one expires. The broker then
 				// asks it.
 				c.brokers[(controller+1)%3].stopsWithin(t, c.session+goOnAfter+withoutHelp)
@@ -86,19 +87,19 @@ func TestAControlledShutdownWithNobodyToTakeOver(t *testing.T) {
 	member.topics("--create", "--topic", "alone", "--replica-assignment", "1").ok(t)
 	member.topics("--create", "--topic", "both", "--replica-assignment", "1:2").ok(t)
 	remote.stopsWithin(t, 5*time.Second)
-	eventually(t, 20*time.Second, "the stopped broker leaves the ISR", func() (bool, string) {
+	testcluster.Await(t, "the stopped broker leaves the ISR", func() (bool, string) {
 		isr := all()["both"].Partitions[0].ISR
 		return len(isr) == 1 && isr[0] == 1, fmt.Sprint(isr)
 	})
 	member.stopsWithin(t, withoutHelp)
-	member.start()
+	member.Start()
 	for name, want := range map[string]int32{"alone": 1, "both": 1} {
-		eventually(t, 20*time.Second, name+" is led by its last in-sync replica", func() (bool, string) {
+		testcluster.Await(t, name+" is led by its last in-sync replica", func() (bool, string) {
 			p := all()[name].Partitions[0]
 			return p.Leader == want && len(p.ISR) == 1 && p.ISR[0] == want, fmt.Sprintf("leader %d, ISR %v", p.Leader, p.ISR)
 		})
 	}
-	remote.start()
+	remote.Start()
 	member.topics("--create", "--topic", "after", "--replica-assignment", "2:1").ok(t)
 	cl := kadm.NewClient(client(t, member))
 	defer cl.Close()
@@ -113,8 +114,8 @@ func TestABrokerLogsWhichMembersItWaitsFor(t *testing.T) {
 	c := newTrio(t)
 	started := make(chan error, 1)
 	go func() { started <- c.brokers[2].tryStart() }()
-	eventually(t, 20*time.Second, "broker 3 says whom it waits for", func() (bool, string) {
-		log := c.brokers[2].stderr.tail(5)
+	testcluster.Await(t, "broker 3 says whom it waits for", func() (bool, string) {
+		log := c.brokers[2].Log.Tail(5)
 		return strings.Contains(log, "waiting for a majority of the etcd members") && strings.Contains(log, "1@"+c.members[0]) &&
 			strings.Contains(log, "2@"+c.members[1]), log
 	})

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // longSession outlasts the changes of the members on a busy machine.
@@ -16,9 +16,9 @@ const longSession = "broker.session.timeout.ms=20000"
 
 // addClient starts a further broker, which has no etcd member, and returns its index.
 func (c *trio) addClient() int {
-	i, addr := len(c.brokers), process.ReserveAddress(c.t)
+	i, addr := len(c.brokers), testport.Address(c.t)
 	b := newBroker(c.t, c.properties(i, addr, longSession)...)
-	b.addr, c.brokers = addr, append(c.brokers, b)
+	b.Addr, c.brokers = addr, append(c.brokers, b)
 	c.start(i)
 	return i
 }
@@ -32,12 +32,12 @@ func TestARemovedBrokerHandsItsEtcdMemberOver(t *testing.T) {
 	var a acked
 	c.writeNumbers("n", &a)
 	stays := c.brokers[2]
-	klamm := func(args ...string) result { return stays.klamm(append(args, "-b", stays.addr, "--timeout", "2m")...) }
+	klamm := func(args ...string) result { return stays.klamm(append(args, "-b", stays.Addr, "--timeout", "2m")...) }
 	// remove repeats the command, as its messages advise, if the cluster has not settled yet.
 	remove := func(id string, heir int) {
 		t.Helper()
-		successor := fmt.Sprint(heir+1, "@", process.ReserveAddress(t))
-		eventually(t, 3*time.Minute, "broker "+id+" is removed", func() (bool, string) {
+		successor := fmt.Sprint(heir+1, "@", testport.Address(t))
+		testcluster.Await(t, "broker "+id+" is removed", func() (bool, string) {
 			r := klamm("broker", "remove", id, "--yes", "--wait", "--successor", successor)
 			t.Log(r.stdout, r.stderr)
 			return r.exit == 0, r.stdout + r.stderr
@@ -45,7 +45,7 @@ func TestARemovedBrokerHandsItsEtcdMemberOver(t *testing.T) {
 	}
 	wantMembers := func(ids string) {
 		t.Helper()
-		eventually(t, time.Minute, "the members are "+ids, func() (bool, string) {
+		testcluster.Await(t, "the members are "+ids, func() (bool, string) {
 			out := klamm("cluster", "members").stdout
 			var running []string
 			for line := range strings.Lines(out) {
@@ -58,28 +58,28 @@ func TestARemovedBrokerHandsItsEtcdMemberOver(t *testing.T) {
 	}
 
 	fourth := c.addClient()
-	eventually(t, time.Minute, "an address in use is refused", func() (bool, string) {
-		r := klamm("broker", "remove", "1", "--yes", "--wait", "--successor", "4@"+stays.addr)
+	testcluster.Await(t, "an address in use is refused", func() (bool, string) {
+		r := klamm("broker", "remove", "1", "--yes", "--wait", "--successor", "4@"+stays.Addr)
 		return r.exit == 1 && strings.Contains(r.stderr, "address already in use"), r.stdout + r.stderr
 	})
 	remove("1", fourth)
 	wantMembers("2 3 4")
-	c.brokers[0].stop()
+	c.brokers[0].Stop()
 	c.writeNumbers("n", &a)
 
 	fifth := c.addClient()
-	c.brokers[1].kill()
+	c.brokers[1].Kill()
 	remove("2", fifth)
 	wantMembers("3 4 5")
 	c.writeNumbers("n", &a)
 
 	// The successors form a majority after a restart, although their files do not name them as members.
-	eventually(t, time.Minute, "the new members are noted", func() (bool, string) {
-		noted := func(i int) bool { return c.brokers[i].stderr.contains("etcd.cluster=3@") }
+	testcluster.Await(t, "the new members are noted", func() (bool, string) {
+		noted := func(i int) bool { return c.brokers[i].Log.Contains("etcd.cluster=3@") }
 		return noted(fourth) && noted(fifth), ""
 	})
 	for _, i := range []int{fourth, fifth, 2} {
-		c.brokers[i].stop()
+		c.brokers[i].Stop()
 	}
 	c.start(fourth, fifth)
 	c.start(2)

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -70,7 +72,7 @@ func (c *trio) startLoad(topic string) *traffic {
 	consumer := c.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	l.clients = append(l.clients, consumer)
 	go func() { defer close(l.halted); l.consume(consumer) }()
-	l.awaitProgress(30 * time.Second)
+	l.awaitProgress()
 	return l
 }
 
@@ -165,11 +167,11 @@ func (l *traffic) each(do func(producer, partition int, s *stream)) {
 }
 
 // awaitProgress waits until new records are acknowledged in every stream.
-func (l *traffic) awaitProgress(within time.Duration) {
+func (l *traffic) awaitProgress() {
 	l.c.t.Helper()
 	var from [loadProducers][trioPartitions]int64
 	l.each(func(producer, p int, s *stream) { from[producer][p] = s.sent.Load() })
-	eventually(l.c.t, within, "the producers go on", func() (bool, string) {
+	testcluster.Await(l.c.t, "the producers go on", func() (bool, string) {
 		waits := ""
 		l.each(func(producer, p int, s *stream) {
 			if s.acked.Load() <= from[producer][p] {
@@ -208,7 +210,7 @@ func (l *traffic) finish() {
 	l.stop()
 	l.work.Wait()
 	total := int64(0)
-	eventually(l.c.t, 30*time.Second, "the consumer has read everything", func() (bool, string) {
+	testcluster.Await(l.c.t, "the consumer has read everything", func() (bool, string) {
 		waits := ""
 		total = 0
 		l.each(func(producer, p int, s *stream) {
@@ -237,10 +239,10 @@ func (l *traffic) finish() {
 func (c *trio) compareReplicas(topic string) {
 	c.t.Helper()
 	for p := range trioPartitions {
-		eventually(c.t, 30*time.Second, "the replicas are equal", func() (bool, string) {
+		testcluster.Await(c.t, "the replicas are equal", func() (bool, string) {
 			var sums []string
 			for _, b := range c.brokers {
-				sum, err := logSum(filepath.Join(b.dir, "data", fmt.Sprintf("%s-%d", topic, p)))
+				sum, err := logSum(filepath.Join(b.Dir, "data", fmt.Sprintf("%s-%d", topic, p)))
 				if err != nil {
 					return false, err.Error()
 				}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -25,14 +27,14 @@ func TestTheTransactionThatReadersWaitForIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	const path = "/api/v1/transactions/open"
-	if _, body := b.get(path); !strings.Contains(body, `"topic": "orders"`) || !strings.Contains(body, `"transactionalId": "billing-7"`) {
+	if _, body := b.Get(path); !strings.Contains(body, `"topic": "orders"`) || !strings.Contains(body, `"transactionalId": "billing-7"`) {
 		t.Errorf("open transactions: %s", body)
 	}
 	if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, "no transaction is open", func() (bool, string) {
-		_, body := b.get(path)
+	testcluster.Await(t, "no transaction is open", func() (bool, string) {
+		_, body := b.Get(path)
 		return !strings.Contains(body, "orders"), body
 	})
 }

@@ -5,15 +5,15 @@ package interop
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"klamm/interop/process"
 )
 
 // trio is three brokers, each a process with a member of one etcd cluster.
@@ -57,26 +57,27 @@ func newTrio(t *testing.T, properties ...string) *trio {
 func newTrioOn(t *testing.T, zooKeeper string, properties ...string) *trio {
 	t.Helper()
 	c := &trio{processes: processes{t: t, session: trioSession}, zooKeeper: zooKeeper}
-	c.members = []string{process.ReserveAddress(t), process.ReserveAddress(t), process.ReserveAddress(t)}
+	c.members = []string{testport.Address(t), testport.Address(t), testport.Address(t)}
 	for i := range 3 {
-		addr := process.ReserveAddress(t)
+		addr := testport.Address(t)
 		b := newBroker(t, c.properties(i, addr, properties...)...)
-		b.addr = addr
+		b.Addr = addr
 		c.brokers = append(c.brokers, b)
 	}
 	return c
 }
 
-// startTrioIn starts three brokers, each in its own namespace of the network.
-func startTrioIn(n *network, properties ...string) *trio {
-	n.t.Helper()
-	c := &trio{processes: processes{t: n.t, session: trioSession}}
+// startTrioIn starts three brokers, each on its own host.
+func startTrioIn(t *testing.T, n network, properties ...string) *trio {
+	t.Helper()
+	c := &trio{processes: processes{t: t, session: trioSession}}
 	for i := range 3 {
-		c.members = append(c.members, fmt.Sprint(n.addr(i+1), ":2380"))
+		c.members = append(c.members, fmt.Sprint(n[i].IP, ":2380"))
 	}
 	for i := range 3 {
-		b := newBroker(n.t, c.properties(i, fmt.Sprint(n.addr(i+1), ":9092"), properties...)...)
-		b.space, b.conf = n.space(i), append(b.conf, fmt.Sprint("web.listen=", n.addr(i+1), ":8080"))
+		b := newBroker(t, c.properties(i, fmt.Sprint(n[i].IP, ":9092"), properties...)...)
+		b.Enter = n[i].Enter()
+		b.Set(fmt.Sprint("web.listen=", n[i].IP, ":8080"))
 		c.brokers = append(c.brokers, b)
 	}
 	c.start(0, 1, 2)
@@ -88,9 +89,9 @@ func (c *trio) properties(i int, listen string, more ...string) []string {
 	for j, addr := range c.members {
 		members = append(members, fmt.Sprintf("%d@%s", j+1, addr))
 	}
-	state := []string{"etcd.cluster=" + strings.Join(members, ","), fmt.Sprint("broker.session.timeout.ms=", c.session.Milliseconds())}
+	state := []string{"etcd.cluster=" + strings.Join(members, ","), fmt.Sprint("broker.sessiotimeout.ms=", c.session.Milliseconds())}
 	if c.zooKeeper != "" {
-		state = []string{"zookeeper.connect=" + c.zooKeeper, fmt.Sprint("zookeeper.session.timeout.ms=", c.session.Milliseconds())}
+		state = []string{"zookeeper.connect=" + c.zooKeeper, fmt.Sprint("zookeeper.sessiotimeout.ms=", c.session.Milliseconds())}
 	}
 	return append(append(state,
 		fmt.Sprint("broker.id=", i+1), "listeners=PLAINTEXT://"+listen,
@@ -101,7 +102,7 @@ func (c *trio) properties(i int, listen string, more ...string) []string {
 func (c *trio) addresses() []string {
 	var out []string
 	for _, b := range c.brokers {
-		out = append(out, b.addr)
+		out = append(out, b.Addr)
 	}
 	return out
 }
@@ -140,7 +141,7 @@ func (c *trio) awaitInSync(topics ...string) {
 	c.t.Helper()
 	for _, b := range c.brokers {
 		cl := kadm.NewClient(client(c.t, b, kgo.MetadataMinAge(20*time.Millisecond)))
-		eventually(c.t, 60*time.Second, "all replicas are in sync", func() (bool, string) {
+		testcluster.Await(c.t, "all replicas are in sync", func() (bool, string) {
 			if c.repair != nil {
 				c.repair()
 			}
@@ -206,30 +207,9 @@ func (c *trio) noticed(victim int, since time.Time) time.Time {
 			continue
 		}
 		for _, words := range [][]string{{`msg="broker is gone"`, fmt.Sprint("broker=", victim+1)}, {`msg="elected as controller"`}} {
-			if at := b.stderr.said(since, words...); !at.IsZero() && (first.IsZero() || at.Before(first)) {
+			if at := b.Log.Said(since, words...); !at.IsZero() && (first.IsZero() || at.Before(first)) {
 				first = at
 			}
-		}
-	}
-	return first
-}
-
-// said returns the time of the first log line since a moment that has all the words, or zero.
-func (l *lines) said(since time.Time, words ...string) time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var first time.Time
-	for _, line := range slices.Backward(l.all) {
-		stamp, rest, _ := strings.Cut(line, " ")
-		at, err := time.Parse("time=2006-01-02T15:04:05.000Z07:00", stamp)
-		switch {
-		case err != nil:
-			continue
-		case at.Before(since.Truncate(time.Millisecond)):
-			return first
-		}
-		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(" "+rest+" ", " "+w+" ") }) {
-			first = at
 		}
 	}
 	return first

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -22,9 +21,9 @@ type loss struct {
 
 func (c *trio) processLosses() []loss {
 	return []loss{
-		{name: "kill -9", do: func(i int) { c.brokers[i].kill() }},
-		{name: "SIGSTOP", do: func(i int) { c.brokers[i].signal(syscall.SIGSTOP) }, undo: func(i int) { c.brokers[i].signal(syscall.SIGCONT) }},
-		{name: "SIGTERM", do: func(i int) { c.brokers[i].stop() }},
+		{name: "kill -9", do: func(i int) { c.brokers[i].Kill() }},
+		{name: "SIGSTOP", do: func(i int) { c.brokers[i].Freeze() }, undo: func(i int) { c.brokers[i].Thaw() }},
+		{name: "SIGTERM", do: func(i int) { c.brokers[i].Stop() }},
 	}
 }
 
@@ -33,9 +32,9 @@ func (c *trio) processLosses() []loss {
 func (c *trio) wantFinding(i int, what, exits string, codes ...string) {
 	c.t.Helper()
 	b := c.brokers[i]
-	eventually(c.t, time.Minute, fmt.Sprintf("broker %d reports %v %s", i+1, codes, what), func() (bool, string) {
-		doctor := b.klamm("doctor", "-b", b.addr, "--pause", "100ms", "-o", "name")
-		_, api := b.get("/api/v1/findings")
+	testcluster.Await(c.t, fmt.Sprintf("broker %d reports %v %s", i+1, codes, what), func() (bool, string) {
+		doctor := b.klamm("doctor", "-b", b.Addr, "--pause", "100ms", "-o", "name")
+		_, api := b.Get("/api/v1/findings")
 		has := func(text string) bool {
 			return slices.ContainsFunc(codes, func(code string) bool { return strings.Contains(text, code) })
 		}
@@ -84,8 +83,8 @@ func (c *trio) loseEach(losses []loss, check func(what string, victims []int, ho
 func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
 	testsize.SkipUnlessLong(t, "two dozen faults wait for sessions to end")
 	t.Run("etcd", func(t *testing.T) {
-		n := newNetwork(t, 3)
-		c := startTrioIn(n)
+		n := newNetwork(t)
+		c := startTrioIn(t, n)
 		c.createTopic("orders")
 		cut := func(i int) {
 			for _, other := range c.others(i) {
@@ -109,8 +108,8 @@ func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
 		})
 	})
 	t.Run("ZooKeeper", func(t *testing.T) {
-		z := startZooKeeper(t)
-		c := newTrioOn(t, z.addr)
+		z := testcluster.StartZooKeeper(t)
+		c := newTrioOn(t, z.Addr)
 		c.start(0, 1, 2)
 		c.createTopic("orders")
 		c.loseEach(c.processLosses(), func(what string, victims []int, _ []loss) {
@@ -118,11 +117,11 @@ func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
 				c.wantFinding(i, what, "12", "broker-down")
 			}
 		})
-		z.stop()
+		z.Kill()
 		for i := range c.brokers {
 			c.wantFinding(i, "without ZooKeeper", "2", "store-unreachable")
 		}
-		z.start()
+		z.Start()
 		for i := range c.brokers {
 			c.wantFinding(i, "with ZooKeeper back", "0")
 		}
@@ -139,14 +138,14 @@ func TestTheMetricsNameAFrozenBroker(t *testing.T) {
 		frozen, reporter := c.brokers[pair[0]], c.brokers[pair[1]]
 		reports := func(want bool) {
 			t.Helper()
-			eventually(t, time.Minute, fmt.Sprint("broker-silent is reported: ", want), func() (bool, string) {
-				_, metrics := reporter.get("/metrics")
+			testcluster.Await(t, fmt.Sprint("broker-silent is reported: ", want), func() (bool, string) {
+				_, metrics := reporter.Get("/metrics")
 				return strings.Contains(metrics, `klamm_findings{code="broker-silent"`) == want, ""
 			})
 		}
-		frozen.signal(syscall.SIGSTOP)
+		frozen.Freeze()
 		reports(true)
-		frozen.signal(syscall.SIGCONT)
+		frozen.Thaw()
 		reports(false)
 	}
 }

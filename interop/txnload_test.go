@@ -25,8 +25,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/interop/ledger"
-	"klamm/interop/process"
 )
 
 // txnLoad has producers that write transactions to one topic, and a group that copies the committed records to another,
@@ -92,8 +92,8 @@ func (c *trio) startTransactions(seed uint64) *txnLoad {
 // startLibrdkafka starts producers of librdkafka. It uses the protocol of clients before Kafka 4.0.
 func (l *txnLoad) startLibrdkafka() {
 	l.c.t.Helper()
-	cmd := exec.CommandContext(l.c.t.Context(), env(l.c.t, "INTEROP_PYTHON"), filepath.Join("testdata", "transactions_confluent.py"), strings.Join(l.c.addresses(), ","), l.source)
-	cmd.Env = process.Env()
+	cmd := exec.CommandContext(l.c.t.Context(), testcluster.Installed(l.c.t, "INTEROP_PYTHON"), filepath.Join("testdata", "transactions_confluent.py"), strings.Join(l.c.addresses(), ","), l.source)
+	cmd.Env = testcluster.Env()
 	var stderr lines
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -411,26 +411,26 @@ func (l *txnLoad) watchOffsets(ctx context.Context) {
 
 // awaitProgress waits until new transactions are committed, and until readers see everything that was committed before
 // the last call, and its copies. So a round does not wait for timeouts of groups and transactions.
-func (l *txnLoad) awaitProgress(within time.Duration) {
+func (l *txnLoad) awaitProgress() {
 	l.c.t.Helper()
 	if l.mark.Set() {
-		l.awaitReaders(within, l.mark)
+		l.awaitReaders(l.mark)
 	}
-	eventually(l.c.t, within, "transactions are committed", func() (bool, string) {
+	testcluster.Await(l.c.t, "transactions are committed", func() (bool, string) {
 		now := l.book.Committed()
 		return now >= l.committed+10, fmt.Sprintf("%d after %d", now, l.committed)
 	})
 	l.mark, l.committed = l.book.Mark(), l.book.Committed()
 }
 
-func (l *txnLoad) awaitReaders(within time.Duration, m ledger.Mark) {
+func (l *txnLoad) awaitReaders(m ledger.Mark) {
 	l.c.t.Helper()
 	defer func() {
 		if l.c.t.Failed() {
 			l.describe()
 		}
 	}()
-	eventually(l.c.t, within, "readers see all transactions and their copies", func() (bool, string) {
+	testcluster.Await(l.c.t, "readers see all transactions and their copies", func() (bool, string) {
 		open := l.book.Open(m)
 		return open == "", open
 	})
@@ -459,11 +459,11 @@ func (l *txnLoad) finish() {
 	_ = l.librdkafka.Close()
 	l.producers.Wait()
 	l.awaitStable(l.source)
-	l.awaitReaders(60*time.Second, l.book.Mark())
+	l.awaitReaders(l.book.Mark())
 	l.stopCopiers()
 	l.copiers.Wait()
 	l.awaitStable(l.target)
-	l.awaitReaders(60*time.Second, l.book.Mark())
+	l.awaitReaders(l.book.Mark())
 	l.stopReaders()
 	l.readers.Wait()
 	l.book.Check()
@@ -476,7 +476,7 @@ func (l *txnLoad) finish() {
 func (l *txnLoad) awaitStable(topic string) {
 	l.c.t.Helper()
 	admin := kadm.NewClient(l.admin)
-	eventually(l.c.t, 60*time.Second, "no transaction is open in "+topic, func() (bool, string) {
+	testcluster.Await(l.c.t, "no transaction is open in "+topic, func() (bool, string) {
 		ctx, cancel := context.WithTimeout(l.c.t.Context(), 5*time.Second)
 		defer cancel()
 		stable, err := admin.ListCommittedOffsets(ctx, topic) // first: the end may only grow
@@ -502,10 +502,10 @@ func TestTransactionsAreWholeWhileBrokersDie(t *testing.T) {
 	l := c.startTransactions(seed)
 	rng := rand.New(rand.NewPCG(seed, 99))
 	for range 5 {
-		l.awaitProgress(30 * time.Second)
+		l.awaitProgress()
 		i := rng.IntN(3)
-		c.brokers[i].kill()
-		l.awaitProgress(30 * time.Second)
+		c.brokers[i].Kill()
+		l.awaitProgress()
 		c.start(i)
 		c.awaitInSync(l.source)
 	}

@@ -7,9 +7,9 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"syscall"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -17,12 +17,12 @@ import (
 // crashContainer kills the broker and removes its files in /dev/shm, as the end of its container would.
 func (b *broker) crashContainer(t *testing.T) {
 	t.Helper()
-	mapped, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", b.Cmd.Process.Pid))
+	mapped, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", b.Pid()))
 	tables := regexp.MustCompile(`/dev/shm/klamm-\w+`).FindAllString(string(mapped), -1)
 	if err != nil || len(tables) == 0 {
 		t.Fatalf("the broker has no file in /dev/shm: %v", err)
 	}
-	b.kill()
+	b.Kill()
 	for _, name := range slices.Compact(tables) {
 		if err := os.Remove(name); err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func (b *broker) crashContainer(t *testing.T) {
 func (c *trio) awaitLeaders(topics ...string) {
 	c.t.Helper()
 	adm := kadm.NewClient(client(c.t, c.brokers[0]))
-	eventually(c.t, 60*time.Second, "all partitions have leaders", func() (bool, string) {
+	testcluster.Await(c.t, "all partitions have leaders", func() (bool, string) {
 		m, err := adm.Metadata(c.t.Context(), topics...)
 		if err != nil {
 			return false, err.Error()
@@ -55,17 +55,17 @@ func TestTwoReplicasDoNotWaitForABrokerThatCannotHaveMore(t *testing.T) {
 	for name, fault := range map[string]func(*trio, *acked){
 		"all brokers are killed": func(c *trio, _ *acked) {
 			for _, b := range c.brokers {
-				b.signal(syscall.SIGSTOP) // so that none notices the end of the others
+				b.Freeze() // so that none notices the end of the others
 			}
 			for _, b := range c.brokers {
-				b.kill()
+				b.Kill()
 			}
 			c.start(0, 1)
 		},
 		"a container crashes after the other replica has left": func(c *trio, a *acked) {
-			c.brokers[2].stop()
+			c.brokers[2].Stop()
 			c.writeNumbers("n", a)
-			c.brokers[1].stop()
+			c.brokers[1].Stop()
 			c.start(1)
 			c.awaitLeaders("n", "idle")
 			c.brokers[1].crashContainer(c.t)

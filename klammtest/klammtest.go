@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"klamm/internal/testkit/testport"
+	"klamm/internal/testkit/testproc"
 )
 
 // patience limits each step. It is long because test machines can be very busy.
@@ -62,7 +63,7 @@ func Start(t testing.TB, options ...Option) *Cluster {
 	t.Cleanup(func() {
 		if t.Failed() {
 			for _, b := range c.brokers {
-				if warnings := endOf(c.logOf(b.id)); warnings != "" {
+				if warnings := testproc.EndOf(c.logOf(b.id)); warnings != "" {
 					t.Logf("klammtest: the last warnings of broker %d:\n%s", b.id, warnings)
 				}
 			}

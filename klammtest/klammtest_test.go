@@ -172,7 +172,7 @@ func TestCloseReportsABrokerThatHasEndedByItself(t *testing.T) {
 	c, err := New()
 	must(t, err)
 	p := c.brokers[0].process
-	must(t, p.cmd.Process.Signal(syscall.SIGKILL))
+	must(t, p.Cmd.Process.Signal(syscall.SIGKILL))
 	<-p.ended
 	if err := c.Close(); err == nil || !strings.Contains(err.Error(), "broker 1 has ended") {
 		t.Errorf("Close returned %v", err)
@@ -193,7 +193,7 @@ func TestAClusterLeavesNothingBehind(t *testing.T) {
 	before := state()
 	c, err := New(Topic("t", 1), User("u", "p"), TLS())
 	must(t, err)
-	last := c.store.cmd.Process.Pid
+	last := c.store.Cmd.Process.Pid
 	must(t, errors.Join(c.Kill(1), c.Restart(1), c.Close()))
 	if _, err := New(Setting("num.partitions", "many")); err == nil {
 		t.Error("a cluster with a wrong setting has started")

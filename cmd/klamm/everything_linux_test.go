@@ -1,17 +1,9 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"html"
 	"io"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -25,6 +17,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/cli"
@@ -39,7 +32,8 @@ func TestEverythingSwitchedOn(t *testing.T) {
 	testsize.SkipInSample(t, "it repeats the sessions")
 	t.Parallel()
 	dir := t.TempDir()
-	store := writeKeyAndCertificate(t, dir)
+	ca := testcluster.NewCA(t)
+	store := ca.Issue("broker", testport.Host).KeyStore
 	const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="secret"`
 	var plain string // for Kafka's tools, and for the commands that name a broker
 	cluster, _ := adjustedCluster(t, map[string]string{
@@ -48,7 +42,7 @@ func TestEverythingSwitchedOn(t *testing.T) {
 		"listener.name.brokers.plain.sasl.jaas.config": login + ` user_admin="secret";`,
 		"sasl.enabled.mechanisms":                      "PLAIN,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "PLAIN",
 		"listener.name.sasl_ssl.plain.sasl.jaas.config": login + ` user_admin="secret";`, "max.connection.creation.rate": "10000",
-		"ssl.keystore.type": "PEM", "ssl.keystore.location": store, "ssl.truststore.type": "PEM", "ssl.truststore.location": store + ".crt",
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": store, "ssl.truststore.type": "PEM", "ssl.truststore.location": ca.CertFile,
 	}, func(broker int, s map[string]string) {
 		address := testport.Address(t)
 		if broker == 1 {
@@ -60,7 +54,7 @@ func TestEverythingSwitchedOn(t *testing.T) {
 	})
 	properties := filepath.Join(dir, "client.properties")
 	must(t, os.WriteFile(properties, []byte("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config="+login+";\n"+
-		"ssl.truststore.type=PEM\nssl.truststore.location="+store+".crt\n"), 0o600))
+		"ssl.truststore.type=PEM\nssl.truststore.location="+ca.CertFile+"\n"), 0o600))
 	run := func(configDir string, lines ...string) {
 		for _, line := range lines {
 			var out strings.Builder
@@ -100,22 +94,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// writeKeyAndCertificate returns a PEM file with both. The certificate alone has the same name with ".crt".
-func writeKeyAndCertificate(t *testing.T, dir string) string {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotAfter: time.Now().AddDate(1, 0, 0)}
-	signed, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	must(t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	must(t, err)
-	file, certificate := filepath.Join(dir, "broker.pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})
-	must(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...), 0o600))
-	must(t, os.WriteFile(file+".crt", certificate, 0o600))
-	return file
 }
 
 var pageLink = regexp.MustCompile(`href="(/[^"#]*)`)

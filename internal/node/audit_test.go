@@ -3,11 +3,11 @@ package node
 import (
 	"encoding/json"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -23,7 +23,7 @@ func TestChangesAreWrittenToTheAuditTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		topics, err := adm.ListTopics(t.Context(), klammapi.AuditTopic)
 		return err == nil && topics[klammapi.AuditTopic].Err == nil
 	}) {

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -68,7 +69,7 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	logged := func(paths ...string) {
 		t.Helper()
 		for _, path := range paths {
-			if !within(20*time.Second, func() bool { return strings.Contains(r.log.String(), path) }) {
+			if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), path) }) {
 				t.Errorf("the log does not name %s", path)
 			}
 		}
@@ -114,7 +115,7 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	put(t, client, "/config/brokers/1", `{"version":1,"config":{"deletion.protection.topics":"better"}}`)
 	put(t, client, "/config/changes/config_change_0000001000", string(coord.EncodeConfigChange("brokers/1")))
 	var err error
-	within(20*time.Second, func() bool {
+	testcluster.Poll(t, func() bool {
 		_, err = adm.DeleteTopic(t.Context(), "good")
 		return !errors.Is(err, kerr.PolicyViolation)
 	})
@@ -139,7 +140,7 @@ func TestABrokerLivesWithNodesThatItCannotRead(t *testing.T) {
 	put(t, client, "/brokers/topics/state/partitions/0/state", `{"controller_epoch":0,"leader":1,"version":1,"leader_epoch":0,"isr":[1]}`)
 	put(t, client, "/brokers/topics/later", `{"version":1,"partitions":{"0":[1]}}`)
 	for _, topic := range []string{"state", "later"} {
-		if !within(40*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			topics, err := kadm.NewClient(r.client(t)).ListTopics(t.Context(), topic)
 			return err == nil && len(topics[topic].Partitions) == 1 && topics[topic].Partitions[0].Leader == 1
 		}) {
@@ -163,13 +164,13 @@ func TestABrokerWaitsUntilTheNodesOfTheElectionAreReadable(t *testing.T) {
 			client := memstore.New().Client()
 			put(t, client, path, "nonsense")
 			r, _, _ := begin(t, Options{Config: configure(t, t.TempDir(), nil), Coordination: coordinationOn(client)})
-			if !within(20*time.Second, func() bool { return strings.Contains(r.log.String(), "decode "+path+": ") }) {
+			if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "decode "+path+": ") }) {
 				t.Fatalf("the log does not name %s:\n%s", path, r.log)
 			}
 			if _, err := client.Multi(t.Context(), mend); err != nil {
 				t.Fatal(err)
 			}
-			if !within(40*time.Second, func() bool {
+			if !testcluster.Poll(t, func() bool {
 				id, err := coord.ActiveController(t.Context(), client)
 				return err == nil && id == 1
 			}) {
@@ -200,7 +201,7 @@ func TestABrokerIsNotElectedWhileTheClusterMigratesToKRaft(t *testing.T) {
 	if _, err := client.Multi(t.Context(), coord.Delete(coord.ControllerPath, coord.AnyVersion)); err != nil {
 		t.Fatal(err)
 	}
-	if !within(20*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		return strings.Contains(r.log.String(), "/migration shows that the cluster is migrating to KRaft (controller 3000, epoch 5)")
 	}) {
 		t.Errorf("the log does not have the reason:\n%s", r.log)
@@ -235,21 +236,6 @@ func coordinationOn(s coord.Store) func(context.Context) (*Coordination, error) 
 }
 
 func quietLog() *slog.Logger { return slog.New(slog.DiscardHandler) }
-
-// within polls a condition that has no signal.
-func within(limit time.Duration, cond func() bool) bool {
-	deadline := time.After(limit)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			return false
-		}
-	}
-	return true
-}
 
 func TestReadinessReportsRulesThatCannotBeRead(t *testing.T) {
 	for data, reported := range map[string]bool{`{`: true, `{"version":1,"acls":[]}`: false} {

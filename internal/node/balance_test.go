@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -33,7 +33,7 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	settle := func(plan func() (*ops.Balance, error), copies ...int) {
 		t.Helper()
 		var b *ops.Balance
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			if moving, err := c.FinishBalance(ctx); err != nil || len(moving) > 0 {
 				return false
 			}
@@ -49,7 +49,7 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	settle(balance, 4, 4, 4)
 
 	var r *ops.Retirement
-	if !within(10*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		r, err = c.PlanRetirement(ctx, 3, ops.RetirementOptions{})
 		return err == nil && len(r.Plan.Partitions) == 4
 	}) {
@@ -89,7 +89,7 @@ func TestABrokerIsRemovedAndGetsItsShareAgain(t *testing.T) {
 	wantOwn := func() {
 		t.Helper()
 		var got []string
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			brokers, _ := adm.DescribeBrokerConfigs(ctx, 1, 2, 3)
 			topics, _ := adm.DescribeTopicConfigs(ctx, "old", "new")
 			got = nil

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -38,7 +38,7 @@ func TestTheConsoleRemovesABrokerAndBalancesTheCluster(t *testing.T) {
 	var page string
 	await := func(want string, load func() string) {
 		t.Helper()
-		if !within(time.Minute, func() bool { page = html.UnescapeString(load()); return strings.Contains(page, want) }) {
+		if !testcluster.Poll(t, func() bool { page = html.UnescapeString(load()); return strings.Contains(page, want) }) {
 			t.Fatalf("without %q: %s", want, cmp.Or(mainPart(page), page))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 )
 
 func TestADeletionThatWaitsIsCancelledInTheConsole(t *testing.T) {
@@ -22,7 +23,7 @@ func TestADeletionThatWaitsIsCancelledInTheConsole(t *testing.T) {
 	s, adm := r.visitor(t), kadm.NewClient(r.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
 	await := func(what string, is func() bool) {
 		t.Helper()
-		if !within(30*time.Second, is) {
+		if !testcluster.Poll(t, is) {
 			t.Fatalf("%s: %s", what, mainPart(s.get("/deletions")))
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 )
 
 // latePage has the texts that a page must show, and must not show, before a frozen broker's time is over.
@@ -57,7 +57,7 @@ func besideFrozenBroker(t *testing.T) *running {
 // awaitTopics returns when the broker knows the partitions of the topics.
 func (r *running) awaitTopics(t *testing.T, topics ...string) {
 	seed := r.client(t).SeedBrokers()[0]
-	if !within(10*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), seed)
 		return err == nil && len(resp.Topics) == len(topics)
 	}) {
@@ -72,7 +72,7 @@ func TestALatePageShowsWhatItsBrokerKnows(t *testing.T) {
 			t.Parallel()
 			var early string
 			// On a busy machine, even this broker may be late, or the time for the other one may be over.
-			if !within(time.Minute, func() bool {
+			if !testcluster.Poll(t, func() bool {
 				for early = range versionsOf(t, besideFrozenBroker(t).web+path) {
 					if want.matches(early) {
 						return true
@@ -90,7 +90,7 @@ func TestTheCompletePageFollowsALateOne(t *testing.T) {
 	t.Parallel()
 	var r *running
 	var early, page string
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		r = besideFrozenBroker(t)
 		body, _ := io.ReadAll(navigate(t, r.web+"/brokers")) // a part fails the checks
 		early, page, _ = strings.Cut(string(body), "<title>Brokers - klamm</title>")

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/console"
 	"klamm/internal/tools/ops"
 )
@@ -77,7 +78,7 @@ func signIn(t *testing.T) *signedIn {
 	t.Cleanup(web.Close)
 	jar, _ := cookiejar.New(nil)
 	s.url, s.browser = web.URL, &http.Client{Jar: jar}
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		return strings.Contains(s.post("/login", url.Values{"user": {"anna"}, "password": {"first"}}), "Sign out")
 	}) {
 		t.Fatal("anna cannot sign in")
@@ -111,7 +112,7 @@ func TestASessionAndItsLiveTailEndWithThePassword(t *testing.T) {
 		t.Fatal("a valid session has ended")
 	}
 	s.check(s.admin.SetPassword(t.Context(), "anna", "second", false))
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		s.console.Tidy(t.Context(), time.Now())
 		return strings.Contains(s.get("/"), `name="password"`)
 	}) {
@@ -130,7 +131,7 @@ func TestAReaderSeesNoMaskedFieldsAndNoWorkingButtons(t *testing.T) {
 		t.Errorf("a filter reveals the field: %s", mainPart(page))
 	}
 	s.check(s.admin.AddRules(t.Context(), []ops.Rule{{Principal: "User:anna", Operation: "alter", Kind: "topic", Name: "orders"}}))
-	if !within(30*time.Second, func() bool { return strings.Contains(s.get("/topics/orders"), "visa4111") }) {
+	if !testcluster.Poll(t, func() bool { return strings.Contains(s.get("/topics/orders"), "visa4111") }) {
 		t.Error("a user who may alter the topic does not see the field")
 	}
 }

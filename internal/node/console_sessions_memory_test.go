@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -53,7 +53,7 @@ func TestSessionsDoNotKeepTheirLists(t *testing.T) {
 	idle := liveHeap()
 	loadInAll(t, browsers, r.web+"/moves/plan?without=1")
 	const most = 64 << 20 // the lists of one session take 7 MiB
-	if !within(30*time.Second, func() bool { return liveHeap()-idle < most }) {
+	if !testcluster.Poll(t, func() bool { return liveHeap()-idle < most }) {
 		t.Errorf("the sessions keep %d MiB", (liveHeap()-idle)>>20)
 	}
 }

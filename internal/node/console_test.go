@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -185,7 +185,7 @@ func TestTheConsoleMakesRequestedChanges(t *testing.T) {
 			t.Errorf("%s %v: without %q: %s", step.path, step.form, step.want, mainPart(body))
 		}
 		// The broker applies a setting a moment after it was stored.
-		if step.path == "/deletions/protect" && !within(30*time.Second, func() bool {
+		if step.path == "/deletions/protect" && !testcluster.Poll(t, func() bool {
 			_, page := c.get(t, "/deletions")
 			return strings.Contains(page, `<code class="tag">pay*</code>`)
 		}) {

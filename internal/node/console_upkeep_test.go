@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -31,7 +31,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	}
 	shows := func(path, want string) {
 		t.Helper()
-		if !within(30*time.Second, func() bool { return strings.Contains(s.get(path), want) }) {
+		if !testcluster.Poll(t, func() bool { return strings.Contains(s.get(path), want) }) {
 			has(s.get(path), want)
 		}
 	}
@@ -59,7 +59,7 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	if said == nil {
 		t.Fatal("the page has no new password")
 	}
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		c, err := ops.Open(ctx, s.brokers, kgo.SASL(scram.Auth{User: "bo", Pass: said[1]}.AsSha512Mechanism()))
 		if err == nil {
 			defer c.Close()

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
 )
 
@@ -20,7 +21,7 @@ func spaced(text string) string { return strings.Join(strings.Fields(text), " ")
 func (r *running) awaitCommand(t *testing.T, line, pattern string) {
 	t.Helper()
 	var out string
-	if !within(time.Minute, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		if tool, ok := strings.CutPrefix(line, "kafka-"); ok {
 			out = r.tool(t, tool, "")
 		} else {
@@ -38,7 +39,7 @@ func (r *running) awaitCommand(t *testing.T, line, pattern string) {
 func (r *running) pageShows(t *testing.T, path, text string) {
 	t.Helper()
 	var body string
-	if !within(time.Minute, func() bool { _, body = r.get(t, path); return strings.Contains(body, text) }) {
+	if !testcluster.Poll(t, func() bool { _, body = r.get(t, path); return strings.Contains(body, text) }) {
 		t.Errorf("%s lacks %q: %s", path, text, mainPart(body))
 	}
 }
@@ -94,7 +95,7 @@ func TestTheToolsKnowShareGroups(t *testing.T) {
 	var oldest kadm.Offsets
 	oldest.AddOffset("t", 0, 0, -1)
 	admin := kadm.NewClient(r.client(t))
-	if !within(time.Minute, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		resp, err := admin.AlterShareGroupOffsets(t.Context(), "jobs", oldest)
 		return err == nil && resp.Ok()
 	}) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/cli"
 )
@@ -31,11 +32,11 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 	page := func(path string, status int, text string) {
 		t.Helper()
 		got, body := 0, ""
-		if !within(30*time.Second, func() bool { got, body = first.get(t, path); return got == status && strings.Contains(body, text) }) {
+		if !testcluster.Poll(t, func() bool { got, body = first.get(t, path); return got == status && strings.Contains(body, text) }) {
 			t.Fatalf("%s: status %d, want %d with %q:\n%s\n%s", path, got, status, text, body, brokers[1].log)
 		}
 	}
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		conn, err := net.Dial("tcp", web)
 		return err == nil && conn.Close() == nil
 	}) {
@@ -54,7 +55,7 @@ func TestAClusterNamesItsMissingBrokersFromTheFirstToTheLast(t *testing.T) {
 		t.Helper()
 		var out strings.Builder
 		got := 0
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			out.Reset()
 			env := cli.Env{Stdout: &out, Stderr: &out, Now: time.Now, Getenv: func(string) string { return "" }}
 			got = cli.Main(t.Context(), strings.Fields(line+" -b "+brokers[1].addr), env, "test")

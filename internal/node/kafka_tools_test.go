@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 )
 
@@ -45,7 +45,7 @@ func (r *running) toolPrints(t *testing.T, command, text, want string) {
 func (r *running) awaitTool(t *testing.T, command, text, want string) {
 	t.Helper()
 	var out string
-	if !within(30*time.Second, func() bool { out = r.tool(t, command, text); return strings.Contains(out, want) }) {
+	if !testcluster.Poll(t, func() bool { out = r.tool(t, command, text); return strings.Contains(out, want) }) {
 		t.Fatalf("%s does not print %q:\n%s", command, want, out)
 	}
 }
@@ -81,7 +81,7 @@ func TestAPasswordKeepsItsCommas(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	if !within(10*time.Second, func() bool { err = cl.Ping(t.Context()); return err == nil }) {
+	if !testcluster.Poll(t, func() bool { err = cl.Ping(t.Context()); return err == nil }) {
 		t.Error(err)
 	}
 }
@@ -159,7 +159,7 @@ func TestAThrottledPlanMovesAReplicaAwayFromAStoppedBroker(t *testing.T) {
 	}
 	for _, live := range all[:2] {
 		cl := live.client(t)
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0])
 			return err == nil && len(resp.Brokers) == 2
 		}) {

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/budget"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/testkit/testcluster"
 )
 
 // clientMemory returns the metric of the memory that clients use.
@@ -120,7 +121,7 @@ func TestTheOperatorSeesTheLimitOfTheStateComing(t *testing.T) {
 		if _, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "klamm.state.memory.max", Value: new(strconv.Itoa(most))}}); err != nil {
 			t.Fatal(err)
 		}
-		if !within(30*time.Second, func() bool { return r.gauge(t, "klamm_state_memory_max_bytes") == most }) {
+		if !testcluster.Poll(t, func() bool { return r.gauge(t, "klamm_state_memory_max_bytes") == most }) {
 			t.Fatal("the limit does not change")
 		}
 		_, findings := r.get(t, "/api/v1/findings")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -113,7 +114,7 @@ func TestFollowingATopicSkipsTheOldRecordsOfAPartitionThatReturns(t *testing.T) 
 					t.Errorf("%s with %+v: the last record is %q, %v", name, r, last, err)
 				}
 			})
-			if !within(30*time.Second, func() bool { c.write(0, "probe", time.Now()); return reading.Load() }) {
+			if !testcluster.Poll(t, func() bool { c.write(0, "probe", time.Now()); return reading.Load() }) {
 				t.Fatalf("%s with %+v: partition 0 is not read", name, r)
 			}
 		}
@@ -142,7 +143,7 @@ func TestATimelinePlacesTheRecordsOfAPartitionThatReturns(t *testing.T) {
 		t.Errorf("%d records are an hour old, want 1", n)
 	}
 	c.restart()
-	if !within(30*time.Second, func() bool { return oldest() == 2 }) {
+	if !testcluster.Poll(t, func() bool { return oldest() == 2 }) {
 		t.Errorf("%d records are an hour old, want 2", oldest())
 	}
 }

@@ -1,17 +1,16 @@
 package node
 
 import (
-	"flag"
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
-// TestMain runs more tests at once than a small machine has cores, because they mostly wait for timers.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "16")                               // the command line overrides it
+	testcluster.Budget(2)
 	wal.SegmentSizeBytes = testsize.Pick(1<<20, wal.SegmentSizeBytes) // each etcd allocates four such files
 	m.Run()
 }

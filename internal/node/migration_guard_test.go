@@ -4,13 +4,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 )
 
 // Writes of clients are rejected with the reason while the cluster migrates to KRaft, and accepted when the migration
@@ -47,7 +47,7 @@ func TestChangesAreRefusedWhileTheClusterMigratesToKRaft(t *testing.T) {
 		},
 	}
 	put(t, client, coord.MigrationPath, `{"version":0,"kraft_controller_id":3000,"kraft_controller_epoch":5,"kraft_metadata_offset":1,"kraft_metadata_epoch":1}`)
-	if !within(20*time.Second, func() bool { return strings.Contains(r.log.String(), "rejecting changes to configs") }) {
+	if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "rejecting changes to configs") }) {
 		t.Fatalf("the broker has not noticed:\n%s", r.log)
 	}
 	for what, change := range changes {
@@ -62,7 +62,7 @@ func TestChangesAreRefusedWhileTheClusterMigratesToKRaft(t *testing.T) {
 	if _, err := client.Multi(t.Context(), coord.Delete(coord.MigrationPath, coord.AnyVersion)); err != nil {
 		t.Fatal(err)
 	}
-	if !within(20*time.Second, func() bool { return strings.Contains(r.log.String(), "accepting changes again") }) {
+	if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "accepting changes again") }) {
 		t.Fatalf("the broker has not noticed:\n%s", r.log)
 	}
 	for what, change := range changes {

@@ -23,6 +23,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
 
+	"klamm/internal/testkit/testcluster"
 	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
 )
 
@@ -105,7 +106,10 @@ func begin(t testing.TB, o Options) (r *running, banner *bannerWaiter, ended cha
 		cancel()
 		return <-ended
 	})
-	t.Cleanup(func() { _ = r.stop() })
+	t.Cleanup(func() {
+		_ = r.stop()
+		testcluster.KeepLog(t, fmt.Sprint("broker ", o.Config.ID), r.log.String())
+	})
 	return r, banner, ended
 }
 
@@ -222,7 +226,7 @@ func TestABrokerKeepsItsDataIdentityAndConfigsOverARestart(t *testing.T) {
 func (r *running) getWith(t *testing.T, path string, parts ...string) (status int, body string) {
 	t.Helper()
 	var missing []string
-	if !within(10*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		status, body = r.get(t, path)
 		missing = slices.DeleteFunc(slices.Clone(parts), func(p string) bool { return strings.Contains(body, p) })
 		return len(missing) == 0

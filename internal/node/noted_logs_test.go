@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"klamm/internal/protocol/finding"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -22,7 +22,7 @@ func (s *stores) wantFinding(code string, severity finding.Severity, pattern str
 	var state finding.State
 	dirs, _ := filepath.Glob(filepath.Join(s.dir, pattern))
 	// A busy broker may answer too late for one examination.
-	if len(dirs) != 1 || !within(30*time.Second, func() bool {
+	if len(dirs) != 1 || !testcluster.Poll(s.t, func() bool {
 		state, err = client.Examine(s.t.Context())
 		return err == nil && slices.ContainsFunc(state.FindingsWithInfo(), func(f finding.Finding) bool {
 			return f.Code == code && f.Severity == severity && len(f.Evidence) == 1 && f.Evidence[0].Where == dirs[0]

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/finding"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/doctor"
 )
 
@@ -112,14 +113,10 @@ func (s *stores) move(topic string, to ...int32) {
 
 func (s *stores) await(what string, is func(context.Context) bool) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testcluster.Patience)
 	defer cancel()
-	for !is(ctx) {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			s.t.Fatalf("%s did not end in time", what)
-		}
+	if !testcluster.Poll(s.t, func() bool { return is(ctx) }) {
+		s.t.Fatalf("%s did not end in time", what)
 	}
 }
 

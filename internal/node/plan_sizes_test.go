@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -43,7 +44,7 @@ func TestTheLeastPlanOnlyAsksForTheSizesOfNewCopies(t *testing.T) {
 			plan, err = tools.MakePlan(t.Context(), ops.Target{Topics: []string{"t"}, Copies: 1 + added, Least: true})
 			return err == nil
 		}
-		if !within(10*time.Second, isKnown) {
+		if !testcluster.Poll(t, isKnown) {
 			t.Fatal(err)
 		}
 		var toCopy ops.Bytes

@@ -9,13 +9,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/testcluster"
 )
 
 func TestOtherAccountsCannotReadRecords(t *testing.T) {
@@ -89,7 +89,7 @@ func TestTheWebAddressHidesTopicsThatNotEveryoneMayDescribe(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"/api/v1/topics", "/metrics", "/api/v1/controller"} {
-		if !within(30*time.Second, func() bool { _, body := r.get(t, path); return !strings.Contains(body, "hidden") }) {
+		if !testcluster.Poll(t, func() bool { _, body := r.get(t, path); return !strings.Contains(body, "hidden") }) {
 			t.Errorf("GET %s names the hidden topic", path)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
 )
 
@@ -97,13 +98,13 @@ func TestABrokerWithoutASessionIsNotReadyAndThenNamesNoDeletedTopic(t *testing.T
 		}
 	}
 	client.Disconnect()
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		status, body := r.get(t, "/readyz")
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "no session with the coordination store") && strings.Contains(body, "\nnext: ")
 	}) {
 		t.Fatalf("the broker is still ready\n%s", r.log)
 	}
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		_, err := admin.Get(t.Context(), coord.BrokerPath(1))
 		return errors.Is(err, coord.ErrNoNode)
 	}) {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 	"klamm/internal/tools/ops"
 	"klamm/internal/tools/producer"
@@ -171,7 +172,7 @@ func (c recordToolCase) run(t *testing.T, r *running, name string, stdout, stder
 	defer cancel()
 	exit := make(chan int, 1)
 	go func() { exit <- c.execute(ctx, t, words, stdout, stderr) }()
-	if c.untilCommit != 0 && within(time.Minute, func() bool { return r.committedOffset(t, name) == c.untilCommit }) {
+	if c.untilCommit != 0 && testcluster.Poll(t, func() bool { return r.committedOffset(t, name) == c.untilCommit }) {
 		cancel()
 	}
 	code := <-exit
@@ -223,7 +224,7 @@ func (r *running) committedOffset(t *testing.T, name string) int64 {
 	var err error
 	admin := kadm.NewClient(r.client(t))
 	defer admin.Close()
-	if !within(30*time.Second, func() bool { offsets, err = admin.FetchOffsets(t.Context(), name); return err == nil }) {
+	if !testcluster.Poll(t, func() bool { offsets, err = admin.FetchOffsets(t.Context(), name); return err == nil }) {
 		t.Fatal(err)
 	}
 	if offset, found := offsets.Lookup(name, 0); found {

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -30,7 +31,7 @@ func (r *running) addKafkaAt(t *testing.T, s coord.Store, port int32) {
 		t.Fatal(err)
 	}
 	cl := r.client(t)
-	if !within(10*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0])
 		return err == nil && len(resp.Brokers) == 2
 	}) {

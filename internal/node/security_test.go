@@ -2,17 +2,9 @@ package node
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
-	"math/big"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -26,37 +18,21 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
 )
 
-// certificate is a self-signed certificate for loopback, which both sides use and trust.
+// certificate returns a certificate for loopback, which both sides use and trust.
 func certificate(t *testing.T) (keys map[string]string, client *tls.Config) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "alice"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})
-	pair, err := tls.X509KeyPair(chain, keyPEM)
-	if err != nil {
-		t.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(chain)
-	return map[string]string{"ssl.keystore.type": "PEM", "ssl.keystore.key": string(keyPEM), "ssl.keystore.certificate.chain": string(chain),
-			"ssl.truststore.type": "PEM", "ssl.truststore.certificates": string(chain)},
-		&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
+	ca := testcluster.NewCA(t)
+	cert, client := ca.Issue("alice", testport.Host), ca.Client()
+	client.Certificates = []tls.Certificate{cert.Pair}
+	return map[string]string{
+		"ssl.keystore.type": "PEM", "ssl.keystore.key": cert.KeyPEM, "ssl.keystore.certificate.chain": cert.CertPEM,
+		"ssl.truststore.type": "PEM", "ssl.truststore.certificates": ca.CertPEM,
+	}, client
 }
 
 // with merges settings.

@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -81,7 +82,7 @@ func besideBroker2(t *testing.T, other net.Addr) *running {
 	offsets.AddOffset("orders", 0, 0, -1)
 	offsets.AddOffset("orders", 1, 0, -1)
 	for i := range 8 {
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			return kadm.NewClient(cl).CommitAllOffsets(t.Context(), fmt.Sprint("g", i), offsets) == nil
 		}) {
 			t.Fatal("no offsets are committed")
@@ -132,7 +133,7 @@ func TestToolsWorkBesideAFrozenBrokerAndNameItsMissingParts(t *testing.T) {
 	}
 
 	go answerOnlyGreetings(frozen)
-	if !within(30*time.Second, func() bool {
+	if !testcluster.Poll(t, func() bool {
 		return strings.Contains(c.AskBroker(t.Context(), 2, "/identity", nil).Error(), "runs Apache Kafka")
 	}) {
 		t.Error("the client does not ask the broker again when it continues")

@@ -20,6 +20,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -47,7 +48,7 @@ func (s *site) check(err error) {
 
 func (s *site) await(what string, is func() bool) {
 	s.Helper()
-	if !within(30*time.Second, is) {
+	if !testcluster.Poll(s.T, is) {
 		s.Fatalf("not in time: %s\n%s", what, s.first().log)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/coord/migrate"
+	"klamm/internal/testkit/testcluster"
 )
 
 // migrated returns another store with the state of a stopped cluster, as klamm migrate leaves it.
@@ -89,7 +90,7 @@ func TestADeletedTopicWithoutItsDataIsNotRestored(t *testing.T) {
 		_, err = store.Get(t.Context(), coord.TrashReportPath(topics[0].TopicID, 1))
 		return err == nil
 	}
-	if !within(10*time.Second, reported) {
+	if !testcluster.Poll(t, reported) {
 		t.Fatalf("the broker does not report the deleted topic:\n%s", r.log)
 	}
 	found, err := filepath.Glob(filepath.Join(dir, "data", "orders-0.*-delete"))
@@ -105,7 +106,7 @@ func TestADeletedTopicWithoutItsDataIsNotRestored(t *testing.T) {
 	r = startOn(t, cfg, store)
 	adm = kadm.NewClient(r.client(t))
 	// The broker looks for its data after the start.
-	if !within(10*time.Second, func() bool { return strings.Contains(r.log.String(), "no longer on this broker's disks") }) {
+	if !testcluster.Poll(t, func() bool { return strings.Contains(r.log.String(), "no longer on this broker's disks") }) {
 		t.Fatalf("the broker does not notice that the data is gone:\n%s", r.log)
 	}
 	if err := createWith(t, adm, "orders", restoreWith("latest")); !errors.Is(err, kerr.InvalidConfig) {

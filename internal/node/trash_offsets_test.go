@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/ops"
 )
@@ -35,7 +35,7 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 		return -1
 	}
 	deleteTopicNamed(t, adm, "orders")
-	if !within(30*time.Second, func() bool { return at("orders") == -1 }) {
+	if !testcluster.Poll(t, func() bool { return at("orders") == -1 }) {
 		t.Fatal("the offset stays after the deletion")
 	}
 	c, err := ops.Open(t.Context(), []string{r.addr})
@@ -46,7 +46,7 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 	if _, err := c.RestoreTopic(t.Context(), ops.Restore{Topic: "orders", As: "old-orders"}, false); err != nil {
 		t.Fatal(err)
 	}
-	if !within(30*time.Second, func() bool { return at("old-orders") == 7 }) {
+	if !testcluster.Poll(t, func() bool { return at("old-orders") == 7 }) {
 		t.Errorf("the group goes on at %d, not at 7", at("old-orders"))
 	}
 }
@@ -81,7 +81,7 @@ func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 		if err := createWith(t, adm, name, restoreWith(ids[offset])); err != nil {
 			t.Fatal(err)
 		}
-		if within(30*time.Second, func() bool { return at(name) >= 0 }); at(name) != int64(offset) {
+		if testcluster.Poll(t, func() bool { return at(name) >= 0 }); at(name) != int64(offset) {
 			t.Errorf("the group continues the %s topic at %d, not at %d", name, at(name), offset)
 		}
 	}
@@ -133,7 +133,7 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 		if err := createWith(t, adm, "old-"+c.topic, restoreWith(cluster.TopicID(made.ID).String())); err != nil {
 			t.Fatal(err)
 		}
-		if !within(30*time.Second, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			offsets, _ := adm.FetchOffsets(t.Context(), c.group)
 			offsets.KeepFunc(func(o kadm.OffsetResponse) bool { return o.At == 7 && o.Metadata == c.metadata })
 			return len(offsets["old-"+c.topic]) == int(c.partitions)

@@ -12,13 +12,13 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/config"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // facts runs the printer and returns its lines by kind.
 func facts(t *testing.T) map[string][][]string {
 	t.Helper()
-	dir, classPath := t.TempDir(), filepath.Join(jvm.Jars(t, "3.9.1"), "*")
+	dir, classPath := t.TempDir(), filepath.Join(testcluster.Jars(t, "3.9.1"), "*")
 	if out, err := exec.Command("javac", "-nowarn", "-cp", classPath, "-d", dir, "ConfigPrinter.java").CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
@@ -49,7 +49,7 @@ func isOfKafka4(fact []string) bool {
 }
 
 func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
-	out, err := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jvm.Jars(t, "4.4.0"), "*"), "GroupKeys.java").Output()
+	out, err := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(testcluster.Jars(t, "4.4.0"), "*"), "GroupKeys.java").Output()
 	if err != nil {
 		t.Fatalf("java: %v", err)
 	}

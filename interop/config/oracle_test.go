@@ -16,7 +16,7 @@ import (
 
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // question is an input for Oracle.java, and klamm's answer to it.
@@ -36,7 +36,7 @@ func TestTextHasTheMeaningThatItHasInKafka(t *testing.T) {
 	for _, q := range questions {
 		fmt.Fprintf(&input, "%s\t%s\t%s\n", q.kind, base64.StdEncoding.EncodeToString([]byte(q.first)), base64.StdEncoding.EncodeToString([]byte(q.second)))
 	}
-	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Dsecret=s3", "-cp", filepath.Join(jvm.Jars(t, "3.9.1"), "*"), "Oracle.java")
+	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Dsecret=s3", "-cp", filepath.Join(testcluster.Jars(t, "3.9.1"), "*"), "Oracle.java")
 	answers := strings.Split(strings.TrimSuffix(run(t, cmd, input.String()), "\n"), "\n")
 	if len(answers) != len(questions) {
 		t.Fatalf("%d answers to %d questions", len(answers), len(questions))

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 )
 
@@ -46,7 +47,7 @@ func run(t *testing.T, s spec) *container {
 
 func (c *container) await(t *testing.T, what string, check func() error) {
 	t.Helper()
-	eventually(t, what, func() error {
+	testcluster.AwaitNil(t, what, func() error {
 		if c.hasEnded() {
 			t.Fatalf("the container has ended before %s", what)
 		}

@@ -3,7 +3,6 @@
 package containers
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
@@ -21,7 +20,7 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
 )
 
 const (
@@ -60,9 +59,9 @@ func startKubernetes(t *testing.T) *kubernetes {
 		"--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "198.19.0.0/24", "--authorization-mode", "RBAC",
 		"--token-auth-file", k.write("tokens", "admin,admin,admin,system:masters\n"),
 		"--service-account-issuer", "test", "--service-account-key-file", signer, "--service-account-signing-key-file", signer)
-	eventually(t, "the API server is ready", func() error { return k.call("GET", "/readyz", nil, nil) })
+	testcluster.AwaitNil(t, "the API server is ready", func() error { return k.call("GET", "/readyz", nil, nil) })
 	// The strictest standard for pods, so that the server warns about a chart that does not meet it.
-	eventually(t, "the namespace exists", func() error {
+	testcluster.AwaitNil(t, "the namespace exists", func() error {
 		return k.call("PATCH", strings.TrimSuffix(inDefault, "/"), `{"metadata": {"labels": {
 			"pod-security.kubernetes.io/enforce": "restricted", "pod-security.kubernetes.io/warn": "restricted"}}}`, nil)
 	})
@@ -82,16 +81,7 @@ func (k *kubernetes) write(name, text string) string {
 }
 
 func (k *kubernetes) start(name string, args ...string) {
-	var log bytes.Buffer
-	cmd := exec.Command(program(k.t, name), args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{}, &log, &log
-	p, err := process.Start(cmd, nil)
-	must(k.t, err)
-	k.t.Cleanup(func() {
-		if p.Kill(); k.t.Failed() {
-			k.t.Logf("%s:\n%s", name, lastLines(log.String(), 5))
-		}
-	})
+	testcluster.NewNode(k.t, name).Exec(append([]string{"env", "-i", program(k.t, name)}, args...)...)
 }
 
 // statusError is an answer of the API server that is not a success.

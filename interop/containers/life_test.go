@@ -4,11 +4,7 @@ package containers
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -28,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -35,25 +32,19 @@ const partitions = 8
 
 // createSecrets creates the secrets of everything, and returns the settings of a client that trusts the brokers.
 func (k *kubernetes) createSecrets() *tls.Config {
-	public, private, err := ed25519.GenerateKey(nil)
-	must(k.t, err)
-	c := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, DNSNames: []string{"*.klamm-brokers.default.svc.cluster.local"}}
+	hosts := []string{"*.klamm-brokers.default.svc.cluster.local"}
 	for i := range nodes {
-		c.IPAddresses = append(c.IPAddresses, net.ParseIP(nodeAddress(fmt.Sprint("node-", i))))
+		hosts = append(hosts, nodeAddress(fmt.Sprint("node-", i)))
 	}
-	der, errCert := x509.CreateCertificate(rand.Reader, c, c, public, private)
-	key, errKey := x509.MarshalPKCS8PrivateKey(private)
-	must(k.t, errors.Join(errCert, errKey))
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	ca := testcluster.NewCA(k.t)
+	cert := ca.Issue("klamm", hosts...)
 	for name, data := range map[string]map[string][]byte{
-		"clients": {"tls.crt": cert, "ca.crt": cert, "tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})},
+		"clients": {"tls.crt": []byte(cert.CertPEM), "ca.crt": []byte(ca.CertPEM), "tls.key": []byte(cert.KeyPEM)},
 		"users":   {"app": []byte(`a "secret"`), "guest": []byte("guest\n")},
 	} {
 		must(k.t, k.call("POST", inDefault+"secrets", map[string]any{"metadata": map[string]string{"name": name}, "data": data}, nil))
 	}
-	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM(cert)
-	return &tls.Config{RootCAs: trusted}
+	return ca.Client()
 }
 
 // dialer connects to the name of a pod, or to a node port by the service that has it. The settings are nil without TLS.
@@ -97,7 +88,7 @@ func (l *kubelet) dialer(trust *tls.Config) kgo.Opt {
 // awaitPods waits until the StatefulSet has so many pods, and all are ready and of its last revision.
 func (l *kubelet) awaitPods(n int) {
 	l.t.Helper()
-	eventually(l.t, "the pods are ready", func() error {
+	testcluster.AwaitNil(l.t, "the pods are ready", func() error {
 		var set struct {
 			Metadata struct{ Generation int }
 			Status   struct{ ObservedGeneration, Replicas, ReadyReplicas, UpdatedReplicas int }
@@ -192,7 +183,7 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 	outside := kgo.SeedBrokers("192.0.2.10:30040", "192.0.2.11:30041")
 	producer := newClient(t, dial, login, outside, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	guest := newClient(t, dial, outside, kgo.SASL(scram.Auth{User: "guest", Pass: "guest"}.AsSha256Mechanism()))
-	eventually(t, "a user without rights is refused", func() error {
+	testcluster.AwaitNil(t, "a user without rights is refused", func() error {
 		if err := guest.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return fmt.Errorf("the result is %v", err)
 		}
@@ -217,7 +208,7 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 		l.awaitPods(brokers)
 		l.klamm("cluster", "health", "--wait", "--timeout", patience.String())
 		before := written.Load()
-		eventually(t, "the cluster is whole after "+step, func() error {
+		testcluster.AwaitNil(t, "the cluster is whole after "+step, func() error {
 			m, err := kadm.NewClient(producer).Metadata(t.Context(), "orders")
 			used := map[int32]bool{}
 			for _, p := range m.Topics["orders"].Partitions {
@@ -255,11 +246,11 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 		return k.call("POST", inDefault+"pods/"+pod+"/eviction", `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`, nil)
 	}
 	must(t, k.call("DELETE", inDefault+"persistentvolumeclaims/data-klamm-1", nil, nil))
-	eventually(t, "the budget allows one eviction", func() error { return evict("klamm-1") })
+	testcluster.AwaitNil(t, "the budget allows one eviction", func() error { return evict("klamm-1") })
 	if err := evict("klamm-2"); !hasStatus(err, http.StatusTooManyRequests) {
 		t.Fatalf("a second eviction: %v", err)
 	}
-	eventually(t, "the pod runs on a new volume", func() error {
+	testcluster.AwaitNil(t, "the pod runs on a new volume", func() error {
 		if r, c := l.find("klamm-1"); r == nil || r.Metadata.UID == before[1] || !strings.Contains(c.logs(), "klamm is ready") {
 			return errors.New("not yet")
 		} else if !strings.Contains(c.logs(), "logs=0") {

@@ -21,50 +21,26 @@ import (
 	"testing"
 	"time"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
 )
 
 const (
-	// roleVariable makes the test binary the first process of the tests' namespaces, or of a container.
+	// roleVariable makes the test binary the first process of a container.
 	roleVariable = "CONTAINERS_TEST_ROLE"
 	gateway      = "198.18.0.1"
 	imageUser    = 65532
 	imagePath    = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-	patience     = 3 * time.Minute
+	patience     = testcluster.Patience
 )
 
-// binary is the path of klamm.
-var binary string
-
-// TestMain runs the tests with a network and process ids of their own. So they can use any port, and no process
-// outlives them.
 func TestMain(m *testing.M) {
-	var err error
-	switch os.Getenv(roleVariable) {
-	case "container":
-		err = becomeContainer()
-	case "tests":
-		if err = prepareNamespaces(); err == nil {
-			process.Main(m, "../../cmd/klamm", &binary)
-		}
-	default:
-		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), roleVariable+"=tests"), os.Stdout, os.Stderr
-		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
-		err = cmd.Run()
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
+	if os.Getenv(roleVariable) == "container" {
+		fmt.Fprintln(os.Stderr, becomeContainer())
 		os.Exit(1)
 	}
-}
-
-func prepareNamespaces() error {
-	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
-		return err
-	}
-	return errors.Join(syscall.Mount("proc", "/proc", "proc", 0, ""),
-		ip(1, "link set lo up", "link add br0 address 02:00:00:00:00:01 type bridge", "addr add "+gateway+"/24 dev br0", "link set br0 up"))
+	testcluster.MainIsolated(m, func() error {
+		return ip(1, "link add br0 address 02:00:00:00:00:01 type bridge", "addr add "+gateway+"/24 dev br0", "link set br0 up")
+	})
 }
 
 // ip runs commands of ip in the network of a process.
@@ -152,7 +128,7 @@ func startContainer(s spec) (*container, error) {
 	if err != nil {
 		return nil, err
 	}
-	if out, err := exec.Command(binary, "image", "files", s.Root).CombinedOutput(); err != nil {
+	if out, err := exec.Command(testcluster.Binary(), "image", "files", s.Root).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("write the image's files: %w: %s", err, out)
 	}
 	for to, from := range base {
@@ -248,20 +224,6 @@ func (c *container) stop(s syscall.Signal) int {
 	_ = c.cmd.Process.Signal(s) // it may have ended
 	<-c.ended
 	return c.cmd.ProcessState.ExitCode()
-}
-
-// eventually waits until check returns nil.
-func eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s: %v", what, err)
-		}
-	}
 }
 
 func must(t *testing.T, err error) {

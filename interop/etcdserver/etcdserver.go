@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
+
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -31,8 +34,6 @@ type Options struct {
 	TLS bool
 	// User can read and write klamm's keys, and others have no access; "" for no users.
 	User, Password string
-	// Address returns a free host:port that is reserved until the test ends.
-	Address func(*testing.T) string
 }
 
 // Cluster has running servers.
@@ -45,10 +46,8 @@ type Cluster struct {
 	Stop func(...int)
 }
 
-const readyWithin = 20 * time.Second
-
 func addresses(t *testing.T, o Options) (client, peer url.URL) {
-	client, peer = url.URL{Scheme: "http", Host: o.Address(t)}, url.URL{Scheme: "http", Host: o.Address(t)}
+	client, peer = url.URL{Scheme: "http", Host: testport.Address(t)}, url.URL{Scheme: "http", Host: testport.Address(t)}
 	if o.TLS {
 		client.Scheme = "https"
 	}
@@ -94,12 +93,12 @@ func start(t *testing.T, configs []*embed.Config, members string) (servers []*em
 		t.Cleanup(end)
 		servers, ends = append(servers, s), append(ends, end)
 	}
-	late := time.After(readyWithin)
+	late := time.After(testcluster.Patience)
 	for _, s := range servers {
 		select {
 		case <-s.Server.ReadyNotify():
 		case <-late:
-			t.Fatalf("etcd is not ready after %v", readyWithin)
+			t.Fatalf("etcd is not ready after %v", testcluster.Patience)
 		}
 	}
 	return servers, func(which ...int) {
@@ -126,7 +125,7 @@ func demandLogin(t *testing.T, server *embed.Etcd, user, password string) {
 	t.Helper()
 	client := v3client.New(server.Server)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
 	defer cancel()
 	for _, do := range []func() error{
 		func() error { _, err := client.UserAdd(ctx, "root", "root"); return err },

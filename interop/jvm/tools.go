@@ -1,5 +1,6 @@
 //go:build interop
 
+// Package jvm runs many of Kafka's tools in one JVM, which saves the start of each.
 package jvm
 
 import (
@@ -12,6 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // ToolClasses has the classes of Kafka 3.9.1 by the names of their scripts.
@@ -71,8 +74,8 @@ func StartTools(t testing.TB, jars string, options ...string) *Tools {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("java", slices.Concat(Options(jars), options,
-		[]string{"-Xmx400M", "-XX:+UseSerialGC", "-Dfile.encoding=UTF-8", "-Dlog4j.configuration=file:" + logging, source})...)
+	cmd := exec.Command("java", slices.Concat(testcluster.JavaOptions(jars), options,
+		[]string{"-Xmx400M", "-Dfile.encoding=UTF-8", "-Dlog4j.configuration=file:" + logging, source})...)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -10,17 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/kafkatool"
 	"klamm/interop/jvm"
-	"klamm/interop/process"
 )
 
-var klammBinary string
-
-func TestMain(m *testing.M) { process.Main(m, "../../cmd/klamm", &klammBinary) }
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 func startJava(t *testing.T) *jvm.Tools {
-	return jvm.StartTools(t, jvm.Jars(t, "3.9.1"), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
+	return jvm.StartTools(t, testcluster.Jars(t, "3.9.1"), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
 }
 
 func runKlamm(t *testing.T, tool string, args []string, stdin string) jvm.Result {

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"klamm/internal/base/textfile"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/interop/jvm"
 )
@@ -153,23 +153,13 @@ type comparison struct {
 	theirs, ours *twin
 }
 
-// within repeats a check until it holds, for a limited time.
-func within(limit time.Duration, holds func() bool) bool {
-	for end := time.Now().Add(limit); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
 func (c comparison) prepare(s step, on *twin) {
 	var r jvm.Result
 	run := func() bool {
 		r = runKlamm(c.T, s.tool, on.arguments(s), s.stdin)
 		return r.Exit == 0 && (!s.has("await") || strings.Contains(r.Out, s.marks["await"][0]))
 	}
-	if !run() && !(s.has("await") && within(time.Minute, run)) {
+	if !run() && !(s.has("await") && testcluster.Poll(c.T, run)) {
 		c.Fatalf("%s:%d: %s\n%s", c.file, s.line, s.text, r.Out)
 	}
 }
@@ -196,7 +186,7 @@ func (c comparison) compare(s step) {
 		default:
 			fault = ""
 		}
-	} else if !s.has("read") && !within(10*time.Second, sameState) {
+	} else if !s.has("read") && !testcluster.Poll(c.T, sameState) {
 		c.Errorf("%s:%d: %s\nthe effect differs (Kafka -, klamm +):\n%s", c.file, s.line, s.text, gocmp.Diff(wantState, gotState))
 		defer c.FailNow() // all later steps would differ
 	}

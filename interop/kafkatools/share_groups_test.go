@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/interop/jvm"
 )
 
@@ -58,7 +58,7 @@ var shareSteps = []string{
 }
 
 func TestToolsForShareGroupsPrintWhatThoseOfKafka4Print(t *testing.T) {
-	java := jvm.StartTools(t, jvm.Jars(t, "4.4.0"), "-Djava.security.manager=allow")
+	java := jvm.StartTools(t, testcluster.Jars(t, "4.4.0"), "-Djava.security.manager=allow")
 	c := startCluster(t, script{brokers: "1", settings: []string{"share.coordinator.state.topic.num.partitions=1", "log.retention.ms=-1"},
 		files: []txtar.File{{Name: "offsets.csv", Data: []byte("one,0,2\n")}}})
 	for name, partitions := range map[string]int32{"one": 1, "two": 2} {
@@ -72,7 +72,7 @@ func TestToolsForShareGroupsPrintWhatThoseOfKafka4Print(t *testing.T) {
 	awaitTool := func(args []string, text string) {
 		t.Helper()
 		var r jvm.Result
-		if !within(time.Minute, func() bool {
+		if !testcluster.Poll(t, func() bool {
 			r = runKlamm(t, "kafka-share-groups", append([]string{"--bootstrap-server", c.addr, "--describe"}, args...), "")
 			return strings.Contains(r.Out, text)
 		}) {

@@ -3,13 +3,11 @@
 package kafkatools
 
 import (
-	"bufio"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"hash/crc32"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
+
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,8 +27,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
-
-	"klamm/interop/process"
 )
 
 // twin is one of the two equal clusters of a script.
@@ -47,7 +46,7 @@ func startCluster(t *testing.T, sc script) *twin {
 	args := []string{"dev", "--brokers", sc.brokers, "--port", "0", "--web", "", "--dir", c.data}
 	withLogin := slices.ContainsFunc(sc.files, func(f txtar.File) bool { return f.Name == "server.properties" })
 	if withLogin {
-		c.addr = process.ReserveAddress(t)
+		c.addr = testport.Address(t)
 		args = []string{"serve", filepath.Join(c.files, "server.properties")}
 		c.login = []kgo.Opt{kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())}
 	}
@@ -59,32 +58,12 @@ func startCluster(t *testing.T, sc script) *twin {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command(klammBinary, args...)
-	cmd.Env = process.Env()
-	var log strings.Builder
-	cmd.Stderr = &log
-	stdout, err := cmd.StdoutPipe()
-	c.must(err)
-	ready := make(chan string, 1)
-	p, err := process.Start(cmd, func() {
-		defer close(ready)
-		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			if list, found := strings.CutPrefix(lines.Text(), "bootstrap.servers="); found {
-				ready <- strings.Split(list, ",")[0]
-			} else if withLogin && strings.Contains(lines.Text(), "listeners") {
-				ready <- c.addr
-			}
-		}
-	})
-	c.must(err)
-	t.Cleanup(p.Kill)
-	addr, started := <-ready
-	if !started {
-		<-p.Exited
-		t.Fatalf("klamm has not started:\n%s", &log)
-	}
-	if !withLogin {
-		c.addr = addr
+	n := testcluster.NewNode(t, "klamm")
+	n.Exec(append([]string{testcluster.Binary()}, args...)...)
+	if withLogin {
+		n.AwaitOutput("is ready after")
+	} else {
+		c.addr = n.AwaitOutput(`(?m)^bootstrap\.servers=([^,\s]+)`)
 	}
 	c.admin = kadm.NewClient(c.client())
 	return c

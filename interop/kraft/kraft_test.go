@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,9 +20,9 @@ import (
 	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/kraft"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/convert"
-	"klamm/interop/process"
 )
 
 // One node goes from klamm to Kafka 4 and back. klamm runs with Kafka's file, so its etcd is inside a log dir.
@@ -42,7 +41,7 @@ func TestKafka4ServesKlammsDisksAndKlammThoseOfKafka4(t *testing.T) {
 	c.expect(c.migrateNode(n, 1, "from-kraft"), "Stop all nodes")
 	c.stop(n)
 	c.expect(c.migrateNode(n, 1, "to-kraft", "--undo"), "Kafka has run on this node")
-	c.compareLogWithKafka(filepath.Join(n.dir, "a"))
+	c.compareLogWithKafka(filepath.Join(n.Dir, "a"))
 	c.migrate("from-kraft")
 
 	c.start(klamm)
@@ -68,7 +67,7 @@ func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
 	c.stop(c.brokers[0])
 	c.brokers[1].Kill()
 	c.brokers[2].Kill()
-	c.compareLogWithKafka(filepath.Join(c.brokers[2].dir, "metadata"))
+	c.compareLogWithKafka(filepath.Join(c.brokers[2].Dir, "metadata"))
 	c.migrate("from-kraft")
 
 	c.start(klamm)
@@ -85,26 +84,20 @@ func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
 	c.configureKafka("controller.quorum.voters=", "controller.quorum.bootstrap.servers="+first.quorum, "min.insync.replicas=2")
 	for i, quorum := range []string{"--standalone", "--no-initial-controllers"} {
 		n := c.brokers[i]
-		c.launch(n, "java", c.java(kafka4, "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAqw", "-c", n.kafkaConfig, quorum)...)
+		n.ExecJava(testcluster.Jars(c, kafka4), "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAqw", "-c", n.kafkaConfig, quorum)
 		<-n.Exited
 	}
 	c.start(kafka4)
 	u.live("kafka")
 	c.stop(c.brokers[1], first)
-	c.compareLogWithKafka(filepath.Join(first.dir, "a"))
+	c.compareLogWithKafka(filepath.Join(first.Dir, "a"))
 	c.configureKlamm(etcdOn(c.brokers[:1]))
 	c.expect(c.run(1, "serve", first.klammConfig), "klamm migrate from-kraft")
 	c.migrate("from-kraft")
 
-	c.launch(first, "java", c.java(kafka4, "kafka.Kafka", first.kafkaConfig)...) // by mistake
-	select {
-	case <-first.Exited:
-	case <-time.After(3 * time.Minute):
-		t.Fatal("Kafka has started on klamm's disks")
-	}
-	log, err := os.ReadFile(first.log)
-	c.must(err)
-	c.expect(string(log), kraft.LogDir)
+	first.ExecJava(testcluster.Jars(c, kafka4), "kafka.Kafka", first.kafkaConfig) // by mistake
+	first.AwaitExit()
+	c.expect(first.Log.Latest(), kraft.LogDir)
 	c.start(klamm)
 	u.live("klamm")
 	c.expectNoDoubts()
@@ -114,7 +107,7 @@ func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
 func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it starts six JVMs")
 	c := newCluster(t, 2)
-	u, zk := newUsers(c), c.startZooKeeper()
+	u, zk := newUsers(c), testcluster.StartZooKeeper(t).Addr
 	c.configureKlamm("inter.broker.protocol.version=2.8\nzookeeper.connect=" + zk)
 	c.start("2.8.2")
 	u.live("kafka2")
@@ -158,9 +151,7 @@ func (c *cluster) expect(out string, parts ...string) {
 // expectNoDoubts checks that no check at klamm's start has taken Kafka's time for a loss or for an older store.
 func (c *cluster) expectNoDoubts() {
 	for _, n := range c.brokers {
-		log, err := os.ReadFile(n.log)
-		c.must(err)
-		for line := range strings.Lines(string(log)) {
+		for line := range strings.Lines(n.Log.Latest()) {
 			for _, doubt := range []string{"older than the logs", "may be missing", "are missing", "has not assigned", "ignoring a directory", "keeping the log"} {
 				if strings.Contains(line, doubt) {
 					c.Errorf("broker %d: %s", n.id, line)
@@ -170,16 +161,8 @@ func (c *cluster) expectNoDoubts() {
 	}
 }
 
-func (c *cluster) startZooKeeper() string {
-	n := c.newNode(0)
-	_, port, _ := net.SplitHostPort(n.plain)
-	file := c.write(n, "zoo.cfg", "dataDir="+n.dir, "clientPort="+port, "clientPortAddress=127.0.0.1", "admin.enableServer=false")
-	c.launch(n, "java", c.java("3.9.1", "org.apache.zookeeper.server.quorum.QuorumPeerMain", file)...)
-	return n.plain
-}
-
 // compare runs a program of Kafka's classes, which must print the records of an image. The ids of rules do not count.
-func (c *cluster) compare(im *kraft.Image, release, program string, args ...string) {
+func (c *cluster) compare(im *kraft.Image, release testcluster.Program, program string, args ...string) {
 	c.Helper()
 	var source []string
 	for _, name := range []string{program, "Print.java"} {
@@ -187,9 +170,10 @@ func (c *cluster) compare(im *kraft.Image, release, program string, args ...stri
 		c.must(err)
 		source = append(source, string(text))
 	}
-	cmd := exec.Command("java", c.java(release, append([]string{c.write(c.brokers[0], program, source...)}, args...)...)...)
+	options := append(testcluster.JavaOptions(testcluster.Jars(c, release)), c.brokers[0].Write(program, source...))
+	cmd := exec.Command("java", append(options, args...)...)
 	var stderr bytes.Buffer
-	cmd.Stderr, cmd.Env = &stderr, process.Env()
+	cmd.Stderr, cmd.Env = &stderr, testcluster.Env()
 	out, err := cmd.Output()
 	if err != nil {
 		c.Fatalf("%s: %v\n%s", program, err, &stderr)

@@ -10,30 +10,25 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"klamm/interop/jvm"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
-var klammBinary string
-
-func TestMain(m *testing.M) { process.Main(m, "../../cmd/klamm", &klammBinary) }
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // kafka4 is the release that is tested. KLAMM_KAFKA_4 names another one.
-var kafka4 = cmp.Or(os.Getenv("KLAMM_KAFKA_4"), "4.4.0")
+var kafka4 = cmp.Or(testcluster.Program(os.Getenv("KLAMM_KAFKA_4")), testcluster.Kafka4)
 
-const klamm = "klamm"
+const klamm = testcluster.Klamm
 
 // cluster is a set of nodes. Brokers have the ids from 1.
 type cluster struct {
 	*testing.T
-	dir     string
 	began   time.Time
 	brokers []*node
 	// controllers are those of Kafka 4: the brokers, or separate nodes.
@@ -42,16 +37,14 @@ type cluster struct {
 
 // node has the files of klamm and of Kafka for the same disks, and the process of either.
 type node struct {
+	*testcluster.Node
 	id                       int
-	dir                      string
 	plain, sasl, quorum      string // addresses
-	process.Process                 // the last one
-	log                      string
 	klammConfig, kafkaConfig string // files
 }
 
 func newCluster(t *testing.T, brokers int) *cluster {
-	c := &cluster{T: t, dir: t.TempDir(), began: time.Now()}
+	c := &cluster{T: t, began: time.Now()}
 	for id := 1; id <= brokers; id++ {
 		c.brokers = append(c.brokers, c.newNode(id))
 	}
@@ -60,16 +53,8 @@ func newCluster(t *testing.T, brokers int) *cluster {
 }
 
 func (c *cluster) newNode(id int) *node {
-	n := &node{id: id, dir: filepath.Join(c.dir, fmt.Sprint("n", id)), plain: process.ReserveAddress(c.T), sasl: process.ReserveAddress(c.T), quorum: process.ReserveAddress(c.T)}
-	c.Cleanup(func() {
-		if n.Running() {
-			n.Kill()
-		}
-		if log, _ := os.ReadFile(n.log); c.Failed() {
-			c.Logf("node %d said last:\n%s", id, log[max(0, len(log)-5000):])
-		}
-	})
-	return n
+	return &node{Node: testcluster.NewNode(c.T, fmt.Sprint("node ", id)), id: id,
+		plain: testport.Address(c.T), sasl: testport.Address(c.T), quorum: testport.Address(c.T)}
 }
 
 func (c *cluster) step(what string) { c.Logf("%5.1f s  %s", time.Since(c.began).Seconds(), what) }
@@ -78,13 +63,6 @@ func (c *cluster) must(err error) {
 	if c.Helper(); err != nil {
 		c.Fatal(err)
 	}
-}
-
-func (c *cluster) write(n *node, name string, lines ...string) string {
-	file := filepath.Join(n.dir, name)
-	c.must(os.MkdirAll(n.dir, 0o700))
-	c.must(os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	return file
 }
 
 // common returns the settings of a broker that all programs share.
@@ -110,13 +88,13 @@ offsets.topic.replication.factor=%[4]d
 transaction.state.log.replication.factor=%[4]d
 share.coordinator.state.topic.replication.factor=%[4]d
 transaction.state.log.min.isr=1
-share.coordinator.state.topic.min.isr=1`, n.plain, n.sasl, n.dir, len(c.brokers))
+share.coordinator.state.topic.min.isr=1`, n.plain, n.sasl, n.Dir, len(c.brokers))
 }
 
 // configureKlamm writes the files of klamm and of Kafka before version 4. store has the place of the state.
 func (c *cluster) configureKlamm(store string) {
 	for _, n := range c.brokers {
-		n.klammConfig = c.write(n, "klamm.properties", c.common(n), fmt.Sprint("broker.id=", n.id), "etcd.data.dir="+n.dir+"/etcd",
+		n.klammConfig = n.Write("klamm.properties", c.common(n), fmt.Sprint("broker.id=", n.id), "etcd.data.dir="+n.Dir+"/etcd",
 			"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", store)
 	}
 }
@@ -144,7 +122,7 @@ func (c *cluster) all() []*node {
 // configureKafka writes the files of Kafka 4. NODE in more stands for the node's folder.
 func (c *cluster) configureKafka(more ...string) {
 	for _, n := range c.all() {
-		own := []string{"process.roles=controller", "listeners=CONTROLLER://" + n.quorum, "log.dirs=" + n.dir + "/a", "super.users=User:ANONYMOUS",
+		own := []string{"process.roles=controller", "listeners=CONTROLLER://" + n.quorum, "log.dirs=" + n.Dir + "/a", "super.users=User:ANONYMOUS",
 			"allow.everyone.if.no.acl.found=true", "delegation.token.secret.key=a secret"}
 		if slices.Contains(c.brokers, n) {
 			own = []string{"process.roles=broker", c.common(n)}
@@ -152,48 +130,25 @@ func (c *cluster) configureKafka(more ...string) {
 				own = append(own, "process.roles=broker,controller", fmt.Sprintf("listeners=PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", n.plain, n.sasl, n.quorum))
 			}
 		}
-		n.kafkaConfig = c.write(n, "kafka.properties", append(own, fmt.Sprint("node.id=", n.id), "controller.quorum.voters="+quorumOf(c.controllers),
+		n.kafkaConfig = n.Write("kafka.properties", append(own, fmt.Sprint("node.id=", n.id), "controller.quorum.voters="+quorumOf(c.controllers),
 			"controller.listener.names=CONTROLLER", "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "broker.heartbeat.interval.ms=500",
-			strings.ReplaceAll(strings.Join(more, "\n"), "NODE", n.dir))...)
+			strings.ReplaceAll(strings.Join(more, "\n"), "NODE", n.Dir))...)
 	}
-}
-
-func (c *cluster) launch(n *node, name string, args ...string) {
-	c.Helper()
-	n.log = filepath.Join(n.dir, "output")
-	out, err := os.Create(n.log)
-	c.must(err)
-	defer out.Close()
-	cmd := exec.Command(name, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = out, out, n.dir, process.Env()
-	n.Process, err = process.Start(cmd, nil)
-	c.must(err)
-}
-
-func (c *cluster) java(release string, args ...string) []string {
-	options := append(jvm.Options(jvm.Jars(c, release)), "-Xmx400M", "-XX:+UseSerialGC", "-Dlog4j.configuration=file:"+c.write(c.brokers[0], "log4j.properties",
-		"log4j.rootLogger=WARN,out", "log4j.appender.out=org.apache.log4j.ConsoleAppender", "log4j.appender.out.Target=System.err",
-		"log4j.appender.out.layout=org.apache.log4j.SimpleLayout"))
-	if release == kafka4 { // its jars have no logger
-		logger, _ := filepath.Glob(filepath.Join(jvm.Jars(c, "3.9.1"), "*reload4j*"))
-		options = append(options, "-cp", strings.Join(append(logger, filepath.Join(jvm.Jars(c, release), "*")), ":"))
-	}
-	return append(options, args...)
 }
 
 // start starts klamm or a release of Kafka on all its nodes.
-func (c *cluster) start(program string) {
+func (c *cluster) start(program testcluster.Program) {
 	c.Helper()
 	for _, n := range c.all() {
 		switch {
 		case program == kafka4:
-			c.launch(n, "java", c.java(program, "kafka.Kafka", n.kafkaConfig)...)
+			n.ExecJava(testcluster.Jars(c, program), "kafka.Kafka", n.kafkaConfig)
 		case !slices.Contains(c.brokers, n):
 		case program == klamm:
-			c.launch(n, klammBinary, "serve", n.klammConfig, "--override", "web.listen=")
+			n.Exec(testcluster.Binary(), "serve", n.klammConfig, "--override", "web.listen=")
 		default:
-			c.launch(n, "java", c.java(program, "kafka.Kafka", n.klammConfig)...)
+			n.ExecJava(testcluster.Jars(c, program), "kafka.Kafka", n.klammConfig)
 		}
 	}
 }
@@ -202,7 +157,7 @@ func (c *cluster) start(program string) {
 func (c *cluster) stop(nodes ...*node) {
 	c.Helper()
 	for _, n := range nodes {
-		c.must(n.End(syscall.SIGTERM))
+		n.Stop()
 	}
 }
 
@@ -211,8 +166,8 @@ func (c *cluster) run(exit int, args ...string) string {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), 3*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, klammBinary, args...)
-	cmd.Env = process.Env()
+	cmd := exec.CommandContext(ctx, testcluster.Binary(), args...)
+	cmd.Env = testcluster.Env()
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != exit {
 		c.Fatalf("klamm %s: %v, want exit code %d\n%s", strings.Join(args, " "), err, exit, out)
@@ -254,16 +209,13 @@ func (c *cluster) migrate(direction string) (out string) {
 // eventually repeats an attempt until it succeeds. It gives up when a broker has ended.
 func (c *cluster) eventually(what string, attempt func(context.Context) error) {
 	c.Helper()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(4 * time.Minute); ; <-tick.C {
+	testcluster.AwaitNil(c, what, func() error {
 		ctx, cancel := context.WithTimeout(c.Context(), 30*time.Second)
+		defer cancel()
 		err := attempt(ctx)
-		if cancel(); err == nil {
-			return
-		}
-		if time.Now().After(end) || slices.ContainsFunc(c.brokers, func(n *node) bool { return !n.Running() }) {
+		if err != nil && slices.ContainsFunc(c.brokers, func(n *node) bool { return !n.Running() }) {
 			c.Fatalf("%s: %v", what, err)
 		}
-	}
+		return err
+	})
 }

@@ -5,6 +5,7 @@ package releases
 import (
 	"encoding/json"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"klamm/internal/testkit/testcluster"
 
 	"sigs.k8s.io/yaml"
 )
@@ -52,7 +55,7 @@ func (b *broker) offered() []string {
 	b.addSourceInterface(lines)
 	var visit func(command string)
 	visit = func(command string) {
-		help, err := b.command(strings.Fields(command + " --help")...).CombinedOutput()
+		help, err := b.Command(strings.Fields(command + " --help")...).CombinedOutput()
 		if lines["command "+command] || command != "" && err != nil && !strings.HasSuffix(command, ".sh") {
 			return
 		}
@@ -95,8 +98,8 @@ func (b *broker) addSourceInterface(lines map[string]bool) {
 func (b *broker) answers() map[string]bool {
 	lines := map[string]bool{}
 	for _, route := range routes {
-		body, ok := b.get(route)
-		if !ok {
+		status, body := b.Get(route)
+		if status != http.StatusOK {
 			continue
 		}
 		lines["route "+route] = true
@@ -156,10 +159,10 @@ func addFields(lines map[string]bool, prefix, text string) {
 }
 
 func TestWhatEachReleaseHasOfferedIsStillOffered(t *testing.T) {
-	b := newBroker(t, current, 1)
-	b.start()
+	b := newBroker(t, testcluster.Klamm, 1)
+	b.Start()
 	b.fill("")
-	b.mustRun("context add prod --careful -b " + b.addr)
+	b.mustRun("context add prod --careful -b " + b.Addr)
 	// The web API leaves this field out if there are access rules, because it names topics.
 	now := map[string]bool{"field /api/v1/controller .events.detail": true}
 	for _, line := range b.offered() {
@@ -183,17 +186,17 @@ func (b *broker) acceptsUnlisted(line string) bool {
 	args := strings.Fields(line)
 	switch args[0] {
 	case "command":
-		help, err := b.command(append(args[1:], "--help")...).Output()
+		help, err := b.Command(append(args[1:], "--help")...).Output()
 		return err == nil && slices.Contains(strings.FieldsFunc(string(help), func(r rune) bool { return strings.ContainsRune(" \n|[]", r) }), args[len(args)-1])
 	case "option":
-		out, _ := b.command(append(args[1:], "1", "--help")...).CombinedOutput()
+		out, _ := b.Command(append(args[1:], "1", "--help")...).CombinedOutput()
 		return !refusal.Match(out)
 	}
 	return false
 }
 
 func TestAMissingCommandOrOptionWouldBeNoticed(t *testing.T) {
-	b := newBroker(t, current, 1)
+	b := newBroker(t, testcluster.Klamm, 1)
 	for line, want := range map[string]bool{
 		"command deletion watch": true, "option deletion list --web": true, "command deletion nosuch": false, "command nosuch": false,
 		"option topic list --nosuch": false, "option kafka-topics.sh --nosuch": false, "option serve --nosuch": false,

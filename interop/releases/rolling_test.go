@@ -17,8 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // sources has the commit of each release, and the version of its clusters.
@@ -41,21 +42,21 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 	testsize.SkipUnlessLong(t, "it builds the earlier releases")
 	for release, source := range sources {
 		t.Run(release, func(t *testing.T) {
-			old := build(t, source.commit)
+			old := testcluster.Program(build(t, source.commit))
 			var members []string
 			for id := range 3 {
-				members = append(members, fmt.Sprintf("%d@%s", id+1, process.ReserveAddress(t)))
+				members = append(members, fmt.Sprintf("%d@%s", id+1, testport.Address(t)))
 			}
 			var brokers []*broker
 			for id := range 3 {
 				b := newBroker(t, old, id+1, "etcd.cluster="+strings.Join(members, ","), "etcd.without.tls=true",
 					fmt.Sprint("klamm.cluster.version.max=", max(source.version, coord.VersionTrash)),
 					"offsets.topic.replication.factor=3", "min.insync.replicas=2")
-				b.launch()
+				b.Launch()
 				brokers = append(brokers, b)
 			}
 			for _, b := range brokers {
-				b.awaitReady()
+				b.must(b.Ready())
 			}
 			one := brokers[0]
 			producer, admin := one.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -74,14 +75,14 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 				}
 				return nil
 			})
-			for _, binary := range []string{current, old} {
+			for _, binary := range []testcluster.Program{testcluster.Klamm, old} {
 				for _, b := range brokers {
-					b.stop()
-					b.binary = binary
-					b.start()
+					b.Stop()
+					b.Program = binary
+					b.Start()
 					before := written.Load()
 					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
-					if b == one && binary == current {
+					if b == one && binary == testcluster.Binary() {
 						if source.version < coord.KlammVersion {
 							one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
 						}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -35,24 +37,24 @@ func TestRecord(t *testing.T) {
 		t.Skip("it needs -release and -binary")
 	}
 	folder, err := filepath.Abs(filepath.Join("testdata", *recordedRelease))
-	b := newBroker(t, *recordedBinary, 1)
+	b := newBroker(t, testcluster.Program(*recordedBinary), 1)
 	b.must(errors.Join(err, os.MkdirAll(folder, 0o755)))
-	b.start()
+	b.Start()
 	b.fill(*recordedRelease)
 	stored := []string{"data"}
 	if *recordedRelease != first {
-		b.mustRun("context add prod --careful -b " + b.addr)
+		b.mustRun("context add prod --careful -b " + b.Addr)
 		b.mustRun("cluster backup backup --config server.properties")
 		stored = append(stored, "backup", "config")
 	}
 	b.must(os.WriteFile(filepath.Join(folder, "offered.txt"), []byte(strings.Join(b.offered(), "\n")+"\n"), 0o644))
-	b.stop()
+	b.Stop()
 	b.tar(append([]string{"-czSf", filepath.Join(folder, "stored.tar.gz"), "--owner=0", "--group=0", "--numeric-owner"}, stored...)...)
 }
 
 func (b *broker) tar(args ...string) {
 	cmd := exec.Command("tar", args...)
-	cmd.Dir = b.dir
+	cmd.Dir = b.Dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		b.Fatalf("tar: %v\n%s", err, out)
 	}
@@ -117,7 +119,7 @@ func releases(t *testing.T) (numbers []string) {
 
 // onDataOf returns a broker of this tree with what a release has stored.
 func onDataOf(t *testing.T, release string) *broker {
-	b := newBroker(t, current, 1)
+	b := newBroker(t, testcluster.Klamm, 1)
 	archive, err := filepath.Abs(filepath.Join("testdata", release, "stored.tar.gz"))
 	b.must(err)
 	b.tar("-xzf", archive)
@@ -128,7 +130,7 @@ func TestWhatEachReleaseHasStoredOpensWhole(t *testing.T) {
 	for _, release := range releases(t) {
 		t.Run(release, func(t *testing.T) {
 			b := onDataOf(t, release)
-			b.start()
+			b.Start()
 			b.wantAll(release)
 			if out := b.mustRun("doctor -o json"); strings.Contains(out, `"severity": "error"`) || strings.Contains(out, `"severity": "warning"`) {
 				t.Errorf("the doctor finds:\n%s", out)
@@ -142,9 +144,9 @@ func TestWhatEachReleaseHasStoredOpensWhole(t *testing.T) {
 		}
 		t.Run(release+" from its backup", func(t *testing.T) {
 			b := onDataOf(t, release)
-			b.must(os.RemoveAll(filepath.Join(b.dir, "data", "etcd")))
+			b.must(os.RemoveAll(filepath.Join(b.Dir, "data", "etcd")))
 			b.mustRun("cluster restore backup --config server.properties")
-			b.start()
+			b.Start()
 			b.wantAll(release)
 		})
 	}
@@ -215,9 +217,9 @@ func (b *broker) read(topic string, n int) (values []string) {
 // A broker that was retired before the upgrade is only known by its node in the store.
 func TestTheVersionRisesWhenARetiredBrokerIsForgotten(t *testing.T) {
 	b := onDataOf(t, "0.2.0")
-	b.must(os.RemoveAll(filepath.Join(b.dir, "data", "log")))
-	b.must(os.WriteFile(filepath.Join(b.dir, "server.properties"), []byte(strings.Join(append(b.settings, "broker.id=2"), "\n")), 0o600))
-	b.start()
+	b.must(os.RemoveAll(filepath.Join(b.Dir, "data", "log")))
+	b.Set("broker.id=2")
+	b.Start()
 	b.wantIn("cluster version", "has version 3")
 	b.wantIn("broker forget 1 --yes", "version no longer waits for broker 1")
 	b.eventually("the version rises", func() bool { return !strings.Contains(b.mustRun("cluster version"), "has version 3") })

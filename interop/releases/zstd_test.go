@@ -61,7 +61,7 @@ func (b *broker) fillZstd() {
 func TestAStoredZstdBatchIsSearchedAndCompacted(t *testing.T) {
 	b := onDataOf(t, "0.3.0")
 	b.wantIn("kafka-dump-log.sh --print-data-log --files data/log/events-0/00000000000000000000.log", event(events-1))
-	b.start()
+	b.Start()
 	_, admin := b.client()
 	found, err := admin.ListOffsetsAfterMilli(b.Context(), firstEventMs+2900, "events")
 	if at := found["events"][0]; err != nil || at.Offset != 2900 {

@@ -17,7 +17,7 @@ import (
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // topics implements group.Topics.
@@ -87,7 +87,7 @@ func TestKafkaReadsTheRecordsOfShareGroupsAndTheReverse(t *testing.T) {
 	ours.step(share.Heartbeat{Asked: g, MemberID: "m", Rack: new("r"), Topics: []string{"t"}, ClientID: "c", ClientHost: "/h"})
 	ours.step(share.Heartbeat{Asked: g, MemberID: "m", Epoch: -1})
 	ours.step(group.DeleteGroup{Group: "g"})
-	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jvm.Jars(t, "4.4.0"), "*"), "ShareRecords.java")
+	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(testcluster.Jars(t, "4.4.0"), "*"), "ShareRecords.java")
 	cmd.Stdin, cmd.Stderr = strings.NewReader(strings.Join(ours.log, "\n")), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 
 	"klamm/internal/protocol/wire"
 	"klamm/internal/protocol/wire/wiretest"
-	"klamm/interop/jvm"
+	"klamm/internal/testkit/testcluster"
 )
 
 // rounds is the number of requests and responses of every key and version.
@@ -158,7 +158,7 @@ func askKafka(t *testing.T, release string, messages []message) []verdict {
 // runJava compiles a class with the jars of a release, runs it and returns its output.
 func runJava(t *testing.T, release, class string, in io.Reader) *bytes.Buffer {
 	t.Helper()
-	classpath := filepath.Join(jvm.Jars(t, release), "*")
+	classpath := filepath.Join(testcluster.Jars(t, testcluster.Program(release)), "*")
 	classes := t.TempDir()
 	if out, err := exec.Command("javac", "-cp", classpath, "-d", classes, class+".java").CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)

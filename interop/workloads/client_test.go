@@ -30,7 +30,7 @@ type client struct {
 
 func (s *server) client(more ...kgo.Opt) client {
 	options := []kgo.Opt{
-		kgo.SeedBrokers(s.addr), kgo.MaxVersions(kversion.V3_4_0()), kgo.RequestTimeoutOverhead(25 * time.Second),
+		kgo.SeedBrokers(s.broker.Addr), kgo.MaxVersions(kversion.V3_4_0()), kgo.RequestTimeoutOverhead(25 * time.Second),
 		kgo.BrokerMaxWriteBytes(200 << 20), kgo.BrokerMaxReadBytes(200 << 20), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100 * time.Millisecond),
 	}
 	if s.tls != nil {

@@ -227,7 +227,7 @@ func reconnectingFleet(s *server) {
 		dials.SetLimit(40) // below the 50 connections that wait for Kafka by default
 		for i := range conns {
 			dials.Go(func() (err error) {
-				if conns[i], err = net.Dial("tcp", s.addr); err != nil {
+				if conns[i], err = net.Dial("tcp", s.broker.Addr); err != nil {
 					return err
 				}
 				_ = conns[i].SetDeadline(time.Now().Add(25 * time.Second)) // an error shows in the next call

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testcluster"
 )
 
 // The names of topics, groups and transactional ids in requests and rules. The first ones exist.
@@ -81,14 +82,14 @@ func startAuthorizerPair(t *testing.T, allowWithoutRules bool) *authorizerPair {
 	for i, k := range []kind{kafka, klamm} {
 		c := newCluster(t, k)
 		p.clients[i] = c.brokers[0].securedListener()
-		c.brokers[0].addProperties(fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
+		c.brokers[0].Set(fmt.Sprintf(`super.users=User:ANONYMOUS;User:broker;User:dave
 allow.everyone.if.no.acl.found=%v
 auto.create.topics.enable=false
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 transaction.state.log.num.partitions=1
 `, allowWithoutRules))
-		c.brokers[0].launch()
+		c.brokers[0].Launch()
 		p.clusters[i] = c
 	}
 	for _, c := range p.clusters {
@@ -109,13 +110,13 @@ func (c *cluster) fillForAuthorization() {
 		c.createTopic(name, 1, nil)
 	}
 	for _, name := range existingNames {
-		c.eventually(30*time.Second, "the group "+name+" exists", func() (bool, string) {
+		testcluster.Await(c, "the group "+name+" exists", func() (bool, string) {
 			var offsets kadm.Offsets
 			offsets.AddOffset("a", 0, 0, -1)
 			err := c.admin.CommitAllOffsets(c.Context(), name, offsets)
 			return err == nil, fmt.Sprint(err)
 		})
-		c.eventually(30*time.Second, "the transactional id "+name+" exists", func() (bool, string) {
+		testcluster.Await(c, "the transactional id "+name+" exists", func() (bool, string) {
 			req := kmsg.NewPtrInitProducerIDRequest()
 			req.TransactionalID, req.TransactionTimeoutMillis = &name, 60_000
 			resp, err := req.RequestWith(c.Context(), c.client)
@@ -171,7 +172,7 @@ func (p *authorizerPair) changeRules(rng *rand.Rand) string {
 		fmt.Fprintln(&text, r.PermissionType, r.Principal, r.Host, r.Operation, r.ResourceType, r.ResourcePatternType, r.ResourceName)
 	}
 	for _, c := range p.clusters {
-		cl := c.as(c.brokers[0].addr, scram.Auth{})
+		cl := c.as(c.brokers[0].Addr, scram.Auth{})
 		if resp, err := at[*kmsg.DeleteACLsResponse](c, cl, clear); err != nil || resp.Results[0].ErrorCode != 0 {
 			p.Fatal(err, resp)
 		}
@@ -233,7 +234,7 @@ func (p *authorizerPair) compare(rng *rand.Rand, n int, rules string) {
 							got[i] = []string{"not served"}
 							continue
 						}
-						p.Errorf("%s does not answer %s: %v\n%+v", p.clusters[i].brokers[0].kind, kmsg.NameForKey(req.Key()), err, req)
+						p.Errorf("%s does not answer %s: %v\n%+v", p.clusters[i].brokers[0].Program, kmsg.NameForKey(req.Key()), err, req)
 						return
 					}
 					got[i] = decisions(req, resp)

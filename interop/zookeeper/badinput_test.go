@@ -11,7 +11,8 @@ import (
 	"testing"
 
 	"klamm/internal/coord"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // TestKlammPrintsTheReasonWhyItDoesNotStart starts a broker with a ZooKeeper that is down, belongs to another
@@ -35,14 +36,14 @@ func TestKlammPrintsTheReasonWhyItDoesNotStart(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	nobody := process.ReserveAddress(t)
+	nobody := testport.Address(t)
 	for _, wrong := range []struct {
 		name, connect, data string
 		want                []string
 	}{
 		{"nobody listens", nobody, "", []string{"zookeeper.connect=" + nobody, "connection refused", "within 2s"}},
 		{"no host", "/kafka", "", []string{"zookeeper.connect", "no server is configured"}},
-		{"the chroot of another cluster", c.zk + "/elsewhere", filepath.Join(c.brokers[0].dir, "data"), []string{"meta.properties belongs to cluster.id=", c.zk + "/elsewhere"}},
+		{"the chroot of another cluster", c.zk + "/elsewhere", filepath.Join(c.brokers[0].Dir, "data"), []string{"meta.properties belongs to cluster.id=", c.zk + "/elsewhere"}},
 		{"a tree that may only be read", c.zk + "/locked", "", []string{"no permission", "zookeeper.set.acl", "create /"}},
 		{"a cluster that migrates to KRaft", c.zk + "/moving", "", []string{"/migration shows that the cluster is migrating to KRaft (controller 3000, epoch 1)"}},
 	} {
@@ -51,8 +52,8 @@ func TestKlammPrintsTheReasonWhyItDoesNotStart(t *testing.T) {
 			data = t.TempDir()
 		}
 		conf := c.write("wrong.properties", fmt.Sprintf("broker.id=0\nlisteners=PLAINTEXT://%s\nlog.dirs=%s\nzookeeper.connect=%s\nzookeeper.connection.timeout.ms=2000\nweb.listen=\n",
-			process.ReserveAddress(t), data, wrong.connect))
-		out, err := exec.CommandContext(t.Context(), klammBinary, "serve", conf).CombinedOutput()
+			testport.Address(t), data, wrong.connect))
+		out, err := exec.CommandContext(t.Context(), testcluster.Binary(), "serve", conf).CombinedOutput()
 		if err == nil {
 			t.Errorf("%s: klamm ended as if all were well", wrong.name)
 		}
@@ -81,7 +82,7 @@ func TestKlammPrintsTheReasonWhyItDoesNotStart(t *testing.T) {
 		{"migrate, no right to read", "migrate zookeeper-to-etcd --zookeeper " + c.zk + "/hidden --etcd-data-dir " + dir, 1, []string{"/brokers/topics", "no permission"}},
 		{"migrate, migrating to KRaft", "migrate zookeeper-to-etcd --zookeeper " + c.zk + "/moving --etcd-data-dir " + dir, 1, []string{"not stopped", "/migration shows"}},
 	} {
-		cmd := exec.CommandContext(t.Context(), klammBinary, strings.Fields(tool.args)...)
+		cmd := exec.CommandContext(t.Context(), testcluster.Binary(), strings.Fields(tool.args)...)
 		out, _ := cmd.CombinedOutput() // the exit code has the result
 		if exit := cmd.ProcessState.ExitCode(); exit != tool.exit {
 			t.Errorf("%s: exit %d, want %d\n%s", tool.name, exit, tool.exit, out)

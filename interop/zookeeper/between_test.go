@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testport"
 )
 
 // TestBrokersOfEitherKindReachEachOtherOverTLSAndSASL tests brokers of Kafka 3.9.1 and of klamm that lead, follow and
@@ -26,13 +26,13 @@ func TestBrokersOfEitherKindReachEachOtherOverTLSAndSASL(t *testing.T) {
 			principal, properties := between.secure(c)
 			c.refuseStrangers()
 			for _, b := range c.brokers {
-				b.addProperties(fmt.Sprintf(`listeners=PLAINTEXT://%s,%s://%s
+				b.Set(fmt.Sprintf(`listeners=PLAINTEXT://%s,%s://%s
 security.inter.broker.protocol=%s
 authorizer.class.name=kafka.security.authorizer.AclAuthorizer
 allow.everyone.if.no.acl.found=true
 super.users=User:%s
 %s
-`, b.addr, between.protocol, process.ReserveAddress(t), between.protocol, principal, properties))
+`, b.Addr, between.protocol, testport.Address(t), between.protocol, principal, properties))
 			}
 			c.liveTogether(true)
 		})

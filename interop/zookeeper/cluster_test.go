@@ -12,12 +12,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,22 +22,23 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
 )
 
-var klammBinary string
-
-func TestMain(m *testing.M) { process.Main(m, "../../cmd/klamm", &klammBinary) }
+func TestMain(m *testing.M) {
+	testcluster.Budget(9)
+	testcluster.Main(m)
+}
 
 // sessionTimeout is short, so that the cluster soon notices killed brokers.
 const sessionTimeout = 4 * time.Second
 
 // kind is the software of a broker: klamm, or a release of Kafka.
-type kind string
+type kind = testcluster.Program
 
 const (
-	klamm    kind = "klamm"
-	kafka    kind = "3.9.1"
+	klamm         = testcluster.Klamm
+	kafka         = testcluster.Kafka3
 	kafka341 kind = "3.4.1"
 	kafka282 kind = "2.8.2"
 	kafka241 kind = "2.4.1"
@@ -53,10 +50,10 @@ type cluster struct {
 	dir     string
 	zk      string // addresses
 	connect string // the value of the brokers' zookeeper.connect
-	zks     []*zooKeeper
+	zks     []*testcluster.ZooKeeper
 	// kafkaJVM has JVM options for Kafka's brokers.
 	kafkaJVM []string
-	// properties are for all brokers, in addition to those of writeProperties.
+	// properties are for all brokers, in addition to those of configure.
 	properties      string
 	session         time.Duration
 	lag             time.Duration
@@ -84,49 +81,18 @@ type setup struct {
 	brokers         []kind
 }
 
-// broker is a folder with server.properties and data, and its process.
+// broker is a broker of a cluster.
 type broker struct {
-	c    *cluster
-	id   int32
-	kind kind
-	dir  string
-	addr string
-	proc *serverProcess
+	*testcluster.Broker
+	c  *cluster
+	id int32
 }
 
-// serverProcess is a process with the file of its output.
-type serverProcess struct {
-	process.Process
-	log string
-}
-
-func (c *cluster) launch(log string, name string, args ...string) *serverProcess {
-	c.Helper()
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		c.Fatal(err)
-	}
-	defer out.Close()
-	cmd := exec.Command(name, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = out, out, filepath.Dir(log), process.Env()
-	p, err := process.Start(cmd, nil)
-	if err != nil {
-		c.Fatal(err)
-	}
-	return &serverProcess{p, log}
-}
-
-// end sends a signal and waits until the process has exited.
-func (c *cluster) end(p *serverProcess, signal syscall.Signal) {
-	c.Helper()
-	if err := p.End(signal); err != nil {
-		c.Fatalf("%v:\n%s", err, tail(p.log))
-	}
-}
-
-func tail(file string) string {
-	b, _ := os.ReadFile(file)
-	return string(b[max(0, len(b)-6000):])
+func (c *cluster) newBroker(id int32, k kind) *broker {
+	b := &broker{Broker: testcluster.NewBroker(c.T), c: c, id: id}
+	b.Program, b.JVM, b.Dir = k, c.kafkaJVM, filepath.Join(c.dir, fmt.Sprint("b", id))
+	b.configure()
+	return b
 }
 
 // newCluster starts a ZooKeeper and prepares brokers of the given kinds, with ids from 0.
@@ -139,27 +105,18 @@ func newClusterOf(t *testing.T, s setup) *cluster {
 	t.Helper()
 	c := &cluster{T: t, dir: t.TempDir(), properties: s.properties, session: cmp.Or(s.session, sessionTimeout), lag: cmp.Or(s.lag, 10*time.Second),
 		offsetsReplicas: max(1, s.offsetsReplicas), kafkaJVM: s.kafkaJVM, began: time.Now()}
-	c.write("log4j.properties", `log4j.rootLogger=INFO,out
-log4j.appender.out=org.apache.log4j.ConsoleAppender
-log4j.appender.out.layout=org.apache.log4j.PatternLayout
-log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
-log4j.logger.org.apache.zookeeper=WARN
-log4j.logger.org.apache.kafka=WARN
-`)
 	c.startEnsemble(s)
 	c.connect = cmp.Or(s.connect, c.zk)
 	var err error
 	if c.store, err = zkstore.Open(t.Context(), zkstore.Options{Connect: c.zk, SessionTimeout: sessionTimeout, ConnectionTimeout: time.Minute}); err != nil {
-		t.Fatalf("zookeeper did not start: %v\n%s", err, tail(c.zks[0].proc.log))
+		t.Fatalf("zookeeper did not start: %v", err)
 	}
 	t.Cleanup(func() { _ = c.store.Close() })
 	var seeds []string
 	for i, k := range s.brokers {
-		b := &broker{c: c, id: int32(i), kind: k, dir: filepath.Join(c.dir, "b"+strconv.Itoa(i)), addr: process.ReserveAddress(t)}
-		c.brokers, seeds = append(c.brokers, b), append(seeds, b.addr)
-		b.writeProperties()
+		b := c.newBroker(int32(i), k)
+		c.brokers, seeds = append(c.brokers, b), append(seeds, b.Addr)
 	}
-	t.Cleanup(c.killAll)
 	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RetryTimeout(30*time.Second), kgo.MetadataMinAge(100*time.Millisecond), kgo.MetadataMaxAge(2*time.Second))
 	if err != nil {
 		t.Fatal(err)
@@ -187,37 +144,9 @@ func (c *cluster) write(name, text string) string {
 	return file
 }
 
-func (c *cluster) java(release kind, log string, args ...string) *serverProcess {
-	c.Helper()
-	log4j := "-Dlog4j.configuration=file:" + filepath.Join(c.dir, "log4j.properties")
-	return c.launch(log, "java", java(c.T, release, append([]string{log4j}, args...)...)...)
-}
-
-func (c *cluster) killAll() {
-	for _, b := range c.brokers {
-		if b.proc == nil {
-			continue
-		}
-		if b.proc.Running() {
-			_ = b.proc.Cmd.Process.Kill()
-			<-b.proc.Exited
-		}
-		log, _ := os.ReadFile(b.proc.log) // of all its processes; a test that restarts brokers would not notice a crash
-		if crash := process.Crash(strings.Split(string(log), "\n")); crash != "" {
-			c.Errorf("broker %d has crashed:\n%s", b.id, crash)
-		}
-		if c.Failed() {
-			c.Logf("broker %d (%s) said last:\n%s", b.id, b.kind, tail(b.proc.log))
-		}
-	}
-}
-
-// conf returns the path of the broker's server.properties.
-func (b *broker) conf() string { return filepath.Join(b.dir, "server.properties") }
-
-// writeProperties writes a server.properties for both kinds of broker. state has the keys with the place of the
+// configure resets the settings, which suit both kinds of broker. state has the keys with the place of the
 // cluster's state; the default is the test's ZooKeeper.
-func (b *broker) writeProperties(state ...string) {
+func (b *broker) configure(state ...string) {
 	b.c.Helper()
 	if len(state) == 0 {
 		state = b.c.onZooKeeper("")
@@ -225,6 +154,7 @@ func (b *broker) writeProperties(state ...string) {
 	text := fmt.Sprintf(`broker.id=%d
 listeners=PLAINTEXT://%s
 log.dirs=%s
+web.listen=
 offsets.topic.replication.factor=%d
 offsets.topic.num.partitions=3
 group.initial.rebalance.delay.ms=0
@@ -232,10 +162,8 @@ controlled.shutdown.retry.backoff.ms=500
 replica.lag.time.max.ms=%d
 %s
 %s
-`, b.id, b.addr, filepath.Join(b.dir, "data"), b.c.offsetsReplicas, b.c.lag.Milliseconds(), strings.Join(state, "\n"), b.c.properties)
-	if err := errors.Join(os.MkdirAll(b.dir, 0o700), os.WriteFile(b.conf(), []byte(text), 0o600)); err != nil {
-		b.c.Fatal(err)
-	}
+`, b.id, b.Addr, filepath.Join(b.Dir, "data"), b.c.offsetsReplicas, b.c.lag.Milliseconds(), strings.Join(state, "\n"), b.c.properties)
+	b.Settings = []string{text}
 }
 
 // onZooKeeper returns the keys for brokers with their state in the test's ZooKeeper, under a chroot.
@@ -243,40 +171,14 @@ func (c *cluster) onZooKeeper(chroot string) []string {
 	return []string{"zookeeper.connect=" + c.connect + chroot, fmt.Sprint("zookeeper.session.timeout.ms=", c.session.Milliseconds())}
 }
 
-// addProperties adds lines to the file. If a key is there twice, both kinds use the last one.
-func (b *broker) addProperties(lines string) {
-	b.c.Helper()
-	f, err := os.OpenFile(b.conf(), os.O_APPEND|os.O_WRONLY, 0o600)
-	if err == nil {
-		_, err = f.WriteString(lines)
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		b.c.Fatal(err)
-	}
-}
-
-// launch starts the broker's process without waiting for it.
-func (b *broker) launch() {
-	b.c.Helper()
-	if b.kind == klamm {
-		b.proc = b.c.launch(filepath.Join(b.dir, "klamm.log"), klammBinary, "serve", b.conf(), "--override", "web.listen=")
-		return
-	}
-	b.proc = b.c.java(b.kind, filepath.Join(b.dir, "kafka.log"), append(slices.Clone(b.c.kafkaJVM), "-Xmx400M", "kafka.Kafka", b.conf())...)
-}
-
 // awaitServing waits until the broker is registered and accepts connections.
 func (b *broker) awaitServing() {
 	b.c.Helper()
-	b.c.eventually(90*time.Second, fmt.Sprintf("broker %d (%s) serves", b.id, b.kind), func() (bool, string) {
-		if !b.proc.Running() {
-			b.c.Fatalf("broker %d (%s) ended:\n%s", b.id, b.kind, tail(b.proc.log))
-		}
+	b.Await("it serves", func() (bool, string) {
 		if _, err := b.c.store.Get(b.c.Context(), coord.BrokerPath(clusterID(b.id))); err != nil {
 			return false, err.Error()
 		}
-		conn, err := net.Dial("tcp", b.addr)
+		conn, err := net.Dial("tcp", b.Addr)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -287,7 +189,7 @@ func (b *broker) awaitServing() {
 func (c *cluster) start(ids ...int32) {
 	c.Helper()
 	for _, id := range ids {
-		c.brokers[id].launch()
+		c.brokers[id].Launch()
 	}
 	for _, id := range ids {
 		c.brokers[id].awaitServing()
@@ -300,7 +202,7 @@ func (c *cluster) awaitMembers() {
 	c.Helper()
 	n := 0
 	for _, b := range c.brokers {
-		if b.proc != nil && b.proc.Running() {
+		if b.Running() {
 			n++
 		}
 	}
@@ -314,11 +216,11 @@ func (c *cluster) awaitMembers() {
 func (c *cluster) awaitAll(what string, knows func(context.Context, *kadm.Client) (bool, string)) {
 	c.Helper()
 	for _, b := range c.brokers {
-		if b.proc == nil || !b.proc.Running() {
+		if !b.Running() {
 			continue
 		}
-		c.eventually(60*time.Second, fmt.Sprintf("broker %d knows %s", b.id, what), func() (bool, string) {
-			client, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+		testcluster.Await(c, fmt.Sprintf("broker %d knows %s", b.id, what), func() (bool, string) {
+			client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 			if err != nil {
 				c.Fatal(err)
 			}
@@ -330,14 +232,14 @@ func (c *cluster) awaitAll(what string, knows func(context.Context, *kadm.Client
 	}
 }
 
-func (c *cluster) stop(id int32) { c.Helper(); c.end(c.brokers[id].proc, syscall.SIGTERM) }
-func (c *cluster) kill(id int32) { c.Helper(); c.end(c.brokers[id].proc, syscall.SIGKILL) }
+func (c *cluster) stop(id int32) { c.Helper(); c.brokers[id].Stop() }
+func (c *cluster) kill(id int32) { c.Helper(); c.brokers[id].Kill() }
 
 // swap stops a broker and starts the other kind in its folder.
 func (c *cluster) swap(id int32, to kind) {
 	c.Helper()
 	c.stop(id)
-	c.brokers[id].kind = to
+	c.brokers[id].Program = to
 	c.start(id)
 }
 
@@ -359,7 +261,7 @@ func (c *cluster) controller() int32 {
 func (c *cluster) moveController(ids ...int32) int32 {
 	c.Helper()
 	var now int32
-	c.eventually(60*time.Second, fmt.Sprintf("one of %v is controller", ids), func() (bool, string) {
+	testcluster.Await(c, fmt.Sprintf("one of %v is controller", ids), func() (bool, string) {
 		now = c.controller()
 		for _, id := range ids {
 			if now == id {
@@ -407,14 +309,14 @@ func (c *cluster) deleteTopic(name string) {
 func (c *cluster) awaitGone(topic string) {
 	c.Helper()
 	paths := []string{coord.TopicPath(topic), coord.DeleteTopicPath(topic), coord.ConfigEntityPath(coord.TopicConfigs, topic)}
-	c.eventually(60*time.Second, topic+" is gone", func() (bool, string) {
+	testcluster.Await(c, topic+" is gone", func() (bool, string) {
 		for _, p := range paths {
 			if _, err := c.store.Get(c.Context(), p); !errors.Is(err, coord.ErrNoNode) {
 				return false, p
 			}
 		}
 		for _, b := range c.brokers {
-			left, _ := filepath.Glob(filepath.Join(b.dir, "*", topic+"-*"))
+			left, _ := filepath.Glob(filepath.Join(b.Dir, "*", topic+"-*"))
 			for _, dir := range left {
 				if !strings.HasSuffix(dir, "-delete") {
 					return false, dir
@@ -428,7 +330,7 @@ func (c *cluster) awaitGone(topic string) {
 // awaitISR waits until every partition of a topic has a leader, and all its replicas are in sync.
 func (c *cluster) awaitISR(topic string) {
 	c.Helper()
-	c.eventually(90*time.Second, "all replicas of "+topic+" in sync", func() (bool, string) {
+	testcluster.Await(c, "all replicas of "+topic+" in sync", func() (bool, string) {
 		names, err := c.store.Children(c.Context(), coord.PartitionsPath(topic))
 		if err != nil || len(names) == 0 {
 			return false, fmt.Sprint(names, err)
@@ -448,31 +350,6 @@ func (c *cluster) awaitISR(topic string) {
 		}
 		return true, ""
 	})
-}
-
-// eventually polls a condition of other processes that send no signal. If it fails, it prints the last state.
-func (c *cluster) eventually(within time.Duration, what string, cond func() (bool, string)) {
-	c.Helper()
-	var state string
-	if !c.within(within, func() (ok bool) { ok, state = cond(); return ok }) {
-		c.Fatalf("not within %v: %s; last seen: %s", within, what, state)
-	}
-}
-
-// within polls a condition until it holds. It returns false if that takes too long.
-func (c *cluster) within(limit time.Duration, cond func() bool) bool {
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			return false
-		}
-	}
-	return true
 }
 
 // readLines reads a file with one JSON value on each line.

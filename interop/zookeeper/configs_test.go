@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
 )
 
 // quotaOf returns a change of an entity's quota. The name "<default>" is the default of its type. A negative value
@@ -35,7 +36,7 @@ func quotaOf(key string, value float64, pairs ...string) kmsg.AlterClientQuotasR
 // through returns a client that sends all requests to one broker.
 func (c *cluster) through(id int32, opts ...kgo.Opt) *kgo.Client {
 	c.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers[id].addr), kgo.RetryTimeout(30 * time.Second)}, opts...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers[id].Addr), kgo.RetryTimeout(30 * time.Second)}, opts...)...)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 	c := newCluster(t, kafka, klamm)
 	keys, tools := c.listenersWithKeys(), c.toolbox()
 	for _, b := range c.brokers { // each change restarts Kafka's cleaner, and two default buffers exceed the test's heap
-		b.addProperties("log.cleaner.dedupe.buffer.size=8388608\n")
+		b.Set("log.cleaner.dedupe.buffer.size=8388608\n")
 	}
 	c.start(0, 1)
 	c.step("one broker of each kind")
@@ -128,25 +129,25 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: id, Replicas: []int32{id}})
 	}
 	replicas.Topics, replicas.TimeoutMillis = append(replicas.Topics, topic), 30_000
-	if resp, err := replicas.RequestWith(t.Context(), c.through(0, kgo.SeedBrokers(c.brokers[0].addr, c.brokers[1].addr))); err != nil || resp.Topics[0].ErrorCode != 0 {
+	if resp, err := replicas.RequestWith(t.Context(), c.through(0, kgo.SeedBrokers(c.brokers[0].Addr, c.brokers[1].Addr))); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(err, resp)
 	}
 	for from, to := range []int32{1, 0} {
-		by, on := c.brokers[from].kind, c.brokers[to].kind
+		by, on := c.brokers[from].Program, c.brokers[to].Program
 		c.alterBroker(int32(from), "", "message.max.bytes", kadm.StringPtr("2000"))
-		c.eventually(20*time.Second, fmt.Sprintf("a limit set through %s holds on %s", by, on), func() (bool, string) {
+		testcluster.Await(c, fmt.Sprintf("a limit set through %s holds on %s", by, on), func() (bool, string) {
 			err := c.produceTo(to, "any", 5000)
 			return err != nil && strings.Contains(err.Error(), "MESSAGE_TOO_LARGE"), fmt.Sprint(err)
 		})
 		c.alterBroker(int32(from), "", "message.max.bytes", nil)
-		c.eventually(20*time.Second, fmt.Sprintf("a limit removed through %s is gone on %s", by, on), func() (bool, string) {
+		testcluster.Await(c, fmt.Sprintf("a limit removed through %s is gone on %s", by, on), func() (bool, string) {
 			err := c.produceTo(to, "any", 5000)
 			return err == nil, fmt.Sprint(err)
 		})
 		client := fmt.Sprintf("slow %s", by)
 		c.alterQuotas(int32(from), quotaOf("producer_byte_rate", 100, "client-id", client))
 		hook := &throttleHook{}
-		c.eventually(20*time.Second, fmt.Sprintf("a quota set through %s holds on %s", by, on), func() (bool, string) {
+		testcluster.Await(c, fmt.Sprintf("a quota set through %s holds on %s", by, on), func() (bool, string) {
 			if err := c.produceTo(to, client, 1500, kgo.WithHooks(hook)); err != nil {
 				return false, err.Error()
 			}
@@ -162,7 +163,7 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 	}
 	for id := range int32(2) {
 		keys.shows(id, "first")
-		tools.do("kafka-configs --bootstrap-server " + c.brokers[id].addr + keys.change(id, "second"))
+		tools.do("kafka-configs --bootstrap-server " + c.brokers[id].Addr + keys.change(id, "second"))
 		keys.shows(id, "second")
 		keys.areEncoded(id)
 	}
@@ -185,7 +186,7 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 	c.step("configs and passwords stored by either kind read by the other in its place")
 	c.stop(1)
 	tools.do("kafka-configs --zookeeper " + c.zk + keys.change(1, "first") + ",password.encoder.secret=encoder,password.encoder.cipher.algorithm=AES/GCM/NoPadding")
-	c.brokers[1].kind = klamm
+	c.brokers[1].Program = klamm
 	c.start(1)
 	keys.shows(1, "first")
 	c.step("passwords that Kafka's tool wrote into ZooKeeper read by klamm")
@@ -195,7 +196,7 @@ func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
 func (c *cluster) produceTo(partition int32, clientID string, bytes int, opts ...kgo.Opt) error {
 	c.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.brokers[partition].addr), kgo.ClientID(clientID), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.SeedBrokers(c.brokers[partition].Addr), kgo.ClientID(clientID), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordDeliveryTimeout(20 * time.Second),
 	}, opts...)...)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
 )
 
 // failsDisk replaces a log dir of broker 1 by a file, so that all its operations fail. Then it deletes a topic with a
@@ -66,7 +66,7 @@ func diskOf(disks []string, topic string) string {
 func (c *cluster) movesAwayFromTheDead(topic string, dead int32, disks []string) {
 	c.Helper()
 	c.moveTo(topic, 0)
-	alive := filepath.Join(c.brokers[0].dir, "data")
+	alive := filepath.Join(c.brokers[0].Dir, "data")
 	for _, gone := range []string{"stuck", "doomed"} {
 		c.awaitDeleteDir(0, gone)
 	}
@@ -101,30 +101,30 @@ func (c *cluster) losesControllers(toZooKeeper *link) {
 	c.wantFindings("before", 0)
 	looked := make(chan string, 1)
 	go func() {
-		out, _ := exec.Command(klammBinary, "doctor", "--zookeeper", c.zk, "--pause", "25s", "-o", "json").Output() // findings cause an exit code
+		out, _ := exec.Command(testcluster.Binary(), "doctor", "--zookeeper", c.zk, "--pause", "25s", "-o", "json").Output() // findings cause an exit code
 		looked <- string(out)
 	}()
 
 	before := c.registration(1)
 	c.signal(1, syscall.SIGSTOP)
 	c.multi(coord.Create(coord.DeleteTopicPath("waits"), nil))
-	found, exit := c.doctor("--bootstrap-server", c.brokers[0].addr, "--deletion-grace", "1ms")
+	found, exit := c.doctor("--bootstrap-server", c.brokers[0].Addr, "--deletion-grace", "1ms")
 	if what := found["deletion-stuck topic waits"]; exit != 2 || len(found) != 2 || found["controller-silent controller"] == "" || !strings.Contains(what, "the controller, broker 1, does not answer") {
 		c.Errorf("a frozen controller: exit %d, %v", exit, found)
 	}
-	c.eventually(30*time.Second, "broker 0 takes over", func() (bool, string) { return c.controller() == 0, "" })
+	testcluster.Await(c, "broker 0 takes over", func() (bool, string) { return c.controller() == 0, "" })
 	c.signal(1, syscall.SIGCONT)
 	c.awaitGone("waits")
-	c.eventually(30*time.Second, "broker 1 registers again", func() (bool, string) { return c.registration(1) > before, "" })
+	testcluster.Await(c, "broker 1 registers again", func() (bool, string) { return c.registration(1) > before, "" })
 	c.awaitISR("kept")
 
 	toZooKeeper.cut()
-	c.eventually(30*time.Second, "broker 1 takes over", func() (bool, string) { return c.controller() == 1, "" })
+	testcluster.Await(c, "broker 1 takes over", func() (bool, string) { return c.controller() == 1, "" })
 	// Broker 1 does not know that the topic was deleted while it was frozen.
 	const stale = "topic-only-at-broker broker 1"
 	want := []string{"broker-down broker 0", "controller-zombie broker 0", "no-leader topic moved", stale}
-	c.eventually(30*time.Second, "the zombie is named", func() (bool, string) {
-		found, exit := c.doctor("--bootstrap-server", c.brokers[1].addr+","+c.brokers[0].addr)
+	testcluster.Await(c, "the zombie is named", func() (bool, string) {
+		found, exit := c.doctor("--bootstrap-server", c.brokers[1].Addr+","+c.brokers[0].Addr)
 		return exit == 2 && slices.Equal(sortedKeys(found), want), strings.Join(sortedKeys(found), "\n")
 	})
 	toZooKeeper.mend()
@@ -134,7 +134,7 @@ func (c *cluster) losesControllers(toZooKeeper *link) {
 	if !strings.HasPrefix(f.What, "2 elections in ") || !strings.Contains(f.Why, "the sessions of the controllers expired") {
 		c.Errorf("the finding for two elections is %+v\n%s", f, report)
 	}
-	c.eventually(30*time.Second, "broker 0 registers again", func() (bool, string) { return c.registration(0) > 0, "" })
+	testcluster.Await(c, "broker 0 registers again", func() (bool, string) { return c.registration(0) > 0, "" })
 	c.awaitMembers()
 	c.wantFindings("after the controllers", 2, stale)
 	c.stop(1)

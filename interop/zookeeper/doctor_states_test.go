@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -80,8 +81,8 @@ func (c *cluster) wantFindings(state string, exit int, want ...string) map[strin
 	var found map[string]string
 	var got int
 	want = slices.Sorted(slices.Values(want))
-	if !c.within(30*time.Second, func() bool {
-		found, got = c.doctor("--bootstrap-server", c.brokers[0].addr, "--deletion-grace", "1ms")
+	if !testcluster.Poll(c, func() bool {
+		found, got = c.doctor("--bootstrap-server", c.brokers[0].Addr, "--deletion-grace", "1ms")
 		// A topic is deleted during its reassignment. Kafka may have removed the reassignment already.
 		delete(found, "reassignment-of-unknown "+coord.ReassignPartitionsPath)
 		return got == exit && slices.Equal(sortedKeys(found), want)
@@ -130,7 +131,7 @@ func (c *cluster) requestTopic(topic string, timeout time.Duration, replicas ...
 // awaitState waits for the state of a topic's only partition.
 func (c *cluster) awaitState(topic, what string, holds func(core.LeaderAndISR) bool) {
 	c.Helper()
-	c.eventually(30*time.Second, topic+": "+what, func() (bool, string) {
+	testcluster.Await(c, topic+": "+what, func() (bool, string) {
 		n, err := c.store.Get(c.Context(), coord.PartitionStatePath(core.TopicPartition{Topic: topic}))
 		if err != nil {
 			return false, err.Error()
@@ -156,15 +157,15 @@ func (c *cluster) removeTree(topic string) {
 
 func (c *cluster) awaitDeleteDir(broker int32, topic string) {
 	c.Helper()
-	c.eventually(30*time.Second, fmt.Sprintf("broker %d has deleted its replica of %s", broker, topic), func() (bool, string) {
-		dirs, _ := filepath.Glob(filepath.Join(c.brokers[broker].dir, "*", topic+"-0*-delete"))
+	testcluster.Await(c, fmt.Sprintf("broker %d has deleted its replica of %s", broker, topic), func() (bool, string) {
+		dirs, _ := filepath.Glob(filepath.Join(c.brokers[broker].Dir, "*", topic+"-0*-delete"))
 		return len(dirs) > 0, fmt.Sprint(dirs)
 	})
 }
 
 func (c *cluster) signal(broker int32, s syscall.Signal) {
 	c.Helper()
-	if err := c.brokers[broker].proc.Cmd.Process.Signal(s); err != nil {
+	if err := c.brokers[broker].Cmd.Process.Signal(s); err != nil {
 		c.Fatal(err)
 	}
 }
@@ -213,7 +214,7 @@ func (c *cluster) leavesADyingBrokerWork(broker int32) {
 	c.Helper()
 	c.signal(broker, syscall.SIGSTOP)
 	c.multi(coord.Create(coord.ReassignPartitionsPath, coord.EncodeReassignment(map[core.TopicPartition][]core.BrokerID{{Topic: "moving"}: {clusterID(broker)}})))
-	c.eventually(30*time.Second, "the move has begun", func() (bool, string) {
+	testcluster.Await(c, "the move has begun", func() (bool, string) {
 		n, err := c.store.Get(c.Context(), coord.TopicPath("moving"))
 		return err == nil && strings.Contains(string(n.Data), `"adding_replicas":{"0":[1]}`), string(n.Data)
 	})

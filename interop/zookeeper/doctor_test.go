@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
 )
 
 // finding is a finding from the JSON output of klamm doctor.
@@ -64,7 +64,7 @@ func (c *cluster) examine(args ...string) (map[string]finding, int) {
 // klamm runs a klamm command until it exits.
 func (c *cluster) klamm(stdin string, args ...string) (stdout string, exit int) {
 	c.Helper()
-	cmd := exec.Command(klammBinary, args...)
+	cmd := exec.Command(testcluster.Binary(), args...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.Stdin = &out, &errs, strings.NewReader(stdin)
 	_ = cmd.Run() // the exit code has the result
@@ -80,9 +80,9 @@ func (c *cluster) klamm(stdin string, args ...string) (stdout string, exit int) 
 func TestDoctorNamesTheCauseAndTheCure(t *testing.T) {
 	c := newCluster(t, kafka, kafka)
 	step := func(what string) { c.step("%s", what) }
-	disks := []string{filepath.Join(c.brokers[1].dir, "disk1"), filepath.Join(c.brokers[1].dir, "disk2")}
-	c.brokers[1].addProperties("log.dirs=" + strings.Join(disks, ",") + "\nreplica.high.watermark.checkpoint.interval.ms=300\n")
-	c.brokers[0].addProperties("log.segment.delete.delay.ms=600000\n")
+	disks := []string{filepath.Join(c.brokers[1].Dir, "disk1"), filepath.Join(c.brokers[1].Dir, "disk2")}
+	c.brokers[1].Set("log.dirs=" + strings.Join(disks, ",") + "\nreplica.high.watermark.checkpoint.interval.ms=300\n")
+	c.brokers[0].Set("log.segment.delete.delay.ms=600000\n")
 	toZooKeeper := c.brokers[0].linkToZooKeeper()
 	c.start(0, 1)
 	step("two Kafka brokers serve")
@@ -102,7 +102,7 @@ func TestDoctorNamesTheCauseAndTheCure(t *testing.T) {
 
 	c.kill(1)
 	mend()
-	c.eventually(sessionTimeout*4, "the dead broker is missed", func() (bool, string) {
+	testcluster.Await(c, "the dead broker is missed", func() (bool, string) {
 		_, err := c.store.Get(t.Context(), coord.BrokerPath(1))
 		return err != nil, ""
 	})
@@ -128,7 +128,7 @@ func TestDoctorNamesTheCauseAndTheCure(t *testing.T) {
 		t.Errorf("repair: exit %d\n%s", exit, out)
 	}
 	step("repaired")
-	c.brokers[1].addProperties("zookeeper.session.timeout.ms=12000\n") // longer than klamm doctor waits for an answer
+	c.brokers[1].Set("zookeeper.session.timeout.ms=12000\n") // longer than klamm doctor waits for an answer
 	c.start(1)
 	c.awaitGone("stuck")
 	c.awaitGone("doomed")
@@ -152,7 +152,7 @@ func (c *cluster) endsCrashLoop() {
 	if _, err := c.store.Multi(c.Context(), coord.Create(ghost, []byte(`{"version":1,"partitions":{"0":[9]}}`))); err != nil {
 		c.Fatal(err)
 	}
-	c.eventually(30*time.Second, "the controller has seen the topic", func() (bool, string) {
+	testcluster.Await(c, "the controller has seen the topic", func() (bool, string) {
 		n, err := c.store.Get(c.Context(), ghost)
 		return err == nil && n.Stat.Version > 0, fmt.Sprint(err) // the controller has given the topic an id
 	})
@@ -161,14 +161,14 @@ func (c *cluster) endsCrashLoop() {
 		coord.Delete(coord.ControllerPath, coord.AnyVersion)); err != nil {
 		c.Fatal(err)
 	}
-	c.eventually(30*time.Second, "the crash loop is found", func() (bool, string) {
+	testcluster.Await(c, "the crash loop is found", func() (bool, string) {
 		found, _ := c.doctor()
 		return found["election-crash-loop "+coord.PreferredElectionPath] != "" && found["controller-flapping controller"] != "", fmt.Sprint(found)
 	})
 	if out, exit := c.klamm("", "doctor", "repair", "--yes", "--zookeeper", c.zk, "--pause", "100ms"); exit != 0 || !strings.Contains(out, "1 of 1 done.") {
 		c.Errorf("repair: exit %d\n%s", exit, out)
 	}
-	c.eventually(30*time.Second, "only the ghost is left", func() (bool, string) {
+	testcluster.Await(c, "only the ghost is left", func() (bool, string) {
 		found, _ := c.doctor()
 		return len(found) == 2 && found["ghost-topic topic ghost"] != "" && found["broker-unknown broker 9"] != "", fmt.Sprint(found)
 	})
@@ -201,13 +201,10 @@ func (c *cluster) migrates() {
 	}
 
 	b := c.brokers[0]
-	b.writeProperties("etcd.data.dir=" + dir)
-	b.kind = klamm
-	b.launch()
-	c.eventually(30*time.Second, "klamm leads what Kafka created", func() (bool, string) {
-		if !b.proc.Running() {
-			c.Fatalf("klamm ended:\n%s", tail(b.proc.log))
-		}
+	b.configure("etcd.data.dir=" + dir)
+	b.Program = klamm
+	b.Launch()
+	b.Await("klamm leads what Kafka created", func() (bool, string) {
 		topics, err := c.admin.ListTopics(c.Context(), "kept")
 		if err != nil {
 			return false, err.Error()

@@ -3,7 +3,6 @@
 package zookeeper
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,19 +25,19 @@ func TestAnEnsembleLosesItsServers(t *testing.T) {
 	c.step("three brokers serve on three servers")
 
 	lost := c.awaitLeader()
-	c.end(lost.proc, syscall.SIGKILL)
+	lost.Kill()
 	c.awaitLeader()
 	c.createTopicWithRetries("without-leader")
 	c.awaitISR("without-leader")
 	c.progress(l)
 	c.step("leader killed, another one elected, topic created")
-	c.startZooKeeper(lost)
+	lost.Launch()
 	c.awaitLeader()
 
 	for _, z := range c.zks {
-		c.end(z.proc, syscall.SIGTERM)
+		z.Stop()
 		c.awaitLeader()
-		c.startZooKeeper(z)
+		z.Launch()
 		c.awaitLeader()
 		c.progress(l)
 	}
@@ -52,10 +51,11 @@ func TestAnEnsembleLosesItsServers(t *testing.T) {
 		t.Errorf("the controller's epoch was %s and is %s: there was an election", epoch, now)
 	}
 
-	c.end(c.zks[0].proc, syscall.SIGKILL)
-	c.end(c.zks[1].proc, syscall.SIGKILL)
+	c.zks[0].Kill()
+	c.zks[1].Kill()
 	c.progress(l) // producing needs no ZooKeeper
-	c.startZooKeeper(c.zks[0], c.zks[1])
+	c.zks[0].Launch()
+	c.zks[1].Launch()
 	c.awaitLeader()
 	c.createTopicWithRetries("majority")
 	c.awaitISR("majority")

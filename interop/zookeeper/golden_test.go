@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -121,7 +121,7 @@ func TestTreeOfThreeBrokersIsAsRecordedFromKafka(t *testing.T) {
 // awaitTree waits for the tree. Some parts are written after the answers to requests.
 func (c *cluster) awaitTree(what string, want []string) {
 	c.Helper()
-	c.eventually(20*time.Second, what, func() (bool, string) {
+	testcluster.Await(c, what, func() (bool, string) {
 		d := cmp.Diff(want, c.tree())
 		return d == "", d
 	})
@@ -136,7 +136,7 @@ type goldenStep struct {
 // goldenSteps build on each other. They run on two brokers of one kind, of which the first is the controller.
 var goldenSteps = []goldenStep{
 	{"fresh", func(c *cluster) {
-		c.eventually(20*time.Second, "the controller has written /feature", func() (bool, string) {
+		testcluster.Await(c, "the controller has written /feature", func() (bool, string) {
 			_, err := c.store.Get(c.Context(), coord.FeaturePath)
 			return err == nil, ""
 		})
@@ -212,7 +212,7 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 		s.do(clusters[klamm])
 		// Some parts are written after the answers to requests, so both trees are read until they no longer change.
 		var d string
-		clusters[klamm].within(20*time.Second, func() bool {
+		testcluster.Poll(clusters[klamm], func() bool {
 			d = cmp.Diff(clusters[kafka].tree(), clusters[klamm].tree())
 			return d == ""
 		})
@@ -226,7 +226,7 @@ func TestTreesOfBothKindsAreEqual(t *testing.T) {
 // tool runs one of Kafka's own tools.
 func (c *cluster) tool(class string, args ...string) {
 	c.Helper()
-	args = append([]string{class, "--bootstrap-server", c.brokers[0].addr}, args...)
+	args = append([]string{class, "--bootstrap-server", c.brokers[0].Addr}, args...)
 	if out, err := exec.CommandContext(c.Context(), "java", java(c.T, kafka, args...)...).CombinedOutput(); err != nil {
 		c.Fatalf("%v: %v\n%s", args, err, out)
 	}
@@ -248,13 +248,13 @@ func (c *cluster) move(topic string, target ...int32) {
 
 func (c *cluster) awaitUnregistered(id int32) {
 	c.Helper()
-	c.eventually(30*time.Second, fmt.Sprintf("broker %d is missed", id), func() (bool, string) { return c.registration(id) == 0, "" })
+	testcluster.Await(c, fmt.Sprintf("broker %d is missed", id), func() (bool, string) { return c.registration(id) == 0, "" })
 }
 
 // awaitStates waits until a topic has this number of partition states.
 func (c *cluster) awaitStates(topic string, n int) {
 	c.Helper()
-	c.eventually(20*time.Second, "states of "+topic, func() (bool, string) {
+	testcluster.Await(c, "states of "+topic, func() (bool, string) {
 		names, _ := c.store.Children(c.Context(), coord.PartitionsPath(topic))
 		found := 0
 		for _, name := range names {

@@ -5,7 +5,6 @@ package zookeeper
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // TestTheGuideForLeavingZooKeeper takes the steps of docs/guide/leave-zookeeper.md and their way back, under load. In
@@ -35,7 +35,7 @@ func TestTheGuideForLeavingZooKeeper(t *testing.T) {
 // wantSays runs one of klamm's commands against broker 1, and checks its exit code and its output.
 func (c *cluster) wantSays(exit int, want string, args ...string) {
 	c.Helper()
-	out, code := c.klamm("", append(args, "-b", c.brokers[1].addr)...)
+	out, code := c.klamm("", append(args, "-b", c.brokers[1].Addr)...)
 	if c.Logf("klamm %s\n%s", strings.Join(args, " "), out); code != exit || !strings.Contains(out, want) {
 		c.Fatalf("exit code %d, want %d and %q", code, exit, want)
 	}
@@ -47,14 +47,14 @@ func (c *cluster) leaveAndReturn(release kind) {
 	c.awaitISR("load")
 	l := c.startLoad("load")
 	c.progress(l)
-	move := []string{"engine", "move", "--to", "etcd", "--members", "1@" + process.ReserveAddress(c.T), "--yes"}
+	move := []string{"engine", "move", "--to", "etcd", "--members", "1@" + testport.Address(c.T), "--yes"}
 	c.wantSays(1, "", move...)
 	c.swap(0, klamm)
 	c.awaitISR("load")
 	c.wantSays(0, "has version 4", "cluster", "version")
 	c.step("all brokers run klamm")
 
-	if out, exit := c.klamm("", "cluster", "backup", c.dir+"/state.backup", "--config", c.brokers[0].conf()); exit != 0 {
+	if out, exit := c.klamm("", "cluster", "backup", c.dir+"/state.backup", "--config", c.brokers[0].Config()); exit != 0 {
 		c.Fatalf("the backup has failed: %s", out)
 	}
 	c.wantSays(0, "Nothing has changed", append(move, "--dry-run")...)
@@ -68,17 +68,17 @@ func (c *cluster) leaveAndReturn(release kind) {
 
 	c.stop(0)
 	c.wantKafkaLockedOut(c.brokers[0], release)
-	c.brokers[0].kind = klamm
-	c.brokers[0].launch()
-	c.eventually(2*time.Minute, "both replicas are in sync", func() (bool, string) {
+	c.brokers[0].Program = klamm
+	c.brokers[0].Launch()
+	testcluster.Await(c, "both replicas are in sync", func() (bool, string) {
 		topics, err := c.admin.ListTopics(c.Context(), "load")
 		partitions := topics["load"].Partitions
 		return err == nil && len(partitions) == 4 && !slices.ContainsFunc(partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 2 }), fmt.Sprint(partitions, err)
 	})
 	c.step("Kafka cannot use the ZooKeeper that was left")
 
-	c.eventually(2*time.Minute, "the state is back, once the session of the idle broker has ended", func() (bool, string) {
-		out, exit := c.klamm("", "engine", "move", "--to", "zookeeper", "--yes", "-b", c.brokers[1].addr)
+	testcluster.Await(c, "the state is back, once the session of the idle broker has ended", func() (bool, string) {
+		out, exit := c.klamm("", "engine", "move", "--to", "zookeeper", "--yes", "-b", c.brokers[1].Addr)
 		return exit == 0, out
 	})
 	c.swap(0, release)
@@ -94,21 +94,16 @@ func (c *cluster) leaveAndReturn(release kind) {
 // wantKafkaLockedOut starts Kafka on log dirs with data, and on empty ones.
 func (c *cluster) wantKafkaLockedOut(withData *broker, release kind) {
 	c.Helper()
-	withData.kind = release
-	withData.launch()
-	empty := &broker{c: c, id: 2, kind: release, dir: c.dir + "/empty", addr: process.ReserveAddress(c.T)}
-	empty.writeProperties()
-	empty.launch()
-	defer empty.proc.Kill()
-	c.eventually(3*time.Minute, "the broker with data has ended", func() (bool, string) { return !withData.proc.Running(), tail(withData.proc.log) })
-	if log, _ := os.ReadFile(withData.proc.log); !strings.Contains(string(log), "is-not-here") {
-		c.Errorf("it has not ended because of the cluster id:\n%s", tail(withData.proc.log))
+	withData.Program = release
+	withData.Launch()
+	empty := c.newBroker(2, release)
+	empty.Start()
+	defer empty.Kill()
+	withData.AwaitExit()
+	if !withData.Log.Contains("is-not-here") {
+		c.Error("the broker with data has not ended because of the cluster id")
 	}
-	c.eventually(3*time.Minute, "the empty broker has started", func() (bool, string) {
-		log, _ := os.ReadFile(empty.proc.log)
-		return strings.Contains(string(log), "started (kafka.server.KafkaServer)"), tail(empty.proc.log)
-	})
-	client, err := kgo.NewClient(kgo.SeedBrokers(empty.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(empty.Addr))
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"klamm/interop/process"
+	"klamm/internal/testkit/testport"
 )
 
 // link is a broker's connection to ZooKeeper, which the test can cut. The process continues, and clients can reach it,
@@ -28,7 +28,7 @@ type link struct {
 // linkToZooKeeper makes a broker use a link to ZooKeeper. It must not be started yet.
 func (b *broker) linkToZooKeeper() *link {
 	b.c.Helper()
-	l := &link{addr: process.ReserveAddress(b.c.T), to: b.c.zks[0].addr}
+	l := &link{addr: testport.Address(b.c.T), to: b.c.zks[0].Addr}
 	var err error
 	if l.listener, err = net.Listen("tcp", l.addr); err != nil {
 		b.c.Fatal(err)
@@ -39,7 +39,7 @@ func (b *broker) linkToZooKeeper() *link {
 		l.cut()
 		l.running.Wait()
 	})
-	b.addProperties("zookeeper.connect=" + l.addr + "\n")
+	b.Set("zookeeper.connect=" + l.addr + "\n")
 	return l
 }
 

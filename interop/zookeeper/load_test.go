@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 )
 
 func clusterID(id int32) core.BrokerID { return core.BrokerID(id) }
@@ -38,7 +39,7 @@ type load struct {
 
 func (c *cluster) seeds() (out []string) {
 	for _, b := range c.brokers {
-		out = append(out, b.addr)
+		out = append(out, b.Addr)
 	}
 	return out
 }
@@ -154,7 +155,7 @@ func (c *cluster) progress(l *load) {
 func (c *cluster) audit(topic string) {
 	c.Helper()
 	const group = "audit"
-	c.eventually(60*time.Second, "committed offsets are found and followed by others", func() (bool, string) {
+	testcluster.Await(c, "committed offsets are found and followed by others", func() (bool, string) {
 		ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second)
 		defer cancel()
 		found, err := c.admin.FetchOffsets(ctx, group)
@@ -197,7 +198,7 @@ func (c *cluster) finish(l *load) {
 	if err := l.client.Flush(ctx); err != nil {
 		c.Fatal(err)
 	}
-	c.eventually(30*time.Second, "the consumer has read all", func() (bool, string) {
+	testcluster.Await(c, "the consumer has read all", func() (bool, string) {
 		return l.read.Load() >= int64(l.next), fmt.Sprintf("%d of %d", l.read.Load(), l.next)
 	})
 	l.check(c)

@@ -7,13 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/interop/etcdserver"
-	"klamm/interop/process"
 )
 
 // migrate runs a migration that must succeed. It returns the checksum, which is the same for both sides.
@@ -50,15 +49,15 @@ func TestMigratesToAnEtcdOfOthersAndBack(t *testing.T) {
 	before := c.describeTopics("kept")
 	c.step("two brokers serve from ZooKeeper")
 
-	etcd := etcdserver.Start(t, etcdserver.Options{Members: 3, TLS: true, User: "klamm", Password: "secret", Address: process.ReserveAddress})
+	etcd := etcdserver.Start(t, etcdserver.Options{Members: 3, TLS: true, User: "klamm", Password: "secret"})
 	onEtcd := func(password string) []string {
 		return []string{"etcd.endpoints=" + etcd.Endpoints, "etcd.tls.ca=" + etcd.Certificate, "etcd.tls.cert=" + etcd.Certificate, "etcd.tls.key=" + etcd.Key,
 			"etcd.user=klamm", "etcd.password=" + password, "broker.session.timeout.ms=2000"}
 	}
 	for _, b := range c.brokers {
-		b.writeProperties(onEtcd("secret")...)
+		b.configure(onEtcd("secret")...)
 	}
-	conf := c.brokers[0].conf()
+	conf := c.brokers[0].Config()
 	there := []string{"zookeeper-to-etcd", "--zookeeper", c.zk, "--etcd-config", conf}
 	if _, exit := c.klamm("", append([]string{"migrate"}, there...)...); exit != 1 {
 		t.Errorf("a running cluster was copied")
@@ -74,7 +73,7 @@ func TestMigratesToAnEtcdOfOthersAndBack(t *testing.T) {
 		sums[c.migrate(slices.DeleteFunc(append(slices.Clone(there), more), func(a string) bool { return a == "" })...)] = true
 	}
 	c.step("copied to three etcd servers")
-	alone := etcdserver.Start(t, etcdserver.Options{Address: process.ReserveAddress})
+	alone := etcdserver.Start(t, etcdserver.Options{})
 	plain := c.write("plain.properties", "etcd.endpoints="+alone.Endpoints)
 	sums[c.migrate("zookeeper-to-etcd", "--zookeeper", c.zk, "--etcd-config", plain)] = true
 	sums[c.migrate("etcd-to-zookeeper", "--zookeeper", c.zk+"/from/one", "--etcd-config", plain)] = true
@@ -94,7 +93,7 @@ func TestMigratesToAnEtcdOfOthersAndBack(t *testing.T) {
 	c.stop(0)
 	c.migrate("etcd-to-zookeeper", "--zookeeper", c.zk+"/back", "--etcd-config", conf)
 	for _, b := range c.brokers {
-		b.writeProperties(c.onZooKeeper("/back")...)
+		b.configure(c.onZooKeeper("/back")...)
 	}
 	c.serveFrom(both)
 	c.writeOne("kept", "later")
@@ -108,10 +107,10 @@ func TestMigratesToAnEtcdOfOthersAndBack(t *testing.T) {
 func (c *cluster) serveFrom(want string) {
 	c.Helper()
 	for _, b := range c.brokers {
-		b.launch()
+		b.Launch()
 	}
 	c.awaitMembers()
-	c.eventually(30*time.Second, "topics are as they were", func() (bool, string) {
+	testcluster.Await(c, "topics are as they were", func() (bool, string) {
 		now := c.describeTopics("kept", "later")
 		return now == want, now + "\nwant\n" + want
 	})

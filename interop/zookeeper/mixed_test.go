@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/tools/ops"
 )
 
@@ -74,7 +74,7 @@ func mix(t *testing.T, p peer) {
 		c.progress(l)
 		c.start(id)
 		c.awaitISR("load")
-		c.step("%s as controller stopped and back", c.brokers[id].kind)
+		c.step("%s as controller stopped and back", c.brokers[id].Program)
 	}
 	for _, swap := range []struct {
 		id int32
@@ -106,7 +106,7 @@ func (c *cluster) listsGroups(l *load) {
 		want[name] = ops.Count(int64(l.next) - next)
 		var offsets kadm.Offsets
 		offsets.AddOffset(l.topic, 0, next, -1)
-		c.eventually(time.Minute, name+" has an offset", func() (bool, string) {
+		testcluster.Await(c, name+" has an offset", func() (bool, string) {
 			err := kadm.NewClient(l.client).CommitAllOffsets(c.Context(), name, offsets)
 			return err == nil, fmt.Sprint(err)
 		})
@@ -116,7 +116,7 @@ func (c *cluster) listsGroups(l *load) {
 		c.Fatal(err)
 	}
 	defer tools.Close()
-	c.eventually(30*time.Second, "the list has the lag of each group", func() (bool, string) {
+	testcluster.Await(c, "the list has the lag of each group", func() (bool, string) {
 		listed, err := tools.Groups(c.Context(), "listed-*")
 		got := map[string]ops.Count{}
 		for _, g := range listed {
@@ -130,7 +130,7 @@ func (c *cluster) listsGroups(l *load) {
 // replicas with data between the kinds and between Kafka's brokers, by the protocol and by the nodes of old tools.
 func (c *cluster) liveUnder(l *load, controller int32) {
 	c.Helper()
-	by := c.brokers[controller].kind
+	by := c.brokers[controller].Program
 	c.moveController(controller)
 	c.createTopic("first", 6, nil)
 	c.awaitISR("first")
@@ -153,7 +153,7 @@ func (c *cluster) liveUnder(l *load, controller int32) {
 		tp     core.TopicPartition
 		leader core.BrokerID
 	}{{chosen, preferred}, {moved, 2}} {
-		c.eventually(20*time.Second, fmt.Sprintf("%d leads %s", want.leader, want.tp), func() (bool, string) {
+		testcluster.Await(c, fmt.Sprintf("%d leads %s", want.leader, want.tp), func() (bool, string) {
 			raw := c.get(coord.PartitionStatePath(want.tp))
 			s, err := coord.DecodePartitionState([]byte(raw), 0)
 			return err == nil && s.Leader == want.leader, raw
@@ -170,7 +170,7 @@ func (c *cluster) request(path string, data []byte) {
 	if _, err := c.store.Multi(c.Context(), coord.Create(path, data)); err != nil {
 		c.Fatal(err)
 	}
-	c.eventually(60*time.Second, path+" is done", func() (bool, string) {
+	testcluster.Await(c, path+" is done", func() (bool, string) {
 		n, err := c.store.Get(c.Context(), path)
 		return errors.Is(err, coord.ErrNoNode), string(n.Data)
 	})
@@ -193,7 +193,7 @@ func (c *cluster) deleteWithout(l *load, controller, dead int32) {
 	c.start(dead)
 	c.awaitGone("waits")
 	c.awaitISR("load")
-	c.step("topic deleted by %s, while a broker of %s was dead", c.brokers[controller].kind, c.brokers[dead].kind)
+	c.step("topic deleted by %s, while a broker of %s was dead", c.brokers[controller].Program, c.brokers[dead].Program)
 }
 
 // deletesAndDies kills the controller during a deletion, which the next controller continues.
@@ -205,7 +205,7 @@ func (c *cluster) deletesAndDies(l *load, controller int32) {
 	c.requestDeletion("orphan")
 	c.kill(controller)
 	c.endSession(controller)
-	c.eventually(30*time.Second, "another broker becomes the controller", func() (bool, string) {
+	testcluster.Await(c, "another broker becomes the controller", func() (bool, string) {
 		now := c.controller()
 		return now >= 0 && now != controller, fmt.Sprint(now)
 	})
@@ -214,7 +214,7 @@ func (c *cluster) deletesAndDies(l *load, controller int32) {
 	c.awaitGone("orphan")
 	c.awaitISR("load")
 	c.progress(l)
-	c.step("%s as controller killed while it deleted a topic", c.brokers[controller].kind)
+	c.step("%s as controller killed while it deleted a topic", c.brokers[controller].Program)
 }
 
 // requestDeletion writes the deletion marker itself, so that the controller has only just begun when it returns.

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"klamm/internal/coord"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // listenerKeys are two keys, "first" and "second", for a TLS listener of each broker. They have the same subject, as
@@ -39,14 +39,14 @@ func (c *cluster) listenersWithKeys() *listenerKeys {
 		k.names[string(der)] = name
 	}
 	for _, b := range c.brokers {
-		addr := process.ReserveAddress(c.T)
+		addr := testport.Address(c.T)
 		k.addrs = append(k.addrs, addr)
-		b.addProperties(fmt.Sprintf(`listeners=PLAINTEXT://%s,CLIENTS://%s
+		b.Set(fmt.Sprintf(`listeners=PLAINTEXT://%s,CLIENTS://%s
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SSL
 inter.broker.listener.name=PLAINTEXT
 password.encoder.secret=encoder
 %s
-`, b.addr, addr, strings.Join(k.settings("first"), "\n")))
+`, b.Addr, addr, strings.Join(k.settings("first"), "\n")))
 	}
 	return k
 }
@@ -64,7 +64,7 @@ func (k *listenerKeys) change(id int32, name string) string {
 // shows waits until a broker uses the certificate of a key.
 func (k *listenerKeys) shows(id int32, name string) {
 	k.c.Helper()
-	k.c.eventually(20*time.Second, fmt.Sprintf("broker %d (%s) shows its %s certificate", id, k.c.brokers[id].kind, name), func() (bool, string) {
+	testcluster.Await(k.c, fmt.Sprintf("broker %d (%s) shows its %s certificate", id, k.c.brokers[id].Program, name), func() (bool, string) {
 		conn, err := tls.Dial("tcp", k.addrs[id], &tls.Config{InsecureSkipVerify: true}) // the certificate is only read
 		if err != nil {
 			return false, err.Error()
@@ -80,6 +80,6 @@ func (k *listenerKeys) areEncoded(id int32) {
 	k.c.Helper()
 	raw := k.c.get(coord.ConfigEntityPath(coord.BrokerConfigs, fmt.Sprint(id)))
 	if n := strings.Count(raw, "cipherAlgorithm:AES/CBC/PKCS5Padding"); n != 2 || strings.Contains(raw, "secondStore") || strings.Contains(raw, "secondKey") {
-		k.c.Errorf("stored by %s: %s", k.c.brokers[id].kind, raw)
+		k.c.Errorf("stored by %s: %s", k.c.brokers[id].Program, raw)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // TestKlammsToolsPrintWhatKafkasPrinted runs the steps in testdata/recorded with klamm's copies of Kafka's tools. Text
@@ -33,7 +33,7 @@ func TestKlammsToolsPrintWhatKafkasPrinted(t *testing.T) {
 	})
 	t.Run("klamm's brokers", func(t *testing.T) {
 		s := startShell(t, klamm)
-		s.c.eventually(3*time.Minute, "transaction.version 2", func() (bool, string) {
+		testcluster.Await(s.c, "transaction.version 2", func() (bool, string) {
 			out, _, _ := s.run("3.9", "kafka-features.sh $B describe")
 			return strings.Contains(out, "FinalizedVersionLevel: 2"), out
 		})
@@ -64,8 +64,8 @@ allow.everyone.if.no.acl.found=true
 delegation.token.secret.key=secret`})
 	s := &shell{c: c, brokers: c.brokers[1:]}
 	for _, b := range s.brokers {
-		b.addProperties(fmt.Sprintf("broker.rack=r%d\n", b.id))
-		client, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+		b.Set(fmt.Sprintf("broker.rack=r%d\n", b.id))
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ delegation.token.secret.key=secret`})
 	if err := os.Chmod(script, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(klammBinary, "links", filepath.Dir(script)).CombinedOutput(); err != nil {
+	if out, err := exec.Command(testcluster.Binary(), "links", filepath.Dir(script)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return s
@@ -98,8 +98,8 @@ func (s *shell) run(release, command string) (stdout, stderr string, exit int) {
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = s.c.dir, &out, &errs, time.Second
-	cmd.Env = append(process.Env(), "PATH="+filepath.Join(s.c.dir, "bin")+":"+os.Getenv("PATH"), "KLAMM_KAFKA_TOOLS="+release,
-		"T="+prefix(release), "ZK="+s.c.zk, "B=--bootstrap-server "+s.brokers[0].addr+","+s.brokers[1].addr+","+s.brokers[2].addr)
+	cmd.Env = append(testcluster.Env(), "PATH="+filepath.Join(s.c.dir, "bin")+":"+os.Getenv("PATH"), "KLAMM_KAFKA_TOOLS="+release,
+		"T="+prefix(release), "ZK="+s.c.zk, "B=--bootstrap-server "+s.brokers[0].Addr+","+s.brokers[1].Addr+","+s.brokers[2].Addr)
 	if err := cmd.Run(); cmd.ProcessState == nil || ctx.Err() != nil {
 		s.c.Fatalf("%s: %v\n%s", command, err, &errs)
 	}
@@ -156,7 +156,7 @@ func (s *shell) compareWithOriginal(release string, jars kind, tool, class strin
 // awaitAgreement waits until all brokers have the same topics and access rules. A Kafka broker answers a change before
 // the others know it, and klamm's tools start fast enough to see that.
 func (s *shell) awaitAgreement() {
-	s.c.eventually(30*time.Second, "the brokers agree", func() (bool, string) {
+	testcluster.Await(s.c, "the brokers agree", func() (bool, string) {
 		views := map[string]bool{}
 		for _, b := range s.direct {
 			view, err := viewOf(s.c.Context(), b)
@@ -222,7 +222,7 @@ var passing = []struct {
 func (s *shell) lasting(release, out string) (lines []string) {
 	out = strings.ReplaceAll(out, prefix(release), "T")
 	for _, b := range s.brokers {
-		out = strings.ReplaceAll(out, b.addr, fmt.Sprintf("B%d:PORT", b.id))
+		out = strings.ReplaceAll(out, b.Addr, fmt.Sprintf("B%d:PORT", b.id))
 	}
 	for _, p := range passing {
 		out = p.pattern.ReplaceAllString(out, p.instead)

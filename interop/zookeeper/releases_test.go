@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -89,7 +90,7 @@ func (c *cluster) liveTogether(topicIDs bool) {
 		if r, err := c.admin.UpdatePartitions(c.Context(), 3, "gone"); err != nil || r.Error() != nil {
 			c.Fatal(err, r.Error())
 		}
-		c.eventually(20*time.Second, "the partition added", func() (bool, string) {
+		testcluster.Await(c, "the partition added", func() (bool, string) {
 			names, err := c.store.Children(c.Context(), coord.PartitionsPath("gone"))
 			return len(names) == 3, fmt.Sprint(names, err)
 		})
@@ -97,7 +98,7 @@ func (c *cluster) liveTogether(topicIDs bool) {
 		c.deleteTopic("gone")
 		c.awaitGone("gone")
 		c.moveReplicas(l, "load", []int32{1 - controller}, []int32{controller, 1 - controller}, []int32{0, 1})
-		c.step("topic created, grown and deleted, replicas moved; the controller is %s", c.brokers[controller].kind)
+		c.step("topic created, grown and deleted, replicas moved; the controller is %s", c.brokers[controller].Program)
 	}
 	for _, id := range []int32{1, 0} {
 		if id == 1 || os.Getenv("INTEROP_PEERS") != "" { // Kafka needs much time for this
@@ -111,7 +112,7 @@ func (c *cluster) liveTogether(topicIDs bool) {
 		c.start(id)
 		c.awaitISR("load")
 		c.progress(l)
-		c.step("%s away and back", c.brokers[id].kind)
+		c.step("%s away and back", c.brokers[id].Program)
 	}
 	c.finish(l)
 	c.sameReplicas("load")
@@ -148,7 +149,7 @@ func (c *cluster) moveTo(topic string, target ...int32) {
 // reassign sends the request to the controller, and retries while the controller changes.
 func (c *cluster) reassign(req kadm.AlterPartitionAssignmentsReq) {
 	c.Helper()
-	c.eventually(60*time.Second, fmt.Sprintf("reassignment of %v is taken", req), func() (bool, string) {
+	testcluster.Await(c, fmt.Sprintf("reassignment of %v is taken", req), func() (bool, string) {
 		r, err := c.admin.AlterPartitionAssignments(c.Context(), req)
 		if err == nil {
 			err = r.Error()
@@ -160,7 +161,7 @@ func (c *cluster) reassign(req kadm.AlterPartitionAssignmentsReq) {
 // awaitPlaced waits until a partition is on these brokers, with all replicas in sync and one of them as the leader.
 func (c *cluster) awaitPlaced(tp core.TopicPartition, target []int32) {
 	c.Helper()
-	c.eventually(60*time.Second, fmt.Sprintf("%s is on %v", tp, target), func() (bool, string) {
+	testcluster.Await(c, fmt.Sprintf("%s is on %v", tp, target), func() (bool, string) {
 		n, err := c.store.Get(c.Context(), coord.PartitionStatePath(tp))
 		if err != nil {
 			return false, err.Error()

@@ -19,7 +19,7 @@ func (c *cluster) sameReplicas(topic string) {
 	for _, b := range c.brokers {
 		c.stop(b.id)
 	}
-	partitions, err := filepath.Glob(filepath.Join(c.brokers[0].dir, "data", topic+"-[0-9]"))
+	partitions, err := filepath.Glob(filepath.Join(c.brokers[0].Dir, "data", topic+"-[0-9]"))
 	if err != nil || len(partitions) == 0 {
 		c.Fatalf("no partitions of %s: %v", topic, err)
 	}
@@ -43,7 +43,7 @@ func (c *cluster) sameReplicas(topic string) {
 
 func (c *cluster) content(b *broker, partition string) (all []byte, segments []string) {
 	c.Helper()
-	segments, err := filepath.Glob(filepath.Join(b.dir, "data", partition, "*.log"))
+	segments, err := filepath.Glob(filepath.Join(b.Dir, "data", partition, "*.log"))
 	if err != nil || len(segments) == 0 {
 		c.Fatalf("no segments of %s at broker %d: %v", partition, b.id, err)
 	}

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -24,13 +25,13 @@ func TestKafkaLoadsTheOffsetsOfDeletedAndRestoredTopics(t *testing.T) {
 		c.createTopic(topic, 1, nil)
 		offsets.AddOffset(topic, 0, int64(10+i), -1)
 	}
-	c.eventually(time.Minute, "the offsets are committed", func() (bool, string) {
+	testcluster.Await(c, "the offsets are committed", func() (bool, string) {
 		err := c.admin.CommitAllOffsets(t.Context(), "g", offsets)
 		return err == nil, fmt.Sprint(err)
 	})
 	c.deleteTopic("deleted")
 	c.deleteTopic("restored")
-	c.eventually(time.Minute, "both receipts are written", func() (bool, string) {
+	testcluster.Await(c, "both receipts are written", func() (bool, string) {
 		n := c.brokers[0].countInOffsetsLogs("saved:")
 		return n >= 2, fmt.Sprint(n, " receipts")
 	})
@@ -42,18 +43,18 @@ func TestKafkaLoadsTheOffsetsOfDeletedAndRestoredTopics(t *testing.T) {
 
 	c.swap(0, kafka)
 	c.awaitOffsets("g", want)
-	c.eventually(time.Minute, "Kafka lists only the group g", func() (bool, string) {
+	testcluster.Await(c, "Kafka lists only the group g", func() (bool, string) {
 		groups, err := c.admin.ListGroups(t.Context())
 		return err == nil && slices.Equal(groups.Groups(), []string{"g"}), fmt.Sprint(groups, err)
 	})
-	if log, err := os.ReadFile(c.brokers[0].proc.log); err != nil || bytes.Contains(log, []byte("Error loading offsets")) {
-		t.Errorf("Kafka has not loaded all partitions (%v):\n%s", err, log)
+	if c.brokers[0].Log.Contains("Error loading offsets") {
+		t.Error("Kafka could not load the offsets")
 	}
 }
 
 // countInOffsetsLogs returns how often the segments of __consumer_offsets contain a text.
 func (b *broker) countInOffsetsLogs(text string) (n int) {
-	segments, _ := filepath.Glob(filepath.Join(b.dir, "data", "__consumer_offsets-*", "*.log"))
+	segments, _ := filepath.Glob(filepath.Join(b.Dir, "data", "__consumer_offsets-*", "*.log"))
 	for _, name := range segments {
 		data, _ := os.ReadFile(name)
 		n += bytes.Count(data, []byte(text))
@@ -64,7 +65,7 @@ func (b *broker) countInOffsetsLogs(text string) (n int) {
 // awaitOffsets waits until a group has these offsets in partition 0 of each topic, and no others.
 func (c *cluster) awaitOffsets(group string, want map[string]int64) {
 	c.Helper()
-	c.eventually(time.Minute, fmt.Sprint("the offsets are ", want), func() (bool, string) {
+	testcluster.Await(c, fmt.Sprint("the offsets are ", want), func() (bool, string) {
 		fetched, err := c.admin.FetchOffsets(c.Context(), group)
 		got := map[string]int64{}
 		fetched.Each(func(o kadm.OffsetResponse) { got[o.Topic] = o.At })

@@ -4,12 +4,12 @@ package zookeeper
 
 import (
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -35,7 +35,7 @@ func TestTheProtocolIsRolledOver27(t *testing.T) {
 	c.leaderDiesAfterItsISRShrank(0, 1)
 	c.progress(l)
 	c.step("a leader that had taken a follower out of its ISRs is dead")
-	c.brokers[0].addProperties("inter.broker.protocol.version=2.8\n")
+	c.brokers[0].Set("inter.broker.protocol.version=2.8\n")
 	c.start(0)
 	c.awaitISR("load")
 	c.moveReplicas(l, "load", []int32{2, 0}, []int32{1, 2}, []int32{1, 2, 0})
@@ -56,7 +56,7 @@ func TestTheProtocolIsRolledOver27(t *testing.T) {
 func (c *cluster) roll(id int32) {
 	c.Helper()
 	c.stop(id)
-	c.brokers[id].addProperties("inter.broker.protocol.version=2.8\n")
+	c.brokers[id].Set("inter.broker.protocol.version=2.8\n")
 	c.start(id)
 	c.awaitISR("load")
 }
@@ -66,8 +66,8 @@ func (c *cluster) roll(id int32) {
 func (c *cluster) leaderDiesAfterItsISRShrank(leader, follower int32) {
 	c.Helper()
 	led := c.ledBy("load", leader)
-	_ = c.brokers[follower].proc.Cmd.Process.Signal(syscall.SIGSTOP)
-	c.eventually(20*time.Second, "the leader takes the follower out of an ISR", func() (bool, string) {
+	c.brokers[follower].Freeze()
+	testcluster.Await(c, "the leader takes the follower out of an ISR", func() (bool, string) {
 		raw := c.get(coord.PartitionStatePath(led))
 		s, err := coord.DecodePartitionState([]byte(raw), 0)
 		if err != nil {
@@ -76,8 +76,8 @@ func (c *cluster) leaderDiesAfterItsISRShrank(leader, follower int32) {
 		return s.Leader == core.BrokerID(leader) && !slices.Contains(s.ISR, core.BrokerID(follower)), raw
 	})
 	c.kill(leader)
-	_ = c.brokers[follower].proc.Cmd.Process.Signal(syscall.SIGCONT)
-	c.eventually(30*time.Second, "the leader is missed", func() (bool, string) { return c.registration(leader) == 0, "" })
+	c.brokers[follower].Thaw()
+	testcluster.Await(c, "the leader is missed", func() (bool, string) { return c.registration(leader) == 0, "" })
 }
 
 // ledBy returns a partition that a broker leads.

@@ -10,14 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 	"klamm/internal/testkit/testsize"
-	"klamm/interop/process"
 )
 
 // secured is a kind of login at ZooKeeper, for both kinds of broker with the same server.properties.
@@ -40,7 +40,7 @@ var securedWays = []secured{
 		return []string{"-Djava.security.auth.login.config=" + filepath.Join(dir, "jaas.conf")}
 	}},
 	{"by a certificate", func(t *testing.T, dir string) setup {
-		secure := process.ReserveAddress(t)
+		secure := testport.Address(t)
 		_, port, _ := net.SplitHostPort(secure)
 		return setup{
 			connect: secure,
@@ -143,7 +143,7 @@ func (c *cluster) fillSecured() {
 	if r, err := c.admin.AlterBrokerConfigs(c.Context(), set); err != nil || r[0].Err != nil {
 		c.Fatal(err, r)
 	}
-	c.eventually(20*time.Second, "the last node is there", func() (bool, string) {
+	testcluster.Await(c, "the last node is there", func() (bool, string) {
 		_, err := c.store.Get(c.Context(), coord.FeaturePath)
 		return err == nil, fmt.Sprint(err)
 	})
@@ -151,7 +151,7 @@ func (c *cluster) fillSecured() {
 
 func (c *cluster) setUser(name string) {
 	c.Helper()
-	c.eventually(30*time.Second, "user "+name+" is made", func() (bool, string) {
+	testcluster.Await(c, "user "+name+" is made", func() (bool, string) {
 		r, err := c.admin.AlterUserSCRAMs(c.Context(), nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "x"}})
 		return err == nil && r.Error() == nil, fmt.Sprint(err, r.Error())
 	})
@@ -160,7 +160,7 @@ func (c *cluster) setUser(name string) {
 // acls returns all nodes with their ACLs, without klamm's own root.
 func (c *cluster) acls(jvm []string) []string {
 	c.Helper()
-	args := append(slices.Clone(jvm), "-Dlog4j.configuration=file:"+filepath.Join(c.dir, "log4j.properties"), filepath.Join("testdata", "Acls.java"), c.connect)
+	args := append(slices.Clone(jvm), filepath.Join("testdata", "Acls.java"), c.connect)
 	out, err := exec.CommandContext(c.Context(), "java", java(c.T, kafka, args...)...).Output()
 	if err != nil {
 		c.Fatalf("list ACLs: %v\n%s", err, out)

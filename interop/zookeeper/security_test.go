@@ -19,15 +19,16 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"klamm/internal/coord"
-	"klamm/interop/process"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // securedListener gives a broker two more listeners: one for clients with SCRAM logins, whose address it returns, and
 // one for logins between brokers with PLAIN. On the first listener, every client is a super user.
 func (b *broker) securedListener() string {
 	b.c.Helper()
-	addr, between := process.ReserveAddress(b.c.T), process.ReserveAddress(b.c.T)
-	b.addProperties(fmt.Sprintf(`listeners=PLAINTEXT://%s,CLIENTS://%s,BROKERS://%s
+	addr, between := testport.Address(b.c.T), testport.Address(b.c.T)
+	b.Set(fmt.Sprintf(`listeners=PLAINTEXT://%s,CLIENTS://%s,BROKERS://%s
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,BROKERS:SASL_PLAINTEXT
 inter.broker.listener.name=BROKERS
 sasl.mechanism.inter.broker.protocol=PLAIN
@@ -38,7 +39,7 @@ listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.sec
 authorizer.class.name=kafka.security.authorizer.AclAuthorizer
 super.users=User:ANONYMOUS;User:broker
 delegation.token.secret.key=shared
-`, b.addr, addr, between))
+`, b.Addr, addr, between))
 	return addr
 }
 
@@ -93,7 +94,7 @@ func TestUsersRulesAndTokensOfEitherKindHoldOnTheOther(t *testing.T) {
 		user := fmt.Sprintf("user %d", made.at)
 		auth := scram.Auth{User: user, Pass: "pässword"}
 		c.moveController(made.at)
-		c.eventually(30*time.Second, "user is made", func() (bool, string) {
+		testcluster.Await(c, "user is made", func() (bool, string) {
 			res, err := c.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: auth.Pass}})
 			return err == nil && res.Error() == nil, fmt.Sprint(err, res.Error())
 		})
@@ -144,7 +145,7 @@ func (c *cluster) refusesSlashes() {
 	}
 	answers := map[int32]string{}
 	for id := range int32(2) {
-		cl := c.as(c.brokers[id].addr, scram.Auth{})
+		cl := c.as(c.brokers[id].Addr, scram.Auth{})
 		created, err := at[*kmsg.CreateACLsResponse](c, cl, create)
 		if err != nil {
 			c.Fatal(err)
@@ -172,7 +173,7 @@ func (c *cluster) refusesSlashes() {
 // awaitAccess waits until a request for topic t returns this error.
 func (c *cluster) awaitAccess(addr string, auth scram.Auth, want error) {
 	c.Helper()
-	c.eventually(20*time.Second, fmt.Sprintf("%s at %s gets %v", auth.User, addr, want), func() (bool, string) {
+	testcluster.Await(c, fmt.Sprintf("%s at %s gets %v", auth.User, addr, want), func() (bool, string) {
 		err := c.sees(addr, auth, "t")
 		return errors.Is(err, want), fmt.Sprint(err)
 	})
@@ -181,7 +182,7 @@ func (c *cluster) awaitAccess(addr string, auth scram.Auth, want error) {
 // changeRule adds or removes a rule that allows a user to read topic t, through one broker.
 func (c *cluster) changeRule(id int32, user string, allow bool) {
 	c.Helper()
-	cl := c.as(c.brokers[id].addr, scram.Auth{})
+	cl := c.as(c.brokers[id].Addr, scram.Auth{})
 	if allow {
 		req := kmsg.NewPtrCreateACLsRequest()
 		rule := kmsg.NewCreateACLsRequestCreation()

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
-	"time"
 
 	"klamm/internal/coord"
+	"klamm/internal/testkit/testcluster"
 )
 
 // TestSessionsEndAndZooKeeperRestarts freezes klamm's controller for longer than its session, then restarts ZooKeeper,
@@ -25,26 +25,26 @@ func TestSessionsEndAndZooKeeperRestarts(t *testing.T) {
 
 	frozen := c.controller()
 	before := c.registration(frozen)
-	freeze := c.brokers[frozen].proc.Cmd.Process
+	freeze := c.brokers[frozen].Cmd.Process
 	_ = freeze.Signal(syscall.SIGSTOP)
-	c.eventually(30*time.Second, "another broker becomes the controller", func() (bool, string) {
+	testcluster.Await(c, "another broker becomes the controller", func() (bool, string) {
 		now := c.controller()
 		return now >= 0 && now != frozen, fmt.Sprint(now)
 	})
-	c.eventually(30*time.Second, "the frozen broker's registration goes", func() (bool, string) {
+	testcluster.Await(c, "the frozen broker's registration goes", func() (bool, string) {
 		return c.registration(frozen) == 0, ""
 	})
 	c.progress(l)
 	_ = freeze.Signal(syscall.SIGCONT)
-	c.eventually(30*time.Second, "the broker registers again", func() (bool, string) { return c.registration(frozen) > before, "" })
+	testcluster.Await(c, "the broker registers again", func() (bool, string) { return c.registration(frozen) > before, "" })
 	c.awaitMembers()
 	c.awaitISR("load")
 	c.progress(l)
 
 	registered := c.registrations()
-	c.end(c.zks[0].proc, syscall.SIGKILL)
+	c.zks[0].Kill()
 	c.progress(l) // producing needs no ZooKeeper
-	c.startZooKeeper(c.zks[0])
+	c.zks[0].Launch()
 	c.createTopicWithRetries("later")
 	c.awaitISR("later")
 	c.awaitISR("load")
@@ -78,7 +78,7 @@ func (c *cluster) controllerEpoch() string {
 // createTopicWithRetries creates a topic, and retries until the cluster can do this.
 func (c *cluster) createTopicWithRetries(name string) {
 	c.Helper()
-	c.eventually(60*time.Second, name+" is created", func() (bool, string) {
+	testcluster.Await(c, name+" is created", func() (bool, string) {
 		r, err := c.admin.CreateTopic(c.Context(), 3, int16(min(3, len(c.brokers))), nil, name)
 		if err == nil {
 			err = r.Err

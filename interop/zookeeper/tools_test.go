@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 	"klamm/interop/jvm"
 )
 
@@ -29,7 +29,7 @@ type toolbox struct {
 
 func (c *cluster) toolbox() *toolbox {
 	c.Helper()
-	return &toolbox{c: c, java: jvm.StartTools(c.T, jvm.Jars(c.T, string(kafka)))}
+	return &toolbox{c: c, java: jvm.StartTools(c.T, testcluster.Jars(c.T, kafka))}
 }
 
 // do runs a command line that must succeed. It must have the address of the broker.
@@ -62,7 +62,7 @@ func (b *toolbox) run(line string) {
 		if words[0] == "kafka-features" {
 			i = 0
 		}
-		args = slices.Insert(slices.Clone(args), i, "--bootstrap-server", b.c.brokers[0].addr)
+		args = slices.Insert(slices.Clone(args), i, "--bootstrap-server", b.c.brokers[0].Addr)
 	}
 	exit, out := b.call(words[0], args, strings.ReplaceAll(stdin, ";", "\n"))
 	fmt.Fprintf(&b.output, "$ %s\n", b.plain(line))
@@ -190,7 +190,7 @@ func (c *cluster) awaitRules(n int) {
 	const anything = 1
 	for _, b := range c.brokers {
 		asked := c.through(b.id).SeedBrokers()[0]
-		c.eventually(30*time.Second, fmt.Sprintf("broker %d has %d access rules", b.id, n), func() (bool, string) {
+		testcluster.Await(c, fmt.Sprintf("broker %d has %d access rules", b.id, n), func() (bool, string) {
 			req := kmsg.NewPtrDescribeACLsRequest()
 			req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = anything, anything, anything, anything
 			resp, err := asked.RetriableRequest(c.Context(), req)

@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/broker/shard"
 	core "klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/testcluster"
 )
 
 // TestTransactionsBesideKafka copies records in transactions with Kafka's own TransactionalMessageCopier, with offsets.
@@ -61,11 +62,11 @@ func transactionsBeside(t *testing.T, p peer, coordinator int32) {
 		}
 	}
 
-	var copiers []*serverProcess
+	var copiers []*testcluster.Node
 	for partition := range 2 {
 		copiers = append(copiers, c.copy("in", partition, "out", c.groupLedBy(int32(partition))))
 	}
-	c.eventually(time.Minute, "transactions are written", func() (bool, string) {
+	testcluster.Await(c, "transactions are written", func() (bool, string) {
 		ends, err := c.admin.ListEndOffsets(c.Context(), "out")
 		o, _ := ends.Lookup("out", 0)
 		return err == nil && o.Offset > 50, fmt.Sprint(o, err)
@@ -73,14 +74,9 @@ func transactionsBeside(t *testing.T, p peer, coordinator int32) {
 	c.kill(1)
 	c.start(1)
 	c.step("klamm killed between transactions, and back")
-	for i, p := range copiers {
-		select {
-		case <-p.Exited:
-		case <-time.After(4 * time.Minute):
-			c.Fatalf("copier %d has not ended:\n%s", i, tail(p.log))
-		}
-		if !p.Cmd.ProcessState.Success() {
-			c.Fatalf("copier %d: %v\n%s", i, p.Cmd.ProcessState, tail(p.log))
+	for _, copier := range copiers {
+		if code := copier.AwaitExit(); code != 0 {
+			c.Fatalf("%s has ended with code %d", copier.Name, code)
 		}
 	}
 	c.step("copied")
@@ -136,18 +132,20 @@ func (c *cluster) groupLedBy(partition int32) string {
 }
 
 // copy starts the tool, which aborts some transactions.
-func (c *cluster) copy(from string, partition int, to, group string) *serverProcess {
+func (c *cluster) copy(from string, partition int, to, group string) *testcluster.Node {
 	c.Helper()
-	return c.java(kafka, c.dir+"/copier-"+group+".log", "-Xmx128M", "org.apache.kafka.tools.TransactionalMessageCopier", "--broker-list", strings.Join(c.seeds(), ","),
+	n := testcluster.NewNode(c.T, "the copier of "+group)
+	n.ExecJava(testcluster.Jars(c.T, kafka), "-Xmx128M", "org.apache.kafka.tools.TransactionalMessageCopier", "--broker-list", strings.Join(c.seeds(), ","),
 		"--input-topic", from, "--input-partition", fmt.Sprint(partition), "--output-topic", to, "--consumer-group", group, "--transactional-id", "tx-"+group,
 		"--transaction-size", "50", "--enable-random-aborts", "--use-group-metadata")
+	return n
 }
 
 // wantCopied reads a topic with read_committed up to its end. It must have n records, each once, and no transaction may
 // block the reader.
 func (c *cluster) wantCopied(topic string, n int) {
 	c.Helper()
-	c.eventually(30*time.Second, "no transaction is open", func() (bool, string) {
+	testcluster.Await(c, "no transaction is open", func() (bool, string) {
 		all, err1 := c.admin.ListEndOffsets(c.Context(), topic)
 		stable, err2 := c.admin.ListCommittedOffsets(c.Context(), topic)
 		if err1 != nil || err2 != nil {

@@ -15,6 +15,7 @@ import (
 
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testcluster"
 )
 
 // rawTransaction is a transaction that klamm's broker 1 coordinates, in two partitions that Kafka's broker 0 leads. It
@@ -30,7 +31,7 @@ type rawTransaction struct {
 // final repeats a request until its answer is not retriable, and returns the code.
 func final[R kmsg.Response](c rawTransaction, broker int, req kmsg.Request, codeOf func(R) int16) (code core.ErrorCode) {
 	c.Helper()
-	c.eventually(30*time.Second, "a final answer to "+kmsg.NameForKey(req.Key()), func() (bool, string) {
+	testcluster.Await(c, "a final answer to "+kmsg.NameForKey(req.Key()), func() (bool, string) {
 		ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
 		defer cancel()
 		resp, err := c.old.Broker(broker).Request(ctx, req)
@@ -93,7 +94,7 @@ func (x rawTransaction) commit() core.ErrorCode {
 // awaitEnd waits until the second partition has records or markers, and no open transaction.
 func (x rawTransaction) awaitEnd() {
 	x.Helper()
-	x.eventually(30*time.Second, "the transaction ends in "+x.topic, func() (bool, string) {
+	testcluster.Await(x, "the transaction ends in "+x.topic, func() (bool, string) {
 		ends, _ := x.admin.ListEndOffsets(x.Context(), x.topic)
 		stables, _ := x.admin.ListCommittedOffsets(x.Context(), x.topic)
 		end, _ := ends.Lookup(x.topic, 1)
@@ -119,7 +120,7 @@ func (c *cluster) createAgainInATransaction() {
 // commitWithoutZooKeeper commits a transaction while ZooKeeper is frozen.
 func (c *cluster) commitWithoutZooKeeper() {
 	x := c.beginRaw("frozen")
-	zooKeeper := c.zks[0].proc.Cmd.Process
+	zooKeeper := c.zks[0].Cmd.Process
 	_ = zooKeeper.Signal(syscall.SIGSTOP)
 	code := x.commit()
 	_ = zooKeeper.Signal(syscall.SIGCONT)

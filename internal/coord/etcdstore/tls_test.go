@@ -2,15 +2,9 @@ package etcdstore
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -22,68 +16,19 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/security/certs"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testport"
 )
 
 // authority issues certificates for 127.0.0.1.
-type authority struct {
-	t    *testing.T
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
+type authority struct{ *testcluster.CA }
 
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	a := &authority{t: t, dir: t.TempDir()}
-	a.key, a.cert = a.issue("ca", &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
-	return a
-}
-
-func (a *authority) issue(name string, template, parent *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certificate) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	template.SerialNumber, template.Subject = big.NewInt(time.Now().UnixNano()), pkix.Name{CommonName: name}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	signer := a.key
-	if parent == nil {
-		parent, signer = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	a.write(name+".pem", "CERTIFICATE", der)
-	a.write(name+".key", "EC PRIVATE KEY", keyDER)
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return key, cert
-}
-
-func (a *authority) write(name, kind string, der []byte) {
-	a.t.Helper()
-	text := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-	if err := os.WriteFile(filepath.Join(a.dir, name), text, 0o600); err != nil {
-		a.t.Fatal(err)
-	}
-}
+func newAuthority(t *testing.T) authority { return authority{testcluster.NewCA(t)} }
 
 // files returns a certificate that is valid for servers and clients.
-func (a *authority) files(name string) TLS {
-	a.t.Helper()
-	a.issue(name, &x509.Certificate{
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}, a.cert)
-	return TLS{CA: filepath.Join(a.dir, "ca.pem"), Cert: filepath.Join(a.dir, name+".pem"), Key: filepath.Join(a.dir, name+".key")}
+func (a authority) files(name string) TLS {
+	cert := a.Issue(name, testport.Host)
+	return TLS{CA: a.CertFile, Cert: cert.CertFile, Key: cert.KeyFile}
 }
 
 func TestMembersAndClientsKnowEachOtherByTheirCertificates(t *testing.T) {
@@ -334,7 +279,7 @@ func TestAClusterOfTheFirstReleaseAcceptsOtherNamesUntilSomeAreListed(t *testing
 			}
 			g.stop(0)
 			g.start(0)
-			_, other := ours.issue("broker-4", &x509.Certificate{}, ours.cert)
+			other := ours.Issue("broker-4").Pair.Leaf
 			err := g.members[0].group.listener.names.verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{other}})
 			if (err == nil) != c.served {
 				t.Errorf("the certificate of a broker without a member: %v", err)

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -32,7 +33,7 @@ func TestConformance(t *testing.T) {
 			if server.old {
 				testsize.SkipUnlessLong(t, "repeats the test with an older server")
 			}
-			conform(t, startServerOf(t, jarsOf(t, server.jars), ""), server.small)
+			conform(t, startServerOf(t, testcluster.Installed(t, server.jars), ""), server.small)
 		})
 	}
 }

@@ -48,6 +48,8 @@ var allowedImports = map[string][]string{
 	"protocol/wire/wiretest":     {},
 	"testkit/testdisk":           {},
 	"testkit/testport":           {},
+	"testkit/testproc":           {},
+	"testkit/testcluster":        {"base/panics", "testkit/testport", "testkit/testproc"},
 	"testkit/testsize":           {},
 	"testkit/fuzz":               {},
 	"protocol/config":            {"base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling"},

@@ -4,6 +4,7 @@ package testport
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"runtime"
 	"syscall"
@@ -22,6 +23,12 @@ func Address(t testing.TB) string {
 	}
 	t.Cleanup(p.Release)
 	return p.Addr
+}
+
+// Number is like Address, but returns only the port.
+func Number(t testing.TB) uint16 {
+	t.Helper()
+	return netip.MustParseAddrPort(Address(t)).Port()
 }
 
 // Port is a free port that stays reserved while its server is down. The socket is bound but does not listen. So
