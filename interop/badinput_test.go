@@ -56,6 +56,7 @@ func alive(t *testing.T, b *broker) {
 }
 
 func TestHostileBytesCloseTheConnectionAndNothingElse(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	seed := uint64(20261129)
 	t.Logf("seed %d", seed)
@@ -105,6 +106,7 @@ func TestHostileBytesCloseTheConnectionAndNothingElse(t *testing.T) {
 }
 
 func TestHalfAFrameDoesNotHoldMemoryNorOthers(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	for range 50 {
 		c := dialRaw(t, b)
@@ -139,6 +141,7 @@ func rssMiB(t *testing.T, b *broker) int {
 }
 
 func TestBatchesWithWrongCRCOrSizesAreRefused(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "crc", "--partitions", "1").ok(t)
 	good := recordBatch(t)

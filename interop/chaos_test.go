@@ -59,6 +59,7 @@ var klammFaults = []func(*chaos) string{
 }
 
 func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, chaosProperties...)
 	(&chaos{trio: c, faults: klammFaults, state: &etcdState{c}}).run()
 }

@@ -19,6 +19,7 @@ import (
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 func TestKcatProducesAndConsumesWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	for _, codec := range codecs {
 		t.Run(codec, func(t *testing.T) {
@@ -37,6 +38,7 @@ func TestKcatProducesAndConsumesWithEveryCodec(t *testing.T) {
 }
 
 func TestKcatListsBrokerAndTopics(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "orders", "--partitions", "3").ok(t)
 	out := command(t, "kcat", "-b", b.Addr, "-L").ok(t)
@@ -49,6 +51,7 @@ func TestKcatListsBrokerAndTopics(t *testing.T) {
 
 // Clients with the protocols of old brokers write and read message sets of magic 0 (0.8) and 1 (0.10).
 func TestOldAndNewProtocolsOfKcatReadEachOthersRecords(t *testing.T) {
+	t.Parallel()
 	b := startGroupBroker(t)
 	in := numbers(0, 500)
 	for _, version := range []string{"0.8.2.2", "0.10.2.1"} {
@@ -78,6 +81,7 @@ func TestOldAndNewProtocolsOfKcatReadEachOthersRecords(t *testing.T) {
 }
 
 func TestJavaClientsOfOldReleases(t *testing.T) {
+	t.Parallel()
 	classes := t.TempDir()
 	oldest := testcluster.Installed(t, "KAFKA_CLIENTS_0_10")
 	command(t, "javac", "-nowarn", "-cp", oldest+"/*", "-d", classes, filepath.Join("testdata", "OldClient.java")).ok(t)
@@ -93,10 +97,12 @@ func TestJavaClientsOfOldReleases(t *testing.T) {
 }
 
 func TestConfluentKafkaProducesAndConsumesWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	runPython(t, "confluent.py")
 }
 
 func TestKafkaPythonProducesAndConsumesWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	runPython(t, "kafkapython.py")
 }
 
@@ -115,6 +121,7 @@ var franzGoCodecs = map[string]kgo.CompressionCodec{
 }
 
 func TestFranzGoProducesAndConsumesWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	for _, codec := range codecs {
 		t.Run(codec, func(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -19,12 +21,12 @@ import (
 const withoutHelp = 7 * time.Second
 
 func TestAControlledShutdownHandsLeadershipsOver(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	c.createTopic("n")
 	l := c.startLoad("n")
 	victim := c.leader("n", 0)
 	l.resetPauses()
-	starved := l.starved.Load()
 	if code := c.brokers[victim].Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
@@ -32,14 +34,14 @@ func TestAControlledShutdownHandsLeadershipsOver(t *testing.T) {
 		t.Errorf("the log does not tell of the hand-over:\n%s", c.brokers[victim].Log.Tail(20))
 	}
 	l.awaitProgress()
-	if held, which := l.paused(); held > goodByePause+time.Duration(l.starved.Load()-starved) {
-		t.Errorf("%s was held up for %v", which, held)
-	}
+	held, which := l.paused()
+	testcluster.Promise(t, "the pause of "+which, held, goodByePause)
 	c.start(victim)
 	l.finish()
 }
 
 func TestAllThreeStopTogether(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	c.createTopic("n")
 	c.createTopic("m")
@@ -56,9 +58,7 @@ func TestAllThreeStopTogether(t *testing.T) {
 	t.Logf("stopped after %v with codes %v", time.Since(began), codes)
 	// The last broker may become the controller just before etcd loses its majority. It then waits for its own answer
 	// until its session ends.
-	if took := time.Since(began); took > c.session+withoutHelp {
-		t.Errorf("it took %v", took)
-	}
+	testcluster.Promise(t, "the stop", time.Since(began), c.session+withoutHelp)
 	c.start(2, 0, 1)
 	c.awaitInSync("n")
 	c.startLoad("m").finish()
@@ -67,13 +67,14 @@ func TestAllThreeStopTogether(t *testing.T) {
 // A new topic works through any broker of a cluster. A new client that knows only one broker produces to all
 // partitions and reads their end offsets within a second.
 func TestANewTopicWorksThroughAnyBroker(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	for round := range 5 {
 		for i, b := range c.brokers {
 			name := fmt.Sprint("fresh-", round, "-", i)
 			b.topics("--create", "--topic", name, "--partitions", "4", "--replication-factor", "3").ok(t)
 			for _, other := range c.brokers {
-				cl := client(t, other, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(time.Second))
+				cl := client(t, other, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(testcluster.Patience))
 				began := time.Now()
 				for p := range int32(4) {
 					r := &kgo.Record{Topic: name, Partition: p, Value: []byte("v")}
@@ -85,9 +86,7 @@ func TestANewTopicWorksThroughAnyBroker(t *testing.T) {
 				if err != nil || ends.Error() != nil || len(ends[name]) != 4 {
 					t.Fatalf("ends of %s through %s: %v, %v", name, other.Addr, err, ends.Error())
 				}
-				if took := time.Since(began); took > time.Second {
-					t.Errorf("%s through %s: %v", name, other.Addr, took)
-				}
+				testcluster.Promise(t, name+" through "+other.Addr, time.Since(began), time.Second)
 				cl.Close()
 			}
 		}

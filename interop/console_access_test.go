@@ -13,6 +13,7 @@ import (
 
 // The broker has a network namespace, so the test is a visitor from another machine.
 func TestTheConsoleServesRecordsOnlyToClientsOfItsListener(t *testing.T) {
+	t.Parallel()
 	machine := testcluster.NewNetwork(t).AddHost()
 	host := machine.IP.String()
 	const local = "PLAINTEXT://127.0.0.1:9092"

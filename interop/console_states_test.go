@@ -110,6 +110,7 @@ func (v *visitor) answerTo(state string, question map[string]any) string {
 
 // The console names the problems during faults, and shows all data that is still available.
 func TestTheConsoleDuringFaults(t *testing.T) {
+	t.Parallel()
 	v := newVisitor(t)
 	c := newPlane(t, "log.trash.retention.ms=3600000", "offsets.topic.num.partitions=1")
 	const disk = 2 // the broker with a failing disk
@@ -170,6 +171,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 
 // A page shows its other parts while it waits for a frozen broker, also without scripts.
 func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
+	t.Parallel()
 	v := newVisitor(t)
 	c := newPlane(t, "broker.session.timeout.ms=120000") // so that the frozen broker keeps its session when it continues
 	c.start(0, 1, 2)
@@ -193,6 +195,7 @@ func TestTheConsoleWhileItWaitsForABroker(t *testing.T) {
 
 // A user without permissions learns which ones are missing.
 func TestTheConsoleWithoutPermissions(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "listeners=PLAINTEXT://127.0.0.1:0,LOGIN://127.0.0.1:0", "inter.broker.listener.name=PLAINTEXT",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512", "web.access=full",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")

@@ -14,6 +14,7 @@ import (
 // The test opens every page in Chromium, see testdata/console.mjs. KLAMM_CONSOLE_PICTURES names a folder for
 // screenshots.
 func TestTheConsoleInABrowser(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "web.access=full", "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "offsets.topic.num.partitions=1",
 		"offsets.topic.replication.factor=1", "group.initial.rebalance.delay.ms=0")
 	for _, topic := range []string{"orders", "email-outbox", "sessions"} {

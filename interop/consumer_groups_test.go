@@ -98,6 +98,7 @@ func (g *mixedGroup) epoch() int32 {
 // Members of three clients share one group. It goes from the classic protocol to the consumer protocol and back while
 // they run, and outlasts a restart of its broker and the deletion of its topic.
 func TestClientsOfBothProtocolsShareAGroup(t *testing.T) {
+	t.Parallel()
 	b := startGroupBroker(t, append([]string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "auto.create.topics.enable=false"}, quickConsumerGroups...)...)
 	f := startForeignMembers(t, b.Addr)

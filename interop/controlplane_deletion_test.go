@@ -21,6 +21,7 @@ import (
 // TestDeletionsInThreeProcesses deletes topics while brokers are dead or frozen, or the controller changes. All
 // scenarios use one cluster, and each leaves it in order.
 func TestDeletionsInThreeProcesses(t *testing.T) {
+	t.Parallel()
 	c := startPlane(t)
 	c.play(t,
 		scenario{"a broker is dead", deleteWithADeadBroker},
@@ -37,6 +38,16 @@ func TestDeletionsInThreeProcesses(t *testing.T) {
 	}
 }
 
+// deleteAtOnce deletes a topic. A response that waited for an absent replica would have the error of a timeout.
+func (c *plane) deleteAtOnce(topic string) {
+	c.t.Helper()
+	code, took := c.delete(topic, 20*time.Second)
+	if code != 0 {
+		c.t.Errorf("DeleteTopics: error %d after %v", code, took)
+	}
+	testcluster.Promise(c.t, "DeleteTopics", took, 5*time.Second)
+}
+
 // The answer comes within its timeout, and the name is free at once. Every live broker lists the replicas that the
 // dead one must remove. The dead one removes them by topic id when it returns.
 func deleteWithADeadBroker(c *plane) {
@@ -46,9 +57,7 @@ func deleteWithADeadBroker(c *plane) {
 	victim := c.others(controller)[0]
 	live := c.others(victim)
 	c.brokers[victim].Kill()
-	if code, took := c.delete("gone", 10*time.Second); code != 0 || took > 5*time.Second {
-		c.t.Errorf("DeleteTopics: error %d after %v", code, took)
-	}
+	c.deleteAtOnce("gone")
 	began := time.Now()
 	if code := c.create("gone", []int32{int32(live[0] + 1), int32(live[1] + 1)}); code != 0 {
 		c.t.Errorf("the name is not free: error %d after %v", code, time.Since(began))
@@ -84,9 +93,7 @@ func deleteWithAFrozenBroker(c *plane) {
 	live := c.others(victim)
 	c.freeze(victim)
 	seen, watch := startWatch(c, live[0])
-	if code, took := c.delete("cold", 20*time.Second); code != 0 || took > 5*time.Second {
-		c.t.Errorf("DeleteTopics: error %d after %v", code, took)
-	}
+	c.deleteAtOnce("cold")
 	c.awaitForgotten("cold", live...)
 	// Until its session expires, the deletion waits for the broker, and the table shows this for each replica.
 	c.awaitDeletionList(live[1], "cold", fmt.Sprintf("broker %d: waiting for the broker's answer", victim+1))
@@ -314,6 +321,7 @@ func (c *plane) setForAll(key, value string) {
 // continue. Nothing is created again in the other dir. A deletion completes without the failed replicas and lists them,
 // and the name is free. After a restart with the dir, only the old replicas are removed.
 func TestOneOfTwoLogDirsFails(t *testing.T) {
+	t.Parallel()
 	c := startPlane(t)
 	const victim = 2
 	b := c.brokers[victim]
@@ -359,9 +367,7 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	}
 
 	controller := c.controller()
-	if code, took := c.delete("split", 10*time.Second); code != 0 || took > 5*time.Second {
-		t.Errorf("DeleteTopics: error %d after %v", code, took)
-	}
+	c.deleteAtOnce("split")
 	c.awaitForgotten("split", 0, 1, 2)
 	for _, i := range []int{controller, victim} {
 		c.awaitDeletionList(i, "No topic is being deleted.", fmt.Sprintf("broker %d and its log dirs are back, it removes 2 replicas of split", victim+1))
@@ -411,6 +417,7 @@ func (b *broker) partitionsIn(dir, topic string) (out []string) {
 
 // A broker whose last log dir has failed stops with an error that names the cause.
 func TestABrokerWithoutALogDirStops(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=6m", "klamm-last", dir).CombinedOutput(); err != nil {
 		t.Fatalf("mount a small file system: %v: %s", err, out)

@@ -18,6 +18,7 @@ import (
 // TestMovesAndElectionsInThreeProcesses reassigns partitions to brokers that die, deletes topics during a reassignment,
 // and requests elections. It also starts a second broker with the same id, which is refused.
 func TestMovesAndElectionsInThreeProcesses(t *testing.T) {
+	t.Parallel()
 	c := startPlane(t)
 	c.play(t,
 		scenario{"the target dies and the move is cancelled", cancelAMoveToADeadBroker},

@@ -4,15 +4,17 @@ package interop
 
 import (
 	"slices"
-	"syscall"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestStopsInThreeProcesses stops brokers that cannot transfer their leaderships, or that find no controller.
 func TestStopsInThreeProcesses(t *testing.T) {
+	t.Parallel()
 	c := startPlane(t, "controlled.shutdown.retry.backoff.ms=500")
 	c.play(t,
 		scenario{"with nothing to hand over", stopWithNothingToHandOver},
@@ -24,15 +26,10 @@ func TestStopsInThreeProcesses(t *testing.T) {
 // stopWithin asks a broker to stop and waits until it exits.
 func (c *plane) stopWithin(i int, limit time.Duration) (code int) {
 	c.t.Helper()
-	b, began := c.brokers[i], time.Now()
-	b.Signal(syscall.SIGTERM)
-	select {
-	case <-b.Exited:
-	case <-time.After(limit):
-		c.t.Fatalf("broker %d still runs %v after SIGTERM\n%s", i+1, limit, b.Log.Tail(40))
-	}
-	c.t.Logf("broker %d ended after %v with code %d", i+1, time.Since(began).Round(10*time.Millisecond), b.Cmd.ProcessState.ExitCode())
-	return b.Cmd.ProcessState.ExitCode()
+	began := time.Now()
+	code = c.brokers[i].Stop()
+	testcluster.Promise(c.t, "the stop", time.Since(began), limit)
+	return code
 }
 
 // The retries of a controlled shutdown end, and the last replica in sync stays in the ISR. After its restart, the

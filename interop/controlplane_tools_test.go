@@ -10,6 +10,7 @@ import (
 // Kafka's features tool reads the finalized features, of which there are none. klamm has no feature to finalize, like
 // Kafka's brokers with ZooKeeper, and reports this.
 func TestKafkaFeaturesToolIsAnswered(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		const class = "org.apache.kafka.tools.FeatureCommand"
 		out := k.run("", class, "--bootstrap-server", k.b.Addr, "describe").ok(t)

@@ -77,6 +77,7 @@ func numbersClient(t *testing.T, b *broker) *kgo.Client {
 }
 
 func TestKillNineUnderLoadLosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "n", "--partitions", "4", "--config", "segment.bytes=1048576").ok(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -104,6 +105,7 @@ func TestKillNineUnderLoadLosesNothingAcknowledged(t *testing.T) {
 }
 
 func TestCleanStopUnderLoadLosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "n", "--partitions", "4").ok(t)
 	ctx, cancel := context.WithCancel(t.Context())

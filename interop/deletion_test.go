@@ -85,6 +85,7 @@ func load(ctx context.Context, b *broker, topic string) (wait func() map[string]
 }
 
 func TestDeletionOfATopicUnderLoad(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "log.segment.delete.delay.ms=1500", "log.trash.retention.ms=0", "log.initial.task.delay.ms=100", "auto.create.topics.enable=false")
 	p := dialProtocol(t, b.Addr)
 	const topic = "orders"
@@ -138,6 +139,7 @@ func TestDeletionOfATopicUnderLoad(t *testing.T) {
 }
 
 func TestATopicCreatedAgainStartsEmpty(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	for round := range 20 {
 		b.topics("--create", "--topic", "again", "--partitions", "1").ok(t)
@@ -157,6 +159,7 @@ func TestATopicCreatedAgainStartsEmpty(t *testing.T) {
 // The broker is killed at many moments of a deletion. After the restart, the deletion completes by itself, whatever was
 // already done.
 func TestDeletionEndsByItselfAfterKillNineAtAnyMoment(t *testing.T) {
+	t.Parallel()
 	for _, after := range []time.Duration{0, 200 * time.Microsecond, 500 * time.Microsecond, time.Millisecond, 2 * time.Millisecond,
 		3 * time.Millisecond, 5 * time.Millisecond, 8 * time.Millisecond, 15 * time.Millisecond, 30 * time.Millisecond, 80 * time.Millisecond} {
 		t.Run(after.String(), func(t *testing.T) {

@@ -54,6 +54,7 @@ func applicationRecords() (records []kgo.Record) {
 // The programs take the broker and the topics as arguments. Each line of their input has a timestamp, a key, and a
 // value in base64 unless it is null. They add the key as a header. No client retries, which could hide a refusal.
 func TestBatchesOfEachClientAreAcceptedSearchedAndCompacted(t *testing.T) {
+	t.Parallel()
 	records := applicationRecords()
 	var input strings.Builder
 	for _, r := range records {

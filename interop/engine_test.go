@@ -61,6 +61,7 @@ func (c *trio) moveEngine(options ...string) {
 // TestTheStateMovesToAndFroUnderLoad leaves ZooKeeper for the etcd in the brokers, returns, and goes on to an external
 // etcd. Clients work all the time, and no file is edited.
 func TestTheStateMovesToAndFroUnderLoad(t *testing.T) {
+	t.Parallel()
 	z := testcluster.StartZooKeeper(t)
 	c := newTrioOn(t, z.Addr+"/kafka", "offsets.topic.num.partitions=3", "zookeeper.session.timeout.ms=18000", "broker.session.timeout.ms=18000")
 	c.loadEvery = 5 * loadEvery

@@ -15,6 +15,7 @@ import (
 // A login at one of three etcd servers is not known to the others at once, and a watch can use any of them. Connecting
 // must tolerate this.
 func TestALoginThatAnotherEtcdServerDoesNotKnowYetIsNoFailure(t *testing.T) {
+	t.Parallel()
 	etcd := etcdserver.Start(t, etcdserver.Options{Members: 3, TLS: true, User: "klamm", Password: "secret"})
 	c, _, err := config.FromProperties(map[string]string{
 		"etcd.endpoints": etcd.Endpoints, "etcd.tls.ca": etcd.Certificate, "etcd.tls.cert": etcd.Certificate, "etcd.tls.key": etcd.Key,

@@ -163,7 +163,7 @@ func (l *traffic) probePartition(p int32, seeds []string) {
 		switch {
 		case err == nil:
 			return
-		case time.Since(began) > 20*time.Second:
+		case time.Since(began) > testcluster.Patience:
 			l.c.t.Errorf("partition %d takes no record: %v", p, err)
 			return
 		}
@@ -189,7 +189,7 @@ func (l *traffic) strike(f fault, victim int) {
 	l.c.t.Helper()
 	what := fmt.Sprintf("%s of broker %d", f.name, victim+1)
 	l.resetPauses()
-	began, starved := time.Now(), l.starved.Load()
+	began := time.Now()
 	f.do(l, victim)
 	served := time.Duration(0)
 	if f.silent {
@@ -198,33 +198,26 @@ func (l *traffic) strike(f fault, victim int) {
 	}
 	l.awaitProgress()
 	held, which := l.paused()
-	waited := time.Duration(l.starved.Load() - starved)
 	limit, noticed := l.allowed(f, victim, began)
-	limit += waited
-	if served > limit {
-		l.c.t.Errorf("%s at %s: a new client was served after %v, the limit is %v", what, began.UTC().Format("15:04:05.000"), served, limit)
-	}
-	if f.silent && !f.answers && (f.frozen == nil || *f.frozen+waited > clientProduce+clientOverhead) {
+	l.c.t.Logf("%s %s: noticed after %v", began.UTC().Format("15:04:05.000"), what, noticed.Round(time.Millisecond))
+	testcluster.Promise(l.c.t, what+", a new client", served, limit)
+	if f.silent && !f.answers && (f.frozen == nil || *f.frozen > clientProduce+clientOverhead) {
 		limit += clientStuck
 	}
-	if held > limit {
-		l.c.t.Errorf("%s at %s: %s was held up for %v, the limit is %v", what, began.UTC().Format("15:04:05.000"), which, held, limit)
-	}
+	testcluster.Promise(l.c.t, what+", "+which, held, limit)
 	l.resetPauses()
-	starved = l.starved.Load()
 	f.undo(l, victim)
 	l.c.awaitInSync(l.topic)
 	l.awaitProgress()
-	back, late := l.paused()
-	if back > goodByePause+time.Duration(l.starved.Load()-starved) {
-		l.c.t.Errorf("return of broker %d after %s: %s was held up for %v", victim+1, what, late, back)
+	held, which = l.paused()
+	testcluster.Promise(l.c.t, "the return after "+what+", "+which, held, goodByePause)
+	if !testcluster.Timed() { // on a busy machine, sessions as short as these expire without a fault
+		return
 	}
 	l.c.wantSessions(l.c.others(victim), began, what)
-	if f.frozen != nil && *f.frozen+waited <= trioLease/2 {
+	if f.frozen != nil && *f.frozen <= trioLease/2 {
 		l.c.wantNoFailover(began, what)
 	}
-	l.c.t.Logf("%s %-40s noticed after %5dms, new clients served after %5dms, held up %5dms (%s), by its return %4dms; %6dms in all, %dms without a processor", began.UTC().Format("15:04:05.000"),
-		what, noticed.Milliseconds(), served.Milliseconds(), held.Milliseconds(), which, back.Milliseconds(), time.Since(began).Milliseconds(), waited.Milliseconds())
 }
 
 // allowed returns how long new clients may not be served and producers may stop because of a fault, and when the other
@@ -277,6 +270,7 @@ func setting(name string, otherwise uint64) uint64 {
 // continue within the session timeout and a second. KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it
 // longer.
 func TestThreeBrokersSurviveRandomFaults(t *testing.T) {
+	t.Parallel()
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))

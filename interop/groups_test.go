@@ -42,6 +42,7 @@ func sorted(text string) string {
 }
 
 func TestKcatConsumesInAGroup(t *testing.T) {
+	t.Parallel()
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "kg", "--partitions", "3").ok(t)
 	for _, first := range []int{0, 300} {
@@ -160,6 +161,7 @@ func (c *crew) owners(adm *kadm.Client) []int {
 }
 
 func TestFranzGoGroupsRebalance(t *testing.T) {
+	t.Parallel()
 	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer()} {
 		t.Run(name, func(t *testing.T) {
 			b := startGroupBroker(t)
@@ -215,6 +217,7 @@ func TestFranzGoGroupsRebalance(t *testing.T) {
 }
 
 func TestGroupsAndOffsetsSurviveKill(t *testing.T) {
+	t.Parallel()
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "jobs", "--partitions", "4").ok(t)
 	c := &crew{t: t, b: b, group: "workers", topic: "jobs", seen: map[string]int{}}
@@ -289,6 +292,7 @@ func wantText(t *testing.T, out, want string) {
 }
 
 func TestKafkaConsoleConsumerContinuesAtTheOffsetsOfItsGroup(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			k := kafkaTools{t, testcluster.Installed(t, r.variable), startGroupBroker(t), r.v4}
@@ -305,6 +309,7 @@ func TestKafkaConsoleConsumerContinuesAtTheOffsetsOfItsGroup(t *testing.T) {
 }
 
 func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
@@ -363,6 +368,7 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 }
 
 func TestKafkaReadsTheRecordsOfTheOffsetsTopic(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
@@ -420,6 +426,7 @@ func TestKafkaReadsTheRecordsOfTheOffsetsTopic(t *testing.T) {
 }
 
 func TestAStopDoesNotWaitForJoins(t *testing.T) {
+	t.Parallel()
 	b := startGroupBroker(t, "group.initial.rebalance.delay.ms=600000")
 	b.topics("--create", "--topic", "jobs").ok(t)
 	c := &crew{t: t, b: b, group: "workers", topic: "jobs", seen: map[string]int{}}
@@ -433,9 +440,7 @@ func TestAStopDoesNotWaitForJoins(t *testing.T) {
 	if code := b.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
-	if took := time.Since(start); took > 3*time.Second {
-		t.Errorf("the stop took %v", took)
-	}
+	testcluster.Promise(t, "the stop", time.Since(start), 3*time.Second)
 	m.cancel()
 	m.cl.CloseAllowingRebalance()
 	<-m.ended

@@ -70,6 +70,7 @@ func (k kafkaTools) consume(args ...string) result {
 }
 
 func TestKafkaConsoleToolsProduceAndConsumeWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		k.topics("--create", "--topic", "console", "--partitions", "2").ok(t)
 		want := map[string]bool{}
@@ -106,6 +107,7 @@ func TestKafkaConsoleToolsProduceAndConsumeWithEveryCodec(t *testing.T) {
 }
 
 func TestKafkaTopicsToolManagesTopics(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		if out := k.topics("--create", "--topic", "a", "--partitions", "3", "--config", "retention.ms=3600000").ok(t); !strings.Contains(out, "Created topic a.") {
 			t.Errorf("create printed %q", out)
@@ -131,6 +133,7 @@ func TestKafkaTopicsToolManagesTopics(t *testing.T) {
 }
 
 func TestKafkaConfigsToolReadsAndChangesConfigs(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		k.topics("--create", "--topic", "c", "--partitions", "1").ok(t)
 		k.configs("--alter", "--entity-type", "topics", "--entity-name", "c", "--add-config", "retention.ms=1000000,cleanup.policy=[compact,delete]").ok(t)
@@ -159,6 +162,7 @@ func TestKafkaConfigsToolReadsAndChangesConfigs(t *testing.T) {
 }
 
 func TestKafkaOffsetsRecordsAndLogDirTools(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, k kafkaTools) {
 		k.topics("--create", "--topic", "d", "--partitions", "1").ok(t)
 		k.produce(strings.Repeat("line\n", 50), "--topic", "d").ok(t)
@@ -186,6 +190,7 @@ func TestKafkaOffsetsRecordsAndLogDirTools(t *testing.T) {
 
 // The segments have every codec, several batches, sizes that create index entries, and a roll.
 func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "dump", "--partitions", "1", "--config", "segment.bytes=65536", "--config", "index.interval.bytes=1024").ok(t)
 	for _, codec := range codecs {
@@ -234,6 +239,7 @@ func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
 // Kafka's own tool moves a replica to the other log dir of its broker and reports the end of the move. No record is
 // lost, and Kafka can read the files in the new dir.
 func TestKafkaReassignPartitionsMovesReplicasBetweenLogDirs(t *testing.T) {
+	t.Parallel()
 	dirs := []string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}
 	b := startBroker(t, "log.dirs="+strings.Join(dirs, ","))
 	k := kafkaTools{t, testcluster.Installed(t, releases[0].variable), b, false}

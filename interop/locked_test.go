@@ -17,6 +17,7 @@ import (
 
 // The commands in docs/guide/security.md that secure a broker work when they are copied.
 func TestTheWayFromOpenToLockedWorksByCopying(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../docs/guide/security.md")
 	if err != nil {
 		t.Fatal(err)

@@ -87,6 +87,7 @@ func (c *trio) verifyEach(topic string, a *acked) {
 }
 
 func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
+	t.Parallel()
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
 			c := startTrio(t)
@@ -108,6 +109,7 @@ func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
 // One broker of a stopped cluster loses its log dir, or a part of each log. This happens to each broker, so also to the
 // last leader.
 func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
+	t.Parallel()
 	for _, stop := range []struct {
 		name string
 		all  func(c *trio)
@@ -145,6 +147,7 @@ func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
 // The registration of the absent broker outlived the kill. The controller removed the two others from the ISRs in its
 // favour, and no partition had a leader afterwards.
 func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	c.createTopic("n")
 	var a acked

@@ -24,6 +24,7 @@ func (b *broker) members(args ...string) result {
 }
 
 func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	if out := c.brokers[0].members("list").ok(t); strings.Count(out, "runs") != 3 || strings.Count(out, "leader") != 1 {
 		t.Errorf("with all up:\n%s", out)
@@ -42,6 +43,7 @@ func TestTheMembersCommandShowsStoppedMembers(t *testing.T) {
 
 // An external etcd that requires a user and a password.
 func TestABrokerLogsInToAnEtcdOfOthers(t *testing.T) {
+	t.Parallel()
 	endpoint := startGuardedEtcd(t)
 	login := func(password string) *broker {
 		return newBroker(t, "broker.id=1", "etcd.endpoints="+endpoint, "etcd.user=klamm", "etcd.password="+password)

@@ -53,6 +53,7 @@ func awaitNoLag(t *testing.T, cl *kgo.Client, group string) {
 // Each client works off the same jobs in a group of its own. Some are released, rejected, renewed or never accepted,
 // and some are in an aborted transaction.
 func TestShareConsumersOfAllClientsGetEachRecordAsOftenAsTheyAsk(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "offsets.topic.replication.factor=1")
 	b.topics("--create", "--topic", "jobs", "--partitions", "2").ok(t)
 	producer := client(t, b, kgo.DefaultProduceTopic("jobs"), kgo.TransactionalID("jobs"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))

@@ -24,6 +24,7 @@ import (
 
 // Quotas are tested with Kafka's own tool and a producer that supports KIP-219.
 func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
+	t.Parallel()
 	k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), startBroker(t), false}
 	alter := func(entity string, config ...string) {
 		t.Helper()
@@ -43,7 +44,9 @@ func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
 	describe("--entity-type clients", "Quota configs for client-id 'slow' are producer_byte_rate=100000.0, request_percentage=150.0")
 	describe("--entity-type users --entity-type clients", "Quota configs for user-principal 'CN=me,O=x', the default client-id are controller_mutation_rate=2.5")
 	k.b.topics("--create", "--topic", "q").ok(t)
-	if took, throttled := produceBytes(t, k.b.Addr, "slow", 1_300_000); took < 2*time.Second || took > 8*time.Second || throttled == 0 {
+	took, throttled := produceBytes(t, k.b.Addr, "slow", 1_300_000)
+	testcluster.Promise(t, "the throttled producer", took, 8*time.Second)
+	if took < 2*time.Second || throttled == 0 {
 		t.Errorf("1.3 MB at 100 kB/s after a second's burst of ten took %v, the client was asked to wait %v", took, throttled)
 	}
 	if took, throttled := produceBytes(t, k.b.Addr, "fast", 1_300_000); throttled > 0 {
@@ -169,7 +172,9 @@ func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
 		return err == nil && len(under) == 0, fmt.Sprint(under, err)
 	})
 	// The first megabyte is not throttled. The time also has the start of the tool.
-	if took := time.Since(began); took < (records*size/rate-2)*time.Second || took > 30*time.Second {
+	took := time.Since(began)
+	testcluster.Promise(t, "the throttled reassignment", took, 30*time.Second)
+	if took < (records*size/rate-2)*time.Second {
 		t.Errorf("8 MB at 1 MB/s took %v", took)
 	}
 	if out := reassign("--verify"); !strings.Contains(out, "Clearing broker-level throttles") || !strings.Contains(out, "is completed") {

@@ -76,6 +76,7 @@ func bytesOut(b *broker, topic string) float64 {
 
 // Consumers of four clients read from the replica in their rack, and from the leader when that replica is gone.
 func TestConsumersReadFromTheReplicaInTheirRack(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	for i, b := range c.brokers {
 		b.Set(fmt.Sprint("broker.rack=rack-", i+1))

@@ -25,6 +25,7 @@ func (b *broker) state(args ...string) result {
 // Two of three machines are lost permanently. The member of the third one becomes the only one, its broker serves all
 // records, and a new machine joins.
 func TestAClusterThatLostItsMajorityForGoodIsRecovered(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	c.createTopic("r")
 	cl := c.client()

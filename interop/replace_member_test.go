@@ -14,6 +14,7 @@ import (
 // directories, as in docs/guide/cluster.md, while producers continue. Afterwards the cluster tolerates the loss of
 // another broker.
 func TestADeadMemberIsReplaced(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t)
 	c.createTopic("n")
 	l := c.startLoad("n")

@@ -27,6 +27,7 @@ import (
 
 // A flush or roll during a deletion's rename must not fail the log dir.
 func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "log.segment.delete.delay.ms=100", "log.trash.retention.ms=0", "auto.create.topics.enable=false", "log.flush.interval.messages=10")
 	p := dialProtocol(t, b.Addr)
 	p.do(createRequest(7, newTopic("other", 1)))
@@ -61,6 +62,7 @@ func TestRollsRacingDeletionsDoNotFailTheLogDir(t *testing.T) {
 
 // Topics are only auto-created if the client requests it and it is allowed. The client is logged and counted.
 func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "num.partitions=3")
 	p := dialProtocol(t, b.Addr)
 	quiet := metadataRequest(12, "phoenix")
@@ -90,6 +92,7 @@ func TestAutoCreationIsLoggedWithItsClientAndOnlyOnRequest(t *testing.T) {
 
 // DescribeConfigs returns the configs of CreateTopics as soon as the call has returned.
 func TestConfigsAreThereWhenCreateReturns(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	p := dialProtocol(t, b.Addr)
 	for i := range 50 {
@@ -131,6 +134,7 @@ func wantAll(t *testing.T, text string, parts ...string) {
 
 // A refused start names both values and the file.
 func TestStartIsRefusedOnForeignData(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	b.topics("--create", "--topic", "x").ok(t)
 	t.Run("while the first one runs on the same dirs", func(t *testing.T) {
@@ -168,6 +172,7 @@ func TestStartIsRefusedOnForeignData(t *testing.T) {
 // Repeated and concurrent deletions of a topic return success or UNKNOWN_TOPIC_OR_PARTITION. After a success, the
 // topic is gone.
 func TestDeletionsAreIdempotent(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "auto.create.topics.enable=false")
 	for round := range 20 {
 		p := dialProtocol(t, b.Addr)
@@ -213,6 +218,7 @@ func TestDeletionsAreIdempotent(t *testing.T) {
 // Answers have the name and the id as requested. Fetches of a deleted topic end at once, without waiting for their
 // long poll.
 func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "auto.create.topics.enable=false")
 	p := dialProtocol(t, b.Addr)
 	created := p.do(createRequest(7, newTopic("byname", 1), newTopic("byid", 1))).(*kmsg.CreateTopicsResponse)
@@ -269,9 +275,7 @@ func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 		if code != 100 && code != 3 && code != 6 && code != 103 {
 			t.Errorf("the waiting fetch ended with error %d", code)
 		}
-		if took := time.Since(started); took > 10*time.Second {
-			t.Errorf("the waiting fetch took %v", took)
-		}
+		testcluster.Promise(t, "the waiting fetch", time.Since(started), 10*time.Second)
 	case <-time.After(25 * time.Second):
 		t.Error("the fetch still waits 25 s after the deletion")
 	}
@@ -279,6 +283,7 @@ func TestDeletionByNameAndIdAndConsumersOfTheDeletedTopic(t *testing.T) {
 
 // ApiVersions works in every version, and for a newer one as in KIP-511. Every advertised version is served.
 func TestEveryAdvertisedVersionAnswers(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	p := dialProtocol(t, b.Addr)
 	versions := p.do(at(kmsg.NewPtrApiVersionsRequest(), 0)).(*kmsg.ApiVersionsResponse)
@@ -321,6 +326,7 @@ func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 // An empty list in Metadata v0 returns all topics. From v1 on, null returns all topics, and an empty list none.
 // Invalid names do not affect the others.
 func TestMetadataListsAndErrors(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "auto.create.topics.enable=false")
 	p := dialProtocol(t, b.Addr)
 	p.do(createRequest(7, newTopic("a", 2), newTopic("b", 1)))
@@ -353,6 +359,7 @@ func TestMetadataListsAndErrors(t *testing.T) {
 // Each listener returns its own advertised address. Wildcard addresses are not advertised, and [::1] works
 // everywhere.
 func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
+	t.Parallel()
 	one, two := testport.Address(t), net.JoinHostPort("::1", fmt.Sprint(testport.Number(t)))
 	b := startBroker(t, "listeners=PLAINTEXT://"+one+",SIX://"+two,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT", "advertised.listeners=PLAINTEXT://"+one+",SIX://"+two)
@@ -376,6 +383,7 @@ func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 
 // When CreateTopics has returned, produce, fetch and ListOffsets work without a retry.
 func TestANewTopicWorksAtOnce(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	batch := recordBatch(t)
 	p := dialProtocol(t, b.Addr)
@@ -420,6 +428,7 @@ func (p *protocol) fetchOne(topic string) kmsg.FetchResponseTopicPartition {
 
 // Producing to a missing topic creates it, with the default behaviour of sarama and kafka-go, on three brokers.
 func TestProducingMakesATopicThatWorksAtOnce(t *testing.T) {
+	t.Parallel()
 	clients := buildGoClient(t, ".")
 	r := command(t, testcluster.Binary(), "dev", "--port", "0", "--", "sh", "-c", clients+` "$BOOTSTRAP"`)
 	if out := r.ok(t); !strings.HasSuffix(out, "all equal\n") {
@@ -430,6 +439,7 @@ func TestProducingMakesATopicThatWorksAtOnce(t *testing.T) {
 // An idempotent librdkafka producer was idle until the broker has forgotten it. It continues with its next
 // sequence.
 func TestAnIdleIdempotentProducerContinues(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "producer.id.expiration.ms=2000", "producer.id.expiration.check.interval.ms=50", "log.initial.task.delay.ms=50")
 	b.topics("--create", "--topic", "idle").ok(t)
 	adm := kadm.NewClient(client(t, b))
@@ -485,6 +495,7 @@ func TestAnIdleIdempotentProducerContinues(t *testing.T) {
 
 // The results of CreateTopics that are visible to users.
 func TestCreateVerdicts(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "num.partitions=3", "default.replication.factor=1")
 	p := dialProtocol(t, b.Addr)
 	two := newTopic("two", 1)
@@ -517,22 +528,22 @@ func TestCreateVerdicts(t *testing.T) {
 
 // A killed broker serves again immediately after its start, without waiting until its old session expires.
 func TestABrokerKilledAndStartedAtOnceServesAgain(t *testing.T) {
-	b := startBroker(t, "broker.session.timeout.ms=18000")
+	t.Parallel()
+	b := startBroker(t, "broker.session.timeout.ms=600000")
 	b.topics("--create", "--topic", "t").ok(t)
 	for range 3 {
 		b.Kill()
 		started := time.Now()
 		b.Start()
-		commandInput(t, "x\n", "kcat", "-b", b.Addr, "-P", "-t", "t", "-X", "message.timeout.ms=5000").ok(t)
-		if took := time.Since(started); took > 10*time.Second {
-			t.Errorf("back after %v", took)
-		}
+		commandInput(t, "x\n", "kcat", "-b", b.Addr, "-P", "-t", "t").ok(t)
+		testcluster.Promise(t, "the restart", time.Since(started), 10*time.Second)
 	}
 }
 
 // On a full file system, the broker refuses further appends with a storage error and logs the dir. No acknowledged
 // record is lost.
 func TestAFullDiskFailsTheLogDirAndLosesNothing(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=6m", "klamm-full", dir).CombinedOutput(); err != nil {
 		t.Fatalf("mount a small file system: %v: %s", err, out)

@@ -45,6 +45,7 @@ type trashRun struct {
 // Each round deletes a topic, restores it in one of three ways, and purges it. KLAMM_INTEROP_SEED repeats a run, and
 // KLAMM_INTEROP_ROUNDS makes it longer.
 func TestThreeBrokersSurviveKillsWhileTopicsAreRestored(t *testing.T) {
+	t.Parallel()
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	c := newTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=1",

@@ -66,6 +66,7 @@ func (c *trio) restoreTopic(name, value string) {
 
 // A topic is deleted, and all brokers stop or are killed. Then the topic is restored with every record, under its name.
 func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
+	t.Parallel()
 	for how, down := range map[string]func(c *trio){
 		"stopped": func(c *trio) {
 			var done sync.WaitGroup
@@ -102,6 +103,7 @@ func TestADeletedTopicComesBackAfterAllBrokersWereDown(t *testing.T) {
 
 // A partition that never had a record used to wait for the absent broker, although that one had reported it as empty.
 func TestATopicWithAnEmptyPartitionIsRestoredWhileABrokerIsDown(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100")
 	c.createTopic("n")
 	if err := c.client().ProduceSync(t.Context(), &kgo.Record{Topic: "n", Partition: 1, Value: []byte("kept")}).FirstErr(); err != nil {
@@ -127,6 +129,7 @@ func TestATopicWithAnEmptyPartitionIsRestoredWhileABrokerIsDown(t *testing.T) {
 
 // Each client restores the topic once, right after its deletion and without retries of its own.
 func TestAdminClientsRestoreATopicByCreateTopics(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100")
 	c := &trio{processes: processes{t: t, brokers: []*broker{b}}, timeouts: []kgo.Opt{kgo.DialTimeout(10 * time.Second), kgo.RequestTimeoutOverhead(10 * time.Second)}}
 	adm := kadm.NewClient(c.client())

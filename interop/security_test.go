@@ -36,6 +36,7 @@ func securedBroker(t *testing.T) (b *broker, secured, ca string) {
 
 // librdkafka and franz-go write and read over SASL_SSL only if rules allow it.
 func TestAccessRulesApplyToClientsOverSASLSSL(t *testing.T) {
+	t.Parallel()
 	b, secured, ca := securedBroker(t)
 	super, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 	if err != nil {

@@ -42,6 +42,7 @@ func keytoolBroker(t *testing.T) (k kafkaTools, secured, ca string) {
 // Kafka's own tools of 3.9.1 create users, rules and tokens. Java, librdkafka and franz-go write and read over SASL_SSL
 // as the user with these permissions.
 func TestRulesOfKafkasToolsApplyToClientsOverSASLSSL(t *testing.T) {
+	t.Parallel()
 	k, secured, ca := keytoolBroker(t)
 	plain := []string{"--bootstrap-server", k.b.Addr}
 	config := filepath.Join(k.b.Dir, "client.properties")

@@ -29,20 +29,19 @@ func startPair(t *testing.T, properties ...string) (member, remote *broker) {
 	return member, remote
 }
 
-// stopsWithin stops a broker, and fails the test if that takes longer.
+// stopsWithin stops a broker, which is promised to take no longer than limit.
 func (b *broker) stopsWithin(t *testing.T, limit time.Duration) {
 	t.Helper()
 	began := time.Now()
-	code := b.Stop()
-	took := time.Since(began)
-	t.Logf("stopped after %v", took.Round(time.Millisecond))
-	if code != 0 || took > limit {
-		t.Errorf("exit code %d after %v, the limit is %v\n%s", code, took, limit, b.Log.Tail(20))
+	if code := b.Stop(); code != 0 {
+		t.Errorf("exit code %d", code)
 	}
+	testcluster.Promise(t, "the stop", time.Since(began), limit)
 }
 
 // After SIGTERM, the process exits in a limited time without the coordination service, and without the controller.
 func TestABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
+	t.Parallel()
 	t.Run("no majority", func(t *testing.T) {
 		c := startTrio(t)
 		c.createTopic("n")
@@ -74,6 +73,7 @@ func TestABrokerStopsWithoutEtcdAndWithoutTheController(t *testing.T) {
 // A controlled shutdown without another broker for the leaderships ends. The in-sync replica set keeps its last
 // member, and after its restart the broker is not treated as shutting down.
 func TestAControlledShutdownWithNobodyToTakeOver(t *testing.T) {
+	t.Parallel()
 	member, remote := startPair(t)
 	all := func() kadm.TopicDetails {
 		cl := kadm.NewClient(client(t, member))
@@ -111,16 +111,16 @@ func TestAControlledShutdownWithNobodyToTakeOver(t *testing.T) {
 
 // A member of a new cluster waits for a majority and logs the missing members, in whatever order the brokers start.
 func TestABrokerLogsWhichMembersItWaitsFor(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t)
-	started := make(chan error, 1)
-	go func() { started <- c.brokers[2].tryStart() }()
+	c.brokers[2].Launch()
 	testcluster.Await(t, "broker 3 says whom it waits for", func() (bool, string) {
 		log := c.brokers[2].Log.Tail(5)
 		return strings.Contains(log, "waiting for a majority of the etcd members") && strings.Contains(log, "1@"+c.members[0]) &&
 			strings.Contains(log, "2@"+c.members[1]), log
 	})
 	c.start(0)
-	if err := <-started; err != nil {
+	if err := c.brokers[2].Ready(); err != nil {
 		t.Fatal(err)
 	}
 	c.start(1)

@@ -40,10 +40,6 @@ type traffic struct {
 	topic   string
 	streams [loadProducers][trioPartitions]stream
 
-	// starved is the total time for which this process waited for a processor, in nanoseconds. On a busy machine the
-	// brokers wait for the same reason, so this time is added to their limits.
-	starved atomic.Int64
-
 	clients []*kgo.Client
 	stop    context.CancelFunc
 	halted  chan struct{}
@@ -68,31 +64,11 @@ func (c *trio) startLoad(topic string) *traffic {
 		l.clients = append(l.clients, cl)
 		l.work.Go(func() { l.produce(ctx, cl, producer) })
 	}
-	l.work.Go(func() { l.watchProcessor(ctx) })
 	consumer := c.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	l.clients = append(l.clients, consumer)
 	go func() { defer close(l.halted); l.consume(consumer) }()
 	l.awaitProgress()
 	return l
-}
-
-// watchProcessor measures how late a ticker is. On an idle machine it is late by a few milliseconds.
-func (l *traffic) watchProcessor(ctx context.Context) {
-	const every, usual = 5 * time.Millisecond, 15 * time.Millisecond
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		now := time.Now()
-		if late := now.Sub(last) - every; late > usual {
-			l.starved.Add(int64(late))
-		}
-		last = now
-	}
 }
 
 func (l *traffic) produce(ctx context.Context, cl *kgo.Client, producer int) {
@@ -111,7 +87,7 @@ func (l *traffic) produce(ctx context.Context, cl *kgo.Client, producer int) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			flush, cancel := context.WithTimeout(context.Background(), 60*time.Second)
+			flush, cancel := context.WithTimeout(context.Background(), testcluster.Patience)
 			defer cancel()
 			if err := cl.Flush(flush); err != nil {
 				l.c.t.Errorf("producer %d cannot deliver its last records: %v", producer, err)

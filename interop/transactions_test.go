@@ -15,6 +15,7 @@ import (
 
 // An operator can find the transaction for which a partition's readers wait.
 func TestTheTransactionThatReadersWaitForIsNamed(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1")
 	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
 	cl := client(t, b, kgo.TransactionalID("billing-7"))

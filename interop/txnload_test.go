@@ -496,6 +496,7 @@ func (l *txnLoad) awaitStable(topic string) {
 // TestTransactionsAreWholeWhileBrokersDie kills one of three brokers after the other under transactions. Each must be
 // complete or absent, as its producer knows, and must be copied exactly once.
 func TestTransactionsAreWholeWhileBrokersDie(t *testing.T) {
+	t.Parallel()
 	c := startTrio(t, "transaction.state.log.num.partitions=6", "offsets.topic.num.partitions=6", "group.min.session.timeout.ms=1000")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testcluster"
 )
 
 // TestBrokersGiveUpConnectionsAsConfigured connects to a port with a full backlog, where connections are neither
@@ -27,9 +28,11 @@ func TestBrokersGiveUpConnectionsAsConfigured(t *testing.T) {
 		_ = conn.Close()
 		t.Fatal("the connection was made")
 	}
-	if took := time.Since(began); took < 50*time.Millisecond || took > 5*time.Second {
+	took := time.Since(began)
+	if took < 50*time.Millisecond {
 		t.Errorf("given up after %v", took)
 	}
+	testcluster.Promise(t, "giving up", took, 5*time.Second)
 }
 
 // fullPort listens without accepting connections, and fills the backlog.

@@ -14,6 +14,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/testkit/testcluster"
 )
 
 func TestALoneBrokerDoesNotClaimToHaveMovedLeaderships(t *testing.T) {
@@ -54,9 +55,7 @@ func TestAStopDoesNotWaitForAClientThatDoesNotRead(t *testing.T) {
 	if err := r.stop(); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > stopReserve { // the logs must be closed in that time, too
-		t.Errorf("the stop took %v", took)
-	}
+	testcluster.Promise(t, "the stop", time.Since(began), stopReserve) // the logs must be closed in that time, too
 }
 
 // slowToLeave is a store whose sessions only end after the caller has stopped waiting. Then it calls ended.

@@ -82,7 +82,7 @@ func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
 					b.Start()
 					before := written.Load()
 					b.eventually("all replicas are in sync and take records", func() bool { return written.Load() > before+60 && inSync(t, admin) })
-					if b == one && binary == testcluster.Binary() {
+					if b == one && binary == testcluster.Klamm {
 						if source.version < coord.KlammVersion {
 							one.wantIn("doctor", "An older release of klamm", "runs on brokers 2")
 						}

@@ -42,6 +42,7 @@ const requestsPerRules = 250
 // authorization errors, authorized operations and listed names must be equal. KLAMM_AUTHORIZATION_REQUESTS sets the
 // number of requests (make authorization sends 100,000), and KLAMM_INTEROP_SEED repeats a run.
 func TestBothKindsAuthorizeTheSame(t *testing.T) {
+	t.Parallel()
 	total, err := strconv.Atoi(os.Getenv("KLAMM_AUTHORIZATION_REQUESTS"))
 	if err != nil {
 		total = 2 * requestsPerRules

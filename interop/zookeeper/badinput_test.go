@@ -19,6 +19,7 @@ import (
 // cluster, is locked, or migrates to KRaft. Each time the broker exits and logs the reason. So do the tools that use
 // ZooKeeper.
 func TestKlammPrintsTheReasonWhyItDoesNotStart(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, klamm)
 	c.start(0)
 	c.stop(0)

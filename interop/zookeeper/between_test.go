@@ -17,6 +17,7 @@ import (
 // control each other. They use a listener with certificates on both sides, and one with SCRAM logins. Only clients with
 // these identities may act as brokers.
 func TestBrokersOfEitherKindReachEachOtherOverTLSAndSASL(t *testing.T) {
+	t.Parallel()
 	for _, between := range []struct {
 		protocol string
 		secure   func(*cluster) (principal, properties string)

@@ -115,6 +115,7 @@ func (h *throttleHook) OnBrokerThrottle(_ kgo.BrokerMetadata, throttle time.Dura
 // checks their effect on the other. A broker that replaces one of the other kind reads its stored settings, with
 // passwords.
 func TestConfigsAndQuotasOfEitherKindHoldOnTheOther(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, kafka, klamm)
 	keys, tools := c.listenersWithKeys(), c.toolbox()
 	for _, b := range c.brokers { // each change restarts Kafka's cleaner, and two default buffers exceed the test's heap

@@ -78,6 +78,7 @@ func (c *cluster) klamm(stdin string, args ...string) (stdout string, exit int) 
 // deletion that waits for a dead broker, replicas that remain on that broker, useless nodes, and controllers that hang
 // or are cut off. It repairs everything that can be repaired.
 func TestDoctorNamesTheCauseAndTheCure(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, kafka, kafka)
 	step := func(what string) { c.step("%s", what) }
 	disks := []string{filepath.Join(c.brokers[1].Dir, "disk1"), filepath.Join(c.brokers[1].Dir, "disk2")}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -66,9 +67,9 @@ func TestAnEnsembleLosesItsServers(t *testing.T) {
 	before, killed := c.registration(dead), time.Now()
 	c.kill(dead)
 	c.start(dead)
-	if took := time.Since(killed); took > c.session || c.registration(dead) <= before {
-		t.Errorf("the killed broker served again after %v, with epoch %d after %d: it did not end its former session, of %v",
-			took, c.registration(dead), before, c.session)
+	testcluster.Promise(t, "the restart of the killed broker", time.Since(killed), c.session)
+	if c.registration(dead) <= before {
+		t.Errorf("the killed broker has epoch %d after %d", c.registration(dead), before)
 	}
 	c.createTopicWithRetries("after-crash")
 	for _, topic := range []string{"after-crash", "load"} {

@@ -110,6 +110,7 @@ func recorded(t *testing.T, file string) []string {
 }
 
 func TestTreeOfThreeBrokersIsAsRecordedFromKafka(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, klamm, klamm, klamm)
 	c.start(0, 1, 2)
 	c.awaitTree("three fresh brokers", recorded(t, "testdata/a-fresh.jsonl"))

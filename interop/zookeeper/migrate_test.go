@@ -40,6 +40,7 @@ func (c *cluster) migrate(args ...string) (sum string) {
 // certificates and a login. The brokers use them, also when one of the servers is lost. Then they return to ZooKeeper,
 // under another chroot.
 func TestMigratesToAnEtcdOfOthersAndBack(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, klamm, klamm)
 	c.start(0, 1)
 	day := "86400000"

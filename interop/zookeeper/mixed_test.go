@@ -24,6 +24,7 @@ import (
 // cluster, while records are produced with acks=all and read. The releases and protocols are in mixed, or in
 // INTEROP_MIXED: "2.4.1@2.4 3.9.1@3.0".
 func TestMixedCluster(t *testing.T) {
+	t.Parallel()
 	wanted := strings.Fields(cmp.Or(os.Getenv("INTEROP_MIXED"), mixed))
 	for _, p := range peers {
 		if slices.Contains(wanted, p.String()) {

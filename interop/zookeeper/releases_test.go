@@ -55,6 +55,7 @@ func (p peer) below28() bool { return slices.Contains([]string{"2.4", "2.6"}, p.
 // are moved by either, and either broker is killed and stopped (Kafka's only if INTEROP_PEERS is set). Below 2.7,
 // leaders write their ISR themselves.
 func TestKafkaOfManyReleasesAndProtocols(t *testing.T) {
+	t.Parallel()
 	wanted := os.Getenv("INTEROP_PEERS")
 	for _, p := range peers {
 		if wanted == "" && p.always || wanted == "all" || slices.Contains(strings.Fields(wanted), p.String()) {

@@ -18,6 +18,7 @@ import (
 
 // klamm adds headers to the records of offsets, and writes a receipt when it has saved those of a deleted topic.
 func TestKafkaLoadsTheOffsetsOfDeletedAndRestoredTopics(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, klamm)
 	c.start(0)
 	var offsets kadm.Offsets

@@ -84,6 +84,7 @@ func (c *cluster) sees(addr string, auth scram.Auth, topic string) error {
 // SCRAM users, access rules and delegation tokens that are created through a broker of either kind are valid on the
 // other, at once or after a notification. When they are removed, they are no longer valid there.
 func TestUsersRulesAndTokensOfEitherKindHoldOnTheOther(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, kafka, klamm)
 	clients := []string{c.brokers[0].securedListener(), c.brokers[1].securedListener()}
 	c.start(0, 1)

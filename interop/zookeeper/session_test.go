@@ -16,6 +16,7 @@ import (
 // TestSessionsEndAndZooKeeperRestarts freezes klamm's controller for longer than its session, then restarts ZooKeeper,
 // while records are produced with acks=all.
 func TestSessionsEndAndZooKeeperRestarts(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, klamm, klamm, klamm)
 	c.start(0, 1, 2)
 	c.createTopic("load", 6, nil)

@@ -226,6 +226,7 @@ var newerVersions = [][2]string{
 // TestKafkasToolsPrintTheSameForKlammOnZooKeeper compares the output of Kafka 3.9.1's tools for three klamm brokers
 // with their output for three Kafka brokers. INTEROP_RECORD=tools records the latter again.
 func TestKafkasToolsPrintTheSameForKlammOnZooKeeper(t *testing.T) {
+	t.Parallel()
 	record := os.Getenv("INTEROP_RECORD") == "tools"
 	kinds := []kind{klamm, klamm, klamm}
 	if record {

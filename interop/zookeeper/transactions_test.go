@@ -27,6 +27,7 @@ import (
 // meanwhile. Every record must arrive once, and those of aborted transactions must stay invisible. INTEROP_TXN has the
 // releases; make mixed runs all.
 func TestTransactionsBesideKafka(t *testing.T) {
+	t.Parallel()
 	wanted := strings.Fields(cmp.Or(os.Getenv("INTEROP_TXN"), "2.4.1@2.4 3.9.1@3.9"))
 	for _, p := range peers {
 		if slices.Contains(wanted, p.String()) {

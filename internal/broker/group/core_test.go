@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 // fakeMembers is a membership of a type with a journal.
@@ -26,14 +27,14 @@ func TestAListMayNameManyStates(t *testing.T) {
 	}
 	c.groups["g7"].members = fakeMembers{status: Status{Type: Consumer, State: Stable}}
 	states := slices.Repeat([]string{"nosuch"}, 500_000)
-	began := time.Now()
+	began := growth.CPUTime()
 	if got := c.list(append(states, "stable")); !slices.Equal(got.Groups, []Overview{{Group: "g7", State: "Stable", Type: Consumer}}) {
 		t.Errorf("%d groups: %+v", len(got.Groups), got.Groups[:min(3, len(got.Groups))])
 	}
 	if got := c.list(nil); len(got.Groups) != len(c.groups) {
 		t.Errorf("%d groups without a filter", len(got.Groups))
 	}
-	if took := time.Since(began); took > 3*time.Second {
+	if took := growth.CPUTime() - began; took > 3*time.Second {
 		t.Errorf("it took %v", took)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 // A client can send an assignment of any length. Checking it must not keep a worker busy for minutes.
@@ -13,7 +14,7 @@ func TestLongAssignmentsAreLookedAtInOnePass(t *testing.T) {
 	for i := range ids {
 		ids[i] = cluster.BrokerID(i)
 	}
-	began := time.Now()
+	began := growth.CPUTime()
 	if hasDuplicates(ids) || !hasDuplicates(append(ids, 7)) {
 		t.Error("duplicates are not told")
 	}
@@ -21,7 +22,7 @@ func TestLongAssignmentsAreLookedAtInOnePass(t *testing.T) {
 	if len(got) != len(ids)-2 || got[0] != 2 {
 		t.Errorf("%d unknown brokers, the first %d", len(got), got[0])
 	}
-	if took := time.Since(began); took > 10*time.Second {
+	if took := growth.CPUTime() - began; took > 10*time.Second {
 		t.Errorf("it took %v", took)
 	}
 }

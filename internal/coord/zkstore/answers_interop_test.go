@@ -14,6 +14,7 @@ import (
 // A list of about 20,000 topics with long names can be read. If a list is above 4 MiB, only its request fails, and the
 // connection stays open.
 func TestAnswersOfFourMebibytesAreRead(t *testing.T) {
+	t.Parallel()
 	s, err := Open(t.Context(), Options{Connect: startServer(t, ""), SessionTimeout: 10 * time.Second})
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 // or the one that comes with Kafka (none came with 3.7). Only the oldest and the newest get the large tests. These test
 // klamm's windows and frames, which do not depend on the release.
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	for release, server := range map[string]struct {
 		jars  string
 		small bool

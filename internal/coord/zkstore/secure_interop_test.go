@@ -40,6 +40,7 @@ func aclOf(t *testing.T, s *Store, path string) (acl []byte, err error) {
 const statSize = 68
 
 func TestLoginByDigestOwnsItsNodes(t *testing.T) {
+	t.Parallel()
 	jaas := filepath.Join(t.TempDir(), "jaas.conf")
 	text := "Server {\n org.apache.zookeeper.server.auth.DigestLoginModule required user_klamm=\"ge\\\"heimä\";\n};\n"
 	if err := os.WriteFile(jaas, []byte(text), 0o600); err != nil {
@@ -82,14 +83,14 @@ func TestLoginByDigestOwnsItsNodes(t *testing.T) {
 	if _, err := stranger.Get(t.Context(), "/config/users/u"); !errors.As(err, &refused) {
 		t.Errorf("a stranger reads secrets: %v", err)
 	}
-	o.Digest, o.ConnectionTimeout = &Credentials{"klamm", "wrong"}, 20*time.Second
-	began := time.Now()
-	if _, err := Open(t.Context(), o); !errors.Is(err, errAuth) || time.Since(began) > 10*time.Second {
-		t.Errorf("a wrong password: %v after %v", err, time.Since(began))
+	o.Digest, o.ConnectionTimeout = &Credentials{"klamm", "wrong"}, time.Hour // it must not try again
+	if _, err := Open(t.Context(), o); !errors.Is(err, errAuth) {
+		t.Errorf("a wrong password: %v", err)
 	}
 }
 
 func TestAServerThatRequiresALoginAndHasLargeNodes(t *testing.T) {
+	t.Parallel()
 	jaas := filepath.Join(t.TempDir(), "jaas.conf")
 	text := "Server {\n org.apache.zookeeper.server.auth.DigestLoginModule required user_klamm=\"secret\";\n};\n"
 	if err := os.WriteFile(jaas, []byte(text), 0o600); err != nil {
@@ -146,6 +147,7 @@ func makeCertificates(t *testing.T) (dir string) {
 }
 
 func TestTLSWithAClientCertificateOwnsItsNodes(t *testing.T) {
+	t.Parallel()
 	dir := makeCertificates(t)
 	secure := testport.Address(t)
 	_, port, _ := net.SplitHostPort(secure)

@@ -5,7 +5,9 @@ package growth
 import (
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
+	"time"
 )
 
 const (
@@ -38,4 +40,12 @@ func allocated(change func(round int)) uint64 {
 	}
 	slices.Sort(bytes[:])
 	return bytes[rounds/2]
+}
+
+// CPUTime returns the CPU time of this process. It exposes quadratic work that allocates nothing, and unlike a clock it
+// does not run while other processes have the cores.
+func CPUTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it only fails for wrong arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"klamm/internal/testkit/testcluster"
 )
 
 // A web server waits for the end of the request, which never comes in Kafka's protocol.
@@ -23,7 +25,5 @@ func TestAWebServerIsNoticedSoon(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), addr+" is an HTTP server") {
 		t.Errorf("%v, want a message that names the HTTP server", err)
 	}
-	if took := time.Since(began); took > 4*time.Second { // without the check it takes 10 s
-		t.Errorf("the message came after %v", took)
-	}
+	testcluster.Promise(t, "the message", time.Since(began), 4*time.Second) // without the check it takes 10 s
 }

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/testkit/growth"
 )
 
 func TestCommonProtocolsAreThoseOfAllMembers(t *testing.T) {
@@ -45,11 +46,11 @@ func TestAMemberMayListManyProtocols(t *testing.T) {
 		m.protocols = append(m.protocols, group.Protocol{Name: fmt.Sprint("p", i)})
 	}
 	g.add(m)
-	began := time.Now()
+	began := growth.CPUTime()
 	if got := g.selectProtocol(); got != "p0" {
 		t.Errorf("selected %q", got)
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took := growth.CPUTime() - began; took > 30*time.Second {
 		t.Errorf("it took %v", took)
 	}
 }
@@ -77,10 +78,10 @@ func TestManyMembersJoinAndLeave(t *testing.T) {
 	r := newRig(0, Config{MaxSessionTimeoutMs: 6000, MaxSize: members, InitialRebalanceMs: 3000})
 	c := r.core
 	c.Step(0, group.Loaded{})
-	began := time.Now()
+	began := growth.CPUTime()
 	step := func(e group.Event) {
 		c.Step(0, e)
-		if took := time.Since(began); took > 20*time.Second {
+		if took := growth.CPUTime() - began; took > 20*time.Second {
 			t.Fatalf("%v have passed, and the group has %d members", took, len(r.kind.find("g").members))
 		}
 	}
