@@ -60,6 +60,19 @@ func (f *followerState) reset(now time.Time, leaderEndOffset int64, newLeader, i
 	}
 }
 
+// forgetFetchesLocked discards the times at which brokers outside the ISR have fetched. A stopping broker fetches until
+// its end. Its next process would otherwise count as caught up as soon as it is registered, and hold back the high
+// watermark although it may not be able to fetch. The caller holds mu at least for reading.
+func (p *Partition) forgetFetchesLocked(brokers []cluster.BrokerID) {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	for i := range p.followers.list {
+		if f := &p.followers.list[i]; contains(brokers, f.id) && !contains(p.mu.isr.committed, f.id) {
+			f.caughtUpTime, f.fetchTime = time.Time{}, time.Time{}
+		}
+	}
+}
+
 func later(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b

@@ -99,6 +99,26 @@ func TestAMemberThatFetchesBelowTheHighWatermarkLeavesTheISRAtOnce(t *testing.T)
 	})
 }
 
+func TestFetchesOfAnEarlierRegistrationDoNotHoldTheHighWatermark(t *testing.T) {
+	c := &scriptedController{}
+	c.answers = append(c.answers, answerAll(cluster.IneligibleReplica))
+	withBroker(t, brokerOptions{controller: c}, func(t *testing.T, b *testBroker) {
+		b.alive(1, 2, 3)
+		b.lead(leadState{topic: "t", leader: 1, isr: []int32{1, 2}, replicas: []int32{1, 2, 3}, isNew: true})
+		b.follow(3, tpT, 0) // during its controlled shutdown
+		synctest.Wait()
+		b.alive(1, 2)
+		b.follow(3, tpT, 0) // its last fetch arrives late
+		b.alive(1, 2, 3)
+		produced := b.produce(-1, tpT, "a")
+		b.follow(2, tpT, 1)
+		synctest.Wait()
+		if r, done := produced.result(); !done || r.Err != cluster.None {
+			t.Errorf("the whole ISR has the record, but the producer has %+v, %t", r, done)
+		}
+	})
+}
+
 func TestISRExpandsAndShrinks(t *testing.T) {
 	c := &scriptedController{}
 	for range 2 {

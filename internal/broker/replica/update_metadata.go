@@ -40,8 +40,8 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 	for _, tp := range adopted.wake {
 		m.wakeAll(tp)
 	}
-	if brokersLeft(before, m.metadata.Image()) {
-		m.goOnWithout()
+	if changed := changedRegistrations(before, m.metadata.Image()); len(changed) > 0 {
+		m.goOnWithout(changed)
 	}
 	if silent := m.fetchers.silentLeaders(); len(silent) > 0 && resp.IsFlexible() {
 		resp.UnknownTags.Set(cluster.SilentLeadersTag, cluster.EncodeSilentLeaders(silent))
@@ -49,25 +49,32 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 	return resp
 }
 
-// brokersLeft reports whether a broker that was alive before is not alive now.
-func brokersLeft(before, now *metadata.Image) bool {
+// changedRegistrations returns the brokers that have left or come. A controller announces a restart as both, but one
+// between two controllers goes unannounced. So after a change of the controller, it returns all brokers.
+func changedRegistrations(before, now *metadata.Image) (ids []cluster.BrokerID) {
 	for _, b := range before.Brokers() {
-		if !now.HasBroker(b.ID) {
-			return true
+		if !now.HasBroker(b.ID) || before.Controller() != now.Controller() {
+			ids = append(ids, b.ID)
 		}
 	}
-	return false
+	for _, b := range now.Brokers() {
+		if !before.HasBroker(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
-// goOnWithout checks the led partitions again after a broker has left. A follower that was about to join the ISR holds
+// goOnWithout checks the led partitions after registrations have changed. A follower about to join the ISR holds
 // back the high watermark, and any live follower holds back deletions of records. No other event would trigger the
 // check: the members of the ISR have fetched everything, and all producers may be waiting for acks. (Kafka waits for
 // the next append or fetch.)
-func (m *Manager) goOnWithout() {
+func (m *Manager) goOnWithout(brokers []cluster.BrokerID) {
 	now := time.Now()
 	online, _ := m.online()
 	for _, p := range online {
 		p.mu.RLock()
+		p.forgetFetchesLocked(brokers)
 		advanced := p.advanceHighWatermarkLocked(now)
 		p.mu.RUnlock()
 		if advanced {
