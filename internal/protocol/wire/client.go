@@ -14,15 +14,6 @@ import (
 	"klamm/internal/protocol/cluster"
 )
 
-// DialFunc opens a connection to host:port.
-type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
-
-// DialTCP is the DialFunc for TCP.
-func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
-}
-
 // ClientConfig configures connections to other brokers.
 type ClientConfig struct {
 	Dial             DialFunc  // nil means DialTCP
