@@ -36,7 +36,7 @@ type Broker struct {
 
 	// Listeners.
 	Listeners []Endpoint
-	// AdvertisedListeners has the machine's name in place of an empty host. A port 0 stays until the listener is bound.
+	// AdvertisedListeners has the machine's full name for an empty host. A port 0 stays until the listener is bound.
 	AdvertisedListeners  []Endpoint
 	InterBrokerListener  string                      // name of the listener that brokers talk on
 	ControlPlaneListener string                      // name of the controller's own listener, "" for none

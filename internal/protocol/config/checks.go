@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,14 +36,6 @@ func (c *checker) text(key string) string {
 func (c *checker) num(key string) int64 {
 	n, _ := c.values[key].(int64)
 	return n
-}
-
-func (c *checker) hostname() string {
-	name, err := os.Hostname()
-	if err != nil || name == "" {
-		return "localhost"
-	}
-	return name
 }
 
 func (c *checker) run() *Broker {

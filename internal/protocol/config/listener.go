@@ -209,7 +209,10 @@ func (c *checker) chooseAdvertised(b *Broker, protocols map[string]string) {
 		}
 		a.Protocol = protocols[a.Name]
 		if a.Host == "" {
-			a.Host = c.hostname()
+			if a.Host, err = canonicalHost(); err != nil {
+				c.doubts = append(c.doubts, Warning{key, fmt.Sprintf("listener %s advertises %s, because the full name of this "+
+					"machine cannot be looked up (%v): put the name into advertised.listeners", a.Name, a.Host, err)})
+			}
 		}
 	}
 	c.checkAdvertisable(key, advertised)
@@ -226,7 +229,7 @@ func (c *checker) checkAdvertisable(key string, advertised []Endpoint) {
 		switch {
 		case a.Host == "0.0.0.0" || a.Host == "::":
 			c.fault(key, "%s cannot be advertised, clients cannot connect to it: set advertised.listeners to the address they reach this broker by, like %s://%s",
-				a, a.Name, net.JoinHostPort(c.hostname(), strconv.Itoa(a.Port)))
+				a, a.Name, net.JoinHostPort(kernelHost(), strconv.Itoa(a.Port)))
 		case a.Port == 0 && key == "advertised.listeners":
 			c.fault(key, "%s needs a port", a)
 		}
