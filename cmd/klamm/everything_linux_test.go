@@ -2,14 +2,8 @@ package main
 
 import (
 	"fmt"
-	"html"
-	"io"
-	"net/http"
-	"net/http/cookiejar"
-	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -86,58 +80,16 @@ func TestEverythingSwitchedOn(t *testing.T) {
 			t.Run("session", func(t *testing.T) { testscript.Run(t, testscript.Params{Files: []string{file}, Setup: setup}) })
 		}
 	}
-	t.Run("console", func(t *testing.T) { visitEveryKindOfPage(t, cluster.Web) })
+	t.Run("console", func(t *testing.T) {
+		browser := testcluster.NewBrowser(t, cluster.Web, nil)
+		browser.SignIn("admin", "secret")
+		browser.VisitEveryKindOfPage()
+	})
 }
 
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-var pageLink = regexp.MustCompile(`href="(/[^"#]*)`)
-
-// visitEveryKindOfPage signs in and follows the links, at most three of each kind.
-func visitEveryKindOfPage(t *testing.T, web string) {
-	jar, err := cookiejar.New(nil)
-	must(t, err)
-	browser := &http.Client{Jar: jar}
-	read := func(resp *http.Response, err error) string {
-		must(t, err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		// The audit links to topics and groups that were deleted later.
-		if must(t, err); resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNotFound {
-			t.Errorf("%s: %s\n%.2000s", resp.Request.URL, resp.Status, body)
-		}
-		return string(body)
-	}
-	pages := []string{read(browser.PostForm(web+"/login", url.Values{"user": {"admin"}, "password": {"secret"}, "to": {"/"}}))}
-	if !strings.Contains(pages[0], "Sign out") {
-		t.Fatalf("admin is not signed in:\n%.2000s", pages[0])
-	}
-	seen, kinds := map[string]bool{}, map[string]int{}
-	for ; len(pages) > 0; pages = pages[1:] {
-		for _, m := range pageLink.FindAllStringSubmatch(pages[0], -1) {
-			link, err := url.Parse(html.UnescapeString(m[1]))
-			must(t, err)
-			parts := strings.Split(link.EscapedPath(), "/")
-			if len(parts) > 2 && parts[1] != "access" {
-				parts[2] = "NAME"
-			}
-			kind := strings.Join(parts, "/")
-			for key := range link.Query() {
-				kind = max(kind, strings.Join(parts, "/")+"?"+key)
-			}
-			if !seen[link.String()] && kinds[kind] < 3 {
-				seen[link.String()] = true
-				kinds[kind]++
-				pages = append(pages, read(browser.Get(web+link.String())))
-			}
-		}
-	}
-	if len(kinds) < 20 {
-		t.Errorf("only these kinds of pages were found: %v", kinds)
 	}
 }

@@ -10,11 +10,13 @@ import (
 	"testing"
 )
 
+// isolatedVariable is set in the namespaces. It names a directory that is removed after them.
+const isolatedVariable = "KLAMM_TEST_ISOLATED"
+
 // MainIsolated is like Main, but the tests get a network, mounts and process ids of their own. So they can use any
 // port, no packet leaves the machine, and no process or mount outlasts them. prepare runs there before the tests. It
 // needs root.
 func MainIsolated(m *testing.M, prepare func() error) {
-	const isolatedVariable = "KLAMM_TEST_ISOLATED"
 	if os.Getenv(isolatedVariable) != "" {
 		if err := prepareIsolation(prepare); err != nil {
 			fmt.Fprintln(os.Stderr, "prepare the namespaces of the tests:", err)
@@ -22,10 +24,10 @@ func MainIsolated(m *testing.M, prepare func() error) {
 		}
 		Main(m)
 	}
-	withBinary(func(string) (int, error) {
+	withBinary(func(dir string) (int, error) {
 		runtime.LockOSThread() // Pdeathsig follows the thread
 		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolatedVariable+"=1"), os.Stdout, os.Stderr
+		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolatedVariable+"="+dir), os.Stdout, os.Stderr
 		cmd.SysProcAttr = &syscall.SysProcAttr{
 			Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID,
 			Pdeathsig:  syscall.SIGKILL,

@@ -1,5 +1,6 @@
 // Package testcluster runs the servers of tests: klamm of any release, Kafka and ZooKeeper, each as a [Node] with its
 // own directory and log. It has their certificates and networks, and the one way to wait for them, [Await].
+// Production is its profile with host names, TLS and small disks.
 package testcluster
 
 import (
