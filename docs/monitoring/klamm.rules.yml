@@ -63,6 +63,19 @@ groups:
         annotations:
           summary: "{{ $value }} deletions of topics wait"
           description: klamm deletion list shows the reasons.
+      - alert: KlammTaskFailing
+        expr: sum by (task) (klamm_tasks_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A background task fails: {{ $labels.task }}"
+          description: klamm doctor names the partition and the error.
+      - alert: KlammBatchesRejected
+        expr: sum by (reason) (increase(klamm_rejected_batches_total{reason=~"CORRUPT_MESSAGE|INVALID_RECORD|INVALID_TIMESTAMP|MESSAGE_TOO_LARGE|UNSUPPORTED_COMPRESSION_TYPE"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Brokers reject batches with {{ $labels.reason }}"
+          description: Their producers may drop the records. The brokers' logs name the topic and the client in "rejected a batch".
       - alert: KlammFinding
         expr: max by (code, severity) (klamm_findings{severity="error"}) > 0
         for: 5m

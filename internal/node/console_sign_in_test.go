@@ -39,6 +39,13 @@ type identityProvider struct {
 
 func startIdentityProvider(t *testing.T) *identityProvider {
 	t.Helper()
+	p := newIdentityProvider(t)
+	p.Start()
+	return p
+}
+
+func newIdentityProvider(t *testing.T) *identityProvider {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +118,7 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 		answer(w, map[string]any{"access_token": access, "refresh_token": "again", "id_token": token("console", map[string]any{"nonce": nonce}), "token_type": "Bearer", "expires_in": life})
 	})
 	p.token = token
-	p.Server = httptest.NewServer(mux)
+	p.Server = httptest.NewUnstartedServer(mux)
 	t.Cleanup(p.Close)
 	return p
 }

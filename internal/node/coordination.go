@@ -161,12 +161,13 @@ func (b *base) openConfigured(ctx context.Context) (*Coordination, error) {
 		if c.Full = client.WatchSpace(); len(b.cfg.Etcd.Cluster) == 0 {
 			return c, nil
 		}
-		return withRoster(c, b.cfg, client, b.log), nil
+		return b.withRoster(c, client), nil
 	}
 	if self, ok := b.cfg.Etcd.Member(b.cfg.ID); ok {
 		return b.openMember(ctx, self)
 	}
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: b.cfg.EtcdDataDir, ForTools: true, DefragmentUnused: b.cfg.Etcd.DefragmentUnused, Log: b.log})
+	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: b.cfg.EtcdDataDir, ForTools: true, DefragmentUnused: b.cfg.Etcd.DefragmentUnused, Log: b.log,
+		CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures})
 	if err != nil {
 		return nil, fmt.Errorf("start embedded etcd: %w", err)
 	}
@@ -202,11 +203,12 @@ func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordin
 	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
 		Dir: b.cfg.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
 		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.hasKnownAStore(), Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: b.log,
+		CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return withRoster(ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), b.cfg.EtcdDataDir)), b.cfg, nil, b.log), nil
+	return b.withRoster(ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), b.cfg.EtcdDataDir)), nil), nil
 }
 
 func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Coordination, *etcdstore.Client, error) {

@@ -45,6 +45,7 @@ func (b *entrance) bindListeners(ctx context.Context) error {
 	for i := range b.bound {
 		b.bound[i].advertised = b.advertisedEndpoint(&b.bound[i])
 		b.warnOpenListener(&b.bound[i])
+		b.warnOfCertificate(&b.bound[i])
 		b.access.takeShortcut(&b.bound[i])
 	}
 	return nil
@@ -70,7 +71,7 @@ func listen(ctx context.Context, host string, port int) (net.Listener, error) {
 }
 
 // advertisedEndpoint returns the address for clients: the one in advertised.listeners, or else the one in listeners
-// with the bound port. If no host is configured, it is the machine's name.
+// with the bound port. A listener that is not advertised has the machine's name.
 func (b *entrance) advertisedEndpoint(l *boundListener) cluster.Endpoint {
 	ep := cluster.Endpoint{Listener: l.name, SecurityProtocol: l.protocol}
 	for _, a := range b.cfg.AdvertisedListeners {
@@ -82,12 +83,12 @@ func (b *entrance) advertisedEndpoint(l *boundListener) cluster.Endpoint {
 		ep.Port = int32(l.net.Addr().(*net.TCPAddr).Port)
 	}
 	if ep.Host == "" {
-		ep.Host = canonicalHost()
+		ep.Host = hostName()
 	}
 	return ep
 }
 
-func canonicalHost() string {
+func hostName() string {
 	if name, err := os.Hostname(); err == nil {
 		return name
 	}
@@ -97,6 +98,18 @@ func canonicalHost() string {
 func (b *entrance) warnOpenListener(l *boundListener) {
 	if risk := b.access.risk(l); risk != "" && !l.net.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		b.log.Warn(risk, "listener", l.name, "address", l.net.Addr().String())
+	}
+}
+
+func (b *entrance) warnOfCertificate(l *boundListener) {
+	source := b.access.listeners[l.name].certs
+	if source == nil {
+		return
+	}
+	interBroker := l.name == b.cfg.InterBrokerListener || l.name == b.cfg.ControlPlaneListener
+	if err := source.Check(l.advertised.Host, interBroker); err != nil {
+		b.log.Warn("klamm's brokers and commands will refuse the certificate of this listener. "+
+			"Check its key store, its trust store and its advertised host", "listener", l.name, "err", err)
 	}
 }
 

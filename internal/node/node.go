@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/budget"
 	"klamm/internal/base/loglevel"
 	"klamm/internal/broker/admin"
@@ -107,6 +108,7 @@ type base struct {
 	parts     *supervisor
 	close     cleanup
 	later     *cycles
+	failures  *background.Failures
 	doing     atomic.Pointer[admin.Health] // see nowDoing
 }
 
@@ -199,7 +201,8 @@ func Run(ctx context.Context, o Options) error {
 	if o.LogLevels == nil {
 		o.LogLevels = loglevel.New(o.Log.Handler(), slog.LevelInfo)
 	}
-	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor(), later: &cycles{}}}
+	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor(), later: &cycles{},
+		failures: &background.Failures{}}}
 	limitHeap()
 	err := b.start(ctx)
 	if b.mustStartAgain(err) && ctx.Err() == nil {
@@ -266,7 +269,7 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 }
 
 func openEntrance(ctx context.Context, from *base) (*entrance, error) {
-	b := &entrance{base: from, memory: budget.New(0), stateMemory: budget.NewState(0), access: &access{cfg: from.cfg, log: from.log, users: users.New()}}
+	b := &entrance{base: from, memory: budget.New(0), stateMemory: budget.NewState(0), access: &access{cfg: from.cfg, log: from.log, failures: from.failures, users: users.New()}}
 	if err := b.access.secureListeners(b.parts); err != nil {
 		return nil, err
 	}
@@ -297,6 +300,7 @@ func (b *member) openLogs(ctx context.Context) error {
 		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: b.sharedMemory(boot), Log: b.log,
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
+		Failures:     b.failures,
 		LogConfig:    b.dynamic.LogConfig,
 		OnDirFailure: b.later.logDirFailed,
 		OnLogFailure: b.later.logFailed,
@@ -447,6 +451,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 	c := b.cfg
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dir: b.files().First(), Dial: b.dialBroker,
+		Failures:    b.failures,
 		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
 	})
 	b.history = admin.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
@@ -467,7 +472,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 
 // startBackground starts the parts that requests depend on.
 func (b *service) startBackground(ctx context.Context) error {
-	changes := &notify.Consumer{Root: coord.ConfigChangesPath, Log: b.log,
+	changes := &notify.Consumer{Root: coord.ConfigChangesPath, Log: b.log, Failures: b.failures,
 		Handle: b.settings.HandleChange, OnStart: b.settings.LoadAll}
 	b.parts.start("coordination store witness", b.storeWitness.Run)
 	b.parts.start("retention witness", b.retention.Run)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
@@ -28,12 +29,13 @@ const (
 // klamm broker remove hands a member to another broker. If that is this broker, the roster runs the member. The
 // broker's store remains a client until the next start. It is safe for concurrent use.
 type roster struct {
-	cfg    *config.Broker
-	log    *slog.Logger
-	client *etcdstore.Client // nil if the broker has started with a member
-	life   context.Context   // ends with close
-	end    context.CancelFunc
-	work   sync.WaitGroup
+	cfg      *config.Broker
+	log      *slog.Logger
+	failures *background.Failures
+	client   *etcdstore.Client // nil if the broker has started with a member
+	life     context.Context   // ends with close
+	end      context.CancelFunc
+	work     sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
@@ -45,10 +47,10 @@ type roster struct {
 }
 
 // withRoster gives a connection to the members of etcd.cluster its roster.
-func withRoster(c *Coordination, cfg *config.Broker, client *etcdstore.Client, log *slog.Logger) *Coordination {
-	r := &roster{cfg: cfg, log: log, client: client}
+func (b *base) withRoster(c *Coordination, client *etcdstore.Client) *Coordination {
+	r := &roster{cfg: b.cfg, log: b.log, failures: b.failures, client: client}
 	r.life, r.end = context.WithCancel(context.Background())
-	r.mu.etcd = cfg.Etcd
+	r.mu.etcd = b.cfg.Etcd
 	closeStore := c.Close
 	c.roster, c.Close = r, func() error {
 		r.end()
@@ -226,7 +228,8 @@ func (r *roster) enlist(self config.EtcdMember, leaving cluster.BrokerID) error 
 	}
 	defer func() { _ = m.Close() }() // the member does not depend on it
 	engine, err := etcdstore.Enlist(ctx, m, etcdstore.MemberConfig{Dir: r.cfg.EtcdDataDir, Self: MemberOf(self), Listen: e.Listen, TLS: etcdTLS(e),
-		AllowedNames: e.AllowedNames, DefragmentUnused: e.DefragmentUnused, Log: r.log}, leaving)
+		AllowedNames: e.AllowedNames, DefragmentUnused: e.DefragmentUnused, Log: r.log,
+		CompactEvery: e.CompactEvery, Failures: r.failures}, leaving)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/wire"
@@ -32,6 +33,7 @@ import (
 type access struct {
 	cfg       *config.Broker
 	log       *slog.Logger
+	failures  *background.Failures
 	listeners map[string]*listenerSecurity // by name
 	users     *users.Store
 	secret    atomic.Pointer[[]byte] // that brokers share; see sasl.Options.Pepper and proof
@@ -58,7 +60,8 @@ func (a *access) loadRules(ctx context.Context, store coord.Store) error {
 	if !c.Enabled {
 		return nil
 	}
-	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers, AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL})
+	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers, AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL,
+		Failures: a.failures})
 	if err := coord.Retry(ctx, func() error { return a.rules.EnsureRoots(ctx) }); err != nil {
 		return err
 	}
@@ -74,7 +77,7 @@ func (a *access) loadTokens(ctx context.Context, store coord.Store, isController
 		return nil
 	}
 	a.tokens = token.New(token.Options{Log: a.log, Secret: c.Secret, MaxLifetime: c.MaxLifetime, RenewTime: c.ExpiryTime, CheckEvery: c.CheckInterval,
-		IsController: isController}, store)
+		IsController: isController, Failures: a.failures}, store)
 	if err := coord.Retry(ctx, func() error { return a.tokens.EnsureRoots(ctx) }); err != nil {
 		return err
 	}
@@ -105,17 +108,20 @@ type listenerSecurity struct {
 }
 
 // checkTokensBy prepares the validation of OAUTHBEARER tokens and keeps the provider's keys up to date.
-func (a *access) checkTokensBy(s *listenerSecurity, c *config.OAuth, parts *supervisor) error {
+func (a *access) checkTokensBy(listener string, s *listenerSecurity, c *config.OAuth, parts *supervisor) error {
 	if c == nil {
 		return nil
 	}
 	o := oauth.Options{Log: a.log, JWKS: c.JWKS, Refresh: c.Refresh, RetryBackoff: c.RetryBackoff, RetryBackoffMax: c.RetryBackoffMax,
-		ClockSkew: c.ClockSkew, Audiences: c.Audiences, Issuer: c.Issuer, ScopeClaim: c.ScopeClaim, SubClaim: c.SubClaim}
+		ClockSkew: c.ClockSkew, Audiences: c.Audiences, Issuer: c.Issuer, ScopeClaim: c.ScopeClaim, SubClaim: c.SubClaim,
+		Failures: a.failures, Listener: listener}
 	if c.TrustStore.Location != "" {
 		var err error
 		if o.TLS, err = certs.Client(&config.TLS{TrustStore: c.TrustStore, Protocols: []string{"TLSv1.2", "TLSv1.3"}, VerifyHost: true}); err != nil {
 			return err
 		}
+	} else {
+		o.TLS = certs.Outside(func(text string) { a.log.Warn(text) })
 	}
 	s.oauth = oauth.New(o)
 	parts.start("keys of tokens", func(ctx context.Context) error { s.oauth.Run(ctx); return nil })
@@ -150,7 +156,7 @@ func (a *access) secureListeners(parts *supervisor) error {
 			if s.certs, err = certs.Open(l.Name, c.TLS, a.log); err != nil {
 				return err
 			}
-			s.tls = c.TLS
+			s.tls, s.certs.Failures = c.TLS, a.failures
 			if s.mapper, err = certs.ParseMapper(c.TLS.PrincipalRules); err != nil {
 				return fmt.Errorf("listener %s: ssl.principal.mapping.rules: %w", l.Name, err)
 			}
@@ -160,7 +166,7 @@ func (a *access) secureListeners(parts *supervisor) error {
 		}
 		if c.SASL != nil {
 			s.login = c.SASL
-			if err := a.checkTokensBy(s, c.SASL.OAuth, parts); err != nil {
+			if err := a.checkTokensBy(l.Name, s, c.SASL.OAuth, parts); err != nil {
 				return fmt.Errorf("listener %s: %w", l.Name, err)
 			}
 			var err error

@@ -10,8 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
+	"klamm/internal/security/certs"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )
@@ -168,6 +170,8 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.SharePartitions(b.shares),
 		metrics.ShareCoordinator(b.shareCoordinator),
 		metrics.Handlers(b.handlers.Conversions, b.handlers.AutoCreatedTotal),
+		metrics.Rejections(b.handlers.RejectedBatches),
+		metrics.Tasks(b.failures),
 		metrics.FetchSessions(b.handlers.FetchSessions),
 		metrics.Network(b.server, b.memory),
 		metrics.Limits(b.limits.now, b.stateMemory, func() int64 { return b.handlers.ChangeUsage().Delays }),
@@ -190,6 +194,9 @@ func (b *service) consoleClient() web.Console {
 	if o := b.cfg.WebOIDC; o.Issuer != "" {
 		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL, Scopes: o.Scopes, Token: o.Token}
 	}
+	if c.Provider != nil || c.Registry != "" {
+		c.Outside = httpclient.Outside(certs.Outside(func(text string) { b.log.Warn(text) }, b.cfg.TrustStores()...))
+	}
 	for _, l := range b.bound {
 		c.Listeners = append(c.Listeners, b.describeForConsole(l))
 	}
@@ -210,7 +217,8 @@ func (b *entrance) describeForConsole(l boundListener) web.Listener {
 		}
 	}
 	if s.certs != nil {
-		out.TLS = func() *tls.Config { return s.certs.Client(l.advertised.Host) }
+		interBroker := b.access.listeners[b.cfg.InterBrokerListener].certs
+		out.TLS = func(host string) *tls.Config { return s.certs.Visitor(host, interBroker) }
 		out.NeedsCertificate = b.cfg.Security[l.name].TLS.ClientAuth == "required"
 	}
 	return out

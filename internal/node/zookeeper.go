@@ -54,20 +54,20 @@ func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, l
 
 // renewedTLS returns a function that reads the stores for each connection to ZooKeeper, because a broker may outlive
 // its certificate. While the stores cannot be read, their last content stays in use.
-func renewedTLS(stores *config.TLS, log *slog.Logger) (func() *tls.Config, error) {
+func renewedTLS(stores *config.TLS, log *slog.Logger) (func(host string) *tls.Config, error) {
 	first, err := certs.Client(stores)
 	if err != nil {
 		return nil, err
 	}
 	var last atomic.Pointer[tls.Config]
 	last.Store(first)
-	return func() *tls.Config {
+	return func(host string) *tls.Config {
 		if now, err := certs.Client(stores); err != nil {
 			log.Error("cannot read the certificates for ZooKeeper, keeping the old ones", "err", fmt.Errorf("zookeeper.%w", err))
 		} else {
 			last.Store(now)
 		}
-		return last.Load()
+		return certs.ForHost(last.Load(), host)
 	}, nil
 }
 

@@ -42,11 +42,11 @@ func TestEachConnectionToZooKeeperUsesTheRenewedCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := renew()
-	if !bytes.Equal(next().Certificates[0].Certificate[0], want) {
+	if !bytes.Equal(next("zk").Certificates[0].Certificate[0], want) {
 		t.Error("the old certificate is still in use")
 	}
 	write("half of a file")
-	if !bytes.Equal(next().Certificates[0].Certificate[0], want) {
+	if !bytes.Equal(next("zk").Certificates[0].Certificate[0], want) {
 		t.Error("the last usable certificate is not in use")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,21 +32,36 @@ type Console struct {
 	Masks     []string  // the entries of web.mask
 	Provider  *Provider // where people can sign in instead; nil for none
 	Audit     func(klammapi.Change)
+	Outside   http.RoundTripper // to the registry and the provider
 }
 
-// newConsole returns nil if the console is off. It also is if people cannot log in although there are ACLs, because it
-// would give them the rights of the broker's own address.
+// isShared reports whether other machines reach the HTTP listener.
+func (s *Server) isShared() bool { return !s.access.loopback || s.o.Console.URL != "" }
+
+// whyNoConsole returns the reason why the console is off, or "".
+func (s *Server) whyNoConsole() string {
+	const next = ". Add a listener with SCRAM, PLAIN or OAUTHBEARER"
+	switch l := s.listener; {
+	case s.o.Console.Off:
+		return "the broker has web.console=off"
+	case l.NeedsCertificate:
+		return "listener " + l.Name + " has ssl.client.auth=required, and the console has no certificates of its users" + next
+	case !l.admitsConsole():
+		return "listener " + l.Name + " only offers Kerberos, and the console has no tickets of its users" + next
+	case s.isShared() && !l.SASL && s.access.allows != nil: // people would get the rights of the broker's own address
+		return "ACLs are on, but people cannot log in without a SASL listener" + next
+	}
+	return ""
+}
+
+// newConsole returns nil if the console is off.
 func (s *Server) newConsole() (*console.Server, error) {
 	c, l, addr := s.o.Console, s.listener, s.o.Address.o.Listener.Addr().String()
-	shared := !s.access.loopback || c.URL != "" // other machines reach the HTTP listener
-	switch {
-	case c.Off:
+	if reason := s.whyNoConsole(); reason != "" {
+		s.o.Log.Info("the console is off: "+reason, "web", addr)
 		return nil, nil
-	case !shared:
-	case !l.SASL && s.access.allows != nil:
-		s.o.Log.Info("the console is off: ACLs are on, but people cannot log in without a SASL listener", "web", addr)
-		return nil, nil
-	case l.isAnonymous():
+	}
+	if s.isShared() && l.isAnonymous() {
 		s.warnOfAnonymousConsole(addr)
 	}
 	if c.Provider != nil {
@@ -53,7 +69,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 	}
 	return console.New(console.Options{
 		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
-		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now,
+		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now, Outside: c.Outside,
 	})
 }
 
@@ -79,9 +95,11 @@ func (l Listener) logIn(ctx context.Context, as console.Login) (*ops.Client, err
 	base := []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)} // a page does not wait for a broker that is stuck
 	if l.TLS != nil {
 		base = append(base, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			cfg := l.TLS()
-			cfg.Certificates, cfg.GetClientCertificate = nil, nil // the broker's own certificate has more rights than a visitor
-			return (&tls.Dialer{Config: cfg}).DialContext(ctx, network, addr)
+			host, _, err := net.SplitHostPort(addr)
+			if err != nil {
+				return nil, err
+			}
+			return (&tls.Dialer{Config: l.TLS(host)}).DialContext(ctx, network, addr)
 		}))
 	}
 	if !l.SASL {

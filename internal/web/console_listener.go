@@ -23,9 +23,9 @@ type Listener struct {
 	ControlPlane     bool
 	SASL             bool
 	Mechanisms       []string
-	UserClaim        string             // the claim of an OAUTHBEARER token that names the user
-	TLS              func() *tls.Config // makes the configuration of a client; nil without TLS
-	NeedsCertificate bool               // ssl.client.auth=required, which the console cannot fulfil
+	UserClaim        string                        // the claim of an OAUTHBEARER token that names the user
+	TLS              func(host string) *tls.Config // makes the configuration of a client; nil without TLS
+	NeedsCertificate bool                          // ssl.client.auth=required, which the console cannot fulfil
 }
 
 // isAt reports whether a client that reaches this machine at an address also reaches the listener. A client of a

@@ -22,7 +22,7 @@ func listenersOf(text string) (all []Listener) {
 		case "PLAIN", "GSSAPI":
 			l.SASL, l.Mechanisms = true, []string{kind}
 		case "mTLS":
-			l.TLS, l.NeedsCertificate = func() *tls.Config { return nil }, true
+			l.TLS, l.NeedsCertificate = func(string) *tls.Config { return nil }, true
 		}
 		all = append(all, l)
 	}

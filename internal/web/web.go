@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"html"
 	"log/slog"
 	"net"
 	"net/http"
@@ -180,15 +181,19 @@ func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(&pages, "<li><a href=%q>%s</a> %s\n", path, path, route.About)
 		}
 	}
+	var note string
+	if s.Console == nil {
+		note = "\n<p>The console is off: " + html.EscapeString(s.whyNoConsole()) + "."
+	}
 	rw.Header().Set("Content-Type", "text/html; charset=utf-8")
 	fmt.Fprintf(rw, `<!doctype html><html lang="en"><meta charset="utf-8"><title>klamm broker %d</title>
 <style>body{font:16px/1.5 system-ui,sans-serif;max-width:42em;margin:3em auto;padding:0 1em}code{background:#eee;padding:.1em .3em}</style>
-<h1>klamm broker %d</h1>
+<h1>klamm broker %d</h1>%s
 <ul>
 %s<li><a href="/metrics">/metrics</a> for Prometheus
 <li><a href="/healthz">/healthz</a>, <a href="/readyz">/readyz</a>, <a href="/insyncz">/insyncz</a> for probes
 </ul></html>
-`, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, pages.String())
+`, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, note, pages.String())
 }
 
 // apiRoot begins the paths of the web API.

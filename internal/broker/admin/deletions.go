@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/base/wait"
 	"klamm/internal/controller"
 	"klamm/internal/controller/driver"
@@ -136,7 +137,7 @@ func fetchDeletions(ctx context.Context, addr string) ([]klammapi.Deletion, erro
 		return nil, err
 	}
 	req.Header.Set(ForwardedHeader, "1")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Transport: httpclient.Direct(nil)}).Do(req)
 	if err != nil {
 		return nil, err
 	}

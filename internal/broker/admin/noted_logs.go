@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
+	"klamm/internal/base/background"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
@@ -49,9 +51,29 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 			out.Stray.Add(dir, s.Reason)
 		}
 	}
+	out.Tasks = failingTasks(n.Logs.Failures().Lasting(), sees)
 	evidence, topic := n.OlderStore()
 	if out.OlderStore = evidence; topic != "" && !sees(topic) {
 		out.OlderStore = "a log has a later leader epoch than the store had"
+	}
+	return out
+}
+
+// failingTasks groups failures, which are sorted, by their task. It hides the names of topics that do not pass sees,
+// which errors have, too.
+func failingTasks(failures []background.Failure, sees func(topic string) bool) (out []klammapi.FailingTask) {
+	for _, f := range failures {
+		if len(out) == 0 || out[len(out)-1].Name != f.Name {
+			out = append(out, klammapi.FailingTask{Name: f.Name, Effect: f.Effect})
+		}
+		t := &out[len(out)-1]
+		t.GaveUp = t.GaveUp || f.GaveUp
+		if f.Topic == "" || sees(f.Topic) {
+			first, _, _ := strings.Cut(f.Err.Error(), "\n")
+			t.Add(f.Object, strings.TrimSuffix(first, "."))
+		} else {
+			t.Add("a topic that you may not describe", "the broker's log has the error")
+		}
 	}
 	return out
 }

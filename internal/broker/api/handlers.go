@@ -155,6 +155,7 @@ type Handlers struct {
 	audit       *auditing.Broker
 	controlLog  *loglevel.Limiter[string] // of refused requests in the controller's name
 
+	rejections                 *rejections
 	convertedUp, convertedDown atomic.Int64 // messages
 }
 
@@ -173,7 +174,7 @@ func New(d Deps) *Handlers {
 		d.NewGroups = func() wire.Offers { return wire.ConsumerGroups | wire.ShareGroups }
 	}
 	h := &Handlers{
-		d:           d,
+		rejections: newRejections(), d: d,
 		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),

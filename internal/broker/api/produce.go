@@ -254,6 +254,7 @@ func fillProduced(p *kmsg.ProduceResponseTopicPartition, res *replica.AppendResu
 func (h *Handlers) answerProduce(r *wire.Request, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	r.Exempt = req.Acks == 0 // Kafka: without an answer only the bytes are limited, not the time
 	throttle := h.produceThrottle(r)
+	h.noteRejections(r, resp)
 	if req.Acks != 0 {
 		r.Respond(resp, throttle)
 		return

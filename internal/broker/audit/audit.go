@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/wait"
@@ -52,6 +53,8 @@ type Options struct {
 	// CreateTopic creates a topic that the brokers themselves write to.
 	CreateTopic func(context.Context, topics.NewTopic) error
 	Dial        func(context.Context, cluster.BrokerID) (*wire.ClientConn, error)
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 // Audit remembers the changes that clients made at this broker, and those that were refused. With audit.topic.enable it
@@ -180,6 +183,7 @@ func (a *Audit) Run(ctx context.Context) error {
 				break
 			}
 			err := a.write(ctx, batch)
+			a.o.Failures.NoteUntil(writeTask, err, func() bool { return !a.o.Stored() })
 			if err == nil {
 				a.sent(batch)
 				failing = false
@@ -200,6 +204,8 @@ func (a *Audit) Run(ctx context.Context) error {
 		}
 	}
 }
+
+var writeTask = background.Task{Name: "write to the audit topic", Effect: "Only this broker has its latest audit log entries."}
 
 // sent removes written changes from the queue. Some may have been dropped from it in the meantime.
 func (a *Audit) sent(batch []*klammapi.Change) {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
@@ -18,6 +19,8 @@ import (
 
 // leftoversEvery is the longest pause between two checks of the records: a removal may have failed.
 const leftoversEvery = time.Minute
+
+var leftoversTask = background.Task{Name: "removal of leftovers", Effect: "Replicas of deleted topics still take disk space."}
 
 // Leftovers removes replicas that were deleted (W15) or moved to other brokers (W20) while this broker was away. For
 // deleted topics the controller leaves a record in the store, by topic id. Leftovers reads the records before the
@@ -67,7 +70,9 @@ func (l *Leftovers) Run(ctx context.Context) error {
 	defer w.Close()
 	w.Add(root, coord.WatchChildren)
 	for {
-		if err := l.remove(ctx); err != nil && ctx.Err() == nil {
+		err := l.remove(ctx)
+		l.b.Logs.Failures().Note(leftoversTask, err)
+		if err != nil && ctx.Err() == nil {
 			l.b.Log.Warn("cannot remove the replicas of deleted topics, retrying", "err", err, "pause", leftoversEvery)
 		}
 		if renewed, err := l.await(ctx, w); err != nil {

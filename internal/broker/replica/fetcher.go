@@ -419,6 +419,7 @@ func (f *fetcher) processPartition(ctx context.Context, asked *FetchPartition, g
 	default:
 		f.m.counters.fetcherErrors.Add(1)
 		f.m.log.Debug("the leader refused a fetch", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "leader", f.key.leader, "err", code)
+		f.report(part, fmt.Errorf("broker %d, the leader, responds with %v", f.key.leader, code))
 		f.refused(part)
 	}
 }
@@ -434,10 +435,12 @@ func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchRes
 		return
 	case err != nil:
 		f.m.counters.fetcherErrors.Add(1)
+		f.report(part, err)
 		f.m.log.Error("cannot append fetched records, retrying", "topic", asked.TP.Topic, "partition", asked.TP.Partition, "offset", asked.FetchOffset, "err", err)
 		f.delay(part, f.m.cfg.ReplicaFetchBackoff, false)
 		return
 	}
+	f.report(part, nil)
 	f.m.fetches.wake(asked.TP)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -165,6 +165,9 @@ func (w *logDirMoves) step(x *logDirMove) {
 	if err == nil && complete && !gone {
 		err = w.finish(x)
 	}
+	if err != nil { // the copy starts again, so only the end of the move is a success
+		w.report(x, err)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/quota"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
@@ -79,6 +80,7 @@ type Manager struct {
 	cfg         *config.Broker
 	versions    Versions
 	logs        *commitlog.Manager
+	failures    *background.Failures
 	metadata    *metadata.Cache
 	brokerEpoch func() cluster.BrokerEpoch
 	registered  func() bool
@@ -153,6 +155,7 @@ func New(o Options) (*Manager, error) {
 		o.LogDirMoveRate = func() int64 { return math.MaxInt64 }
 	}
 	m := &Manager{
+		failures: o.Logs.Failures(),
 		throttle: o.FollowerThrottle,
 		cfg:      o.Config, versions: o.Versions, logs: o.Logs, metadata: o.Metadata, brokerEpoch: o.BrokerEpoch, registered: o.Registered, hooks: o.Hooks, awaitsMarkers: o.AwaitsMarkers, log: o.Log,
 		timers: newTimerQueue(), isr: newAlterPartitions(o),
@@ -203,7 +206,9 @@ func (m *Manager) runCheckpoints(ctx context.Context) {
 		case <-tick.C:
 		case <-ctx.Done():
 		}
-		if err := m.CheckpointHighWatermarks(); err != nil {
+		err := m.CheckpointHighWatermarks()
+		m.Failures().Note(watermarksTask, err)
+		if err != nil {
 			m.log.Error("cannot write high watermarks, retrying", "err", err)
 		}
 		if ctx.Err() != nil {

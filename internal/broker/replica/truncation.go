@@ -82,6 +82,7 @@ func (f *fetcher) lastEpoch(log *commitlog.Log) cluster.LeaderEpoch {
 
 func (f *fetcher) failed(part *followed, what string, err error) {
 	f.m.counters.fetcherErrors.Add(1)
+	f.report(part, err)
 	f.m.log.Error(what, "topic", part.tp.Topic, "partition", part.tp.Partition, "err", err)
 	f.delay(part, f.m.cfg.ReplicaFetchBackoff, false)
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -75,6 +76,8 @@ func (m *Manager[M]) HoldLoads() (release func()) {
 	}
 }
 
+var loadTask = background.Task{Name: "load of coordinator state", Effect: "Its groups or transactions are unavailable."}
+
 // load reads the whole partition and passes its records to the shard. After an error it starts again from the
 // beginning, until it succeeds or the context ends.
 func (s *Shard) load(ctx context.Context, out chan<- func()) {
@@ -83,6 +86,7 @@ func (s *Shard) load(ctx context.Context, out chan<- func()) {
 	}
 	for {
 		err := s.loadOnce(ctx, out)
+		s.o.Replicas.Failures().NoteUntil(loadTask.Of(s.TP().String(), ""), err, func() bool { return ctx.Err() != nil })
 		if err == nil || ctx.Err() != nil {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/cowmap"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/group"
@@ -133,12 +134,16 @@ func (t *Trash) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
+		t.o.Logs.Failures().Note(checkTask, err)
 		if err != nil && !failing {
 			t.o.Log.Warn("cannot finish the check of deleted and restored topics, retrying; their data and offsets are kept until then", "err", err, "every", next)
 		}
 		failing = err != nil
 	}
 }
+
+var checkTask = background.Task{Name: "check of the trash",
+	Effect: "Deleted topics keep their disk space, and restored ones may wait for their committed offsets."}
 
 func (t *Trash) pause(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
 	t.awaitWork(ctx, changed, due)

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
+	"klamm/internal/base/background"
 	"klamm/internal/coord"
 )
 
@@ -34,25 +35,30 @@ type EmbeddedConfig struct {
 	ForTools bool
 	// DefragmentUnused is the unused space in the database, in bytes, from which the member frees it; 0 for never.
 	DefragmentUnused int64
+	// CompactEvery is the time between two removals of old revisions; 0 for five minutes.
+	CompactEvery time.Duration
 	// Log receives etcd's warnings and errors.
 	Log *slog.Logger
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 // Engine is an etcd member in this process.
 type Engine struct {
-	dir     *dataDir
-	log     *slog.Logger
-	server  *etcdserver.EtcdServer
-	client  *clientv3.Client
-	backend backend
-	options options
-	store   *Store
-	group   *groupMember // the additional parts of a member in a cluster of several; nil for a single member
-	local   *localEntrance
-	space   *spaceWatch // nil until the member serves
-	upkeep  *upkeep
-	watch   sync.WaitGroup
-	unwatch context.CancelFunc
+	dir      *dataDir
+	log      *slog.Logger
+	failures *background.Failures
+	server   *etcdserver.EtcdServer
+	client   *clientv3.Client
+	backend  backend
+	options  options
+	store    *Store
+	group    *groupMember // the additional parts of a member in a cluster of several; nil for a single member
+	local    *localEntrance
+	space    *spaceWatch // nil until the member serves
+	upkeep   *upkeep
+	watch    sync.WaitGroup
+	unwatch  context.CancelFunc
 }
 
 // The name and peer address of a single member only identify it in its own data. Nothing connects to the address.
@@ -72,8 +78,8 @@ func Embedded(ctx context.Context, c EmbeddedConfig) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{dir: dir, log: c.Log}
-	e.upkeep = newUpkeep(e, c.DefragmentUnused)
+	e := &Engine{dir: dir, log: c.Log, failures: c.Failures}
+	e.upkeep = newUpkeep(e, c.DefragmentUnused, c.CompactEvery)
 	if err := e.startLone(ctx, c.ForTools); err != nil {
 		return nil, errors.Join(fmt.Errorf("coordination data in %s: %w", c.Dir, err), e.Close())
 	}
@@ -221,8 +227,6 @@ func serverConfig(dir string, zapLog *zapLogger) config.ServerConfig {
 		// The entries that etcd keeps in memory and replays at its start account for most of its memory and start time.
 		SnapshotCount: historyEntries, SnapshotCatchUpEntries: historyEntries, MaxSnapFiles: 2, MaxWALFiles: 2,
 		MaxTxnOps: 10240, MaxRequestBytes: 10 << 20, QuotaBackendBytes: databaseQuota, MaxConcurrentStreams: d.MaxConcurrentStreams,
-		// Old revisions are never read. A revision may contain chunkOpsMax writes.
-		AutoCompactionMode: "revision", AutoCompactionRetention: 1000,
 		CompactionBatchLimit: d.CompactionBatchLimit, CompactionSleepInterval: d.CompactionSleepInterval,
 		BootstrapDefragThresholdMegabytes: 64,
 		AuthToken:                         d.AuthToken, BcryptCost: d.BcryptCost, TokenTTL: d.AuthTokenTTL,

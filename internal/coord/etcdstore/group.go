@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 
+	"klamm/internal/base/background"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -47,14 +48,17 @@ type MemberConfig struct {
 	TLS      TLS
 	// AllowedNames are additional names of certificates that may connect, besides those of the members.
 	AllowedNames []string
-	// DefragmentUnused is the same as in EmbeddedConfig.
+	// DefragmentUnused and CompactEvery are the same as in EmbeddedConfig.
 	DefragmentUnused int64
+	CompactEvery     time.Duration
 	// Former reports whether the broker's other data already belongs to a cluster. An empty Dir then means that the
 	// data was lost, or that the member was added later. In both cases the member must not create a new cluster.
 	Former bool
 	// Replace lets a member without data remove its former self from a running cluster, and add itself again.
 	Replace bool
 	Log     *slog.Logger
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 // Timing of the members of a cluster. An election takes 0.5 to 1 s, and a session lasts at least 1 s.
@@ -96,8 +100,8 @@ func StartMember(ctx context.Context, c MemberConfig) (*Engine, error) {
 		}
 		return nil, err
 	}
-	e := &Engine{dir: dir, log: c.Log, group: &groupMember{config: c, aside: newAside()}}
-	e.upkeep = newUpkeep(e, c.DefragmentUnused)
+	e := &Engine{dir: dir, log: c.Log, failures: c.Failures, group: &groupMember{config: c, aside: newAside()}}
+	e.upkeep = newUpkeep(e, c.DefragmentUnused, c.CompactEvery)
 	if err := e.startInGroup(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("etcd member of broker %d, data in %s: %w", c.Self.Broker, c.Dir, err), e.Close())
 	}

@@ -26,6 +26,7 @@ const (
 
 // history is the state of limitHistory.
 type history struct {
+	every     time.Duration // of compact
 	growthMax int64
 	smallest  int64 // size of the database since the history was last shortened; 0 before the first call
 	revision  int64 // at the last call
@@ -40,12 +41,40 @@ func (u *upkeep) limitHistory(ctx context.Context) {
 	if h.smallest == 0 || size < h.smallest {
 		h.smallest = size
 	}
-	if size-h.smallest < h.growthMax || server.Leader() != server.MemberID() {
+	if size-h.smallest < h.growthMax || !u.leads() {
 		return
 	}
 	h.smallest = size
-	if err := u.shortenHistory(ctx, old); err != nil && ctx.Err() == nil {
-		u.log.Warn("cannot remove old versions of nodes from etcd, retrying when its database has grown again", "err", err)
+	u.reportCompaction(ctx, u.shortenHistory(ctx, old))
+}
+
+// revisionsKept is the number of old revisions that stay for watchers that lag. Each may have chunkOpsMax writes.
+const revisionsKept = 1000
+
+// compact removes old revisions if this member is the leader. etcd's own compactor would only log its errors.
+func (u *upkeep) compact(ctx context.Context) {
+	kv := u.e.server.KV()
+	if revision := kv.Rev() - revisionsKept; u.leads() && revision > max(kv.FirstRev(), 0) {
+		u.reportCompaction(ctx, u.compactTo(ctx, revision))
+	}
+}
+
+func (u *upkeep) leads() bool { return u.e.server.Leader() == u.e.server.MemberID() }
+
+func (u *upkeep) compactTo(ctx context.Context, revision int64) error {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	_, err := u.e.server.Compact(ctx, &pb.CompactionRequest{Revision: revision})
+	if err != nil && !errors.Is(err, mvcc.ErrCompacted) {
+		return fmt.Errorf("compact revision %d: %w", revision, err)
+	}
+	return nil
+}
+
+func (u *upkeep) reportCompaction(ctx context.Context, err error) {
+	u.e.failures.NoteUntil(compactionTask, err, func() bool { return ctx.Err() != nil || !u.leads() })
+	if err != nil && ctx.Err() == nil {
+		u.log.Warn("cannot remove old versions of nodes from etcd, retrying later", "err", err)
 	}
 }
 
@@ -54,8 +83,8 @@ func (u *upkeep) limitHistory(ctx context.Context) {
 func (u *upkeep) shortenHistory(ctx context.Context, revision int64) error {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	if _, err := u.e.server.Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil && !errors.Is(err, mvcc.ErrCompacted) {
-		return fmt.Errorf("compact revision %d: %w", revision, err)
+	if err := u.compactTo(ctx, revision); err != nil {
+		return err
 	}
 	var fillers errgroup.Group
 	fillers.SetLimit(fillersAtOnce)

@@ -2,12 +2,15 @@ package etcdstore
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
 
@@ -16,7 +19,7 @@ func TestOldVersionsOfALargeNodeLeaveTheMemory(t *testing.T) {
 	const versions, size = 20, 1 << 20 // less than historyBytes, so the engine's own upkeep does nothing
 	e := startEmbedded(t, t.TempDir())
 	defer e.Close()
-	u := newUpkeep(e, 0)
+	u := newUpkeep(e, 0, 0)
 	u.limitHistory(t.Context())
 	var last int64
 	for range versions {
@@ -69,4 +72,22 @@ func TestAMemberThatWasAwayCatchesUpAfterTheHistoryWasShortened(t *testing.T) {
 	if got, err := g.members[away].client.Get(t.Context(), "key"); err != nil || len(got.Kvs) != 1 || got.Kvs[0].ModRevision != put.Header.Revision {
 		t.Errorf("the member has %v, %v", got, err)
 	}
+}
+
+func TestOldRevisionsAreCompactedPeriodically(t *testing.T) {
+	t.Parallel()
+	e, err := Embedded(t.Context(), EmbeddedConfig{Dir: t.TempDir(), CompactEvery: 10 * time.Millisecond, Log: quiet()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	for range revisionsKept + 10 {
+		if _, err := e.client.Put(t.Context(), "key", "value"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testcluster.Await(t, "only the last revisions are kept", func() (bool, string) {
+		kept := e.server.KV().Rev() - e.server.KV().FirstRev()
+		return kept == revisionsKept, fmt.Sprint(kept)
+	})
 }

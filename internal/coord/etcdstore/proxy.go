@@ -13,7 +13,7 @@ import (
 // HTTP_PROXY and HTTPS_PROXY are meant for services outside, such as an identity provider, and Docker may set them in
 // every container. But etcd builds its transports between members with http.ProxyFromEnvironment, and uses one of them
 // before klamm can change it. That function reads the variables once. So it gets no proxy, and the real values go
-// to http.DefaultTransport. klamm's other HTTP clients use that transport or a clone of it.
+// to http.DefaultTransport.
 func BypassProxies() {
 	wanted := httpproxy.FromEnvironment()
 	if wanted.HTTPProxy == "" && wanted.HTTPSProxy == "" {

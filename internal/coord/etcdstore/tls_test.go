@@ -53,13 +53,11 @@ func TestMembersAndClientsKnowEachOtherByTheirCertificates(t *testing.T) {
 	if err != nil || len(members) != 3 || members[(lost+1)%3].Err != nil {
 		t.Errorf("members %+v, %v", members, err)
 	}
+	stranger := newAuthority(t).files("stranger")
 	for name, tls := range map[string]TLS{
 		"without a certificate":         {CA: g.tls.CA},
-		"with a strangers' certificate": {CA: g.tls.CA, Cert: newAuthority(t).files("stranger").Cert, Key: ""},
+		"with a strangers' certificate": {CA: g.tls.CA, Cert: stranger.Cert, Key: stranger.Key},
 	} {
-		if tls.Cert != "" {
-			tls.Key = strings.TrimSuffix(tls.Cert, ".pem") + ".key"
-		}
 		c := g.clientConfig()
 		c.TLS = tls
 		client, err := newClient(c)

@@ -1,6 +1,7 @@
 package etcdstore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 )
 
@@ -44,6 +46,11 @@ type upkeep struct {
 	silent  map[types.ID]time.Time // since when the leader has no connection to members with an alarm
 }
 
+var (
+	compactionTask      = background.Task{Name: "compaction of etcd", Effect: "Its database may reach the size limit."}
+	defragmentationTask = background.Task{Name: "defragmentation of etcd", Effect: "Its database keeps the unused space."}
+)
+
 // upkeepState is the answer of a member.
 type upkeepState struct {
 	Wants bool `json:"wants"` // to be defragmented
@@ -52,15 +59,17 @@ type upkeepState struct {
 	HasSpace bool `json:"hasSpace"`
 }
 
-func newUpkeep(e *Engine, unused int64) *upkeep {
+func newUpkeep(e *Engine, unused int64, compactEvery time.Duration) *upkeep {
 	return &upkeep{e: e, log: e.log, unused: unused, free: freeBytes, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
-		history: history{growthMax: historyBytes}}
+		history: history{growthMax: historyBytes, every: cmp.Or(compactEvery, 5*time.Minute)}}
 }
 
 func (u *upkeep) run(ctx context.Context) {
 	alarms, databases := time.NewTicker(alarmsEvery), time.NewTicker(upkeepEvery)
 	defer alarms.Stop()
 	defer databases.Stop()
+	compactions := time.NewTicker(u.history.every)
+	defer compactions.Stop()
 	var gone <-chan struct{}
 	if u.e.group != nil {
 		gone = u.e.group.aside.gone
@@ -76,6 +85,8 @@ func (u *upkeep) run(ctx context.Context) {
 		case now := <-alarms.C:
 			u.liftAlarms(ctx, now)
 			u.limitHistory(ctx)
+		case <-compactions.C:
+			u.compact(ctx)
 		case <-databases.C:
 			u.conduct(ctx)
 		}
@@ -99,7 +110,9 @@ func (u *upkeep) defragment() {
 		return
 	}
 	start, before := time.Now(), u.e.server.Backend().Size()
-	if err := u.e.server.Backend().Defrag(); err != nil {
+	err := u.e.server.Backend().Defrag()
+	u.e.failures.Note(defragmentationTask, err)
+	if err != nil {
 		u.log.Warn("cannot free the unused space in the etcd database, retrying later", "err", err)
 		return
 	}

@@ -97,7 +97,7 @@ func TestADatabaseIsDefragmentedOnlyIfThatIsWorthItAndTheDiskHasSpace(t *testing
 		free   uint64
 		want   bool
 	}{{0, space, false}, {1 << 30, space, false}, {1 << 20, spaceEnough, false}, {1 << 20, space, true}} {
-		u := newUpkeep(e, tc.unused)
+		u := newUpkeep(e, tc.unused, 0)
 		u.free = func(string) (uint64, error) { return tc.free, nil }
 		if u.wants() != tc.want {
 			t.Errorf("from %d unused bytes, with %d free: %v", tc.unused, tc.free, !tc.want)

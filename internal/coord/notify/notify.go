@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 )
@@ -46,6 +47,8 @@ type Consumer struct {
 	// were handled at the start, and again if notifications may have been missed.
 	OnStart func(ctx context.Context) error
 	Log     *slog.Logger
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 
 	// purges has the time when this consumer first saw each existing notification. Their numbers do not tell whether one
 	// is new: they begin again when the root was created again, or the store was restored to an earlier state.
@@ -96,6 +99,7 @@ func (c *Consumer) Run(ctx context.Context, s coord.Store) error {
 				err = fmt.Errorf("apply current state: %w", err)
 			}
 		}
+		c.Failures.Note(readTask.Of(c.Root, ""), err)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -291,3 +295,6 @@ func (c *Consumer) purge(ctx context.Context, s coord.Store) error {
 	}
 	return nil
 }
+
+var readTask = background.Task{Name: "reading of change notifications",
+	Effect: "This broker does not apply changed settings, users, ACLs or delegation tokens."}

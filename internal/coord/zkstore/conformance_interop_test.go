@@ -97,7 +97,7 @@ func closeForeign(t *testing.T, o Options, z *zkSession) (gone bool) {
 	addr, _, _ := strings.Cut(o.Connect, "/")
 	c, err := net.Dial("tcp", addr)
 	if o.TLS != nil {
-		c, err = tls.Dial("tcp", addr, o.TLS())
+		c, err = tls.Dial("tcp", addr, o.TLS(""))
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -75,11 +75,8 @@ func (l *link) dial(ctx context.Context, to server) (net.Conn, error) {
 	if err != nil || l.o.TLS == nil {
 		return raw, err
 	}
-	cfg := l.o.TLS().Clone()
-	if cfg.ServerName == "" {
-		cfg.ServerName, _, _ = net.SplitHostPort(to.name)
-	}
-	secure := tls.Client(raw, cfg)
+	host, _, _ := net.SplitHostPort(to.name)
+	secure := tls.Client(raw, l.o.TLS(host))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		var unknown *tls.CertificateVerificationError

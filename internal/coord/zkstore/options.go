@@ -37,8 +37,8 @@ type Options struct {
 	SetACL bool
 	// Digest contains the credentials for SASL DIGEST-MD5. It is nil without authentication.
 	Digest *Credentials
-	// TLS returns the configuration of a new connection, with the client certificate. It is nil for plain TCP.
-	TLS func() *tls.Config
+	// TLS returns the configuration of a connection to a host, with the client certificate. It is nil for plain TCP.
+	TLS func(host string) *tls.Config
 	Log *slog.Logger
 	// Stats receives the counters of connections and the latency of requests. It may be nil.
 	Stats *Stats

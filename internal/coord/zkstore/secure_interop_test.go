@@ -168,7 +168,9 @@ ssl.trustStore.password=secret
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Connect: secure, SessionTimeout: 4 * time.Second, SetACL: true, TLS: func() *tls.Config { return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{cert}} }}
+	o := Options{Connect: secure, SessionTimeout: 4 * time.Second, SetACL: true, TLS: func(host string) *tls.Config {
+		return &tls.Config{ServerName: host, RootCAs: pool, Certificates: []tls.Certificate{cert}}
+	}}
 	s, err := Open(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -191,7 +193,9 @@ ssl.trustStore.password=secret
 			return e
 		})
 	})
-	o.TLS, o.ConnectionTimeout = func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} }, 30*time.Second
+	o.TLS, o.ConnectionTimeout = func(host string) *tls.Config {
+		return &tls.Config{ServerName: host, Certificates: []tls.Certificate{cert}}
+	}, 30*time.Second
 	var unknown *tls.CertificateVerificationError
 	if _, err := Open(t.Context(), o); !errors.As(err, &unknown) {
 		t.Errorf("a server of unknown authority: %v", err)

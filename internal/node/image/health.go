@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 )
@@ -94,7 +95,7 @@ func checkHealth(ctx context.Context, env []string, stdout io.Writer) error {
 		fmt.Fprintln(stdout, "started")
 		return nil
 	}
-	text, err := get(ctx, &http.Transport{}, s.Web+"/readyz", "")
+	text, err := get(ctx, httpclient.Direct(nil), s.Web+"/readyz", "")
 	fmt.Fprintf(stdout, "%s", text)
 	return err
 }

@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
+
+	"klamm/internal/base/httpclient"
 )
 
 // accountDir has the credentials of a pod for the API of Kubernetes.
@@ -28,7 +29,7 @@ func saveNodeLabel(ctx context.Context, node, label, file string) error {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(authority)
 	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
-	body, err := get(ctx, &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}}, "https://"+server+"/api/v1/nodes/"+url.PathEscape(node), strings.TrimSpace(string(token)))
+	body, err := get(ctx, httpclient.Direct(&tls.Config{RootCAs: trusted}), "https://"+server+"/api/v1/nodes/"+url.PathEscape(node), strings.TrimSpace(string(token)))
 	var found struct {
 		Metadata struct{ Labels map[string]string }
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -31,7 +32,7 @@ func TestEtcdIsReadFromItsKeys(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		tc.want.DefragmentUnused = 256 << 20 // the default
+		tc.want.DefragmentUnused, tc.want.CompactEvery = 256<<20, 5*time.Minute // the defaults
 		if diff := cmp.Diff(tc.want, b.Etcd); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}

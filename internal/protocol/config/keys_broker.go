@@ -2,7 +2,7 @@ package config
 
 // brokerKeys are about the broker itself: network, replication, controller, quotas.
 var brokerKeys = []*Definition{
-	perBroker(null("advertised.listeners", String, High, nil, "Addresses that clients and other brokers connect to; those of listeners if not set. A wildcard address cannot be advertised.")),
+	perBroker(null("advertised.listeners", String, High, nil, "Addresses that clients and other brokers connect to; those of listeners if not set. An empty host is the machine's full name. A wildcard address cannot be advertised.")),
 	null("alter.config.policy.class.name", Class, Low, nil, "Java class that may veto config changes; klamm loads no classes."),
 	def("alter.log.dirs.replication.quota.window.num", Int, "11", Low, atLeast(1), "Samples kept for the throttle of moves between log dirs."),
 	def("alter.log.dirs.replication.quota.window.size.seconds", Int, "1", Low, atLeast(1), "Length of one sample of the throttle of moves between log dirs."),

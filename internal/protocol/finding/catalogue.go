@@ -52,6 +52,8 @@ func catalogue() []kind {
 			"logs that [lead without some of their segments](../internals/durability.md), for 7 days"},
 		{"store-was-older", from{brokers: {Warning}, logDirs: {Error}},
 			"logs are newer than [the store](../guide/recovery.md): a backup was restored, or the cluster no longer uses this store. A running broker reports it for a day"},
+		{"task-failing", from{brokers: {Warning}},
+			"a [background task](../guide/monitoring.md#background-tasks), such as compaction or retention, has given up or keeps failing"},
 		{"stray-replicas", from{brokers: {Info}, treeAndBrokers: {Warning}},
 			"logs without an assignment, which a deletion or a move has left. Kafka does not report directories that already end in `-delete`; `--log-dirs` finds them"},
 		{"kept-logs", from{brokers: {Warning}, logDirs: {Warning}},

@@ -49,7 +49,7 @@ func (s State) FindingsWithInfo() []Finding {
 	}
 	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.groupFindings())
 	for _, n := range s.Noted {
-		out = append(out, notedFindings(n)...)
+		out = slices.Concat(out, notedFindings(n), taskFindings(n))
 	}
 	slices.SortStableFunc(out, func(a, b Finding) int { return a.Severity.Compare(b.Severity) })
 	return out

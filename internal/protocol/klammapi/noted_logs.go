@@ -11,6 +11,16 @@ type NotedLogs struct {
 	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.
 	OnlyCopy bool `json:"onlyCopy"`
+	// Tasks are the kinds of background tasks that have given up or keep failing.
+	Tasks []FailingTask `json:"tasks,omitempty"`
+}
+
+// FailingTask is a kind of background task, with the partitions or directories for which it fails and their errors.
+type FailingTask struct {
+	Name   string `json:"name"`
+	Effect string `json:"effect"`
+	GaveUp bool   `json:"gaveUp"` // for at least one of them
+	NotedDirs
 }
 
 // NotedDirs are directories of one kind.

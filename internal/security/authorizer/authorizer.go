@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"klamm/internal/base/background"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
 	"klamm/internal/security/acl"
@@ -24,12 +25,15 @@ type Options struct {
 	Log                  *slog.Logger
 	SuperUsers           []string // principals that may do everything
 	AllowEveryoneIfNoACL bool     // allow.everyone.if.no.acl.found: everybody may use a resource that no pattern matches
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 // Authorizer decides the permissions of clients. It is safe for concurrent use.
 type Authorizer struct {
 	store      coord.Store
 	log        *slog.Logger
+	failures   *background.Failures
 	superUsers map[string]bool
 	openElse   bool
 	rules      atomic.Pointer[acl.Rules]
@@ -40,7 +44,7 @@ type Authorizer struct {
 
 // New returns an authorizer without rules. Load reads them.
 func New(o Options) *Authorizer {
-	a := &Authorizer{store: o.Store, log: o.Log, superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
+	a := &Authorizer{failures: o.Failures, store: o.Store, log: o.Log, superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
 	for _, u := range o.SuperUsers {
 		a.superUsers[u] = true
 	}
@@ -90,7 +94,7 @@ func (a *Authorizer) Run(ctx context.Context) error {
 	}
 	ended := make(chan error, len(roots))
 	for root, decode := range roots {
-		c := &notify.Consumer{Root: root, Log: a.log, OnStart: a.Load,
+		c := &notify.Consumer{Root: root, Log: a.log, Failures: a.failures, OnStart: a.Load,
 			Handle: func(ctx context.Context, data []byte) error {
 				change, err := decode(data)
 				if err != nil {

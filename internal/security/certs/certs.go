@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/protocol/config"
 )
 
@@ -25,6 +26,9 @@ const checkInterval = 5 * time.Second
 
 // Source provides the certificates of one listener. It is safe for concurrent use.
 type Source struct {
+	// Failures records files that cannot be read again. It may be nil, and must be set before the first connection.
+	Failures *background.Failures
+
 	log     *slog.Logger
 	name    string // of the listener, for the log
 	current atomic.Pointer[material]
@@ -82,10 +86,10 @@ func (s *Source) Server() *tls.Config {
 
 // Client returns the configuration of a connection to the same listener of another broker.
 func (s *Source) Client(host string) *tls.Config {
-	c := s.fresh().client.Clone()
-	c.ServerName = host
-	return c
+	return ForHost(s.fresh().client, host)
 }
+
+var reloadTask = background.Task{Name: "certificate reload", Effect: "The old certificate stays in use until it expires."}
 
 // fresh returns the present content of the files. If a file cannot be read it returns the last content that could.
 func (s *Source) fresh() *material {
@@ -103,10 +107,12 @@ func (s *Source) fresh() *material {
 	if slices.Equal(files, known) {
 		return s.current.Load()
 	}
+	old := s.current.Load()
 	m, err := read(cfg, s.warn)
 	switch {
 	case !s.replace(cfg, files, m): // Reconfigure was faster
 	case err != nil:
+		s.Failures.NoteFinal(reloadTask.Of("listener "+s.name, ""), err, func() bool { return s.current.Load() != old })
 		s.log.Error("cannot use changed certificates, keeping the old ones", "listener", s.name, "err", err)
 	default:
 		s.log.Info("using changed certificates", "listener", s.name)
@@ -176,14 +182,7 @@ func read(cfg *config.TLS, warn func(string)) (*material, error) {
 
 // verifyChain verifies a server's certificate without its name.
 func verifyChain(cs tls.ConnectionState, trusted *x509.CertPool, revoked revocations) error {
-	if len(cs.PeerCertificates) == 0 {
-		return errNoCertificate
-	}
-	between := x509.NewCertPool()
-	for _, c := range cs.PeerCertificates[1:] {
-		between.AddCert(c)
-	}
-	chains, err := cs.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: between})
+	chains, err := chainsOf(cs.PeerCertificates, trusted)
 	if err != nil {
 		return err
 	}

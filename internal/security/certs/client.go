@@ -7,7 +7,7 @@ import (
 )
 
 // Client returns the configuration of a tool's connections to brokers. The key is optional, but brokers may require
-// one. The caller sets ServerName.
+// one. ForHost completes it for each connection.
 func Client(cfg *config.TLS) (*tls.Config, error) {
 	revoked, err := readRevoked(cfg.Revoked)
 	if err != nil {

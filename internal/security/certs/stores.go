@@ -170,6 +170,11 @@ func parseKey(der []byte) any {
 // readTrusted reads the trusted authorities. It returns nil for those of the system. It leaves out certificates that Go
 // cannot parse, since large stores have some, and passes the reason to warn.
 func readTrusted(cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
+	return addTrusted(x509.NewCertPool(), cfg, warn)
+}
+
+// addTrusted is like readTrusted, but adds to a pool.
+func addTrusted(pool *x509.CertPool, cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
 	var s *store
 	var err error
 	name := "ssl.truststore.certificates"
@@ -186,7 +191,6 @@ func readTrusted(cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
 			return nil, err
 		}
 	}
-	pool := x509.NewCertPool()
 	var skipped []string
 	for i, der := range s.trusted {
 		if c, err := x509.ParseCertificate(der); err != nil {

@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"klamm/internal/base/wait"
 	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync"
 	"time"
+
+	"klamm/internal/base/background"
+	"klamm/internal/base/httpclient"
+	"klamm/internal/base/wait"
 
 	"github.com/go-jose/go-jose/v4"
 
@@ -42,10 +45,8 @@ type keySet struct {
 }
 
 func newKeySet(o *Options) *keySet {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = o.TLS
 	return &keySet{o: o, log: o.Log, client: &http.Client{
-		Transport: transport, Timeout: fetchTimeout,
+		Transport: httpclient.Outside(o.TLS), Timeout: fetchTimeout,
 		// A redirect could lead to an address that the operator did not choose.
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return errors.New("the address of the keys redirects to another one")
@@ -53,13 +54,17 @@ func newKeySet(o *Options) *keySet {
 	}}
 }
 
+var refreshTask = background.Task{Name: "JWKS refresh", Effect: "Tokens that are signed with a new key are refused."}
+
 // run reads the keys now and after each refresh interval, until ctx ends. A failed attempt is repeated with growing
 // pauses; the keys that were read before stay in use.
 func (s *keySet) run(ctx context.Context) {
 	pause := s.o.RetryBackoff
 	for {
 		next := s.o.Refresh
-		if err := s.refresh(ctx); err != nil && ctx.Err() == nil {
+		err := s.refresh(ctx)
+		s.o.Failures.Note(refreshTask.Of("listener "+s.o.Listener, ""), err)
+		if err != nil && ctx.Err() == nil {
 			s.log.Error("cannot read the keys that sign tokens: clients with new keys cannot log in", "url", s.o.JWKS, "err", err, "retry", pause)
 			next, pause = pause, min(2*pause, s.o.RetryBackoffMax)
 		} else {

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/background"
+
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 )
@@ -31,6 +33,10 @@ type Options struct {
 	Issuer     string   // "" for no condition
 	ScopeClaim string
 	SubClaim   string
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
+	// Listener is the name of the listener in Failures.
+	Listener string
 }
 
 // algorithms are the signatures that are accepted: those with a private key that only the provider has.

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/clock"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
@@ -35,6 +36,8 @@ type Options struct {
 	CheckEvery  time.Duration // delegation.token.expiry.check.interval.ms
 	// IsController reports whether this broker is the controller, which removes expired tokens.
 	IsController func() bool
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 // Errors of requests about tokens.
@@ -352,7 +355,7 @@ func (m *Manager) write(ctx context.Context, op coord.Op, id string) error {
 // Run applies the changes of other brokers, and removes expired tokens while this broker is the controller. It returns
 // nil when the context ends, and an error when the store is closed.
 func (m *Manager) Run(ctx context.Context) error {
-	changes := &notify.Consumer{Root: coord.DelegationTokenChangesPath, Log: m.o.Log, OnStart: m.Load,
+	changes := &notify.Consumer{Root: coord.DelegationTokenChangesPath, Log: m.o.Log, Failures: m.o.Failures, OnStart: m.Load,
 		Handle: func(ctx context.Context, data []byte) error {
 			if id := string(data); coord.ValidPath(coord.DelegationTokenPath(id)) && id != "" {
 				return errors.Join(m.refresh(ctx, []string{id}))

@@ -240,6 +240,7 @@ func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
 	d.aside.Unlock()
 	for _, a := range excess {
 		if err := removeTree(d, a.log.path(a.name), p); err != nil {
+			m.o.Failures.NoteFinal(removalTask.Of(a.Path(), a.log.tp.Topic), err, a.log.hasEnded)
 			m.log.Warn("cannot remove old records that recovery set aside, retrying at the next start", "dir", a.Path(), "errno", errno(err), "err", err)
 		} else if !a.Lost() {
 			m.log.Info("removed old records that recovery had set aside", "partition", a.log.tp.String(), "offset", a.Offset, "records", a.Records, "bytes", a.Bytes,

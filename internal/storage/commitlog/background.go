@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
@@ -123,11 +124,14 @@ func (m *Manager) Run(ctx context.Context) error {
 		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
 	}
 	periodic(m.o.RetentionInterval, m.liveLogs, m.retain)
-	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { m.report(l, "flush", l.maybeFlushByTime(clock.Millis())) })
+	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { l.report(timedFlushTask, l.maybeFlushByTime(clock.Millis())) })
 	periodic(m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
-	g.Go(func() error { m.checkpointEvery(ctx, m.o.CheckpointInterval, m.checkpointRecoveryPoints); return nil })
 	g.Go(func() error {
-		m.checkpointEvery(ctx, m.o.LogStartCheckpointInterval, m.checkpointLogStarts)
+		m.checkpointEvery(ctx, recoveryTask, m.o.CheckpointInterval, m.checkpointRecoveryPoints)
+		return nil
+	})
+	g.Go(func() error {
+		m.checkpointEvery(ctx, logStartTask, m.o.LogStartCheckpointInterval, m.checkpointLogStarts)
 		return nil
 	})
 	return g.Wait()
@@ -145,30 +149,17 @@ func (m *Manager) every(ctx context.Context, interval time.Duration, logs func()
 	}
 }
 
-func (m *Manager) checkpointEvery(ctx context.Context, interval time.Duration, write func(*logDir, []*Log) error) {
+func (m *Manager) checkpointEvery(ctx context.Context, task background.Task, interval time.Duration, write func(*logDir, []*Log) error) {
 	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
 		for _, d := range m.dirs {
-			if err := errors.Join(m.removeOutdated(d), write(d, m.logsIn(d))); err != nil {
-				m.log.Error("cannot write a checkpoint, retrying", "dir", d.path, "err", err)
-			}
-			if err := d.setWhole(); err != nil {
-				m.log.Error("cannot write a log dir's list of replicas, retrying", "dir", d.path, "err", err)
-			}
+			m.reportDir(d, task, errors.Join(m.removeOutdated(d), write(d, m.logsIn(d)), d.setWhole()))
 		}
 	}
 }
 
-// report logs an error of background work on a log. It ignores errors of deleted logs.
-func (m *Manager) report(l *Log, what string, err error) {
-	if err == nil || l.gone.Load() {
-		return
-	}
-	m.log.Error(what, "partition", l.tp.String(), "dir", l.dir.path, "errno", errno(err), "err", err)
-}
-
 func (m *Manager) retain(l *Log) {
 	n, err := l.applyRetention(m.age.Millis())
-	m.report(l, "cannot delete old segments", err)
+	l.report(retentionTask, err)
 	if n > 0 {
 		m.log.Info("deleted old segments", "partition", l.tp.String(), "segments", n, "offset", l.LogStartOffset())
 	}
@@ -188,11 +179,11 @@ func (m *Manager) serveQueue(ctx context.Context) {
 		m.leaveLogs(broken)
 		for l, offset := range flush {
 			if l.usable() == nil {
-				m.report(l, "cannot flush a log", l.ioError(l.flushTo(offset)))
+				l.report(flushTask, l.ioError(l.flushTo(offset)))
 			}
 		}
 		for _, s := range m.queue.takeRepairs() {
-			m.report(s.log, "cannot rebuild an index", s.log.ioError(s.log.repair(s)))
+			s.log.reportFinal(indexTask, s.log.ioError(s.log.repair(s)))
 		}
 	}
 }
@@ -236,7 +227,7 @@ func (m *Manager) serveLate(ctx context.Context) {
 			return
 		}
 		for l := range m.queue.takeLate() {
-			m.report(l, "cannot write leader-epoch-checkpoint", l.ioError(l.saveLater()))
+			l.report(epochsTask, l.ioError(l.saveLater()))
 		}
 		for _, d := range m.dirs {
 			d.writeLeaderships()

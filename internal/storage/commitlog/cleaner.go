@@ -26,16 +26,14 @@ func (m *Manager) serveCleaner(ctx context.Context) {
 			began, before := time.Now(), l.Size()
 			err := l.clean(ctx, job, m.o.CleanerDedupeBytes())
 			if err != nil && !errors.Is(err, errCleanAborted) {
-				m.report(l, "cannot compact a log, trying again after the next start", l.ioError(err))
+				l.reportFinal(Compaction, l.ioError(err))
 				l.uncleanable.Store(true) // until the next start, as in Kafka
 				continue
 			}
 			if err == nil {
 				m.log.Info("compacted a log", "partition", l.tp.String(), "offset", l.cleaned.Load(), "from", before, "to", l.Size(), "duration", time.Since(began))
 			}
-			if err := m.checkpointCleaned(l.dir, m.logsIn(l.dir)); err != nil {
-				m.log.Error("cannot write the checkpoint of compaction, retrying", "dir", l.dir.path, "err", err)
-			}
+			m.reportDir(l.dir, cleanedTask, m.checkpointCleaned(l.dir, m.logsIn(l.dir)))
 			if err != nil {
 				break // deleted or truncated during the compaction: try again after the pause
 			}
@@ -65,8 +63,8 @@ func (m *Manager) dirtiest() (*Log, cleanJob) {
 			continue
 		}
 		j, overdue, err := l.cleanable(cfg, now)
+		l.report(Compaction, l.ioError(err))
 		if err != nil {
-			m.report(l, "cannot compact a log", l.ioError(err))
 			continue
 		}
 		if j.upper <= j.dirty || j.ratio <= cfg.MinCleanableDirtyRatio && !overdue {
@@ -153,6 +151,7 @@ func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error 
 		}
 	}
 	l.cleaned.Store(dirty.end)
+	l.reportFinal(largeBatchTask, c.skipped)
 	return nil
 }
 

@@ -40,6 +40,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -122,6 +123,8 @@ type Options struct {
 	CleanerEnable              bool                 // log.cleaner.enable
 	CleanerBackoff             func() time.Duration // log.cleaner.backoff.ms
 	CleanerDedupeBytes         func() int64         // log.cleaner.dedupe.buffer.size
+	// Failures records the background tasks that fail. It may be nil.
+	Failures *background.Failures
 }
 
 func (o *Options) setDefaults() {

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 
 	"klamm/internal/protocol/cluster"
@@ -120,6 +121,8 @@ type compaction struct {
 	txns  cleanTxns
 	last  map[int64]lastOfProducer
 	done  func() error
+	// skipped is the error of the last batch that was too large to be compacted.
+	skipped error
 }
 
 // lastOfProducer identifies the batch that holds a producer's state. It must be kept, if necessary without records.
@@ -208,6 +211,7 @@ func (c *compaction) filter(b record.Batch) ([]byte, error) {
 			return nil
 		})
 		if tooLargeToClean(err) {
+			c.skipped = fmt.Errorf("the batch at offset %d: %w", b.BaseOffset, err)
 			return b.Raw, nil
 		}
 		if err != nil {

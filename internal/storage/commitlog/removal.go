@@ -203,6 +203,7 @@ func (m *Manager) remove(x *removal, p *pacer) {
 			err = errors.Join(err, removeIfThere(p.remove(x.dir, x.log.path(f))))
 		}
 	}
+	m.reportRemoval(x, err)
 	if err == nil {
 		m.removal.done(x)
 		return

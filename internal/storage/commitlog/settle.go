@@ -30,7 +30,9 @@ func (m *Manager) serveSettling(ctx context.Context) {
 		settled := 0
 		for _, l := range m.active.list() {
 			did, err := l.maybeSettle(time.Now())
-			m.report(l, "cannot write the files of an idle log", err)
+			if did || err != nil {
+				l.report(settleTask, err)
+			}
 			if !did {
 				continue
 			}

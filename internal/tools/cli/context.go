@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -425,4 +426,10 @@ func completion(cmd *cobra.Command, env Env, g globals, complete completer, args
 		}
 	}
 	return out
+}
+
+// outside returns the transport to a schema registry or a console, which also trusts the CAs of the cluster's client.
+func (in *input) outside() http.RoundTripper {
+	at, _ := in.cluster() // the command has connected with it
+	return clientprops.HTTP(at.CommandConfig, func(warning string) { in.note("%s.", warning) })
 }

@@ -16,7 +16,11 @@ type decoder struct {
 }
 
 func newDecoder(in *input) (*decoder, error) {
-	registry, err := schemas.NewRegistry(cmp.Or(in.str("registry"), in.Getenv("KLAMM_REGISTRY")))
+	address := cmp.Or(in.str("registry"), in.Getenv("KLAMM_REGISTRY"))
+	if address == "" {
+		return &decoder{in: in}, nil
+	}
+	registry, err := schemas.NewRegistry(address, in.outside())
 	if err != nil {
 		return nil, &ops.Error{Kind: ops.Usage, Text: err.Error()}
 	}

@@ -74,7 +74,7 @@ func (in *input) consoleLink(address string) (string, error) {
 		return "", err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Transport: in.outside()}).Do(req)
 	if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); unknown {
 		return "", fmt.Errorf("this machine does not trust the console's certificate")
 	} else if err != nil {

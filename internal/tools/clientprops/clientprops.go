@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 	"klamm/internal/security/kerberos"
@@ -87,6 +89,12 @@ func Warnings(path string) []string {
 func Brokers(path string) string {
 	props, _ := Read(path)
 	return config.BootstrapServers(props)
+}
+
+// HTTP returns a transport to outside servers that also trusts the trust store of a file. Read reports its faults.
+func HTTP(path string, warn func(string)) http.RoundTripper {
+	props, _ := Read(path)
+	return httpclient.Outside(certs.Outside(warn, config.TrustStoreOf(props)))
 }
 
 // Connection returns the login and the dialer for some properties. It calls unreachable once, when the first attempt to
@@ -166,9 +174,7 @@ func dialTLS(dial Dialer, c *tls.Config) Dialer {
 		if err != nil {
 			return nil, err
 		}
-		own := c.Clone()
-		own.ServerName = host
-		conn := tls.Client(raw, own)
+		conn := tls.Client(raw, certs.ForHost(c, host))
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		if err := conn.HandshakeContext(ctx); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/base/textfile"
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
@@ -63,15 +64,15 @@ func Tokens(l *config.TokenLogin, log *slog.Logger) (func(context.Context) (stri
 }
 
 func newTokenSource(l *config.TokenLogin) (*tokenSource, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
+	trust := certs.Outside(func(string) {}) // a handshake that needs what was left out reports it
 	if l.TLS != nil {
 		var err error
-		if transport.TLSClientConfig, err = certs.Client(l.TLS); err != nil {
+		if trust, err = certs.Client(l.TLS); err != nil {
 			return nil, fmt.Errorf("the ssl.* options of sasl.jaas.config: %w", err)
 		}
 	}
 	return &tokenSource{login: l, log: slog.New(slog.DiscardHandler), client: &http.Client{
-		Transport: transport, Timeout: tokenTimeout,
+		Transport: httpclient.Outside(trust), Timeout: tokenTimeout,
 		// A redirect could send the secret to an address that the user did not choose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it redirects to another address") },
 	}}, nil

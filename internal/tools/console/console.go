@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"klamm/internal/base/budget"
+	"klamm/internal/base/httpclient"
 	turns "klamm/internal/base/wait" // the templates have a function wait
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
@@ -45,6 +46,8 @@ type Options struct {
 	Registry string
 	// Provider is where people can sign in instead; nil for none.
 	Provider *Provider
+	// Outside carries the requests to Registry and Provider; nil for one with the system's CAs.
+	Outside http.RoundTripper
 	// Audit records a change that brokers do not record themselves; nil for no audit.
 	Audit func(klammapi.Change)
 	// Memory counts sessions, lists, records and pages; nil for no limit.
@@ -83,6 +86,9 @@ type Server struct {
 
 // New returns a console. Run must run while the console serves.
 func New(o Options) (*Server, error) {
+	if o.Outside == nil {
+		o.Outside = httpclient.Outside(nil)
+	}
 	s := &Server{o: o, assets: map[string][]byte{}, logins: turns.NewTurns(loginsMax), pages: newPageTurns()}
 	s.sessions.init(o)
 	var err error
@@ -90,9 +96,9 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	if o.Provider != nil && o.NeedsLogin {
-		s.provider = &signIn{Provider: o.Provider, site: s.site}
+		s.provider = &signIn{transport: o.Outside, Provider: o.Provider, site: s.site}
 	}
-	if s.registry, err = schemas.NewRegistry(o.Registry); err != nil {
+	if s.registry, err = schemas.NewRegistry(o.Registry, o.Outside); err != nil {
 		return nil, fmt.Errorf("web.schema.registry.url: %w", err)
 	}
 	if s.masks, err = parseMasks(o.Masks); err != nil {

@@ -30,8 +30,6 @@ type Provider struct {
 	Token string
 	// UserClaim is the claim with the name of the user.
 	UserClaim string
-	// Client calls the provider; nil for one with the system's authorities and a timeout.
-	Client *http.Client
 }
 
 const (
@@ -46,8 +44,9 @@ const (
 // signIn is the sign-in by a provider.
 type signIn struct {
 	*Provider
-	site  site
-	found atomic.Pointer[oidc.Provider] // nil until the provider has answered
+	site      site
+	transport http.RoundTripper
+	found     atomic.Pointer[oidc.Provider] // nil until the provider has answered
 }
 
 // attempt has the secrets of one attempt to sign in. state proves that the answer belongs to this browser. nonce proves
@@ -78,11 +77,9 @@ func (s *signIn) host() string {
 // providerTimeout limits one request to the provider.
 const providerTimeout = 10 * time.Second
 
-var providerClient = &http.Client{Timeout: providerTimeout}
-
 // context returns a context with the client for the provider.
 func (s *signIn) context(ctx context.Context) context.Context {
-	return oidc.ClientContext(ctx, cmp.Or(s.Client, providerClient))
+	return oidc.ClientContext(ctx, &http.Client{Transport: s.transport, Timeout: providerTimeout})
 }
 
 // find reads the provider's addresses at first use. So the broker starts without the provider.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/httpclient"
 	"klamm/internal/tools/ops"
 )
 
@@ -78,7 +79,9 @@ func (t *topicsTool) askWeb(resource string, into any) error {
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, next)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	client := &http.Client{Transport: httpclient.Outside(nil)}
+	defer client.CloseIdleConnections()
+	resp, err := client.Do(req)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, next)
 	}

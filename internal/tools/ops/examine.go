@@ -59,7 +59,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s.Rules = c.TrashRules(ctx)
 	s.Version, _ = c.ClusterVersion(ctx) // nor a version
 	s.Held = c.heldTopics(ctx, s.Brokers)
-	s.Noted = c.notedLogs(ctx, s.Brokers)
+	s.Noted = c.NotedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
 	s.Groups, _ = c.Groups(ctx, "") // users without permission on groups still get the rest
 	return s, nil

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// notedLogs returns the brokers' answers by id. Brokers refuse a client that may not describe the cluster.
-func (c *Client) notedLogs(ctx context.Context, of []Broker) []NotedLogs {
+// NotedLogs returns the brokers' answers by id. Brokers refuse a client that may not describe the cluster.
+func (c *Client) NotedLogs(ctx context.Context, of []Broker) []NotedLogs {
 	out := askAnswering[NotedLogs](ctx, c, of, "/noted-logs")
 	slices.SortFunc(out, func(a, b NotedLogs) int { return cmp.Compare(a.Broker, b.Broker) })
 	return out

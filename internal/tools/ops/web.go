@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+
+	"klamm/internal/base/httpclient"
 )
 
 // Web is the URL of a broker's web address. It has no login, and all its errors are of the kind Failed.
@@ -43,7 +45,9 @@ func (w Web) get(ctx context.Context, path string, into any) error {
 	if err != nil {
 		return &Error{Text: fmt.Sprintf("%q is not a web address", w), Next: next, Cause: err}
 	}
-	resp, err := http.DefaultClient.Do(req)
+	client := &http.Client{Transport: httpclient.Outside(nil)}
+	defer client.CloseIdleConnections()
+	resp, err := client.Do(req)
 	if err != nil {
 		return &Error{Text: fmt.Sprintf("could not ask %s: %s", w, lastCause(err)), Next: next, Cause: err}
 	}

@@ -71,7 +71,7 @@ func TestASchemaIsFoundByTheSubjectOrAHeader(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(answer)
 	}))
 	defer server.Close()
-	r, err := NewRegistry(server.URL)
+	r, err := NewRegistry(server.URL, http.DefaultTransport)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ type Registry struct {
 }
 
 // NewRegistry returns a client for an address, which may have a user and a password. It returns nil for "".
-func NewRegistry(address string) (*Registry, error) {
+func NewRegistry(address string, transport http.RoundTripper) (*Registry, error) {
 	if address == "" {
 		return nil, nil
 	}
@@ -61,7 +61,7 @@ func NewRegistry(address string) (*Registry, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("the address of the schema registry must look like http://registry:8081") // err may have the password
 	}
-	opts := []sr.ClientOpt{sr.UserAgent("klamm"), sr.HTTPClient(&http.Client{Transport: limitedAnswers{}})}
+	opts := []sr.ClientOpt{sr.UserAgent("klamm"), sr.HTTPClient(&http.Client{Transport: limitedAnswers{transport}})}
 	if password, ok := u.User.Password(); ok {
 		opts = append(opts, sr.BasicAuth(u.User.Username(), password))
 	}
@@ -72,10 +72,10 @@ func NewRegistry(address string) (*Registry, error) {
 	return &Registry{client: client, host: u.Host, busy: make(chan struct{}, 1), known: map[reference]*schema{}, failed: map[reference]error{}}, err
 }
 
-type limitedAnswers struct{}
+type limitedAnswers struct{ next http.RoundTripper }
 
-func (limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := http.DefaultTransport.RoundTrip(req)
+func (l limitedAnswers) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := l.next.RoundTrip(req)
 	if err == nil {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaBytes)
 	}

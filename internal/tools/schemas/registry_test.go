@@ -28,7 +28,7 @@ func serve(t testing.TB, all ...sr.Schema) (*Registry, *atomic.Int32) {
 		requests.Add(1)
 		return false
 	})
-	r, err := NewRegistry(strings.Replace(fake.URL(), "://", "://anna:secret@", 1) + "/")
+	r, err := NewRegistry(strings.Replace(fake.URL(), "://", "://anna:secret@", 1)+"/", http.DefaultTransport)
 	if err != nil {
 		t.Fatal(err)
 	}

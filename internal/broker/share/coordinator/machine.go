@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -193,9 +194,12 @@ func (m *machine) cut() {
 			m.c.cuts.Go(func() { // it waits for the disk
 				part := []replica.DeleteRecordsPartition{{TP: m.TP(), Offset: before}}
 				m.c.o.Replicas.DeleteRecords(0, true, part, func(results []replica.DeleteRecordsResult) {
+					var err error
 					if code := results[0].Err; code == cluster.PolicyViolation {
+						err = errors.New("the topic's cleanup.policy must be delete")
 						m.Log().Error("cannot remove outdated state of share groups: set the topic's cleanup.policy back to delete", "err", code)
 					}
+					m.c.o.Replicas.Failures().NoteFinal(pruneTask.Of(m.TP().Topic, ""), err, nil)
 				})
 			})
 		})

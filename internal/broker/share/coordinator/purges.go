@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/shard"
 	"klamm/internal/broker/share/state"
@@ -18,12 +19,15 @@ import (
 // storeTimeout limits a request to the coordination store.
 const storeTimeout = 30 * time.Second
 
+var pruneTask = background.Task{Name: "pruning of share group state", Effect: "Its internal topic keeps growing."}
+
 // followPurges removes the state of topics that are missing from the metadata, and that the store has called purged
 // twice in a row.
 func (c *Coordinator) followPurges(ctx context.Context) {
 	var before []cluster.TopicID
 	wait.Every(ctx, c.o.Config.Broker().ShareState.PruneInterval, func(time.Time) {
 		purged, err := c.purged(ctx)
+		c.o.Replicas.Failures().Note(pruneTask, err)
 		if err != nil && ctx.Err() == nil {
 			c.o.Log.Warn("cannot check whether share groups have state of removed topics, trying again later", "err", err)
 		}
