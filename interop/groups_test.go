@@ -295,7 +295,7 @@ func TestKafkaConsoleConsumerContinuesAtTheOffsetsOfItsGroup(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			k := kafkaTools{t, testcluster.Installed(t, r.variable), startGroupBroker(t), r.v4}
+			k := newKafkaTools(t, testcluster.Installed(t, r.variable), startGroupBroker(t), r.v4)
 			k.topics("--create", "--topic", "cg", "--partitions", "2").ok(t)
 			for _, first := range []int{0, 200} {
 				k.produce(numbers(first, 200), "--topic", "cg").ok(t)
@@ -313,7 +313,7 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
-			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
+			k := newKafkaTools(t, testcluster.Installed(t, r.variable), b, r.v4)
 			b.topics("--create", "--topic", "managed", "--partitions", "2").ok(t)
 			cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 			for i := range 20 {
@@ -372,7 +372,7 @@ func TestKafkaReadsTheRecordsOfTheOffsetsTopic(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
 			b := startGroupBroker(t)
-			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
+			k := newKafkaTools(t, testcluster.Installed(t, r.variable), b, r.v4)
 			b.topics("--create", "--topic", "jobs", "--partitions", "1").ok(t)
 			cl := client(t, b, kgo.DefaultProduceTopic("jobs"))
 			for range 5 {

@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"klamm/internal/testkit/testcluster"
+	"klamm/interop/jvm"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -20,6 +22,12 @@ type kafkaTools struct {
 	jars string
 	b    *broker
 	v4   bool
+	// shared returns the JVM of the tools that read no input. Its start takes longer than they do.
+	shared func() *jvm.Tools
+}
+
+func newKafkaTools(t *testing.T, jars string, b *broker, v4 bool) kafkaTools {
+	return kafkaTools{t, jars, b, v4, sync.OnceValue(func() *jvm.Tools { return jvm.StartTools(t, jars) })}
 }
 
 // releases are the Kafka releases whose tools are tested.
@@ -34,13 +42,17 @@ var releases = []struct {
 func eachRelease(t *testing.T, f func(t *testing.T, k kafkaTools)) {
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			f(t, kafkaTools{t, testcluster.Installed(t, r.variable), startBroker(t), r.v4})
+			f(t, newKafkaTools(t, testcluster.Installed(t, r.variable), startBroker(t), r.v4))
 		})
 	}
 }
 
 func (k kafkaTools) run(stdin, class string, args ...string) result {
 	k.t.Helper()
+	if strings.HasSuffix(class, "Command") && stdin == "" {
+		r := k.shared().Run(k.t, class, args, "")
+		return result{r.Exit, r.Stdout, r.Stderr}
+	}
 	return commandInput(k.t, stdin, "java", append(append(testcluster.JavaOptions(k.jars), "-Xmx256M", class), args...)...)
 }
 
@@ -223,7 +235,7 @@ func TestKafkaDumpLogReadsSegmentsAndIndexes(t *testing.T) {
 	}
 	for _, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
-			k := kafkaTools{t, testcluster.Installed(t, r.variable), b, r.v4}
+			k := newKafkaTools(t, testcluster.Installed(t, r.variable), b, r.v4)
 			out := k.run("", "kafka.tools.DumpLogSegments", "--deep-iteration", "--files", strings.Join(files, ","))
 			if out.exit != 0 || strings.Contains(out.stdout, "Found timestamp mismatch") || strings.Contains(out.stdout, "Index offset mismatch") ||
 				strings.Contains(out.stdout, "Mismatches in") || strings.Contains(out.stdout, "isvalid: false") || strings.Contains(out.stderr, "Exception") {
@@ -242,7 +254,7 @@ func TestKafkaReassignPartitionsMovesReplicasBetweenLogDirs(t *testing.T) {
 	t.Parallel()
 	dirs := []string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}
 	b := startBroker(t, "log.dirs="+strings.Join(dirs, ","))
-	k := kafkaTools{t, testcluster.Installed(t, releases[0].variable), b, false}
+	k := newKafkaTools(t, testcluster.Installed(t, releases[0].variable), b, false)
 	b.topics("--create", "--topic", "m", "--partitions", "1", "--config", "segment.bytes=65536").ok(t)
 	in := numbers(0, 20000)
 	commandInput(t, in, "kcat", "-b", b.Addr, "-P", "-t", "m", "-X", "batch.num.messages=100").ok(t)

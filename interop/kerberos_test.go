@@ -85,7 +85,7 @@ func TestClientsLogInWithKerberos(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("JAVA_TOOL_OPTIONS", "-Djava.security.krb5.conf="+os.Getenv("KRB5_CONFIG"))
-		k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}
+		k := newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false)
 		k.run("", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", addr, "--command-config", config, "--create", "--topic", "t").ok(t)
 	})
 	t.Run("librdkafka", func(t *testing.T) {

@@ -129,7 +129,7 @@ func TestClientsLogInWithTokensOfAProvider(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("JAVA_TOOL_OPTIONS", "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+p.url+"/token")
-		k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}
+		k := newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false)
 		k.run("", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", sso, "--command-config", config, "--create", "--topic", "java").ok(t)
 	})
 }

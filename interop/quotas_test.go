@@ -25,7 +25,7 @@ import (
 // Quotas are tested with Kafka's own tool and a producer that supports KIP-219.
 func TestKafkaConfigsToolSetsQuotasThatHold(t *testing.T) {
 	t.Parallel()
-	k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), startBroker(t), false}
+	k := newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), startBroker(t), false)
 	alter := func(entity string, config ...string) {
 		t.Helper()
 		out := k.configs(append(append([]string{"--alter"}, strings.Fields(entity)...), config...)...).ok(t)
@@ -132,7 +132,7 @@ func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
 	testsize.SkipUnlessLong(t, "waits for a throttled move")
 	const records, size, rate = 16, 500_000, 1_000_000
 	bootstrap := startDev(t)
-	k := kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), &broker{t: t, Broker: &testcluster.Broker{Addr: bootstrap}}, false}
+	k := newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), &broker{t: t, Broker: &testcluster.Broker{Addr: bootstrap}}, false)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)

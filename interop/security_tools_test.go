@@ -36,7 +36,7 @@ func keytoolBroker(t *testing.T) (k kafkaTools, secured, ca string) {
 		"listener.name.secured.ssl.key.password=keypass", "delegation.token.secret.key=shared",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0")
-	return kafkaTools{t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false}, b.Listener("SECURED"), ca
+	return newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), b, false), b.Listener("SECURED"), ca
 }
 
 // Kafka's own tools of 3.9.1 create users, rules and tokens. Java, librdkafka and franz-go write and read over SASL_SSL

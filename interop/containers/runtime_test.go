@@ -71,7 +71,7 @@ var basePrograms = []string{"bash", "sleep", "sed", "hostname", "cut"}
 
 // baseFiles returns klamm, the programs of the base system and their libraries, by their paths in the image.
 var baseFiles = sync.OnceValues(func() (map[string]string, error) {
-	files, programs := map[string]string{"/klamm": testcluster.Binary()}, []string{binary}
+	files, programs := map[string]string{"/klamm": testcluster.Binary()}, []string{testcluster.Binary()}
 	for _, name := range basePrograms {
 		path, err := exec.LookPath(name)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"klamm/internal/testkit/testcluster"
@@ -84,11 +85,16 @@ func StartTools(t testing.TB, jars string, options ...string) *Tools {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd.Stderr = os.Stderr
+	var log strings.Builder
+	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = stdin.Close(); _ = cmd.Wait() })
+	t.Cleanup(func() {
+		_ = stdin.Close()
+		_ = cmd.Wait()
+		testcluster.KeepLog(t, "the JVM of the tools", log.String())
+	})
 	return &Tools{json.NewEncoder(stdin), json.NewDecoder(bufio.NewReader(stdout))}
 }
 

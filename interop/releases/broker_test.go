@@ -6,6 +6,7 @@ package releases
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,10 +50,14 @@ func (b *broker) must(err error) {
 	}
 }
 
+func (b *broker) klamm(args ...string) *exec.Cmd {
+	return b.Command(append([]string{b.Program.Binary()}, args...)...)
+}
+
 // run runs a command against the broker, and returns its standard output.
 func (b *broker) run(line string) (string, error) {
 	var problems strings.Builder
-	cmd := b.Command(append([]string{b.Program.Binary()}, strings.Fields(line)...)...)
+	cmd := b.klamm(strings.Fields(line)...)
 	cmd.Env, cmd.Stderr = append(cmd.Env, "KLAMM_BROKERS="+b.Addr), &problems
 	out, err := cmd.Output()
 	if err != nil {

@@ -55,7 +55,7 @@ func (b *broker) offered() []string {
 	b.addSourceInterface(lines)
 	var visit func(command string)
 	visit = func(command string) {
-		help, err := b.Command(strings.Fields(command + " --help")...).CombinedOutput()
+		help, err := b.klamm(strings.Fields(command + " --help")...).CombinedOutput()
 		if lines["command "+command] || command != "" && err != nil && !strings.HasSuffix(command, ".sh") {
 			return
 		}
@@ -186,10 +186,10 @@ func (b *broker) acceptsUnlisted(line string) bool {
 	args := strings.Fields(line)
 	switch args[0] {
 	case "command":
-		help, err := b.Command(append(args[1:], "--help")...).Output()
+		help, err := b.klamm(append(args[1:], "--help")...).Output()
 		return err == nil && slices.Contains(strings.FieldsFunc(string(help), func(r rune) bool { return strings.ContainsRune(" \n|[]", r) }), args[len(args)-1])
 	case "option":
-		out, _ := b.Command(append(args[1:], "1", "--help")...).CombinedOutput()
+		out, _ := b.klamm(append(args[1:], "1", "--help")...).CombinedOutput()
 		return !refusal.Match(out)
 	}
 	return false
