@@ -2,7 +2,10 @@
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
-.PHONY: build install dist image test race check vulncheck sim sim-transactions mutants disasters fuzz bench
+# CI puts gotestsum here, to learn which tests are slow.
+GOTEST ?= go test
+
+.PHONY: build install dist image test race check vulncheck sim sim-transactions mutants disasters fuzz bench promises soak stress
 .PHONY: upgrade kubernetes record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
@@ -33,7 +36,13 @@ test:
 	go test -count=1 ./...
 
 race:
-	KLAMM_TESTS= go test -race -timeout 20m ./...
+	KLAMM_TESTS= GORACE=atexit_sleep_ms=0 $(GOTEST) -race -timeout 20m ./...
+
+# The tests of PACKAGES that match RUN, COUNT times, beside a busy loop on each core. TAGS=interop is for those in interop/.
+PACKAGES = ./...
+COUNT = 10
+stress:
+	$(if $(TAGS),$(SETUP) &&) bash internal/testkit/testcluster/stress.sh -tags '$(TAGS)' -count=$(COUNT) -run '$(RUN)' $(PACKAGES)
 
 check:
 	GOBIN='$(CURDIR)/bin' go install $(STATICCHECK)
@@ -76,16 +85,21 @@ fuzz:
 	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
 # Real clients, Kafka's own tools and jars; installs what is missing through apt, pip, npm and Maven. RUN selects tests by name.
-# Side by side, packages would only slow each other down and come closer to their timeouts.
-INTEROP = env=$$(bash interop/setup.sh) && eval "$$env" && go test -p 1 -tags interop
+SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
+INTEROP = $(SETUP) && $(GOTEST) -tags interop
 RUN = .
 interop:
-	$(INTEROP) -count=1 -timeout 30m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+	$(INTEROP) -count=1 -timeout 40m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+
+# The production profile under load for SOAK, with short timers. Nothing may be lost, refused or keep growing.
+SOAK = 30m
+soak:
+	$(INTEROP) -count=1 -timeout 0 -v -run TestSoak ./interop/production -soak $(SOAK)
 
 # The same with the tests that call testsize.SkipUnlessLong. The targets below run some of those at a larger size.
 upgrade kubernetes workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
 interop-long:
-	$(INTEROP) -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+	$(INTEROP) -p 1 -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
 
 # Ordinary workloads with default limits, in 512 MiB and 1 GiB, on klamm and on Kafka. RUN selects them, such as klamm/terraform.
 workloads:
@@ -125,11 +139,12 @@ mixed:
 	$(INTEROP) -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
 
 # The long form of interop's random faults, cut links and restorations on three broker processes: SEEDS runs of ROUNDS each.
+# Like promises, it needs an idle machine.
 cluster chaos chaos-mixed: ROUNDS = 100
 cluster chaos chaos-mixed: SEEDS = 3
 cluster chaos chaos-mixed: export KLAMM_INTEROP_ROUNDS = $(ROUNDS)
 cluster:
-	go test -tags interop -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
+	KLAMM_TIMED=1 go test -tags interop -parallel 1 -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
 
 # Processes, log dirs and the cluster's state fail at random under load, on etcd and on ZooKeeper. Each run prints its seed; KLAMM_INTEROP_SEED repeats it.
 chaos:
@@ -139,9 +154,16 @@ chaos:
 chaos-mixed:
 	$(INTEROP) -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
 
+# The times that klamm promises (testcluster.Promise), by one test at a time. It needs an idle machine.
+promises: export KLAMM_TIMED = 1
+promises:
+	$(INTEROP) -p 1 -parallel 1 -count=1 -timeout 0 -v -run '$(RUN)' \
+		$$(grep -rl --include='*_test.go' 'testcluster\.Promise' ./internal ./interop | xargs -n 1 dirname | sort -u)
+
 # Figures beside Apache Kafka's from the same run: single brokers, costs against size, clusters of three, and 10,000 partitions on ZooKeeper.
 bench:
 	go run ./bench
 	go run ./bench -steps series,growth,partitions -picture docs/images/growth.svg
 	go run ./bench -steps cluster
 	go run ./bench -steps cluster-topics,cluster-thousand,cluster-10k -only klamm-zk,kafka-3.9
+	$(MAKE) promises
