@@ -107,6 +107,16 @@ func (u usage) sampleStore(c *cluster, etcd *clientv3.Client) {
 	u.add("nodes in the store", 30, float64(all.Count))
 }
 
+// logStore shows which kinds of nodes the store has.
+func (c *cluster) logStore(etcd *clientv3.Client) {
+	kinds, numbered := map[string]int{}, regexp.MustCompile(`[\w-]{22}|\d+`)
+	for _, kv := range c.readStore(etcd, "\x00", clientv3.WithFromKey()).Kvs {
+		kinds[numbered.ReplaceAllString(string(kv.Key), "*")]++
+	}
+	maps.DeleteFunc(kinds, func(_ string, n int) bool { return n < 5 })
+	c.Logf("frequent nodes in the store: %v", kinds)
+}
+
 // judge logs all series, and fails the test for those that keep growing.
 func (u usage) judge(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(u)) {

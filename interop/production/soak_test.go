@@ -86,6 +86,7 @@ func TestSoak(t *testing.T) {
 	if *soakTime > 0 {
 		s.wantExpiries(etcd)
 		used.judge(t)
+		c.logStore(etcd)
 	}
 	c.await("doctor", "Nothing found")
 }

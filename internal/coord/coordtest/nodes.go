@@ -22,6 +22,7 @@ var nodeTests = map[string]func(*testing.T, *fixture){
 	"children are direct, sorted names":                   childrenAreDirect,
 	"data of any bytes comes back":                        anyBytes,
 	"many reads keep their order":                         manyReads,
+	"the counter of sequential nodes ends with its node":  countersEnd,
 	"a sequential node's name is unique and grows":        sequentials,
 	"a timed node keeps the time of its creation":         timedNodes,
 	"sequential nodes of concurrent clients do not clash": concurrentSequentials,
@@ -179,6 +180,22 @@ func manyReads(t *testing.T, f *fixture) {
 	}
 	if none, err := f.s.GetMany(f.ctx, nil); err != nil || len(none) != 0 {
 		t.Errorf("no reads gave %v, %v", none, err)
+	}
+}
+
+// A counter that outlived its node would stay in the store for ever.
+func countersEnd(t *testing.T, f *fixture) {
+	for _, asTree := range []bool{false, true, false} {
+		f.create("/p", "/p/q")
+		inner := f.multi(coord.CreateSequential("/p/q/s_", nil))[0].Path
+		if inner != coord.SequentialPath("/p/q/s_", 0) {
+			t.Errorf("the first child of a new node is %s", inner)
+		}
+		if !asTree {
+			f.multi(coord.Delete(inner, 0), coord.Delete("/p/q", 0), coord.Delete("/p", 0))
+		} else if err := f.s.DeleteTree(f.ctx, nil, "/p"); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

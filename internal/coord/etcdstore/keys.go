@@ -16,7 +16,7 @@ import (
 // range of keys, independent of the number of nodes below them, and a tree is one range for each depth.
 //
 // The counter for the sequential children of a node has the key "#:<path>", which is outside the range of nodes. Its
-// value is the next number in decimal. It stays when the parent is deleted, so that numbers are never used twice.
+// value is the next number in decimal. It is deleted with its node, as in ZooKeeper.
 const (
 	nodesBegin    = "0" // every node's key starts with a digit
 	nodesEnd      = ":" // the byte after '9'

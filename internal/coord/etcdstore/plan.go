@@ -183,6 +183,7 @@ func (p *plan) finish(n *pathPlan) {
 		p.write(n, clientv3.OpPut(key, encodeValue(n.data, n.ctime), opts...))
 	case n.deleted && !n.created:
 		p.write(n, clientv3.OpDelete(key))
+		p.write(nil, clientv3.OpDelete(counterKey(n.path)))
 	case n.exists && n.overwritten:
 		p.write(n, clientv3.OpPut(key, encodeValue(n.data, n.ctime)))
 	case n.exists && n.sets > 0:

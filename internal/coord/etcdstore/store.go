@@ -352,7 +352,8 @@ func (s *Store) DeleteTree(ctx context.Context, guard *coord.Guard, path string)
 		r := depthRange(path, depth)
 		deletes = append(deletes, clientv3.OpDelete(r.begin, r.option()))
 	}
-	deletes = append(deletes, clientv3.OpDelete(nodeKey(path)))
+	deletes = append(deletes, clientv3.OpDelete(nodeKey(path)),
+		clientv3.OpDelete(counterKey(path)), clientv3.OpDelete(counterKey(path)+"/", clientv3.WithPrefix()))
 	resp, err := s.writeWithin(ctx, treeTries*s.options.tryTimeout, clientv3.OpTxn(guardCompares(guard), deletes, nil))
 	switch {
 	case err != nil:

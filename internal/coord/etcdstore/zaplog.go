@@ -104,6 +104,10 @@ func (z *zapLogger) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if slices.ContainsFunc(harmless, func(end string) bool { return strings.HasSuffix(text, end) }) {
 		return nil
 	}
+	// A starting member repeats this without a pause until it has applied the first entry of its log.
+	if strings.HasPrefix(e.Message, "failed to publish local member") && strings.HasSuffix(text, "too many requests") {
+		return nil
+	}
 	attrs := []slog.Attr{slog.String("message", e.Message)}
 	for k, v := range enc.Fields {
 		attrs = append(attrs, slog.Any(k, v))
