@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
+	"klamm/internal/protocol/klammapi"
 )
 
 // deletionPause is the time after which DeleteTopics asks a klamm controller for the progress of deletions.
@@ -105,9 +106,13 @@ func (c *Client) blockedDeletion(ctx context.Context, sorted []string) error {
 	}
 }
 
-// isBlocked reports whether a broker is away, or has failed to remove its replicas.
+// isBlocked reports whether a deletion needs a broker that is away, or a broker has failed to remove its replicas.
 func isBlocked(d *Deletion) bool {
-	return (len(d.Absent()) > 0 || d.Attempts > 0) && len(d.Reasons) > 0
+	return slices.ContainsFunc(d.Reasons, func(r klammapi.DeletionReason) bool {
+		// The controller ends a deletion without an offline broker, unless Detail has a reason to wait for it.
+		needsBroker := r.WaitsFor == "broker is offline" && r.Detail != "" || r.WaitsFor == "log dir is offline"
+		return needsBroker || d.Attempts > 0
+	})
 }
 
 func blockedError(d *Deletion) error {
