@@ -260,7 +260,8 @@ func (c *cluster) controller() int32 {
 // the election.
 func (c *cluster) moveController(ids ...int32) int32 {
 	c.Helper()
-	var now int32
+	var now, before int32
+	since := time.Now()
 	testcluster.Await(c, fmt.Sprintf("one of %v is controller", ids), func() (bool, string) {
 		now = c.controller()
 		for _, id := range ids {
@@ -268,13 +269,21 @@ func (c *cluster) moveController(ids ...int32) int32 {
 				return true, ""
 			}
 		}
-		if now >= 0 {
-			_, err := c.store.Multi(c.Context(), coord.Delete(coord.ControllerPath, coord.AnyVersion))
-			if err != nil && !errors.Is(err, coord.ErrNoNode) {
-				return false, err.Error()
-			}
+		// Kafka's brokers miss a removal right after the creation, and then hold no election until the next one.
+		next, after := coord.Delete(coord.ControllerPath, coord.AnyVersion), 200*time.Millisecond
+		if now < 0 {
+			next = coord.Create(coord.ControllerPath, []byte(`{"version":1,"brokerid":999,"timestamp":"0"}`))
+			after = 5 * time.Second
 		}
-		return false, fmt.Sprintf("controller is %d", now)
+		if now != before {
+			before, since = now, time.Now()
+		}
+		var err error
+		if time.Since(since) > after {
+			_, err = c.store.Multi(c.Context(), next)
+			since = time.Now()
+		}
+		return false, fmt.Sprintf("controller is %d, %v", now, err)
 	})
 	return now
 }
