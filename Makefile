@@ -85,11 +85,12 @@ fuzz:
 	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
 # Real clients, Kafka's own tools and jars; installs what is missing through apt, pip, npm and Maven. RUN selects tests by name.
+# The longest packages come first, so that none runs alone at the end.
 SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
 INTEROP = $(SETUP) && $(GOTEST) -tags interop
 RUN = .
 interop:
-	$(INTEROP) -count=1 -timeout 40m -run '$(RUN)' ./interop/... ./internal/coord/zkstore
+	$(INTEROP) -count=1 -timeout 40m -run '$(RUN)' ./interop/zookeeper ./interop/... ./internal/coord/zkstore
 
 # The production profile under load for SOAK, with short timers. Nothing may be lost, refused or keep growing.
 SOAK = 30m
