@@ -16,8 +16,9 @@ func TestTheConsoleTrustsItsProviderAsTheBrokerDoes(t *testing.T) {
 	p.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue("provider", testport.Host).Pair}}
 	p.StartTLS()
 	const module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+	entry := fmt.Sprintf("%s required ssl.truststore.location=%q;", module, ca.CertFile)
 	r := startWithLogins(t, p, map[string]string{
-		"listener.name.sso.oauthbearer.sasl.jaas.config": fmt.Sprintf("%s required ssl.truststore.location=%q;", module, ca.CertFile),
+		"listener.name.sso.oauthbearer.sasl.jaas.config": entry,
 	})
 	b := testcluster.NewBrowser(t, r.web, ca.Client())
 	if status, page := b.Get("/login/provider"); status != http.StatusOK {

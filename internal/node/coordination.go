@@ -166,8 +166,8 @@ func (b *base) openConfigured(ctx context.Context) (*Coordination, error) {
 	if self, ok := b.cfg.Etcd.Member(b.cfg.ID); ok {
 		return b.openMember(ctx, self)
 	}
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: b.cfg.EtcdDataDir, ForTools: true, DefragmentUnused: b.cfg.Etcd.DefragmentUnused, Log: b.log,
-		CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures})
+	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: b.cfg.EtcdDataDir, ForTools: true, Log: b.log,
+		DefragmentUnused: b.cfg.Etcd.DefragmentUnused, CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures})
 	if err != nil {
 		return nil, fmt.Errorf("start embedded etcd: %w", err)
 	}

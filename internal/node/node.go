@@ -201,8 +201,8 @@ func Run(ctx context.Context, o Options) error {
 	if o.LogLevels == nil {
 		o.LogLevels = loglevel.New(o.Log.Handler(), slog.LevelInfo)
 	}
-	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(), parts: newSupervisor(), later: &cycles{},
-		failures: &background.Failures{}}}
+	b := &broker{base: &base{opts: o, cfg: o.Config, log: o.LogLevels.Logger(loglevel.Root), started: time.Now(),
+		parts: newSupervisor(), later: &cycles{}, failures: &background.Failures{}}}
 	limitHeap()
 	err := b.start(ctx)
 	if b.mustStartAgain(err) && ctx.Err() == nil {
@@ -269,7 +269,8 @@ func inOrder(ctx context.Context, steps ...func(context.Context) error) error {
 }
 
 func openEntrance(ctx context.Context, from *base) (*entrance, error) {
-	b := &entrance{base: from, memory: budget.New(0), stateMemory: budget.NewState(0), access: &access{cfg: from.cfg, log: from.log, failures: from.failures, users: users.New()}}
+	b := &entrance{base: from, memory: budget.New(0), stateMemory: budget.NewState(0),
+		access: &access{cfg: from.cfg, log: from.log, failures: from.failures, users: users.New()}}
 	if err := b.access.secureListeners(b.parts); err != nil {
 		return nil, err
 	}
@@ -477,6 +478,7 @@ func (b *service) startBackground(ctx context.Context) error {
 	b.parts.start("coordination store witness", b.storeWitness.Run)
 	b.parts.start("retention witness", b.retention.Run)
 	b.parts.start("audit journal", b.audit.RunJournal) // ends after all parts that note changes
+	b.parts.start("failures of tasks", b.failures.Run)
 	b.parts.start("metadata cache", b.cache.Run)
 	b.parts.start("log manager", b.logs.Run)
 	b.parts.start("replica manager", b.replicas.Run)

@@ -60,8 +60,8 @@ func (a *access) loadRules(ctx context.Context, store coord.Store) error {
 	if !c.Enabled {
 		return nil
 	}
-	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers, AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL,
-		Failures: a.failures})
+	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers,
+		AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL, Failures: a.failures})
 	if err := coord.Retry(ctx, func() error { return a.rules.EnsureRoots(ctx) }); err != nil {
 		return err
 	}

@@ -144,7 +144,8 @@ func TestCertificatesWithOnlyACommonName(t *testing.T) {
 	c.createTopic("shop.orders")
 	c.run("produce shop.orders replicated")
 	c.signIn(c.Machines[0]).Await("/topics/shop.orders", "replicated")
-	if out, err := c.try("topic list -b " + c.Machines[0].Host.IP.String() + ":9092 --command-config " + c.adminConfig); err == nil {
+	out, err := c.try("topic list -b " + c.Machines[0].Host.IP.String() + ":9092 --command-config " + c.adminConfig)
+	if err == nil {
 		t.Errorf("the certificate is accepted for an address that it does not name:\n%s", out)
 	}
 

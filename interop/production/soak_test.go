@@ -172,7 +172,9 @@ func (s *soak) wantExpiries(etcd *clientv3.Client) {
 	if _, err := etcd.Get(s.Context(), "key", clientv3.WithRev(1)); !errors.Is(err, rpctypes.ErrCompacted) {
 		s.Errorf("etcd still has its first revision: %v", err)
 	}
-	for _, work := range []string{`"compacted a log" partition=shop.customers-0`, `"deleted old segments" partition=shop.orders-0`} {
+	for _, work := range []string{
+		`"compacted a log" partition=shop.customers-0`, `"deleted old segments" partition=shop.orders-0`,
+	} {
 		times := strings.Count(s.Machines[0].Log.Latest(), work)
 		s.Logf("%s: %d times", work, times)
 		if times == 0 {

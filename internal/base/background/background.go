@@ -4,11 +4,14 @@ package background
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"klamm/internal/base/wait"
 )
 
 // Grace is the time for which a task may fail and retry before it is reported.
@@ -112,6 +115,12 @@ func (f *Failures) Lasting() []Failure {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Object, b.Object))
 	})
 	return lasting
+}
+
+// Run forgets tasks that have ended, also if nobody asks for the failures, until ctx ends.
+func (f *Failures) Run(ctx context.Context) error {
+	wait.Every(ctx, Grace/3, func(time.Time) { f.Lasting() })
+	return nil
 }
 
 func (f *Failures) forget(x *Failure) {

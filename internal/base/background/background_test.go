@@ -45,3 +45,17 @@ func TestOnlyLastingFailuresAreReported(t *testing.T) {
 		}
 	})
 }
+
+func TestAnEndedTaskDoesNotCountForTheNextOneOfItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f Failures
+		go func() { _ = f.Run(t.Context()) }()
+		task, failed := Task{Name: "replication"}, errors.New("failed")
+		f.NoteUntil(task, failed, func() bool { return true })
+		<-time.After(time.Hour)
+		f.Note(task, failed)
+		if got := f.Lasting(); got != nil {
+			t.Errorf("after one failure: %v", got)
+		}
+	})
+}

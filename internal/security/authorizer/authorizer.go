@@ -44,7 +44,8 @@ type Authorizer struct {
 
 // New returns an authorizer without rules. Load reads them.
 func New(o Options) *Authorizer {
-	a := &Authorizer{failures: o.Failures, store: o.Store, log: o.Log, superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
+	a := &Authorizer{store: o.Store, log: o.Log, failures: o.Failures,
+		superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
 	for _, u := range o.SuperUsers {
 		a.superUsers[u] = true
 	}

@@ -149,7 +149,8 @@ func (m *Manager) every(ctx context.Context, interval time.Duration, logs func()
 	}
 }
 
-func (m *Manager) checkpointEvery(ctx context.Context, task background.Task, interval time.Duration, write func(*logDir, []*Log) error) {
+func (m *Manager) checkpointEvery(ctx context.Context, task background.Task, interval time.Duration,
+	write func(*logDir, []*Log) error) {
 	for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = interval {
 		for _, d := range m.dirs {
 			m.reportDir(d, task, errors.Join(m.removeOutdated(d), write(d, m.logsIn(d)), d.setWhole()))

@@ -17,8 +17,8 @@ var (
 		Effect: "Its records stay, also those whose keys have a newer value or a tombstone."}
 	retentionTask  = background.Task{Name: "retention", Effect: "Old segments stay, so the disk may become full."}
 	removalTask    = background.Task{Name: "removal of deleted files", Effect: "They still take disk space."}
-	timedFlushTask = background.Task{Name: "flush by time", Effect: flushTask.Effect}
-	flushTask      = background.Task{Name: "flush of a closed segment", Effect: "A power cut can lose more records of this replica."}
+	timedFlushTask = background.Task{Name: "flush by time", Effect: lessDurable}
+	flushTask      = background.Task{Name: "flush of a closed segment", Effect: lessDurable}
 	indexTask      = background.Task{Name: "index rebuild", Effect: "Reads of the segment are slower."}
 	epochsTask     = background.Task{Name: "leader epoch checkpoint", Effect: slowerStart}
 	settleTask     = background.Task{Name: "snapshot of an idle log", Effect: slowerStart}
@@ -27,7 +27,10 @@ var (
 	cleanedTask    = background.Task{Name: "cleaner checkpoint", Effect: "Logs are compacted again after the next start."}
 )
 
-const slowerStart = "The next start may take longer."
+const (
+	slowerStart = "The next start may take longer."
+	lessDurable = "A power cut can lose more records of this replica."
+)
 
 // Failures returns Options.Failures. The parts that work on the logs record their tasks there, too.
 func (m *Manager) Failures() *background.Failures { return m.o.Failures }
