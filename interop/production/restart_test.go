@@ -33,7 +33,11 @@ func TestATopicIsDeletedAndRestoredDuringARollingRestart(t *testing.T) {
 			c.await("trash list", "shop.invoices")
 		},
 		func() { c.run("trash restore shop.invoices -y") },
-		func() { invoices.write(50) },
+		func() {
+			// A librdkafka producer that has seen the deletion refuses records until it refreshes its metadata.
+			invoices.writers = c.allWriters()
+			invoices.write(50)
+		},
 	} {
 		live.awaitProgress()
 		c.restart(c.Machines[i], func() {
@@ -53,6 +57,7 @@ func TestATopicIsDeletedAndRestoredDuringARollingRestart(t *testing.T) {
 	}
 
 	orders.verify()
+	invoices.flush()
 	invoices.verify()
 	testcluster.Await(t, "the group has its offsets "+committed, func() (bool, string) {
 		now := c.committed("shop.billing")
