@@ -92,8 +92,6 @@ type followed struct {
 	// leaderEnd, which is -1 until the leader has reported the end of its log.
 	doubted   bool
 	leaderEnd int64
-	// failing is set while the broker has a failure of its replicationTask.
-	failing atomic.Bool
 }
 
 // asksFirst reports whether the fetcher has to ask for the end of a leader epoch before it fetches the partition.

@@ -15,7 +15,7 @@ func (m *Manager) Failures() *background.Failures { return m.failures }
 
 // report records whether the fetcher could apply a response to the partition's log.
 func (f *fetcher) report(part *followed, err error) {
-	if wasFailing := part.failing.Swap(err != nil); err == nil && !wasFailing {
+	if err == nil && !f.m.Failures().Any() {
 		return
 	}
 	f.m.Failures().NoteUntil(replicationTask.Of(part.tp.String(), part.tp.Topic), err, func() bool {
