@@ -47,6 +47,7 @@ func TestNoRequestCreatesPartitionsAboveTheLimit(t *testing.T) {
 		same(t, 8, b.h.PartitionUsage().Used)
 
 		b.do(9, metadataRequest(true, cluster.GroupOffsetsTopic))
+		synctest.Wait() // until their reservation is released, the new partitions count twice
 		if _, exists := b.inStore(cluster.GroupOffsetsTopic); !exists {
 			t.Error("groups cannot work at the limit")
 		}
