@@ -89,8 +89,14 @@ fuzz:
 SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
 INTEROP = $(SETUP) && $(GOTEST) -tags interop
 RUN = .
+# Chromium needs the cores for itself: beside JVMs it cannot draw a page in the time for which that is shown.
+BROWSER_TESTS = ^TestTheConsole(InABrowser|DuringFaults|WhileItWaitsForABroker|WithoutPermissions)$$
 interop:
-	$(INTEROP) -count=1 -timeout 40m -run '$(RUN)' ./interop/zookeeper ./interop/... ./internal/coord/zkstore
+ifeq ($(RUN),.)
+	$(INTEROP) -count=1 -parallel 2 -run '$(BROWSER_TESTS)' ./interop
+endif
+	$(INTEROP) -count=1 -timeout 40m $(if $(filter .,$(RUN)),-skip '$(BROWSER_TESTS)',-run '$(RUN)') \
+		./interop/zookeeper ./interop/... ./internal/coord/zkstore
 
 # The production profile under load for SOAK, with short timers. Nothing may be lost, refused or keep growing.
 SOAK = 30m
