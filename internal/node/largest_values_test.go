@@ -23,8 +23,8 @@ import (
 
 var durationOrSize = regexp.MustCompile(`\.(ms|seconds|minutes|hours|bytes|size|rate|memory\.max|window\.num|messages)$|\.bytes\.`)
 
-// waitsByDesign are the settings whose largest value asks the broker to let clients wait that long.
-var waitsByDesign = []string{"group.initial.rebalance.delay.ms", "group.min.session.timeout.ms"}
+// waitsByDesign are the settings whose largest value asks the broker to let clients wait.
+var waitsByDesign = []string{"group.initial.rebalance.delay.ms", "group.min.session.timeout.ms", "log.disk.floor.bytes"}
 
 // largestValues returns the largest value of each duration and size that is accepted together with the others. It
 // repeats the search, because some settings are limited by others.

@@ -15,10 +15,11 @@ import (
 // OS is a directory of the operating system. Names cannot refer to files outside it, neither by ".." nor by a symbolic
 // link (os.Root).
 type OS struct {
-	path string
-	root *os.Root
-	dir  *os.File        // the same directory,
-	conn syscall.RawConn // for openBeneath
+	path  string
+	root  *os.Root
+	dir   *os.File        // the same directory,
+	conn  syscall.RawConn // for openBeneath
+	guard Guard           // may be nil
 }
 
 // OpenOS opens an existing directory.
@@ -66,10 +67,21 @@ func (o *OS) open(name string, flag int, perm fs.FileMode) (*os.File, error) {
 // OpenFile opens or creates a file.
 func (o *OS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	f, err := o.open(name, flag, perm)
+	if IsFull(err) {
+		f, err = o.openGuarded(name, flag, perm)
+	}
 	if err != nil {
 		return nil, o.full(err)
 	}
-	return osFile{f}, nil
+	return osFile{f, o.guard}, nil
+}
+
+func (o *OS) openGuarded(name string, flag int, perm fs.FileMode) (f *os.File, err error) {
+	err = o.guarded(func() (err error) {
+		f, err = o.open(name, flag, perm)
+		return err
+	})
+	return f, err
 }
 
 // readFile is ReadFile with fewer system calls, where the system allows that.
@@ -79,11 +91,13 @@ func (o *OS) readFile(name string) (data []byte, done bool, err error) {
 }
 
 // Mkdir creates a directory.
-func (o *OS) Mkdir(name string, perm fs.FileMode) error { return o.full(o.root.Mkdir(name, perm)) }
+func (o *OS) Mkdir(name string, perm fs.FileMode) error {
+	return o.guarded(func() error { return o.root.Mkdir(name, perm) })
+}
 
 // MkdirAll creates a directory and its parents.
 func (o *OS) MkdirAll(name string, perm fs.FileMode) error {
-	return o.full(o.root.MkdirAll(name, perm))
+	return o.guarded(func() error { return o.root.MkdirAll(name, perm) })
 }
 
 // Remove unlinks a file or an empty directory.
@@ -93,7 +107,9 @@ func (o *OS) Remove(name string) error { return o.full(o.root.Remove(name)) }
 func (o *OS) RemoveAll(name string) error { return o.full(o.root.RemoveAll(name)) }
 
 // Rename moves a file or directory.
-func (o *OS) Rename(oldName, newName string) error { return o.full(o.root.Rename(oldName, newName)) }
+func (o *OS) Rename(oldName, newName string) error {
+	return o.guarded(func() error { return o.root.Rename(oldName, newName) })
+}
 
 // Stat returns information about a file. It follows symbolic links within the tree.
 func (o *OS) Stat(name string) (fs.FileInfo, error) {
@@ -159,7 +175,7 @@ func (f lockedFile) Close() error {
 }
 
 // Usage returns the size of the volume and its free space.
-func (o *OS) Usage() (Usage, error) { return volumeUsage(o.path) }
+func (o *OS) Usage() (Usage, error) { return UsageOf(o.path) }
 
 // full replaces the relative path in an error of os.Root by the absolute one, so that an operator finds the file.
 func (o *OS) full(err error) error {
@@ -174,8 +190,14 @@ func (o *OS) full(err error) error {
 	return err
 }
 
-// osFile adds Size to *os.File.
-type osFile struct{ *os.File }
+// osFile adds Size and a Guard to *os.File.
+type osFile struct {
+	*os.File
+	guard Guard // may be nil
+}
+
+// FileOf returns an open file of the operating system as a File.
+func FileOf(f *os.File) File { return osFile{File: f} }
 
 // Size returns the size of the file.
 func (f osFile) Size() (int64, error) {

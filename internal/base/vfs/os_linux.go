@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -134,4 +135,18 @@ func syncVolume(d *os.File) error {
 		return &os.PathError{Op: "syncfs", Path: d.Name(), Err: err}
 	}
 	return nil
+}
+
+// blockSize returns the unit of a volume's numbers of blocks. Bsize is only the best size of a write: the shared
+// folders of Docker Desktop report 1 MiB.
+func blockSize(st *unix.Statfs_t) int64 { return int64(cmp.Or(st.Frsize, st.Bsize)) }
+
+// Allocate takes the disk space for the first n bytes of a file, without a change of its size or content. The error
+// matches errors.ErrUnsupported if the file system cannot do that.
+func Allocate(f *os.File, n int64) error {
+	for {
+		if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, n); err != unix.EINTR {
+			return os.NewSyscallError("fallocate", err)
+		}
+	}
 }

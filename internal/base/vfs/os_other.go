@@ -43,3 +43,8 @@ func (osFile) writeBack() {}
 
 // syncVolume is Linux's; sync(2) may return before the disk has it.
 func syncVolume(*os.File) error { return errors.ErrUnsupported }
+
+func blockSize(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
+
+// Allocate is Linux's.
+func Allocate(*os.File, int64) error { return errors.ErrUnsupported }

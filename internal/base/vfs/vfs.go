@@ -89,6 +89,8 @@ type Usage struct {
 	// Reserved is the free space that an unprivileged process cannot use. On a volume with a quota, or on a thin one,
 	// it can be most of Total.
 	Reserved int64
+	// Inodes is the largest number of files; 0 if the volume has no such limit.
+	Inodes, FreeInodes int64
 }
 
 // Capacity returns the space that is in use or usable.

@@ -1,0 +1,122 @@
+package volume
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"klamm/internal/base/vfs"
+)
+
+const gib = 1 << 30
+
+var defaults = Settings{Floor: -1, TrashPercent: 85}
+
+func disk(size, free, logs, trash int64) Facts {
+	u := vfs.Usage{Total: size, Usable: free}
+	return Facts{Usage: u, Reserve: reserveSize(u), Contents: Contents{logs, trash}}
+}
+
+func TestTheFloorFollowsTheSize(t *testing.T) {
+	for size, want := range map[int64]int64{160 * mib: 10 * mib, gib: 32 * mib, 5000 * mib: 100 * mib, 4000 * gib: 512 * mib} {
+		if got := Judge(disk(size, size, 0, 0), defaults).Floor; got != want {
+			t.Errorf("%d MiB: the floor is %d, want %d", size/mib, got, want)
+		}
+	}
+}
+
+func TestWhichClassesHaveRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		free   int64
+		change func(*Facts)
+		first  Class // that has room
+	}{
+		"half empty":                  {50 * gib, nil, Copy},
+		"95 % of its own records":     {5 * gib, nil, Produce},
+		"95 % of other files":         {5 * gib, func(f *Facts) { f.Logs = 0 }, Copy},
+		"just above the floor":        {513 * mib, nil, Produce},
+		"the same, after it was full": {513 * mib, func(f *Facts) { f.WasFull = true }, Upkeep},
+		"the same, without a reserve": {513 * mib, func(f *Facts) { f.Reserve = 0 }, Upkeep},
+		"well above it again":         {700 * mib, func(f *Facts) { f.WasFull = true }, Produce},
+		"without a free byte":         {0, nil, Upkeep},
+		"with half of the reserve":    {0, func(f *Facts) { f.Reserve /= 2 }, Internal},
+		"with a quarter of it":        {0, func(f *Facts) { f.Reserve /= 4 }, classes},
+		"with few inodes":             {50 * gib, func(f *Facts) { f.Inodes, f.FreeInodes = 1e6, 999 }, Upkeep},
+		"at a quota":                  {50 * gib, func(f *Facts) { f.Refused = true }, Upkeep},
+		"of an unknown size":          {0, func(f *Facts) { f.Usage = unknown }, Copy},
+	} {
+		f := disk(100*gib, c.free, 100*gib-c.free, 0)
+		if c.change != nil {
+			c.change(&f)
+		}
+		v := Judge(f, defaults)
+		for class := range classes {
+			if has := v.Room[class] > 0; has != (class >= c.first) {
+				t.Errorf("%s: class %d has room for %d bytes", name, class, v.Room[class])
+			}
+		}
+	}
+}
+
+func TestAHigherClassNeverHasLessRoom(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 100_000 {
+		size := mib + r.Int64N(1<<(20+r.IntN(25)))
+		f := disk(size, r.Int64N(size)>>r.IntN(12), r.Int64N(size), r.Int64N(size))
+		f.Reserve, f.WasFull = r.Int64N(f.Reserve+1), r.IntN(2) == 0
+		s := Settings{Floor: r.Int64N(1<<r.IntN(63)) - 1, TrashPercent: float64(1 + r.IntN(100)), TrashStrict: r.IntN(2) == 0}
+		v := Judge(f, s)
+		ordered := slices.IsSorted(v.Room[:]) && v.Room[Copy] >= 0 && v.Room[Internal] <= f.Available()
+		if !ordered || v.Full != (v.Room[Produce] == 0) || v.Full && f.Trash > trifle && v.TrashExcess == 0 {
+			t.Fatalf("%+v with %+v: %+v", f, s, v)
+		}
+	}
+}
+
+func TestWhichDeletedTopicsGiveWay(t *testing.T) {
+	strict := func(percent float64) Settings { return Settings{Floor: -1, TrashPercent: percent, TrashStrict: true} }
+	for name, c := range map[string]struct {
+		free     int64
+		settings Settings
+		sizes    []int64
+		want     []int
+	}{
+		"below the limit":          {16 * gib, defaults, []int64{60 * gib}, nil},
+		"on a laptop":              {12 * gib, defaults, []int64{200, gib}, nil},
+		"with an explicit limit":   {12 * gib, strict(85), []int64{200, gib}, []int{0, 1}},
+		"only as many as needed":   {12 * gib, defaults, []int64{2 * gib, 2 * gib, 2 * gib}, []int{0, 1}},
+		"tiny ones are the last":   {12 * gib, defaults, []int64{200, 20 * gib}, []int{1}},
+		"near the floor":           {600 * mib, strict(100), []int64{5 * mib}, []int{0}},
+		"one record helps no disk": {0, defaults, []int64{200}, nil},
+	} {
+		f := disk(100*gib, c.free, 0, 0)
+		for _, size := range c.sizes {
+			f.Trash += size
+		}
+		if got := Judge(f, c.settings).Purges(c.sizes); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestTheTimeUntilAVolumeIsFull(t *testing.T) {
+	var samples trend
+	now, free := time.Unix(0, 0), int64(10_000)
+	after := func(seconds, perSecond int64) (fullIn time.Duration, sustained bool) {
+		for range seconds {
+			now, free = now.Add(time.Second), free-perSecond
+			fullIn, sustained = samples.add(now, free, free)
+		}
+		return fullIn, sustained
+	}
+	if fullIn, sustained := after(100, 2); fullIn != 4900*time.Second || sustained {
+		t.Errorf("at first: %v, %v", fullIn, sustained)
+	}
+	if fullIn, sustained := after(1000, 1); fullIn != 8800*time.Second || !sustained {
+		t.Errorf("at another rate: %v, %v", fullIn, sustained)
+	}
+	if fullIn, _ := after(1000, 0); fullIn != 0 || len(samples) > 200 {
+		t.Errorf("without writes: %v, from %d samples", fullIn, len(samples))
+	}
+}

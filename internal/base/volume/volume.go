@@ -1,0 +1,158 @@
+// Package volume has the owner of each file system that a broker writes to. The owner knows the free space, admits
+// writes by their priority, keeps a reserve for the writes that must not fail, and notices when the disk hangs.
+// docs/internals/volumes.md has the reasons.
+package volume
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/wait"
+)
+
+const (
+	// readEvery is the time between two readings of the free space. In between, the owner counts what it admits.
+	readEvery = 500 * time.Millisecond
+	// readPause limits the rate of readings that writers ask for.
+	readPause = 20 * time.Millisecond
+)
+
+// Volume is the owner of one file system. It is safe for concurrent use.
+type Volume struct {
+	device   uint64
+	usage    func() (vfs.Usage, error)
+	settings func() Settings
+	log      *slog.Logger
+	wake     wait.Signal // asks for a reading
+	reserve  reserve
+	pulse    pulse
+
+	admitted atomic.Int64 // bytes since the start
+	reading  atomic.Pointer[reading]
+	contents atomic.Pointer[Contents]
+	dirs     atomic.Pointer[[]string]
+
+	mu    sync.Mutex // held during a reading
+	trend trend
+}
+
+// reading is the state of a volume when it had admitted some bytes.
+type reading struct {
+	Status
+	admitted int64
+}
+
+// Status describes a volume.
+type Status struct {
+	Facts
+	Verdict
+	// FullIn is the time until the volume is full at the rate of the last minutes; 0 if it is full or does not fill.
+	FullIn time.Duration
+	// Sustained is set if that rate was measured for long enough to include the work of retention.
+	Sustained bool
+}
+
+// New returns an owner without a reserve and without background work. Only Refresh updates it. settings may be nil.
+func New(dir string, usage func() (vfs.Usage, error), settings func() Settings) *Volume {
+	if settings == nil {
+		settings = func() Settings { return Settings{Floor: -1, TrashPercent: 100} }
+	}
+	v := &Volume{usage: usage, settings: settings, log: slog.New(slog.DiscardHandler), wake: wait.NewSignal()}
+	v.dirs.Store(&[]string{dir})
+	v.contents.Store(&Contents{})
+	v.reading.Store(&reading{Status: Status{Facts: Facts{Usage: unknown}, Verdict: Judge(Facts{}, Settings{})}})
+	return v
+}
+
+var unknown = vfs.Usage{Total: -1, Usable: -1}
+
+// Name returns the first of the broker's directories on the volume.
+func (v *Volume) Name() string { return (*v.dirs.Load())[0] }
+
+// Dirs returns the broker's directories on the volume.
+func (v *Volume) Dirs() []string { return slices.Clone(*v.dirs.Load()) }
+
+// Status returns the last reading. It never waits for the disk.
+func (v *Volume) Status() Status { return v.reading.Load().Status }
+
+// Settings returns the present settings.
+func (v *Volume) Settings() Settings { return v.settings() }
+
+// SetContents tells the owner what the broker has on the volume.
+func (v *Volume) SetContents(c Contents) { v.contents.Store(&c) }
+
+// HasRoom reports whether the volume admits writes of a class now.
+func (v *Volume) HasRoom(c Class) bool {
+	r := v.reading.Load()
+	return v.admitted.Load()-r.admitted < r.Room[c]
+}
+
+// Admit reports whether n bytes may be written, and then counts them. It makes no system call.
+func (v *Volume) Admit(c Class, n int) bool {
+	r := v.reading.Load()
+	if r.Room[c] == 0 {
+		return false
+	}
+	after := v.admitted.Add(int64(n)) - r.admitted
+	if after > r.Room[c]/2 {
+		v.wake.Set()
+	}
+	// The last write may cross the limit. Otherwise a volume would refuse large batches, and never count as full.
+	if after-int64(n) < r.Room[c] && after <= r.Room[Internal] {
+		return true
+	}
+	v.admitted.Add(-int64(n))
+	return false
+}
+
+// FileMax returns the size that a file should not exceed, so that the volume can be freed in steps.
+func (v *Volume) FileMax() int64 {
+	if r := v.reading.Load(); r.Total > 0 {
+		return max(r.Capacity()/32, mib)
+	}
+	return Unlimited
+}
+
+// Refresh reads the free space now.
+func (v *Volume) Refresh() Status {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	r, wasFull := &reading{admitted: v.admitted.Load()}, v.reading.Load().Full
+	r.Facts = Facts{Contents: *v.contents.Load(), Refused: v.reserve.refused.Load(), WasFull: wasFull}
+	before := v.reserve.size.Load()
+	var err error
+	if r.Usage, err = v.usage(); err != nil {
+		r.Usage = unknown // a write shows whether the volume has failed
+	}
+	r.Reserve = max(before, v.reserve.size.Load()) // bytes that move to or from the reserve must not seem to be gone
+	r.Verdict = Judge(r.Facts, v.settings())
+	if r.Total > 0 {
+		r.FullIn, r.Sustained = v.trend.add(time.Now(), r.Available(), r.Room[Produce])
+	}
+	v.reading.Store(r)
+	switch {
+	case r.Full && !wasFull:
+		v.log.Error("a disk is full, so it takes no new records. Delete topics or records, shorten a retention, or add "+
+			"space; no restart is needed", "dir", v.Name(), "free_mb", r.Usable/mib, "floor_mb", r.Floor/mib,
+			"free_inodes", r.FreeInodes)
+	case wasFull && !r.Full:
+		v.log.Info("a disk has space again, and takes new records", "dir", v.Name(), "free_mb", r.Usable/mib)
+	}
+	return r.Status
+}
+
+// watchSpace reads the free space and completes the reserve, until ctx ends.
+func (v *Volume) watchSpace(ctx context.Context) {
+	for {
+		v.reserve.complete(v.Refresh().Usage)
+		if !wait.Sleep(ctx, readPause) {
+			return
+		}
+		v.wake.Wait(ctx, readEvery)
+	}
+}
