@@ -24,18 +24,21 @@ const (
 	UncleanStrategy
 	// ReachableStrategy replaces a leader that the controller cannot reach and that does not know of its leadership.
 	ReachableStrategy
+	// ResignationStrategy replaces a leader at its own request.
+	ResignationStrategy
 )
 
 // String returns the strategy's name in Kafka.
 func (s ElectionStrategy) String() string {
-	return [...]string{"", "OfflinePartition", "Reassign", "PreferredReplica", "ControlledShutdown", "OfflinePartition(unclean)", "Reachable"}[s]
+	return [...]string{"", "OfflinePartition", "Reassign", "PreferredReplica", "ControlledShutdown", "OfflinePartition(unclean)",
+		"Reachable", "Resignation"}[s]
 }
 
 // candidates is the input of an election.
 type candidates struct {
 	// Assignment is the partition's replicas, or the target replicas for ReassignStrategy. Order of preference.
 	Assignment []cluster.BrokerID
-	ISR        []cluster.BrokerID
+	ISR        []cluster.BrokerID // without the leader for ResignationStrategy
 	// Online are the replicas on live brokers with a working log dir, without brokers that are shutting down.
 	Online []cluster.BrokerID
 	// ShuttingDown are the replicas on brokers that are shutting down, with a working log dir.
@@ -70,6 +73,7 @@ type elected struct {
 //	PreferredReplica    A[0] if in L and I                            I                        A
 //	ControlledShutdown  first of A in L or S, in I, not in S          I without S              A in L or S
 //	Reachable           first of A in L and I that can be reached     I                        A
+//	Resignation         the same, but not the present leader          I without that leader    A
 //
 // "First" is the first that the controller can reach, or else the first. The preferred replica must be reachable.
 //
@@ -83,7 +87,7 @@ func electLeader(s ElectionStrategy, c candidates) (elected, bool) {
 	case ReassignStrategy:
 		leader, ok := firstReachable(c.Assignment, c.Unreachable, func(id cluster.BrokerID) bool { return isOnline(id) && inSync(id) })
 		return elected{Leader: leader, ISR: c.ISR, Recipients: c.Assignment}, ok
-	case ReachableStrategy:
+	case ReachableStrategy, ResignationStrategy:
 		leader, ok := first(c.Assignment, func(id cluster.BrokerID) bool { return isOnline(id) && inSync(id) && !c.Unreachable[id] })
 		return elected{Leader: leader, ISR: c.ISR, Recipients: c.Assignment}, ok
 	case PreferredReplicaStrategy:

@@ -75,6 +75,7 @@ func (r AlterPartition) detail() string {
 //	leader, leader epoch, ISR and recovery equal,
 //	  partition epoch not greater than known                  success with the known state
 //	partition epoch smaller                                   INVALID_UPDATE_VERSION
+//	the leader resigns                                        NEW_LEADER_ELECTED, or OPERATION_NOT_ATTEMPTED
 //	RECOVERING with more than one ISR member                  INVALID_REQUEST
 //	known RECOVERED, requested RECOVERING                     INVALID_REQUEST
 //	ISR names another broker that is not live (shutting
@@ -113,6 +114,7 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 	result := AlterPartitionResult{Topics: make([]AlterPartitionTopicResult, len(ev.Topics))}
 	var asked, able []*partitionContext
 	var behind senderBehind
+	var resigned resignations
 	var writes []PartitionStateWrite
 	var answers []*AlterPartitionPartitionResult // of the writes
 	for i, t := range ev.Topics {
@@ -131,6 +133,10 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 				continue
 			}
 			asked = append(asked, p)
+			if req.resigns(*p.leadership, ev.Broker) {
+				c.noteResignation(&resigned, p, answer)
+				continue
+			}
 			state, code, write := c.checkAlterPartition(p, req, ev)
 			answer.Err, answer.State = code, state
 			if code == cluster.InvalidRequest || code == cluster.IneligibleReplica {
@@ -159,6 +165,9 @@ func (c *Core) handleAlterPartition(ev AlterPartition) error {
 		default:
 			*answers[i] = p.refusal(cluster.UnknownServerError, ev.Version)
 		}
+	}
+	if err := c.acceptResignations(resigned, ev.Broker); err != nil {
+		return err
 	}
 	if len(asked) > 0 {
 		c.sendUpdateMetadata(c.ctx.brokerIDs(), asked...)

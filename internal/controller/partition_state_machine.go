@@ -338,6 +338,9 @@ func (c *Core) candidates(p *partitionContext, s ElectionStrategy) candidates {
 		assignment = filter(assignment, func(id cluster.BrokerID) bool { return !slices.Contains(p.assignment.Removing, id) })
 	}
 	v := candidates{Assignment: assignment, ISR: p.isrInSync(), Unreachable: c.ctx.unreachable}
+	if s == ResignationStrategy {
+		v.ISR = difference(v.ISR, []cluster.BrokerID{p.leadership.Leader})
+	}
 	for _, id := range assignment {
 		switch {
 		case c.ctx.isReplicaOnline(p, id):

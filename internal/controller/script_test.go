@@ -221,6 +221,9 @@ func (s *script) alterPartition(d *datadriven.TestData) func(cluster.BrokerEpoch
 		Partition: int32(s.num(d, "partition")), LeaderEpoch: cluster.LeaderEpoch(s.num(d, "le")),
 		PartitionEpoch: cluster.PartitionEpoch(s.num(d, "pe")), ISR: s.ids(s.str(d, "isr")),
 	}
+	if d.HasArg("resigns") {
+		p.Recovery = cluster.Recovering
+	}
 	return func(epoch cluster.BrokerEpoch) controller.Request {
 		return controller.AlterPartition{Broker: s.id(d), BrokerEpoch: epoch, Version: 3,
 			Topics: []controller.AlterPartitionTopic{{ID: s.w.TopicID(topic), Partitions: []controller.AlterPartitionPartition{p}}}}

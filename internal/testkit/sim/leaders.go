@@ -46,6 +46,9 @@ func (w *World) propose(leader, to *Node, tp cluster.TopicPartition, isr []clust
 			Partition: tp.Partition, LeaderEpoch: h.state.LeaderEpoch, ISR: isr, BrokerEpochs: w.epochsAsTold(leader, isr), Recovery: cluster.Recovered,
 			PartitionEpoch: h.state.PartitionEpoch,
 		}}
+		if !slices.Contains(isr, leader.id) {
+			h.proposed.req.Recovery = cluster.Recovering // it resigns
+		}
 	} else if h.proposed.token != 0 {
 		return false
 	}
@@ -118,7 +121,8 @@ func (w *World) proposalAnswered(leader cluster.BrokerID, token controller.Reply
 		return
 	}
 	switch p := res.Topics[0].Partitions[0]; {
-	case p.Err == cluster.OperationNotAttempted || p.Err == cluster.IneligibleReplica:
+	case p.Err == cluster.OperationNotAttempted || p.Err == cluster.IneligibleReplica,
+		h.proposed.req.Recovery == cluster.Recovering && p.Err != cluster.NewLeaderElected:
 		h.proposed = nil
 	case p.Err == cluster.None && p.State.LeaderEpoch == h.state.LeaderEpoch && p.State.PartitionEpoch >= h.state.PartitionEpoch:
 		h.state, h.proposed = p.State.Clone(), nil

@@ -294,7 +294,8 @@ func (w *World) writeRandomISR(from *Node) {
 	}
 }
 
-// proposeRandomISR adds one follower to the ISR of a partition that the broker leads, or removes one.
+// proposeRandomISR adds one follower to the ISR of a partition that the broker leads, or removes one. A leader
+// that removes itself resigns.
 func (w *World) proposeRandomISR(from, to *Node) {
 	var led []cluster.TopicPartition
 	for _, tp := range sortedPartitions(from.hosted) {
@@ -315,7 +316,7 @@ func (w *World) proposeRandomISR(from, to *Node) {
 			return
 		}
 		isr = append(isr, r)
-	} else if r != from.id {
+	} else if mayResign := len(isr) > 1 && !from.isKafka() && !from.writesISR; r != from.id || mayResign {
 		isr = slices.Delete(isr, i, i+1)
 	}
 	if !from.writesISR {
