@@ -94,15 +94,24 @@ func refuses(ctx context.Context, addr string) bool {
 	}
 }
 
-// raftNode returns the server's raft node. etcd does not export it, so the field is found by its name. A test checks
-// that the name is still right.
+// raftNode returns the server's raft node.
 func raftNode(s *etcdserver.EtcdServer) (raft.Node, error) {
+	node, err := raftField[raft.Node](s, "Node")
+	if err != nil {
+		return nil, err
+	}
+	return *node, nil
+}
+
+// raftField returns a part of the server's raft loop. etcd does not export it, so the field is found by its name. Tests
+// check that the names are still right.
+func raftField[T any](s *etcdserver.EtcdServer, name string) (*T, error) {
 	field := reflect.ValueOf(s).Elem().FieldByName("r")
 	if field.IsValid() && field.Kind() == reflect.Struct {
-		field = field.FieldByName("Node")
+		field = field.FieldByName(name)
 	}
-	if !field.IsValid() || field.Type() != reflect.TypeFor[raft.Node]() {
-		return nil, fmt.Errorf("cannot find the raft node in this version of etcd: %v", field)
+	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
+		return nil, fmt.Errorf("cannot find raft's field %s in this version of etcd", name)
 	}
-	return *(*raft.Node)(unsafe.Pointer(field.UnsafeAddr())), nil // #nosec G103: a field of that type, see above
+	return (*T)(unsafe.Pointer(field.UnsafeAddr())), nil // #nosec G103: a field of that type, see above
 }

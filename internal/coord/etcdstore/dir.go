@@ -41,26 +41,35 @@ func claimDir(dir string) (*dataDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("coordination data dir: %w", err)
 	}
-	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := lockDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("coordination data dir: %w", err)
+		return nil, err
 	}
 	d := &dataDir{File: lock, path: dir}
-	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	switch {
-	case errors.Is(err, unix.EWOULDBLOCK):
-		err = fmt.Errorf("coordination data dir %s is %w%s", dir, ErrInUse, owner(lock))
-	case err != nil:
-		err = fmt.Errorf("lock coordination data dir %s: %w", dir, err)
-	default:
-		if err = d.readMarker(); err == nil {
-			err = d.sign()
-		}
+	if err = d.readMarker(); err == nil {
+		err = d.sign()
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+// lockDir returns the directory's lock, which the caller must release.
+func lockDir(dir string) (*os.File, error) {
+	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("coordination data dir: %w", err)
+	}
+	switch err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
+	case err == nil:
+		return lock, nil
+	case errors.Is(err, unix.EWOULDBLOCK):
+		err = fmt.Errorf("coordination data dir %s is %w%s", dir, ErrInUse, owner(lock))
+	default:
+		err = fmt.Errorf("lock coordination data dir %s: %w", dir, err)
+	}
+	return nil, errors.Join(err, lock.Close())
 }
 
 // Close releases the lock.
@@ -82,7 +91,7 @@ func (d *dataDir) sign() error {
 	if err := d.Truncate(0); err != nil {
 		return fmt.Errorf("coordination data dir: %w", err)
 	}
-	if _, err := d.WriteAt([]byte(strconv.Itoa(os.Getpid())), 0); err != nil {
+	if _, err := d.WriteAt([]byte(strconv.Itoa(os.Getpid())), 0); err != nil && !vfs.IsFull(err) {
 		return fmt.Errorf("coordination data dir: %w", err)
 	}
 	return nil

@@ -20,9 +20,10 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
-	"golang.org/x/sys/unix"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 )
 
@@ -41,6 +42,8 @@ type EmbeddedConfig struct {
 	Log *slog.Logger
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
+	// Volumes has the owners of the broker's volumes. It may be nil.
+	Volumes *volume.Set
 }
 
 // Engine is an etcd member in this process.
@@ -48,6 +51,8 @@ type Engine struct {
 	dir      *dataDir
 	log      *slog.Logger
 	failures *background.Failures
+	volumes  *volume.Set    // may be nil
+	volume   *volume.Volume // of dir; nil until the server is opened
 	server   *etcdserver.EtcdServer
 	client   *clientv3.Client
 	backend  backend
@@ -78,7 +83,7 @@ func Embedded(ctx context.Context, c EmbeddedConfig) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{dir: dir, log: c.Log, failures: c.Failures}
+	e := &Engine{dir: dir, log: c.Log, failures: c.Failures, volumes: c.Volumes}
 	e.upkeep = newUpkeep(e, c.DefragmentUnused, c.CompactEvery)
 	if err := e.startLone(ctx, c.ForTools); err != nil {
 		return nil, errors.Join(fmt.Errorf("coordination data in %s: %w", c.Dir, err), e.Close())
@@ -94,7 +99,7 @@ func (e *Engine) startLone(ctx context.Context, forTools bool) error {
 	if err := e.dir.mark(loneKind); err != nil {
 		return err
 	}
-	server, err := openServer(loneServerConfig(e.dir.path, e.log))
+	server, err := e.openServer(loneServerConfig(e.dir.path, e.log))
 	if err != nil {
 		return err
 	}
@@ -145,33 +150,41 @@ func (e *Engine) watchSpace() {
 	ctx, stop := context.WithCancel(context.Background())
 	e.space, e.unwatch = newSpaceWatch(e), stop
 	e.space.full.Store(e.space.raised())
-	if !e.space.full.Load() {
-		e.space.keepReserve()
-	}
 	e.watch.Go(func() { e.space.run(ctx) })
 	e.watch.Go(func() { e.upkeep.run(ctx) })
 }
 
 // openServer creates a server without starting it.
-func openServer(c config.ServerConfig) (*etcdserver.EtcdServer, error) {
-	if err := makeRoom(c.DataDir, freeBytes); err != nil {
+func (e *Engine) openServer(c config.ServerConfig) (*etcdserver.EtcdServer, error) {
+	if err := e.useVolume(); err != nil {
 		return nil, err
 	}
-	if err := checkDatabase(filepath.Join(c.DataDir, "member", "snap", "db")); err != nil {
+	if err := e.makeRoom(); err != nil {
 		return nil, err
 	}
-	return newServer(c)
+	if err := e.checkDatabase(filepath.Join(c.DataDir, "member", "snap", "db")); err != nil {
+		return nil, err
+	}
+	s, err := e.newServer(c)
+	if err != nil {
+		return nil, err
+	}
+	if err := provide(s, e.volume); err != nil {
+		s.Cleanup()
+		return nil, err
+	}
+	return s, nil
 }
 
 // checkDatabase opens the database of an earlier run to find damage. etcd opens it on its own goroutine, where a panic
 // about a damaged file cannot be recovered.
-func checkDatabase(file string) error {
+func (e *Engine) checkDatabase(file string) error {
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	db, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, unreadable(filepath.Dir(file), freeBytes, err))
+		return fmt.Errorf("%s: %w", file, unreadable(filepath.Dir(file), e.available(), err))
 	}
 	trimDatabase(db)
 	return db.Close()
@@ -189,15 +202,15 @@ func trimDatabase(db *bolt.DB) {
 }
 
 // newServer converts etcd's panics about unreadable data into errors. Its logger panics instead of exiting.
-func newServer(c config.ServerConfig) (s *etcdserver.EtcdServer, err error) {
+func (e *Engine) newServer(c config.ServerConfig) (s *etcdserver.EtcdServer, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = unreadable(c.DataDir, freeBytes, fmt.Errorf("%v", r))
+			err = unreadable(c.DataDir, e.available(), fmt.Errorf("%v", r))
 		}
 	}()
 	s, err = etcdserver.NewServer(c)
-	if errors.Is(err, unix.ENOSPC) {
-		err = unreadable(c.DataDir, freeBytes, err)
+	if vfs.IsFull(err) {
+		err = unreadable(c.DataDir, e.available(), err)
 	}
 	return s, err
 }
@@ -277,6 +290,9 @@ func (e *Engine) Close() error {
 	if e.unwatch != nil {
 		e.unwatch()
 		e.watch.Wait()
+	}
+	if e.volumes != nil && e.volume != nil {
+		e.volumes.Remove(e.dir.path)
 	}
 	e.local.close()
 	e.group.stopClients()

@@ -260,7 +260,7 @@ func TestAStartDoesNotReadTheUnusedEndOfTheDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "member", "snap", "db")
-	if err := checkDatabase(file); err != nil {
+	if err := e.checkDatabase(file); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Size() > 1<<20 {

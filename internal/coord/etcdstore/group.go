@@ -14,11 +14,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -59,6 +59,8 @@ type MemberConfig struct {
 	Log     *slog.Logger
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
+	// Volumes has the owners of the broker's volumes. It may be nil.
+	Volumes *volume.Set
 }
 
 // Timing of the members of a cluster. An election takes 0.5 to 1 s, and a session lasts at least 1 s.
@@ -86,6 +88,7 @@ type groupMember struct {
 	listener *memberListener
 	terms    *terms
 	aside    *aside
+	route    routes
 	stop     context.CancelFunc
 	run      sync.WaitGroup
 }
@@ -100,7 +103,7 @@ func StartMember(ctx context.Context, c MemberConfig) (*Engine, error) {
 		}
 		return nil, err
 	}
-	e := &Engine{dir: dir, log: c.Log, failures: c.Failures, group: &groupMember{config: c, aside: newAside()}}
+	e := &Engine{dir: dir, log: c.Log, failures: c.Failures, volumes: c.Volumes, group: &groupMember{config: c, aside: newAside()}}
 	e.upkeep = newUpkeep(e, c.DefragmentUnused, c.CompactEvery)
 	if err := e.startInGroup(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("etcd member of broker %d, data in %s: %w", c.Self.Broker, c.Dir, err), e.Close())
@@ -160,7 +163,9 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 	g.run.Go(func() { e.takePart(running) })
 	g.run.Go(func() { g.terms.follow(running, e.server) })
 	g.run.Go(func() { e.becomeVoter(running) })
-	e.backend = groupBackend{member{e.client, e.server}, g.terms, g.aside}
+	g.route.set(nil)
+	g.run.Go(func() { e.watchProgress(running) })
+	e.backend = groupBackend{member{e.client, e.server}, g.terms, g.aside, &g.route}
 	e.options = options{tryTimeout: groupTryTimeout, retryFor: groupRetryFor, log: e.log}
 	if e.store, err = newStore(ctx, e.backend, e.options); err != nil {
 		return err
@@ -172,7 +177,7 @@ func (e *Engine) startInGroup(ctx context.Context) error {
 
 // runServer starts the server and its background work. The returned context ends with the member.
 func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.Context, error) {
-	server, err := openServer(c)
+	server, err := e.openServer(c)
 	if err != nil {
 		return nil, err
 	}
@@ -383,109 +388,4 @@ func (g *groupMember) close() error {
 		return nil
 	}
 	return g.listener.close()
-}
-
-// groupBackend is the backend for a member of a cluster in this process. If a leader fails, proposals that were sent to
-// it get no response. So when a new leader is known, groupBackend soon ends the requests from before, with an unknown
-// outcome. They do not have to wait for their timeout. When the member has stepped aside, requests go to the others.
-type groupBackend struct {
-	member
-	terms *terms
-	aside *aside
-}
-
-func (b groupBackend) subscribe(ctx context.Context) (feed, error) {
-	if r := b.aside.others.Load(); r != nil {
-		return r.subscribe(ctx)
-	}
-	return subscribeMember(ctx, b.server.Watchable(), b.aside.gone)
-}
-
-// KeepAliveOnce fails as soon as a new leader is known. It needs no grace, because a renewal can safely be repeated.
-func (b groupBackend) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseKeepAliveResponse, error) {
-	if r := b.aside.others.Load(); r != nil {
-		return r.KeepAliveOnce(ctx, id)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	changed := b.server.LeaderChangedNotify()
-	go func() { // until this method returns
-		select {
-		case <-changed:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return b.member.KeepAliveOnce(ctx, id)
-}
-
-func (b groupBackend) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
-	if r := b.aside.others.Load(); r != nil {
-		return r.Do(ctx, op)
-	}
-	ctx, done := b.terms.join(ctx)
-	defer done()
-	return b.member.Do(ctx, op)
-}
-
-func (b groupBackend) Grant(ctx context.Context, ttlSeconds int64) (*clientv3.LeaseGrantResponse, error) {
-	if r := b.aside.others.Load(); r != nil {
-		return r.Grant(ctx, ttlSeconds)
-	}
-	ctx, done := b.terms.join(ctx)
-	defer done()
-	return b.member.Grant(ctx, ttlSeconds)
-}
-
-func (b groupBackend) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseRevokeResponse, error) {
-	if r := b.aside.others.Load(); r != nil {
-		return r.Revoke(ctx, id)
-	}
-	ctx, done := b.terms.join(ctx)
-	defer done()
-	return b.member.Revoke(ctx, id)
-}
-
-// terms has a context for each leader. It ends shortly after the next leader is known.
-type terms struct {
-	mu struct {
-		sync.Mutex
-		ctx context.Context // a long-lived context for the term of the leader
-		end context.CancelFunc
-	}
-}
-
-func newTerms() *terms {
-	t := &terms{}
-	t.mu.ctx, t.mu.end = context.WithCancel(context.Background())
-	return t
-}
-
-// join returns a context that ends with ctx or with the leader's term.
-func (t *terms) join(ctx context.Context) (context.Context, func()) {
-	t.mu.Lock()
-	term := t.mu.ctx
-	t.mu.Unlock()
-	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(term, cancel)
-	return ctx, func() { stop(); cancel() }
-}
-
-type leaderSource interface{ LeaderChangedNotify() <-chan struct{} }
-
-// follow starts a new term whenever the leader changes.
-func (t *terms) follow(ctx context.Context, s leaderSource) {
-	for {
-		changed := s.LeaderChangedNotify()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-		t.mu.Lock()
-		end := t.mu.end
-		t.mu.ctx, t.mu.end = context.WithCancel(context.Background())
-		t.mu.Unlock()
-		time.AfterFunc(newLeaderGrace, end)
-	}
 }

@@ -32,7 +32,7 @@ type memberListener struct {
 	names    *certificateNames
 	mux      cmux.CMux
 	forPeers net.Listener
-	forGRPC  net.Listener
+	forGRPC  *clientListener
 	peers    *http.Server
 	paths    *http.ServeMux // of peers
 	hasPaths chan struct{}  // closed when paths is set
@@ -75,7 +75,7 @@ func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) 
 	open := &openConns{Listener: l}
 	m := &memberListener{conns: open, names: names, mux: cmux.New(open), hasPaths: make(chan struct{})}
 	m.mux.SetReadTimeout(firstBytesTimeout)
-	m.forGRPC = m.mux.Match(cmux.HTTP2())
+	m.forGRPC = &clientListener{openConns: openConns{Listener: m.mux.Match(cmux.HTTP2())}}
 	m.forPeers = peerListener{m.mux.Match(cmux.Any())}
 	return m, nil
 }

@@ -58,7 +58,7 @@ func (e *Engine) recoverAlone(ctx context.Context, c RecoverConfig) (r Recovered
 	}
 	config := groupServerConfig(MemberConfig{Dir: c.Dir, Self: c.Self}, initial, false, newZapLogger(c.Log))
 	config.ForceNewCluster = true
-	if e.server, err = openServer(config); err != nil {
+	if e.server, err = e.openServer(config); err != nil {
 		return r, err
 	}
 	r.Self = c.Self

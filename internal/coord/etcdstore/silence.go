@@ -65,16 +65,13 @@ func replaceTransports(s *etcdserver.EtcdServer, files TLS) error {
 
 // raftTransport returns the server's transport to its peers.
 func raftTransport(s *etcdserver.EtcdServer) (*rafthttp.Transport, error) {
-	field := reflect.ValueOf(s).Elem().FieldByName("r")
-	if field.IsValid() && field.Kind() == reflect.Struct {
-		field = field.FieldByName("transport")
+	field, err := raftField[rafthttp.Transporter](s, "transport")
+	if err != nil {
+		return nil, err
 	}
-	if !field.IsValid() || field.Type() != reflect.TypeFor[rafthttp.Transporter]() {
-		return nil, fmt.Errorf("cannot find the transport in this version of etcd: %v", field)
-	}
-	t, ok := (*(*rafthttp.Transporter)(unsafe.Pointer(field.UnsafeAddr()))).(*rafthttp.Transport) // #nosec G103: a field of that type, see above
+	t, ok := (*field).(*rafthttp.Transport)
 	if !ok {
-		return nil, fmt.Errorf("unexpected transport in this version of etcd: %v", field)
+		return nil, fmt.Errorf("unexpected transport in this version of etcd: %T", *field)
 	}
 	return t, nil
 }

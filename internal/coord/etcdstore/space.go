@@ -2,11 +2,8 @@ package etcdstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -15,28 +12,24 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/storage/wal"
-	"golang.org/x/sys/unix"
 
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 )
 
-// etcd ends its process if it cannot write. So a member rejects changes if its disk is almost full, and accepts them
-// again when there is enough space. For the writes that are still necessary it deletes a file that it keeps as a
-// reserve.
+// etcd ends its process if it cannot write. If even the reserve of its volume is almost used up, a member rejects
+// changes until there is space again.
 const (
-	spaceMin     = 8 << 20
-	spaceEnough  = 24 << 20
-	reserveName  = "klamm.reserve"
+	spaceMin     = 2 << 20
+	spaceEnough  = 3 << 20
 	spaceEvery   = 200 * time.Millisecond
 	spaceTimeout = 5 * time.Second
+	// reserveName is the reserve of a volume without a log dir.
+	reserveName = "klamm.reserve"
+	// StartBytes is the free space that a member needs to start: spaceEnough, and its first provision.
+	StartBytes = 7 << 20
 )
-
-// walFileBytes is the size of the files of etcd's write-ahead log. etcd creates the next file in advance, and ends its
-// process if the disk has no space for it. With etcd's default of 64 MB this happens on disks that are far from full.
-const walFileBytes = 8 << 20
-
-func init() { wal.SegmentSizeBytes = walFileBytes }
 
 // spaceWatch keeps a member from filling its disk. It raises etcd's alarm NOSPACE, which rejects everything that makes
 // the database grow.
@@ -45,7 +38,7 @@ type spaceWatch struct {
 	dir    string
 	server *etcdserver.EtcdServer
 	client *clientv3.Client
-	free   func(dir string) (uint64, error)
+	free   func() int64
 	quota  int64       // of the database, in bytes
 	full   atomic.Bool // this watch or etcd has raised the alarm for this member, or the member has stepped aside
 	// stepAside stops the member if the others can continue without it. aside is set afterwards.
@@ -54,23 +47,35 @@ type spaceWatch struct {
 }
 
 func newSpaceWatch(e *Engine) *spaceWatch {
-	return &spaceWatch{log: e.log, dir: e.dir.path, server: e.server, client: e.client, free: freeBytes, quota: databaseQuota, stepAside: e.stepAside}
+	return &spaceWatch{log: e.log, dir: e.dir.path, server: e.server, client: e.client, free: e.available, quota: databaseQuota, stepAside: e.stepAside}
 }
 
-// freeBytes returns the number of bytes that a process without privileges can write to the file system of a directory.
-func freeBytes(dir string) (uint64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, fmt.Errorf("read the free space in %s: %w", dir, err)
+// useVolume finds the owner of the member's volume. Without a set, the member is alone on it.
+func (e *Engine) useVolume() (err error) {
+	dir := e.dir.path
+	if e.volumes == nil {
+		e.volume = volume.New(dir, func() (vfs.Usage, error) { return vfs.UsageOf(dir) }, nil)
+		return nil
 	}
-	return s.Bavail * uint64(s.Bsize), nil //nolint:unconvert // the type differs between systems
+	if e.volume, err = e.volumes.Add(dir, reserveName); err == nil && e.volume.Name() != dir {
+		removeAll(filepath.Join(dir, reserveName)) // of a release before 0.4.0
+	}
+	return err
+}
+
+// available returns the bytes that the member can still write.
+func (e *Engine) available() int64 {
+	if s := e.volume.Refresh(); s.Total > 0 {
+		return s.Available()
+	}
+	return volume.Unlimited
 }
 
 func (w *spaceWatch) run(ctx context.Context) {
 	for wait.Sleep(ctx, spaceEvery) {
 		try, cancel := context.WithTimeout(ctx, spaceTimeout)
 		if err := w.look(try); err != nil && ctx.Err() == nil {
-			w.log.Warn("cannot read the free space of etcd.data.dir, retrying", "dir", w.dir, "err", err)
+			w.log.Warn("cannot raise or clear the alarm NOSPACE of etcd, retrying", "dir", w.dir, "err", err)
 		}
 		cancel()
 	}
@@ -78,10 +83,7 @@ func (w *spaceWatch) run(ctx context.Context) {
 
 // look compares the free space with the limits, and raises or clears the alarm.
 func (w *spaceWatch) look(ctx context.Context) error {
-	free, err := w.free(w.dir)
-	if err != nil {
-		return err
-	}
+	free := w.free()
 	if w.aside {
 		if free >= spaceEnough && w.full.CompareAndSwap(true, false) {
 			w.log.Info("the disk of etcd.data.dir has enough free space again: restart the broker, so that its etcd member takes part again", "dir", w.dir, "free_mb", free>>20)
@@ -100,9 +102,6 @@ func (w *spaceWatch) look(ctx context.Context) error {
 	}
 	switch {
 	case free < spaceMin && !w.full.Load():
-		if err := os.Remove(filepath.Join(w.dir, reserveName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
 		why := w.stepAside(ctx)
 		if why == nil {
 			w.aside = true
@@ -123,25 +122,9 @@ func (w *spaceWatch) look(ctx context.Context) error {
 			return err
 		}
 		w.full.Store(false)
-		w.keepReserve()
 		w.log.Info("the disk of etcd.data.dir has enough free space again, and the cluster's state can change", "dir", w.dir, "free_mb", free>>20)
 	}
 	return nil
-}
-
-// keepReserve creates the reserve file if there is enough space for it.
-func (w *spaceWatch) keepReserve() {
-	name, size := filepath.Join(w.dir, reserveName), 2*wal.SegmentSizeBytes // the present file of the log, and the next
-	if free, err := w.free(w.dir); err != nil || free < uint64(size)+spaceMin {
-		return
-	}
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return
-	}
-	if err := errors.Join(allocate(f, size), f.Close()); err != nil {
-		_ = os.Remove(name) // a part of the file is useless
-	}
 }
 
 // raised reports whether the alarm is raised for this member.
@@ -156,25 +139,26 @@ func (e *Engine) Full() bool { return e.space != nil && e.space.full.Load() }
 
 // unreadable explains an error of opening a member's data. On a full disk, etcd's errors look like those of damaged
 // files.
-func unreadable(dir string, free func(string) (uint64, error), err error) error {
-	if left, e := free(dir); errors.Is(err, unix.ENOSPC) || e == nil && left < walFileBytes {
-		return fmt.Errorf("no space left on the disk of %s: %d MB are free and etcd needs %d. Nothing is lost: free some space and start again (%w)", dir, left>>20, walFileBytes>>20, err)
+func unreadable(dir string, free int64, err error) error {
+	if vfs.IsFull(err) || free < walFileBytes {
+		return fmt.Errorf("%w (%w)", noSpace(dir, free), err)
 	}
 	return fmt.Errorf("not readable, it may be corrupt: %w", err)
 }
 
-// makeRoom deletes the reserve file if the disk is too full to open the database. etcd writes to the database
-// immediately, and ends its process if it cannot.
-func makeRoom(dir string, free func(string) (uint64, error)) error {
-	left, err := free(dir)
-	if err != nil || left >= spaceMin {
-		return err
+func noSpace(dir string, free int64) error {
+	return fmt.Errorf("no space left on the disk of %s: etcd needs %d more bytes to start. Nothing is lost: grow the "+
+		"volume or remove files of other programs, and start again", dir, max(StartBytes-free, walFileBytes))
+}
+
+// makeRoom frees the space for a start, in which etcd writes before the first provision.
+func (e *Engine) makeRoom() error {
+	removeAll(spareLogFiles(e.dir.path)...) // earlier releases made them larger
+	if e.available() < StartBytes {
+		removeAll(filepath.Join(e.dir.path, reserveName))
 	}
-	if err := os.Remove(filepath.Join(dir, reserveName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if e.volume.Ensure(StartBytes); e.available() < StartBytes {
+		return noSpace(e.dir.path, e.available())
 	}
-	if left, err = free(dir); err == nil && left < spaceMin {
-		return fmt.Errorf("no space left on the disk of %s: %d MB are free and etcd needs %d to start. Nothing is lost: free some space and start again", dir, left>>20, spaceMin>>20)
-	}
-	return err
+	return nil
 }

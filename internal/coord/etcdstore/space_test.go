@@ -11,6 +11,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 )
 
@@ -23,10 +25,10 @@ func TestAMemberWithANearlyFullDiskRefusesChangesAndServesReads(t *testing.T) {
 	defer func() { _ = e.Close() }()
 	e.unwatch() // this disk has space
 	e.watch.Wait()
-	var free uint64
+	var free int64
 	w := newSpaceWatch(e)
-	w.free = func(string) (uint64, error) { return free, nil }
-	look := func(bytes uint64) {
+	w.free = func() int64 { return free }
+	look := func(bytes int64) {
 		t.Helper()
 		if free = bytes; w.look(t.Context()) != nil {
 			t.Fatal("the free space is not watched")
@@ -55,8 +57,8 @@ func TestAMemberWithANearlyFullDiskRefusesChangesAndServesReads(t *testing.T) {
 
 func TestAFullDiskIsNotTakenForDamagedData(t *testing.T) {
 	failed := errors.New("failed to read WAL, cannot be repaired")
-	for free, want := range map[uint64]string{1 << 20: "no space left", 1 << 30: "may be corrupt"} {
-		err := unreadable("/data", func(string) (uint64, error) { return free, nil }, failed)
+	for free, want := range map[int64]string{1 << 19: "no space left", 1 << 30: "may be corrupt"} {
+		err := unreadable("/data", free, failed)
 		if !strings.Contains(err.Error(), want) || !errors.Is(err, failed) {
 			t.Errorf("%d bytes free: %v, want %q", free, err, want)
 		}
@@ -64,7 +66,9 @@ func TestAFullDiskIsNotTakenForDamagedData(t *testing.T) {
 }
 
 func TestAStartOnAFullDiskFailsWithNoSpaceLeft(t *testing.T) {
-	if err := makeRoom(t.TempDir(), func(string) (uint64, error) { return spaceMin - 1, nil }); err == nil || !strings.Contains(err.Error(), "no space left") {
+	usage := func() (vfs.Usage, error) { return vfs.Usage{Total: 1 << 30, Usable: StartBytes - 2_000_000}, nil }
+	e := &Engine{dir: &dataDir{path: t.TempDir()}, volume: volume.New("/data", usage, nil)}
+	if err := e.makeRoom(); err == nil || !strings.Contains(err.Error(), "needs 2000000 more bytes") {
 		t.Errorf("the start says %v", err)
 	}
 }
@@ -158,7 +162,7 @@ func TestAMemberWithAFullDiskStepsAside(t *testing.T) {
 			refusal = e.stepAside(ctx)
 			return refusal
 		}
-		w.free = func(string) (uint64, error) { return spaceMin - 1, nil }
+		w.free = func() int64 { return spaceMin - 1 }
 		if err := w.look(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -38,7 +38,7 @@ type upkeep struct {
 	e       *Engine
 	log     *slog.Logger
 	unused  int64 // the least space that is worth it; 0: never
-	free    func(dir string) (uint64, error)
+	free    func() int64
 	wanted  wait.Signal // the leader has asked this member
 	busy    atomic.Bool
 	history history
@@ -60,7 +60,7 @@ type upkeepState struct {
 }
 
 func newUpkeep(e *Engine, unused int64, compactEvery time.Duration) *upkeep {
-	return &upkeep{e: e, log: e.log, unused: unused, free: freeBytes, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
+	return &upkeep{e: e, log: e.log, unused: unused, free: e.available, wanted: wait.NewSignal(), silent: map[types.ID]time.Time{},
 		history: history{growthMax: historyBytes, every: cmp.Or(compactEvery, 5*time.Minute)}}
 }
 
@@ -100,8 +100,8 @@ func (u *upkeep) wants() bool {
 	if u.unused <= 0 || saved < u.unused || saved < size/2 && size < databaseQuota/10*9 {
 		return false
 	}
-	free, err := u.free(u.e.dir.path)
-	return err == nil && free >= uint64(used)+spaceEnough
+	s := u.e.volume.Status() // the copy cannot use the reserve, and producers may take all above the floor
+	return u.free()-s.Reserve-s.Floor >= used+spaceEnough
 }
 
 func (u *upkeep) defragment() {
@@ -156,8 +156,7 @@ func (u *upkeep) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u.wanted.Set()
 	}
 	w.Header().Set("Content-Type", "application/json")
-	free, err := u.free(u.e.dir.path)
-	hasSpace := err == nil && free >= spaceEnough && len(u.e.server.Alarms()) == 0
+	hasSpace := u.free() >= spaceEnough && len(u.e.server.Alarms()) == 0
 	_ = json.NewEncoder(w).Encode(upkeepState{Wants: u.wants(), Busy: u.busy.Load(), HasSpace: hasSpace}) // the peer sees the error
 }
 

@@ -91,14 +91,14 @@ func TestADatabaseIsDefragmentedOnlyIfThatIsWorthItAndTheDiskHasSpace(t *testing
 	for d := e.Database(); d.Bytes-d.Used < max(2<<20, d.Bytes/3*2) && t.Context().Err() == nil; d = e.Database() {
 		e.server.Backend().ForceCommit() // the pages are free after the next commits
 	}
-	space := uint64(1 << 40)
+	space := int64(1 << 40)
 	for _, tc := range []struct {
 		unused int64
-		free   uint64
+		free   int64
 		want   bool
 	}{{0, space, false}, {1 << 30, space, false}, {1 << 20, spaceEnough, false}, {1 << 20, space, true}} {
 		u := newUpkeep(e, tc.unused, 0)
-		u.free = func(string) (uint64, error) { return tc.free, nil }
+		u.free = func() int64 { return tc.free }
 		if u.wants() != tc.want {
 			t.Errorf("from %d unused bytes, with %d free: %v", tc.unused, tc.free, !tc.want)
 		}

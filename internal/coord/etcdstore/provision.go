@@ -1,0 +1,136 @@
+package etcdstore
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/storage"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
+)
+
+const (
+	// walFileBytes is the size of the files of etcd's write-ahead log. etcd creates the next one in advance, and its
+	// default of 64 MB would keep a broker from starting on a full disk.
+	walFileBytes = 1 << 20
+	// provisionStep is the size of the entries that one provision covers. An entry counts as at least entryBytes.
+	provisionStep = 128 << 10
+	entryBytes    = 1 << 10
+	// databaseFactor covers the indexes of an entry's keys, half-empty pages, and the copies of changed pages.
+	databaseFactor = 8
+)
+
+func init() { wal.SegmentSizeBytes = walFileBytes }
+
+// provisioned is etcd's storage with disk space that is taken in advance. etcd ends the process if a write fails, and
+// another program can take the last byte at any time. The volume's owner can repeat a provision, or let it wait.
+type provisioned struct {
+	storage.Storage
+	dir      string
+	volume   *volume.Volume
+	database func() int64 // its size
+	covered  int          // the bytes of entries that the last provision still covers
+}
+
+// provide makes a server that has not started yet use provisioned.
+func provide(s *etcdserver.EtcdServer, v *volume.Volume) error {
+	field, err := raftField[storage.Storage](s, "storage")
+	if err != nil {
+		return err
+	}
+	*field = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: v, database: func() int64 { return s.Backend().Size() }}
+	return nil
+}
+
+// Save is only called by raft's goroutine.
+func (p *provisioned) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
+	n := 0
+	for _, e := range entries {
+		n += max(len(e.Data), entryBytes)
+	}
+	if p.covered -= n; p.covered <= 0 {
+		p.covered = provisionStep
+		p.provision(int64(n) + provisionStep)
+	}
+	return p.Storage.Save(state, entries)
+}
+
+// SaveSnap writes a new, small file. etcd removes it after an error, so the call can be repeated.
+func (p *provisioned) SaveSnap(s *raftpb.Snapshot) error {
+	return retryIfFull(p.volume, func() error { return p.Storage.SaveSnap(s) })
+}
+
+// provision takes the space for n bytes of entries: in the database, in the log's present file, and in the next ones.
+func (p *provisioned) provision(n int64) {
+	database := filepath.Join(p.dir, "member", "snap", "db")
+	errs := []error{p.allocate(database, 0, p.database()+min(databaseFactor*n, 2*n+8<<20))}
+	for _, name := range spareLogFiles(p.dir) {
+		errs = append(errs, p.allocate(name, os.O_CREATE, walFileBytes+provisionStep))
+	}
+	if name := newestLogFile(p.dir); name != "" {
+		errs = append(errs, p.allocate(name, 0, walFileBytes+n))
+	}
+	if errors.Join(errs...) != nil { // the file system cannot do that
+		p.volume.Ensure(StartBytes + 2*n)
+	}
+}
+
+func (p *provisioned) allocate(name string, flag int, size int64) error {
+	return retryIfFull(p.volume, func() error {
+		f, err := os.OpenFile(name, os.O_WRONLY|flag, vfs.FilePerm)
+		if err != nil {
+			return err
+		}
+		return errors.Join(vfs.Allocate(f, size), f.Close())
+	})
+}
+
+func retryIfFull(v *volume.Volume, write func() error) error {
+	if err := write(); !vfs.IsFull(err) {
+		return err
+	}
+	return v.Retry(provisionStep, write)
+}
+
+// spareLogFiles returns the names under which etcd prepares the log's next file, in turn. It uses those that exist.
+func spareLogFiles(dir string) []string {
+	return []string{filepath.Join(dir, "member", "wal", "0.tmp"), filepath.Join(dir, "member", "wal", "1.tmp")}
+}
+
+func newestLogFile(dir string) (name string) {
+	logs := filepath.Join(dir, "member", "wal")
+	entries, _ := os.ReadDir(logs) // etcd reports a directory that it cannot read
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".wal") {
+			name = filepath.Join(logs, e.Name())
+		}
+	}
+	return name
+}
+
+// ReleaseSpace removes the files that only hold space from the directory of a member that is not running.
+func ReleaseSpace(dir string) error {
+	lock, err := lockDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	removeAll(append(spareLogFiles(dir), filepath.Join(dir, reserveName))...)
+	return release(lock)
+}
+
+// removeAll removes files without content. One that stays only takes space.
+func removeAll(names ...string) {
+	for _, name := range names {
+		_ = os.Remove(name)
+	}
+}
