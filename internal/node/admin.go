@@ -42,6 +42,7 @@ func (b *service) adminOptions() admin.Options {
 		Store:       b.store,
 		Topics:      b.cache,
 		Logs:        b.logs,
+		Volumes:     b.volumes,
 		Replicas:    b.replicas,
 		Trash:       b.trash,
 		Controller:  b.driver,

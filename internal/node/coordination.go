@@ -167,7 +167,8 @@ func (b *base) openConfigured(ctx context.Context) (*Coordination, error) {
 		return b.openMember(ctx, self)
 	}
 	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: b.cfg.EtcdDataDir, ForTools: true, Log: b.log,
-		DefragmentUnused: b.cfg.Etcd.DefragmentUnused, CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures})
+		DefragmentUnused: b.cfg.Etcd.DefragmentUnused, CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures,
+		Volumes: b.volumes})
 	if err != nil {
 		return nil, fmt.Errorf("start embedded etcd: %w", err)
 	}
@@ -203,7 +204,7 @@ func (b *base) openMember(ctx context.Context, self config.EtcdMember) (*Coordin
 	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
 		Dir: b.cfg.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
 		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: b.hasKnownAStore(), Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: b.log,
-		CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures,
+		CompactEvery: b.cfg.Etcd.CompactEvery, Failures: b.failures, Volumes: b.volumes,
 	})
 	if err != nil {
 		return nil, err

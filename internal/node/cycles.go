@@ -76,3 +76,6 @@ func (c *cycles) isController() bool { return c.driver.IsActive() }
 
 // Transactions and server: the server passes requests to the coordinator, whose version producers read on connecting.
 func (c *cycles) reconnectProducers() { c.server.ReconnectProducers() }
+
+// Withdrawal and server: the controller asks the withdrawal before an election, and is older than the server.
+func (c *cycles) disconnectClients() { c.server.Disconnect() }

@@ -99,6 +99,7 @@ type broker struct {
 // base has what all parts share. It is the first of the groups of parts. Each group embeds the earlier ones that it
 // needs, and reaches a later one only through cycles.
 type base struct {
+	disks
 	opts      Options
 	cfg       *config.Broker // changes once, if the broker's id is not configured
 	log       *slog.Logger
@@ -155,6 +156,7 @@ type storage struct {
 	dirFailures *lifecycle.DirFailures
 	leftovers   *lifecycle.Leftovers
 	trash       *trash.Trash
+	withdrawal  *lifecycle.Withdrawal
 }
 
 // coordinators has the coordinators of groups and transactions.
@@ -232,6 +234,9 @@ func Run(ctx context.Context, o Options) error {
 // already running.
 func (b *broker) start(ctx context.Context) error {
 	if err := b.openDirs(); err != nil {
+		return err
+	}
+	if err := b.openVolumes(ctx); err != nil {
 		return err
 	}
 	b.waitsForStore()
@@ -324,6 +329,7 @@ func (b *member) openLogs(ctx context.Context) error {
 		return fmt.Errorf("open log dirs: %w", err)
 	}
 	b.logs = logs
+	b.parts.start("volumes", b.volumes.Run) // the log dirs are locked now
 	b.dynamic.OnTopic(func(topic string, _ *config.LogConfig) { logs.UpdateConfig(topic) })
 	b.dynamic.OnBroker(func([]string, *config.Broker) { logs.UpdateAllConfigs() })
 	return nil
@@ -396,7 +402,9 @@ func newStorage(from *member) (*storage, error) {
 		IsController:   b.later.isController,
 		Audit:          b.later.noteChange,
 		RestoreOffsets: b.later.restoreOffsets,
+		RemovedAtStart: b.removedTrash,
 	})
+	b.withdrawal = b.newWithdrawal()
 	b.later.replicas, b.later.leftovers = b.replicas, b.leftovers
 	return b, nil
 }
@@ -533,8 +541,11 @@ func (b *control) driverOptions() driver.Options {
 	return driver.Options{
 		Config: b.dynamic.Broker(), FileMinISR: b.cfg.MinInSyncReplicas, TrashRetention: trash.Retention(b.cfg, b.dynamic.Broker()),
 		Store: store, Session: b.registration.Session(), Reregister: reregister,
-		BeforeElection: func(ctx context.Context) { b.presence.AwaitOlderBrokers(ctx) },
-		Log:            b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),
+		BeforeElection: func(ctx context.Context) {
+			b.withdrawal.YieldElection(ctx)
+			b.presence.AwaitOlderBrokers(ctx)
+		},
+		Log: b.opts.LogLevels.Logger(loglevel.Controller), StateChange: b.opts.LogLevels.Logger(loglevel.StateChange),
 		Dial: func(ctx context.Context, addr string) (driver.Conn, error) { return dial(ctx, addr) },
 	}
 }
@@ -559,6 +570,7 @@ func (b *service) serve(context.Context) error {
 	b.parts.start("group coordinator", b.groups.Run)        // ends before the server, so that waiting joins are answered and requests drain
 	b.parts.start("waits for leaders", b.handlers.EndWaits) // likewise
 	b.parts.start("controller", b.driver.Run)
+	b.parts.start("hung disks", b.withdrawal.Run)
 	b.parts.start("leftovers", b.leftovers.Run)
 	b.parts.start("deleted topics", b.trash.Run)
 	b.parts.start("audit", b.audit.Run)
@@ -583,6 +595,7 @@ func (b *broker) stop() error {
 	if b.service != nil {
 		b.service.presence.Stop()
 	}
+	b.volumes.EndWaits()
 	done := make(chan error, 1)
 	go func() { done <- b.stopInOrder() }()
 	select {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
@@ -32,6 +33,7 @@ type roster struct {
 	cfg      *config.Broker
 	log      *slog.Logger
 	failures *background.Failures
+	volumes  *volume.Set
 	client   *etcdstore.Client // nil if the broker has started with a member
 	life     context.Context   // ends with close
 	end      context.CancelFunc
@@ -48,7 +50,7 @@ type roster struct {
 
 // withRoster gives a connection to the members of etcd.cluster its roster.
 func (b *base) withRoster(c *Coordination, client *etcdstore.Client) *Coordination {
-	r := &roster{cfg: b.cfg, log: b.log, failures: b.failures, client: client}
+	r := &roster{cfg: b.cfg, log: b.log, failures: b.failures, volumes: b.volumes, client: client}
 	r.life, r.end = context.WithCancel(context.Background())
 	r.mu.etcd = b.cfg.Etcd
 	closeStore := c.Close
@@ -229,7 +231,7 @@ func (r *roster) enlist(self config.EtcdMember, leaving cluster.BrokerID) error 
 	defer func() { _ = m.Close() }() // the member does not depend on it
 	engine, err := etcdstore.Enlist(ctx, m, etcdstore.MemberConfig{Dir: r.cfg.EtcdDataDir, Self: MemberOf(self), Listen: e.Listen, TLS: etcdTLS(e),
 		AllowedNames: e.AllowedNames, DefragmentUnused: e.DefragmentUnused, Log: r.log,
-		CompactEvery: e.CompactEvery, Failures: r.failures}, leaving)
+		CompactEvery: e.CompactEvery, Failures: r.failures, Volumes: r.volumes}, leaving)
 	if err != nil {
 		return err
 	}

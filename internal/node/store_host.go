@@ -27,7 +27,8 @@ type storeHost struct {
 
 // startStores connects to the store that has the cluster's state.
 func startStores(ctx context.Context, b *base) (*storeHost, error) {
-	from := &base{opts: b.opts, cfg: b.cfg, log: b.log, failures: b.failures, dirs: b.dirs, clusterID: b.clusterID}
+	from := &base{disks: b.disks, opts: b.opts, cfg: b.cfg, log: b.log, failures: b.failures, dirs: b.dirs,
+		clusterID: b.clusterID}
 	s := &storeHost{from: from, changed: wait.NewSignal()}
 	s.id.Store(int32(b.cfg.ID))
 	note, err := readNote(b.cfg, b.log)
@@ -96,7 +97,8 @@ func (s *storeHost) Open(ctx context.Context, p move.Place, isTarget bool) (*mov
 	if cfg.ID != s.ID() {
 		cfg = cfg.WithID(s.ID())
 	}
-	at := &base{cfg: cfg, log: s.from.log, failures: s.from.failures, dirs: s.from.dirs, clusterID: s.from.clusterID}
+	at := &base{disks: s.from.disks, cfg: cfg, log: s.from.log, failures: s.from.failures, dirs: s.from.dirs,
+		clusterID: s.from.clusterID}
 	if isTarget { // its members create a cluster, although their brokers have data
 		at.clusterID, cfg.Etcd.Replace = "", false
 	}

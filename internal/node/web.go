@@ -13,6 +13,7 @@ import (
 	"klamm/internal/base/httpclient"
 	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/certs"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
@@ -179,11 +180,21 @@ func (b *service) metrics() prometheus.Gatherer {
 		metrics.Software(b.server.ConnectionsBySoftware),
 		metrics.Requests(b.server, b.table),
 		metrics.Quotas(b.quotas.clients, b.quotas.leader, b.quotas.follower),
-		metrics.Process(func() bool { problem, _ := b.presence.Problem(); return problem == "" }),
 		metrics.Idle(),
 		metrics.Findings(b.findings),
 	}
-	return metrics.New(sources...)
+	unlessHung := func() []metrics.Source { // they take locks that a write to the disk may hold
+		if b.volumes.Hung() != nil {
+			return nil
+		}
+		return sources
+	}
+	isReady := func() bool {
+		problem, _ := b.presence.Problem()
+		return problem == "" && b.volumes.Hung() == nil
+	}
+	volumes := func() []klammapi.Volume { return b.admin.DescribeVolumes(func(string) bool { return true }) }
+	return metrics.New(metrics.Volumes(volumes), metrics.Process(isReady), metrics.Changing(unlessHung))
 }
 
 // consoleClient returns the configuration with which the console connects to this broker.

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/quota"
+	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/audit"
 	"klamm/internal/broker/lag"
@@ -33,6 +34,7 @@ type Options struct {
 	Store        coord.Store
 	Topics       *metadata.Cache
 	Logs         *commitlog.Manager
+	Volumes      *volume.Set
 	Replicas     *replica.Manager
 	Trash        *trash.Trash
 	Controller   *driver.Driver
@@ -86,9 +88,6 @@ type Server struct {
 // New returns a Server.
 func New(o Options) *Server {
 	s := &Server{Options: o, trashTurn: wait.NewTurns(1)}
-	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, silent: s.silentBrokers, groups: o.Trends.Behind, held: s.heldTopics,
-		trashRules: func() klammapi.TrashRules {
-			return klammapi.TrashRules{Percent: float64(o.Config.Broker().TrashDiskPercent)}
-		}}
+	s.examiner = &examiner{server: s, status: s.ownStatus, standing: s.ownStanding, silent: s.silentBrokers, groups: o.Trends.Behind, held: s.heldTopics}
 	return s
 }

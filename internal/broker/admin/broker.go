@@ -61,10 +61,13 @@ func (s *Server) describeBroker(*request) (any, error) {
 	return v, nil
 }
 
-func (s *Server) ownStatus() klammapi.BrokerStatus {
+func (s *Server) ownStatus(sees func(topic string) bool) klammapi.BrokerStatus {
 	status := dirStatus(s.Logs)
 	release, _, _ := strings.Cut(s.Broker.Version, " ")
 	status.Throttle, status.Runs, status.Started = klammapi.Bytes(s.Throttle()), "klamm "+release, s.Broker.Started
+	if status.Volumes = s.DescribeVolumes(sees); s.Volumes.Hung() != nil {
+		return status // the rest may wait for the disk
+	}
 	status.In, status.Out = s.History.Rates()
 	status.Store = s.Coordination.Status()
 	status.Limits = slices.DeleteFunc(s.Limits(), func(l klammapi.Limit) bool { return !l.IsNear() })
@@ -78,9 +81,11 @@ func dirStatus(logs *commitlog.Manager) klammapi.BrokerStatus {
 	for _, dir := range logs.Dirs() {
 		if !dir.Online {
 			s.FailedDirs = append(s.FailedDirs, dir.Path)
-			continue
 		}
-		s.AddDir(0, klammapi.Bytes(dir.Usage.Usable), klammapi.Bytes(dir.Usage.Capacity()))
+	}
+	for _, v := range logs.Volumes() {
+		usage := v.Status()
+		s.AddDir(0, klammapi.Bytes(usage.Usable), klammapi.Bytes(usage.Capacity()))
 	}
 	if s.Bytes >= 0 {
 		s.Bytes = klammapi.Bytes(logs.Size())
@@ -103,7 +108,7 @@ func (s *Server) klammBrokers(r *request) (any, error) {
 	return out, nil
 }
 
-func (s *Server) status(*request) (any, error) { return s.ownStatus(), nil }
+func (s *Server) status(r *request) (any, error) { return s.ownStatus(r.Sees), nil }
 
 func (s *Server) release(*request) (any, error) {
 	return klammapi.Release{Version: s.Broker.Version}, nil

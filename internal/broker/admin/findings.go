@@ -20,13 +20,12 @@ const findingsTimeout = time.Second
 // examiner collects the state from which the findings of `klamm doctor` are derived. It does so within the broker,
 // because a scrape must be cheap and has no login.
 type examiner struct {
-	server     *Server
-	status     func() klammapi.BrokerStatus // of this broker: its disks and its throttle
-	standing   func() klammapi.Standing
-	silent     func() []cluster.BrokerID // brokers that leave requests of this one unanswered; may be nil
-	trashRules func() klammapi.TrashRules
-	groups     func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
-	held       func(sees func(topic string) bool) klammapi.HeldTopics
+	server   *Server
+	status   func(sees func(topic string) bool) klammapi.BrokerStatus // of this broker: its disks and its throttle
+	standing func() klammapi.Standing
+	silent   func() []cluster.BrokerID                                     // brokers that leave requests of this one unanswered; may be nil
+	groups   func(seesGroup, seesTopic func(string) bool) []klammapi.Group // that are coordinated here
+	held     func(sees func(topic string) bool) klammapi.HeldTopics
 }
 
 // scope selects the parts of the state that are examined.
@@ -70,7 +69,7 @@ func (s *Server) findings(r *request) (any, error) {
 
 func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	s := x.server
-	image, status := s.Topics.Image(), x.status()
+	image, status := s.Topics.Image(), x.status(in.topic)
 	own := klammapi.Broker{ID: int32(s.Broker.ID), Address: "here", Controller: image.Controller() != cluster.NoBroker}
 	if !in.whole && status.Store.Place == klammapi.StoreExternal { // all brokers know the same
 		status.Store = klammapi.StoreStatus{}
@@ -78,8 +77,11 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	own.SetStatus(status)
 	if !in.files {
 		own.Limits = nil // they name other clients
+		for i := range own.Volumes {
+			own.Volumes[i].Dirs = nil
+		}
 	}
-	state := finding.State{Brokers: []klammapi.Broker{own}, Rules: x.trashRules(), Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
+	state := finding.State{Brokers: []klammapi.Broker{own}, Groups: x.groups(in.group, in.topic), Held: x.held(in.held)}
 	// Every broker reports that it has lost the store. The rest about the cluster is reported once.
 	if standing := x.standing(); in.whole || standing.CutOff() || standing.NotReady != "" {
 		state.Standings = []klammapi.Standing{standing}

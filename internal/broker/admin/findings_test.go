@@ -42,13 +42,12 @@ func TestOtherBrokersThanTheControllerOnlyReportItsSilence(t *testing.T) {
 		want         bool
 	}{{2, 1, true}, {3, 2, false}, {3, 9, false}} {
 		x := &examiner{
-			server:     New(Options{Broker: Broker{ID: tc.self}, Store: memstore.New().Client(), Memory: budget.New(64 << 20), Topics: twoTopics()}),
-			status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Free: 100, Total: 100} },
-			standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
-			silent:     func() []cluster.BrokerID { return []cluster.BrokerID{tc.silent} },
-			trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
-			groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
-			held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
+			server:   New(Options{Broker: Broker{ID: tc.self}, Store: memstore.New().Client(), Memory: budget.New(64 << 20), Topics: twoTopics()}),
+			status:   func(func(string) bool) klammapi.BrokerStatus { return klammapi.BrokerStatus{Free: 100, Total: 100} },
+			standing: func() klammapi.Standing { return klammapi.Standing{Session: true} },
+			silent:   func() []cluster.BrokerID { return []cluster.BrokerID{tc.silent} },
+			groups:   func(_, _ func(string) bool) []klammapi.Group { return nil },
+			held:     func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
 		}
 		found := x.examine(t.Context(), scope{topic: all, held: all, group: all})
 		if got := len(found) == 1 && found[0].Code == "broker-silent"; got != tc.want {
@@ -71,10 +70,11 @@ func TestABrokerReportsTrashGroupsAndHeldTopicsOnlyToPermittedUsers(t *testing.T
 	store.SetHook(func(memstore.Call) memstore.Fault { reads++; return memstore.Fault{} })
 	var free klammapi.Bytes
 	x := &examiner{
-		server:     New(Options{Broker: Broker{ID: 2}, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()}),
-		status:     func() klammapi.BrokerStatus { return klammapi.BrokerStatus{Bytes: 1, Free: free, Total: 100} },
-		standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
-		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{Percent: 85} },
+		server: New(Options{Broker: Broker{ID: 2}, Store: store, Memory: budget.New(64 << 20), Topics: twoTopics()}),
+		status: func(func(string) bool) klammapi.BrokerStatus {
+			return klammapi.BrokerStatus{Volumes: []klammapi.Volume{{Free: free, Total: 100, TrashThreatened: free < 20}}}
+		},
+		standing: func() klammapi.Standing { return klammapi.Standing{Session: true} },
 		groups: func(seesGroup, _ func(string) bool) []klammapi.Group {
 			return slices.DeleteFunc([]klammapi.Group{{Name: "g", Behind: 20_000}}, func(g klammapi.Group) bool { return !seesGroup(g.Name) })
 		},

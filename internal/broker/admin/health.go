@@ -25,10 +25,15 @@ type Note struct {
 
 // Health returns the answer to readiness probes.
 func (s *Server) Health() Health {
+	if v := s.Volumes.Hung(); v != nil {
+		return Health{Problem: "the disk of " + v.Name() + " hangs: it completes no write",
+			Next: "check the device, its free space and the kernel's log; the broker returns by itself"}
+	}
 	h := Health{}
 	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
 		return h
 	}
+	h.Notes = s.volumeNotes()
 	for _, limit := range s.Limits() {
 		if limit.Reached {
 			h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("limit reached: %s (%s)", limit.Effect, limit.Name)})

@@ -36,15 +36,15 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	_, err = l.AppendAsLeader(batch, commitlog.AppendOptions{})
 	check(err)
 	check(l.Keep())
-	x := &examiner{status: klammapi.UnknownStatus, server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
-		Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
-			Strays: func() []replica.StrayReplica {
-				return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
-			}}}),
-		standing:   func() klammapi.Standing { return klammapi.Standing{Session: true} },
-		trashRules: func() klammapi.TrashRules { return klammapi.TrashRules{} },
-		groups:     func(_, _ func(string) bool) []klammapi.Group { return nil },
-		held:       func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
+	x := &examiner{status: func(func(string) bool) klammapi.BrokerStatus { return klammapi.UnknownStatus() },
+		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
+			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
+				Strays: func() []replica.StrayReplica {
+					return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}
+				}}}),
+		standing: func() klammapi.Standing { return klammapi.Standing{Session: true} },
+		groups:   func(_, _ func(string) bool) []klammapi.Group { return nil },
+		held:     func(func(string) bool) klammapi.HeldTopics { return klammapi.HeldTopics{} },
 	}
 	for _, c := range []struct {
 		topic, cluster bool

@@ -37,3 +37,9 @@ func (h *Handlers) awaitAnnouncement(ctx context.Context, r *wire.Request) bool 
 	}
 	return true
 }
+
+// namesLeaders reports whether a client finds leaders or coordinators by the response.
+func namesLeaders(r *wire.Request) bool {
+	key := kmsg.Key(r.Key)
+	return key == kmsg.Metadata || key == kmsg.FindCoordinator || key == kmsg.DescribeTopicPartitions
+}

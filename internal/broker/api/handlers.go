@@ -221,6 +221,10 @@ func (h *Handlers) Handle(ctx context.Context, r *wire.Request) {
 	if h.d.Gate != nil && !h.d.Gate.IsOpen(r.Received) && a.needsAnnouncement(r) && !h.awaitAnnouncement(ctx, r) {
 		return
 	}
+	if namesLeaders(r) && h.d.Replicas != nil && h.d.Replicas.HasStaleMetadata() {
+		r.Close("a disk of this broker hangs, so the client has to ask another one for the leaders", nil)
+		return
+	}
 	if !r.AwaitEarlier(h.mustPrecede) {
 		r.Close("connection ended while its request waited", nil)
 		return

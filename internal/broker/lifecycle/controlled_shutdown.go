@@ -94,22 +94,31 @@ func later(a, b time.Time) time.Time {
 
 // ask returns the number of partitions with other replicas that this broker still leads.
 func (s ControlledShutdown) ask(ctx context.Context) (int, error) {
-	req := kmsg.NewPtrControlledShutdownRequest()
-	req.Version = s.Config.InterBrokerProtocol.ControlledShutdown()
-	req.BrokerID, req.BrokerEpoch = int32(s.Config.ID), int64(s.Registration.Epoch())
 	// A controller that does not answer may be frozen. The short timeout leaves time to ask its successor.
 	ctx, cancel := context.WithTimeout(ctx, min(s.Config.ControllerSocketTimeout, s.Config.ControlledShutdownRetryBackoff))
 	defer cancel()
-	answer, err := s.Controller.Request(ctx, req)
+	led, err := askForShutdown(ctx, s.Controller, s.Config, s.Registration.Epoch())
+	return len(led), err
+}
+
+// askForShutdown sends one request, and returns the partitions with other replicas that the broker still leads.
+func askForShutdown(ctx context.Context, to kmsg.Requestor, c *config.Broker, epoch cluster.BrokerEpoch) (
+	led []cluster.TopicPartition, err error) {
+	req := kmsg.NewPtrControlledShutdownRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = c.InterBrokerProtocol.ControlledShutdown(), int32(c.ID), int64(epoch)
+	answer, err := to.Request(ctx, req)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	resp, ok := answer.(*kmsg.ControlledShutdownResponse)
 	if !ok {
-		return 0, fmt.Errorf("the controller answered a %T", answer)
+		return nil, fmt.Errorf("the controller answered a %T", answer)
 	}
 	if code := cluster.ErrorCode(resp.ErrorCode); code != cluster.None {
-		return 0, errors.New(code.String())
+		return nil, errors.New(code.String())
 	}
-	return len(resp.PartitionsRemaining), nil
+	for _, p := range resp.PartitionsRemaining {
+		led = append(led, cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+	}
+	return led, nil
 }

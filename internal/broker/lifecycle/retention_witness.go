@@ -42,7 +42,7 @@ type retentionJSON struct {
 // Compare keeps the records of topics whose retention differs from the one in the file, if the store is an older or
 // another one. It runs before the first deletion.
 func (w *RetentionWitness) Compare(otherStore bool) {
-	known, found := w.read()
+	known, found := w.files.lastRetention()
 	if !found {
 		return
 	}
@@ -57,10 +57,10 @@ func (w *RetentionWitness) Compare(otherStore bool) {
 	w.settings.DoubtAgain(known.Doubted)
 }
 
-// read returns the newest file of the log dirs.
-func (w *RetentionWitness) read() (known retentionJSON, found bool) {
+// lastRetention returns the newest file of the log dirs.
+func (f Files) lastRetention() (known retentionJSON, found bool) {
 	var newest time.Time
-	for _, d := range w.files.Dirs {
+	for _, d := range f.Dirs {
 		if d.Err != nil {
 			continue
 		}
@@ -69,7 +69,7 @@ func (w *RetentionWitness) read() (known retentionJSON, found bool) {
 			continue
 		}
 		var j retentionJSON
-		if data, err := vfs.ReadFile(d.FS, retentionFile); err == nil && json.Unmarshal(data, &j) == nil && j.ClusterID == w.files.ClusterID {
+		if data, err := vfs.ReadFile(d.FS, retentionFile); err == nil && json.Unmarshal(data, &j) == nil && j.ClusterID == f.ClusterID {
 			known, found, newest = j, true, fi.ModTime()
 		}
 	}

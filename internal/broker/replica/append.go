@@ -201,7 +201,7 @@ func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendRe
 }
 
 func (m *Manager) leaderHint(code cluster.ErrorCode, tp cluster.TopicPartition) *LeaderIDAndEpoch {
-	if code != cluster.NotLeaderOrFollower && code != cluster.FencedLeaderEpoch {
+	if code != cluster.NotLeaderOrFollower && code != cluster.FencedLeaderEpoch || m.hasWithdrawnFrom(tp) {
 		return nil
 	}
 	return m.currentLeader(tp)
@@ -273,6 +273,9 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 	log, code := p.logToAppend(req.Acks)
 	if code != cluster.None {
 		return info, note, code, nil
+	}
+	if err := p.admit(log.Volume(), req.Origin, len(part.Records)); err != nil {
+		return info, note, commitlog.Code(err), err
 	}
 	// Check the records before taking the lock. The check may take seconds, and a change of leadership that waited for
 	// it would block all users of the partition.

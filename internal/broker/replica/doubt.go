@@ -84,7 +84,7 @@ func (p *Partition) unheard(now time.Time, silence time.Duration) bool {
 // InDoubt reports whether clients of a partition that this broker leads are told to look for another leader.
 func (m *Manager) InDoubt(tp cluster.TopicPartition) bool {
 	p, _ := m.Partition(tp)
-	return p != nil && p.doubtful.Load()
+	return p != nil && p.doubtful.Load() || m.hasWithdrawnFrom(tp)
 }
 
 // servesClientsLocked reports whether clients may treat this broker as the leader. The caller holds mu at least for

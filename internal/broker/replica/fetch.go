@@ -185,7 +185,7 @@ func (m *Manager) read(req *FetchRequest, note bool) readOutcome {
 	for i := range req.Partitions {
 		part := &req.Partitions[i]
 		r := &out.results[i]
-		p := m.readOne(req, part, r, readLimits{max: min(int64(part.MaxBytes), limit), minOne: out.bytes == 0 && !req.HardMaxBytes}, &out.from[i], note, now, &out.moved)
+		p := m.readOne(req, part, r, readLimits{max: min(req.maxBytesOf(part), limit), minOne: out.bytes == 0 && !req.HardMaxBytes}, &out.from[i], note, now, &out.moved)
 		if r.Err != cluster.None || r.Diverging != nil || r.PreferredReadReplica != cluster.NoBroker ||
 			p.owesHighWatermark(req, part, r.HighWatermark) {
 			out.answerNow = true
@@ -248,7 +248,8 @@ func (m *Manager) readOne(req *FetchRequest, part *FetchPartition, r *FetchResul
 func (p *Partition) read(req *FetchRequest, part *FetchPartition, r *FetchResult, limits readLimits, from *commitlog.OffsetMetadata) (followerFetch, cluster.ErrorCode, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	fetch := followerFetch{id: req.ReplicaID, brokerEpoch: req.ReplicaEpoch, offset: part.FetchOffset, startOffset: part.LogStartOffset, leaderEpoch: p.mu.leaderEpoch}
+	fetch := followerFetch{id: req.ReplicaID, brokerEpoch: req.ReplicaEpoch, offset: part.FetchOffset, startOffset: part.LogStartOffset,
+		leaderEpoch: p.mu.leaderEpoch, full: req.isFull(part)}
 	if p.mu.log != nil && !part.TopicID.IsZero() {
 		if id := p.mu.log.TopicID(); !id.IsZero() && id != part.TopicID {
 			return fetch, cluster.InconsistentTopicID, nil
@@ -295,7 +296,7 @@ func (p *Partition) read(req *FetchRequest, part *FetchPartition, r *FetchResult
 	r.AbortedTxns = res.Aborted
 	*from = res.Fetch
 	switch {
-	case p.throttlesLocked(req), res.Records.Len() == 0 || res.FirstEntryIncomplete && !req.HardMaxBytes:
+	case p.withholdsLocked(req, part), res.Records.Len() == 0 || res.FirstEntryIncomplete && !req.HardMaxBytes:
 		res.Records.Release()
 	default:
 		r.Records = res.Records
@@ -364,7 +365,7 @@ func (op *fetchOp) checkOne(i int) bool {
 	if answer {
 		return true
 	}
-	bytes = min(bytes, int64(part.MaxBytes))
+	bytes = min(bytes, op.req.maxBytesOf(part))
 	op.total += bytes - op.bytes[i]
 	op.bytes[i] = bytes
 	return op.total >= int64(op.req.MinBytes)
@@ -397,10 +398,10 @@ func (p *Partition) available(req *FetchRequest, part *FetchPartition, from *com
 		return 0, true // the log was truncated below the offset: the client gets an error
 	case p.owesHighWatermark(req, part, log.HighWatermark()):
 		return 0, true
-	case part.FetchOffset >= bound, p.throttlesLocked(req):
+	case part.FetchOffset >= bound, p.withholdsLocked(req, part):
 		return 0, false
 	case from.Position < 0:
-		res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(part.MaxBytes), MinOneMessage: true, Isolation: req.isolation()})
+		res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(req.maxBytesOf(part)), MinOneMessage: true, Isolation: req.isolation()})
 		if err != nil {
 			return 0, true
 		}

@@ -426,6 +426,10 @@ func (f *fetcher) processPartition(ctx context.Context, asked *FetchPartition, g
 
 // take appends fetched records and adopts the leader's high watermark and log start offset.
 func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchResponseTopicPartition) {
+	if len(got.RecordBatches) > 0 && !part.p.admitFetched(asked, got) {
+		got.RecordBatches = nil
+		f.delay(part, f.m.cfg.ReplicaFetchBackoff, false)
+	}
 	info, err := part.p.appendAsFollower(asked, got)
 	switch {
 	case errors.Is(err, errNotFollowing):

@@ -35,7 +35,7 @@ func (f *fetcher) ready(now time.Time) nextFetch {
 	f.mu.due, next.want = map[cluster.TopicPartition]struct{}{}, make([]FetchPartition, 0, len(parts))
 	for _, part := range inTurn(parts) {
 		asked, pause := f.askFor(part, now)
-		if pause > 0 || part.lag != 0 { // a throttle may stop a partition that is behind
+		if pause > 0 || part.lag != 0 || asked.MaxBytes == 0 { // a throttle may begin, and a volume may get room
 			f.mu.due[part.tp] = struct{}{}
 		}
 		if pause > 0 {
@@ -53,6 +53,9 @@ func (f *fetcher) ready(now time.Time) nextFetch {
 func (f *fetcher) continuesSessionLocked() bool {
 	s := &f.session
 	if f.mu.allDue || !s.started || len(f.mu.due) >= len(s.sent) || s.byID != (f.m.versions.Fetch >= firstFetchVersionByID) {
+		return false
+	}
+	if f.m.logs.IsShort() { // the leader has to know of idle partitions that are full, too
 		return false
 	}
 	for tp := range f.mu.due {
@@ -86,14 +89,18 @@ func (f *fetcher) askFor(part *followed, now time.Time) (_ FetchPartition, pause
 	if d := part.notBefore.Sub(now); d > 0 {
 		return FetchPartition{}, d
 	}
-	log := part.p.Log()
+	log, hasRoom := part.p.followerRoom(part.lag != 0)
 	if part.asksFirst() || log == nil || f.throttled(part, now) {
 		return FetchPartition{}, max(f.m.cfg.ReplicaFetchBackoff, time.Nanosecond)
 	}
-	return FetchPartition{
+	asked := FetchPartition{
 		TP: part.tp, TopicID: part.topicID, CurrentLeaderEpoch: part.epoch, FetchOffset: part.offset,
-		LastFetchedEpoch: part.lastEpoch, LogStartOffset: log.LogStartOffset(), MaxBytes: int32(f.m.cfg.ReplicaFetchMaxBytes),
-	}, 0
+		LastFetchedEpoch: part.lastEpoch, LogStartOffset: log.LogStartOffset(),
+	}
+	if hasRoom {
+		asked.MaxBytes = int32(max(f.m.cfg.ReplicaFetchMaxBytes, 1))
+	}
+	return asked, 0
 }
 
 // throttled reports whether a partition must not be fetched now, because its replica is throttled and behind, and

@@ -23,6 +23,8 @@ type followerState struct {
 	// caughtUpTime is the largest time t such that a fetch at or after t requested at least the leader's log end offset
 	// of time t.
 	caughtUpTime time.Time
+	// full is set if the follower has no room. dismissed then keeps it out of the ISR, because there are new records.
+	full, dismissed bool
 }
 
 // caughtUp reports whether the follower is at the leader's log end, or was there within the allowed lag.
@@ -52,6 +54,7 @@ func (f *followerState) reset(now time.Time, leaderEndOffset int64, newLeader, i
 	}
 	if newLeader {
 		f.startOffset, f.endOffset, f.leaderEndOffset, f.brokerEpoch = -1, -1, -1, cluster.NoBrokerEpoch
+		f.full, f.dismissed = false, false
 		return
 	}
 	f.leaderEndOffset = leaderEndOffset
@@ -116,6 +119,7 @@ type followerFetch struct {
 	leaderEndOffset int64 // taken before the read, so that appends during it do not count against the follower
 	leaderEpoch     cluster.LeaderEpoch
 	now             time.Time
+	full            bool
 }
 
 // noteFollowerFetch records the progress of a follower and proposes it for the ISR when it has caught up. It returns
@@ -139,6 +143,11 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	state := &p.followers.list[i]
 	endBefore, startBefore := state.endOffset, state.startOffset
 	state.fetched(f.offset, f.startOffset, f.leaderEndOffset, f.brokerEpoch, f.now)
+	state.full, state.dismissed = f.full, state.dismissed && f.full
+	if f.full {
+		p.followerFull.Store(true)
+	}
+	mayJoin := !state.dismissed || p.needsLocked(f.id)
 	if lost {
 		state.caughtUpTime = time.Time{}
 	}
@@ -146,8 +155,8 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	if f.offset != endBefore && p.advanceHighWatermarkLocked(f.now) {
 		high = p.mu.log.HighWatermark()
 	}
-	expand := p.mayExpandLocked(f.id, f.offset)
-	if f.offset >= f.leaderEndOffset && !contains(p.mu.isr.committed, f.id) {
+	expand := mayJoin && p.mayExpandLocked(f.id, f.offset)
+	if mayJoin && f.offset >= f.leaderEndOffset && !contains(p.mu.isr.committed, f.id) {
 		p.env.changes.hurry() // if it cannot join now, only another look at the idle partition tries again
 	}
 	p.mu.RUnlock()

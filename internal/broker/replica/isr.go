@@ -170,8 +170,9 @@ func (p *Partition) submit(change *isrChange) {
 	}
 	p.mu.RUnlock()
 	p.env.isr.submit(&alterPartitionItem{
-		tp: p.tp, topicID: id, proposed: change.proposed, epochs: change.epochs, shrinks: change.added == cluster.NoBroker,
-		done: func(s cluster.LeaderAndISR, code cluster.ErrorCode) { p.isrAnswered(change, s, code) },
+		tp: p.tp, topicID: id, proposed: change.proposed, epochs: change.epochs,
+		shrinks: change.added == cluster.NoBroker && !change.resigns(),
+		done:    func(s cluster.LeaderAndISR, code cluster.ErrorCode) { p.isrAnswered(change, s, code) },
 	})
 }
 
@@ -184,6 +185,10 @@ func (p *Partition) isrAnswered(change *isrChange, answer cluster.LeaderAndISR, 
 		// A LeaderAndIsr request has changed the leadership or the ISR, so the response is outdated.
 	case code == cluster.None:
 		hwMoved = p.commitISRLocked(change, answer)
+	case change.resigns():
+		if change.parked = code == cluster.NewLeaderElected; !change.parked {
+			p.mu.isr.pending = nil // a late success does no harm, because every member of the ISR still counts
+		}
 	default:
 		p.env.counters.failedISRUpdates.Add(1)
 		again = p.isrRefusedLocked(change, code)

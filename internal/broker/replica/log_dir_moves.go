@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
@@ -165,13 +166,16 @@ func (w *logDirMoves) step(x *logDirMove) {
 	if err == nil && complete && !gone {
 		err = w.finish(x)
 	}
-	if err != nil { // the copy starts again, so only the end of the move is a success
+	if err != nil && err != errNoRoomForCopy { // the copy starts again, so only the end of the move is a success
 		w.report(x, err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case x.gone:
+	case err == errNoRoomForCopy && x.canGoOn():
+		x.due = time.Now().Add(moveRetryFirst)
+		w.mu.queue = append(w.mu.queue, x)
 	case commitlog.Code(err) == cluster.KafkaStorageError && !x.canGoOn(), commitlog.Code(err) == cluster.UnknownTopicOrPartition:
 		w.dropLocked(x) // a dir failed, or the replica is being deleted
 	case err != nil:
@@ -200,12 +204,18 @@ func (w *logDirMoves) dropLocked(x *logDirMove) {
 	}
 }
 
+// errNoRoomForCopy lets a move wait; see WaitingCopies.
+var errNoRoomForCopy error = &commitlog.Error{Code: cluster.KafkaStorageError, Message: "the disk has no room"}
+
 // copyPiece copies one piece. complete is set if the rest is small enough to copy while appends wait.
 func (x *logDirMove) copyPiece() (n int, complete bool, err error) {
 	if x.mv == nil {
 		if x.mv, err = commitlog.NewMove(x.from, x.to); err != nil {
 			return 0, false, err
 		}
+	}
+	if !x.to.Volume().Admit(volume.Copy, moveStep) {
+		return 0, false, errNoRoomForCopy
 	}
 	n, done, err := x.mv.Step(moveStep)
 	if err != nil || !done {

@@ -127,6 +127,8 @@ type Manager struct {
 	// someIncomplete is set if a replica here lacks records, or did so earlier.
 	someIncomplete atomic.Bool
 	leaving        atomic.Bool // fetches return at once instead of waiting
+	// withdrawn is set while a disk hangs. It has the partitions with other replicas that this broker still leads.
+	withdrawn atomic.Pointer[map[cluster.TopicPartition]bool]
 
 	hosted struct {
 		sync.RWMutex
@@ -267,6 +269,9 @@ func (m *Manager) Partition(tp cluster.TopicPartition) (*Partition, HostedState)
 // NOT_LEADER_OR_FOLLOWER, which makes clients refresh their metadata. With UNKNOWN_TOPIC_OR_PARTITION they would give
 // up.
 func (m *Manager) lookup(tp cluster.TopicPartition) (*Partition, cluster.ErrorCode) {
+	if m.hasWithdrawnFrom(tp) {
+		return nil, cluster.NotLeaderOrFollower
+	}
 	p, state := m.Partition(tp)
 	switch state {
 	case HostedOnline:

@@ -36,9 +36,12 @@ type Partition struct {
 		isr             isrState
 		outOfSync       bool // this broker was not in the ISR when it began to follow the leader
 		closed          bool
+		resignAfter     time.Time // see resignPause
 	}
 	// doubtful is set if clients must look for another leader; see doubt.go.
 	doubtful atomic.Bool
+	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.
+	followerFull atomic.Bool
 	// behindSince is the time of the monotonic clock since which a follower has lacked records that its leader has
 	// committed. It is 0 while it has all of them.
 	behindSince atomic.Int64
@@ -185,7 +188,8 @@ func (p *Partition) advanceHighWatermarkLocked(now time.Time) bool {
 		p.followers.Lock()
 		for i := range p.followers.list {
 			f := &p.followers.list[i]
-			if f.endOffset < hw && (p.mu.isr.inMaximal(f.id) || f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
+			if f.endOffset < hw && (p.mu.isr.inMaximal(f.id) ||
+				!f.full && f.caughtUp(end, now, p.env.lagMax) && image.HasBroker(f.id)) {
 				hw = f.endOffset
 			}
 		}

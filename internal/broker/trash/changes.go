@@ -24,7 +24,7 @@ func (t *Trash) lookAtChanges(ctx context.Context, w coord.Watcher, failing bool
 	for _, id := range t.o.Logs.TakeDeleted() {
 		changed[id] = true
 	}
-	if all || !known || failing || t.sizes == nil || t.crowded || t.unwritten || len(t.elsewhere) > 0 {
+	if all || !known || failing || t.sizes == nil || t.unwritten || len(t.elsewhere) > 0 {
 		return false
 	}
 	for _, name := range names {
@@ -87,7 +87,7 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 		return c, false
 	}
 	isOlder := func(h commitlog.HeldLog) bool { return h.SinceMs <= c.store.putBackMs }
-	return c, !slices.ContainsFunc(c.held, isOlder) && (len(c.held) == 0 || t.hasAmpleSpace())
+	return c, !slices.ContainsFunc(c.held, isOlder)
 }
 
 // lookAtSome does the work of look for some topics.
@@ -114,10 +114,4 @@ func (t *Trash) lookAtSome(ctx context.Context, c someTopics, dropped []droppedL
 	err := t.dispose(ctx, c.held, c.records, nil, c.store)
 	t.vouched = vouched
 	return errors.Join(err, t.keepOffsets(ctx, dropped, c.records), t.report(ctx, c.records, here, c.store.registration), t.purge(ctx, c.records))
-}
-
-// hasAmpleSpace reports whether no log dir is near log.trash.disk.percent.
-func (t *Trash) hasAmpleSpace() bool {
-	limit := float64(t.o.Settings.Broker().TrashDiskPercent)
-	return !slices.ContainsFunc(t.o.Logs.Dirs(), func(d commitlog.DirStatus) bool { return d.Usage.Total > 0 && d.Usage.UsedPercent() >= limit-warnAhead })
 }

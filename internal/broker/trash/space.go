@@ -1,80 +1,108 @@
 package trash
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
 )
 
-// warnAhead is the distance to log.trash.disk.percent, in percent, at which the log warns and names the first
-// topic to be removed.
-const warnAhead = 5
-
-// giveWay removes deleted topics from disks that are fuller than log.trash.disk.percent allows, the oldest first. It
-// removes one at a time and waits until its space is free, so that it removes no more topics than necessary.
+// giveWay purges deleted topics whose space a volume needs. It waits until their space is free before it purges more.
 func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) error {
-	t.crowded = false
-	if len(held) == 0 {
-		return nil
+	if err := t.purgeRemoved(ctx, topics); err != nil {
+		return err
 	}
-	limit := float64(t.o.Settings.Broker().TrashDiskPercent)
-	var errs []error
-	for _, d := range t.o.Logs.Dirs() {
-		oldest, there := oldestIn(d.Path, topics, held)
-		if !there || d.Usage.Total <= 0 {
-			delete(t.warned, d.Path)
+	for _, v := range t.o.Logs.Volumes() {
+		here, sizes := oldestFirst(topics, t.bytesOn(v, held))
+		if len(here) == 0 {
+			delete(t.warned, v)
 			continue
 		}
-		used := d.Usage.UsedPercent()
-		switch {
-		case used < limit-warnAhead:
-			delete(t.warned, d.Path)
-		case used < limit:
-			if !t.warned[d.Path] {
-				t.o.Log.Warn("a disk is almost full; klamm will soon remove the oldest deleted topics from it. Restore those that you still need", "dir", d.Path, "used percent", int(used),
-					"log.trash.disk.percent", limit, "first to go", oldest.Topic)
-				if t.warned == nil {
-					t.warned = map[string]bool{}
-				}
-				t.warned[d.Path] = true
+		facts := v.Refresh().Facts
+		facts.Trash = 0
+		for _, size := range sizes {
+			facts.Trash += size
+		}
+		t.warnAhead(v, facts, here[0].Topic)
+		if volume.Judge(facts, v.Settings()).TrashExcess == 0 || t.o.Logs.HurryRemovals(v) {
+			continue
+		}
+		facts.Usage = v.Refresh().Usage // a removal may just have ended
+		chosen := volume.Judge(facts, v.Settings()).Purges(sizes)
+		for _, i := range chosen {
+			if err := t.purgeForSpace(ctx, here[i], v.Name()); err != nil {
+				return err
 			}
-		case t.o.Logs.FreesSpace(d.Path):
-			t.crowded = true
-		default:
-			t.crowded = true
-			purged, err := coord.PurgeTrash(ctx, t.o.Store, oldest)
-			errs = append(errs, err)
-			if purged {
-				t.o.Log.Warn("removed a deleted topic to free disk space; it can no longer be restored", "topic", oldest.Topic, "id", oldest.TopicID, "dir", d.Path,
-					"used percent", int(used), "log.trash.disk.percent", limit)
-				t.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", t.o.Broker), Topic: oldest.Topic,
-					What: "remove deleted topic " + oldest.Topic + " for good, because a disk is full"})
-			}
-			return errors.Join(errs...) // held is out of date now
+		}
+		if len(chosen) > 0 {
+			return nil // held is out of date now
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
-// oldestIn returns the topic with files in a log dir that was deleted first. It skips restored topics, which still need
-// their files.
-func oldestIn(dir string, topics []coord.TrashNode, held []commitlog.HeldLog) (oldest coord.TrashNode, there bool) {
-	here := map[cluster.TopicID]bool{}
-	for _, h := range held {
-		if h.Dir == dir {
-			here[h.TopicID] = true
+// warnAhead logs once that a volume will soon need the space of the trash.
+func (t *Trash) warnAhead(v *volume.Volume, facts volume.Facts, oldest string) {
+	soon := volume.Threatens(facts, v.Settings())
+	if soon && !t.warned[v] {
+		t.o.Log.Warn("a disk is almost full; klamm will soon remove the oldest deleted topics from it. Restore those that "+
+			"you still need", "dir", v.Name(), "used percent", int(facts.UsedPercent()), "first to go", oldest)
+	}
+	t.warned[v] = soon
+}
+
+// purgeRemoved purges the topics whose files the start has removed. They must not be restored without their records.
+func (t *Trash) purgeRemoved(ctx context.Context, topics []coord.TrashNode) error {
+	for _, topic := range topics {
+		if dir, removed := t.o.RemovedAtStart[topic.TopicID]; removed && topic.RestoredAs == "" {
+			if err := t.purgeForSpace(ctx, topic, dir); err != nil {
+				return err
+			}
 		}
 	}
-	candidates := slices.DeleteFunc(slices.Clone(topics), func(t coord.TrashNode) bool { return t.RestoredAs != "" || !here[t.TopicID] })
-	if len(candidates) == 0 {
-		return coord.TrashNode{}, false
+	t.o.RemovedAtStart = nil
+	return nil
+}
+
+func (t *Trash) purgeForSpace(ctx context.Context, topic coord.TrashNode, dir string) error {
+	purged, err := coord.PurgeTrash(ctx, t.o.Store, topic)
+	if purged {
+		t.o.Log.Warn("removed a deleted topic to free disk space; it can no longer be restored", "topic", topic.Topic,
+			"id", topic.TopicID, "dir", dir)
+		t.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", t.o.Broker), Topic: topic.Topic,
+			What: "remove deleted topic " + topic.Topic + " for good, because a disk is full"})
 	}
-	return slices.MinFunc(candidates, func(a, b coord.TrashNode) int { return int(min(max(a.DeletedMs-b.DeletedMs, -1), 1)) }), true
+	return err
+}
+
+// bytesOn returns the sizes of the held directories on a volume, by topic.
+func (t *Trash) bytesOn(v *volume.Volume, held []commitlog.HeldLog) map[cluster.TopicID]int64 {
+	bytes := map[cluster.TopicID]int64{}
+	for _, h := range held {
+		if h.Volume() == v {
+			bytes[h.TopicID] += t.o.Logs.HeldBytes(h)
+		}
+	}
+	return bytes
+}
+
+// oldestFirst returns the topics that have bytes, and their sizes. It skips restored ones, which need their files.
+func oldestFirst(topics []coord.TrashNode, bytes map[cluster.TopicID]int64) (here []coord.TrashNode, sizes []int64) {
+	for _, topic := range topics {
+		if topic.RestoredAs == "" && bytes[topic.TopicID] > 0 {
+			here = append(here, topic)
+		}
+	}
+	slices.SortStableFunc(here, func(a, b coord.TrashNode) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
+	for _, topic := range here {
+		sizes = append(sizes, bytes[topic.TopicID])
+	}
+	return here, sizes
 }

@@ -12,6 +12,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/cowmap"
+	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
@@ -26,7 +27,7 @@ import (
 // checkEvery is the interval between checks of the deleted topics if nothing changes. Their retention may have ended.
 const checkEvery = 30 * time.Second
 
-// checkSoon replaces checkEvery while a disk is too full, or transactions or offsets may wait for the next check.
+// checkSoon replaces checkEvery while transactions or offsets may wait for the next check.
 const checkSoon = time.Second
 
 // leadersEvery is the interval at which a broker looks in its metadata whether it has become the coordinator of saved
@@ -53,6 +54,8 @@ type Options struct {
 	Locked bool
 	// Audit records that a deleted topic was removed from a full disk.
 	Audit func(klammapi.Change)
+	// RemovedAtStart has the deleted topics whose files the start has removed from a full disk, with a log dir.
+	RemovedAtStart map[cluster.TopicID]string
 }
 
 // Trash manages the data of deleted topics on this broker. The data stays as long as the coordination store has a
@@ -67,8 +70,7 @@ type Trash struct {
 	sizes     map[cluster.TopicID]int // the share of each recorded topic in partitions
 	checksAll atomic.Bool             // the next check must be one of all topics
 	empty     emptyTopics
-	warned    map[string]bool // log dirs with a warning that deleted topics will soon be removed
-	crowded   bool            // a log dir is too full, so the next check is soon
+	warned    map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
 
 	partitions atomic.Int64                                  // see Partitions
 	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
@@ -79,7 +81,8 @@ type Trash struct {
 
 // New returns a Trash.
 func New(o Options) *Trash {
-	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{}}
+	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{},
+		warned: map[*volume.Volume]bool{}}
 }
 
 // Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
@@ -127,7 +130,7 @@ func (t *Trash) Run(ctx context.Context) error {
 		}
 		err := t.look(ctx)
 		next := checkEvery
-		if t.crowded || t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) || errors.Is(err, errOffsetsWait) {
+		if t.unwritten || t.awaiting.Load() == nil || errors.Is(err, coord.ErrUnavailable) || errors.Is(err, errOffsetsWait) {
 			next = checkSoon
 		}
 		tick.Reset(next)
@@ -165,6 +168,8 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 		case <-changed:
 		case <-t.o.Logs.HeldChanged():
 		case <-t.dropped.wake:
+		case <-t.o.Logs.TrashCrowds():
+			t.checksAll.Store(true)
 		case <-due:
 			t.checksAll.Store(true)
 		}

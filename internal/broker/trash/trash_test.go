@@ -3,6 +3,7 @@ package trash
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,11 +48,9 @@ func TestTheTopicDeletedFirstGivesWayFirst(t *testing.T) {
 		return coord.TrashNode{TrashedTopic: coord.TrashedTopic{TopicID: id(n), DeletedMs: deleted, RestoredAs: restored}}
 	}
 	topics := []coord.TrashNode{topic(1, 30, ""), topic(2, 20, ""), topic(3, 10, "again"), topic(4, 5, "")}
-	held := []commitlog.HeldLog{{TopicID: id(1), Dir: "a"}, {TopicID: id(2), Dir: "a"}, {TopicID: id(3), Dir: "a"}, {TopicID: id(4), Dir: "b"}}
-	for dir, want := range map[string]byte{"a": 2, "b": 4, "c": 0} {
-		if got, there := oldestIn(dir, topics, held); got.TopicID != id(want) || there != (want != 0) {
-			t.Errorf("in %s goes %v first, want %d", dir, got.TopicID, want)
-		}
+	here, sizes := oldestFirst(topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
+	if !slices.Equal(sizes, []int64{200, 100}) || here[0].TopicID != id(2) || here[1].TopicID != id(1) {
+		t.Errorf("the order is %v, with the sizes %v", here, sizes)
 	}
 }
 

@@ -3,6 +3,7 @@ package finding
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"klamm/internal/protocol/klammapi"
 )
@@ -18,7 +19,12 @@ func (s State) diskFindings() []Finding {
 			out = append(out, Finding{Code: "log-dir-failed", Severity: Error, Subject: subject, What: fmt.Sprintf("Broker %d has a failed log dir: %s.", b.ID, b.Dirs),
 				Means: "Other brokers lead its partitions. Partitions without another copy are offline.", Ends: "It does not end by itself. Repair the disk and restart the broker.", Next: "klamm broker list"})
 		}
-		if total := float64(b.Free) + float64(b.Bytes); b.Free >= 0 && b.Bytes > 0 && float64(b.Bytes)/total > DiskFull {
+		for _, v := range b.Volumes {
+			out = append(out, volumeFindings(v, subject)...)
+		}
+		// Kafka's sizes include space that df leaves out, so only the records count for brokers without volumes.
+		total := float64(b.Free) + float64(b.Bytes)
+		if len(b.Volumes) == 0 && b.Free >= 0 && b.Bytes > 0 && float64(b.Bytes)/total > DiskFull {
 			out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject, What: fmt.Sprintf("Broker %d has only %s left on its disks.", b.ID, b.Free),
 				Means: "When a disk is full, the broker cannot write records.", Ends: "It ends only if old records expire faster than new ones are written. Reduce the retention, or move partitions to other brokers.", Next: "klamm topic list"})
 		}
@@ -26,11 +32,54 @@ func (s State) diskFindings() []Finding {
 	return out
 }
 
-// trashAhead is how many percent before the limit the trash is reported.
+// fillsSoon is the time until a disk is full below which a sustained rate is reported.
+const fillsSoon = 6 * time.Hour
+
+const freeSpace = "Delete topics or records, shorten a retention, reassign partitions, or add space."
+
+func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
+	disk := fmt.Sprintf("The disk of broker %d", v.Broker)
+	if v.Name() != "" {
+		disk += " at " + v.Name()
+	}
+	switch used := max(v.UsedPercent(), v.InodesPercent()); {
+	case v.State == klammapi.VolumeHangs, v.State == klammapi.VolumeUnsteady:
+		what := fmt.Sprintf("%s completes no write (%s).", disk, v.Use())
+		if v.State == klammapi.VolumeUnsteady {
+			what = disk + " has hung, and has not been quick for long enough since."
+		}
+		out = append(out, Finding{Code: "disk-hangs", Severity: Error, Subject: subject, What: what,
+			Means: "Other brokers lead its partitions. Those without another replica in the ISR wait for the disk.",
+			Ends:  "The broker returns by itself when the disk works again.",
+			Next:  "Check the device and the kernel's log. If the disk does not return, kill the broker."})
+	case v.State == klammapi.VolumeFull:
+		out = append(out, Finding{Code: "disk-full", Severity: Error, Subject: subject,
+			What:  fmt.Sprintf("%s is full: %s.", disk, v.Use()),
+			Means: "It takes no new records. Producers wait unless enough other replicas have room. " + v.Content(),
+			Ends:  freeSpace + " Writes then resume by themselves.", Next: "klamm topic list"})
+	case used > 100*DiskFull, used > 50 && v.Sustained && v.FullInSeconds > 0 && v.FullIn() < fillsSoon:
+		out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject,
+			What:  fmt.Sprintf("%s is %s.", disk, v.Use()),
+			Means: fmt.Sprintf("With %s free, it takes no new records. %s", v.Floor, v.Content()),
+			Ends:  freeSpace, Next: "klamm topic list"})
+	}
+	if len(v.Waiting) > 0 {
+		out = append(out, Finding{Code: "reassignment-waits-for-space", Severity: Warning, Subject: subject,
+			What:  fmt.Sprintf("%s has no room for the replicas that move to it: %s.", disk, klammapi.Some(v.Waiting)),
+			Means: "They wait, so that the disk keeps space for new records. The present replicas stay.",
+			Ends:  "It ends when the disk has more space, or with `klamm reassign cancel`.", Next: "klamm reassign status"})
+	}
+	return out
+}
+
+// trashAhead is how many percent before the limit the trash of a release before 0.4.0 is reported.
 const trashAhead = 5
 
 // TrashThreatened reports whether a disk of a broker is so full that its deleted topics are removed, or will soon be.
 func TrashThreatened(r klammapi.TrashRules, b klammapi.Broker) bool {
+	if len(b.Volumes) > 0 {
+		return slices.ContainsFunc(b.Volumes, func(v klammapi.Volume) bool { return v.TrashThreatened })
+	}
 	return b.Total > 0 && r.Percent > 0 && b.FullestDisk() >= r.Percent-trashAhead
 }
 
@@ -48,7 +97,7 @@ func (s State) trashFindings() []Finding {
 		}
 		first := slices.MinFunc(here, func(a, b klammapi.DeletedTopic) int { return a.DeletedAt.Compare(b.DeletedAt) })
 		out = append(out, Finding{Code: "trash-gives-way", Severity: Warning, Subject: fmt.Sprintf("broker %d", b.ID),
-			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full: deleted topics are removed from %.0f %% on.", b.ID, used, s.Rules.Percent),
+			What:  fmt.Sprintf("A disk of broker %d is %.0f %% full, and will soon need the space of deleted topics.", b.ID, used),
 			Means: fmt.Sprintf("%s is removed first, and cannot be restored after that. Other topics are not affected.", first.Topic),
 			Ends:  "It ends when the disks have more free space.", Next: "klamm trash list"})
 	}

@@ -3,6 +3,7 @@ package finding
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
@@ -24,6 +25,8 @@ type State struct {
 	// LeftThrottle is the rate in bytes a second to which brokers limit copies although no partition is being moved; 0 for
 	// none.
 	LeftThrottle klammapi.Bytes
+	// Unknown names the parts of the state whose requests have failed, each with the reason.
+	Unknown []string
 }
 
 // Findings returns the problems, the worst first. It is pure.
@@ -38,6 +41,12 @@ func (s State) FindingsWithInfo() []Finding {
 	if s.LeftThrottle > 0 {
 		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from moves that have ended.", s.LeftThrottle),
 			Means: "Copies that fall behind take longer to catch up.", Ends: "It does not end by itself.", Next: "klamm reassign throttle off"})
+	}
+	if len(s.Unknown) > 0 && !slices.ContainsFunc(s.Brokers, func(b klammapi.Broker) bool { return b.Silent }) {
+		out = append(out, Finding{Code: "no-response", Severity: Warning, Subject: "cluster",
+			What:  "The cluster has not responded to the requests for " + strings.Join(s.Unknown, "; ") + ".",
+			Means: "The controller or the coordination store may hang, and there may be other problems.",
+			Next:  "klamm controller show"})
 	}
 	for _, d := range s.Deletions {
 		if len(d.Reasons) > 0 {

@@ -28,8 +28,9 @@ type Broker struct {
 	Dirs       string    `json:"failedLogDirs,omitempty" col:"FAILED DIRS,bad,drop=5"`
 	Silent     bool      `json:"silent,omitempty" col:"SILENT,bad,drop=5"` // it is registered, but did not answer
 	// Throttle is the rate in bytes a second to which the broker limits throttled replicas; 0 if there are none.
-	Throttle Bytes   `json:"throttle,omitempty"`
-	Limits   []Limit `json:"limits,omitempty"` // that are near or reached
+	Throttle Bytes    `json:"throttle,omitempty"`
+	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached
+	Volumes  []Volume `json:"volumes,omitempty"` // none from Kafka and from releases before 0.4.0
 
 	fullest float64 // see BrokerStatus.Fullest
 	store   StoreStatus
@@ -47,11 +48,39 @@ func (b Broker) Away() bool { return b.Address == AwayAddress }
 
 // FullestDisk returns the used share of the broker's fullest disk in percent, or 0 if it is unknown. Older brokers only
 // report the sum of their disks.
-func (b Broker) FullestDisk() float64 { return max(b.fullest, usedPercent(b.Free, b.Total)) }
+func (b Broker) FullestDisk() float64 {
+	fullest := max(b.fullest, usedPercent(b.Free, b.Total))
+	for _, v := range b.Volumes {
+		fullest = max(fullest, v.UsedPercent())
+	}
+	return fullest
+}
+
+// DiskState returns the first state of a volume that is not VolumeOK, or "". A volume that hangs comes first.
+func (b Broker) DiskState() (state string) {
+	for _, v := range b.Volumes {
+		if v.State == VolumeHangs || state == "" && v.State != VolumeOK {
+			state = v.State
+		}
+	}
+	return state
+}
+
+// CopyRoom returns the space that reassignments may take on the broker; negative if it is unknown. For brokers that do
+// not report it, that is nine tenths of the free space.
+func (b Broker) CopyRoom() (room Bytes) {
+	if len(b.Volumes) == 0 || b.Free < 0 {
+		return b.Free - b.Free/10
+	}
+	for _, v := range b.Volumes {
+		room += v.CopyRoom
+	}
+	return room
+}
 
 // SetStatus copies the figures that a broker has reported.
 func (b *Broker) SetStatus(s BrokerStatus) {
-	b.Bytes, b.Free, b.Total, b.Throttle = s.Bytes, s.Free, s.Total, s.Throttle
+	b.Bytes, b.Free, b.Total, b.Throttle, b.Volumes = s.Bytes, s.Free, s.Total, s.Throttle, s.Volumes
 	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
 	b.Dirs, b.fullest, b.store, b.lacks = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store, s.LacksOfBrokers
 }
@@ -73,6 +102,7 @@ type BrokerStatus struct {
 	Store   StoreStatus `json:"store,omitzero"`
 	Limits  []Limit     `json:"limits,omitempty"` // that are near or reached
 
+	Volumes        []Volume        `json:"volumes,omitempty"`
 	LacksOfBrokers []LackOfBrokers `json:"lacksOfBrokers,omitempty"`
 }
 
@@ -105,7 +135,7 @@ const (
 	StoreExternal = "external"
 )
 
-// AddDir counts a log dir. free and total are negative if they are unknown.
+// AddDir counts a volume, or a log dir if the volumes are unknown. Unknown sizes are negative.
 func (s *BrokerStatus) AddDir(bytes, free, total Bytes) {
 	s.Bytes = max(s.Bytes, 0) + bytes
 	if free >= 0 {

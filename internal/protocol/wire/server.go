@@ -209,6 +209,13 @@ func (s *Server) ReconnectProducers() {
 	}
 }
 
+// Disconnect closes all connections at once. Their requests get no response.
+func (s *Server) Disconnect() {
+	for _, c := range s.Connections() {
+		go c.close() // releasing its records may wait for a disk
+	}
+}
+
 func (s *Server) isDraining() bool {
 	select {
 	case <-s.draining:

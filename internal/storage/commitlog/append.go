@@ -240,6 +240,7 @@ func (l *Log) writeLocked(b []byte, first, next, maxTimestamp int64, cfg *config
 	if err != nil {
 		return err
 	}
+	roll = roll || s.size.Load() >= l.dir.volume.FileMax()
 	// A roll cannot wait if the index cannot store the offset. It need not wait before a large batch.
 	if roll && (!s.fits(next-1) || len(b) >= smallSegmentBytes || l.admitRollLocked(s)) {
 		if s, err = l.rollLocked(first); err != nil {

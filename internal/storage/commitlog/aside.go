@@ -220,7 +220,7 @@ func (m *Manager) SetAside() []*SetAside {
 // trimAside removes the sets of records that exceed the limits.
 func (m *Manager) trimAside(d *logDir, p *pacer, now time.Time) {
 	room := int64(-1)
-	if u, err := d.fs.Usage(); err == nil {
+	if u := d.volume.Refresh(); u.Total > 0 {
 		room = u.Total / AsideShare
 	}
 	d.aside.Lock()

@@ -120,6 +120,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.serveAside(ctx); return nil })
 	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
 	g.Go(func() error { m.files.serveIdle(ctx); return nil })
+	for _, v := range m.Volumes() {
+		g.Go(func() error { m.serveSpace(ctx, v); return nil })
+	}
 	periodic := func(interval time.Duration, logs func() []*Log, work func(*Log)) {
 		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
@@ -18,13 +19,20 @@ func (m *Manager) serveCleaner(ctx context.Context) {
 		return
 	}
 	for wait.Sleep(ctx, m.o.CleanerBackoff()) {
+		postponed := map[*Log]bool{}
 		for ctx.Err() == nil {
-			l, job := m.dirtiest()
+			l, job := m.dirtiest(postponed)
 			if l == nil {
 				break
 			}
 			began, before := time.Now(), l.Size()
 			err := l.clean(ctx, job, m.o.CleanerDedupeBytes())
+			if errors.Is(err, errNoRoomToClean) {
+				l.report(compactionSpaceTask, err)
+				postponed[l] = true // smaller logs may fit
+				continue
+			}
+			l.report(compactionSpaceTask, nil)
 			if err != nil && !errors.Is(err, errCleanAborted) {
 				l.reportFinal(Compaction, l.ioError(err))
 				l.uncleanable.Store(true) // until the next start, as in Kafka
@@ -44,6 +52,9 @@ func (m *Manager) serveCleaner(ctx context.Context) {
 // errCleanAborted ends a compaction whose log has changed or whose broker stops.
 var errCleanAborted = errors.New("compaction aborted")
 
+// errNoRoomToClean ends a compaction that is tried again later.
+var errNoRoomToClean = errors.New("the disk has no space for the compacted copy of a segment")
+
 // cleanJob is a range to compact. Records from dirty to upper (exclusive) are new. All segments below upper are
 // rewritten.
 type cleanJob struct {
@@ -53,13 +64,13 @@ type cleanJob struct {
 
 // dirtiest returns the log with the largest share of dirty bytes, among those that exceed the minimum share or whose
 // records have waited too long.
-func (m *Manager) dirtiest() (*Log, cleanJob) {
+func (m *Manager) dirtiest(except map[*Log]bool) (*Log, cleanJob) {
 	var best *Log
 	var job cleanJob
 	now := m.age.Millis()
 	for _, l := range m.Logs() {
 		cfg := l.cfg.Load()
-		if !cfg.Compact || !l.onDisk.Load() || l.keepsAllRecords() || l.uncleanable.Load() || m.isMoving(l.tp) {
+		if !cfg.Compact || except[l] || !l.onDisk.Load() || l.keepsAllRecords() || l.uncleanable.Load() || m.isMoving(l.tp) {
 			continue
 		}
 		j, overdue, err := l.cleanable(cfg, now)
@@ -145,10 +156,14 @@ func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error 
 	}
 	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.age.Millis(), cfg: l.cfg.Load(), done: done}
 	c.txns.init(l.abortedFrom(list, list[0].base))
-	for _, group := range groupSegments(list, dirty.end, c.cfg) {
+	limits := *c.cfg // the copy of a group must fit beside it
+	room := min(l.dir.volume.FileMax(), l.dir.volume.Status().Room[volume.Upkeep]/2)
+	limits.SegmentBytes = int(min(int64(limits.SegmentBytes), room))
+	for _, group := range groupSegments(list, dirty.end, &limits) {
 		if err := c.rewrite(group, truncations); err != nil {
 			return err
 		}
+		l.m.reclaimIfShort(ctx, l.dir.volume)
 	}
 	l.cleaned.Store(dirty.end)
 	l.reportFinal(largeBatchTask, c.skipped)

@@ -108,7 +108,7 @@ func fillTable(t *testing.T, l *Log, rounds int) {
 
 func cleanOnce(t *testing.T, b *broker) bool {
 	t.Helper()
-	l, job := b.dirtiest()
+	l, job := b.dirtiest(nil)
 	if l == nil {
 		return false
 	}

@@ -25,7 +25,8 @@
 //
 // A file error takes its log offline, or the whole log dir if that does not work any more (brokenlog.go). The logs
 // leave the manager and return a *StorageError, while all others continue, and Options.OnLogFailure or OnDirFailure is
-// called. An error during the deletion of a log only fails the deletion.
+// called. An error during the deletion of a log only fails the deletion. A full volume is no failure: its owner makes
+// room for a write, or lets it wait (package volume).
 //
 // # Locks, outermost first
 //
@@ -42,6 +43,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
@@ -51,6 +53,8 @@ type DirSpec struct {
 	Path string
 	FS   vfs.FS // nil: the dir is offline from the start
 	Err  error  // the reason if FS is nil
+	// Volume is the owner of the dir's volume. If it is nil, the dir gets one of its own, without a reserve.
+	Volume *volume.Volume
 }
 
 // OpenDirs opens the directories, and creates missing ones. It returns a dir that cannot be opened with its error. The

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
@@ -159,6 +160,9 @@ func (c *compaction) fill(out *segment, group []*segment) error {
 			kept, err := c.filter(b)
 			if err != nil || len(kept) == 0 {
 				return err
+			}
+			if !c.log.dir.volume.Admit(volume.Upkeep, len(kept)) {
+				return errNoRoomToClean
 			}
 			return out.append(kept, c.cfg.IndexIntervalBytes)
 		})

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
 	"klamm/internal/storage/logfile"
@@ -15,9 +16,10 @@ import (
 
 // logDir is one log dir.
 type logDir struct {
-	m    *Manager
-	path string
-	fs   vfs.FS // nil if the dir was offline from the start
+	m      *Manager
+	path   string
+	fs     vfs.FS         // nil if the dir was offline from the start
+	volume *volume.Volume // likewise
 
 	failure atomic.Pointer[StorageError] // set once, when the dir goes offline
 	lock    io.Closer

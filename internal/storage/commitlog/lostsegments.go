@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
@@ -144,8 +145,7 @@ func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment)
 	for _, e := range lost {
 		need += e.Size
 	}
-	u, err := l.dir.fs.Usage()
-	return err != nil || need <= u.Usable/2
+	return need <= l.dir.volume.Refresh().Room[volume.Produce]/2
 }
 
 // GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment

@@ -80,7 +80,7 @@ func (m *Manager) Get(tp cluster.TopicPartition) (*Log, bool) {
 }
 
 // GetOrCreate returns the partition's log, or creates one. The dir of a new log is the one that PreferDir has set,
-// otherwise the one whose register lists the replica, otherwise the online dir with the fewest logs.
+// otherwise the one whose register lists the replica, otherwise the dir with room and the fewest logs.
 //
 // If the replica is not new (isNew is false) and no register lists it, GetOrCreate returns a *StorageError while a dir
 // is offline, since the replica may be there. Otherwise the new log is not Complete if a log dir of the broker's last
@@ -145,7 +145,7 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 			}
 			continue
 		}
-		if best == nil || d.logs < best.logs {
+		if best == nil || d.isBetterHome(best) {
 			best = d
 		}
 	}
@@ -246,8 +246,8 @@ func (m *Manager) Dirs() []DirStatus {
 		s := DirStatus{Path: d.path, Online: d.online(), Usage: vfs.Usage{Total: -1, Usable: -1}, History: d.history}
 		if e := d.failure.Load(); e != nil {
 			s.Err = e.Err
-		} else if u, err := d.fs.Usage(); err == nil {
-			s.Usage = u
+		} else {
+			s.Usage = d.volume.Status().Usage
 		}
 		m.mu.RLock()
 		s.Logs = d.logs

@@ -17,6 +17,7 @@ import (
 
 	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/integrity"
@@ -41,7 +42,11 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {
-		d := &logDir{m: m, path: spec.Path, fs: spec.FS}
+		d := &logDir{m: m, path: spec.Path, fs: spec.FS, volume: spec.Volume}
+		if d.fs != nil && d.volume == nil {
+			d.volume = volume.New(d.path, d.fs.Usage, nil)
+			d.volume.Refresh()
+		}
 		d.checkpoints.written = map[string][]byte{}
 		d.marksMoved.Store(true)
 		if d.fs == nil {

@@ -51,8 +51,10 @@ type removals struct {
 	// deleted has the topics of DeleteForTopic since the last TakeDeleted.
 	deleted map[cluster.TopicID]struct{}
 
-	wake  wait.Signal
-	holds wait.Signal // the channel of HeldChanged
+	wake   wait.Signal
+	holds  wait.Signal // the channel of HeldChanged
+	crowds wait.Signal // the channel of TrashCrowds
+	urgent wait.Signal // ends the initial delay
 }
 
 // Pauses between attempts to remove something.
@@ -66,7 +68,7 @@ const (
 
 func (r *removals) init() {
 	r.all, r.held, r.deleted = map[*removal]struct{}{}, map[cluster.TopicID]map[int32][]*removal{}, map[cluster.TopicID]struct{}{}
-	r.wake, r.holds = wait.NewSignal(), wait.NewSignal()
+	r.wake, r.holds, r.crowds, r.urgent = wait.NewSignal(), wait.NewSignal(), wait.NewSignal(), wait.NewSignal()
 }
 
 func (r *removals) add(x *removal) {
@@ -169,7 +171,8 @@ func (m *Manager) PendingDeletes() []PendingDelete {
 }
 
 func (m *Manager) serveRemovals(ctx context.Context) {
-	if !wait.Sleep(ctx, max(m.o.InitialTaskDelay, time.Millisecond)) {
+	m.removal.urgent.Wait(ctx, max(m.o.InitialTaskDelay, time.Millisecond))
+	if ctx.Err() != nil {
 		return
 	}
 	pacer := &pacer{ctx: ctx}

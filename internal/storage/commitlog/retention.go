@@ -54,7 +54,10 @@ func (l *Log) applyRetention(nowMs int64) (int, error) {
 	}
 	cfg := l.cfg.Load()
 	deleted, err := l.deleteOldest("log start offset", func(_, next *segment) (bool, error) {
-		return next != nil && next.base <= l.start.Load(), nil
+		if next == nil { // Kafka keeps the active segment until it rolls, which needs new records
+			return l.LogEndOffset() <= l.start.Load() && l.dir.volume.Status().Short, nil
+		}
+		return next.base <= l.start.Load(), nil
 	})
 	if err != nil || !cfg.Delete {
 		return deleted, l.ioError(err)

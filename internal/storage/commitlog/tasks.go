@@ -15,16 +15,17 @@ var Compaction = background.Task{Name: "compaction", Effect: "Outdated records s
 var (
 	largeBatchTask = background.Task{Name: "compaction of a large batch",
 		Effect: "Its records stay, also those whose keys have a newer value or a tombstone."}
-	retentionTask  = background.Task{Name: "retention", Effect: "Old segments stay, so the disk may become full."}
-	removalTask    = background.Task{Name: "removal of deleted files", Effect: "They still take disk space."}
-	timedFlushTask = background.Task{Name: "flush by time", Effect: lessDurable}
-	flushTask      = background.Task{Name: "flush of a closed segment", Effect: lessDurable}
-	indexTask      = background.Task{Name: "index rebuild", Effect: "Reads of the segment are slower."}
-	epochsTask     = background.Task{Name: "leader epoch checkpoint", Effect: slowerStart}
-	settleTask     = background.Task{Name: "snapshot of an idle log", Effect: slowerStart}
-	recoveryTask   = background.Task{Name: "recovery point checkpoint", Effect: slowerStart}
-	logStartTask   = background.Task{Name: "log start offset checkpoint", Effect: "Deleted records may return after a crash."}
-	cleanedTask    = background.Task{Name: "cleaner checkpoint", Effect: "Logs are compacted again after the next start."}
+	compactionSpaceTask = background.Task{Name: "compaction on a full disk", Effect: Compaction.Effect}
+	retentionTask       = background.Task{Name: "retention", Effect: "Old segments stay, so the disk may become full."}
+	removalTask         = background.Task{Name: "removal of deleted files", Effect: "They still take disk space."}
+	timedFlushTask      = background.Task{Name: "flush by time", Effect: lessDurable}
+	flushTask           = background.Task{Name: "flush of a closed segment", Effect: lessDurable}
+	indexTask           = background.Task{Name: "index rebuild", Effect: "Reads of the segment are slower."}
+	epochsTask          = background.Task{Name: "leader epoch checkpoint", Effect: slowerStart}
+	settleTask          = background.Task{Name: "snapshot of an idle log", Effect: slowerStart}
+	recoveryTask        = background.Task{Name: "recovery point checkpoint", Effect: slowerStart}
+	logStartTask        = background.Task{Name: "log start offset checkpoint", Effect: "Deleted records may return after a crash."}
+	cleanedTask         = background.Task{Name: "cleaner checkpoint", Effect: "Logs are compacted again after the next start."}
 )
 
 const (

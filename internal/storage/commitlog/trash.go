@@ -178,21 +178,6 @@ func (m *Manager) HeldBytes(h HeldLog) int64 {
 	return n
 }
 
-// FreesSpace reports whether a log dir still has directories of deleted topics to remove after LetGo.
-func (m *Manager) FreesSpace(dir string) bool {
-	m.removal.mu.Lock()
-	defer m.removal.mu.Unlock()
-	for x := range m.removal.all {
-		if x.held != nil || x.dir.path != dir {
-			continue
-		}
-		if _, was := parseHeldName(x.name); was {
-			return true
-		}
-	}
-	return false
-}
-
 // Inventory describes the data in the online log dirs. A log that is being deleted is in Topics, in Held, or in both.
 type Inventory struct {
 	// Topics has the ids of the topics with logs, including logs that cannot be loaded.
@@ -247,6 +232,11 @@ func (m *Manager) LetGo(logs []HeldLog) {
 		}
 	}
 	m.removal.mu.Unlock()
+	for _, v := range m.Volumes() {
+		if len(free) > 0 && v.Status().Shortfall > 0 {
+			m.HurryRemovals(v)
+		}
+	}
 }
 
 // takeHeld removes the latest held directory of a replica from the queue and returns it, or nil if there is none.

@@ -31,6 +31,8 @@ const (
 	Audit = ".klamm_audit"
 	// Probe is written to check a log dir, and then removed.
 	Probe = ".klamm_probe"
+	// Reserve holds disk space for the time when the volume is full. It has only zeros.
+	Reserve = ".klamm_reserve"
 )
 
 // Kafka's files in a partition's directory, beside those that are named after an offset.

@@ -1,0 +1,112 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// Dispensable tells which records a broker may remove if it lacks the space to start. It knows the retention that was
+// last in force here. With Confirm, the store has to agree.
+type Dispensable struct {
+	file    *config.Broker
+	files   Files
+	known   retentionJSON
+	sources []*config.Dynamic          // none if the retention is unknown
+	live    map[cluster.TopicID]string // nil without Confirm
+	names   map[string]bool            // of the live topics whose settings are readable
+}
+
+// NewDispensable reads the log dirs.
+func NewDispensable(file *config.Broker, files Files) *Dispensable {
+	d := &Dispensable{file: file, files: files}
+	var found bool
+	if d.known, found = files.lastRetention(); !found {
+		return d
+	}
+	last, defaults := config.NewDynamic(file), map[string]string{}
+	for key, value := range d.known.Defaults {
+		defaults["log."+key] = value
+	}
+	if len(last.ApplyClusterDefault(defaults)) > 0 {
+		return d
+	}
+	for topic, own := range d.known.Topics {
+		last.ApplyTopic(topic, own)
+	}
+	d.sources = append(d.sources, last)
+	return d
+}
+
+// Confirm reads the store, because a topic may have been restored or have got a longer retention since the last run.
+func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
+	node, err := s.Get(ctx, coord.ClusterIDPath)
+	if err != nil {
+		return err
+	}
+	if id, err := coord.DecodeClusterID(node.Data); err != nil || id != d.files.ClusterID {
+		return errors.Join(err, fmt.Errorf("the store does not belong to cluster %s", d.files.ClusterID))
+	}
+	if d.live, err = coord.TopicNamesByID(ctx, s); err != nil {
+		return err
+	}
+	var reads coord.Reads
+	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
+	own := reads.Config(coord.BrokerConfigs, strconv.Itoa(int(d.file.ID)))
+	topics, markers := map[string]*coord.Found[map[string]string]{}, map[string]*coord.Found[struct{}]{}
+	for _, name := range d.live {
+		topics[name], markers[name] = reads.Config(coord.TopicConfigs, name), reads.DeletionMarker(name)
+	}
+	if err := reads.Do(ctx, s); err != nil {
+		return err
+	}
+	maps.DeleteFunc(d.live, func(_ cluster.TopicID, name string) bool { return markers[name].Exists() })
+	now := config.NewDynamic(d.file)
+	unusable := len(now.ApplyClusterDefault(all.Value))+len(now.ApplyBroker(own.Value)) > 0
+	now.HoldDefaults(unusable || all.Exists() && all.Err != nil || own.Exists() && own.Err != nil)
+	d.names = map[string]bool{}
+	for name, found := range topics {
+		d.names[name] = found.Err == nil
+		now.ApplyTopic(name, found.Value)
+	}
+	if d.sources != nil {
+		d.sources = append(d.sources, now)
+	}
+	return nil
+}
+
+// IsDeleted reports whether a topic whose directories are in the trash has not been restored.
+func (d *Dispensable) IsDeleted(id cluster.TopicID) bool { return d.live[id] == "" }
+
+// Retention returns the longest retention of a topic that any source has, or nil if it must keep all records.
+func (d *Dispensable) Retention(topic string) (longest *config.LogConfig) {
+	if _, doubted := d.known.Doubted[topic]; doubted || cluster.IsInternalTopic(topic) || d.names != nil && !d.names[topic] {
+		return nil
+	}
+	for _, source := range d.sources {
+		c := *source.LogConfig(topic)
+		if !c.Delete {
+			return nil
+		}
+		if longest != nil {
+			c.RetentionMs = longer(c.RetentionMs, longest.RetentionMs)
+			c.RetentionBytes = longer(c.RetentionBytes, longest.RetentionBytes)
+		}
+		longest = &c
+	}
+	return longest
+}
+
+// longer returns the larger of two limits. A negative one is no limit.
+func longer[T ~int64](a, b T) T {
+	if a < 0 || b < 0 {
+		return min(a, b)
+	}
+	return max(a, b)
+}

@@ -1,0 +1,56 @@
+package lifecycle
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/storage/commitlog"
+)
+
+func TestAStartOnlyRemovesWhatAllSourcesCanSpare(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	file, _, err := config.FromProperties(map[string]string{"broker.id": "1"})
+	check(err)
+	files := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}
+	if NewDispensable(file, files).Retention("same") != nil {
+		t.Error("a retention is known without the file")
+	}
+	check(vfs.WriteFile(files.First(), retentionFile, []byte(`{"cluster_id":"c","defaults":{"retention.ms":"5000"},
+		"topics":{"table":{"cleanup.policy":"compact"}},"doubted":{"doubted":null}}`)))
+	d, store, id := NewDispensable(file, files), memstore.New().Client(), cluster.TopicID{}
+	write := func(path, data string) { check(coord.EnsurePath(t.Context(), store, path, []byte(data))) }
+	if d.Confirm(t.Context(), store) == nil {
+		t.Error("an empty store confirms")
+	}
+	write(coord.ClusterIDPath, string(coord.EncodeClusterID("c")))
+	for topic, ms := range map[string]int{"shorter": 1, "longer": 9000, "forever": -1, "table": 1, "doubted": 1} {
+		id[0]++
+		write(coord.TopicPath(topic), fmt.Sprintf(`{"version":3,"topic_id":"%s","partitions":{"0":[1]}}`, id))
+		write("/config/topics/"+topic, fmt.Sprintf(`{"version":1,"config":{"retention.ms":"%d"}}`, ms))
+	}
+	check(d.Confirm(t.Context(), store))
+	for topic, want := range map[string]time.Duration{"shorter": 5 * time.Second, "longer": 9 * time.Second} {
+		if got := d.Retention(topic); got == nil || got.RetentionMs != want {
+			t.Errorf("%s: %+v, want %v", topic, got, want)
+		}
+	}
+	for _, topic := range []string{"forever", "table", "doubted", "unknown", cluster.GroupOffsetsTopic} {
+		if got := d.Retention(topic); got != nil && got.RetentionMs >= 0 {
+			t.Errorf("the records of %s expire after %v", topic, got.RetentionMs)
+		}
+	}
+	if d.IsDeleted(id) || !d.IsDeleted(cluster.TopicID{99}) {
+		t.Error("restored and deleted topics are mixed up")
+	}
+}

@@ -1,0 +1,152 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/coord/etcdstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/logfile"
+)
+
+const (
+	// logsStartBytes is the space that log dirs need for their checkpoints during a start.
+	logsStartBytes = 512 << 10
+	// rescueStoreWait is the time that a start on a full disk waits for a store outside this process.
+	rescueStoreWait = 5 * time.Second
+)
+
+// disks has the owners of the broker's volumes.
+type disks struct {
+	volumes *volume.Set
+	// diskConfig is the source of their settings. Until the store is read, it only has those of the file.
+	diskConfig *atomic.Pointer[config.Dynamic]
+	// removedTrash has the deleted topics whose files the start has removed, each with a log dir.
+	removedTrash map[cluster.TopicID]string
+}
+
+// openVolumes gives each log dir the owner of its volume, and makes room for the start.
+func (b *base) openVolumes(ctx context.Context) error {
+	b.disks = disks{diskConfig: new(atomic.Pointer[config.Dynamic]), removedTrash: map[cluster.TopicID]string{}}
+	b.diskConfig.Store(config.NewDynamic(b.cfg))
+	b.volumes = volume.NewSet(func() volume.Settings { return b.diskConfig.Load().Broker().VolumeSettings() }, b.log)
+	for i, d := range b.dirs {
+		dir, ok := d.FS.(*vfs.OS)
+		if !ok {
+			continue
+		}
+		v, err := b.volumes.AddLogDir(d.Path, logfile.Reserve)
+		if err != nil {
+			return err
+		}
+		dir.SetGuard(v)
+		b.dirs[i].Volume = v
+	}
+	var lacks []error
+	for _, v := range b.volumes.All() {
+		switch err := b.makeRoom(ctx, v); {
+		case err == nil:
+		case !errors.Is(err, errNoSpace) || b.hasEtcdOn(v):
+			return err
+		default:
+			lacks = append(lacks, err)
+		}
+	}
+	if len(lacks) == len(b.volumes.All()) {
+		return errors.Join(lacks...)
+	}
+	for _, err := range lacks {
+		b.log.Error("a log dir may stay offline; the broker starts with the others", "err", err)
+	}
+	return nil
+}
+
+var errNoSpace = errors.New("no space left")
+
+func (b *base) hasEtcdOn(v *volume.Volume) bool {
+	return b.opts.Coordination == nil && HoldsEtcd(b.cfg.EtcdDataDir) && v.Holds(b.cfg.EtcdDataDir)
+}
+
+// makeRoom frees the space that a start needs on a volume. Usually the reserve has it. Records are the last to go, and
+// once the broker runs, it frees more with the store's knowledge.
+func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
+	need := int64(logsStartBytes)
+	if b.hasEtcdOn(v) {
+		need += etcdstore.StartBytes
+	}
+	enough := func() bool {
+		s := v.Refresh()
+		return s.Total <= 0 || s.Usable >= need
+	}
+	if enough() {
+		return nil
+	}
+	dirs := slices.DeleteFunc(slices.Clone(b.dirs), func(d commitlog.DirSpec) bool { return d.Volume != v })
+	rescue, err := commitlog.NewRescue(dirs, enough, b.log)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, rescue.Close()) }()
+	rescue.RemoveDeleted()
+	if b.hasEtcdOn(v) {
+		if err := etcdstore.ReleaseSpace(b.cfg.EtcdDataDir); err != nil {
+			return err
+		}
+	}
+	if v.Ensure(need); enough() {
+		return nil
+	}
+	spare, err := b.dispensable(ctx)
+	if err != nil {
+		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
+	} else {
+		rescue.RemoveExpired(spare.Retention)
+		maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
+	}
+	if enough() {
+		return nil
+	}
+	return fmt.Errorf("%w on the disk of %s: the start needs %d more bytes, and nothing else there may be removed. Grow "+
+		"the volume, or remove files of other programs. Or move a partition's whole directory to a new directory on "+
+		"another disk, and add that one to log.dirs. Do not delete files of klamm", errNoSpace,
+		strings.Join(v.Dirs(), ", "), need-v.Status().Usable)
+}
+
+// dispensable asks the store which records may go. If the store needs this broker, its files decide alone.
+func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) {
+	spare := lifecycle.NewDispensable(b.cfg, b.files())
+	c, err := AtItsStore(b.cfg)
+	if err != nil {
+		return nil, err
+	}
+	if c.ZooKeeper.Connect == "" && len(c.Etcd.Endpoints) == 0 && len(c.Etcd.Cluster) < 2 {
+		return spare, nil
+	}
+	store, err := OpenState(ctx, c, rescueStoreWait, slog.New(slog.DiscardHandler))
+	if _, isMember := c.Etcd.Member(c.ID); err != nil && isMember && ctx.Err() == nil {
+		return spare, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return spare, errors.Join(spare.Confirm(ctx, store.Store), store.Close())
+}
+
+func (b *storage) newWithdrawal() *lifecycle.Withdrawal {
+	return &lifecycle.Withdrawal{
+		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Steady: b.volumes.Steady, Replicas: b.replicas,
+		Disconnect: b.later.disconnectClients, Dial: b.dialBroker,
+	}
+}

@@ -1,0 +1,86 @@
+package klammapi
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Volume is a file system with log dirs or the etcd data of a broker. Its sizes are those of df.
+type Volume struct {
+	Broker     int32    `json:"broker"`
+	Dirs       []string `json:"dirs"`
+	State      string   `json:"state"`
+	Total      Bytes    `json:"total"` // negative if unknown
+	Free       Bytes    `json:"free"`
+	Floor      Bytes    `json:"floor"`
+	Inodes     int64    `json:"inodes"` // 0 without a limit
+	FreeInodes int64    `json:"freeInodes"`
+	Logs       Bytes    `json:"logs"`
+	Trash      Bytes    `json:"trash"`
+	// FullInSeconds is the time until the floor at the present rate; 0 if the volume is full or does not fill.
+	// Sustained is set if that rate has lasted for 15 minutes.
+	FullInSeconds int64         `json:"fullInSeconds,omitempty"`
+	Sustained     bool          `json:"sustained,omitempty"`
+	Largest       []VolumeTopic `json:"largest,omitempty"`
+	// CopyRoom is the space that reassignments may take. Waiting names the replicas that wait for more.
+	CopyRoom Bytes    `json:"copyRoom"`
+	Waiting  []string `json:"waiting,omitempty"`
+	// TrashMax is the size from which a topic that is deleted now would be purged at once; negative for no size.
+	TrashMax        Bytes `json:"trashMax"`
+	TrashThreatened bool  `json:"trashThreatened,omitempty"` // deleted topics are purged, or will soon be
+}
+
+// The values of Volume.State.
+const (
+	VolumeOK       = "ok"
+	VolumeFull     = "full"
+	VolumeHangs    = "hangs"
+	VolumeUnsteady = "unsteady" // it has hung, and has not been quick for long enough since
+)
+
+// VolumeTopic is the size of a topic's replicas on a volume.
+type VolumeTopic struct {
+	Topic string `json:"topic"`
+	Bytes Bytes  `json:"bytes"`
+}
+
+// Name returns the first directory on the volume.
+func (v Volume) Name() string { return strings.Join(v.Dirs[:min(1, len(v.Dirs))], "") }
+
+// UsedPercent returns the used share of the bytes.
+func (v Volume) UsedPercent() float64 { return usedPercent(v.Free, v.Total) }
+
+// InodesPercent returns the used share of the inodes.
+func (v Volume) InodesPercent() float64 { return usedPercent(Bytes(v.FreeInodes), Bytes(v.Inodes)) }
+
+// FullIn returns FullInSeconds as a duration.
+func (v Volume) FullIn() time.Duration { return time.Duration(v.FullInSeconds) * time.Second }
+
+// Use describes the space for people, such as "91 % used, 4.2 GB free, full in 3 h at the present rate".
+func (v Volume) Use() string {
+	if v.Total <= 0 {
+		return "of an unknown size"
+	}
+	text := fmt.Sprintf("%.0f %% used, %s free", v.UsedPercent(), v.Free)
+	if v.InodesPercent() > max(v.UsedPercent(), 50) {
+		text += fmt.Sprintf(", %.0f %% of the inodes used", v.InodesPercent())
+	}
+	if v.FullInSeconds > 0 {
+		text += fmt.Sprintf(", full in %s at the present rate", Duration(v.FullIn()))
+	}
+	return text
+}
+
+// Content describes what takes the space, in whole sentences.
+func (v Volume) Content() string {
+	text := fmt.Sprintf("Topics take %s, and the trash %s.", v.Logs, v.Trash)
+	var topics []string
+	for _, t := range v.Largest {
+		topics = append(topics, fmt.Sprintf("%s (%s)", t.Topic, t.Bytes))
+	}
+	if topics != nil {
+		text += " The largest: " + strings.Join(topics, ", ") + "."
+	}
+	return text
+}

@@ -1,0 +1,44 @@
+package metrics
+
+import (
+	"math"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// Volumes covers the file systems of the broker. The label "dir" is the first of its directories on each.
+func Volumes(describe func() []klammapi.Volume) Source {
+	return func(e emitter) {
+		for _, v := range describe() {
+			e.volume(v)
+		}
+	}
+}
+
+func (e emitter) volume(v klammapi.Volume) {
+	gauge := func(name, help string, value float64) { e.gauge("klamm_volume_"+name, help, value, "dir", v.Name()) }
+	is := map[string]float64{v.State: 1}
+	gauge("full", "1 if the volume is at its floor, and takes no new records", is[klammapi.VolumeFull])
+	gauge("hung", "1 if the volume completes no write, or has not been steady since",
+		is[klammapi.VolumeHangs]+is[klammapi.VolumeUnsteady])
+	gauge("logs_bytes", "size of the replicas on the volume", float64(v.Logs))
+	gauge("trash_bytes", "size of the deleted topics on the volume", float64(v.Trash))
+	gauge("waiting_replicas", "replicas that move to the volume, and wait for space", float64(len(v.Waiting)))
+	for _, t := range v.Largest {
+		e.gauge("klamm_volume_topic_bytes", "size of the five largest topics on the volume", float64(t.Bytes),
+			"dir", v.Name(), "topic", t.Topic)
+	}
+	if v.Total <= 0 {
+		return
+	}
+	gauge("size_bytes", "used and free space, as df counts them", float64(v.Total))
+	gauge("free_bytes", "free space, as df counts it", float64(v.Free))
+	gauge("floor_bytes", "free space at which the volume is full", float64(v.Floor))
+	gauge("inodes", "number of inodes; 0 without a limit", float64(v.Inodes))
+	gauge("free_inodes", "number of free inodes", float64(v.FreeInodes))
+	fullIn := float64(v.FullInSeconds)
+	if fullIn == 0 && v.State != klammapi.VolumeFull {
+		fullIn = math.Inf(1)
+	}
+	gauge("full_in_seconds", "time until the volume is full, at the rate of the last 15 minutes", fullIn)
+}
