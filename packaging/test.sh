@@ -45,7 +45,6 @@ trap 'kill $broker 2>/dev/null || true' EXIT
 
 kafka_topics() { klamm kafka-topics.sh --bootstrap-server 127.0.0.1:9092 "$@"; }
 kafka_topics --list # waits for a broker that is starting
-klamm config set brokers log.trash.disk.percent=100 --yes
 klamm topic create orders
 echo hello | klamm produce orders
 klamm topic delete orders --yes

@@ -72,6 +72,7 @@ func reportOf(source string, s finding.State, found []finding.Finding) doctor.Re
 		if b.Address != klammapi.AwayAddress {
 			r.Brokers = append(r.Brokers, b.ID)
 		}
+		r.Volumes = append(r.Volumes, b.Volumes...)
 		if b.Controller {
 			r.Controller = fmt.Sprintf("broker %d", b.ID)
 		}

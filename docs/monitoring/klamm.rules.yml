@@ -43,6 +43,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a failed log dir"
           description: Repair the disk and restart the broker. klamm log dirs names the directory.
+      - alert: KlammDiskNearlyFull
+        expr: 1 - klamm_volume_free_bytes / klamm_volume_size_bytes > 0.85 or 1 - klamm_volume_free_inodes / klamm_volume_inodes > 0.85
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          description: &largest >-
+            Delete topics or records, shorten a retention, or add space. The largest topics:
+            {{ range printf "sort_desc(klamm_volume_topic_bytes{instance=%q,dir=%q})" $labels.instance $labels.dir | query }}
+            {{- .Labels.topic }} ({{ .Value | humanize }}B) {{ end }}
+      - alert: KlammDiskFills
+        expr: klamm_volume_full_in_seconds > 0 < 6 * 3600
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} is full in {{ $value | humanizeDuration }}"
+          description: *largest
+      - alert: KlammDiskFull
+        expr: klamm_volume_full > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} is full, and takes no new records"
+          description: *largest
+      - alert: KlammDiskHangs
+        expr: klamm_volume_hung > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dir }} at {{ $labels.instance }} completes no write"
+          description: Other brokers take its partitions where they can. Check the device and the kernel's log.
       - alert: KlammStateFull
         expr: klamm_coordination_disk_full > 0
         labels: {severity: critical}

@@ -94,7 +94,11 @@ func (in *input) progressOfMoves(moving []ops.Reassignment) string {
 	for _, m := range moving {
 		left, all = left+max(m.Left, 0), all+max(m.Bytes, 0)
 	}
-	return in.pace.line(len(moving), left, all, in.Now())
+	line := in.pace.line(len(moving), left, all, in.Now())
+	if i := slices.IndexFunc(moving, func(m ops.Reassignment) bool { return m.Waits != "" }); i >= 0 {
+		line += ", waiting for " + moving[i].Waits
+	}
+	return line
 }
 
 // pace measures the speed of the moves between repetitions of --watch.

@@ -54,13 +54,9 @@ var functions = template.FuncMap{
 	"sub":      func(a, b any) int64 { return int64(number(a)) - int64(number(b)) },
 	"has":      func(list ops.Brokers, id int32) bool { return slices.Contains(list, id) },
 	"away":     func(b ops.Broker) bool { return b.Address == klammapi.AwayAddress },
-	"used": func(b ops.Broker) float64 {
-		if b.Total <= 0 {
-			return 0
-		}
-		return 1 - float64(b.Free)/float64(b.Total)
-	},
-	"percent": func(f float64) string { return fmt.Sprintf("%.0f %%", 100*f) },
+	"used":     func(b ops.Broker) float64 { return b.FullestDisk() / 100 },
+	"volume":   drawVolume,
+	"percent":  func(f float64) string { return fmt.Sprintf("%.0f %%", 100*f) },
 	"left": func(now time.Time, d ops.DeletedTopic) float64 {
 		return float64(d.Until.Sub(now)) / float64(max(d.Until.Sub(d.DeletedAt), 1))
 	},
@@ -314,13 +310,23 @@ func spark(values []float64, color string) template.HTML {
 		chartWidth, template.HTMLEscapeString(color), path, chartWidth, template.HTMLEscapeString(color), path))
 }
 
-// disk draws the use of a broker's disks: live data, deleted topics, and the limit above which deleted topics are
-// removed.
+// disk draws the use of a broker's fullest disk: live data, deleted topics, and the limit above which deleted topics
+// are removed.
 func disk(b brokerCard, limit float64) template.HTML {
 	if b.Total <= 0 {
 		return ""
 	}
-	used, trash := 100*(1-float64(b.Free)/float64(b.Total)), 100*float64(b.Trash)/float64(b.Total)
+	fullest := klammapi.Volume{Total: b.Total, Free: b.Free, Trash: b.Trash}
+	for _, v := range b.Volumes {
+		if v.UsedPercent() >= fullest.UsedPercent() {
+			fullest = v
+		}
+	}
+	return drawVolume(fullest, limit)
+}
+
+func drawVolume(v klammapi.Volume, limit float64) template.HTML {
+	used, trash := v.UsedPercent(), 100*float64(v.Trash)/float64(max(v.Total, 1))
 	mark := ""
 	if limit > 0 {
 		mark = fmt.Sprintf(`<path class="limit" d="M%.1f 0V6" vector-effect="non-scaling-stroke"/>`, limit)

@@ -44,7 +44,7 @@ func linked(all []finding.Finding) []Finding {
 		switch {
 		case f.Code == "deletion-waits":
 			out[i].Link, out[i].Act = "/deletions", "See why"
-		case f.Code == "throttle-left":
+		case f.Code == "throttle-left", f.Code == "reassignment-waits-for-space":
 			out[i].Link, out[i].Act = "/moves", "Reassignments"
 		case strings.HasPrefix(f.Code, "store-") && kind == "cluster":
 			out[i].Link, out[i].Act = "/brokers", "Brokers"

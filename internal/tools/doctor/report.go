@@ -11,6 +11,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Report is an examination and its result.
@@ -23,6 +24,7 @@ type Report struct {
 	Brokers    []int32           `json:"brokers"`
 	Controller string            `json:"controller"`
 	Asked      bool              `json:"brokersAsked"`
+	Volumes    []klammapi.Volume `json:"volumes,omitempty"`
 	Findings   []finding.Finding `json:"-"` // see Document
 }
 
@@ -89,6 +91,9 @@ const (
 func (r Report) WriteText(w io.Writer, columns int) error {
 	p := &page{columns: columns}
 	p.line("", fmt.Sprintf("%s: %s, %s registered, controller: %s", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller))
+	for _, v := range r.Volumes {
+		p.paragraph(fmt.Sprintf("  broker %d: ", v.Broker), fmt.Sprintf("%s is %s. %s", v.Name(), v.Use(), v.Content()))
+	}
 	counts, kinds := map[finding.Severity]int{}, map[string]int{}
 	for i, f := range r.Findings {
 		counts[f.Severity]++

@@ -140,8 +140,8 @@ func checkSources(plan *Plan, topics kadm.TopicDetails) error {
 		Next: "For the reason: klamm doctor"}
 }
 
-// checkSpace refuses a plan whose new copies take more than nine tenths of a broker's free space. Copies that leave do
-// not count, because they stay until their moves have ended.
+// checkSpace refuses a plan that would wait for space. Replicas that leave do not count, because they stay until their
+// reassignments have ended.
 func checkSpace(plan *Plan, brokers []Broker) error {
 	arriving := map[int32]Bytes{}
 	for _, m := range plan.Partitions {
@@ -151,8 +151,8 @@ func checkSpace(plan *Plan, brokers []Broker) error {
 		}
 	}
 	for _, b := range brokers {
-		if b.Free >= 0 && arriving[b.ID] > b.Free-b.Free/10 {
-			return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d would get %s, and has %s free", b.ID, arriving[b.ID], b.Free),
+		if room := b.CopyRoom(); room >= 0 && arriving[b.ID] > room {
+			return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d would get %s, and has room for %s", b.ID, arriving[b.ID], room),
 				Next: "Nothing has moved. Free some space there, or add a disk or a broker."}
 		}
 	}

@@ -1,7 +1,9 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -46,21 +48,33 @@ func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 // Kafka's brokers, too.
 func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s, err := c.examineBrokers(ctx)
-	if err != nil || s.StoreLost() { // the other questions would wait in vain
+	hangs := func(b Broker) bool { return b.DiskState() == klammapi.VolumeHangs }
+	if err != nil || s.StoreLost() || slices.ContainsFunc(s.Brokers, hangs) { // the other questions would wait in vain
 		return s, err
+	}
+	// Kafka's brokers do not know klamm's requests, and users without a permission still get the rest.
+	note := func(what string, err error) {
+		if err != nil && !isNotKlamm(err) && !Denied.Is(err) && !NotFound.Is(err) {
+			s.Unknown = append(s.Unknown, fmt.Sprintf("%s (%s)", what, lastCause(err)))
+		}
 	}
 	if s.Partitions.Leaderless > 0 {
 		s.Recoveries = c.Recoveries(ctx)
 	}
-	if c.Ask(ctx, "/deletions", &s.Deletions) != nil {
+	if err = c.Ask(ctx, "/deletions", &s.Deletions); err != nil {
 		s.Deletions = nil
+		note("its deletions", err)
 	}
-	s.Trash, _ = c.DeletedTopics(ctx) // Kafka's brokers have no trash
+	s.Trash, err = c.DeletedTopics(ctx)
+	note("its trash", err)
 	s.Rules = c.TrashRules(ctx)
-	s.Version, _ = c.ClusterVersion(ctx) // nor a version
+	s.Version, err = c.ClusterVersion(ctx)
+	note("its version", err)
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.NotedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
-	s.Groups, _ = c.Groups(ctx, "") // users without permission on groups still get the rest
+	if s.Groups, err = c.Groups(ctx, ""); timedOut(err) || ctx.Err() != nil {
+		note("its groups", cmp.Or(err, ctx.Err()))
+	}
 	return s, nil
 }

@@ -220,6 +220,7 @@ type Reassignment struct {
 	InSync    Brokers `json:"inSync" col:"IN SYNC,drop=1"`
 	Bytes     Bytes   `json:"bytes" col:"TO COPY,drop=2"` // for all added brokers; -1 if no broker reports it
 	Left      Bytes   `json:"left" col:"LEFT"`            // of Bytes
+	Waits     string  `json:"waits,omitempty" col:"WAITS FOR,bad,drop=3"`
 }
 
 // ListMoves asks the controller for all running reassignments. kadm only asks for named partitions: without any, it
@@ -271,7 +272,32 @@ func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
 		out[i].InSync = details[out[i].Topic].Partitions[out[i].Partition].ISR
 		out[i].Bytes, out[i].Left = toCopy(&out[i], dirs)
 	}
+	c.addWaits(ctx, out, dirs)
 	return out, nil
+}
+
+// addWaits names the brokers on which reassignments wait for space. It asks those that have described their log dirs.
+func (c *Client) addWaits(ctx context.Context, moves []Reassignment, dirs kadm.DescribedAllLogDirs) {
+	var brokers []Broker
+	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+		if slices.ContainsFunc(moves, func(m Reassignment) bool { return slices.Contains(m.Adding, id) }) {
+			brokers = append(brokers, Broker{ID: id})
+		}
+	}
+	waiting := map[string]Brokers{}
+	for _, status := range askAnswering[BrokerStatus](ctx, c, brokers, "/status") {
+		for _, v := range status.Volumes {
+			for _, partition := range v.Waiting {
+				waiting[partition] = append(waiting[partition], v.Broker)
+			}
+		}
+	}
+	for i, m := range moves {
+		if full := waiting[fmt.Sprintf("%s-%d", m.Topic, m.Partition)]; full != nil {
+			slices.Sort(full)
+			moves[i].Waits = "disk space on " + full.Named()
+		}
+	}
 }
 
 // toCopy returns the number of bytes that a move copies, and how many are left.

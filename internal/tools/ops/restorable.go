@@ -96,11 +96,26 @@ func (c *Client) fullBrokers(ctx context.Context, details kadm.TopicDetails, ids
 	}
 	c.addStatus(ctx, brokers)
 	for _, b := range brokers {
-		if b.FullestDisk() >= limit {
+		if len(b.Volumes) == 0 && b.FullestDisk() >= limit || c.purgesAtOnce(ctx, b, details) {
 			full = append(full, b.ID)
 		}
 	}
 	return full
+}
+
+// purgesAtOnce reports whether the topics are too large for the trash on a volume of a broker, or may be.
+func (c *Client) purgesAtOnce(ctx context.Context, b Broker, topics kadm.TopicDetails) bool {
+	return slices.ContainsFunc(b.Volumes, func(v klammapi.Volume) bool {
+		if v.TrashMax < 0 {
+			return false
+		}
+		dirs, err := c.adm.DescribeBrokerLogDirs(ctx, b.ID, topics.TopicsSet())
+		size, here := Bytes(0), false
+		for _, name := range v.Dirs {
+			size, here = size+Bytes(dirs[name].Size()), here || len(dirs[name].Topics) > 0
+		}
+		return err != nil || here && size >= v.TrashMax
+	})
 }
 
 // restorable returns the answer for topics with their retentions after a deletion.
