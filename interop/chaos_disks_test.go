@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testsize"
 )
 
 // cutPower ends a broker like a power failure: a random part of the unsynced records of each file is lost. The other
@@ -123,8 +124,39 @@ func sizeUpTo(t *testing.T, log string, offset int64) (size int64) {
 	return size
 }
 
-// fillDisk gives a broker a small disk, which becomes full, and then a larger one.
+// fillDisk lets another program take the last byte of a broker's log dir for a while.
 func (x *chaos) fillDisk() string {
+	mount := []func(testing.TB, string, int64) *testcluster.Disk{testcluster.NewTmpfs, testcluster.NewExt4}[x.r.IntN(2)]
+	return x.onOwnDisk(mount, func(v int, disk *testcluster.Disk) string {
+		disk.Fill(0)
+		x.brokers[v].AwaitOutput("a disk is full")
+		x.pass()
+		what := "a full disk"
+		if x.r.IntN(2) == 0 {
+			what += ", on which it starts after " + x.end(v)
+			disk.Fill(0)
+			x.start(v)
+		}
+		disk.Unfill()
+		return what
+	})
+}
+
+// hangDisk freezes the file system of a broker's log dir, until the broker has noticed it or for a random time.
+func (x *chaos) hangDisk() string {
+	return x.onOwnDisk(testcluster.NewExt4, func(v int, disk *testcluster.Disk) string {
+		disk.Freeze()
+		defer disk.Thaw()
+		if x.r.IntN(3) > 0 {
+			x.brokers[v].AwaitOutput("a disk hangs")
+		}
+		x.pass()
+		return "a disk that hangs"
+	})
+}
+
+// onOwnDisk moves a broker's log dir to a small file system for a fault. The broker must get over it without a restart.
+func (x *chaos) onOwnDisk(mount func(testing.TB, string, int64) *testcluster.Disk, fault func(int, *testcluster.Disk) string) string {
 	v := x.r.IntN(3)
 	b := x.brokers[v]
 	what := x.end(v)
@@ -132,45 +164,34 @@ func (x *chaos) fillDisk() string {
 	if err := os.Rename(dir, aside); err != nil {
 		x.t.Fatal(err)
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		x.t.Fatal(err)
-	}
-	used, err := strconv.Atoi(strings.Fields(command(x.t, "du", "-sk", aside).ok(x.t))[0])
+	used, err := strconv.ParseInt(strings.Fields(command(x.t, "du", "-sk", aside).ok(x.t))[0], 10, 64)
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dk", used+4096), "klamm-chaos", dir).CombinedOutput(); err != nil {
-		x.t.Fatalf("mount a small file system: %v: %s", err, out)
-	}
-	defer func() { _ = exec.Command("umount", "-l", dir).Run() }()
+	disk := mount(x.t, dir, 2*used<<10+512<<20)
 	command(x.t, "cp", "-a", aside+"/.", dir).ok(x.t)
 	x.start(v)
-	filler := filepath.Join(dir, "filler")
-	// The start may have freed much space, so the file has the size of the whole file system.
-	if err := os.WriteFile(filler, make([]byte, (used+4096)<<10), 0o600); !errors.Is(err, syscall.ENOSPC) {
-		x.t.Fatalf("the small file system is not full: %v", err)
-	}
-	left := "ran on"
-	select {
-	case <-b.Exited:
-		left = "ended"
-	case <-time.After(between(x.r, time.Second, 3*x.session)):
-		b.Signal(syscall.SIGKILL)
-		<-b.Exited
-	}
-	if err := os.Remove(filler); err != nil {
-		x.t.Fatal(err)
-	}
+	x.leadAgain()
+	what += ", then " + fault(v, disk)
+	x.leadAgain()
+	x.end(v)
 	replaceDir(x.t, aside, dir)
-	if out, err := exec.Command("umount", "-l", dir).CombinedOutput(); err != nil {
-		x.t.Fatalf("unmount: %v: %s", err, out)
-	}
-	if err := os.Remove(dir); err != nil {
-		x.t.Fatal(err)
-	}
-	if err := os.Rename(aside, dir); err != nil {
+	disk.Unmount()
+	if err := errors.Join(os.Remove(dir), os.Rename(aside, dir)); err != nil {
 		x.t.Fatal(err)
 	}
 	x.start(v)
-	return fmt.Sprintf("%s, then a disk that is full: the broker %s", what, left)
+	return what
+}
+
+// leadAgain waits until all brokers are in the ISRs of the main load, and gives each its leaderships.
+func (x *chaos) leadAgain() {
+	x.awaitInSync("n")
+	x.electPreferredLeaders("n")
+}
+
+// The same load as in the other tests, with only these faults.
+func TestThreeBrokersSurviveChaosOfFullAndHungDisks(t *testing.T) {
+	testsize.SkipUnlessLong(t, "the other tests have these faults, too")
+	(&chaos{trio: newTrio(t, chaosProperties...), faults: []func(*chaos) string{(*chaos).fillDisk, (*chaos).hangDisk}}).run()
 }

@@ -56,6 +56,7 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).registerWrongAddress,
 	(*chaos).cutPower, (*chaos).cutPower,
 	(*chaos).fillDisk,
+	(*chaos).hangDisk,
 }
 
 func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
@@ -71,7 +72,8 @@ func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
 	(&chaos{trio: c, faults: klammFaults, state: zooKeeperBackups{z, t}}).run()
 }
 
-var chaosProperties = slices.Concat([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "log.cleaner.backoff.ms=500"},
+var chaosProperties = slices.Concat([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+	"log.cleaner.backoff.ms=500", "log.disk.hang.timeout.ms=5000"},
 	watchedGroupProperties, queueProperties)
 
 // run runs random faults under load. Each starts when all replicas are in sync. At the end, no acknowledged record

@@ -115,13 +115,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	c := newPlane(t, "log.trash.retention.ms=3600000", "offsets.topic.num.partitions=1")
 	const disk = 2 // the broker with a failing disk
 	dir := filepath.Join(c.brokers[disk].Dir, "b")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=12m", "klamm-console", dir).CombinedOutput(); err != nil {
-		t.Fatalf("mount a small file system: %v: %s", err, out)
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", dir).Run() })
+	failing := testcluster.NewExt4(t, dir, 64<<20)
 	c.start(0, 1, 2)
 	v.sees("an empty cluster", c.brokers[0], "", says{
 		"/":          {"All is well", "ready for the first topic", "No topics yet"},
@@ -132,9 +126,7 @@ func TestTheConsoleDuringFaults(t *testing.T) {
 	c.createOnAll("orders", 4)
 	c.createOnAll("old", 2)
 	c.write("orders", 4)
-	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 16<<20), 0o600); err == nil {
-		t.Fatal("the small file system took 16 MiB")
-	}
+	failing.Break()
 	for p := range 4 {
 		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].Addr, "-P", "-t", "orders", "-p", fmt.Sprint(p), "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
 	}

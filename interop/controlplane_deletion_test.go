@@ -325,15 +325,12 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	c := startPlane(t)
 	const victim = 2
 	b := c.brokers[victim]
-	// The dir is moved to a small file system, which can be filled.
+	// The dir is moved to a small file system, which can fail.
 	if code := b.Stop(); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	dir := filepath.Join(b.Dir, "b")
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=12m", "klamm-plane", dir).CombinedOutput(); err != nil {
-		t.Fatalf("mount a small file system: %v: %s", err, out)
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", dir).Run() })
+	failing := testcluster.NewExt4(t, dir, 64<<20)
 	c.start(victim)
 	c.createOnAll("split", 4)
 	c.write("split", 4)
@@ -342,10 +339,7 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 		t.Fatalf("partitions in a: %v, in b: %v", inA, inB)
 	}
 
-	filler := filepath.Join(dir, "filler")
-	if err := os.WriteFile(filler, make([]byte, 16<<20), 0o600); err == nil {
-		t.Fatal("the small file system took 16 MiB")
-	}
+	failing.Break()
 	for _, p := range inB {
 		commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", c.brokers[0].Addr, "-P", "-t", "split", "-p", p, "-X", "message.timeout.ms=20000", "-X", "message.max.bytes=900000").ok(t)
 	}
@@ -382,9 +376,7 @@ func TestOneOfTwoLogDirsFails(t *testing.T) {
 	if got := b.partitionsIn("a", "split"); len(got) != 4 {
 		t.Errorf("the new topic's partitions in the good dir: %v", got)
 	}
-	if err := os.Remove(filler); err != nil {
-		t.Fatal(err)
-	}
+	failing.Repair()
 	if code := b.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
@@ -419,15 +411,10 @@ func (b *broker) partitionsIn(dir, topic string) (out []string) {
 func TestABrokerWithoutALogDirStops(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=6m", "klamm-last", dir).CombinedOutput(); err != nil {
-		t.Fatalf("mount a small file system: %v: %s", err, out)
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", dir).Run() })
+	failing := testcluster.NewExt4(t, dir, 64<<20)
 	b := startBroker(t, "log.dirs="+filepath.Join(dir, "only"))
 	b.topics("--create", "--topic", "t").ok(t)
-	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 8<<20), 0o600); err == nil {
-		t.Fatal("the small file system took 8 MiB")
-	}
+	failing.Break()
 	commandInput(t, strings.Repeat("x", 100_000)+"\n", "kcat", "-b", b.Addr, "-P", "-t", "t", "-X", "message.timeout.ms=3000")
 	select {
 	case <-b.Exited:

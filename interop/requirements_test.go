@@ -540,41 +540,27 @@ func TestABrokerKilledAndStartedAtOnceServesAgain(t *testing.T) {
 	}
 }
 
-// On a full file system, the broker refuses further appends with a storage error and logs the dir. No acknowledged
-// record is lost.
-func TestAFullDiskFailsTheLogDirAndLosesNothing(t *testing.T) {
+// On a tiny file system, the broker refuses further appends, and continues when it has grown. No acknowledged record is
+// lost.
+func TestAFullDiskTakesRecordsAgainWhenItHasGrown(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=6m", "klamm-full", dir).CombinedOutput(); err != nil {
-		t.Fatalf("mount a small file system: %v: %s", err, out)
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", dir).Run() })
-	b := startBroker(t, "log.dirs="+filepath.Join(dir, "small"))
+	disk := testcluster.NewTmpfs(t, t.TempDir(), 6<<20)
+	b := startBroker(t, "log.dirs="+filepath.Join(disk.Path, "small"))
 	b.topics("--create", "--topic", "big").ok(t)
-	cl := client(t, b, kgo.DefaultProduceTopic("big"), kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(3*time.Second),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	acked := 0
-	for range 2000 {
-		if cl.ProduceSync(t.Context(), kgo.StringRecord(strings.Repeat("z", 10_000))).FirstErr() != nil {
-			break
-		}
-		acked++
+	cl := client(t, b, kgo.DefaultProduceTopic("big"), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMinAge(100*time.Millisecond))
+	const records = 1000
+	results := kgo.AbortingFirstErrPromise(cl)
+	for range records {
+		cl.Produce(t.Context(), kgo.StringRecord(strings.Repeat("z", 10_000)), results.Promise())
 	}
-	if acked == 0 || acked == 2000 {
-		t.Fatalf("%d records acknowledged on a disk of 6 MiB", acked)
+	b.AwaitOutput("rejected a batch.*is full")
+	command(t, "mount", "-o", "remount,size=32m", disk.Path).ok(t)
+	if err := results.Err(); err != nil {
+		t.Fatal(err)
 	}
-	testcluster.Await(t, "the log names the failed dir", func() (bool, string) {
-		return b.Log.Contains("no space left on device"), b.Log.Tail(5)
-	})
-	if b.Running() {
-		b.Stop()
-	}
-	if out, err := exec.Command("mount", "-o", "remount,size=32m", dir).CombinedOutput(); err != nil {
-		t.Fatalf("grow the file system: %v: %s", err, out)
-	}
-	b.Start()
 	got := strings.Count(command(t, "kcat", "-b", b.Addr, "-C", "-t", "big", "-e", "-q", "-o", "beginning").ok(t), "\n")
-	if got < acked {
-		t.Errorf("%d of %d acknowledged records are there after the disk grew", got, acked)
+	if got != records {
+		t.Errorf("%d of %d records are there after the disk grew", got, records)
 	}
 }

@@ -97,7 +97,7 @@ func (u usage) sampleBroker(c *cluster, m *testcluster.Machine) {
 		u.add(m.Name+": "+name, noise, sum)
 	}
 	var volume syscall.Statfs_t
-	c.must(syscall.Statfs(m.Volume, &volume))
+	c.must(syscall.Statfs(m.Volume.Path, &volume))
 	u.add(m.Name+": bytes on the volume", 32<<20, float64(volume.Blocks-volume.Bfree)*float64(volume.Bsize))
 	u.add(m.Name+": files on the volume", 100, float64(volume.Files-volume.Ffree))
 }

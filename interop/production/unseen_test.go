@@ -57,7 +57,7 @@ func TestAPartitionThatCannotBeCompactedIsAFinding(t *testing.T) {
 	customers.write(1010) // with their large records, these fill a segment
 	customers.flush()
 	m := c.Machines[1]
-	segment, err := os.OpenFile(filepath.Join(m.Volume, "log/shop.customers-0/00000000000000000000.log"), os.O_WRONLY, 0)
+	segment, err := os.OpenFile(filepath.Join(m.Volume.Path, "log/shop.customers-0/00000000000000000000.log"), os.O_WRONLY, 0)
 	c.must(err)
 	_, err = segment.WriteAt([]byte("bit rot"), 70)
 	c.must(errors.Join(err, segment.Close()))
@@ -76,7 +76,7 @@ func TestAPartitionThatCannotBeCompactedIsAFinding(t *testing.T) {
 	}
 
 	// The repair is that of docs/guide/monitoring.md.
-	c.restart(m, func() { c.must(os.Rename(filepath.Dir(segment.Name()), filepath.Join(m.Volume, "damaged"))) })
+	c.restart(m, func() { c.must(os.Rename(filepath.Dir(segment.Name()), filepath.Join(m.Volume.Path, "damaged"))) })
 	m.AwaitOutput(`"compacted a log" partition=shop.customers-0`)
 	awaitMetric(m, "kafka_log_logcleanermanager_uncleanable_partitions_count 0")
 	c.await("doctor", "Nothing found")

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -55,7 +54,7 @@ type Machine struct {
 	Host        *Host
 	HostName    string // the full name
 	Certificate Certificate
-	Volume      string // where it is mounted; it has the log dir and etcd's data
+	Volume      *Disk // has the log dir and etcd's data
 
 	cluster *Production
 }
@@ -103,11 +102,11 @@ func (p *Production) newMachine(network *Network, id int) *Machine {
 	m.Host.SetName(name)
 	m.Write("resolv.conf", fmt.Sprint("nameserver ", network.Gateway()), "search "+p.Domain)
 	m.announce()
-	m.mountVolume()
+	m.Volume = NewExt4(p.t, filepath.Join(m.Dir, "volume"), VolumeBytes)
 	m.Settings = []string{
 		fmt.Sprint("broker.id=", id),
-		"log.dirs=" + filepath.Join(m.Volume, "log"),
-		"etcd.data.dir=" + filepath.Join(m.Volume, "etcd"),
+		"log.dirs=" + filepath.Join(m.Volume.Path, "log"),
+		"etcd.data.dir=" + filepath.Join(m.Volume.Path, "etcd"),
 		"listeners=CLIENT://:9092,BROKER://:9093",
 		"listener.security.protocol.map=CLIENT:SASL_SSL,BROKER:SSL",
 		"inter.broker.listener.name=BROKER",
@@ -137,16 +136,6 @@ func (m *Machine) announce() {
 	short, _, _ := strings.Cut(m.HostName, ".")
 	m.Write("hosts", "127.0.0.1 localhost", fmt.Sprint(m.Host.IP, " ", m.HostName, " ", short))
 	names.set(m.HostName, m.Host.IP, m.cluster.TTL)
-}
-
-func (m *Machine) mountVolume() {
-	image := m.Write("volume.img")
-	m.Volume = filepath.Join(m.Dir, "volume")
-	var own namespace
-	must(m.t, errors.Join(os.Truncate(image, VolumeBytes), os.Mkdir(m.Volume, 0o700)))
-	must(m.t, own.run("", "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_journal_init=1", image)) // no reserve for root
-	must(m.t, own.run("", "mount", "-o", "loop,noinit_itable", image, m.Volume))
-	m.t.Cleanup(func() { must(m.t, syscall.Unmount(m.Volume, syscall.MNT_DETACH)) })
 }
 
 // Start starts all brokers for the first time, and creates the user Admin.

@@ -1,0 +1,119 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"klamm/internal/base/vfs"
+)
+
+// Disk is a small, real file system. It needs root.
+type Disk struct {
+	Path string // where it is mounted
+
+	t       testing.TB
+	frozen  bool
+	mounted bool
+}
+
+// NewExt4 mounts ext4 on a loop device at a new directory.
+func NewExt4(t testing.TB, path string, size int64) *Disk {
+	t.Helper()
+	d, image := &Disk{Path: path, t: t}, path+".img"
+	must(t, errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)))
+	d.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-E", "lazy_journal_init=1", image) // no reserve for root
+	d.mount("-o", "loop,noinit_itable", image)
+	must(t, os.Remove(image)) // the device keeps it
+	return d
+}
+
+// NewTmpfs mounts tmpfs at a new directory. It cannot be frozen.
+func NewTmpfs(t testing.TB, path string, size int64) *Disk {
+	t.Helper()
+	d := &Disk{Path: path, t: t}
+	d.mount("-t", "tmpfs", "-o", fmt.Sprintf("size=%d,nr_inodes=%d", size, max(size>>16, 2000)), "klamm")
+	return d
+}
+
+func (d *Disk) run(args ...string) {
+	d.t.Helper()
+	var own namespace
+	must(d.t, own.run("", args...))
+}
+
+func (d *Disk) mount(args ...string) {
+	must(d.t, os.MkdirAll(d.Path, 0o700))
+	d.run(append(append([]string{"mount"}, args...), d.Path)...)
+	d.mounted = true
+	d.t.Cleanup(d.Unmount)
+}
+
+// Unmount discards the disk before the end of the test.
+func (d *Disk) Unmount() {
+	if d.Thaw(); d.mounted {
+		d.mounted = false
+		must(d.t, syscall.Unmount(d.Path, syscall.MNT_DETACH))
+	}
+}
+
+// Usage returns what df shows.
+func (d *Disk) Usage() vfs.Usage {
+	u, err := vfs.UsageOf(d.Path)
+	must(d.t, err)
+	return u
+}
+
+// Fill takes all but some bytes, as another program would. With 0 it takes the last block.
+func (d *Disk) Fill(leave int64) {
+	d.t.Helper()
+	f, err := os.OpenFile(filepath.Join(d.Path, "filler"), os.O_WRONLY|os.O_CREATE, 0o600)
+	must(d.t, err)
+	info, err := f.Stat()
+	must(d.t, err)
+	for at, step := info.Size(), int64(16<<20); step >= 4096; {
+		if leave > 0 && d.Usage().Usable-step < leave {
+			step /= 4
+		} else if err := syscall.Fallocate(int(f.Fd()), 0, at, step); vfs.IsFull(err) {
+			step /= 4
+		} else if err != syscall.EINTR {
+			must(d.t, err)
+			at += step
+		}
+	}
+	must(d.t, f.Close())
+}
+
+// Unfill takes Fill back.
+func (d *Disk) Unfill() { must(d.t, os.Remove(filepath.Join(d.Path, "filler"))) }
+
+// Freeze makes every write wait until Thaw or the end of the test.
+func (d *Disk) Freeze() {
+	d.run("fsfreeze", "--freeze", d.Path)
+	d.frozen = true
+	d.t.Cleanup(d.Thaw) // before the processes are killed, which could not end otherwise
+}
+
+// Thaw ends Freeze.
+func (d *Disk) Thaw() {
+	if d.frozen {
+		d.frozen = false
+		d.run("fsfreeze", "--unfreeze", d.Path)
+	}
+}
+
+// Break makes every write to the files of ext4 fail, until Repair.
+func (d *Disk) Break() { d.setImmutable("+i") }
+
+// Repair ends Break.
+func (d *Disk) Repair() { d.setImmutable("-i") }
+
+// setImmutable begins with the directories, so that no file appears or disappears afterwards.
+func (d *Disk) setImmutable(mode string) {
+	for _, kind := range []string{"d", "f"} {
+		d.run("find", d.Path, "-ignore_readdir_race", "-type", kind, "-exec", "chattr", mode, "{}", "+")
+	}
+}
