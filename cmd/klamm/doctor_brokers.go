@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,11 @@ func confirmed(ctx context.Context, pause time.Duration, check func() (finding.S
 			return state, nil, err
 		}
 		now := state.FindingsWithInfo()
+		if n == checksMax { // a check without responses proves no health, even if the one before failed in another way
+			before = append(before, slices.DeleteFunc(slices.Clone(now), func(f finding.Finding) bool {
+				return f.Code != "no-response" && f.Code != "broker-silent"
+			})...)
+		}
 		if found := finding.Lasting(before, now); len(found) == len(now) || n == checksMax {
 			return state, found, nil
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"klamm/internal/protocol/finding"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/doctor"
 	"klamm/internal/tools/ops"
@@ -79,5 +80,18 @@ func TestTheDoctorReportsAFaultThatChangesItsForm(t *testing.T) {
 		if err != nil || got != c.want || made != len(c.checks) {
 			t.Errorf("%s: %q after %d checks (%v), want %q after %d", name, got, made, err, c.want, len(c.checks))
 		}
+	}
+}
+
+// A request that hangs blocks its connection, so the next check finds the whole broker silent.
+func TestChecksThatFailInTurnsAreAFinding(t *testing.T) {
+	silent := false
+	_, found, err := confirmed(t.Context(), 0, func() (finding.State, error) {
+		silent = !silent
+		brokers := []klammapi.Broker{{ID: 1, Controller: true, Silent: silent}}
+		return finding.State{Brokers: brokers, Unknown: []string{"its trash (timeout)"}}, nil
+	})
+	if err != nil || len(found) != 1 || found[0].Code != "no-response" {
+		t.Errorf("%+v, %v", found, err)
 	}
 }

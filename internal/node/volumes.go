@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -124,24 +126,47 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 		strings.Join(v.Dirs(), ", "), need-v.Status().Usable)
 }
 
-// dispensable asks the store which records may go. If the store needs this broker, its files decide alone.
+// dispensable asks the store which records may go. A single broker asks a copy of its etcd. If no place has room for
+// that, or a quorum needs this broker, the files in the log dirs decide alone.
 func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) {
 	spare := lifecycle.NewDispensable(b.cfg, b.files())
 	c, err := AtItsStore(b.cfg)
 	if err != nil {
 		return nil, err
 	}
-	if c.ZooKeeper.Connect == "" && len(c.Etcd.Endpoints) == 0 && len(c.Etcd.Cluster) < 2 {
-		return spare, nil
+	if c.ZooKeeper.Connect != "" || len(c.Etcd.Endpoints) > 0 || len(c.Etcd.Cluster) > 0 {
+		store, err := OpenState(ctx, c, rescueStoreWait, slog.New(slog.DiscardHandler))
+		if err == nil {
+			return spare, errors.Join(spare.Confirm(ctx, store.Store), store.Close())
+		}
+		if _, isMember := c.Etcd.Member(c.ID); !isMember {
+			return nil, err
+		}
+		return spare, ctx.Err() // a copy of a member must not run, because the others would take it for this one
 	}
-	store, err := OpenState(ctx, c, rescueStoreWait, slog.New(slog.DiscardHandler))
-	if _, isMember := c.Etcd.Member(c.ID); err != nil && isMember && ctx.Err() == nil {
-		return spare, nil
+	if !HoldsEtcd(c.EtcdDataDir) {
+		return nil, fmt.Errorf("etcd.data.dir=%s has no data", c.EtcdDataDir)
 	}
-	if err != nil {
+	for _, place := range []string{os.TempDir(), cmp.Or(b.opts.SharedDir, "/dev/shm")} {
+		dir, err := os.MkdirTemp(place, "klamm-etcd-")
+		if err != nil {
+			continue
+		}
+		engine, err := openEtcdCopy(ctx, c.EtcdDataDir, dir)
+		if err == nil {
+			return spare, errors.Join(spare.Confirm(ctx, engine.Store()), engine.Close(), os.RemoveAll(dir))
+		}
+		b.log.Warn("cannot read a copy of the etcd data", "dir", dir, "err", errors.Join(err, os.RemoveAll(dir)))
+	}
+	return spare, ctx.Err()
+}
+
+// openEtcdCopy runs a copy of a single etcd member.
+func openEtcdCopy(ctx context.Context, from, to string) (*etcdstore.Engine, error) {
+	if err := etcdstore.CopyMember(from, to); err != nil {
 		return nil, err
 	}
-	return spare, errors.Join(spare.Confirm(ctx, store.Store), store.Close())
+	return etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: to, Log: slog.New(slog.DiscardHandler)})
 }
 
 func (b *storage) newWithdrawal() *lifecycle.Withdrawal {

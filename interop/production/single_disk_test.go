@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -287,22 +288,22 @@ func TestAMoveToAnotherLogDirWaitsForSpace(t *testing.T) {
 	}, "log.dirs=volume/log,other", "broker.id=1")
 }
 
-// awaitFinding waits until the doctor fails with a text.
-func (s *single) awaitFinding(text string) {
+// awaitFinding waits until the doctor fails, and its output matches a pattern.
+func (s *single) awaitFinding(pattern string) {
 	s.t.Helper()
-	s.Await("the doctor reports "+text, func() (bool, string) {
+	s.Await("the doctor reports "+pattern, func() (bool, string) {
 		out, err := s.try("doctor --pause 1ms --timeout 5s")
-		return err != nil && strings.Contains(out, text), out
+		return err != nil && regexp.MustCompile(pattern).MatchString(out), out
 	})
 }
 
 func TestASingleBrokerOutlastsADiskThatHangs(t *testing.T) {
 	t.Parallel()
 	for finding, settings := range map[string][]string{
-		"disk-hangs":  {"log.disk.hang.timeout.ms=8000"}, // after the end of its session
-		"no-response": {"log.disk.hang.timeout.ms=0", "broker.session.timeout.ms=600000"},
+		"disk-hangs":                {"log.disk.hang.timeout.ms=8000"}, // after the end of its session
+		"no-response|broker-silent": {"log.disk.hang.timeout.ms=0", "broker.session.timeout.ms=600000"},
 	} {
-		t.Run(finding, func(t *testing.T) {
+		t.Run(settings[0], func(t *testing.T) {
 			t.Parallel()
 			s := startSingle(t, testcluster.NewExt4, settings...)
 			s.disk.Freeze()

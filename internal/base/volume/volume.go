@@ -148,6 +148,9 @@ func (v *Volume) Refresh() Status {
 
 // watchSpace reads the free space and completes the reserve, until ctx ends.
 func (v *Volume) watchSpace(ctx context.Context) {
+	v.mu.Lock()
+	v.trend = nil // the files of a start are no rate
+	v.mu.Unlock()
 	for {
 		v.reserve.complete(v.Refresh().Usage)
 		if !wait.Sleep(ctx, readPause) {

@@ -18,7 +18,7 @@ type Volume struct {
 	FreeInodes int64    `json:"freeInodes"`
 	Logs       Bytes    `json:"logs"`
 	Trash      Bytes    `json:"trash"`
-	// FullInSeconds is the time until the floor at the present rate; 0 if the volume is full or does not fill.
+	// FullInSeconds is the time until the floor at the recent rate; 0 if the volume is full or does not fill.
 	// Sustained is set if that rate has lasted for 15 minutes.
 	FullInSeconds int64         `json:"fullInSeconds,omitempty"`
 	Sustained     bool          `json:"sustained,omitempty"`
@@ -57,7 +57,7 @@ func (v Volume) InodesPercent() float64 { return usedPercent(Bytes(v.FreeInodes)
 // FullIn returns FullInSeconds as a duration.
 func (v Volume) FullIn() time.Duration { return time.Duration(v.FullInSeconds) * time.Second }
 
-// Use describes the space for people, such as "91 % used, 4.2 GB free, full in 3 h at the present rate".
+// Use describes the space for people, such as "91 % used, 4.2 GB free, full in 3 h at the recent rate".
 func (v Volume) Use() string {
 	if v.Total <= 0 {
 		return "of an unknown size"
@@ -67,7 +67,7 @@ func (v Volume) Use() string {
 		text += fmt.Sprintf(", %.0f %% of the inodes used", v.InodesPercent())
 	}
 	if v.FullInSeconds > 0 {
-		text += fmt.Sprintf(", full in %s at the present rate", Duration(v.FullIn()))
+		text += fmt.Sprintf(", full in %s at the recent rate", Duration(v.FullIn()))
 	}
 	return text
 }
