@@ -308,7 +308,7 @@ func (b *member) openLogs(ctx context.Context) error {
 		HoldDeleted:  true,
 		Failures:     b.failures,
 		LogConfig:    b.dynamic.LogConfig,
-		OnDirFailure: b.later.logDirFailed,
+		OnDirFailure: b.logDirFailed,
 		OnLogFailure: b.later.logFailed,
 		DeleteDelay:  func() time.Duration { return b.dynamic.Broker().LogDefaults.FileDeleteDelay },
 

@@ -75,6 +75,12 @@ func (b *base) openVolumes(ctx context.Context) error {
 	return nil
 }
 
+// logDirFailed also stops watching the dir's volume. A dead disk that hangs must not withdraw the other dirs.
+func (b *base) logDirFailed(dir string, err error) {
+	b.later.logDirFailed(dir, err)
+	go b.volumes.Remove(dir) // it may wait for the disk
+}
+
 var errNoSpace = errors.New("no space left")
 
 func (b *base) hasEtcdOn(v *volume.Volume) bool {

@@ -28,7 +28,8 @@ type reserve struct {
 	waits   atomic.Bool  // writes may wait for space
 	waiting atomic.Int32 // the number of writes that do so now
 
-	mu sync.Mutex // held while the size changes
+	mu         sync.Mutex // held while the size changes
+	impossible bool       // the file system cannot hold space
 }
 
 // open opens the file. Nothing keeps it open, so that a failed disk can be unmounted.
@@ -36,10 +37,10 @@ func (r *reserve) open(flag int) (*os.File, error) {
 	return os.OpenFile(r.path, flag|os.O_WRONLY|syscall.O_NOFOLLOW, vfs.FilePerm)
 }
 
-// measure reads the size, because a person may have removed the file.
+// measure reads the size, because a person may have removed the file, or copied it without its blocks.
 func (r *reserve) measure() (size int64) {
 	if info, err := os.Lstat(r.path); err == nil && info.Mode().IsRegular() {
-		size = info.Size()
+		size = min(info.Size(), info.Sys().(*syscall.Stat_t).Blocks*512)
 	}
 	r.size.Store(size)
 	return size
@@ -50,7 +51,7 @@ func (r *reserve) complete(u vfs.Usage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	size, want := r.measure(), reserveSize(u)
-	if size >= want || u.Total <= 0 {
+	if size >= want || r.impossible || u.Total <= 0 {
 		r.refused.Store(false)
 		return
 	}
@@ -64,9 +65,9 @@ func (r *reserve) complete(u vfs.Usage) {
 			size = want
 		}
 		_ = errors.Join(f.Truncate(size), f.Close()) // measure shows the result
-		r.measure()
+		r.impossible = r.measure() < want && (err == nil || errors.Is(err, errors.ErrUnsupported))
 	}
-	if !vfs.IsFull(err) { // some file systems cannot have a reserve
+	if !vfs.IsFull(err) {
 		r.refused.Store(false)
 	}
 }

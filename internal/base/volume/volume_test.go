@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -103,4 +104,17 @@ func TestASlowDiskDoesNotFlap(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestASparseCopyOfTheReserveDoesNotCount(t *testing.T) {
+	r := reserve{path: filepath.Join(t.TempDir(), "reserve")}
+	if err := errors.Join(os.WriteFile(r.path, nil, 0o600), os.Truncate(r.path, 32*mib)); err != nil {
+		t.Fatal(err)
+	}
+	if size := r.measure(); size > mib {
+		t.Errorf("it counts as %d bytes", size)
+	}
+	if r.complete(vfs.Usage{Total: gib, Usable: gib}); r.measure() != 32*mib && !r.impossible {
+		t.Errorf("the completed reserve has %d bytes", r.measure())
+	}
 }

@@ -99,7 +99,11 @@ func (e *Engine) watchProgress(ctx context.Context) {
 				others = e.takeDetour(ctx, read)
 			}
 		}
-		if others != nil && !stalled && ctx.Err() == nil {
+		if ctx.Err() != nil {
+			wait.SleepUnless(context.WithoutCancel(ctx), stalledAfter, read) // the database must not be closed under it
+			return
+		}
+		if others != nil && !stalled {
 			e.group.route.set(nil)
 			e.group.listener.refuseClients(false)
 			former := others

@@ -92,7 +92,8 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Re
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		if errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, kerr.LeaderNotAvailable) { // at the timeout, the client reports its last error
 			err = &Error{Kind: TimedOut, Text: "no broker accepted a record for topic " + p.topic + " in time",
-				Next: "See the leaders: " + shell.Command("klamm partition list", p.topic), Cause: err}
+				Next:  "If a disk is full, klamm doctor says so. See the leaders: " + shell.Command("klamm partition list", p.topic),
+				Cause: err}
 		} else if err != nil {
 			err = refused("write to", "topic "+p.topic, err, "")
 		}
