@@ -92,7 +92,7 @@ func (r Report) WriteText(w io.Writer, columns int) error {
 	p := &page{columns: columns}
 	p.line("", fmt.Sprintf("%s: %s, %s registered, controller: %s", r.Source, count(r.Topics, "topic"), count(len(r.Brokers), "broker"), r.Controller))
 	for _, v := range r.Volumes {
-		p.paragraph(fmt.Sprintf("  broker %d: ", v.Broker), fmt.Sprintf("%s is %s. %s", v.Name(), v.Use(), v.Content()))
+		p.line(fmt.Sprintf("  broker %d: ", v.Broker), fmt.Sprintf("%s is %s. %s", v.Name(), v.Use(), v.Content()))
 	}
 	counts, kinds := map[finding.Severity]int{}, map[string]int{}
 	for i, f := range r.Findings {
