@@ -85,7 +85,7 @@ fuzz:
 	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
 # Real clients, Kafka's own tools and jars; installs what is missing through apt, pip, npm and Maven. RUN selects tests by name.
-# The longest packages come first, so that none runs alone at the end.
+# The tests of each package fill the cores (testcluster.Budget), so the packages run one at a time.
 SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
 INTEROP = $(SETUP) && $(GOTEST) -tags interop
 RUN = .
@@ -95,8 +95,8 @@ interop:
 ifeq ($(RUN),.)
 	$(INTEROP) -count=1 -parallel 2 -run '$(BROWSER_TESTS)' ./interop
 endif
-	$(INTEROP) -count=1 -timeout 40m $(if $(filter .,$(RUN)),-skip '$(BROWSER_TESTS)',-run '$(RUN)') \
-		./interop/zookeeper ./interop/... ./internal/coord/zkstore
+	$(INTEROP) -p 1 -count=1 -timeout 40m $(if $(filter .,$(RUN)),-skip '$(BROWSER_TESTS)',-run '$(RUN)') \
+		./interop/... ./internal/coord/zkstore
 
 # The production profile under load for SOAK, with short timers. Nothing may be lost, refused or keep growing.
 SOAK = 30m

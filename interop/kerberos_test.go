@@ -126,6 +126,10 @@ func TestBrokersAndCommandsLogInWithKerberos(t *testing.T) {
 		return append(args, "--bootstrap-server", net.JoinHostPort(host, port), "--command-config", file)
 	}
 	command(t, testcluster.Binary(), with("localhost", entry, "topics", "--create", "--topic", "t", "--replica-assignment", "1:2,2:1")...).ok(t)
+	testcluster.Await(t, "Kafka's broker knows the topic", func() (bool, string) {
+		got := command(t, testcluster.Binary(), with("localhost", entry, "produce", "t", "first", "--partition", "1")...)
+		return got.exit == 0, got.stderr
+	})
 	if got := command(t, testcluster.Binary(), with("localhost", "", "topic", "list")...); !strings.Contains(got.stderr, "kinit") {
 		t.Errorf("without tickets: %+v", got)
 	}
