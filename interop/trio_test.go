@@ -89,9 +89,9 @@ func (c *trio) properties(i int, listen string, more ...string) []string {
 	for j, addr := range c.members {
 		members = append(members, fmt.Sprintf("%d@%s", j+1, addr))
 	}
-	state := []string{"etcd.cluster=" + strings.Join(members, ","), fmt.Sprint("broker.sessiotimeout.ms=", c.session.Milliseconds())}
+	state := []string{"etcd.cluster=" + strings.Join(members, ","), fmt.Sprint("broker.session.timeout.ms=", c.session.Milliseconds())}
 	if c.zooKeeper != "" {
-		state = []string{"zookeeper.connect=" + c.zooKeeper, fmt.Sprint("zookeeper.sessiotimeout.ms=", c.session.Milliseconds())}
+		state = []string{"zookeeper.connect=" + c.zooKeeper, fmt.Sprint("zookeeper.session.timeout.ms=", c.session.Milliseconds())}
 	}
 	return append(append(state,
 		fmt.Sprint("broker.id=", i+1), "listeners=PLAINTEXT://"+listen,
