@@ -176,12 +176,14 @@ func (m *Manager) decide(s *step, kraft bool) (decision, cluster.ErrorCode) {
 			logID = s.topicID
 		}
 	}
+	// A broker that registers again after a controlled shutdown follows again, as a new process would.
+	resumes := p.stoppedIn != nil && *p.stoppedIn != m.control.registration.met && s.leader != m.cfg.ID
 	switch {
 	case !s.topicID.IsZero() && !logID.IsZero() && s.topicID != logID:
 		m.noteReplacementLocked(s.transition)
 		m.log.Error("the controller's topic id differs from the one in the log, ignoring the partition's new state", "topic", s.tp.Topic, "partition", s.tp.Partition, "id", s.topicID, "log_id", logID)
 		return ignore, cluster.InconsistentTopicID
-	case s.leaderEpoch > local || kraft && s.leaderEpoch == local:
+	case s.leaderEpoch > local || (kraft || resumes) && s.leaderEpoch == local:
 		if !contains(s.assignment.Replicas, m.cfg.ID) {
 			return ignore, cluster.UnknownTopicOrPartition
 		}

@@ -92,7 +92,8 @@ func (p *Partition) makeFollower(t *transition, log *commitlog.Log) outcome {
 	if p.isOutdatedLocked(t) || p.mu.closed {
 		return outcome{}
 	}
-	changed := t.leaderEpoch > p.mu.leaderEpoch
+	changed := t.leaderEpoch > p.mu.leaderEpoch || p.stoppedIn != nil
+	p.stoppedIn = nil
 	p.mu.log = log
 	p.mu.controllerEpoch = t.controllerEpoch
 	p.mu.assignment = t.assignment

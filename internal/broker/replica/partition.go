@@ -38,6 +38,9 @@ type Partition struct {
 		closed          bool
 		resignAfter     time.Time // see resignPause
 	}
+	// stoppedIn is the registration in which a StopReplica request has ended the fetcher; nil once it follows
+	// again. Guarded by Manager.control.
+	stoppedIn *cluster.BrokerEpoch
 	// doubtful is set if clients must look for another leader; see doubt.go.
 	doubtful atomic.Bool
 	// followerFull is set if a member of the ISR may be full; see room.go. It changes while followers is held.

@@ -112,6 +112,9 @@ func (m *Manager) stopLocked(stops []stop, codes []cluster.ErrorCode) []bool {
 			continue
 		}
 		accepted[i] = true
+		if s.p != nil {
+			s.p.stoppedIn = new(m.control.registration.met)
+		}
 		delete(m.control.orphans, s.tp)
 		all = append(all, s.tp)
 		if s.delete {

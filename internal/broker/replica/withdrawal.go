@@ -23,7 +23,7 @@ func (m *Manager) hasWithdrawnFrom(tp cluster.TopicPartition) bool {
 		return false
 	}
 	p, known := m.metadata.Image().Partition(tp)
-	return known && len(p.Replicas) > 1
+	return !known || len(p.Replicas) > 1
 }
 
 // HasStaleMetadata reports whether the broker has withdrawn, and cannot learn who leads now.
