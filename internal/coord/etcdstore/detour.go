@@ -17,7 +17,7 @@ import (
 // hand its work over.
 const (
 	progressCheckEvery = 500 * time.Millisecond
-	// stalledAfter is longer than an election, and leaves time to renew a session of the default length.
+	// stalledAfter leaves time to renew a session of the default length.
 	stalledAfter = 1200 * time.Millisecond
 )
 
@@ -70,7 +70,11 @@ func (f routedFeed) next(ctx context.Context) ([]change, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(f.route.ctx, cancel)()
-	return f.feed.next(ctx)
+	changes, err := f.feed.next(ctx)
+	if err != nil && f.route.ctx.Err() != nil {
+		err = errors.New("the broker uses another etcd member now")
+	}
+	return changes, err
 }
 
 func (f routedFeed) close() {
@@ -92,7 +96,11 @@ func (e *Engine) watchProgress(ctx context.Context) {
 	}()
 	for wait.Sleep(ctx, progressCheckEvery) && e.group.aside.others.Load() == nil {
 		read := make(chan struct{})
-		go func() { defer close(read); e.awaitRead(ctx) }()
+		await := e.awaitDisk
+		if others != nil {
+			await = e.awaitRead
+		}
+		go func() { defer close(read); await(ctx) }()
 		stalled := false
 		for pause := stalledAfter; wait.SleepUnless(ctx, pause, read); pause = progressCheckEvery {
 			if stalled = true; others == nil {
@@ -112,6 +120,13 @@ func (e *Engine) watchProgress(ctx context.Context) {
 			e.log.Info("this broker's etcd member has caught up, and the broker uses it again")
 		}
 	}
+}
+
+// awaitDisk returns when the member's present writes have ended. It does not use the network: a broker that is cut off
+// from the leader should lose its session.
+func (e *Engine) awaitDisk(ctx context.Context) {
+	e.storage.awaitWrites(ctx)
+	_, _ = e.client.Get(ctx, probeKey, clientv3.WithSerializable()) // it waits for a commit of the database
 }
 
 // awaitRead returns when the member has all changes that were committed before the call.

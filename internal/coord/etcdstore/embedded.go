@@ -54,6 +54,7 @@ type Engine struct {
 	volumes  *volume.Set    // may be nil
 	volume   *volume.Volume // of dir; nil until the server is opened
 	server   *etcdserver.EtcdServer
+	storage  *provisioned
 	client   *clientv3.Client
 	backend  backend
 	options  options
@@ -169,7 +170,7 @@ func (e *Engine) openServer(c config.ServerConfig) (*etcdserver.EtcdServer, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := provide(s, e.volume); err != nil {
+	if err := e.provide(s); err != nil {
 		s.Cleanup()
 		return nil, err
 	}

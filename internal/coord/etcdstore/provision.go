@@ -1,11 +1,13 @@
 package etcdstore
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/storage"
@@ -14,6 +16,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
+	"klamm/internal/base/wait"
 )
 
 const (
@@ -33,24 +36,29 @@ func init() { wal.SegmentSizeBytes = walFileBytes }
 // another program can take the last byte at any time. The volume's owner can repeat a provision, or let it wait.
 type provisioned struct {
 	storage.Storage
-	dir      string
-	volume   *volume.Volume
-	database func() int64 // its size
-	covered  int          // the bytes of entries that the last provision still covers
+	dir              string
+	volume           *volume.Volume
+	database         func() int64 // its size
+	covered          int          // the bytes of entries that the last provision still covers
+	saves, snapshots atomic.Int64 // rise at the start and at the end of each write
 }
 
 // provide makes a server that has not started yet use provisioned.
-func provide(s *etcdserver.EtcdServer, v *volume.Volume) error {
+func (e *Engine) provide(s *etcdserver.EtcdServer) error {
 	field, err := raftField[storage.Storage](s, "storage")
 	if err != nil {
 		return err
 	}
-	*field = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: v, database: func() int64 { return s.Backend().Size() }}
+	size := func() int64 { return s.Backend().Size() }
+	e.storage = &provisioned{Storage: *field, dir: s.Cfg.DataDir, volume: e.volume, database: size}
+	*field = e.storage
 	return nil
 }
 
 // Save is only called by raft's goroutine.
 func (p *provisioned) Save(state *raftpb.HardState, entries []*raftpb.Entry) error {
+	p.saves.Add(1)
+	defer p.saves.Add(1)
 	n := 0
 	for _, e := range entries {
 		n += max(len(e.Data), entryBytes)
@@ -64,7 +72,17 @@ func (p *provisioned) Save(state *raftpb.HardState, entries []*raftpb.Entry) err
 
 // SaveSnap writes a new, small file. etcd removes it after an error, so the call can be repeated.
 func (p *provisioned) SaveSnap(s *raftpb.Snapshot) error {
+	p.snapshots.Add(1)
+	defer p.snapshots.Add(1)
 	return retryIfFull(p.volume, func() error { return p.Storage.SaveSnap(s) })
+}
+
+// awaitWrites returns when the writes that are running now have ended.
+func (p *provisioned) awaitWrites(ctx context.Context) {
+	for _, count := range []*atomic.Int64{&p.saves, &p.snapshots} {
+		for n := count.Load(); n%2 == 1 && count.Load() == n && wait.Sleep(ctx, leaderPoll); {
+		}
+	}
 }
 
 // provision takes the space for n bytes of entries: in the database, in the log's present file, and in the next ones.
