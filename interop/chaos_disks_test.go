@@ -158,6 +158,9 @@ func (x *chaos) hangDisk() string {
 // onOwnDisk moves a broker's log dir to a small file system for a fault. The broker must get over it without a restart.
 func (x *chaos) onOwnDisk(mount func(testing.TB, string, int64) *testcluster.Disk, fault func(int, *testcluster.Disk) string) string {
 	v := x.r.IntN(3)
+	for x.brokers[v].Program.IsKafka() {
+		v = x.r.IntN(3)
+	}
 	b := x.brokers[v]
 	what := x.end(v)
 	dir, aside := b.logDir(), b.logDir()+"-aside"
@@ -194,4 +197,11 @@ func (x *chaos) leadAgain() {
 func TestThreeBrokersSurviveChaosOfFullAndHungDisks(t *testing.T) {
 	testsize.SkipUnlessLong(t, "the other tests have these faults, too")
 	(&chaos{trio: newTrio(t, chaosProperties...), faults: []func(*chaos) string{(*chaos).fillDisk, (*chaos).hangDisk}}).run()
+}
+
+// Kafka's controller and leaders know nothing of full or hung disks.
+func TestChaosBesideKafkaWithFullAndHungDisks(t *testing.T) {
+	c, _ := newMixedTrio(t)
+	c.brokers[1].become(testcluster.Kafka3)
+	(&chaos{trio: c, faults: []func(*chaos) string{(*chaos).fillDisk, (*chaos).hangDisk}}).run()
 }

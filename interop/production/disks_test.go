@@ -229,8 +229,7 @@ func TestABrokerWhoseDiskHangsFailsOverAndReturns(t *testing.T) {
 	for _, role := range []string{"leads", "follows"} {
 		t.Run("its etcd member "+role, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, append(fewPartitions, "replica.lag.time.max.ms=3600000")...)
-			c.start()
+			c := startCluster(t, append(fewPartitions, "replica.lag.time.max.ms=3600000")...)
 			c.hangController(role == "leads")
 		})
 	}
@@ -245,13 +244,13 @@ func (c *cluster) hangController(leadsEtcd bool) {
 	} else {
 		c.moveEtcdLeader(other)
 	}
-	writers := []*writer{c.franzWriter()}
+	writers := c.allWriters()
 	orders, single := c.newFeed("shop.orders", writers), c.newFeed("shop.single", writers)
 	c.reassign("shop.single", id)
 	c.await("reassign status", "Nothing moves")
 	single.write(3)
 	single.flush()
-	stop, reader := orders.keepWriting(1, 200*time.Millisecond), orders.read()
+	stop, reader := orders.keepWriting(1, 500*time.Millisecond), orders.read()
 	defer reader.close()
 	reader.awaitProgress()
 
