@@ -37,8 +37,9 @@ type Volume struct {
 	contents atomic.Pointer[Contents]
 	dirs     atomic.Pointer[[]string]
 
-	mu    sync.Mutex // held during a reading
-	trend trend
+	mu        sync.Mutex // held during a reading
+	trend     trend
+	trendFrom time.Time // zero without background work
 }
 
 // reading is the state of a volume when it had admitted some bytes.
@@ -131,7 +132,7 @@ func (v *Volume) Refresh() Status {
 	}
 	r.Reserve = max(before, v.reserve.size.Load()) // bytes that move to or from the reserve must not seem to be gone
 	r.Verdict = Judge(r.Facts, v.settings())
-	if r.Total > 0 {
+	if r.Total > 0 && !v.trendFrom.IsZero() && time.Now().After(v.trendFrom) {
 		r.FullIn, r.Sustained = v.trend.add(time.Now(), r.Available(), r.Room[Produce])
 	}
 	v.reading.Store(r)
@@ -149,7 +150,7 @@ func (v *Volume) Refresh() Status {
 // watchSpace reads the free space and completes the reserve, until ctx ends.
 func (v *Volume) watchSpace(ctx context.Context) {
 	v.mu.Lock()
-	v.trend = nil // the files of a start are no rate
+	v.trendFrom = time.Now().Add(trendStep) // the files of a start are no rate, also those of other brokers
 	v.mu.Unlock()
 	for {
 		v.reserve.complete(v.Refresh().Usage)

@@ -35,12 +35,14 @@ func (s State) diskFindings() []Finding {
 // fillsSoon is the time until a disk is full below which a sustained rate is reported.
 const fillsSoon = 6 * time.Hour
 
-const freeSpace = "Delete topics or records, shorten a retention, reassign partitions, or add space."
-
 func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	disk := fmt.Sprintf("The disk of broker %d", v.Broker)
 	if v.Name() != "" {
 		disk += " at " + v.Name()
+	}
+	freeSpace, next := "Delete topics or records, shorten a retention, reassign partitions, or add space.", "klamm topic list"
+	if v.Logs+v.Trash < v.Total/100 { // also a volume with only etcd
+		freeSpace, next = "Remove files of other programs, or add space.", "Look for large files on that volume."
 	}
 	switch used := max(v.UsedPercent(), v.InodesPercent()); {
 	case v.State == klammapi.VolumeHangs, v.State == klammapi.VolumeUnsteady:
@@ -55,13 +57,13 @@ func volumeFindings(v klammapi.Volume, subject string) (out []Finding) {
 	case v.State == klammapi.VolumeFull:
 		out = append(out, Finding{Code: "disk-full", Severity: Error, Subject: subject,
 			What:  fmt.Sprintf("%s is full: %s.", disk, v.Use()),
-			Means: "It takes no new records. Producers wait unless enough other replicas have room. " + v.Content(),
-			Ends:  freeSpace + " Writes then resume by themselves.", Next: "klamm topic list"})
+			Means: "Replicas on it take no new records, so producers wait unless enough others have room. " + v.Content(),
+			Ends:  freeSpace + " Writes then resume by themselves.", Next: next})
 	case used > 100*DiskFull, used > 50 && v.Sustained && v.FullInSeconds > 0 && v.FullIn() < fillsSoon:
 		out = append(out, Finding{Code: "disk-nearly-full", Severity: Warning, Subject: subject,
 			What:  fmt.Sprintf("%s is %s.", disk, v.Use()),
 			Means: fmt.Sprintf("With %s free, it takes no new records. %s", v.Floor, v.Content()),
-			Ends:  freeSpace, Next: "klamm topic list"})
+			Ends:  freeSpace, Next: next})
 	}
 	if len(v.Waiting) > 0 {
 		out = append(out, Finding{Code: "reassignment-waits-for-space", Severity: Warning, Subject: subject,
