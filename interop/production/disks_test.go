@@ -64,7 +64,7 @@ func awaitFull(b *testcluster.Broker, want bool) {
 	b.Await(fmt.Sprint("its disk is full: ", want), func() (bool, string) { return isFull(b) == want, "it is not so" })
 }
 
-// fillAll writes to a topic until the cluster takes no more. Other programs take what a single broker has left then.
+// fillAll produces to a topic until two disks are full, and then fills all of them to the floor with another file.
 func (c *cluster) fillAll(topic string) {
 	c.Helper()
 	flood(c.T, c.client(app), topic, testcluster.VolumeBytes, func() bool {
