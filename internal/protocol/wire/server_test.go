@@ -356,6 +356,7 @@ func TestBrokersRecognizeEachOther(t *testing.T) {
 			if err := c.Close(); err != nil {
 				t.Error(err)
 			}
+			synctest.Wait() // a wrong proof ends the request before its handler returns
 		}
 		if want := []bool{true, false, false}; !slices.Equal(conns, want) {
 			t.Errorf("connections with the right, a wrong and no proof are from brokers: %v", conns)
