@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/takeover"
+	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"

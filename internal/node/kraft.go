@@ -14,7 +14,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/coord/takeover"
+	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"

@@ -8,7 +8,7 @@ import (
 
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
-	"klamm/internal/coord/mover"
+	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/coord/relay"
 	"klamm/internal/protocol/klammapi"
 )

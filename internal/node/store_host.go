@@ -10,8 +10,8 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdstore"
-	"klamm/internal/coord/move"
-	"klamm/internal/coord/mover"
+	"klamm/internal/coord/migrate/move"
+	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )

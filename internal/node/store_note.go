@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"

@@ -11,7 +11,7 @@ import (
 
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
-	"klamm/internal/coord/takeover"
+	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
 )
 

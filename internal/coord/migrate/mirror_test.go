@@ -9,7 +9,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/cluster"
 )
 

@@ -26,7 +26,7 @@ import (
 	"strings"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 )
 
 // Tree is the part of a store that is copied.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/finding"
 )
 

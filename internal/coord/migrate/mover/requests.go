@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"klamm/internal/coord"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/klammapi"
 )
 

@@ -16,7 +16,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )

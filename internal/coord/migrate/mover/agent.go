@@ -19,7 +19,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/relay"
 	"klamm/internal/protocol/cluster"
 )

@@ -12,7 +12,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/relay"
 	"klamm/internal/protocol/cluster"
 )

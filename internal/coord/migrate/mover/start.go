@@ -10,7 +10,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/coord/relay"
 )
 

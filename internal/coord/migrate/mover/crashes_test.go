@@ -11,7 +11,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testsize"
 )

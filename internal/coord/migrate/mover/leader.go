@@ -11,7 +11,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/coord/move"
+	"klamm/internal/coord/migrate/move"
 )
 
 // leader is the mover: it makes the copy and decides the move. If it fails, the next controller begins again, or any
