@@ -8,12 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/migrate/move"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -45,6 +46,7 @@ type backupLine struct {
 	RawPath     []byte `json:"raw_path,omitempty"` // instead of a Path that is not UTF-8, which JSON would change
 	Data        []byte `json:"data,omitempty"`
 	DataVersion int32  `json:"data_version,omitempty"`
+	Created     int64  `json:"created,omitempty"` // the change id of a deletion marker; releases before 0.4.0 write none
 	Nodes       *int   `json:"nodes,omitempty"`
 	SHA256      string `json:"sha256,omitempty"`
 }
@@ -52,41 +54,77 @@ type backupLine struct {
 // steadyReadings limits the reads of a store that has no snapshots and changes all the time.
 const steadyReadings = 10
 
-// TakeBackup reads the state of a cluster, which may be running. If the store has no snapshots, TakeBackup reads it
-// until two reads return the same state.
+// TakeBackup reads the state of a cluster, which may be running.
 func TakeBackup(ctx context.Context, s coord.Store, from string) (Backup, error) {
-	b := Backup{Taken: time.Now().UTC().Truncate(time.Second), From: from}
-	node, err := s.Get(ctx, coord.ClusterIDPath)
-	if err == nil {
-		b.ClusterID, err = coord.DecodeClusterID(node.Data)
+	taken := time.Now()
+	if err := CheckFence(ctx, s); err != nil {
+		return Backup{}, err
+	}
+	nodes, err := readSteady(ctx, s)
+	if err := cmp.Or(err, checkCounts(nodes)); err != nil {
+		return Backup{}, err
+	}
+	return backupOf(nodes, from, taken)
+}
+
+// TakeLeft reads a store that a move has left, as a backup from the time of that move.
+func TakeLeft(ctx context.Context, s coord.Store, from string) (Backup, error) {
+	nodes, err := readSteady(ctx, s)
+	if err != nil {
+		return Backup{}, err
+	}
+	var record move.Record
+	if at := indexOf(nodes, coord.EnginePath); at >= 0 {
+		if record, err = move.Decode(nodes[at].Data); err != nil {
+			return Backup{}, err
+		}
+	}
+	switch {
+	case record.Counts():
+		return Backup{}, errors.New("`klamm engine move` has not left this store; take the backup without --left")
+	case record.State != move.Gone:
+		return Backup{}, errors.New("a move into this store was not completed, so its tree may be partial; use a backup file")
+	}
+	return backupOf(nodes, from, time.UnixMilli(record.Move.AskedMs))
+}
+
+// backupOf leaves out the markers that are older than their topics, because the file does not have the topics' ages.
+func backupOf(nodes []coord.Node, from string, taken time.Time) (b Backup, err error) {
+	valid := Tree{Nodes: nodes}.markers()
+	nodes = slices.DeleteFunc(nodes, func(n coord.Node) bool { return isMarker(n.Path) && valid[coord.BaseName(n.Path)] == 0 })
+	b = Backup{Taken: taken.UTC().Truncate(time.Second), From: from}
+	if b.Tree, err = choose(nodes, false); err != nil {
+		return b, err
+	}
+	err = coord.ErrNoNode
+	if at := indexOf(b.Tree.Nodes, coord.ClusterIDPath); at >= 0 {
+		b.ClusterID, err = coord.DecodeClusterID(b.Tree.Nodes[at].Data)
 	}
 	if err != nil {
 		return b, fmt.Errorf("read the cluster id: %w", err)
 	}
+	return b, nil
+}
+
+// readSteady returns the nodes at one point in time. If the store has no snapshots, it reads until two reads agree.
+func readSteady(ctx context.Context, s coord.Store) ([]coord.Node, error) {
 	if snapshots, ok := s.(coord.Snapshotter); ok {
-		nodes, err := snapshots.Snapshot(ctx)
-		if err != nil {
-			return b, err
-		}
-		b.Tree, err = choose(nodes, false)
-		return b, err
+		return snapshots.Snapshot(ctx)
 	}
 	before := ""
 	for range steadyReadings {
 		nodes, err := readNodes(ctx, s, nil)
 		if err != nil {
-			return b, err
+			return nil, err
 		}
-		if b.Tree, err = choose(nodes, false); err != nil {
-			return b, err
-		}
-		sum := b.Tree.Checksum()
-		if sum == before {
-			return b, nil
+		tree, err := choose(nodes, false)
+		sum := tree.Checksum()
+		if err != nil || sum == before {
+			return nodes, err
 		}
 		before = sum
 	}
-	return b, fmt.Errorf("the state changed during each of %d reads; take the backup when fewer topics are created or moved", steadyReadings)
+	return nil, fmt.Errorf("the state changed during each of %d reads; take the backup when fewer topics are created or moved", steadyReadings)
 }
 
 // Write writes the backup to a file.
@@ -98,6 +136,9 @@ func (b Backup) Write(w io.Writer) error {
 	}
 	for _, n := range b.Tree.Nodes {
 		line := backupLine{Path: n.Path, Data: n.Data, DataVersion: n.Stat.Version}
+		if isMarker(n.Path) {
+			line.Created = n.Stat.Czxid
+		}
 		if !utf8.ValidString(n.Path) {
 			line.Path, line.RawPath = "", []byte(n.Path)
 		}
@@ -129,7 +170,8 @@ func ReadBackup(r io.Reader) (Backup, error) {
 			return Backup{}, fmt.Errorf("it ends after %d nodes: %w", len(b.Tree.Nodes), err)
 		}
 		if l.Nodes == nil {
-			b.Tree.Nodes = append(b.Tree.Nodes, coord.Node{Path: cmp.Or(l.Path, string(l.RawPath)), Data: l.Data, Stat: coord.Stat{Version: l.DataVersion}})
+			b.Tree.Nodes = append(b.Tree.Nodes, coord.Node{Path: cmp.Or(l.Path, string(l.RawPath)), Data: l.Data,
+				Stat: coord.Stat{Version: l.DataVersion, Czxid: l.Created}})
 			b.Tree.Bytes += int64(len(l.Data))
 			continue
 		}
@@ -138,6 +180,25 @@ func ReadBackup(r io.Reader) (Backup, error) {
 		}
 		return b, nil
 	}
+}
+
+// UnconfirmedDeletions returns the topics whose deletion markers are not restored, in order. A backup of a release before
+// 0.4.0 does not show whether a marker was meant for an earlier topic of the name. So the trash must confirm it.
+func (b Backup) UnconfirmedDeletions() (topics []string) {
+	nodes := b.Tree.Nodes
+	for _, n := range nodes {
+		if !isMarker(n.Path) || n.Stat.Czxid != 0 {
+			continue
+		}
+		name := coord.BaseName(n.Path)
+		if at := indexOf(nodes, coord.TopicPath(name)); at >= 0 {
+			topic, _ := coord.DecodeTopic(nodes[at].Data) // a malformed one has no id
+			if indexOf(nodes, coord.TrashedTopicPath(topic.ID)) < 0 {
+				topics = append(topics, name)
+			}
+		}
+	}
+	return topics
 }
 
 // Restorable returns the state to write to a store. Its leader epochs, controller epoch and producer ids are higher
@@ -155,11 +216,16 @@ func (b Backup) RestorableOnto(target Tree) (Tree, error) {
 			nowMs = begun.AtMs
 		}
 	}
+	unconfirmed := b.UnconfirmedDeletions()
 	for _, n := range b.Tree.Nodes {
+		if _, is := slices.BinarySearch(unconfirmed, coord.BaseName(n.Path)); is && isMarker(n.Path) {
+			continue
+		}
 		if n.Path == coord.RestoredPath || n.Path == coord.StoreIDPath { // backups of earlier releases have the id
 			continue
 		}
 		if _, isState := coord.ParsePartitionStatePath(n.Path); isState {
+			n.Stat.Mzxid = math.MaxInt64 // as if coord.RaiseEpochs had just written it
 			if state, err := coord.DecodePartitionState(n.Data, n.Stat.Version); err == nil {
 				n.Data = coord.EncodePartitionState(coord.PutBack(state, coord.InLogs{}))
 			}
@@ -207,7 +273,7 @@ func (t *Tree) addLostStates() {
 
 // add inserts a node, unless the tree already contains it.
 func (t *Tree) add(n coord.Node) {
-	at, there := slices.BinarySearchFunc(t.Nodes, n.Path, func(n coord.Node, path string) int { return strings.Compare(n.Path, path) })
+	at, there := slices.BinarySearchFunc(t.Nodes, n.Path, comparePath)
 	if !there {
 		t.Nodes = slices.Insert(t.Nodes, at, n)
 	}

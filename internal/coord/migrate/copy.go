@@ -2,18 +2,12 @@ package migrate
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"klamm/internal/coord"
 )
-
-// copyChunk is the number of nodes that one batch creates.
-const copyChunk = 500
 
 // ConflictError reports that the target contains nodes that differ from the source.
 type ConflictError struct {
@@ -29,15 +23,12 @@ func (e *ConflictError) Error() string {
 
 const conflictsNamed = 3
 
-// Missing returns the nodes of the source that the target lacks, in the order in which they must be created. It returns
-// a *ConflictError if the target contains anything that the source does not. So an interrupted copy can continue.
+// Missing returns the nodes that a copy would add to the target. It returns a *ConflictError if the target contains
+// anything that the copy would not. So an interrupted copy can continue.
 func Missing(source, target Tree) ([]coord.Node, error) {
-	want := make(map[string]coord.Node, len(source.Nodes))
-	for _, n := range source.Nodes {
-		want[n.Path] = n
-	}
-	conflict := &ConflictError{}
-	have := map[string]bool{}
+	has := contentsOf(target.Nodes)
+	result := Convert(source, Options{}).result(has)
+	want, conflict := contentsOf(result), &ConflictError{}
 	for _, n := range target.Nodes {
 		w, ok := want[n.Path]
 		if !ok || !bytes.Equal(w.Data, n.Data) || n.Path == coord.BrokerSequencePath && n.Stat.Version > w.Stat.Version {
@@ -45,50 +36,27 @@ func Missing(source, target Tree) ([]coord.Node, error) {
 				conflict.Paths = append(conflict.Paths, n.Path)
 			}
 		}
-		have[n.Path] = true
 	}
 	if conflict.Count > 0 {
 		return nil, conflict
 	}
-	missing := slices.DeleteFunc(slices.Clone(source.Nodes), func(n coord.Node) bool { return have[n.Path] })
-	slices.SortStableFunc(missing, func(a, b coord.Node) int { return cmp.Compare(turn(a.Path), turn(b.Path)) })
-	return missing, nil
+	return slices.DeleteFunc(result, func(n coord.Node) bool { _, ok := has[n.Path]; return ok }), nil
 }
 
-// turn returns the turn of a node in a copy. The controller compares the creation of a topic, of its deletion marker
-// and of its partition states, to find the topic of a marker and whether its deletion has begun. They must be created
-// in this order. Within a turn, the nodes are sorted by path, so parents come first.
-func turn(path string) int {
-	switch {
-	case strings.HasPrefix(path, coord.DeleteTopicsPath+"/"):
-		return 1
-	case strings.HasPrefix(path, coord.TopicsPath+"/") && strings.HasSuffix(path, "/state"):
-		return 2
-	}
-	return 0
-}
-
-// Copy copies the source tree to the target and then compares them. It may be called again after a failure. progress is
-// called with the number of nodes that were written.
+// Copy writes the tree of a stopped cluster to a target that is empty or has a part of it, and then compares them. It
+// may be called again after a failure. progress is called with the number of nodes that were written.
 func Copy(ctx context.Context, source Tree, to coord.Store, progress func(nodes int)) (written int, err error) {
 	before, err := Read(ctx, to, nil)
 	if err != nil {
 		return 0, fmt.Errorf("target: %w", err)
 	}
-	missing, err := Missing(source, before)
-	if err != nil {
+	if _, err := Missing(source, before); err != nil {
 		return 0, err
 	}
-	for chunk := range slices.Chunk(missing, copyChunk) {
-		if err := create(ctx, to, chunk); err != nil {
-			return written, err
-		}
-		if written += len(chunk); progress != nil {
-			progress(written)
-		}
-	}
-	if err := carrySequence(ctx, source, to); err != nil {
-		return written, fmt.Errorf("copy the version of %s: %w", coord.BrokerSequencePath, err)
+	w := NewWriter(to, nil, before.Nodes)
+	w.Progress = progress
+	if written, err = w.Write(ctx, Convert(source, Options{})); err != nil {
+		return written, err
 	}
 	after, err := Read(ctx, to, nil)
 	if err != nil {
@@ -97,59 +65,20 @@ func Copy(ctx context.Context, source Tree, to coord.Store, progress func(nodes 
 	return written, Same(source, after)
 }
 
-func create(ctx context.Context, to coord.Store, nodes []coord.Node) error {
-	ops := make([]coord.Op, len(nodes))
-	for i, n := range nodes {
-		ops[i] = coord.Create(n.Path, n.Data)
-	}
-	return write(ctx, to, ops)
-}
-
-// write applies operations. It accepts a node that was created or deleted already, because the caller compares the
-// result.
-func write(ctx context.Context, to coord.Store, ops []coord.Op) error {
-	results, err := to.Batch(ctx, nil, ops)
-	if err != nil {
-		return err
-	}
-	for i, r := range results {
-		if isDone := errors.Is(r.Err, coord.ErrNodeExists) || ops[i].Kind == coord.OpDelete && errors.Is(r.Err, coord.ErrNoNode); r.Err != nil && !isDone {
-			return fmt.Errorf("%s %s: %w", ops[i].Kind, ops[i].Path, r.Err)
-		}
-	}
-	return nil
-}
-
-// carrySequence writes /brokers/seqid until its version is that of the source, so that no broker id is assigned twice.
-func carrySequence(ctx context.Context, source Tree, to coord.Store) error {
-	at := slices.IndexFunc(source.Nodes, func(n coord.Node) bool { return n.Path == coord.BrokerSequencePath })
-	if at < 0 {
-		return nil
-	}
-	want := source.Nodes[at]
-	now, err := to.Get(ctx, want.Path)
-	if err != nil {
-		return err
-	}
-	for v := now.Stat.Version; v < want.Stat.Version; v++ {
-		if _, err := to.Multi(ctx, coord.Set(want.Path, want.Data, v)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Same compares two trees by their checksums. Its error describes the difference.
+// Same checks that the target is a complete copy of the source. Its error describes the difference.
 func Same(source, target Tree) error {
-	if source.Checksum() == target.Checksum() {
-		return nil
-	}
 	missing, err := Missing(source, target)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(missing) > 0:
+	}
+	if len(missing) > 0 {
 		return fmt.Errorf("the target lacks %d nodes, such as %s", len(missing), missing[0].Path)
 	}
-	return fmt.Errorf("the version of %s differs", coord.BrokerSequencePath)
+	has := contentsOf(target.Nodes)
+	for _, next := range Convert(source, Options{}).steps() {
+		if ops := next(has); len(ops) > 0 {
+			return fmt.Errorf("the version of %s differs, or the order of its changes", ops[0].Path)
+		}
+	}
+	return nil
 }

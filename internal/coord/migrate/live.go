@@ -33,10 +33,13 @@ func isOfMove(path string) bool {
 	return path == coord.EnginePath || path == coord.ClusterIDPath || path == coord.ControllerPath
 }
 
-// ReadTarget returns all nodes below the Roots of a store, sorted by path.
+// ReadTarget returns the nodes that a copy replaces in the target of a move.
 func ReadTarget(ctx context.Context, s coord.Store) ([]coord.Node, error) {
-	return readRoots(ctx, s, func(string) bool { return false })
+	nodes, err := readRoots(ctx, s, skipNone)
+	return slices.DeleteFunc(nodes, func(n coord.Node) bool { return n.Stat.EphemeralOwner != 0 || isOfMove(n.Path) }), err
 }
+
+func skipNone(string) bool { return false }
 
 func readRoots(ctx context.Context, s coord.Store, skip func(path string) bool) ([]coord.Node, error) {
 	roots := Roots()
@@ -51,7 +54,7 @@ func readRoots(ctx context.Context, s coord.Store, skip func(path string) bool) 
 func ReadLive(ctx context.Context, s coord.Store) (Tree, error) {
 	nodes, err := readDerived(ctx, s)
 	if errors.Is(err, errMalformedTopic) {
-		nodes, err = ReadTarget(ctx, s)
+		nodes, err = readRoots(ctx, s, skipNone)
 	}
 	if err != nil {
 		return Tree{}, err
@@ -61,7 +64,7 @@ func ReadLive(ctx context.Context, s coord.Store) (Tree, error) {
 
 var errMalformedTopic = errors.New("a topic's node is malformed")
 
-// readDerived is ReadTarget without a listing for each topic, partition and state, whose paths follow from the topic's
+// readDerived is readRoots without a listing for each topic, partition and state, whose paths follow from the topic's
 // node. That takes one request for each partition instead of four.
 func readDerived(ctx context.Context, s coord.Store) ([]coord.Node, error) {
 	var leaves []string // ReadTree calls Skip on one goroutine

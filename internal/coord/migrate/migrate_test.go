@@ -112,18 +112,18 @@ func TestAnInterruptedCopyContinues(t *testing.T) {
 	broke := errors.New("broke off")
 	to.SetHook(func(c memstore.Call) memstore.Fault {
 		if c.Method == "Batch" {
-			if calls++; calls == 3 {
+			if calls++; calls == 2 {
 				return memstore.Fault{Err: broke}
 			}
 		}
 		return memstore.Fault{}
 	})
 	written, err := Copy(t.Context(), source, to, nil)
-	if !errors.Is(err, broke) || written != 2*copyChunk {
+	if !errors.Is(err, broke) || written != writeChunk {
 		t.Fatalf("%d written, %v", written, err)
 	}
 	again, err := Copy(t.Context(), source, to, nil)
-	if err != nil || again != len(source.Nodes)-written {
+	if err != nil || again != len(source.Nodes)-written+1 { // /brokers/seqid gets its version
 		t.Fatalf("%d written, %v", again, err)
 	}
 	if n, err := Copy(t.Context(), source, to, nil); n != 0 || err != nil {

@@ -55,16 +55,39 @@ const formerRegistration = 1
 // renumberTrash converts the nodes below coord.TrashPath, which are sorted by path. before and now have the creation
 // ids of the markers of waiting deletions in the two engines, by topic.
 func renumberTrash(nodes []coord.Node, before, now map[string]int64) (out []coord.Node) {
+	for _, topic := range trashByTopic(nodes) {
+		out = append(out, renumberTrashed(topic[0], topic[1:], before, now)...)
+	}
+	slices.SortFunc(out, func(a, b coord.Node) int { return strings.Compare(a.Path, b.Path) })
+	return out
+}
+
+// trashByTopic returns the record of each deleted topic, followed by its children.
+func trashByTopic(nodes []coord.Node) map[string][]coord.Node {
 	byTopic := map[string][]coord.Node{}
 	for _, n := range nodes {
 		id, _, _ := strings.Cut(strings.TrimPrefix(n.Path, coord.TrashPath+"/"), "/")
 		byTopic[id] = append(byTopic[id], n)
 	}
-	for _, topic := range byTopic {
-		out = append(out, renumberTrashed(topic[0], topic[1:], before, now)...)
+	return byTopic
+}
+
+// markerIDs returns the ids of the markers that a deleted topic names, ascending.
+func markerIDs(topic coord.TrashedTopic, children []coord.Node) []int64 {
+	ids := map[int64]bool{topic.Marker: true}
+	for _, child := range children {
+		mapMarker(child, func(id int64) int64 { ids[id] = true; return id })
 	}
-	slices.SortFunc(out, func(a, b coord.Node) int { return strings.Compare(a.Path, b.Path) })
-	return out
+	return slices.Sorted(maps.Keys(ids))
+}
+
+// mostDeletions returns the highest id that renumberTrash can give to a finished deletion.
+func mostDeletions(nodes []coord.Node) (most int64) {
+	for _, topic := range trashByTopic(nodes) {
+		record, _ := coord.DecodeTrashedTopic(topic[0].Data) // a malformed one counts once
+		most = max(most, int64(len(markerIDs(record, topic[1:]))))
+	}
+	return most
 }
 
 // renumberTrashed converts one deleted topic. The id of a marker names a deletion of the topic in its record, in
@@ -75,11 +98,8 @@ func renumberTrashed(record coord.Node, children []coord.Node, before, now map[s
 	if err != nil {
 		return append([]coord.Node{record}, children...)
 	}
-	ids := map[int64]int64{topic.Marker: 0}
-	for _, child := range children {
-		mapMarker(child, func(id int64) int64 { ids[id] = 0; return id })
-	}
-	for i, id := range slices.Sorted(maps.Keys(ids)) {
+	ids := map[int64]int64{}
+	for i, id := range markerIDs(topic, children) {
 		ids[id] = int64(i + 1)
 	}
 	if id, waits := now[topic.Topic]; waits && before[topic.Topic] == topic.Marker {

@@ -1,21 +1,21 @@
-// Package migrate copies the coordination state of a stopped cluster from one engine to another, and compares the two.
+// Package migrate takes the metadata of a cluster to another coordination store. Convert turns a tree into a Plan, and
+// a Writer carries that out. The copy of a stopped cluster, a restored backup, the move of a running cluster (package
+// mover) and the metadata from Kafka's disks (package takeover) all go this way.
 //
-// It copies the persistent nodes with their data. The target has its own data versions and change ids. This is safe
-// because all brokers are stopped, and a broker or controller reads the versions again when it starts, including those
-// of partition states, which are the partition epochs. One version has another meaning: the version of /brokers/seqid
-// is the last broker id that was assigned, so it is copied. The values that must never decrease are data: the
-// controller epoch, leader epochs, topic ids and producer ids.
+// The target has its own data versions and change ids. Brokers read the versions again, including those of partition
+// states, which are the partition epochs. The values that must never decrease are data: the controller epoch, leader
+// epochs, topic ids and producer ids. The plan converts the few numbers of an engine that have a meaning.
 //
 // It does not copy:
 //   - ephemeral nodes;
 //   - notifications: they make running brokers read state that they also read at their start, and the target numbers
 //     them from 0 again;
 //   - /zookeeper, which belongs to the engine, the id of the store, and its record of moves.
-//
-// Mirror makes the copy for the move of a running cluster (package mover).
 package migrate
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -59,32 +59,52 @@ func isNotification(path string) bool {
 }
 
 // Read returns the tree to copy. It returns ErrRunning if a broker is registered or is the controller, or if the
-// cluster is migrating to KRaft.
+// cluster is migrating to KRaft. It returns a *FencedError if the store is fenced.
 func Read(ctx context.Context, s coord.Store, progress func(nodes int)) (Tree, error) {
+	if err := CheckFence(ctx, s); err != nil {
+		return Tree{}, err
+	}
+	return ReadFenced(ctx, s, progress)
+}
+
+// ReadFenced is like Read, but returns the tree of a fenced store as it was before the fence.
+func ReadFenced(ctx context.Context, s coord.Store, progress func(nodes int)) (Tree, error) {
 	nodes, err := readNodes(ctx, s, progress)
 	if err != nil {
 		return Tree{}, err
 	}
-	if err := coord.CheckClusterVersionOf(nodes); err != nil {
+	if err := cmp.Or(coord.CheckClusterVersionOf(nodes), checkCounts(nodes)); err != nil {
 		return Tree{}, err
 	}
 	return choose(nodes, true)
 }
 
+// indexOf returns the position of a path among sorted nodes, or -1.
+func indexOf(nodes []coord.Node, path string) int {
+	if at, ok := slices.BinarySearchFunc(nodes, path, comparePath); ok {
+		return at
+	}
+	return -1
+}
+
+func comparePath(n coord.Node, path string) int { return strings.Compare(n.Path, path) }
+
 func readNodes(ctx context.Context, s coord.Store, progress func(nodes int)) ([]coord.Node, error) {
 	return coord.ReadTree(ctx, s, coord.TreeReading{Skip: func(path string) bool { return path == "/zookeeper" }, Progress: progress})
 }
 
-// choose selects the nodes to copy. With mustRest it returns an error if the cluster is running.
+// choose selects the nodes to copy, without those that close a store. With mustRest it returns an error if the cluster
+// is running.
 func choose(nodes []coord.Node, mustRest bool) (Tree, error) {
-	if err := checkCounts(nodes); err != nil {
-		return Tree{}, err
-	}
 	var t Tree
 	for _, n := range nodes {
 		switch {
-		case n.Path == coord.StoreIDPath, n.Path == coord.EnginePath:
+		case n.Path == coord.StoreIDPath, n.Path == coord.EnginePath, n.Path == FencePath:
 			continue
+		case n.Path == coord.ControllerPath && bytes.Equal(n.Data, ClosedController()):
+			continue
+		case n.Path == coord.ClusterIDPath:
+			n.Data = openID(n.Data)
 		case !mustRest && n.Stat.EphemeralOwner != 0:
 			t.Skipped++
 			continue
@@ -114,7 +134,8 @@ func checkCounts(nodes []coord.Node) error {
 	if err != nil || record.Counts() {
 		return err
 	}
-	return fmt.Errorf("this store is not in use since `klamm engine move`: the cluster's state is in %s", move.Locate(record, "").Next)
+	return fmt.Errorf("this store is not in use since `klamm engine move`: the cluster's state is in %s. "+
+		"If that is lost, take a backup of this store with `klamm cluster backup --left`", move.Locate(record, "").Next)
 }
 
 // Checksum returns a SHA-256 over the paths and data of all nodes and the version of /brokers/seqid. Brokers see no

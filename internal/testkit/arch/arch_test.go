@@ -120,7 +120,7 @@ var allowedImports = map[string][]string{
 	"testkit/sim":                {"protocol/cluster", "controller", "controller/storeops", "coord", "coord/memstore", "storage/integrity"},
 
 	"protocol/kraft":         {"protocol/cluster", "protocol/record"},
-	"coord/migrate/takeover": {"coord"},
+	"coord/migrate/takeover": {"coord", "coord/migrate"},
 	"tools/convert":          {"base/quota", "coord", "protocol/cluster", "protocol/config", "protocol/kraft", "security/acl", "security/scram"},
 	"tools/convert/inplace":  {"base/vfs", "protocol/cluster", "protocol/kraft", "protocol/record", "storage/logfile", "tools/convert"},
 

@@ -67,13 +67,13 @@ func (l *leader) lead(ctx context.Context) error {
 	if err != nil {
 		return l.inTarget(err)
 	}
-	mirror := migrate.NewMirror(guarded{l.target, guard}, nodes)
-	copiedFor, err := l.copyAhead(ctx, mirror, tree)
+	w := migrate.NewWriter(l.target, &guard, nodes)
+	copiedFor, err := l.copyAhead(ctx, w, tree)
 	if err != nil {
 		return err
 	}
 	l.figures.CopyMs = time.Since(began).Milliseconds()
-	return l.decide(ctx, mirror, copiedFor, record{target.Claimed(l.record.Record), guard.Version})
+	return l.decide(ctx, w, copiedFor, record{target.Claimed(l.record.Record), guard.Version})
 }
 
 func (l *leader) inTarget(err error) error {
@@ -166,13 +166,14 @@ func (l *leader) await(ctx context.Context, state move.State, p move.Phase, paus
 
 // copyAhead copies the tree while the cluster goes on, and again if brokers have come or gone meanwhile. It returns the
 // brokers for which the copy is made.
-func (l *leader) copyAhead(ctx context.Context, mirror *migrate.Mirror, tree migrate.Tree) (roster, error) {
+func (l *leader) copyAhead(ctx context.Context, w *migrate.Writer, tree migrate.Tree) (roster, error) {
 	for {
 		before, err := l.await(ctx, move.Preparing, move.Registered, lookPause, func(roster) error { return nil })
 		if err != nil {
 			return before, err
 		}
-		if err := mirror.Ahead(ctx, tree, lastRegistration(before)); err != nil {
+		plan := migrate.Convert(tree, migrate.Options{Running: true, Ahead: true, Registered: lastRegistration(before)})
+		if _, err := w.Write(ctx, plan); err != nil {
 			return before, l.inTarget(err)
 		}
 		now, err := l.look(ctx, move.Preparing)
@@ -191,7 +192,7 @@ func lastRegistration(r roster) (change int64) {
 }
 
 // decide freezes the source, completes the copy, and writes the decision.
-func (l *leader) decide(ctx context.Context, mirror *migrate.Mirror, copiedFor roster, target record) error {
+func (l *leader) decide(ctx context.Context, w *migrate.Writer, copiedFor roster, target record) error {
 	from, err := coord.StoreID(ctx, l.source)
 	if err != nil {
 		return err
@@ -211,7 +212,7 @@ func (l *leader) decide(ctx context.Context, mirror *migrate.Mirror, copiedFor r
 	if err := freeze(ctx, l.source, l.record); err != nil {
 		return fmt.Errorf("cannot freeze the present store: %w", err)
 	}
-	if err := l.copyRest(ctx, mirror, copiedFor); err != nil {
+	if err := l.copyRest(ctx, w, copiedFor); err != nil {
 		return err
 	}
 	if _, err := l.await(ctx, move.Leaving, move.Holding, frozenPause, unchanged); err != nil {
@@ -231,7 +232,7 @@ func (l *leader) decide(ctx context.Context, mirror *migrate.Mirror, copiedFor r
 	return nil
 }
 
-func (l *leader) copyRest(ctx context.Context, mirror *migrate.Mirror, copiedFor roster) error {
+func (l *leader) copyRest(ctx context.Context, w *migrate.Writer, copiedFor roster) error {
 	tree, err := migrate.ReadLive(ctx, l.source)
 	if err != nil {
 		return fmt.Errorf("cannot read the present store: %w", err)
@@ -250,7 +251,8 @@ func (l *leader) copyRest(ctx context.Context, mirror *migrate.Mirror, copiedFor
 		return err
 	}
 	l.figures.Nodes, l.figures.Bytes = len(tree.Nodes), tree.Bytes
-	if l.figures.Changed, err = mirror.Finish(ctx, tree, lastRegistration(copiedFor)); err != nil {
+	plan := migrate.Convert(tree, migrate.Options{Running: true, Registered: lastRegistration(copiedFor)})
+	if l.figures.Changed, err = w.Write(ctx, plan); err != nil {
 		return l.inTarget(err)
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 
@@ -68,19 +67,6 @@ func fence(generation int) relay.Fence {
 	}
 }
 
-// A store that does not count has a closed door. With another cluster id, a broker of Kafka or of an earlier release
-// refuses to start if it has data. With a controller that never leaves, one without data is never told to do anything.
-const (
-	closedSuffix     = "-is-not-here-see-klamm-engine-status"
-	closedController = math.MaxInt32
-)
-
-func closedID(id string) []byte { return coord.EncodeClusterID(id + closedSuffix) }
-
-func closedControllerNode() []byte {
-	return coord.EncodeController(coord.ControllerNode{BrokerID: closedController, Version: 1})
-}
-
 // freeze ends all writes to the source, and the controller's term.
 func freeze(ctx context.Context, s coord.Store, r record) error {
 	var reads coord.Reads
@@ -95,8 +81,8 @@ func freeze(ctx context.Context, s coord.Store, r record) error {
 
 // leave decides the move. It fails if one of Kafka's brokers has become the controller since the freeze.
 func leave(ctx context.Context, s coord.Store, r record) error {
-	_, err := s.Multi(ctx, r.replace(r.In(move.Gone)), coord.Set(coord.ClusterIDPath, closedID(r.Cluster), coord.AnyVersion),
-		coord.Create(coord.ControllerPath, closedControllerNode()))
+	_, err := s.Multi(ctx, r.replace(r.In(move.Gone)), coord.Set(coord.ClusterIDPath, migrate.ClosedID(r.Cluster), coord.AnyVersion),
+		coord.Create(coord.ControllerPath, migrate.ClosedController()))
 	return err
 }
 
@@ -121,7 +107,7 @@ func arrive(ctx context.Context, s coord.Store, r record) error {
 // fences those of earlier movers.
 func claim(ctx context.Context, s coord.Store, r record, source move.Record) (coord.Guard, error) {
 	needed := []coord.Op{coord.Create(coord.KlammPath, nil), coord.Create("/brokers", nil), coord.Create(coord.BrokerIDsPath, nil),
-		coord.Create("/cluster", nil), coord.Create(coord.ClusterIDPath, closedID(source.Cluster)), coord.Create(coord.ControllerPath, closedControllerNode())}
+		coord.Create("/cluster", nil), coord.Create(coord.ClusterIDPath, migrate.ClosedID(source.Cluster)), coord.Create(coord.ControllerPath, migrate.ClosedController())}
 	var reads coord.Reads
 	var found []*coord.Found[struct{}]
 	for _, op := range needed {

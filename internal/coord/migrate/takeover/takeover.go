@@ -9,10 +9,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"slices"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/migrate"
 )
 
 // Path is the node that names the state:
@@ -64,63 +63,38 @@ func Check(ctx context.Context, s coord.Store, state string) error {
 	return err
 }
 
-// batch is the number of nodes that one request creates.
-const batch = 500
-
 // Write writes the nodes of the named state, which are sorted by path, unless that was done before. It is safe to
 // repeat.
 func Write(ctx context.Context, s coord.Store, state string, nodes []coord.Node) error {
+	var failed error // no failure if another broker has finished meanwhile
 	for {
 		n, version, err := read(ctx, s, state)
 		switch {
 		case err != nil || n.Done:
 			return err
+		case failed != nil:
+			return failed
 		case n.Version == 0:
-			err = coord.EnsurePath(ctx, s, Path, note{Version: 1, State: state}.encode())
+			failed = coord.EnsurePath(ctx, s, Path, note{Version: 1, State: state}.encode())
 		default:
-			err = fill(ctx, s, coord.Guard{Path: Path, Version: version}, state, nodes)
-		}
-		if err != nil && !errors.Is(err, coord.ErrFenced) && !errors.Is(err, coord.ErrBadVersion) { // else another broker was faster
-			return err
+			failed = fill(ctx, s, coord.Guard{Path: Path, Version: version}, state, nodes)
 		}
 	}
 }
 
 func fill(ctx context.Context, s coord.Store, guard coord.Guard, state string, nodes []coord.Node) error {
-	var ops []coord.Op
+	var tree migrate.Tree
 	last := []coord.Op{coord.Set(Path, note{1, state, true}.encode(), guard.Version)}
 	for _, n := range nodes {
 		if n.Path == coord.ClusterIDPath {
 			last = append(last, coord.Create(n.Path, n.Data))
 		} else {
-			ops = append(ops, coord.Create(n.Path, n.Data))
+			tree.Nodes = append(tree.Nodes, n)
 		}
 	}
-	if err := apply(ctx, s, guard, ops); err != nil {
+	if _, err := migrate.NewWriter(s, &guard, nil).Write(ctx, migrate.Convert(tree, migrate.Options{Shared: true})); err != nil {
 		return err
-	}
-	for _, n := range nodes {
-		if n.Path == coord.BrokerSequencePath { // its version is the last generated id; a higher one does no harm
-			if err := apply(ctx, s, guard, slices.Repeat([]coord.Op{coord.Set(n.Path, nil, coord.AnyVersion)}, int(n.Stat.Version))); err != nil {
-				return err
-			}
-		}
 	}
 	_, err := s.Multi(ctx, last...)
 	return err
-}
-
-func apply(ctx context.Context, s coord.Store, guard coord.Guard, ops []coord.Op) error {
-	for chunk := range slices.Chunk(ops, batch) {
-		results, err := s.Batch(ctx, &guard, chunk)
-		if err != nil {
-			return err
-		}
-		for i, r := range results {
-			if r.Err != nil && !errors.Is(r.Err, coord.ErrNodeExists) {
-				return fmt.Errorf("write %s: %w", chunk[i].Path, r.Err)
-			}
-		}
-	}
-	return nil
 }
