@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/interop/etcdserver"
 )
 
@@ -25,7 +25,7 @@ func TestALoginThatAnotherEtcdServerDoesNotKnowYetIsNoFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 15 {
-		opened, err := node.OpenEtcd(t.Context(), c, 20*time.Second, slog.New(slog.DiscardHandler))
+		opened, err := stores.OpenEtcd(t.Context(), c, 20*time.Second, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}

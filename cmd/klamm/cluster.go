@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -115,7 +115,7 @@ func (o *clusterOptions) etcd() (config.Etcd, error) {
 	if o.config != "" {
 		c, _, err := config.Load(o.config, nil, os.Environ())
 		if err == nil {
-			c, err = node.AtItsStore(c)
+			c, err = stores.AtItsStore(c)
 		}
 		if err != nil {
 			return config.Etcd{}, err
@@ -143,7 +143,7 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 		ctx, cancel = context.WithTimeout(ctx, clusterTimeout)
 		defer cancel()
 	}
-	m, err := node.OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
+	m, err := stores.OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 		if err != nil {
 			return nil, err
 		}
-		if err := m.Add(ctx, node.MemberOf(member)); err != nil {
+		if err := m.Add(ctx, stores.MemberOf(member)); err != nil {
 			return nil, err
 		}
 		fmt.Fprintf(said, "Added %s. Start broker %d now, with %s in its etcd.cluster and an empty etcd.data.dir: it copies the state and then votes.\n",
@@ -176,7 +176,7 @@ func changeMembers(ctx context.Context, words []string, e config.Etcd, said io.W
 		return members, nil
 	}
 	for _, i := range infos {
-		members = append(members, node.DescribeMember(i))
+		members = append(members, stores.DescribeMember(i))
 	}
 	return members, err
 }

@@ -16,9 +16,9 @@ import (
 
 	"klamm/internal/base/shell"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 )
 
@@ -61,7 +61,7 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 		if c.config, _, err = config.Load(file, overrides, os.Environ()); err != nil {
 			return nil, cli.Usage(err)
 		}
-		if c.config, err = node.AtItsStore(c.config); err != nil {
+		if c.config, err = stores.AtItsStore(c.config); err != nil {
 			return nil, err
 		}
 		if row.Args != "" {
@@ -113,7 +113,7 @@ func (c *stateCommand) describe(t migrate.Tree) {
 }
 
 func (c *stateCommand) backup(ctx context.Context) (err error) {
-	from, err := node.OpenState(ctx, c.config, etcdWait, c.log)
+	from, err := stores.OpenState(ctx, c.config, etcdWait, c.log)
 	if err != nil {
 		return err
 	}
@@ -218,28 +218,28 @@ func readBackup(name string) (b migrate.Backup, err error) {
 
 // openTarget opens the store for restore. In a dry run it returns nil if there is no store yet. For an etcd cluster it
 // opens the first member.
-func (c *stateCommand) openTarget(ctx context.Context) (*node.Coordination, error) {
+func (c *stateCommand) openTarget(ctx context.Context) (*stores.Connection, error) {
 	etcd := c.config.Etcd
 	switch {
 	case c.config.ZooKeeper.Connect != "" && c.dryRun:
-		return node.ExamineZooKeeper(ctx, c.config.ZooKeeper, c.log)
+		return stores.ExamineZooKeeper(ctx, c.config.ZooKeeper, c.log)
 	case c.config.ZooKeeper.Connect != "":
-		return node.FillZooKeeper(ctx, c.config.ZooKeeper, c.log)
+		return stores.FillZooKeeper(ctx, c.config.ZooKeeper, c.log)
 	case len(etcd.Endpoints) > 0:
-		return node.OpenEtcd(ctx, c.config, etcdWait, c.log)
+		return stores.OpenEtcd(ctx, c.config, etcdWait, c.log)
 	}
 	if _, member := etcd.Member(c.config.ID); len(etcd.Cluster) > 0 && !member {
 		return nil, fmt.Errorf("broker %d has no etcd member: run the command on a broker in etcd.cluster", c.config.ID)
 	}
-	if c.dryRun && !node.HoldsEtcd(c.config.EtcdDataDir) {
+	if c.dryRun && !stores.HoldsEtcd(c.config.EtcdDataDir) {
 		return nil, nil
 	}
-	return node.OpenEtcdDir(ctx, c.config.EtcdDataDir, c.log)
+	return stores.OpenEtcdDir(ctx, c.config.EtcdDataDir, c.log)
 }
 
 func (c *stateCommand) recover(ctx context.Context) error {
 	saved := fmt.Sprintf("%s.before-recover-%s", filepath.Clean(c.config.EtcdDataDir), time.Now().UTC().Format("20060102-150405"))
-	r, nodes, err := node.RecoverEtcd(ctx, c.config, saved, c.dryRun, c.log)
+	r, nodes, err := stores.RecoverEtcd(ctx, c.config, saved, c.dryRun, c.log)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 )
 
 // startBroker runs a broker with a configuration file; stop stops it.
@@ -88,7 +89,7 @@ func TestAClustersStateIsBackedUpWhileItRunsAndRestored(t *testing.T) {
 	if err := os.RemoveAll(etcd); err != nil {
 		t.Fatal(err)
 	}
-	if out := command(t, 0, "cluster", "restore", backup, "--config", file, "--dry-run"); !strings.Contains(out, "Dry run") || node.HoldsEtcd(etcd) {
+	if out := command(t, 0, "cluster", "restore", backup, "--config", file, "--dry-run"); !strings.Contains(out, "Dry run") || stores.HoldsEtcd(etcd) {
 		t.Errorf("a dry run says\n%s", out)
 	}
 	command(t, 0, "cluster", "restore", backup, "--config", file)

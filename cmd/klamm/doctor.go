@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/finding"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/clientprops"
 	"klamm/internal/tools/doctor"
@@ -136,7 +136,7 @@ func (o *doctorOptions) run(in *cli.Input) (*cli.Result, error) {
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
-	c, err := node.ExamineZooKeeper(in, z, slog.New(slog.DiscardHandler))
+	c, err := stores.ExamineZooKeeper(in, z, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, cli.Exit(exitUnavailable, err)
 	}
@@ -216,7 +216,7 @@ func brokersToAsk(bootstrap, commandConfig string) (func(context.Context) (*doct
 }
 
 // repair shows the plan, asks, and carries it out.
-func repair(ctx context.Context, c *node.Coordination, report doctor.Report, yes bool, env cli.Env) (int, error) {
+func repair(ctx context.Context, c *stores.Connection, report doctor.Report, yes bool, env cli.Env) (int, error) {
 	stdout, stderr := env.Stdout, env.Stderr
 	plan := doctor.Plan(report.Findings)
 	if len(plan) == 0 {

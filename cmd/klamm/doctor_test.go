@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"klamm/internal/node"
 	"klamm/internal/protocol/finding"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/doctor"
 )
@@ -64,7 +64,7 @@ func TestRepairOnlyAsksOnATerminal(t *testing.T) {
 	for answer, interactive := range map[string]bool{"y\n": false, "n\n": true} {
 		var out strings.Builder
 		env := cli.Env{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out, Interactive: interactive}
-		code, err := repair(t.Context(), &node.Coordination{}, report, false, env) // without a store, a write panics
+		code, err := repair(t.Context(), &stores.Connection{}, report, false, env) // without a store, a write panics
 		if code != 1 || strings.Contains(out.String(), "[y/N]") != interactive || !interactive && (err == nil || !strings.Contains(err.Error(), "--yes")) {
 			t.Errorf("terminal %v: exit code %d, %v\n%s", interactive, code, err, &out)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 )
 
@@ -148,7 +148,7 @@ const (
 )
 
 // readStopped reads the source when no broker is registered there.
-func (m *migration) readStopped(ctx context.Context, from *node.Coordination) (migrate.Tree, error) {
+func (m *migration) readStopped(ctx context.Context, from *stores.Connection) (migrate.Tree, error) {
 	end, said := time.Now().Add(sessionsEnd), false
 	for {
 		source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
@@ -166,7 +166,7 @@ func (m *migration) readStopped(ctx context.Context, from *node.Coordination) (m
 }
 
 // compare reads and compares both sides. It reads the source again, because it must not have changed meanwhile.
-func (m *migration) compare(ctx context.Context, from, to *node.Coordination) error {
+func (m *migration) compare(ctx context.Context, from, to *stores.Connection) error {
 	source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
@@ -215,33 +215,33 @@ func (m *migration) preview(ctx context.Context, source migrate.Tree) error {
 	return nil
 }
 
-func (m *migration) openSource(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) openSource(ctx context.Context) (*stores.Connection, error) {
 	if m.options.toEtcd {
-		return node.ExamineZooKeeper(ctx, m.zookeeper, m.log)
+		return stores.ExamineZooKeeper(ctx, m.zookeeper, m.log)
 	}
 	return m.openEtcd(ctx, true)
 }
 
-func (m *migration) openTarget(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) openTarget(ctx context.Context) (*stores.Connection, error) {
 	if !m.options.toEtcd {
-		return node.FillZooKeeper(ctx, m.zookeeper, m.log)
+		return stores.FillZooKeeper(ctx, m.zookeeper, m.log)
 	}
 	return m.openEtcd(ctx, m.options.verify)
 }
 
 // openEtcd opens the etcd of the options. Unless mustExist is set, it creates a missing one in a directory.
-func (m *migration) openEtcd(ctx context.Context, mustExist bool) (*node.Coordination, error) {
+func (m *migration) openEtcd(ctx context.Context, mustExist bool) (*stores.Connection, error) {
 	dir := m.options.dir
 	if m.etcd != nil {
 		dir = m.etcd.EtcdDataDir
 	}
-	if mustExist && !m.remoteEtcd() && !node.HoldsEtcd(dir) {
+	if mustExist && !m.remoteEtcd() && !stores.HoldsEtcd(dir) {
 		return nil, fmt.Errorf("%s has no etcd of klamm", dir)
 	}
 	if m.etcd != nil {
-		return node.OpenEtcd(ctx, m.etcd, etcdWait, m.log)
+		return stores.OpenEtcd(ctx, m.etcd, etcdWait, m.log)
 	}
-	return node.OpenEtcdDir(ctx, dir, m.log)
+	return stores.OpenEtcdDir(ctx, dir, m.log)
 }
 
 // etcdWait is how long an external etcd may take to answer, the same as for ZooKeeper.
@@ -250,19 +250,19 @@ const etcdWait = 15 * time.Second
 func (m *migration) remoteEtcd() bool { return m.etcd != nil && len(m.etcd.Etcd.Endpoints) > 0 }
 
 // peekTarget opens an existing target, or returns nil.
-func (m *migration) peekTarget(ctx context.Context) (*node.Coordination, error) {
+func (m *migration) peekTarget(ctx context.Context) (*stores.Connection, error) {
 	if m.options.toEtcd {
 		dir := m.options.dir
 		if m.etcd != nil {
 			dir = m.etcd.EtcdDataDir
 		}
-		if !m.remoteEtcd() && !node.HoldsEtcd(dir) {
+		if !m.remoteEtcd() && !stores.HoldsEtcd(dir) {
 			return nil, nil
 		}
 		return m.openEtcd(ctx, true)
 	}
-	c, err := node.ExamineZooKeeper(ctx, m.zookeeper, m.log)
-	if node.NoChroot(err) {
+	c, err := stores.ExamineZooKeeper(ctx, m.zookeeper, m.log)
+	if stores.NoChroot(err) {
 		return nil, nil
 	}
 	return c, err

@@ -18,8 +18,8 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord/migrate"
-	"klamm/internal/node"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/convert"
 	"klamm/internal/tools/convert/inplace"
@@ -145,7 +145,7 @@ func (m *kraftMigration) loadConfigs(env []string) (err error) {
 		return fmt.Errorf("klamm's configuration has the log.dirs %v, and Kafka's has %v; they must be the same", m.klamm.LogDirs, m.kafka.LogDirs)
 	}
 	if m.klamm = m.klamm.WithID(m.kafka.ID); m.direction == convert.ToKRaft { // the other direction begins a new store
-		m.klamm, err = node.AtItsStore(m.klamm)
+		m.klamm, err = stores.AtItsStore(m.klamm)
 	}
 	return err
 }

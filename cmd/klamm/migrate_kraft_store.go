@@ -9,9 +9,9 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/migrate/takeover"
-	"klamm/internal/node"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/tools/convert"
 )
 
@@ -60,17 +60,17 @@ func (m *kraftMigration) report(ctx context.Context) (convert.Report, error) {
 }
 
 // readStore reads the state that this broker has or reaches. It has no nodes if only other brokers have one.
-func (m *kraftMigration) readStore(ctx context.Context) (s node.MemberState, err error) {
+func (m *kraftMigration) readStore(ctx context.Context) (s stores.MemberState, err error) {
 	c := m.klamm
 	switch {
-	case m.disks.HasMember && !node.HoldsEtcd(c.EtcdDataDir):
+	case m.disks.HasMember && !stores.HoldsEtcd(c.EtcdDataDir):
 		return s, convert.Refuse("etcd.data.dir=%s has no etcd of klamm. Name the file with which klamm has run, with --config", c.EtcdDataDir)
 	case m.disks.HasMember:
-		return node.ReadMember(ctx, c, m.log)
+		return stores.ReadMember(ctx, c, m.log)
 	case !isExternal(c):
 		return s, nil
 	}
-	from, err := node.OpenState(ctx, c, etcdWait, m.log)
+	from, err := stores.OpenState(ctx, c, etcdWait, m.log)
 	if err != nil {
 		return s, err
 	}
@@ -81,20 +81,20 @@ func (m *kraftMigration) readStore(ctx context.Context) (s node.MemberState, err
 	if err = errors.Join(err, from.Close()); err != nil {
 		return s, fmt.Errorf("%s: %w", from.Name, err)
 	}
-	return node.MemberState{Nodes: tree.Nodes}, nil
+	return stores.MemberState{Nodes: tree.Nodes}, nil
 }
 
 // checkStoreIsEmpty finds out early whether the broker will be able to write the state from Kafka's disks.
 func (m *kraftMigration) checkStoreIsEmpty(ctx context.Context, state string) error {
 	c := m.klamm
 	if !isExternal(c) {
-		if slices.Contains(members(c), c.ID) && node.HoldsEtcd(c.EtcdDataDir) {
+		if slices.Contains(members(c), c.ID) && stores.HoldsEtcd(c.EtcdDataDir) {
 			return convert.Refuse("etcd.data.dir=%s has an earlier state. Move it away", c.EtcdDataDir)
 		}
 		return nil
 	}
-	to, err := node.OpenState(ctx, c, etcdWait, m.log)
-	if node.NoChroot(err) {
+	to, err := stores.OpenState(ctx, c, etcdWait, m.log)
+	if stores.NoChroot(err) {
 		return nil
 	} else if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
-	"klamm/internal/node"
+	"klamm/internal/stores"
 )
 
 // writerFunc is called for each write.
@@ -38,7 +38,7 @@ func TestAMigrationWaitsForTheSessionsOfStoppedBrokers(t *testing.T) {
 			t.Error(err)
 		}
 	})}
-	source, err := m.readStopped(t.Context(), &node.Coordination{Store: s, Name: "a store"})
+	source, err := m.readStopped(t.Context(), &stores.Connection{Store: s, Name: "a store"})
 	if err != nil || said != 1 || len(source.Nodes) == 0 {
 		t.Errorf("%d nodes, said %d times that it waits, %v", len(source.Nodes), said, err)
 	}

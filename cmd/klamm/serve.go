@@ -18,6 +18,7 @@ import (
 	"klamm/internal/node"
 	"klamm/internal/node/image"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 	"klamm/internal/tools/ops"
 )
@@ -122,7 +123,7 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return nil, nil
-	case errors.Is(err, node.ErrInUse), errors.Is(err, syscall.EADDRINUSE):
+	case errors.Is(err, stores.ErrInUse), errors.Is(err, syscall.EADDRINUSE):
 		return nil, &ops.Error{Text: err.Error(), Next: secondBroker, Cause: err}
 	}
 	return nil, err

@@ -21,18 +21,18 @@ func (b *service) adminOptions() admin.Options {
 		Broker: self,
 		Coordination: admin.Coordination{
 			Name:   b.storeName,
-			Moves:  moves{b.stores.agent, b.state},
-			Status: b.storeStatus,
+			Moves:  moves{b.stores.Agent, b.state},
+			Status: b.stores.Status,
 			Voters: b.voters,
 			Members: func(ctx context.Context) ([]klammapi.EtcdMember, error) {
-				return listMembers(ctx, b.coordination().roster.etcd())
+				return b.coordination().Roster.Members(ctx)
 			},
 			RemoveMember: func(ctx context.Context, broker string) error {
-				return removeMember(ctx, b.coordination().roster.etcd(), broker)
+				return b.coordination().Roster.Remove(ctx, broker)
 			},
-			Join: func(s klammapi.Succession) error { return b.coordination().roster.join(c.ID, s) },
+			Join: func(s klammapi.Succession) error { return b.coordination().Roster.Join(c.ID, s) },
 			Joining: func() klammapi.Joining {
-				state := b.coordination().roster.joining()
+				state := b.coordination().Roster.Joining()
 				state.Host, _, _ = net.SplitHostPort(b.interBrokerAddress())
 				return state
 			},

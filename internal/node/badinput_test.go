@@ -15,6 +15,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 )
@@ -229,9 +230,9 @@ func startOn(t *testing.T, cfg *config.Broker, s coord.Store) *running {
 	return startWith(t, Options{Config: cfg, Coordination: coordinationOn(s)})
 }
 
-func coordinationOn(s coord.Store) func(context.Context) (*Coordination, error) {
-	return func(context.Context) (*Coordination, error) {
-		return &Coordination{Store: s, Name: "memory", Close: func() error { return nil }}, nil
+func coordinationOn(s coord.Store) func(context.Context) (*stores.Connection, error) {
+	return func(context.Context) (*stores.Connection, error) {
+		return &stores.Connection{Store: s, Name: "memory", Close: func() error { return nil }}, nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 	"klamm/internal/testkit/testport"
 	"klamm/internal/tools/ops"
 )
@@ -25,7 +26,7 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
-	if wantRefusal("a new cluster"); HoldsEtcd(settings("false").EtcdDataDir) {
+	if wantRefusal("a new cluster"); stores.HoldsEtcd(settings("false").EtcdDataDir) {
 		t.Error("the refused broker has created a cluster")
 	}
 	if err := start(t, settings("true")).stop(); err != nil {
@@ -33,7 +34,7 @@ func TestOnlyAClusterOfAnEarlierReleaseStartsWithAccessRulesAndMembersWithoutTLS
 	}
 	wantRefusal("a cluster of this release")
 
-	opened, err := OpenEtcd(t.Context(), settings("true"), 0, quietLog())
+	opened, err := stores.OpenEtcd(t.Context(), settings("true"), 0, quietLog())
 	if err != nil {
 		t.Fatal(err)
 	}

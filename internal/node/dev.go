@@ -15,6 +15,7 @@ import (
 	"klamm/internal/base/loglevel"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 )
 
 // DevOptions configures a cluster for development and tests. Its brokers run in this process.
@@ -85,12 +86,12 @@ type devRun struct {
 func (d *devRun) run(ctx context.Context, i int, c *config.Broker) error {
 	err := Run(ctx, Options{
 		Config: c, LogLevels: loglevel.New(d.log.With("self", c.ID).Handler(), d.o.LogLevel), Version: d.o.Version, Together: d.o.Brokers,
-		Coordination: func(ctx context.Context) (*Coordination, error) {
+		Coordination: func(ctx context.Context) (*stores.Connection, error) {
 			s, err := d.engine.Connect(ctx)
 			if err != nil {
 				return nil, err
 			}
-			return &Coordination{Store: s, Name: "etcd in this process", Close: s.Close, Stopped: d.engine.Stopped(), Reason: d.engine.Err}, nil
+			return &stores.Connection{Store: s, Name: "etcd in this process", Close: s.Close, Stopped: d.engine.Stopped(), Reason: d.engine.Err}, nil
 		},
 		Ready: func(e Endpoint) {
 			d.endpoints[i] = e

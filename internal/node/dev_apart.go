@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/stores"
 )
 
 // RunDevStore runs the etcd of a dev cluster whose brokers have processes of their own, until ctx ends. It calls ready
@@ -46,10 +47,8 @@ func RunDevBroker(ctx context.Context, o DevOptions, id, together int, ready fun
 	}
 	return Run(ctx, Options{
 		Config: configs[id-1], LogLevels: levels, Version: o.Version, Together: together, SharedDir: shared,
-		Coordination: func(ctx context.Context) (*Coordination, error) {
-			socket := "unix://" + filepath.Join(o.Dir, "etcd", etcdstore.SocketName)
-			c, _, err := dialEtcd(ctx, etcdstore.ClientConfig{Endpoints: []string{socket}, Own: true, Log: o.Log})
-			return c, err
+		Coordination: func(ctx context.Context) (*stores.Connection, error) {
+			return stores.DialLocal(ctx, filepath.Join(o.Dir, "etcd"), o.Log)
 		},
 		Ready: func(Endpoint) { ready() },
 	})

@@ -16,6 +16,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/stores"
 )
 
 // formatsPage returns patterns for the names in the first column of the page's tables. <...> stands for a part of a
@@ -35,7 +36,7 @@ func formatsPage(t *testing.T) (patterns []*regexp.Regexp) {
 }
 
 // leaveTraces makes a cluster store as many kinds of files and nodes as it can in a moment.
-func (s *stores) leaveTraces() {
+func (s *storeCopies) leaveTraces() {
 	ctx, adm := s.t.Context(), kadm.NewClient(s.client())
 	must := func(_ any, err error) {
 		s.t.Helper()
@@ -105,9 +106,9 @@ func TestThePageOfFormatsHasEveryFileAndNode(t *testing.T) {
 }
 
 // nodes returns the tree of the stopped cluster.
-func (s *stores) nodes() []coord.Node {
+func (s *storeCopies) nodes() []coord.Node {
 	s.t.Helper()
-	c, err := OpenEtcdDir(s.t.Context(), filepath.Join(s.dir, "etcd"), slog.New(slog.DiscardHandler))
+	c, err := stores.OpenEtcdDir(s.t.Context(), filepath.Join(s.dir, "etcd"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		s.t.Fatal(err)
 	}

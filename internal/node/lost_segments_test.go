@@ -15,7 +15,7 @@ import (
 )
 
 // newSegmented returns a stopped cluster whose topic t has 100 records in several segments on each broker.
-func newSegmented(t *testing.T, brokers int) *stores {
+func newSegmented(t *testing.T, brokers int) *storeCopies {
 	s := newStores(t, brokers)
 	size := "1000"
 	if _, err := kadm.NewClient(s.client()).CreateTopic(t.Context(), 1, int16(brokers), map[string]*string{"segment.bytes": &size}, "t"); err != nil {
@@ -26,7 +26,7 @@ func newSegmented(t *testing.T, brokers int) *stores {
 	return s
 }
 
-func (s *stores) removeSegment(broker, index int) {
+func (s *storeCopies) removeSegment(broker, index int) {
 	s.t.Helper()
 	names, _ := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("broker-%d", broker), "t-0", "*.log"))
 	if len(names) < index+2 {

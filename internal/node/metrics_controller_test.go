@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"klamm/internal/stores"
 	"klamm/internal/web/metrics"
 )
 
@@ -90,13 +91,13 @@ func TestTheControllersMetricsHaveKafkasNamesAndMeanings(t *testing.T) {
 }
 
 func TestAClientOfZooKeeperIsMeasuredUnderKafkasNames(t *testing.T) {
-	z := &ZooKeeperStats{}
+	z := &stores.ZooKeeperStats{}
 	z.Connects.Add(3)
 	z.Disconnects.Add(2)
 	z.Expires.Add(1)
-	z.latency.Observe(4 * time.Millisecond)
+	z.Timer.Observe(4 * time.Millisecond)
 	reg := prometheus.NewPedanticRegistry()
-	reg.MustRegister(metrics.Collector{metrics.ZooKeeper(z.figures)})
+	reg.MustRegister(metrics.Collector{metrics.ZooKeeper(func() metrics.ZooKeeperClient { return zooKeeperFigures(z) })})
 	families, err := reg.Gather()
 	if err != nil {
 		t.Fatal(err)

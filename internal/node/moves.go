@@ -11,22 +11,23 @@ import (
 	"klamm/internal/coord/migrate/mover"
 	"klamm/internal/coord/relay"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/stores"
 )
 
 // witness is a StoreWitness that follows moves. It compares numbers of several calls, so its store is pinned.
 type witness struct {
 	*lifecycle.StoreWitness
-	stores *storeHost
+	stores *stores.Host
 	store  *relay.View
 	mu     sync.Mutex // held during a comparison
 }
 
 func (b *member) newWitness() *witness {
-	w := &witness{stores: b.stores, store: b.stores.agent.Store().Pin()}
+	w := &witness{stores: b.stores, store: b.stores.Agent.Store().Pin()}
 	self := b.self()
 	self.Store = w.store
 	w.StoreWitness = lifecycle.NewStoreWitness(self, b.coordination().Name, b.files())
-	w.CameFrom = b.stores.agent.CameFrom
+	w.CameFrom = b.stores.Agent.CameFrom
 	return w
 }
 
@@ -37,7 +38,7 @@ func (w *witness) followed(ctx context.Context, do func(context.Context) error) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.store.IsBehind() {
-		w.Moved(w.stores.now().Name)
+		w.Moved(w.stores.Now().Name)
 		if err := w.store.Follow(ctx); err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func (w *witness) followed(ctx context.Context, do func(context.Context) error) 
 // controllerStore returns the store of the controller, and the function that gives it a new session. The controller
 // compares change ids, so it must not reach another store before its term has ended with its session.
 func (b *member) controllerStore() (coord.Store, func(context.Context, int64) (coord.Session, error)) {
-	store := b.stores.agent.Store().Pin()
+	store := b.stores.Agent.Store().Pin()
 	return store, func(ctx context.Context, previous int64) (coord.Session, error) {
 		s, err := b.registration.Renew(ctx, previous)
 		if err != nil {
@@ -62,7 +63,7 @@ func (b *member) controllerStore() (coord.Store, func(context.Context, int64) (c
 type moving struct{ *member }
 
 // joinMoves lets the broker take part in moves. Its controller must run, because that takes over the new session.
-func (b *member) joinMoves(context.Context) error { return b.stores.agent.Attach(moving{b}) }
+func (b *member) joinMoves(context.Context) error { return b.stores.Agent.Attach(moving{b}) }
 
 // Check implements mover.Broker. A move applies all settings again, which would end the doubt about them.
 func (b moving) Check() error {
@@ -77,7 +78,7 @@ func (b moving) Session() coord.Session { return b.registration.Session() }
 
 // Register implements mover.Broker.
 func (b moving) Register(ctx context.Context, target *mover.Connection, s coord.Store) (r mover.Registration, err error) {
-	r.Session, r.Epoch, err = b.registration.RegisterIn(ctx, s, coordinationOf(target).Config)
+	r.Session, r.Epoch, err = b.registration.RegisterIn(ctx, s, stores.Of(target).Config)
 	return r, err
 }
 
@@ -86,8 +87,7 @@ func (b moving) Adopt(r *mover.Registration) {
 	if r != nil {
 		b.registration.Adopt(r.Session, r.Epoch)
 	}
-	b.stores.changed.Set()
-	b.stores.followMembers()
+	b.stores.Follow(b.cfg.ID)
 }
 
 // Switched implements mover.Broker.
@@ -99,7 +99,7 @@ func (b moving) Switched(ctx context.Context) {
 
 // mustStartAgain reports whether a start has only failed because the cluster was moving to another store.
 func (b *broker) mustStartAgain(err error) bool {
-	return err != nil && b.state != nil && b.state.stores != nil && (b.state.stores.agent.HasFailed() || errors.Is(err, relay.ErrWaits))
+	return err != nil && b.state != nil && b.state.stores != nil && (b.state.stores.Agent.HasFailed() || errors.Is(err, relay.ErrWaits))
 }
 
 // moves answers the requests about moves. It is the admin.Moves.

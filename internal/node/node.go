@@ -1,5 +1,5 @@
 // Package node is the composition root. It builds the parts of a broker, starts them in the order of their
-// dependencies, and stops them in an order that loses no data. No other package imports a concrete coordination engine.
+// dependencies, and stops them in an order that loses no data.
 //
 // Start: log dirs and identity, listeners (connections wait in the backlog), coordination, cluster id, configs, log
 // recovery, registration, request handlers, controller, request server (Kafka: KafkaServer.startup).
@@ -49,6 +49,7 @@ import (
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/users"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/stores"
 	"klamm/internal/web"
 )
 
@@ -69,7 +70,7 @@ type Options struct {
 	Version   string    // of this build, shown in the banner
 	Pprof     bool      // serve Go's profiles on the web address, which must then be a loopback address
 	// Coordination opens the coordination engine; nil for the one that Config names.
-	Coordination func(context.Context) (*Coordination, error)
+	Coordination func(context.Context) (*stores.Connection, error)
 	// Together is the number of brokers, including this one, that must know each other before this one is ready. 0
 	// means any number.
 	Together int
@@ -127,7 +128,7 @@ type entrance struct {
 // state has the coordination store, and the broker's view of it.
 type state struct {
 	*entrance
-	stores      *storeHost
+	stores      *stores.Host
 	store       coord.Store               // follows moves to other stores
 	clientStore *lifecycle.MigrationGuard // of store
 	version     *lifecycle.ClusterVersion

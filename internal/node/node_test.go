@@ -22,6 +22,7 @@ import (
 
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/config"
+	"klamm/internal/stores"
 
 	"klamm/internal/testkit/testcluster"
 	_ "klamm/internal/testkit/testdisk" // tests start brokers and logs, which sync to the disk
@@ -380,8 +381,8 @@ func TestABrokerWithDataLeavesAnEmptyStoreEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	empty := memstore.New().Client()
-	err := Run(t.Context(), Options{Config: configure(t, dir, nil), Log: slog.New(slog.DiscardHandler), Coordination: func(context.Context) (*Coordination, error) {
-		return &Coordination{Store: empty, Name: "a store", Close: func() error { return nil }}, nil
+	err := Run(t.Context(), Options{Config: configure(t, dir, nil), Log: slog.New(slog.DiscardHandler), Coordination: func(context.Context) (*stores.Connection, error) {
+		return &stores.Connection{Store: empty, Name: "a store", Close: func() error { return nil }}, nil
 	}})
 	if err == nil || !strings.Contains(err.Error(), "it is empty") {
 		t.Errorf("the start ends with %v", err)

@@ -12,7 +12,7 @@ import (
 )
 
 // wantFinding checks that klamm doctor reports one directory of a broker with this code, on etcd and from any machine.
-func (s *stores) wantFinding(code string, severity finding.Severity, pattern string) finding.State {
+func (s *storeCopies) wantFinding(code string, severity finding.Severity, pattern string) finding.State {
 	s.t.Helper()
 	client, err := ops.Open(s.t.Context(), s.c.Bootstrap)
 	if err != nil {

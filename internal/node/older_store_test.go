@@ -20,8 +20,8 @@ import (
 	"klamm/internal/tools/doctor"
 )
 
-// stores is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.
-type stores struct {
+// storeCopies is a dev cluster. Its etcd can be replaced by an older copy while all brokers are stopped.
+type storeCopies struct {
 	t    *testing.T
 	dir  string
 	size int
@@ -29,21 +29,21 @@ type stores struct {
 	stop func()
 }
 
-func newStores(t *testing.T, brokers int) *stores {
-	s := &stores{t: t, dir: t.TempDir(), size: brokers}
+func newStores(t *testing.T, brokers int) *storeCopies {
+	s := &storeCopies{t: t, dir: t.TempDir(), size: brokers}
 	s.start()
 	t.Cleanup(func() { s.stop() })
 	return s
 }
 
-func (s *stores) start() {
+func (s *storeCopies) start() {
 	s.t.Helper()
 	c, stop := runDevClusterWith(s.t, s.dir, s.size, map[string]string{"log.segment.delete.delay.ms": "0", "file.delete.delay.ms": "0"})
 	s.c, s.stop = c, func() { stop(); s.stop = func() {} }
 }
 
 // backUp stops the cluster and copies its etcd.
-func (s *stores) backUp() {
+func (s *storeCopies) backUp() {
 	s.t.Helper()
 	s.stop()
 	if err := os.CopyFS(filepath.Join(s.dir, "backup"), os.DirFS(filepath.Join(s.dir, "etcd"))); err != nil {
@@ -53,7 +53,7 @@ func (s *stores) backUp() {
 }
 
 // restore replaces the etcd by the copy.
-func (s *stores) restore() {
+func (s *storeCopies) restore() {
 	s.t.Helper()
 	s.stop()
 	if err := errors.Join(os.RemoveAll(filepath.Join(s.dir, "etcd")), os.CopyFS(filepath.Join(s.dir, "etcd"), os.DirFS(filepath.Join(s.dir, "backup")))); err != nil {
@@ -62,7 +62,7 @@ func (s *stores) restore() {
 	s.start()
 }
 
-func (s *stores) client(opts ...kgo.Opt) *kgo.Client {
+func (s *storeCopies) client(opts ...kgo.Opt) *kgo.Client {
 	s.t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.c.Bootstrap...), kgo.MetadataMinAge(10 * time.Millisecond)}, opts...)...)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *stores) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-func (s *stores) create(topic string, replicas ...int32) {
+func (s *storeCopies) create(topic string, replicas ...int32) {
 	s.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
@@ -86,7 +86,7 @@ func (s *stores) create(topic string, replicas ...int32) {
 	}
 }
 
-func (s *stores) produce(topic string, n int) {
+func (s *storeCopies) produce(topic string, n int) {
 	s.t.Helper()
 	cl := s.client(kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()))
 	for i := range n {
@@ -97,7 +97,7 @@ func (s *stores) produce(topic string, n int) {
 }
 
 // move assigns other replicas to the only partition of a topic, and waits until the former replicas are removed.
-func (s *stores) move(topic string, to ...int32) {
+func (s *storeCopies) move(topic string, to ...int32) {
 	s.t.Helper()
 	adm := kadm.NewClient(s.client())
 	var req kadm.AlterPartitionAssignmentsReq
@@ -111,7 +111,7 @@ func (s *stores) move(topic string, to ...int32) {
 	})
 }
 
-func (s *stores) await(what string, is func(context.Context) bool) {
+func (s *storeCopies) await(what string, is func(context.Context) bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), testcluster.Patience)
 	defer cancel()
@@ -122,7 +122,7 @@ func (s *stores) await(what string, is func(context.Context) bool) {
 
 // bytes returns the size of a partition's segments on a broker, under any name of its directory except that of a
 // deleted one.
-func (s *stores) bytes(broker int, pattern string) (sum int64) {
+func (s *storeCopies) bytes(broker int, pattern string) (sum int64) {
 	s.t.Helper()
 	names, err := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("broker-%d", broker), pattern, "*.log"))
 	if err != nil {
@@ -138,7 +138,7 @@ func (s *stores) bytes(broker int, pattern string) (sum int64) {
 	return sum
 }
 
-func (s *stores) end(topic string) int64 {
+func (s *storeCopies) end(topic string) int64 {
 	s.t.Helper()
 	adm := kadm.NewClient(s.client())
 	var end kadm.ListedOffset
@@ -150,7 +150,7 @@ func (s *stores) end(topic string) int64 {
 	return end.Offset
 }
 
-func (s *stores) leaderEpoch(topic string) int32 {
+func (s *storeCopies) leaderEpoch(topic string) int32 {
 	s.t.Helper()
 	topics, err := kadm.NewClient(s.client()).ListTopics(s.t.Context(), topic)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/stores"
 )
 
 const (
@@ -84,7 +85,7 @@ func (b *base) logDirFailed(dir string, err error) {
 var errNoSpace = errors.New("no space left")
 
 func (b *base) hasEtcdOn(v *volume.Volume) bool {
-	return b.opts.Coordination == nil && HoldsEtcd(b.cfg.EtcdDataDir) && v.Holds(b.cfg.EtcdDataDir)
+	return b.opts.Coordination == nil && stores.HoldsEtcd(b.cfg.EtcdDataDir) && v.Holds(b.cfg.EtcdDataDir)
 }
 
 // makeRoom frees the space that a start needs on a volume. Usually the reserve has it. Records are the last to go, and
@@ -136,12 +137,12 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 // that, or a quorum needs this broker, the files in the log dirs decide alone.
 func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) {
 	spare := lifecycle.NewDispensable(b.cfg, b.files())
-	c, err := AtItsStore(b.cfg)
+	c, err := stores.AtItsStore(b.cfg)
 	if err != nil {
 		return nil, err
 	}
 	if c.ZooKeeper.Connect != "" || len(c.Etcd.Endpoints) > 0 || len(c.Etcd.Cluster) > 0 {
-		store, err := OpenState(ctx, c, rescueStoreWait, slog.New(slog.DiscardHandler))
+		store, err := stores.OpenState(ctx, c, rescueStoreWait, slog.New(slog.DiscardHandler))
 		if err == nil {
 			return spare, errors.Join(spare.Confirm(ctx, store.Store), store.Close())
 		}
@@ -150,7 +151,7 @@ func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) 
 		}
 		return spare, ctx.Err() // a copy of a member must not run, because the others would take it for this one
 	}
-	if !HoldsEtcd(c.EtcdDataDir) {
+	if !stores.HoldsEtcd(c.EtcdDataDir) {
 		return nil, fmt.Errorf("etcd.data.dir=%s has no data", c.EtcdDataDir)
 	}
 	for _, place := range []string{os.TempDir(), cmp.Or(b.opts.SharedDir, "/dev/shm")} {
@@ -158,21 +159,13 @@ func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) 
 		if err != nil {
 			continue
 		}
-		engine, err := openEtcdCopy(ctx, c.EtcdDataDir, dir)
+		copied, err := stores.OpenEtcdCopy(ctx, c.EtcdDataDir, dir, slog.New(slog.DiscardHandler))
 		if err == nil {
-			return spare, errors.Join(spare.Confirm(ctx, engine.Store()), engine.Close(), os.RemoveAll(dir))
+			return spare, errors.Join(spare.Confirm(ctx, copied.Store), copied.Close(), os.RemoveAll(dir))
 		}
 		b.log.Warn("cannot read a copy of the etcd data", "dir", dir, "err", errors.Join(err, os.RemoveAll(dir)))
 	}
 	return spare, ctx.Err()
-}
-
-// openEtcdCopy runs a copy of a single etcd member.
-func openEtcdCopy(ctx context.Context, from, to string) (*etcdstore.Engine, error) {
-	if err := etcdstore.CopyMember(from, to); err != nil {
-		return nil, err
-	}
-	return etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: to, Log: slog.New(slog.DiscardHandler)})
 }
 
 func (b *storage) newWithdrawal() *lifecycle.Withdrawal {

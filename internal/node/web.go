@@ -15,6 +15,7 @@ import (
 	"klamm/internal/broker/lag"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/certs"
+	"klamm/internal/stores"
 	"klamm/internal/web"
 	"klamm/internal/web/metrics"
 )
@@ -45,7 +46,7 @@ func (b *base) nowDoing(what, next string) {
 
 // waitsForStore is nowDoing for the connection to the coordination store.
 func (b *base) waitsForStore() {
-	c, err := AtItsStore(b.cfg)
+	c, err := stores.AtItsStore(b.cfg)
 	if err != nil { // the start reports it
 		c = b.cfg
 	}
@@ -144,10 +145,15 @@ func (b *state) storeMetrics() []metrics.Source {
 		}
 	}
 	sources := []metrics.Source{metrics.Coordination(func() bool { return c.Full != nil && c.Full() }, database)}
-	if c.ZooKeeper != nil {
-		sources = append(sources, metrics.ZooKeeper(c.ZooKeeper.figures))
+	if z := c.ZooKeeper; z != nil {
+		sources = append(sources, metrics.ZooKeeper(func() metrics.ZooKeeperClient { return zooKeeperFigures(z) }))
 	}
 	return sources
+}
+
+func zooKeeperFigures(z *stores.ZooKeeperStats) metrics.ZooKeeperClient {
+	return metrics.ZooKeeperClient{Latency: z.Timer.Snapshot(), Connects: z.Connects.Load(), Disconnects: z.Disconnects.Load(),
+		Expires: z.Expires.Load(), AuthFailures: z.AuthFailures.Load(), Logins: z.Logins.Load()}
 }
 
 func (b *coordinators) lagReader() lag.Reader {

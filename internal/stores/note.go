@@ -1,4 +1,4 @@
-package node
+package stores
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package node
+package stores
 
 import (
 	"cmp"
@@ -55,9 +55,9 @@ func DescribeMember(i etcdstore.MemberInfo) klammapi.EtcdMember {
 // membersTimeout limits the list of members for a client, which waits four seconds for its answer.
 const membersTimeout = 3500 * time.Millisecond
 
-// listMembers asks the members of etcd.cluster for their state. It returns none if that setting is empty.
-func listMembers(ctx context.Context, e config.Etcd) ([]klammapi.EtcdMember, error) {
-	out := []klammapi.EtcdMember{}
+// Members asks the members for their state. A nil roster has none.
+func (r *Roster) Members(ctx context.Context) ([]klammapi.EtcdMember, error) {
+	out, e := []klammapi.EtcdMember{}, r.etcd()
 	if len(e.Cluster) == 0 {
 		return out, nil
 	}
@@ -75,12 +75,25 @@ func listMembers(ctx context.Context, e config.Etcd) ([]klammapi.EtcdMember, err
 	return out, err
 }
 
-func removeMember(ctx context.Context, e config.Etcd, broker string) error {
-	m, err := OpenMembership(ctx, e, slog.New(slog.DiscardHandler))
+// Remove removes the member of a broker.
+func (r *Roster) Remove(ctx context.Context, broker string) error {
+	m, err := OpenMembership(ctx, r.etcd(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = m.Close() }() // the removal does not depend on it
 	_, err = m.Remove(ctx, broker)
 	return err
+}
+
+func peersOf(e config.Etcd) (peers []etcdstore.Peer) {
+	for _, m := range e.Cluster {
+		peers = append(peers, etcdstore.Peer{Broker: m.ID, Addr: m.Addr})
+	}
+	return peers
+}
+
+// AnyMemberRuns reports whether a member of etcd.cluster responds.
+func AnyMemberRuns(ctx context.Context, e config.Etcd) bool {
+	return etcdstore.AnyMemberRuns(ctx, peersOf(e), etcdTLS(e))
 }

@@ -1,4 +1,4 @@
-package node
+package stores
 
 import (
 	"context"
@@ -7,52 +7,15 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/etcdstore"
+	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 )
-
-// OpenState connects a tool that only reads to the coordination store in a broker's configuration. The cluster may be
-// running or stopped. While a single broker runs, the tool reaches its etcd through a socket in etcd.data.dir.
-// Otherwise the tool runs that etcd in its own process.
-func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Coordination, error) {
-	c, err := AtItsStore(c)
-	if err != nil {
-		return nil, err
-	}
-	if c.ZooKeeper.Connect != "" {
-		return ExamineZooKeeper(ctx, c.ZooKeeper, log)
-	}
-	b := &base{cfg: c, log: log}
-	elsewhere, ok := b.etcdElsewhere()
-	if !ok && len(c.Etcd.Cluster) > 0 {
-		elsewhere, ok = memberClients(c.Etcd, log), true
-	}
-	if !ok {
-		if socket := etcdstore.LocalEndpoint(ctx, c.EtcdDataDir); socket != "" {
-			elsewhere, ok = etcdstore.ClientConfig{Endpoints: []string{socket}, Own: true, Log: log}, true
-		}
-	}
-	if !ok {
-		if !HoldsEtcd(c.EtcdDataDir) {
-			return nil, fmt.Errorf("etcd.data.dir=%s contains no etcd data of klamm", c.EtcdDataDir)
-		}
-		return OpenEtcdDir(ctx, c.EtcdDataDir, log)
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
-	defer cancel()
-	opened, _, err := dialEtcd(ctx, elsewhere)
-	return opened, err
-}
-
-// HoldsEtcd reports whether the directory contains data of klamm's etcd.
-func HoldsEtcd(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "member"))
-	return err == nil
-}
 
 // RecoverEtcd makes the etcd member of a broker the only member of its cluster; see etcdstore.Recover. It raises the
 // epochs, since the lost members may have had newer ones. It first copies the directory to saved. With dryRun it
@@ -94,4 +57,39 @@ func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun boo
 	}
 	nodes, err = store.(coord.Snapshotter).Snapshot(ctx)
 	return r, nodes, err
+}
+
+// MemberState is the state in the etcd of a stopped broker.
+type MemberState struct {
+	Nodes []coord.Node
+	// Revision orders the states of the members of a cluster.
+	Revision int64
+	Members  []cluster.BrokerID
+}
+
+// ReadMember reads the etcd of a stopped broker, which may be a member of a cluster. It works on a copy, so the member
+// does not change, and the same member always gives the same result.
+func ReadMember(ctx context.Context, c *config.Broker, log *slog.Logger) (s MemberState, err error) {
+	scratch := filepath.Join(c.EtcdDataDir, "copy-for-migration") // on the same volume, which has room for the database
+	if err := os.RemoveAll(scratch); err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	if len(c.Etcd.Cluster) > 0 {
+		r, nodes, err := RecoverEtcd(ctx, c, scratch, true, log)
+		s = MemberState{Nodes: nodes, Revision: r.Revision}
+		for _, member := range append(r.Lost, r.Self) {
+			if member.Broker >= 0 { // otherwise it has never run
+				s.Members = append(s.Members, member.Broker)
+			}
+		}
+		slices.Sort(s.Members)
+		return s, err
+	}
+	copied, err := OpenEtcdCopy(ctx, c.EtcdDataDir, scratch, log)
+	if err != nil {
+		return s, err
+	}
+	tree, err := migrate.Read(ctx, copied.Store, nil)
+	return MemberState{Nodes: tree.Nodes}, errors.Join(err, copied.Close())
 }

@@ -1,4 +1,4 @@
-package node
+package stores
 
 import (
 	"context"
@@ -7,17 +7,22 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
+	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
-	"klamm/internal/coord/etcdstore"
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/config"
 	"klamm/internal/security/certs"
 )
 
+// ZooKeeperStats holds the counters and the latency of a ZooKeeper client.
+type ZooKeeperStats struct {
+	zkstore.Stats
+	Timer driver.Timer
+}
+
 // openZooKeeper connects to the ZooKeeper of a cluster, which Kafka's brokers may share.
-func openZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Coordination, error) {
+func openZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Connection, error) {
 	c, err := dialZooKeeper(ctx, z, false, log)
 	if err != nil {
 		return nil, err
@@ -28,9 +33,9 @@ func openZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*
 	return c, nil
 }
 
-func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, log *slog.Logger) (*Coordination, error) {
+func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, log *slog.Logger) (*Connection, error) {
 	stats := &ZooKeeperStats{}
-	stats.Latency = stats.latency.Observe
+	stats.Latency = stats.Timer.Observe
 	o := zkstore.Options{
 		Stats:   &stats.Stats,
 		Connect: z.Connect, ExpectChroot: expectChroot, SessionTimeout: z.SessionTimeout, ConnectionTimeout: z.ConnectionTimeout,
@@ -49,7 +54,7 @@ func dialZooKeeper(ctx context.Context, z config.ZooKeeper, expectChroot bool, l
 	if err != nil {
 		return nil, fmt.Errorf("zookeeper.connect=%s: %w", z.Connect, err)
 	}
-	return &Coordination{Store: s, Name: "ZooKeeper at " + z.Connect, Close: s.Close, ZooKeeper: stats}, nil
+	return &Connection{Store: s, Name: "ZooKeeper at " + z.Connect, Close: s.Close, ZooKeeper: stats}, nil
 }
 
 // renewedTLS returns a function that reads the stores for each connection to ZooKeeper, because a broker may outlive
@@ -73,7 +78,7 @@ func renewedTLS(stores *config.TLS, log *slog.Logger) (func(host string) *tls.Co
 
 // ExamineZooKeeper connects a tool to the ZooKeeper of a cluster. It creates no nodes, and it also connects during a
 // migration to KRaft.
-func ExamineZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Coordination, error) {
+func ExamineZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Connection, error) {
 	return dialZooKeeper(ctx, z, true, log)
 }
 
@@ -81,29 +86,6 @@ func ExamineZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger)
 func NoChroot(err error) bool { return errors.Is(err, coord.ErrNoNode) }
 
 // FillZooKeeper connects to a ZooKeeper for a tool that writes the state of a cluster. It creates the chroot.
-func FillZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Coordination, error) {
+func FillZooKeeper(ctx context.Context, z config.ZooKeeper, log *slog.Logger) (*Connection, error) {
 	return openZooKeeper(ctx, z, log)
-}
-
-// OpenEtcdDir runs the etcd in a directory in this process, for a tool. No broker may use the directory at the same
-// time.
-func OpenEtcdDir(ctx context.Context, dir string, log *slog.Logger) (*Coordination, error) {
-	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: dir, Log: log})
-	if err != nil {
-		return nil, err
-	}
-	return ofEngine(engine, "embedded etcd in "+dir), nil
-}
-
-// OpenEtcd opens the etcd in a broker's configuration for a tool, as the broker would. No broker may use its directory
-// at the same time. OpenEtcd waits for an etcd outside this process for at most the given time.
-func OpenEtcd(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Coordination, error) {
-	b := &base{cfg: c, log: log}
-	if elsewhere, ok := b.etcdElsewhere(); ok {
-		ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
-		defer cancel()
-		c, _, err := dialEtcd(ctx, elsewhere)
-		return c, err
-	}
-	return b.openConfigured(ctx)
 }

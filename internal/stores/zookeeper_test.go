@@ -1,13 +1,15 @@
-package node
+package stores
 
 import (
 	"bytes"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"klamm/internal/protocol/config"
+	"klamm/internal/testkit/testcluster"
 )
 
 func TestAStoreOfZooKeepersTLSThatCannotBeUsedIsNamedByItsKey(t *testing.T) {
@@ -17,7 +19,7 @@ func TestAStoreOfZooKeepersTLSThatCannotBeUsedIsNamedByItsKey(t *testing.T) {
 		"zookeeper.ssl.cipher.suites: X is not supported": {CipherSuites: []string{"X"}},
 	} {
 		tls.Protocols = []string{"TLSv1.3"}
-		_, err := ExamineZooKeeper(t.Context(), config.ZooKeeper{Connect: "localhost:1", TLS: &tls}, quietLog())
+		_, err := ExamineZooKeeper(t.Context(), config.ZooKeeper{Connect: "localhost:1", TLS: &tls}, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -32,12 +34,12 @@ func TestEachConnectionToZooKeeperUsesTheRenewedCertificate(t *testing.T) {
 		}
 	}
 	renew := func() []byte {
-		keys, client := certificate(t)
-		write(keys["ssl.keystore.key"] + keys["ssl.keystore.certificate.chain"])
-		return client.Certificates[0].Certificate[0]
+		cert := testcluster.NewCA(t).Issue("alice")
+		write(cert.KeyPEM + cert.CertPEM)
+		return cert.Pair.Certificate[0]
 	}
 	renew()
-	next, err := renewedTLS(&config.TLS{KeyStore: config.Store{Type: "PEM", Location: file}, Protocols: []string{"TLSv1.3"}}, quietLog())
+	next, err := renewedTLS(&config.TLS{KeyStore: config.Store{Type: "PEM", Location: file}, Protocols: []string{"TLSv1.3"}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package node
+package stores
 
 import (
 	"context"
@@ -26,10 +26,10 @@ const (
 	rosterPoll = 2 * time.Second
 )
 
-// roster is the list of etcd members that a broker with etcd.cluster uses. It begins as configured, and changes when
+// Roster is the list of etcd members that a broker with etcd.cluster uses. It begins as configured, and changes when
 // klamm broker remove hands a member to another broker. If that is this broker, the roster runs the member. The
 // broker's store remains a client until the next start. It is safe for concurrent use.
-type roster struct {
+type Roster struct {
 	cfg      *config.Broker
 	log      *slog.Logger
 	failures *background.Failures
@@ -49,12 +49,12 @@ type roster struct {
 }
 
 // withRoster gives a connection to the members of etcd.cluster its roster.
-func (b *base) withRoster(c *Coordination, client *etcdstore.Client) *Coordination {
-	r := &roster{cfg: b.cfg, log: b.log, failures: b.failures, volumes: b.volumes, client: client}
+func (o Owner) withRoster(c *Connection, client *etcdstore.Client) *Connection {
+	r := &Roster{cfg: o.Config, log: o.Log, failures: o.Failures, volumes: o.Volumes, client: client}
 	r.life, r.end = context.WithCancel(context.Background())
-	r.mu.etcd = b.cfg.Etcd
+	r.mu.etcd = o.Config.Etcd
 	closeStore := c.Close
-	c.roster, c.Close = r, func() error {
+	c.Roster, c.Close = r, func() error {
 		r.end()
 		r.work.Wait()
 		err := closeStore()
@@ -70,7 +70,7 @@ func (b *base) withRoster(c *Coordination, client *etcdstore.Client) *Coordinati
 }
 
 // etcd returns the broker's settings with the present members. A nil roster has none.
-func (r *roster) etcd() config.Etcd {
+func (r *Roster) etcd() config.Etcd {
 	if r == nil {
 		return config.Etcd{}
 	}
@@ -79,20 +79,20 @@ func (r *roster) etcd() config.Etcd {
 	return r.mu.etcd
 }
 
-func (r *roster) member() *etcdstore.Engine {
+func (r *Roster) member() *etcdstore.Engine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.member
 }
 
-func (r *roster) voters(ctx context.Context) (reached, missing []int32) {
+func (r *Roster) voters(ctx context.Context) (reached, missing []int32) {
 	if e := r.member(); e != nil {
 		return e.Voters(ctx)
 	}
 	return nil, nil
 }
 
-func (r *roster) crashed(ctx context.Context, id cluster.BrokerID) {
+func (r *Roster) crashed(ctx context.Context, id cluster.BrokerID) {
 	if e := r.member(); e != nil {
 		e.Crashed(ctx, id)
 	}
@@ -100,7 +100,7 @@ func (r *roster) crashed(ctx context.Context, id cluster.BrokerID) {
 
 // follow starts to adopt etcd's own list whenever a retired broker has lost its member. Other changes of the members
 // are made by people, together with those of etcd.cluster. remember keeps a list for the broker's next start.
-func (r *roster) follow(store coord.Store, remember func(members string) error) {
+func (r *Roster) follow(store coord.Store, remember func(members string) error) {
 	if r == nil {
 		return
 	}
@@ -126,7 +126,7 @@ func (r *roster) follow(store coord.Store, remember func(members string) error) 
 // isSettled adopts the present members if one has been handed over. It reports whether no retired broker has one, and
 // no successor is awaited. between is set while the adopted number is even: a member that does not run is removed
 // before its successor joins.
-func (r *roster) isSettled(store coord.Store, between *bool) bool {
+func (r *Roster) isSettled(store coord.Store, between *bool) bool {
 	retired, err := coord.ReadRetired(r.life, store)
 	if err != nil {
 		return false
@@ -149,8 +149,8 @@ func (r *roster) isSettled(store coord.Store, between *bool) bool {
 }
 
 // present asks etcd for its members. It leaves out one that has never started.
-func (r *roster) present() (present config.Etcd, err error) {
-	members, err := listMembers(r.life, r.etcd())
+func (r *Roster) present() (present config.Etcd, err error) {
+	members, err := r.Members(r.life)
 	for _, m := range members {
 		if member, err := config.ParseEtcdMember(m.Broker + "@" + m.Address); err == nil {
 			present.Cluster = append(present.Cluster, member)
@@ -162,7 +162,7 @@ func (r *roster) present() (present config.Etcd, err error) {
 	return present, err
 }
 
-func (r *roster) adopt(present config.Etcd) {
+func (r *Roster) adopt(present config.Etcd) {
 	var names []string
 	for _, m := range present.Cluster {
 		names = append(names, m.String())
@@ -181,8 +181,8 @@ func (r *roster) adopt(present config.Etcd) {
 	r.log.Info("the etcd members have changed; this broker remembers them", "etcd.cluster", members)
 }
 
-// joining returns the state of the last attempt to start a member.
-func (r *roster) joining() klammapi.Joining {
+// Joining returns the state of the last attempt to start a member.
+func (r *Roster) Joining() klammapi.Joining {
 	if r == nil {
 		return klammapi.Joining{}
 	}
@@ -191,9 +191,9 @@ func (r *roster) joining() klammapi.Joining {
 	return r.mu.joining
 }
 
-// join begins to start a member in the background, unless this broker has or is starting one. Its id may have been
+// Join begins to start a member in the background, unless this broker has or is starting one. Its id may have been
 // generated after the roster was made.
-func (r *roster) join(id cluster.BrokerID, s klammapi.Succession) error {
+func (r *Roster) Join(id cluster.BrokerID, s klammapi.Succession) error {
 	if r == nil {
 		return errors.New("this broker has no etcd.cluster")
 	}
@@ -220,7 +220,7 @@ func (r *roster) join(id cluster.BrokerID, s klammapi.Succession) error {
 	return nil
 }
 
-func (r *roster) enlist(self config.EtcdMember, leaving cluster.BrokerID) error {
+func (r *Roster) enlist(self config.EtcdMember, leaving cluster.BrokerID) error {
 	ctx, cancel := context.WithTimeout(r.life, enlistTimeout)
 	defer cancel()
 	e := r.etcd()

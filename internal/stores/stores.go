@@ -1,0 +1,136 @@
+// Package stores opens the coordination store that a configuration names, for a broker or for a tool, and manages the
+// members of the brokers' etcd.
+package stores
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"klamm/internal/base/background"
+	"klamm/internal/base/volume"
+	"klamm/internal/coord"
+	"klamm/internal/coord/etcdstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
+)
+
+// Connection is an open connection to a coordination engine, which may run in this process.
+type Connection struct {
+	Store coord.Store
+	// Config is the broker's configuration with the settings of this engine. It is nil for tools.
+	Config *config.Broker
+	// Name describes the engine in logs and on the web.
+	Name string
+	// Close ends the connection. If the engine belongs to the broker, it stops that too.
+	Close func() error
+	// Private reports that no other broker depends on the engine, so it can stop while the logs are closed.
+	Private bool
+	// Stopped is closed when an engine in this process has stopped, and Reason then returns the cause. Both are nil for
+	// other engines.
+	Stopped <-chan struct{}
+	Reason  func() error
+	// Full reports whether etcd rejects changes because it has no space. It is nil for ZooKeeper.
+	Full func() bool
+	// SteppedAside reports whether this broker's etcd member has stopped because of its full disk, and the broker uses
+	// the other members. It is nil for other engines.
+	SteppedAside func() bool
+	// Voters asks the members of etcd.cluster that vote whether they run. It may be nil, and only answers if one runs in
+	// this process.
+	Voters func(context.Context) (reached, missing []int32)
+	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It may be nil.
+	Crashed func(context.Context, cluster.BrokerID)
+	// Database returns the state of the database of an engine in this process. It is nil for other engines.
+	Database func() etcdstore.Database
+	// ZooKeeper counts connections and measures the latency of requests. It is nil for other engines.
+	ZooKeeper *ZooKeeperStats
+
+	Roster *Roster // nil without etcd.cluster
+}
+
+// ErrInUse reports that another process uses the directory of the embedded etcd.
+var ErrInUse = etcdstore.ErrInUse
+
+// Owner is the broker for which a store is opened. A tool only has Config and Log.
+type Owner struct {
+	Config   *config.Broker
+	Log      *slog.Logger
+	Failures *background.Failures
+	Volumes  *volume.Set
+	// Former is set if the log dirs belong to a cluster whose store exists already.
+	Former bool
+}
+
+// openConfigured opens the engine that the configuration names.
+func (o Owner) openConfigured(ctx context.Context) (*Connection, error) {
+	if o.Config.ZooKeeper.Connect != "" {
+		return openZooKeeper(ctx, o.Config.ZooKeeper, o.Log)
+	}
+	if elsewhere, ok := o.etcdElsewhere(); ok {
+		c, client, err := dialEtcd(ctx, elsewhere)
+		if err != nil {
+			return nil, err
+		}
+		if c.Full = client.WatchSpace(); len(o.Config.Etcd.Cluster) == 0 {
+			return c, nil
+		}
+		return o.withRoster(c, client), nil
+	}
+	if self, ok := o.Config.Etcd.Member(o.Config.ID); ok {
+		return o.openMember(ctx, self)
+	}
+	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: o.Config.EtcdDataDir, ForTools: true, Log: o.Log,
+		DefragmentUnused: o.Config.Etcd.DefragmentUnused, CompactEvery: o.Config.Etcd.CompactEvery, Failures: o.Failures,
+		Volumes: o.Volumes})
+	if err != nil {
+		return nil, fmt.Errorf("start embedded etcd: %w", err)
+	}
+	c := ofEngine(engine, "embedded etcd in "+o.Config.EtcdDataDir)
+	c.Private = true
+	return c, nil
+}
+
+// etcdElsewhere returns the way to connect to an etcd outside this process. It returns false if this broker runs an
+// etcd or a member of one.
+func (o Owner) etcdElsewhere() (etcdstore.ClientConfig, bool) {
+	e := o.Config.Etcd
+	if len(e.Endpoints) > 0 {
+		return etcdstore.ClientConfig{Endpoints: e.Endpoints, TLS: etcdTLS(e), User: e.User, Password: e.Password, Log: o.Log}, true
+	}
+	if _, self := e.Member(o.Config.ID); len(e.Cluster) == 0 || self {
+		return etcdstore.ClientConfig{}, false
+	}
+	return memberClients(e, o.Log), true
+}
+
+func ofEngine(e *etcdstore.Engine, name string) *Connection {
+	return &Connection{Store: e.Store(), Name: name, Close: e.Close, Stopped: e.Stopped(), Reason: e.Err, Full: e.Full,
+		SteppedAside: e.SteppedAside, Database: e.Database, Voters: e.Voters, Crashed: e.Crashed}
+}
+
+func (o Owner) openMember(ctx context.Context, self config.EtcdMember) (*Connection, error) {
+	e := o.Config.Etcd
+	peers := peersOf(e)
+	if len(peers)%2 == 0 {
+		o.Log.Warn("etcd.cluster has an even number of members, which tolerates no more failures than one member fewer; use an odd number", "members", len(peers))
+	}
+	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
+		Dir: o.Config.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
+		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: o.Former, Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: o.Log,
+		CompactEvery: o.Config.Etcd.CompactEvery, Failures: o.Failures, Volumes: o.Volumes,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return o.withRoster(ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), o.Config.EtcdDataDir)), nil), nil
+}
+
+func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Connection, *etcdstore.Client, error) {
+	etcdstore.WarnPlain(c.Log, c.Endpoints)
+	client, err := etcdstore.Dial(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &Connection{Store: client.Store(), Name: "etcd at " + strings.Join(c.Endpoints, " "), Close: client.Close}, client, nil
+}
