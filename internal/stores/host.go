@@ -62,8 +62,7 @@ func Of(c *mover.Connection) *Connection { return c.Details.(*Connection) }
 func (s *Host) Follow(id cluster.BrokerID) {
 	s.id.Store(int32(id))
 	s.changed.Set()
-	c := s.Now()
-	c.Roster.follow(c.Store, s.Agent.RememberMembers)
+	s.Now().Roster.follow(id, s.Agent.RememberMembers)
 }
 
 // Status returns what this broker knows about its etcd.
@@ -131,9 +130,9 @@ func (s *Host) Open(ctx context.Context, p move.Place, isTarget bool) (*mover.Co
 		cfg = cfg.WithID(s.ID())
 	}
 	at := s.from.Owner
-	at.Config = cfg
+	at.Config, at.inFile = cfg, s.from.Config.Etcd.Cluster
 	if isTarget { // its members create a cluster, although their brokers have data
-		at.Former, cfg.Etcd.Replace = false, false
+		at.Former, at.inFile, cfg.Etcd.Replace, cfg.Etcd.Rejoin = false, cfg.Etcd.Cluster, false, false
 	}
 	open := at.openConfigured
 	if s.from.Given != nil {
@@ -180,6 +179,6 @@ func configAt(c *config.Broker, p move.Place) (*config.Broker, error) {
 		return nil, fmt.Errorf("the settings for %s: %w", p, err)
 	}
 	at = at.WithID(c.ID)
-	at.ClusterID, at.Translated = c.ClusterID, c.Translated
+	at.ClusterID, at.Translated, at.Etcd.Rejoin = c.ClusterID, c.Translated, c.Etcd.Rejoin
 	return at, nil
 }

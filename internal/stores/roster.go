@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"klamm/internal/base/background"
-	"klamm/internal/base/volume"
-	"klamm/internal/coord"
+	"klamm/internal/base/wait"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -22,49 +20,47 @@ import (
 const (
 	// enlistTimeout limits the time in which a new member copies the state.
 	enlistTimeout = 5 * time.Minute
-	// rosterPoll is the time between two checks of the members while the broker of one of them is being removed.
+	// rosterPoll is the time between two reads of the members. etcd has no watch for them.
 	rosterPoll = 2 * time.Second
 )
 
-// Roster is the list of etcd members that a broker with etcd.cluster uses. It begins as configured, and changes when
-// klamm broker remove hands a member to another broker. If that is this broker, the roster runs the member. The
-// broker's store remains a client until the next start. It is safe for concurrent use.
+var (
+	notingMembers = background.Task{Name: "note of the etcd members",
+		Effect: "At its next start, the broker only knows the members of its etcd.cluster."}
+	startingMember = background.Task{Name: "start of the etcd member",
+		Effect: "etcd lists a member of this broker that does not run, so it tolerates one failure less."}
+)
+
+// Roster follows etcd's own list of members for a broker with etcd.cluster. It notes the list for the next start, and
+// runs the broker's member if the list gets one. The broker's store then remains a client until the next start. It is
+// safe for concurrent use.
 type Roster struct {
-	cfg      *config.Broker
-	log      *slog.Logger
-	failures *background.Failures
-	volumes  *volume.Set
-	client   *etcdstore.Client // nil if the broker has started with a member
-	life     context.Context   // ends with close
-	end      context.CancelFunc
-	work     sync.WaitGroup
+	owner     Owner
+	first     *etcdstore.Engine   // the member with which the broker has started, or nil
+	redirect  func(urls []string) // gives the broker's store other endpoints
+	life      context.Context     // ends with the connection
+	work      sync.WaitGroup
+	following sync.Once
 
 	mu struct {
 		sync.Mutex
-		etcd     config.Etcd
-		remember func(members string) error // see follow
-		member   *etcdstore.Engine          // started while the broker runs
-		joining  klammapi.Joining
+		etcd    config.Etcd
+		member  *etcdstore.Engine // first, or one that was started since
+		joining klammapi.Joining
 	}
 }
 
 // withRoster gives a connection to the members of etcd.cluster its roster.
-func (o Owner) withRoster(c *Connection, client *etcdstore.Client) *Connection {
-	r := &Roster{cfg: o.Config, log: o.Log, failures: o.Failures, volumes: o.Volumes, client: client}
-	r.life, r.end = context.WithCancel(context.Background())
-	r.mu.etcd = o.Config.Etcd
+func (o Owner) withRoster(c *Connection, member *etcdstore.Engine, redirect func(urls []string)) *Connection {
+	life, end := context.WithCancel(context.Background())
+	r := &Roster{owner: o, first: member, redirect: redirect, life: life}
+	r.mu.etcd, r.mu.member = o.Config.Etcd, member
 	closeStore := c.Close
-	c.Roster, c.Close = r, func() error {
-		r.end()
+	c.Roster, c.Voters, c.Crashed = r, r.voters, r.crashed
+	c.Close = func() error {
+		end()
 		r.work.Wait()
-		err := closeStore()
-		if e := r.member(); e != nil {
-			err = errors.Join(err, e.Close())
-		}
-		return err
-	}
-	if client != nil {
-		c.Voters, c.Crashed = r.voters, r.crashed
+		return errors.Join(closeStore(), r.replaceMember(nil))
 	}
 	return c
 }
@@ -79,10 +75,30 @@ func (r *Roster) etcd() config.Etcd {
 	return r.mu.etcd
 }
 
+// member returns the member of this broker, or nil if it has none or that has ended.
 func (r *Roster) member() *etcdstore.Engine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.mu.member
+	return r.memberLocked()
+}
+
+func (r *Roster) memberLocked() *etcdstore.Engine {
+	if e := r.mu.member; e != nil && !e.HasLeft() {
+		return e
+	}
+	return nil
+}
+
+// replaceMember closes the former member, unless the broker's store belongs to it.
+func (r *Roster) replaceMember(e *etcdstore.Engine) error {
+	r.mu.Lock()
+	former := r.mu.member
+	r.mu.member = e
+	r.mu.Unlock()
+	if former == nil || former == r.first {
+		return nil
+	}
+	return former.Close()
 }
 
 func (r *Roster) voters(ctx context.Context) (reached, missing []int32) {
@@ -98,87 +114,95 @@ func (r *Roster) crashed(ctx context.Context, id cluster.BrokerID) {
 	}
 }
 
-// follow starts to adopt etcd's own list whenever a retired broker has lost its member. Other changes of the members
-// are made by people, together with those of etcd.cluster. remember keeps a list for the broker's next start.
-func (r *Roster) follow(store coord.Store, remember func(members string) error) {
-	if r == nil {
-		return
-	}
-	r.mu.Lock()
-	r.mu.remember = remember
-	r.mu.Unlock()
-	r.work.Go(func() {
-		w := store.NewWatcher()
-		defer w.Close()
-		w.Add(coord.RetiredPath, coord.WatchChildren)
-		for between := false; r.life.Err() == nil; {
-			again := rosterPoll
-			if r.isSettled(store, &between) {
-				again = 0
-			}
-			if coord.AwaitChange(r.life, w, again) != nil {
-				return
-			}
-		}
-	})
+// follower is the state of the goroutine that follows etcd's list.
+type follower struct {
+	*Roster
+	id               cluster.BrokerID
+	remember         func(members string) error // for the broker's next start
+	members          *etcdstore.Membership
+	noted, confirmed []config.EtcdMember
 }
 
-// isSettled adopts the present members if one has been handed over. It reports whether no retired broker has one, and
-// no successor is awaited. between is set while the adopted number is even: a member that does not run is removed
-// before its successor joins.
-func (r *Roster) isSettled(store coord.Store, between *bool) bool {
-	retired, err := coord.ReadRetired(r.life, store)
-	if err != nil {
-		return false
+// follow starts to follow etcd's list. The broker's id may have been generated after the roster was made.
+func (r *Roster) follow(id cluster.BrokerID, remember func(members string) error) {
+	if r != nil {
+		f := &follower{Roster: r, id: id, remember: remember, noted: r.etcd().Cluster}
+		r.following.Do(func() { r.work.Go(f.run) })
 	}
-	known := r.etcd()
-	retired = slices.DeleteFunc(retired, func(id cluster.BrokerID) bool { _, has := known.Member(id); return !has })
-	if len(retired) == 0 && !*between {
-		return true
-	}
-	present, err := r.present()
-	if err != nil {
-		return false
-	}
-	hasLeft := slices.ContainsFunc(retired, func(id cluster.BrokerID) bool { _, has := present.Member(id); return !has })
-	if isEven := len(present.Cluster)%2 == 0; hasLeft || *between && !isEven {
-		*between = isEven
-		r.adopt(present)
-	}
-	return false
 }
 
-// present asks etcd for its members. It leaves out one that has never started.
-func (r *Roster) present() (present config.Etcd, err error) {
-	members, err := r.Members(r.life)
-	for _, m := range members {
-		if member, err := config.ParseEtcdMember(m.Broker + "@" + m.Address); err == nil {
-			present.Cluster = append(present.Cluster, member)
+func (f *follower) run() {
+	for ; f.life.Err() == nil; wait.Sleep(f.life, rosterPoll) {
+		if err := f.look(); err != nil { // the broker's session reports a store that does not respond
+			f.owner.Log.Debug("cannot follow the etcd members", "err", err)
 		}
 	}
-	if err == nil && len(present.Cluster) == 0 {
-		err = errors.New("etcd names no members")
+	f.owner.Failures.Note(notingMembers, nil)
+	f.owner.Failures.Note(startingMember, nil)
+	if f.members != nil {
+		_ = f.members.Close() // nothing waits for it
 	}
-	return present, err
 }
 
-func (r *Roster) adopt(present config.Etcd) {
-	var names []string
-	for _, m := range present.Cluster {
-		names = append(names, m.String())
+func (f *follower) look() (err error) {
+	ctx, cancel := context.WithTimeout(f.life, membersTimeout)
+	defer cancel()
+	e := f.etcd()
+	if f.members == nil {
+		if f.members, err = OpenMembership(ctx, e, slog.New(slog.DiscardHandler)); err != nil {
+			return err
+		}
 	}
-	members := strings.Join(names, ",")
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.etcd.Cluster = present.Cluster
-	if r.client != nil {
-		r.client.SetEndpoints(memberClients(r.mu.etcd, r.log).Endpoints)
+	isIdle := f.member() == nil && !f.Joining().Runs // before the read, so that the list is not older than a removal
+	listed, err := f.members.Entries(ctx)
+	if err != nil {
+		return err
 	}
-	if err := r.mu.remember(members); err != nil {
-		r.log.Warn("the etcd members have changed; put them into the configuration before the next start", "etcd.cluster", members, "err", err)
-		return
+	if own, ok := ownEntry(listed, f.id, f.owner.inFile); ok && isIdle {
+		f.start(config.EtcdMember{ID: f.id, Addr: own.Addr}, cluster.NoBroker, e.Replace || e.Rejoin)
+	} else if !ok {
+		f.owner.Failures.Note(startingMember, nil)
 	}
-	r.log.Info("the etcd members have changed; this broker remembers them", "etcd.cluster", members)
+	responds := func(m config.EtcdMember) bool {
+		return etcdstore.AnyMemberRuns(ctx, []etcdstore.Peer{MemberOf(m)}, etcdTLS(e))
+	}
+	present := inOrderOf(merged(e.Cluster, listed, responds), f.owner.inFile, e.Cluster)
+	if len(present) == 0 {
+		return errors.New("etcd lists no member of a broker")
+	}
+	return f.adopt(ctx, present)
+}
+
+// adopt uses a list of members, notes it, and then confirms it to those who want to remove a member.
+func (f *follower) adopt(ctx context.Context, present []config.EtcdMember) error {
+	e := f.etcd()
+	if !slices.Equal(present, e.Cluster) {
+		e.Cluster = present
+		f.mu.Lock()
+		f.mu.etcd = e
+		f.mu.Unlock()
+		urls := memberClients(e, f.owner.Log).Endpoints
+		f.redirect(urls)
+		f.members.SetEndpoints(urls)
+	}
+	if !slices.Equal(present, f.noted) {
+		err := f.remember(settingOf(present))
+		f.owner.Failures.Note(notingMembers, err)
+		if err != nil {
+			f.noted = nil
+			return err
+		}
+		f.noted = present
+		f.owner.Log.Info("the etcd members have changed; this broker remembers them", "etcd.cluster", settingOf(present))
+	}
+	if slices.Equal(present, f.confirmed) {
+		return nil
+	}
+	if err := f.members.Confirm(ctx, f.id, peersOf(e)); err != nil {
+		return err
+	}
+	f.confirmed = present
+	return nil
 }
 
 // Joining returns the state of the last attempt to start a member.
@@ -191,54 +215,62 @@ func (r *Roster) Joining() klammapi.Joining {
 	return r.mu.joining
 }
 
-// Join begins to start a member in the background, unless this broker has or is starting one. Its id may have been
-// generated after the roster was made.
+// Join begins to add a member for this broker, unless it has or is starting one.
 func (r *Roster) Join(id cluster.BrokerID, s klammapi.Succession) error {
 	if r == nil {
 		return errors.New("this broker has no etcd.cluster")
 	}
 	self, err := config.ParseEtcdMember(fmt.Sprintf("%d@%s", id, s.Address))
-	if err != nil {
-		return err
+	if err == nil {
+		r.start(self, cluster.BrokerID(s.Leaving), true)
 	}
+	return err
+}
+
+// start starts a member in the background. With mayAdd it changes etcd's list for that, if necessary.
+func (r *Roster) start(self config.EtcdMember, leaving cluster.BrokerID, mayAdd bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.client == nil || r.mu.member != nil || r.mu.joining.Runs {
-		return nil
+	last := r.mu.joining
+	if r.memberLocked() != nil || last.Runs {
+		return
 	}
 	r.mu.joining = klammapi.Joining{Runs: true}
 	r.work.Go(func() {
 		var result klammapi.Joining
-		if err := r.enlist(self, cluster.BrokerID(s.Leaving)); err != nil {
-			r.log.Error("cannot start an etcd member", "address", s.Address, "err", err)
+		err := r.enlist(self, leaving, mayAdd)
+		if err != nil {
 			result.Failure = err.Error()
 		}
+		if r.life.Err() != nil {
+			return
+		}
+		if err != nil && result != last {
+			r.owner.Log.Error("cannot start an etcd member", "address", self.Addr, "err", err)
+		}
+		r.owner.Failures.Note(startingMember, err)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.mu.joining = result
 	})
-	return nil
 }
 
-func (r *Roster) enlist(self config.EtcdMember, leaving cluster.BrokerID) error {
+func (r *Roster) enlist(self config.EtcdMember, leaving cluster.BrokerID, mayAdd bool) error {
 	ctx, cancel := context.WithTimeout(r.life, enlistTimeout)
 	defer cancel()
-	e := r.etcd()
-	m, err := OpenMembership(ctx, e, r.log)
+	if err := r.replaceMember(nil); err != nil {
+		return err
+	}
+	m, err := OpenMembership(ctx, r.etcd(), r.owner.Log)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = m.Close() }() // the member does not depend on it
-	engine, err := etcdstore.Enlist(ctx, m, etcdstore.MemberConfig{Dir: r.cfg.EtcdDataDir, Self: MemberOf(self), Listen: e.Listen, TLS: etcdTLS(e),
-		AllowedNames: e.AllowedNames, DefragmentUnused: e.DefragmentUnused, Log: r.log,
-		CompactEvery: e.CompactEvery, Failures: r.failures, Volumes: r.volumes}, leaving)
+	c := r.owner.memberConfig(self)
+	c.Replace = mayAdd
+	engine, err := etcdstore.Enlist(ctx, m, c, leaving)
 	if err != nil {
 		return err
 	}
-	r.mu.Lock()
-	r.mu.member = engine
-	r.mu.Unlock()
-	e.Cluster = append(slices.DeleteFunc(slices.Clone(e.Cluster), func(o config.EtcdMember) bool { return o.ID == self.ID }), self)
-	r.adopt(e)
-	return nil
+	return r.replaceMember(engine)
 }

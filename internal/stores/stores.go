@@ -4,8 +4,10 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"klamm/internal/base/background"
@@ -60,6 +62,8 @@ type Owner struct {
 	Volumes  *volume.Set
 	// Former is set if the log dirs belong to a cluster whose store exists already.
 	Former bool
+
+	inFile []config.EtcdMember // etcd.cluster as the operator has set it; Config has the noted members
 }
 
 // openConfigured opens the engine that the configuration names.
@@ -67,18 +71,11 @@ func (o Owner) openConfigured(ctx context.Context) (*Connection, error) {
 	if o.Config.ZooKeeper.Connect != "" {
 		return openZooKeeper(ctx, o.Config.ZooKeeper, o.Log)
 	}
-	if elsewhere, ok := o.etcdElsewhere(); ok {
-		c, client, err := dialEtcd(ctx, elsewhere)
-		if err != nil {
-			return nil, err
-		}
-		if c.Full = client.WatchSpace(); len(o.Config.Etcd.Cluster) == 0 {
-			return c, nil
-		}
-		return o.withRoster(c, client), nil
+	if len(o.Config.Etcd.Endpoints) > 0 {
+		return o.openClient(ctx)
 	}
-	if self, ok := o.Config.Etcd.Member(o.Config.ID); ok {
-		return o.openMember(ctx, self)
+	if len(o.Config.Etcd.Cluster) > 0 {
+		return o.openInBrokers(ctx)
 	}
 	engine, err := etcdstore.Embedded(ctx, etcdstore.EmbeddedConfig{Dir: o.Config.EtcdDataDir, ForTools: true, Log: o.Log,
 		DefragmentUnused: o.Config.Etcd.DefragmentUnused, CompactEvery: o.Config.Etcd.CompactEvery, Failures: o.Failures,
@@ -91,17 +88,48 @@ func (o Owner) openConfigured(ctx context.Context) (*Connection, error) {
 	return c, nil
 }
 
-// etcdElsewhere returns the way to connect to an etcd outside this process. It returns false if this broker runs an
-// etcd or a member of one.
-func (o Owner) etcdElsewhere() (etcdstore.ClientConfig, bool) {
+// clientConfig returns the way to the etcd of etcd.endpoints or etcd.cluster. Without them it has no endpoints.
+func (o Owner) clientConfig() etcdstore.ClientConfig {
 	e := o.Config.Etcd
 	if len(e.Endpoints) > 0 {
-		return etcdstore.ClientConfig{Endpoints: e.Endpoints, TLS: etcdTLS(e), User: e.User, Password: e.Password, Log: o.Log}, true
+		return etcdstore.ClientConfig{Endpoints: e.Endpoints, TLS: etcdTLS(e), User: e.User, Password: e.Password, Log: o.Log}
 	}
-	if _, self := e.Member(o.Config.ID); len(e.Cluster) == 0 || self {
-		return etcdstore.ClientConfig{}, false
+	return memberClients(e, o.Log)
+}
+
+func (o Owner) openClient(ctx context.Context) (*Connection, error) {
+	c, client, err := dialEtcd(ctx, o.clientConfig())
+	if err != nil {
+		return nil, err
 	}
-	return memberClients(e, o.Log), true
+	c.Full = client.WatchSpace()
+	if len(o.Config.Etcd.Cluster) == 0 {
+		return c, nil
+	}
+	return o.withRoster(c, nil, client.SetEndpoints), nil
+}
+
+// openInBrokers starts this broker's member, or connects to those of the others. etcd.cluster is only the first guess:
+// etcd's own list decides.
+func (o Owner) openInBrokers(ctx context.Context) (*Connection, error) {
+	self, isKnown := o.Config.Etcd.Member(o.Config.ID)
+	if !isKnown {
+		addr, err := etcdstore.ListedAddress(ctx, o.memberConfig(self))
+		if err != nil {
+			return nil, err
+		}
+		if addr == "" {
+			return o.openClient(ctx)
+		}
+		self = config.EtcdMember{ID: o.Config.ID, Addr: addr}
+	}
+	c, err := o.openMember(ctx, self)
+	_, isInFile := config.Etcd{Cluster: o.inFile}.Member(self.ID)
+	if errors.Is(err, etcdstore.ErrRemoved) || errors.Is(err, etcdstore.ErrNotAdded) && !isInFile {
+		o.Log.Warn("this broker has no etcd member any more, and uses those of the others", "reason", err)
+		return o.openClient(ctx)
+	}
+	return c, err
 }
 
 func ofEngine(e *etcdstore.Engine, name string) *Connection {
@@ -110,20 +138,35 @@ func ofEngine(e *etcdstore.Engine, name string) *Connection {
 }
 
 func (o Owner) openMember(ctx context.Context, self config.EtcdMember) (*Connection, error) {
-	e := o.Config.Etcd
-	peers := peersOf(e)
-	if len(peers)%2 == 0 {
-		o.Log.Warn("etcd.cluster has an even number of members, which tolerates no more failures than one member fewer; use an odd number", "members", len(peers))
+	c := o.memberConfig(self)
+	switch {
+	case etcdstore.IsLone(c.Dir) && len(o.inFile) == 1: // a restored backup, whatever members the broker has noted
+		c.Peers = []etcdstore.Peer{c.Self}
+	case !slices.Contains(c.Peers, c.Self):
+		c.Peers = append(c.Peers, c.Self)
 	}
-	engine, err := etcdstore.StartMember(ctx, etcdstore.MemberConfig{
-		Dir: o.Config.EtcdDataDir, Self: etcdstore.Peer{Broker: self.ID, Addr: self.Addr}, Peers: peers,
-		Listen: e.Listen, TLS: etcdTLS(e), AllowedNames: e.AllowedNames, Former: o.Former, Replace: e.Replace, DefragmentUnused: e.DefragmentUnused, Log: o.Log,
-		CompactEvery: o.Config.Etcd.CompactEvery, Failures: o.Failures, Volumes: o.Volumes,
-	})
+	if len(c.Peers)%2 == 0 {
+		o.Log.Warn("etcd.cluster has an even number of members, which tolerates no more failures than one member fewer; use an odd number", "members", len(c.Peers))
+	}
+	engine, err := etcdstore.StartMember(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	return o.withRoster(ofEngine(engine, fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(peers), o.Config.EtcdDataDir)), nil), nil
+	name := fmt.Sprintf("etcd member %s, one of %d, in %s", self, len(c.Peers), c.Dir)
+	return o.withRoster(ofEngine(engine, name), engine, engine.SetEndpoints), nil
+}
+
+func (o Owner) memberConfig(self config.EtcdMember) etcdstore.MemberConfig {
+	e := o.Config.Etcd
+	c := etcdstore.MemberConfig{
+		Dir: o.Config.EtcdDataDir, Self: MemberOf(self), Peers: peersOf(e), Listen: e.Listen, TLS: etcdTLS(e),
+		AllowedNames: e.AllowedNames, Former: o.Former, Replace: e.Replace, DefragmentUnused: e.DefragmentUnused,
+		CompactEvery: e.CompactEvery, Log: o.Log, Failures: o.Failures, Volumes: o.Volumes,
+	}
+	if e.Rejoin {
+		c.Replace, c.Founders = true, len(c.Peers)/2+1
+	}
+	return c
 }
 
 func dialEtcd(ctx context.Context, c etcdstore.ClientConfig) (*Connection, *etcdstore.Client, error) {

@@ -23,11 +23,8 @@ func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *s
 	if c.ZooKeeper.Connect != "" {
 		return ExamineZooKeeper(ctx, c.ZooKeeper, log)
 	}
-	o := Owner{Config: c, Log: log}
-	elsewhere, ok := o.etcdElsewhere()
-	if !ok && len(c.Etcd.Cluster) > 0 {
-		elsewhere, ok = memberClients(c.Etcd, log), true
-	}
+	elsewhere := Owner{Config: c, Log: log}.clientConfig()
+	ok := len(elsewhere.Endpoints) > 0
 	if !ok {
 		if socket := etcdstore.LocalEndpoint(ctx, c.EtcdDataDir); socket != "" {
 			elsewhere, ok = etcdstore.ClientConfig{Endpoints: []string{socket}, Own: true, Log: log}, true
@@ -64,8 +61,9 @@ func OpenEtcdDir(ctx context.Context, dir string, log *slog.Logger) (*Connection
 // OpenEtcd opens the etcd in a broker's configuration for a tool, as the broker would. No broker may use its directory
 // at the same time. OpenEtcd waits for an etcd outside this process for at most the given time.
 func OpenEtcd(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Connection, error) {
-	o := Owner{Config: c, Log: log}
-	if elsewhere, ok := o.etcdElsewhere(); ok {
+	o := Owner{Config: c, Log: log, inFile: c.Etcd.Cluster}
+	_, isMember := c.Etcd.Member(c.ID)
+	if elsewhere := o.clientConfig(); len(elsewhere.Endpoints) > 0 && !isMember {
 		ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
 		defer cancel()
 		c, _, err := dialEtcd(ctx, elsewhere)

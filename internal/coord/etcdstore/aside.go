@@ -30,6 +30,8 @@ type aside struct {
 	// returned is set once asideKey of an earlier run is deleted.
 	returned atomic.Bool
 	removed  atomic.Bool
+	// released is set once a removed member has freed its directory and its address for another one.
+	released atomic.Bool
 }
 
 func newAside() *aside { return &aside{gone: make(chan struct{}), ended: make(chan struct{})} }
@@ -61,8 +63,22 @@ func (e *Engine) followStop(running context.Context) {
 	}
 	close(g.aside.gone)
 	g.listener.stopClients()
-	e.log.Warn("this broker's etcd member was removed, so the broker uses the other members. Remove it from etcd.cluster before its next start",
-		"broker", g.config.Self.Broker)
+	e.leaveVolume()
+	if err := errors.Join(g.listener.close(), e.dir.Close()); err != nil {
+		e.log.Warn("cannot close the removed etcd member", "err", err)
+	}
+	g.aside.released.Store(true)
+	e.log.Warn("this broker's etcd member was removed, so the broker uses the other members", "broker", g.config.Self.Broker)
+}
+
+// HasLeft reports whether the member of a cluster was removed or has stopped by itself.
+func (e *Engine) HasLeft() bool {
+	select {
+	case <-e.Stopped():
+		return true
+	default:
+		return e.group.aside.released.Load()
+	}
 }
 
 // clientOf returns the configuration of a client of some members.

@@ -167,9 +167,11 @@ func (d *dataDir) mark(k kind) error {
 }
 
 // hasData reports whether a member has run in the directory and left a write-ahead log.
-func (d *dataDir) hasData() bool {
-	logs, err := filepath.Glob(filepath.Join(d.path, "member", "wal", "*.wal"))
-	return err == nil && len(logs) > 0
+func (d *dataDir) hasData() bool { return len(d.logs()) > 0 }
+
+func (d *dataDir) logs() []string {
+	logs, _ := filepath.Glob(filepath.Join(d.path, "member", "wal", "*.wal")) // a malformed pattern matches none
+	return logs
 }
 
 // CopyMember copies the directory of a member that is not running.

@@ -1,6 +1,7 @@
 package etcdstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,7 @@ type Engine struct {
 	space    *spaceWatch // nil until the member serves
 	upkeep   *upkeep
 	watch    sync.WaitGroup
+	leaving  sync.Once // its volume
 	unwatch  context.CancelFunc
 }
 
@@ -93,11 +95,11 @@ func Embedded(ctx context.Context, c EmbeddedConfig) (*Engine, error) {
 }
 
 func (e *Engine) startLone(ctx context.Context, forTools bool) error {
-	if e.dir.kind == clusterKind {
+	if e.dir.kind == clusterKind && !e.dir.isOnlyMember() {
 		return errors.New("it contains a member of an etcd cluster, which cannot run alone. To restore a backup, move this directory away first. " +
 			"To keep its state, set etcd.cluster to its former value, and pass that server.properties to `klamm migrate` with --etcd-config")
 	}
-	if err := e.dir.mark(loneKind); err != nil {
+	if err := e.dir.mark(cmp.Or(e.dir.kind, loneKind)); err != nil {
 		return err
 	}
 	server, err := e.openServer(loneServerConfig(e.dir.path, e.log))
@@ -292,9 +294,7 @@ func (e *Engine) Close() error {
 		e.unwatch()
 		e.watch.Wait()
 	}
-	if e.volumes != nil && e.volume != nil {
-		e.volumes.Remove(e.dir.path)
-	}
+	e.leaveVolume()
 	e.local.close()
 	e.group.stopClients()
 	if e.client != nil {
@@ -304,7 +304,17 @@ func (e *Engine) Close() error {
 		e.handOver()
 		e.server.HardStop()
 	}
-	return errors.Join(err, e.group.close(), e.dir.Close())
+	err = errors.Join(err, e.group.close())
+	if e.group == nil || !e.group.aside.released.Load() {
+		err = errors.Join(err, e.dir.Close())
+	}
+	return err
+}
+
+func (e *Engine) leaveVolume() {
+	if e.volumes != nil && e.volume != nil {
+		e.leaving.Do(func() { e.volumes.Remove(e.dir.path) })
+	}
 }
 
 // ignoreCanceled ignores the error of closing a client without a connection: the end of its own context.

@@ -18,7 +18,7 @@ import (
 // withdrawTimeout limits the removal of a member that could not join.
 const withdrawTimeout = healthyAfter + groupTryTimeout
 
-// Enlist adds a member to a running cluster and starts it, in a broker that has been a client of that cluster. It
+// Enlist starts a member in a broker that has been a client of the running cluster. With c.Replace it adds it first. It
 // returns when the member has the state. The member becomes a voter a moment later. Enlist never creates a cluster, and
 // it continues an attempt that was interrupted. c.Peers is not used.
 //
@@ -32,9 +32,9 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	if err != nil {
 		return nil, err
 	}
-	hadData := (&dataDir{path: c.Dir}).hasData()
-	if hadData && !slices.ContainsFunc(members, func(o MemberInfo) bool { return o.Addr == c.Self.Addr }) {
-		return nil, fmt.Errorf("etcd.data.dir=%s has the data of an earlier member; move it away", c.Dir)
+	hadData, err := keepIfListed(c, members)
+	if err != nil {
+		return nil, err
 	}
 	if err := checkDir(c.Dir); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	if c.Listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(c.Listen, c.Self.Addr)); err != nil {
 		return nil, fmt.Errorf("%w; choose another address, or set etcd.listen if the address to bind differs", err)
 	}
-	c.Peers, c.Former, c.Replace = []Peer{c.Self}, true, true
+	c.Peers, c.Former = []Peer{c.Self}, true
 	for _, o := range members {
 		switch p := (Peer{cluster.BrokerID(brokerOf(o.Name)), o.Addr}); {
 		case o.Name == (Peer{Broker: leaving}).name() && o.Err != nil:
@@ -54,10 +54,28 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 		}
 	}
 	e, err := StartMember(ctx, c)
-	if err != nil && !hadData {
+	if err != nil && !hadData && c.Replace {
 		err = errors.Join(err, withdraw(context.WithoutCancel(ctx), m, c))
 	}
 	return e, err
+}
+
+// keepIfListed reports whether the directory has the data of a listed member. It sets that of a removed one aside.
+func keepIfListed(c MemberConfig, members []MemberInfo) (bool, error) {
+	d := &dataDir{path: c.Dir}
+	if !d.hasData() {
+		return false, nil
+	}
+	id, err := d.memberID()
+	i := slices.IndexFunc(members, func(o MemberInfo) bool { return o.ID == id })
+	switch {
+	case err != nil || IsLone(c.Dir) || i >= 0 && members[i].Name != "" && members[i].Name != c.Self.name():
+		return false, fmt.Errorf("etcd.data.dir=%s has the data of an earlier member; move it away", c.Dir)
+	case i >= 0:
+		return true, nil
+	}
+	c.Log.Warn("setting the data of a removed etcd member aside", "to", filepath.Join(c.Dir, leftName))
+	return false, SetAside(c.Dir)
 }
 
 // checkDir returns an error if a member cannot use a directory.
@@ -106,6 +124,3 @@ func (t TLS) canServe(host string) error {
 	}
 	return nil
 }
-
-// SetEndpoints replaces the addresses of the members to which the client sends its requests.
-func (d *Client) SetEndpoints(urls []string) { d.client.SetEndpoints(urls...) }

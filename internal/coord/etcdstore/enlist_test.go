@@ -13,6 +13,7 @@ func TestAClientOfASingleMemberBecomesAMemberOverTLS(t *testing.T) {
 	g := newGroup(t, 2)
 	g.tls = newAuthority(t).files("member")
 	heir := g.config(1)
+	heir.Replace = true
 	g.peers = g.peers[:1]
 	g.start(0)
 	m := g.membership()

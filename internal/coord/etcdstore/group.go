@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,7 +38,7 @@ type MemberConfig struct {
 	Dir  string // data directory, see EmbeddedConfig
 	Self Peer
 	// Peers are all members including Self, as configured at every broker. Once a member has data, it uses the list of
-	// members in etcd instead.
+	// members in etcd, and Peers only as further addresses of these.
 	Peers []Peer
 	// Listen is the host:port to bind. If it is empty, the address of Self is used.
 	Listen string
@@ -56,7 +55,9 @@ type MemberConfig struct {
 	Former bool
 	// Replace lets a member without data remove its former self from a running cluster, and add itself again.
 	Replace bool
-	Log     *slog.Logger
+	// Founders is the number of members that must be without data to create a cluster with Replace; 0 for all.
+	Founders int
+	Log      *slog.Logger
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
 	// Volumes has the owners of the broker's volumes. It may be nil.
@@ -83,14 +84,15 @@ const (
 // groupMember holds the additional parts of a member in a cluster of several: its listener, and the handling of leaders
 // and learners. All methods accept a nil receiver and then do nothing.
 type groupMember struct {
-	config   MemberConfig
-	links    *links // for requests to its peers
-	listener *memberListener
-	terms    *terms
-	aside    *aside
-	route    routes
-	stop     context.CancelFunc
-	run      sync.WaitGroup
+	config    MemberConfig
+	addresses *addresses
+	links     *links // for requests to its peers
+	listener  *memberListener
+	terms     *terms
+	aside     *aside
+	route     routes
+	stop      context.CancelFunc
+	run       sync.WaitGroup
 }
 
 // StartMember starts the member and waits until the cluster has a majority or ctx ends. Meanwhile it logs which members
@@ -186,7 +188,8 @@ func (e *Engine) runServer(ctx context.Context, c config.ServerConfig) (context.
 		server.Cleanup()
 		return nil, err
 	}
-	if err := replaceTransports(server, e.group.config.TLS); err != nil {
+	e.group.addresses = &addresses{configured: e.group.config.Peers, listed: server.Cluster().Members}
+	if err := replaceTransports(server, e.group.config.TLS, e.group.addresses); err != nil {
 		server.Cleanup()
 		return nil, err
 	}
@@ -241,7 +244,7 @@ func (e *Engine) peersNow() []Peer {
 		if m.ID == e.server.MemberID() || len(m.PeerURLs) == 0 {
 			continue
 		}
-		p := Peer{Broker: cluster.NoBroker, Addr: addrOfURL(m.PeerURLs[0])}
+		p := Peer{Broker: cluster.NoBroker, Addr: e.group.addresses.of(addrOf(m))}
 		if id, err := strconv.ParseInt(m.Name, 10, 32); err == nil {
 			p.Broker = cluster.BrokerID(id)
 		}
@@ -250,11 +253,16 @@ func (e *Engine) peersNow() []Peer {
 	return out
 }
 
+// Errors of StartMember for a member that the running cluster does not list.
+var (
+	ErrRemoved  = errors.New("it was removed from the etcd cluster")
+	ErrNotAdded = errors.New("the etcd cluster has no member")
+)
+
 // whyStopped returns the reason why a member stopped by itself.
 func (e *Engine) whyStopped() error {
 	if e.wasRemoved() {
-		return fmt.Errorf("it was removed from the etcd cluster. Remove broker %d from etcd.cluster too; or add it again with `%s`, after you moved its directory %s away",
-			e.group.config.Self.Broker, e.group.config.Self.addCommand(), e.dir.path)
+		return fmt.Errorf("%w. To add it again: %s", ErrRemoved, e.group.config.Self.addCommand())
 	}
 	return errors.New("etcd stopped; the log above has the reason")
 }
@@ -286,24 +294,6 @@ func (e *Engine) Err() error {
 		return errors.New("etcd stopped; the log above has the reason")
 	}
 	return e.whyStopped()
-}
-
-// correctAddress sends the address of this member to the others if it has changed, or if this was the only member so
-// far.
-func (e *Engine) correctAddress(ctx context.Context) error {
-	want := []string{e.group.config.TLS.URL(e.group.config.Self.Addr)}
-	id := e.server.MemberID()
-	me := e.server.Cluster().Member(id)
-	if me == nil || slices.Equal(me.PeerURLs, want) {
-		return nil
-	}
-	e.log.Info("sending the new address of this etcd member to the others", "from", strings.Join(me.PeerURLs, ","), "to", want[0])
-	try, cancel := context.WithTimeout(ctx, groupRetryFor)
-	defer cancel()
-	if _, err := e.client.MemberUpdate(try, uint64(id), want); err != nil {
-		return fmt.Errorf("change the address of this etcd member from %s to %s: %w", strings.Join(me.PeerURLs, ","), want[0], err)
-	}
-	return nil
 }
 
 // becomeVoter promotes a member that was added as a learner when it has caught up.

@@ -1,6 +1,7 @@
 package etcdstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,16 +53,16 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 			notice("log.dirs belong to a cluster, but there is no etcd data here yet: waiting for another etcd member, to join it or to start a cluster with it",
 				"dir", c.Dir, "missing", strings.Join(e.group.links.missing(ctx, others), "; "))
 		default:
-			unknown := ""
+			var unknown []string
 			if c.Replace {
 				unknown = e.group.links.notEmpty(ctx, others)
 			}
-			if unknown == "" {
+			if len(c.Peers)-len(unknown) >= cmp.Or(c.Founders, len(c.Peers)) {
 				initial, err = urlsMap(c, c.Peers)
 				return initial, true, err
 			}
-			notice("there is no etcd data here: waiting for the other members. With etcd.member.replace, a new cluster begins only when all of them have none either",
-				"dir", c.Dir, "missing", unknown)
+			notice("there is no etcd data here: waiting for the other members. A new cluster begins only when enough of them have none either",
+				"dir", c.Dir, "needed", cmp.Or(c.Founders, len(c.Peers)), "missing", strings.Join(unknown, ", "))
 		}
 		if !wait.Sleep(ctx, promoteEvery) {
 			return nil, false, fmt.Errorf("wait for another etcd member: %w", ctx.Err())
@@ -120,8 +121,8 @@ func (c MemberConfig) joinOf(members []*membership.Member) (initial types.URLsMa
 	me := c.entryIn(members)
 	switch {
 	case me == nil:
-		return nil, false, fmt.Errorf("the etcd cluster has no member at %s, it has %s. Add it first: %s",
-			c.Self.Addr, describeMembers(members), c.Self.addCommand())
+		return nil, false, fmt.Errorf("%w at %s, it has %s. Add it first: %s",
+			ErrNotAdded, c.Self.Addr, describeMembers(members), c.Self.addCommand())
 	case len(me.ClientURLs) > 0:
 		return nil, false, fmt.Errorf("broker %d was a member of the etcd cluster before, but its directory %s is empty. If the data is lost, start with etcd.member.replace=true. Or: "+
 			"klamm cluster members remove %d, then %s, then start again", c.Self.Broker, c.Dir, c.Self.Broker, c.Self.addCommand())

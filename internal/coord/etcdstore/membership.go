@@ -69,6 +69,23 @@ func (m *Membership) members(ctx context.Context) ([]*pb.Member, error) {
 	return resp.Members, nil
 }
 
+// Entries returns all members without asking them for their state.
+func (m *Membership) Entries(ctx context.Context) (entries []MemberInfo, _ error) {
+	members, err := m.members(ctx)
+	for _, member := range members {
+		entries = append(entries, entryOf(member))
+	}
+	return entries, err
+}
+
+func entryOf(m *pb.Member) MemberInfo {
+	entry := MemberInfo{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
+	if len(m.PeerURLs) > 0 {
+		entry.Addr = addrOfURL(m.PeerURLs[0])
+	}
+	return entry
+}
+
 // List returns all members with their state, sorted by broker id.
 func (m *Membership) List(ctx context.Context) ([]MemberInfo, error) {
 	members, err := m.members(ctx)
@@ -82,10 +99,8 @@ func (m *Membership) List(ctx context.Context) ([]MemberInfo, error) {
 	out := make([]MemberInfo, len(members))
 	var all sync.WaitGroup
 	for i, member := range members {
-		out[i] = MemberInfo{ID: member.ID, Name: member.Name, Learner: member.IsLearner, Full: full[member.ID]}
-		if len(member.PeerURLs) > 0 {
-			out[i].Addr = addrOfURL(member.PeerURLs[0])
-		}
+		out[i] = entryOf(member)
+		out[i].Full = full[member.ID]
 		all.Go(func() { m.ask(ctx, &out[i], len(member.ClientURLs) > 0) })
 	}
 	all.Wait()
@@ -218,19 +233,23 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		return MemberInfo{}, err
 	}
 	for _, o := range members {
-		addr := ""
-		if len(o.PeerURLs) > 0 {
-			addr = addrOfURL(o.PeerURLs[0])
-		}
+		addr := entryOf(o).Addr
 		if o.Name != who && addr != who {
 			continue
 		}
-		if len(members) == 1 {
+		staying := otherVoters(members, o)
+		if len(staying) == 0 {
 			return MemberInfo{}, errors.New("it is the only member; without it the cluster's state is lost")
 		}
 		full, err := m.full(ctx)
 		if err != nil {
 			return MemberInfo{}, err
+		}
+		if err := m.awaitClients(ctx, o, members); err != nil {
+			return MemberInfo{}, fmt.Errorf("remove member %s: %w", who, err)
+		}
+		if urls := m.client.Endpoints(); len(urls) == 1 { // it may be the member that leaves
+			m.SetEndpoints(append(urls, staying[0].PeerURLs...))
 		}
 		m.moveLeaderFrom(ctx, o, members)
 		err = changeMembers(ctx,
@@ -242,7 +261,7 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 		if full[o.ID] { // its alarm would block changes of the cluster's state forever
 			err = m.liftAlarm(ctx, o.ID)
 		}
-		return MemberInfo{ID: o.ID, Name: o.Name, Addr: addr, Learner: o.IsLearner}, err
+		return entryOf(o), err
 	}
 	return MemberInfo{}, fmt.Errorf("there is no member %s; `klamm cluster members list` shows them", who)
 }
@@ -251,10 +270,7 @@ func (m *Membership) Remove(ctx context.Context, who string) (MemberInfo, error)
 // end after a timeout, and lose the writes that they forward until then. After an error that is what happens.
 func (m *Membership) moveLeaderFrom(ctx context.Context, from *pb.Member, members []*pb.Member) {
 	leads := func(o *pb.Member) (leads, answers bool) {
-		info := MemberInfo{ID: o.ID}
-		if len(o.PeerURLs) > 0 {
-			info.Addr = addrOfURL(o.PeerURLs[0])
-		}
+		info := entryOf(o)
 		m.ask(ctx, &info, len(o.ClientURLs) > 0 && info.Addr != "")
 		return info.Leader, info.Err == nil
 	}

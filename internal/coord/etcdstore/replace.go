@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
@@ -56,7 +55,7 @@ func (e *Engine) replaceSelf(ctx context.Context, members []*membership.Member) 
 		if _, err := m.Remove(ctx, addr); err != nil {
 			return err
 		}
-		e.log.Warn("removed the former etcd member of this broker, because its data is gone and etcd.member.replace is set", "address", addr, "dir", c.Dir)
+		e.log.Warn("removed the former etcd member of this broker, because its data is gone", "address", addr, "dir", c.Dir)
 	}
 	if c.entryIn(members) != nil && !slices.Contains(c.formerSelves(members), c.entryIn(members)) {
 		return nil // it was added before
@@ -66,14 +65,14 @@ func (e *Engine) replaceSelf(ctx context.Context, members []*membership.Member) 
 
 // notEmpty returns the peers that do not confirm that they have no data. Only if there are none can a member without
 // data tell a first start from the loss of its volume while the others are down.
-func (l *links) notEmpty(ctx context.Context, peers []Peer) string {
+func (l *links) notEmpty(ctx context.Context, peers []Peer) []string {
 	var out []string
 	for _, p := range peers {
 		if !l.isEmpty(ctx, p) {
 			out = append(out, p.String())
 		}
 	}
-	return strings.Join(out, ", ")
+	return out
 }
 
 func (l *links) isEmpty(ctx context.Context, p Peer) bool {

@@ -28,7 +28,7 @@ func init() {
 // again. These transports read renewed TLS files, and close silent streams. etcd intends to do the latter. But in 3.7
 // transport.NewTimeoutTransport sets the timeouts in http.Transport.Dial, and net/http prefers DialContext, which is
 // also set. There is no setting, so the fields are found by their names. A test checks that the names are still right.
-func replaceTransports(s *etcdserver.EtcdServer, files TLS) error {
+func replaceTransports(s *etcdserver.EtcdServer, files TLS, peers *addresses) error {
 	t, err := raftTransport(s)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func replaceTransports(s *etcdserver.EtcdServer, files TLS) error {
 			return err
 		}
 		for _, scheme := range []string{"http", "https"} {
-			theirs.RegisterProtocol(scheme, ours) // unlike an assignment, this is safe while etcd uses the transport
+			theirs.RegisterProtocol(scheme, readdressed{peers, ours}) // unlike an assignment, this is safe while etcd uses the transport
 		}
 	}
 	t.RemoveAllPeers()

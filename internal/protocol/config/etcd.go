@@ -26,9 +26,12 @@ type Etcd struct {
 	AllowedNames     []string      `key:"etcd.tls.allowed.names" default:"" is:"own" doc:"Certificate names that the etcd members accept besides their own hosts: those of brokers without a member, and of tools."`
 	DefragmentUnused int64         `key:"etcd.defragment.unused.bytes" default:"268435456" min:"0" is:"own" doc:"Unused space in the database of this broker's etcd from which the broker shrinks the file, if that also saves half of it. The members of a cluster take turns. 0: only klamm cluster members defragment does it."`
 	CompactEvery     time.Duration `key:"etcd.compaction.interval.ms" default:"300000" min:"1000" is:"own" doc:"Time after which the brokers' etcd removes all but its last 1,000 revisions."`
-	Replace          bool          `key:"etcd.member.replace" default:"false" is:"own" doc:"Whether a broker with an empty etcd.data.dir replaces its former etcd member by itself, while a majority of the members runs. A new cluster then begins only when all members run."`
+	Replace          bool          `key:"etcd.member.replace" default:"false" is:"own" doc:"Whether a broker with an empty etcd.data.dir replaces its former etcd member by itself, while a majority of the members runs. A new cluster then begins only when all members run. If it is not set, the voters of a Kafka 4 configuration replace themselves, too, and a majority of them begins a cluster."`
 	User             string        `key:"etcd.user" default:"" is:"own" doc:"User name for the etcd of etcd.endpoints."`
 	Password         string        `key:"etcd.password" default:"" is:"password own" doc:"Password of etcd.user."`
+	// Rejoin is Replace for the voters of a Kafka 4 configuration that does not set it. As in Kafka, a majority of them
+	// can begin a new cluster.
+	Rejoin bool
 	// Unprotected describes the fault if the members have no TLS although clients must identify themselves, and
 	// etcd.without.tls is not set. Only a cluster of an earlier release may start with it, which the broker decides.
 	Unprotected string

@@ -29,6 +29,7 @@ type translation struct {
 	notes     []string // the changes, for the log
 	doubts    []Warning
 	faults    []Fault
+	rejoins   bool // see Etcd.Rejoin
 }
 
 const (
@@ -228,6 +229,7 @@ func (t *translation) members(key string, voters []EtcdMember, own controllerLis
 		list[i] = m.String()
 	}
 	t.set("etcd.cluster", strings.Join(list, ","), key)
+	t.rejoins = !t.given("etcd.member.replace")
 	if isVoter && own.Port != 0 {
 		t.fill("etcd.listen", own.Address(), "listener "+own.Name)
 	}

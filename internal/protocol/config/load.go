@@ -148,7 +148,7 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	if len(faults) > 0 {
 		return nil, warnings, &Faults{faults}
 	}
-	b.Translated = t.notes
+	b.Translated, b.Etcd.Rejoin = t.notes, t.rejoins
 	return b, warnings, nil
 }
 

@@ -1,6 +1,9 @@
 package move
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Note is what a broker keeps about moves in its log dirs, so that it finds the store without a change of its
 // configuration, also when the former store is off. A broker that has seen no move has none.
@@ -34,6 +37,10 @@ func (n Note) At(here, configured Place) Note {
 	}
 	slices.Sort(outdated)
 	n.Here, n.Joined = here, nil
-	n.Outdated = slices.DeleteFunc(slices.Compact(outdated), func(a string) bool { return a == here.Address() })
+	n.Outdated = slices.DeleteFunc(slices.Compact(outdated), func(a string) bool {
+		// Members can return to earlier addresses, so each edit of etcd.cluster counts.
+		isEdited := here.InBrokers() && strings.HasPrefix(a, MembersKey+"=") && a != configured.Address()
+		return a == here.Address() || isEdited
+	})
 	return n
 }

@@ -49,6 +49,8 @@ func Start(ctx context.Context, o Options) (*Agent, error) {
 		a.joined = &attempt{Move: *joined, report: move.Report{Move: joined.ID, Phase: move.Announced}}
 	case o.Note.Here != nil && o.Note.Here.Address() != c.Place.Address(): // the configuration has changed
 		a.settle(nil)
+	case len(a.note.At(c.Place, o.Configured).Outdated) < len(a.note.Outdated): // it has caught up with the members
+		a.settle(nil)
 	}
 	if c.Place.Address() != o.Configured.Address() {
 		o.Log.Info("the configuration names a coordination store that the cluster has left; change it when it suits", "remove", o.Configured.Address(), "set", c.Place.Address())
