@@ -39,6 +39,15 @@ if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no $
 
 read -ra start < <(sed -n 's/^ExecStart=//p' $unit)
 user=$(sed -n 's/^User=//p' $unit)
+grep -qx StartLimitIntervalSec=0 $unit || fail "systemd would give up on a broker whose name does not resolve yet"
+
+# By systemd.exec(5), ProtectSystem=strict makes /tmp read-only, unless PrivateTmp gives it a life of one run.
+tmp=ro
+if grep -q ^PrivateTmp= $unit; then tmp=rw; fi
+echo broker.id=1 >/etc/klamm/short.properties
+refusal=$(unshare --mount sh -c "mount -t tmpfs -o $tmp none /tmp && timeout 20 klamm serve /etc/klamm/short.properties" 2>&1 || true)
+[[ $refusal == */tmp/kafka-logs*/var/lib/klamm* ]] || fail "without log.dirs, the unit's broker says: $refusal"
+
 (cd / && exec setpriv --reuid "$user" --regid "$user" --init-groups "${start[@]}") &
 broker=$!
 trap 'kill $broker 2>/dev/null || true' EXIT

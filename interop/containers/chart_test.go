@@ -39,6 +39,8 @@ podLabels: {a: b}
 nodeSelector: {a: b}
 tolerations: [{key: a, operator: Exists}]
 priorityClassName: high
+enabled: true
+podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
 console: {enabled: false}
 networkPolicy: {enabled: true, clients: [{podSelector: {}}], web: [{ipBlock: {cidr: 192.0.2.0/24}}]}
 env: [{name: A, value: b}]
@@ -97,7 +99,8 @@ func TestTheChartRefusesWrongValuesWithTheReason(t *testing.T) {
 		"external: {type: NodePort}":     "withoutLogin",
 		"external: {type: LoadBalancer}": "external.host",
 
-		"monitor: {enabled: true}\nnetworkPolicy: {enabled: true}": "networkPolicy.web",
+		"config: {log.flush.interval.messages: 9223372036854775807}": "into quotes",
+		"monitor: {enabled: true}\nnetworkPolicy: {enabled: true}":   "networkPolicy.web",
 	} {
 		if out, err := k.helm(values, "template"); err == nil || !strings.Contains(out, reason) {
 			t.Errorf("%s: %v: %s", values, err, lastLines(out, 5))

@@ -39,7 +39,7 @@ func (k *kubernetes) createSecrets() *tls.Config {
 	ca := testcluster.NewCA(k.t)
 	cert := ca.Issue("klamm", hosts...)
 	for name, data := range map[string]map[string][]byte{
-		"clients": {"tls.crt": []byte(cert.CertPEM), "ca.crt": []byte(ca.CertPEM), "tls.key": []byte(cert.KeyPEM)},
+		"clients": {"tls.crt": []byte(cert.CertPEM), "tls.key": []byte(cert.KeyPEM)},
 		"users":   {"app": []byte(`a "secret"`), "guest": []byte("guest\n")},
 	} {
 		must(k.t, k.call("POST", inDefault+"secrets", map[string]any{"metadata": map[string]string{"name": name}, "data": data}, nil))
@@ -262,7 +262,7 @@ func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
 
 	before = l.uids()
 	for _, n := range []int{5, 3, 4} { // the last upgrade brings back a broker that was removed
-		k.mustHelm(fmt.Sprint(changed, "replicas: ", n), "upgrade", "klamm")
+		k.mustHelm(fmt.Sprint(changed, "replicas: ", n), "upgrade", "klamm", "--wait", "--wait-for-jobs")
 		whole(fmt.Sprint("scaling to ", n), n)
 	}
 	if !slices.Equal(before, l.uids()) {

@@ -32,8 +32,8 @@ rackLabel: ""
 clusterSecret: ""
 
 tls:
-  secret: "" # with tls.crt, tls.key and ca.crt; turns on TLS for clients and for the console
-  clientAuth: none # or requested, required
+  secret: "" # with tls.crt and tls.key; turns on TLS for clients and for the console
+  clientAuth: none # or requested, required; these need ca.crt in the secret
 
 sasl:
   enabled: false # clients log in with SCRAM
@@ -73,9 +73,11 @@ scaling:
 
 # How long a pod that should stop waits until the others can do without it.
 stopWaitSeconds: 60
+# An upgrade that would stop a broker while another is down is refused. The refusal names the number that overrides it once.
+forceRevision: 0
 
 clusterDomain: cluster.local
-podAnnotations: {}
+podAnnotations: {} # of the brokers and of the scaling job, like the labels
 podLabels: {}
 podSecurityContext:
   runAsNonRoot: true

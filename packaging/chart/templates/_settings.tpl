@@ -24,8 +24,7 @@
   "web.listen" "0.0.0.0:8080"
 }}
 {{- if $v.tls.secret }}
-{{- $own = merge $own (dict "ssl.keystore.location" "/etc/klamm/tls" "ssl.truststore.location" "/etc/klamm/tls/ca.crt"
-  "listener.name.client.ssl.client.auth" $v.tls.clientAuth) }}
+{{- $own = merge $own (dict "ssl.keystore.location" "/etc/klamm/tls" "listener.name.client.ssl.client.auth" $v.tls.clientAuth) }}
 {{- if $external }}{{ $_ := set $own "listener.name.external.ssl.client.auth" $v.tls.clientAuth }}{{ end }}
 {{- end }}
 {{- if $v.authorization.enabled }}
@@ -51,11 +50,16 @@
 {{- $_ := set $all "web.tls.cert" "/etc/klamm/tls/tls.crt" }}
 {{- $_ := set $all "web.tls.key" "/etc/klamm/tls/tls.key" }}
 {{- end }}
+{{- /* Only the certificates of clients need ca.crt, which ACME issuers do not write. */}}
+{{- if ne $v.tls.clientAuth "none" }}{{ $_ := set $all "ssl.truststore.location" "/etc/klamm/tls/ca.crt" }}{{ end }}
 {{- if $v.sasl.enabled }}{{ $_ := set $all "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" }}{{ end }}
 {{- if $v.rackLabel }}{{ $_ := set $all "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}{{ end }}
 {{- range $key, $value := $v.config }}
 {{- if or (hasKey $own $key) (has $key (list "broker.id" "node.id" "advertised.listeners" "process.roles" "zookeeper.connect" "authorizer.class.name")) }}
 {{- fail (printf "remove %s from config: the chart sets it, or has a value of its own for it" $key) }}
+{{- end }}
+{{- if and (kindIs "float64" $value) (ge (float64 $value) 9007199254740992.0) }}
+{{- fail (printf "put the value of %s in config into quotes: helm rounds numbers of this size" $key) }}
 {{- end }}
 {{- $_ := set $all $key $value }}
 {{- end }}

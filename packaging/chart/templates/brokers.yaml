@@ -1,7 +1,6 @@
 {{- $name := include "klamm.name" . }}
 {{- $v := .Values }}
 {{- $selector := dict "matchLabels" (include "klamm.selector" . | fromYaml) }}
-{{- $hasNodePorts := eq $v.external.type "NodePort" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -9,118 +8,13 @@ metadata:
   labels: {{- include "klamm.labels" . | nindent 4 }}
   annotations:
     klamm/members: {{ quote $v.members }}
+    klamm/pod: {{ include "klamm.brokerChecksum" . | quote }}
 spec:
   replicas: {{ int $v.replicas }}
   serviceName: {{ $name }}-brokers
-  podManagementPolicy: Parallel # one pod alone is never ready; updates still go one by one
+  podManagementPolicy: Parallel # one pod alone is never ready; restarts.yaml guards the updates
   selector: {{ toJson $selector }}
-  template:
-    metadata:
-      labels: {{ merge (dict) $selector.matchLabels $v.podLabels | toJson }}
-      annotations:
-        klamm/settings: {{ print (include "klamm.settings" .) (ternary $v.external.firstNodePort "" $hasNodePorts) | sha256sum | quote }}
-        {{- with $v.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
-    spec:
-      {{- include "klamm.pod" . | nindent 6 }}
-      serviceAccountName: {{ $name }}
-      terminationGracePeriodSeconds: {{ add $v.stopWaitSeconds 60 }} # a broker stops within 45 s
-      {{- $apart := dict "labelSelector" $selector "topologyKey" "kubernetes.io/hostname" }}
-      {{- if eq $v.antiAffinity "required" }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $apart }}]
-      {{- else if eq $v.antiAffinity "preferred" }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $apart }}}]
-      {{- end }}
-      {{- if $v.rackLabel }}
-      topologySpreadConstraints:
-        - {topologyKey: {{ quote $v.rackLabel }}, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {{ toJson $selector }}}
-      initContainers:
-        - name: rack
-          {{- include "klamm.container" . | nindent 10 }}
-          {{- include "klamm.toolResources" . | nindent 10 }}
-          args: [image, node-label, $(NODE_NAME), {{ quote $v.rackLabel }}, /etc/klamm/rack/rack]
-          env:
-            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-          volumeMounts:
-            - {name: rack, mountPath: /etc/klamm/rack}
-            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-      {{- end }}
-      containers:
-        - name: klamm
-          {{- include "klamm.container" . | nindent 10 }}
-          args: [/etc/kafka/docker/run, /etc/klamm/config/klamm/server.properties]
-          env:
-            - {name: KAFKA_BROKER_ID, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
-            - {name: NODE_ADDRESS, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            - {name: KAFKA_ADVERTISED_LISTENERS, value: {{ include "klamm.advertised" . | quote }}}
-            {{- include "klamm.toolEnv" . | nindent 12 }}
-            {{- with $v.env }}{{ toYaml . | nindent 12 }}{{ end }}
-          ports:
-            - {name: client, containerPort: 9092}
-            - {name: broker, containerPort: 9093}
-            {{- if ne $v.external.type "none" }}
-            - {name: external, containerPort: 9094}
-            {{- end }}
-            - {name: etcd, containerPort: 2380}
-            - {name: web, containerPort: 8080}
-          # /healthz answers from the first moment, also while the logs are checked, so there is no startup probe.
-          livenessProbe:
-            httpGet: {path: /healthz, port: web}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # An update continues when the broker has caught up. The loss of another broker does not fail this probe.
-          readinessProbe:
-            httpGet: {path: /insyncz, port: web}
-            periodSeconds: 2
-            timeoutSeconds: 5
-          lifecycle:
-            preStop:
-              exec:
-                command: [sh, -c, "klamm broker can-stop $KAFKA_BROKER_ID --accept-unavoidable --wait --timeout {{ int $v.stopWaitSeconds }}s"]
-          resources: {{ toJson $v.resources }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: shm, mountPath: /dev/shm}
-            {{- include "klamm.toolMounts" . | nindent 12 }}
-            {{- if $v.tls.secret }}
-            - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
-            {{- end }}
-            {{- if $v.sasl.usersSecret }}
-            - {name: users, mountPath: /etc/klamm/users, readOnly: true}
-            {{- end }}
-            {{- if $v.rackLabel }}
-            - {name: rack, mountPath: /etc/klamm/rack, readOnly: true}
-            {{- end }}
-            {{- if $hasNodePorts }}
-            - {name: ports, mountPath: /etc/klamm/ports, readOnly: true}
-            {{- end }}
-            {{- with $v.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
-      volumes:
-        # It outlasts a crash of the container, and has the proof that the crash has cost no records.
-        - {name: shm, emptyDir: {medium: Memory}}
-        {{- include "klamm.toolVolumes" . | nindent 8 }}
-        {{- with $v.tls.secret }}
-        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}
-        {{- end }}
-        {{- with $v.sasl.usersSecret }}
-        - {name: users, secret: {secretName: {{ quote . }}, defaultMode: 288}}
-        {{- end }}
-        {{- if $v.rackLabel }}
-        - {name: rack, emptyDir: {}}
-        - name: account
-          projected:
-            sources:
-              - serviceAccountToken: {path: token}
-              - configMap: {name: kube-root-ca.crt}
-        {{- end }}
-        {{- if $hasNodePorts }}
-        - {name: ports, configMap: {name: {{ $name }}-ports}}
-        {{- end }}
-        {{- with $v.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+  template: {{- include "klamm.broker" . | trim | nindent 4 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

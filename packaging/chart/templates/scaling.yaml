@@ -17,20 +17,31 @@
 {{- $steps = append $steps (dict "name" "balance" "args" (concat (list "cluster" "balance") $moves)) }}
 {{- end }}
 {{- if $steps }}
+{{- $labels := set (include "klamm.labels" . | fromYaml) "app.kubernetes.io/component" "scaling" }}
 apiVersion: batch/v1
 kind: Job
 metadata:
+  labels: {{ toJson $labels }}
+  {{- if lt $after $before }}
   name: {{ $name }}-scaling
-  labels: {{- include "klamm.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: {{ lt $after $before | ternary "pre-upgrade" "post-upgrade" }}
+    helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
+  {{- else }}
+  {{- /* As a hook, a long balance would fail the release, and an automatic rollback would remove the new brokers. */}}
+  name: {{ $name }}-scaling-{{ .Release.Revision }}
+  {{- end }}
 spec:
   backoffLimit: 2
+  {{- if lt $after $before }}
   ttlSecondsAfterFinished: 86400
+  {{- end }}
   template:
     metadata:
-      labels: {{- include "klamm.labels" . | nindent 8 }}
+      labels: {{ merge (dict) $labels .Values.podLabels | toJson }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "klamm.pod" . | nindent 6 }}
       restartPolicy: Never
