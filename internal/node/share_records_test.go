@@ -37,7 +37,7 @@ func (s *site) readAsShareGroup(topic string, coordinator int32) *shareReader {
 			return false
 		}
 		if found.Coordinators[0].NodeID != coordinator {
-			r.key.Group += "x"
+			r.key.Group += "y" // an even byte would never change the parity of the hash
 			return false
 		}
 		req := kmsg.InitializeShareGroupStateRequest{GroupID: r.key.Group, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{TopicID: stored.ID,

@@ -42,6 +42,8 @@ type Partition struct {
 	key         state.Key
 	stateEpoch  int32
 	leaderEpoch cluster.LeaderEpoch
+	horizon     state.Horizon
+	rewinds     bool // until a write has succeeded
 
 	// spans cover all offsets from the start offset on. The first is not finished, and the last is available and
 	// endless. Finished neighbours are one span, so the number of spans is limited by that of the unfinished records.
@@ -78,7 +80,7 @@ func (s *span) len() int64 { return s.last - s.first + 1 }
 
 // New returns the partition for the result of a state.Read. If that has no start offset, it begins at reset.
 func New(key state.Key, leaderEpoch cluster.LeaderEpoch, read state.Result, reset int64) *Partition {
-	p := &Partition{key: key, stateEpoch: read.StateEpoch, leaderEpoch: leaderEpoch}
+	p := &Partition{key: key, stateEpoch: read.StateEpoch, leaderEpoch: leaderEpoch, horizon: state.HorizonAfter(leaderEpoch)}
 	at := read.StartOffset
 	if at == state.NoOffset {
 		at, p.changed = reset, true
@@ -100,6 +102,27 @@ func New(key state.Key, leaderEpoch cluster.LeaderEpoch, read state.Result, rese
 	p.replace(add(spans, span{first: at, last: endless}))
 	return p
 }
+
+// Rewind forgets all offsets from end on, because the log has other records there by now. It returns the number of
+// these offsets. It must be called directly after New.
+func (p *Partition) Rewind(end int64) (forgotten int64) {
+	if forgotten = p.spans[len(p.spans)-1].first - end; forgotten <= 0 {
+		return 0
+	}
+	var kept []span
+	for _, s := range p.spans {
+		if s.first < end {
+			s.last, s.unsaved = min(s.last, end-1), s.fate != fate{}
+			kept = add(kept, s)
+		}
+	}
+	p.replace(add(kept, span{first: end, last: endless}))
+	p.changed, p.rewinds = true, true
+	return forgotten
+}
+
+// LeadsIn reports the present leader epoch, which can rise while the broker stays the leader.
+func (p *Partition) LeadsIn(e cluster.LeaderEpoch) { p.horizon = max(p.horizon, state.HorizonAfter(e)) }
 
 // add appends a span, or joins it with the last one.
 func add(spans []span, s span) []span {

@@ -28,7 +28,8 @@ func (p *Partition) NextWrite() (r state.Request, ok bool) {
 	if !p.changed || p.writing {
 		return r, false
 	}
-	r = state.Request{Op: state.Write, Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, StartOffset: p.StartOffset()}
+	r = state.Request{Op: state.Write, Key: p.key, StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch, StartOffset: p.StartOffset(),
+		Horizon: p.horizon, Rewinds: p.rewinds}
 	for i := range p.spans {
 		s := &p.spans[i]
 		// After a failure it is unknown which changes are missing.
@@ -52,6 +53,7 @@ func (p *Partition) NextWrite() (r state.Request, ok bool) {
 func (p *Partition) Written(code cluster.ErrorCode) (done []func(cluster.ErrorCode)) {
 	done, p.waiting = p.waiting, nil
 	p.writing, p.failing = false, code != cluster.None
+	p.rewinds = p.rewinds && p.failing
 	if p.failing {
 		done, p.later, p.changed = append(done, p.later...), nil, true
 	}

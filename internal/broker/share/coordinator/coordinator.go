@@ -81,12 +81,16 @@ func (c *Coordinator) Ask(r state.Request, done func(state.Result)) {
 		return
 	}
 	m, code := c.shards.FindServing(shard.PartitionOf(r.Key.String(), len(own.Partitions)))
-	if _, _, exists := find(im, r.Partition); code == cluster.None && !exists && r.Op != state.Delete {
+	tp, _, exists := find(im, r.Partition)
+	if code == cluster.None && !exists && r.Op != state.Delete {
 		code = cluster.UnknownTopicOrPartition
 	}
 	if code != cluster.None {
 		refuse(code)
 		return
+	}
+	if p, ok := im.Partition(tp); ok && r.Op == state.Initialize {
+		r.Horizon = state.HorizonAfter(p.LeaderEpoch)
 	}
 	m.Ask("", func() { m.do(r, done) }, refuse)
 }

@@ -55,13 +55,26 @@ func (m *machine) Load(b record.Batch, from int64) error {
 		if r.Offset < from {
 			return nil
 		}
-		if err := m.core.Load(state.Record{Key: r.Key, Value: r.Value}); err != nil {
+		if err := m.core.Load(state.Record{Key: r.Key, Value: r.Value, Horizon: horizonOf(r)}); err != nil {
 			if m.damaged++; m.damaged == 1 {
 				m.Log().Warn("skipping records that are no state of share groups; a group may get records again", "first_offset", r.Offset, "err", err)
 			}
 		}
 		return nil
 	})
+}
+
+// horizonHeader is the key of the header with a record's state.Horizon. Kafka and earlier releases ignore it.
+const horizonHeader = "klamm"
+
+func horizonOf(r *record.Record) state.Horizon {
+	headers, _ := r.Headers() // the record is valid without them
+	for _, h := range headers {
+		if h.Key == horizonHeader {
+			return state.DecodeHorizon(h.Value)
+		}
+	}
+	return 0
 }
 
 // FinishLoad implements shard.Machine. The followers need not have all records yet, because each answer waits for them.
@@ -124,7 +137,7 @@ func (m *machine) flush() (ok bool) {
 	}
 	b, now := record.NewBuilder(record.BuilderOptions{}), m.timeOfDay()
 	for _, r := range records {
-		b.Append(now, r.Key, r.Value)
+		b.Append(now, r.Key, r.Value, record.Header{Key: horizonHeader, Value: r.Horizon.Encode()})
 	}
 	batch, err := b.Build()
 	if err != nil {

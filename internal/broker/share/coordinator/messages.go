@@ -30,7 +30,8 @@ func encodeRequest(all []state.Request) kmsg.Request {
 		req := &kmsg.WriteShareGroupStateRequest{Version: 1, GroupID: all[0].Group}
 		for _, r := range all {
 			p := kmsg.WriteShareGroupStateRequestTopicPartition{Partition: r.Partition.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: int32(r.LeaderEpoch),
-				StartOffset: r.StartOffset, DeliveryCompleteCount: -1, StateBatches: toBatches[kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch](r.Ranges)}
+				StartOffset: r.StartOffset, DeliveryCompleteCount: -1, StateBatches: toBatches[kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch](r.Ranges),
+				UnknownTags: encodeTag(r.Horizon, r.Rewinds)}
 			req.Topics = append(req.Topics, kmsg.WriteShareGroupStateRequestTopic{TopicID: r.TopicID, Partitions: one(p)})
 		}
 		return req
@@ -74,8 +75,10 @@ func DecodeRequest(msg kmsg.Request) (all []state.Request) {
 	case *kmsg.WriteShareGroupStateRequest:
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
+				horizon, rewinds := decodeTag(p.UnknownTags)
 				all = append(all, state.Request{Op: state.Write, Key: key(req.GroupID, t.TopicID, p.Partition), StateEpoch: p.StateEpoch,
-					LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), StartOffset: p.StartOffset, Ranges: fromBatches(p.StateBatches)})
+					LeaderEpoch: cluster.LeaderEpoch(p.LeaderEpoch), StartOffset: p.StartOffset, Ranges: fromBatches(p.StateBatches),
+					Horizon: horizon, Rewinds: rewinds})
 			}
 		}
 	case *kmsg.DeleteShareGroupStateRequest:
@@ -118,7 +121,8 @@ func EncodeResponse(msg kmsg.Request, results []state.Result) kmsg.Response {
 			for _, p := range t.Partitions {
 				r := next()
 				out.Partitions = append(out.Partitions, kmsg.ReadShareGroupStateResponseTopicPartition{Partition: p.Partition, ErrorCode: int16(r.Err), StateEpoch: r.StateEpoch,
-					StartOffset: r.StartOffset, StateBatches: toBatches[kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch](r.Ranges)})
+					StartOffset: r.StartOffset, StateBatches: toBatches[kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch](r.Ranges),
+					UnknownTags: encodeTag(r.Horizon, false)})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -167,7 +171,9 @@ func decodeResponse(msg kmsg.Response) (all []state.Result) {
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				all = append(all, state.Result{Err: cluster.ErrorCode(p.ErrorCode), StateEpoch: p.StateEpoch, StartOffset: p.StartOffset, Ranges: fromBatches(p.StateBatches)})
+				horizon, _ := decodeTag(p.UnknownTags)
+				all = append(all, state.Result{Err: cluster.ErrorCode(p.ErrorCode), StateEpoch: p.StateEpoch, StartOffset: p.StartOffset,
+					Ranges: fromBatches(p.StateBatches), Horizon: horizon})
 			}
 		}
 	case *kmsg.WriteShareGroupStateResponse:
@@ -191,6 +197,27 @@ func decodeResponse(msg kmsg.Response) (all []state.Result) {
 		}
 	}
 	return all
+}
+
+// horizonTag is a tagged field of a partition that Kafka does not use. It has the horizon, and a byte for Rewinds.
+const horizonTag = 0x6b6c
+
+func encodeTag(h state.Horizon, rewinds bool) (tags kmsg.Tags) {
+	value := append(h.Encode(), 0)
+	if rewinds {
+		value[4] = 1
+	}
+	tags.Set(horizonTag, value)
+	return tags
+}
+
+func decodeTag(tags kmsg.Tags) (h state.Horizon, rewinds bool) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == horizonTag && len(value) > 4 {
+			h, rewinds = state.DecodeHorizon(value), value[4] == 1
+		}
+	})
+	return h, rewinds
 }
 
 // stateBatch is a range in a message. Both types have the same fields.

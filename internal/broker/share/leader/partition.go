@@ -12,6 +12,7 @@ import (
 	"klamm/internal/broker/share"
 	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
 )
 
 const (
@@ -175,14 +176,16 @@ func (p *partition) loaded(epoch cluster.LeaderEpoch, read state.Result) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	log, _, leads := p.m.log(p.tp, p.key.TopicID)
 	switch p.loading = false; {
 	case p.dropped:
+	case leads != cluster.None:
+		go p.drop()
 	case code == cluster.None:
 		p.core = share.New(p.key, epoch, read, reset)
 		p.m.loads.Add(1)
-		if log, _, code := p.m.log(p.tp, p.key.TopicID); code == cluster.None && log.LogEndOffset() < reset {
-			p.warn("a share group starts after the end of the partition, and skips new records until there; reset its offsets with kafka-share-groups.sh",
-				"start_offset", reset, "end_offset", log.LogEndOffset())
+		if read.StartOffset != state.NoOffset && read.Horizon.Last() < epoch {
+			p.rewindLocked(log, read.Horizon)
 		}
 	case code == cluster.InvalidRequest:
 		p.failedLocked("a member fetches a partition for which its share group has no state; it gets no records until the group assigns the partition", code)
@@ -194,6 +197,19 @@ func (p *partition) loaded(epoch cluster.LeaderEpoch, read state.Result) {
 		p.failedLocked("cannot read the state of a share group, retrying; check that "+cluster.ShareStateTopic+" has leaders and enough replicas in sync", code)
 	}
 	p.proceedLocked()
+}
+
+// rewindLocked lets the group continue where the log has lost its end, if it has. Without a horizon that only shows
+// while the log is shorter than the state.
+func (p *partition) rewindLocked(log *commitlog.Log, h state.Horizon) {
+	_, end := log.OffsetForLeaderEpoch(h.Last())
+	if end < 0 {
+		end = log.LogEndOffset()
+	}
+	if n := p.core.Rewind(end); n > 0 {
+		p.warn("the log has lost records that a share group had received; the group continues where the new ones begin",
+			"offset", end, "lost_offsets", n)
+	}
 }
 
 func (p *partition) failedLocked(message string, code cluster.ErrorCode) {
@@ -227,6 +243,9 @@ func (p *partition) resetOffset() (int64, cluster.ErrorCode) {
 }
 
 func (p *partition) writeLocked() {
+	if _, epoch, code := p.m.log(p.tp, p.key.TopicID); code == cluster.None {
+		p.core.LeadsIn(epoch)
+	}
 	if w, ok := p.core.NextWrite(); ok {
 		p.m.o.Ask(w, func(r state.Result) { go p.written(r.Err) })
 	}

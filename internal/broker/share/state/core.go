@@ -34,6 +34,9 @@ type Request struct {
 	LeaderEpoch cluster.LeaderEpoch
 	StartOffset int64
 	Ranges      []Range
+	Horizon     Horizon // of Initialize and Write
+	// Rewinds makes the first Write of a leader replace the state, because the log has lost records that it describes.
+	Rewinds bool
 }
 
 // Result is the answer to a Request. Read and Write give INVALID_REQUEST if the key has no state.
@@ -44,6 +47,7 @@ type Result struct {
 	StartOffset int64
 	Finished    int32   // the finished offsets after the start offset; -1 without state
 	Ranges      []Range // sorted and disjoint; must not be changed
+	Horizon     Horizon // of Read
 }
 
 // Refusal returns a result without state.
@@ -106,6 +110,7 @@ func applied(old, v *Value) *Value {
 	var now Value
 	if v.IsUpdate {
 		now = *old
+		now.Horizon = v.Horizon
 		now.LeaderEpoch, now.StartOffset = max(old.LeaderEpoch, v.LeaderEpoch), max(old.StartOffset, v.StartOffset)
 		now.Ranges = merge(old.Ranges, v.Ranges, now.StartOffset)
 	} else {
@@ -151,19 +156,20 @@ func (c *Core) Do(nowMs int64, r Request) Result {
 	}
 	out := Result{StateEpoch: v.StateEpoch, LeaderEpoch: v.LeaderEpoch, StartOffset: v.StartOffset, Finished: v.Finished}
 	if r.Op == Read {
-		out.Ranges = v.Ranges
+		out.Ranges, out.Horizon = v.Ranges, v.Horizon
 	}
 	return out
 }
 
 func (c *Core) initialize(nowMs int64, r Request, old *Value) cluster.ErrorCode {
-	v := Value{StateEpoch: r.StateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, StartOffset: r.StartOffset, CreatedMs: nowMs, WrittenMs: nowMs}
+	v := Value{StateEpoch: r.StateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, StartOffset: r.StartOffset, CreatedMs: nowMs, WrittenMs: nowMs,
+		Horizon: r.Horizon}
 	switch {
 	case r.StartOffset < NoOffset, r.StartOffset >= math.MaxInt64-1:
 		return cluster.InvalidRequest
 	case old == nil:
 	case r.StartOffset == NoOffset, r.StateEpoch == old.StateEpoch && r.StartOffset == old.StartOffset:
-		return c.update(r.Key, old, old.LeaderEpoch, old.StartOffset, nil)
+		return c.update(r.Key, old, old.LeaderEpoch, old.StartOffset, nil, old.Horizon)
 	case r.StateEpoch <= old.StateEpoch:
 		return cluster.FencedStateEpoch
 	default:
@@ -182,7 +188,7 @@ func (c *Core) read(r Request, old *Value) cluster.ErrorCode {
 	case r.LeaderEpoch < old.LeaderEpoch:
 		return cluster.FencedLeaderEpoch
 	}
-	return c.update(r.Key, old, r.LeaderEpoch, old.StartOffset, nil)
+	return c.update(r.Key, old, r.LeaderEpoch, old.StartOffset, nil, old.Horizon)
 }
 
 // write refuses epochs that are higher than the stored ones, too. Their writer has read a state that was deleted since.
@@ -195,11 +201,22 @@ func (c *Core) write(r Request, old *Value) cluster.ErrorCode {
 	case r.StateEpoch != old.StateEpoch, r.LeaderEpoch > old.LeaderEpoch:
 		return cluster.FencedStateEpoch
 	}
-	return c.update(r.Key, old, r.LeaderEpoch, max(r.StartOffset, old.StartOffset), r.Ranges)
+	if r.Rewinds && old.Horizon.Last() < r.LeaderEpoch && len(r.Ranges) <= rangesMax { // a late copy finds the new horizon
+		v := *old
+		v.SnapshotEpoch, v.StartOffset, v.Horizon = old.SnapshotEpoch+1, r.StartOffset, r.Horizon
+		v.Ranges = merge(nil, r.Ranges, r.StartOffset)
+		v.Finished = finished(v.Ranges)
+		c.store(r.Key, &v)
+		return cluster.None
+	}
+	if r.Horizon != 0 {
+		r.Horizon = max(r.Horizon, old.Horizon)
+	}
+	return c.update(r.Key, old, r.LeaderEpoch, max(r.StartOffset, old.StartOffset), r.Ranges, r.Horizon)
 }
 
-func (c *Core) update(k Key, old *Value, leader cluster.LeaderEpoch, start int64, ranges []Range) cluster.ErrorCode {
-	v := Value{IsUpdate: true, SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: leader, StartOffset: start, Ranges: ranges}
+func (c *Core) update(k Key, old *Value, leader cluster.LeaderEpoch, start int64, ranges []Range, h Horizon) cluster.ErrorCode {
+	v := Value{IsUpdate: true, SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: leader, StartOffset: start, Ranges: ranges, Horizon: h}
 	now := applied(old, &v)
 	if len(ranges) > rangesMax || len(now.Ranges) > rangesMax {
 		return cluster.InvalidRequest

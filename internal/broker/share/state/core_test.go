@@ -107,8 +107,8 @@ func FuzzRecords(f *testing.F) {
 		f.Add(r.Key[:9], r.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		k, v, err := Decode(Record{key, value})
-		if loadErr := New().Load(Record{key, value}); (err == nil) != (loadErr == nil) {
+		k, v, err := Decode(Record{Key: key, Value: value})
+		if loadErr := New().Load(Record{Key: key, Value: value}); (err == nil) != (loadErr == nil) {
 			t.Errorf("Decode: %v, Load: %v", err, loadErr)
 		}
 		if err != nil {
@@ -118,4 +118,29 @@ func FuzzRecords(f *testing.F) {
 			t.Errorf("%v %+v comes back as %v %+v, %v", k, v, k2, v2, err)
 		}
 	})
+}
+
+func TestALateCopyOfARewindUndoesNothing(t *testing.T) {
+	c, loaded, k := New(), New(), Key{Group: "g"}
+	rewind := Request{Op: Write, Key: k, LeaderEpoch: 5, StartOffset: 2, Horizon: HorizonAfter(5), Rewinds: true}
+	for _, step := range []struct {
+		Request
+		start   int64
+		horizon Horizon
+	}{
+		{Request{Op: Initialize, Key: k, StartOffset: 8, Horizon: HorizonAfter(3)}, 8, HorizonAfter(3)},
+		{Request{Op: Read, Key: k, LeaderEpoch: 5}, 8, HorizonAfter(3)},
+		{rewind, 2, HorizonAfter(5)},
+		{Request{Op: Write, Key: k, LeaderEpoch: 5, StartOffset: 4, Horizon: HorizonAfter(6)}, 4, HorizonAfter(6)},
+		{rewind, 4, HorizonAfter(6)},
+		{Request{Op: Write, Key: k, LeaderEpoch: 5, StartOffset: 9}, 9, 0}, // of an earlier release
+	} {
+		c.Do(0, step.Request)
+		records, _ := c.Open()
+		err := loaded.Load(records[0])
+		c.Appended()
+		if v := loaded.entries[k]; err != nil || v.StartOffset != step.start || v.Horizon != step.horizon {
+			t.Fatalf("after %+v: %+v, %v", step.Request, v, err)
+		}
+	}
 }

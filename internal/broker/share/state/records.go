@@ -38,7 +38,10 @@ func ParseKey(s string) (k Key, ok bool) {
 }
 
 // Record is a record of __share_group_state. A nil value is a tombstone.
-type Record struct{ Key, Value []byte }
+type Record struct {
+	Key, Value []byte
+	Horizon    Horizon // is kept in a header, because the value is Kafka's
+}
 
 // Value is the content of a record: all of a key's state, or a change to it.
 type Value struct {
@@ -51,6 +54,7 @@ type Value struct {
 	// CreatedMs and WrittenMs are times of day. Updates have none.
 	CreatedMs, WrittenMs int64
 	Ranges               []Range
+	Horizon              Horizon
 }
 
 const (
@@ -84,9 +88,9 @@ func Encode(k Key, v *Value) Record {
 		b = append(be.AppendUint16(append(b, byte(r.State)), uint16(r.Count)), 0)
 	}
 	if v.Finished == -1 {
-		return Record{key, append(b, 0)}
+		return Record{key, append(b, 0), v.Horizon}
 	}
-	return Record{key, be.AppendUint32(append(b, 1, 0, 4), uint32(v.Finished))} // one tag: number 0, four bytes
+	return Record{key, be.AppendUint32(append(b, 1, 0, 4), uint32(v.Finished)), v.Horizon} // one tag: number 0, four bytes
 }
 
 // Decode is the reverse of Encode. It keeps no bytes of the record.
@@ -105,6 +109,9 @@ func Decode(r Record) (Key, *Value, error) {
 		return k, nil, nil
 	}
 	v, err := decodeValue(r.Value, kind == typeUpdate)
+	if err == nil {
+		v.Horizon = r.Horizon
+	}
 	return k, v, err
 }
 
