@@ -3,11 +3,16 @@
 package kafkatools
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -101,11 +106,28 @@ func TestToolsForShareGroupsPrintWhatThoseOfKafka4Print(t *testing.T) {
 			t.Errorf("%s\nKafka: %d %q %q\nklamm: %d %q %q", line, want.Exit, want.Stdout, want.Stderr, got.Exit, got.Stdout, got.Stderr)
 		}
 	}
+	c.compareDumpOfNewGroups(java)
 	for _, tool := range []string{"share-groups", "console-share-consumer"} {
 		theirs := optionsIn(java.Run(t, kafka4Classes[tool], []string{"--help"}, "").Out)
 		ours := optionsIn(runKlamm(t, "kafka-"+tool, []string{"--help"}, "").Stdout)
 		if missing := slices.DeleteFunc(slices.Clone(theirs), func(name string) bool { return slices.Contains(ours, name) }); len(missing) > 0 || len(theirs) < 10 {
 			t.Errorf("%s lacks %v of %v", tool, missing, theirs)
 		}
+	}
+}
+
+// compareDumpOfNewGroups adds a consumer group with a pattern and a classic member, and dumps the offsets topic.
+func (c *twin) compareDumpOfNewGroups(java *jvm.Tools) {
+	modern := c.client(kgo.ConsumerGroup("mixed"), kgo.ServerSideBalancer(), kgo.ConsumeRegex(), kgo.ConsumeTopics("t.o"))
+	c.must(modern.PollFetches(c.t.Context()).Err())
+	c.must(c.client(kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("one")).PollFetches(c.t.Context()).Err())
+	segment, err := os.ReadFile(c.expand("$DIR(__consumer_offsets-0)/00000000000000000000.log"))
+	still := filepath.Join(c.files, "00000000000000000000.log")
+	c.must(errors.Join(err, os.WriteFile(still, segment, 0o600)))
+	args, records := []string{"--files", still, "--offsets-decoder"}, regexp.MustCompile(`key: \{"type":"([3-9]|1\d)".*`)
+	want := records.FindAllString(java.Run(c.t, "org.apache.kafka.tools.DumpLogSegments", args, "").Out, -1)
+	got := records.FindAllString(runKlamm(c.t, "kafka-dump-log", args, "").Out, -1)
+	if d := cmp.Diff(want, got); d != "" || !strings.Contains(fmt.Sprint(want), "supportedProtocols") {
+		c.t.Errorf("of %d records, Kafka (-) and klamm (+) print:\n%s", len(want), d)
 	}
 }

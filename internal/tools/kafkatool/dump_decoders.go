@@ -58,6 +58,9 @@ const deleted = "<DELETE>"
 
 func decodeGroupRecord(r *record.Record) (key, value *string, _ error) {
 	g, err := parseGroupRecord(r.Key, r.Value)
+	if err == nil {
+		err = g.readNewGroup(r.Key, r.Value)
+	}
 	switch {
 	case err != nil:
 		return new(fmt.Sprintf("Error at offset %d, skipping. %v", r.Offset, err)), nil, nil
