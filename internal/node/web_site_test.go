@@ -69,7 +69,7 @@ func TestTheConsoleWorksBelowAPathOfAProxy(t *testing.T) {
 				}
 			}
 		}
-		for _, page := range []string{"/", "/brokers", "/brokers/1", "/topics", "/topics/orders", "/topics/orders?tab=settings", "/groups", "/access", "/find?q=o", "/console/console.js"} {
+		for _, page := range []string{"/", "/brokers", "/brokers/1", "/topics", "/topics/orders", "/topics/orders?tab=settings", "/groups", "/access", "/find?q=o", "/console/console.js", "/api/v1/"} {
 			status, body := visit(t, c, address+page)
 			if check(page, body); status != http.StatusOK {
 				t.Errorf("%s: status %d", page, status)

@@ -82,6 +82,14 @@ func timed(next http.Handler) http.Handler {
 	})
 }
 
+// untimed lifts the limit of timed for a profile, which takes as long as its client asks for.
+func untimed(next http.HandlerFunc) http.HandlerFunc {
+	return func(rw http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(rw).SetWriteDeadline(time.Time{}) // every connection supports deadlines
+		next(rw, r)
+	}
+}
+
 // formsOnly refuses all bodies but plain forms. Request.FormValue would store a multipart body of any size in memory
 // and in temporary files, even that of a GET.
 func formsOnly(next http.Handler) http.Handler {

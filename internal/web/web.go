@@ -118,10 +118,10 @@ func (s *Server) routes() http.Handler {
 		}
 	}
 	if s.o.Pprof {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/", untimed(pprof.Index))
+		mux.HandleFunc("GET /debug/pprof/profile", untimed(pprof.Profile))
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		mux.HandleFunc("GET /debug/pprof/trace", untimed(pprof.Trace))
 	}
 	var all http.Handler = mux
 	if s.Console != nil && s.Console.Path() != "" {
@@ -174,11 +174,13 @@ func secured(next http.Handler) http.Handler {
 }
 
 // serveIndex lists the pages of the web API.
-func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
+func (s *Server) serveIndex(rw http.ResponseWriter, r *http.Request) {
+	// The links are relative, because a proxy may serve this page below the path of web.url.
+	root := "." + strings.Repeat("/..", strings.Count(r.URL.Path, "/")-1)
 	var pages strings.Builder
 	for _, route := range s.o.Admin.Routes() {
 		if path := apiRoot + route.Path; !strings.Contains(path, "{") {
-			fmt.Fprintf(&pages, "<li><a href=%q>%s</a> %s\n", path, path, route.About)
+			fmt.Fprintf(&pages, "<li><a href=%q>%s</a> %s\n", root+path, path, route.About)
 		}
 	}
 	var note string
@@ -190,10 +192,10 @@ func (s *Server) serveIndex(rw http.ResponseWriter, _ *http.Request) {
 <style>body{font:16px/1.5 system-ui,sans-serif;max-width:42em;margin:3em auto;padding:0 1em}code{background:#eee;padding:.1em .3em}</style>
 <h1>klamm broker %d</h1>%s
 <ul>
-%s<li><a href="/metrics">/metrics</a> for Prometheus
-<li><a href="/healthz">/healthz</a>, <a href="/readyz">/readyz</a>, <a href="/insyncz">/insyncz</a> for probes
+%s<li><a href="%[5]s/metrics">/metrics</a> for Prometheus
+<li><a href="%[5]s/healthz">/healthz</a>, <a href="%[5]s/readyz">/readyz</a>, <a href="%[5]s/insyncz">/insyncz</a> for probes
 </ul></html>
-`, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, note, pages.String())
+`, s.o.Admin.Broker.ID, s.o.Admin.Broker.ID, note, pages.String(), root)
 }
 
 // apiRoot begins the paths of the web API.
