@@ -54,8 +54,12 @@ func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
 		t.Fatalf("java: %v", err)
 	}
 	var brokers, groups [][]string
+	defaults := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if f[0] == "broker" {
+			defaults[f[1]] = strings.TrimPrefix(f[3], `\N`)
+		}
 		if _, ours := config.LookupGroup(f[1]); f[0] == "group" && ours {
 			groups = append(groups, f[1:])
 		} else if f[0] == "broker" && isOfKafka4(f[1:]) {
@@ -64,6 +68,19 @@ func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
 	}
 	compareKeys(t, "broker", brokers, slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return !d.Kafka4 }))
 	compareKeys(t, "group", groups, config.GroupKeys())
+	compareWithMigration(t, defaults)
+}
+
+// compareWithMigration checks what a migration assumes about Kafka 4, for each key with an effect in klamm.
+func compareWithMigration(t *testing.T, defaults map[string]string) {
+	assumed, real := config.EffectiveInKafka4(), config.EffectiveInKafka4(defaults)
+	for _, d := range config.BrokerKeys() {
+		_, exists := defaults[d.Name]
+		isRead := config.EffectiveInKafka4(map[string]string{d.Name: "1"})[d.Name] != ""
+		if config.Shortfall(d.Name) == "" && (assumed[d.Name] != real[d.Name] || isRead && !exists) {
+			t.Errorf("%s: assumed %q, but Kafka has %q (the key exists: %v)", d.Name, assumed[d.Name], real[d.Name], exists)
+		}
+	}
 }
 
 func compareKeys(t *testing.T, kind string, want [][]string, ours []*config.Definition) {
