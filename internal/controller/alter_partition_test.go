@@ -228,6 +228,7 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 		"ListPartitionReassignments":  ListPartitionReassignments{All: true},
 		"AlterPartition":              alter,
 		"FinishDeletion":              FinishDeletion{Topic: "t", Without: 2},
+		"CountReplicas":               CountReplicas{Broker: 2},
 		"AllocateProducerIDs":         AllocateProducerIDs{Broker: 1, BrokerEpoch: 101},
 		"ControlledShutdown":          ControlledShutdown{Broker: 2, BrokerEpoch: 102},
 		"ElectLeaders":                ElectLeaders{Type: UncleanElection, Partitions: []cluster.TopicPartition{{Topic: "leaderless"}}},
@@ -286,6 +287,8 @@ func TestARequestIsAlwaysAnswered(t *testing.T) {
 func code(v Reply) cluster.ErrorCode {
 	switch v := v.(type) {
 	case UpdateFeaturesResult:
+		return v.Err
+	case CountReplicasResult:
 		return v.Err
 	case FinishDeletionResult:
 		return v.Err

@@ -75,6 +75,7 @@ func eventKinds() []*eventKind {
 		request("AlterPartitionReceived", StateISRChange, (*Core).handleAlterPartition, AlterPartitionResult{Err: notController}),
 		request("AllocateProducerIds", StateIdle, (*Core).handleAllocateProducerIDs, AllocateProducerIDsResult{Err: notController}),
 		request("FinishDeletion", StateTopicDeletion, (*Core).handleFinishDeletion, FinishDeletionResult{Err: notController}),
+		request("CountReplicas", StateIdle, (*Core).handleCountReplicas, CountReplicasResult{Err: notController}),
 		request("ControlledShutdown", StateControlledShutdown, (*Core).handleControlledShutdown, ControlledShutdownResult{Err: staleController}),
 		request("ApiPartitionReassignment", StateAlterPartitionReassignment, (*Core).handleAlterPartitionReassignments,
 			AlterPartitionReassignmentsResult{Err: notController}),

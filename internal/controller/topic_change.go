@@ -112,7 +112,10 @@ func (c *Core) createTopics(ts []*topicContext) error {
 	for _, t := range ts {
 		ps = append(ps, t.partitions...)
 	}
-	return c.createPartitions(ps)
+	if err := c.createPartitions(ps); err != nil || !slices.ContainsFunc(ps, (*partitionContext).isReassigned) {
+		return err
+	}
+	return c.resumeSome(func(p *partitionContext) bool { return slices.Contains(ts, p.topic) }) // of a restored topic
 }
 
 // readIntoContext watches and reads topics, and adds those that exist to the context, with an id. If the node is

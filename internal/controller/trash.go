@@ -116,6 +116,9 @@ func (m topicDeletionManager) deletedTopic(d *topicDeletion) DeletedTopic {
 		if s != nil {
 			one.DeletedPartition = cluster.DeletedAs(one.Replicas, *s)
 		}
+		if len(p.assignment.Removing) > 0 {
+			one.ReplicationFactor = len(targetOf(p.assignment))
+		}
 		t.Partitions = append(t.Partitions, one)
 	}
 	return t

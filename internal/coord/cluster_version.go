@@ -137,7 +137,10 @@ type Versions struct {
 	Kafka map[cluster.BrokerID]Support
 	// OffsetsHolders are the brokers with a replica of the offsets topic.
 	OffsetsHolders map[cluster.BrokerID]bool
-	node           int32 // data version of ClusterVersionPath
+	Formats        Formats
+	// KeepsWayBack is set by a broker to whose disks a Kafka may return that cannot skip the records of new groups.
+	KeepsWayBack bool
+	node         int32 // data version of ClusterVersionPath
 }
 
 // Common returns the highest version that all brokers support, also the absent ones.
@@ -165,7 +168,9 @@ func (v Versions) Usable() int32 {
 
 // AllowsNewGroups reports whether every broker that could become the coordinator of a consumer group or a share group
 // supports it. Others would skip its records, and so end it.
-func (v Versions) AllowsNewGroups() bool { return v.Usable() >= VersionStored && len(v.Kafka) == 0 }
+func (v Versions) AllowsNewGroups() bool {
+	return v.Usable() >= VersionStored && len(v.Kafka) == 0 && !v.KeepsWayBack
+}
 
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
@@ -226,7 +231,12 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	if err != nil {
 		return Versions{}, fmt.Errorf("list the brokers that run klamm: %w", err)
 	}
+	formats, err := List(ctx, s, FormatsPath)
+	if err != nil {
+		return Versions{}, fmt.Errorf("list the formats of the logs: %w", err)
+	}
 	var reads Reads
+	shares, txns := reads.Presence(TopicPath(cluster.ShareStateTopic)), reads.Presence(TopicPath(cluster.TransactionStateTopic))
 	stored := Read(&reads, ClusterVersionPath, DecodeClusterVersion)
 	offsets := reads.Topic(cluster.GroupOffsetsTopic)
 	known := map[cluster.BrokerID]*Found[KlammBroker]{}
@@ -246,6 +256,7 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	}
 	v := Versions{Stored: stored.Value, Brokers: map[cluster.BrokerID]Support{}, node: stored.Stat.Version,
 		Kafka: map[cluster.BrokerID]Support{}, OffsetsHolders: map[cluster.BrokerID]bool{}}
+	v.Formats = Formats{formats, shares.Exists(), txns.Exists()}
 	for _, assignment := range offsets.Value.Partitions {
 		for _, id := range assignment.Replicas {
 			if v.OffsetsHolders[id] = true; known[id] == nil && registered[id] == nil {

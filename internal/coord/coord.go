@@ -112,6 +112,7 @@ type Op struct {
 	Sequential bool    // append a 10-digit counter of the parent node to Path
 	Timed      bool    // keep the Ctime of the created node in every engine
 	Persistent bool    // the node to set is known to be persistent; see Overwrite
+	Czxid      int64   // if not 0, the creation id that Check expects; see CheckSame
 }
 
 // Create creates a persistent node.
@@ -143,6 +144,13 @@ func Delete(path string, version int32) Op { return Op{Kind: OpDelete, Path: pat
 
 // Check requires a version of a node without writing it.
 func Check(path string, version int32) Op { return Op{Kind: OpCheck, Path: path, Version: version} }
+
+// CheckSame is Check for the node that was read. It also fails with ErrBadVersion if the node was deleted and created
+// again. That matters in etcd, where a member with a hung disk can apply a write much later. ZooKeeper only compares
+// the version, but its writes end with their session.
+func CheckSame(path string, read Stat) Op {
+	return Op{Kind: OpCheck, Path: path, Version: read.Version, Czxid: read.Czxid}
+}
 
 // OpResult is the result of one Op. Path is the created path of a sequential node. Stat is valid after Create and Set.
 type OpResult struct {

@@ -22,7 +22,7 @@ func PutBackTrashed(t TrashedTopic, atMs int64, known InLogs, lost ...cluster.Br
 		if len(p.ISR) == 0 {
 			state = LostState(p.Replicas, known)
 		}
-		first, t.Partitions[n] = first && !p.Restored, cluster.DeletedAs(p.Replicas, afterLoss(state, p.Replicas, lost))
+		first, t.Partitions[n] = first && !p.Restored, p.With(afterLoss(state, p.Replicas, lost))
 	}
 	if first {
 		t.UntilMs = max(t.UntilMs, clock.Add(atMs, t.UntilMs-t.DeletedMs))

@@ -64,6 +64,8 @@ type trashedStateJSON struct {
 	LeaderEpoch cluster.LeaderEpoch `json:"leader_epoch"`
 	ISR         []cluster.BrokerID  `json:"isr"`
 	Restored    bool                `json:"klamm_restored,omitempty"`
+
+	ReplicationFactor int `json:"replication_factor,omitempty"`
 }
 
 // EncodeTrashedTopic returns the data of a deleted topic.

@@ -55,3 +55,15 @@ func (s *Server) moveController(r *request) (any, error) {
 	}
 	return done{}, nil
 }
+
+// askController waits for the reply of this broker's controller.
+func askController[R controller.Reply](ctx context.Context, s *Server, req controller.Request) (reply R, _ error) {
+	replied := make(chan controller.Reply, 1)
+	s.Controller.Ask(req, func(r controller.Reply) { replied <- r })
+	select {
+	case r := <-replied:
+		return r.(R), nil
+	case <-ctx.Done():
+		return reply, ctx.Err()
+	}
+}

@@ -163,15 +163,11 @@ func (s *Server) finishDeletion(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	answered := make(chan cluster.ErrorCode, 1)
-	s.Controller.Ask(controller.FinishDeletion{Topic: topic, Without: without}, func(reply controller.Reply) { answered <- reply.(controller.FinishDeletionResult).Err })
-	var code cluster.ErrorCode
-	select {
-	case code = <-answered:
-	case <-r.Done():
-		return nil, r.Err()
+	result, err := askController[controller.FinishDeletionResult](r, s, controller.FinishDeletion{Topic: topic, Without: without})
+	if err != nil {
+		return nil, err
 	}
-	switch code {
+	switch result.Err {
 	case cluster.None:
 		return done{}, nil
 	case cluster.UnknownTopicOrPartition:

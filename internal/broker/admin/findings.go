@@ -120,6 +120,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	if in.whole {
 		addAbsent(&state)
 	}
+	if in.whole && in.throttle && s.Controller.IsActive() {
+		s.addPlacement(ctx, &state)
+	}
 	return state.Findings()
 }
 
@@ -147,16 +150,41 @@ func (s *Server) leftThrottle(ctx context.Context, brokers []klammapi.Broker) kl
 	return 0
 }
 
+// reassignments returns the running reassignments. ok is false unless the controller has replied.
+func (s *Server) reassignments(ctx context.Context) (_ []controller.OngoingReassignment, ok bool) {
+	r, err := askController[controller.ListPartitionReassignmentsResult](ctx, s, controller.ListPartitionReassignments{All: true})
+	return r.Partitions, err == nil && r.Err == cluster.None
+}
+
 // nothingMoves reports whether the controller confirms that no partition is being moved.
 func (s *Server) nothingMoves(ctx context.Context) bool {
-	replied := make(chan controller.Reply, 1)
-	s.Controller.Ask(controller.ListPartitionReassignments{All: true}, func(r controller.Reply) { replied <- r })
-	select {
-	case r := <-replied:
-		moves, ok := r.(controller.ListPartitionReassignmentsResult)
-		return ok && moves.Err == cluster.None && len(moves.Partitions) == 0
-	case <-ctx.Done():
-		return false
+	moves, ok := s.reassignments(ctx)
+	return ok && len(moves) == 0
+}
+
+// addPlacement adds the brokers that reassignments wait for, and the replicas on retired brokers. It only asks the
+// controller if there can be any.
+func (s *Server) addPlacement(ctx context.Context, state *finding.State) {
+	retired, _ := coord.ReadRetired(ctx, s.Store) // other findings report the store
+	retired = slices.DeleteFunc(retired, func(id cluster.BrokerID) bool { return state.Partitions.Brokers[int32(id)] == nil })
+	if len(retired) == 0 && !slices.ContainsFunc(state.Brokers, klammapi.Broker.Away) {
+		return
+	}
+	moves, ok := s.reassignments(ctx)
+	if !ok {
+		return
+	}
+	for _, m := range moves {
+		var target []int32
+		for _, id := range m.Assignment.Replicas {
+			if !slices.Contains(m.Assignment.Removing, id) {
+				target = append(target, int32(id))
+			}
+		}
+		state.AddReassignment(target)
+	}
+	for _, id := range retired {
+		state.AddRetired(int32(id), 0)
 	}
 }
 

@@ -15,6 +15,7 @@ var requests = []row{
 	{kafka, "/trends", anyClient, (*Server).groupTrends, "the last hour of the groups that are coordinated here"},
 
 	{kafka, "/retired", anyClient, (*Server).retired, "the brokers that get no new replicas"},
+	{kafka, "/hidden-replicas", describesCluster, (*Server).hiddenReplicas, "the numbers of replicas that ACLs hide"},
 	{kafka, "/brokers/{broker}/retire", altersCluster, (*Server).retire, "begin to remove broker {broker}"},
 	{kafka, "/brokers/{broker}/reinstate", altersCluster, (*Server).reinstate, "cancel the removal of broker {broker}"},
 	{kafka, "/brokers/{broker}/dismiss", altersCluster, (*Server).dismiss, "complete the removal of broker {broker}"},

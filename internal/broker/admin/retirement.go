@@ -1,13 +1,16 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 
+	"klamm/internal/controller"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -48,6 +51,37 @@ func (s *Server) join(r *request) (any, error) {
 
 func (s *Server) joining(*request) (any, error) { return s.Coordination.Joining(), nil }
 
+// hiddenReplicas counts the replicas on each broker whose topics the client may not describe. Without that number, a
+// plan would take its filtered metadata for the whole cluster.
+func (s *Server) hiddenReplicas(r *request) (any, error) {
+	hidden := map[int32]int{}
+	for id, n := range countPartitions(s.Topics.Image(), func(topic string) bool { return !r.Sees(topic) }).Brokers {
+		hidden[id] = n.Copies
+	}
+	return hidden, nil
+}
+
+// confirmEmpty returns a refusal unless the controller finds no assignment with a broker.
+func (s *Server) confirmEmpty(ctx context.Context, id cluster.BrokerID) error {
+	count, err := askController[controller.CountReplicasResult](ctx, s, controller.CountReplicas{Broker: id})
+	refusal := &klammapi.Refusal{Status: http.StatusPreconditionFailed}
+	switch {
+	case err != nil:
+		return err
+	case count.Err != cluster.None:
+		refusal.Status, refusal.Text = http.StatusConflict, fmt.Sprintf("broker %d is no longer the controller", s.Broker.ID)
+	case count.Replicas > 0:
+		refusal.Text = fmt.Sprintf("broker %d still has %s, so do not stop it. Run the command again, as a user who may "+
+			"describe all topics", id, klammapi.Plural(count.Replicas, "replica"))
+	case count.Unknown > 0:
+		refusal.Text = fmt.Sprintf("broker %d may have replicas of %s whose assignment cannot be read; see the controller's log",
+			id, klammapi.Plural(count.Unknown, "topic"))
+	default:
+		return nil
+	}
+	return refusal
+}
+
 // dismiss ends the duties of a retired broker: the cluster's version does not wait for it, and its etcd member is
 // removed. It is safe to repeat.
 func (s *Server) dismiss(r *request) (any, error) {
@@ -61,6 +95,9 @@ func (s *Server) dismiss(r *request) (any, error) {
 	}
 	if !slices.Contains(retired, id) {
 		return nil, &klammapi.Refusal{Status: http.StatusPreconditionFailed, Text: fmt.Sprintf("broker %d is not being removed", id)}
+	}
+	if err := s.confirmEmpty(r, id); err != nil {
+		return nil, err
 	}
 	members, err := s.Coordination.Members(r)
 	if err != nil {

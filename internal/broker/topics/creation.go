@@ -133,6 +133,14 @@ func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cl
 // that finds the topic finds its config. Kafka writes the two apart. Here they are one transaction, so a creation that
 // lost a race leaves no config behind.
 func (c *Creation) writes(old *Stored) []coord.Op {
+	assignments := make(map[int32]cluster.ReplicaAssignment, len(c.Replicas))
+	for p, replicas := range c.Replicas {
+		assignments[p] = cluster.ReplicaAssignment{Replicas: replicas}
+	}
+	return c.writesWith(assignments, old)
+}
+
+func (c *Creation) writesWith(assignments map[int32]cluster.ReplicaAssignment, old *Stored) []coord.Op {
 	kafkas, own := config.SplitTopic(c.Own)
 	data := coord.EncodeConfig(kafkas)
 	path := coord.ConfigEntityPath(coord.TopicConfigs, c.Name)
@@ -140,10 +148,7 @@ func (c *Creation) writes(old *Stored) []coord.Op {
 	if old.config.WasRead() { // an earlier topic of this name left it
 		settings = coord.Set(path, data, coord.AnyVersion)
 	}
-	topic := coord.Topic{ID: c.ID, Partitions: make(map[int32]cluster.ReplicaAssignment, len(c.Replicas))}
-	for p, replicas := range c.Replicas {
-		topic.Partitions[p] = cluster.ReplicaAssignment{Replicas: replicas}
-	}
+	topic := coord.Topic{ID: c.ID, Partitions: assignments}
 	ops := []coord.Op{settings, coord.Create(coord.TopicPath(c.Name), coord.EncodeTopic(topic))}
 	return append(ops, OwnSettingsWrites(c.Name, c.ID, own, old.own)...)
 }

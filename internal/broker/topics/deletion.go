@@ -30,7 +30,7 @@ type Deletion struct {
 // marked. An existing marker is a success, so that repeated and concurrent requests all succeed.
 //
 // The marker has no data, as in Kafka, so it cannot contain a topic's id. Instead the write requires that the topic's
-// node still has the version at which its id was compared.
+// node is still the one whose id was compared.
 func (m *Manager) Delete(ctx context.Context, items []*Deletion, charge Charge) {
 	pending := items
 	for try := 0; len(pending) > 0; try++ {
@@ -63,7 +63,7 @@ func (m *Manager) Delete(ctx context.Context, items []*Deletion, charge Charge) 
 			m.Controller.DeletionAskedBy(d.Name, d.By) // before the write, because the controller may act at once
 			groups = append(groups, &coord.AtomicGroup{Ops: append([]coord.Op{
 				{Kind: coord.OpCreate, Path: coord.DeleteTopicPath(d.Name), Timed: true},
-				coord.Check(coord.TopicPath(d.Name), t.version),
+				coord.CheckSame(coord.TopicPath(d.Name), t.stat),
 			}, unchanged...)})
 			writing = append(writing, d)
 		}

@@ -68,7 +68,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 			if p.Err = room.admit(p.added, ordinary); p.Err.Failed() || validateOnly {
 				continue
 			}
-			ops = append(ops, coord.Set(coord.TopicPath(p.Topic), coord.EncodeTopic(topic), found[p.Topic].version))
+			ops = append(ops, coord.Set(coord.TopicPath(p.Topic), coord.EncodeTopic(topic), found[p.Topic].stat.Version))
 			writing = append(writing, p)
 		}
 		pending = m.writeAdditions(ctx, writing, ops, try)

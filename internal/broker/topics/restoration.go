@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -76,9 +77,9 @@ func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
 
 // restoration is a deleted topic with the data that was read for its restoration.
 type restoration struct {
-	topic    coord.TrashNode
-	states   map[int32]cluster.LeaderAndISR
-	replicas map[int32][]cluster.BrokerID
+	topic       coord.TrashNode
+	states      map[int32]cluster.LeaderAndISR
+	assignments map[int32]cluster.ReplicaAssignment
 	// incomplete are the partitions that may lack records, ascending.
 	incomplete []int32
 	leftovers  []string // nodes that ask absent brokers to remove their replicas
@@ -135,7 +136,10 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 			return nil
 		}
 	}
-	c.ID, c.Replicas, c.Note = r.topic.TopicID, r.replicas, cluster.IncompleteNote(r.incomplete)
+	c.ID, c.Replicas, c.Note = r.topic.TopicID, map[int32][]cluster.BrokerID{}, cluster.IncompleteNote(r.incomplete)
+	for n, a := range r.assignments {
+		c.Replicas[n] = a.Replicas[:len(a.Replicas)-len(a.Removing)] // the target is first
+	}
 	if c.hasSwap(swapBegins) {
 		m.swapping.reserve(c.Name)
 	}
@@ -157,6 +161,10 @@ func (v *creationValidator) checkRestoredSize(c *Creation, partitions int) clust
 // restoredSettings returns the settings that a topic had, with the client's changes. They are written with the topic,
 // so no check of the retention sees the old ones.
 func (m *Manager) restoredSettings(had map[string]string, given []Setting) (map[string]string, cluster.APIError) {
+	had = maps.Clone(had)
+	maps.DeleteFunc(had, func(key, value string) bool { // such a list belongs to a reassignment, which has ended
+		return strings.HasSuffix(key, ".replication.throttled.replicas") && value != "*"
+	})
 	if e := nullSettings(given); e.Failed() || len(given) == 0 {
 		return had, e
 	}
@@ -257,7 +265,7 @@ func (r *restoration) writes(c *Creation, old *Stored) []coord.Op {
 	record := r.topic.TrashedTopic
 	record.RestoredAs = c.Name
 	record.Partitions = nil // brokers only need the record's existence from now on, and read it often
-	ops := append([]coord.Op{coord.Set(coord.TrashedTopicPath(record.TopicID), coord.EncodeTrashedTopic(record), r.topic.Version)}, c.writes(old)...)
+	ops := append([]coord.Op{coord.Set(coord.TrashedTopicPath(record.TopicID), coord.EncodeTrashedTopic(record), r.topic.Version)}, c.writesWith(r.assignments, old)...)
 	separate := r.states
 	switch {
 	case r.inPieces:

@@ -61,20 +61,32 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 			r.leftovers = append(r.leftovers, leftovers[i].Path)
 		}
 	}
-	var live []cluster.BrokerID
-	for _, b := range v.image.Brokers() {
-		live = append(live, b.ID)
+	retired, err := coord.ReadRetired(ctx, m.Store)
+	if err != nil {
+		m.Log.Error("cannot assign the replicas of a deleted topic", "topic", r.topic.Topic, "err", err)
+		return coord.APIError(err), false
 	}
-	return r.elect(holders, live)
+	var open []cluster.BrokerRack
+	for _, b := range v.image.Brokers() {
+		if !slices.Contains(retired, b.ID) {
+			open = append(open, cluster.BrokerRack{ID: b.ID, Rack: b.Rack})
+		}
+	}
+	return r.elect(holders, open, retired)
 }
 
 // elect decides the replicas and the first state of each partition. It returns the same as findReplicas.
-func (r *restoration) elect(holders map[cluster.BrokerID]holder, live []cluster.BrokerID) (e cluster.APIError, again bool) {
-	r.states, r.replicas = map[int32]cluster.LeaderAndISR{}, map[int32][]cluster.BrokerID{}
+func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.BrokerRack, retired []cluster.BrokerID) (e cluster.APIError, again bool) {
+	r.states, r.assignments = map[int32]cluster.LeaderAndISR{}, map[int32]cluster.ReplicaAssignment{}
 	minISR, _ := strconv.Atoi(r.topic.Config["min.insync.replicas"]) // the brokers' setting may have changed since
-	hasRecords, hadRecords, twice := false, false, slices.Concat(live, live)
+	hasRecords, hadRecords, twice := false, false, slices.Concat(open, open)
+	ids := make([]cluster.BrokerID, len(twice))
+	for i, b := range twice {
+		ids[i] = b.ID
+	}
 	for _, n := range slices.Sorted(maps.Keys(r.topic.Partitions)) {
-		p, spare := r.topic.Partitions[n], twice[int(n)%max(len(live), 1):][:len(live)]
+		first := int(n) % max(len(open), 1)
+		p, spare := r.topic.Partitions[n], ids[first:][:len(open)]
 		s := controller.RestorePartition(p, func(id cluster.BrokerID) cluster.HeldReplica { return holders[id].replica(n) }, minISR, spare)
 		switch {
 		case len(s.Silent) > 0:
@@ -88,7 +100,8 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, live []cluster.
 			leader := holders[s.State.Leader].replica(n).Log
 			hasRecords = hasRecords || leader != nil && leader.End > 0
 		}
-		if r.replicas[n] = s.Replicas; s.Incomplete {
+		r.assignments[n] = s.Assignment(p, twice[first:][:len(open)], retired)
+		if s.Incomplete {
 			r.incomplete = append(r.incomplete, n)
 			hadRecords = hadRecords || slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return holders[id].had(n) })
 		}

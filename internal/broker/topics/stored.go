@@ -11,13 +11,13 @@ import (
 
 // Stored is a topic as it was read from the store.
 type Stored struct {
-	Exists  bool
-	Marked  bool // for deletion
-	Topic   coord.Topic
-	marker  int64 // creation id of the deletion marker
-	version int32 // of the topic's node
-	config  *coord.Found[map[string]string]
-	own     *coord.Found[coord.TopicSettings] // settings that only klamm knows
+	Exists bool
+	Marked bool // for deletion
+	Topic  coord.Topic
+	marker int64      // creation id of the deletion marker
+	stat   coord.Stat // of the topic's node
+	config *coord.Found[map[string]string]
+	own    *coord.Found[coord.TopicSettings] // settings that only klamm knows
 }
 
 // absent is the result for all names without any node.
@@ -59,7 +59,7 @@ func readInto(ctx context.Context, store coord.Store, names []string, found map[
 			return n.topic.Err
 		}
 		t.Marked, t.marker = n.marker.Err == nil, n.marker.Stat.Czxid
-		t.Exists, t.version, t.Topic = n.topic.Err == nil, n.topic.Stat.Version, n.topic.Value
+		t.Exists, t.stat, t.Topic = n.topic.Err == nil, n.topic.Stat, n.topic.Value
 		if !n.topic.Exists() && !n.marker.Exists() && !t.config.Exists() && !t.own.Exists() {
 			found[name] = absent
 		}

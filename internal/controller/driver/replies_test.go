@@ -23,6 +23,7 @@ var requests = map[string]controller.Request{
 	"AlterPartitionReassignments": controller.AlterPartitionReassignments{
 		Partitions: []controller.PartitionReassignment{{TopicPartition: cluster.TopicPartition{Topic: "t"}, Target: on1}}},
 	"ListPartitionReassignments": controller.ListPartitionReassignments{All: true},
+	"CountReplicas":              controller.CountReplicas{Broker: 1},
 	"ElectLeaders":               controller.ElectLeaders{Partitions: []cluster.TopicPartition{{Topic: "t"}}},
 	"UpdateFeatures":             controller.UpdateFeatures{Updates: []controller.FeatureUpdate{{Feature: "f", Level: 1, Type: controller.UpgradeFeature}}},
 }

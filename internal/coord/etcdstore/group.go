@@ -47,6 +47,8 @@ type MemberConfig struct {
 	TLS      TLS
 	// AllowedNames are additional names of certificates that may connect, besides those of the members.
 	AllowedNames []string
+	// InFile are the members in the configuration. Their brokers may still connect when Peers no longer has them.
+	InFile []Peer
 	// DefragmentUnused and CompactEvery are the same as in EmbeddedConfig.
 	DefragmentUnused int64
 	CompactEvery     time.Duration

@@ -129,6 +129,9 @@ func (p *plan) planExisting(op coord.Op) {
 		p.doomed = p.doomed || before < 0 || n.version != coord.AnyVersion && n.version != before
 		n.version = before
 	}
+	if op.Czxid != 0 {
+		p.compares = append(p.compares, clientv3.Compare(clientv3.CreateRevision(nodeKey(op.Path)), "=", op.Czxid))
+	}
 	switch op.Kind {
 	case coord.OpSet:
 		n.sets++
@@ -308,12 +311,12 @@ func (s *snapshot) apply(op coord.Op, deleted map[string]bool) error {
 	switch {
 	case kv == nil:
 		return coord.ErrNoNode
-	case op.Version != coord.AnyVersion && int64(op.Version) != kv.Version-1:
+	case op.Version != coord.AnyVersion && int64(op.Version) != kv.Version-1, op.Czxid != 0 && op.Czxid != kv.CreateRevision:
 		return coord.ErrBadVersion
 	}
 	switch op.Kind {
 	case coord.OpSet:
-		s.add(op.Path, &mvccpb.KeyValue{Version: kv.Version + 1, Lease: kv.Lease})
+		s.add(op.Path, &mvccpb.KeyValue{Version: kv.Version + 1, Lease: kv.Lease, CreateRevision: kv.CreateRevision})
 	case coord.OpDelete:
 		for path := range s.nodes {
 			if path != "/" && coord.ParentPath(path) == op.Path {

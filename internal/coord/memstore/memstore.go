@@ -177,7 +177,7 @@ func (t *txn) findLocked(op coord.Op) (*node, error) {
 	switch {
 	case n == nil:
 		return nil, coord.ErrNoNode
-	case op.Version != coord.AnyVersion && op.Version != n.stat.Version:
+	case op.Version != coord.AnyVersion && op.Version != n.stat.Version, op.Czxid != 0 && op.Czxid != n.stat.Czxid:
 		return nil, coord.ErrBadVersion
 	}
 	return n, nil

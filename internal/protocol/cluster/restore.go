@@ -14,11 +14,20 @@ type DeletedPartition struct {
 	LeaderEpoch LeaderEpoch
 	ISR         []BrokerID
 	Restored    bool
+	// ReplicationFactor is set if Replicas has more brokers than that, because of a reassignment.
+	ReplicationFactor int
 }
 
 // DeletedAs returns the record of a partition with a state.
 func DeletedAs(replicas []BrokerID, s LeaderAndISR) DeletedPartition {
-	return DeletedPartition{replicas, s.Leader, s.LeaderEpoch, s.ISR, s.Restored}
+	return DeletedPartition{Replicas: replicas, Leader: s.Leader, LeaderEpoch: s.LeaderEpoch, ISR: s.ISR, Restored: s.Restored}
+}
+
+// With returns the record with another state.
+func (p DeletedPartition) With(s LeaderAndISR) DeletedPartition {
+	with := DeletedAs(p.Replicas, s)
+	with.ReplicationFactor = p.ReplicationFactor
+	return with
 }
 
 // State returns the state that the partition had.

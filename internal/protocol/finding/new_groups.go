@@ -21,10 +21,29 @@ func (s State) newGroupFindings() []Finding {
 	case g.WaitsForVersion:
 		f.What = neither + "the cluster's version is below that of klamm 0.3.0."
 		f.Ends, f.Next = "It ends when all brokers are upgraded, and klamm.cluster.version.max is not set.", "klamm cluster version"
+	case g.KeepsWayBack:
+		f.What = fmt.Sprintf(neither+"the Kafka of inter.broker.protocol.version=%s cannot read their records.", g.Protocol)
+		f.Ends = "It ends when all brokers have inter.broker.protocol.version=3.5 or higher, or have started on etcd. " +
+			"That closes the way back to a Kafka before 3.5."
+		f.Next = fmt.Sprintf("klamm config show broker/%d", g.Broker)
 	default:
 		f.What = fmt.Sprintf("Broker %d does not offer consumer groups, because its group.coordinator.rebalance.protocols lacks consumer.", g.Broker)
 		f.Means = "Clients with group.protocol=consumer fail with an unsupported version. Classic groups and share groups work."
 		f.Ends, f.Next = "It ends when the broker starts without that setting.", fmt.Sprintf("klamm config show broker/%d", g.Broker)
 	}
 	return []Finding{f}
+}
+
+// wayBackFindings reports records that the Kafka of inter.broker.protocol.version cannot read.
+func (s State) wayBackFindings() []Finding {
+	g := s.Version.NewGroups
+	if g == nil || g.OldestKafka == "" {
+		return nil
+	}
+	return []Finding{{Code: "way-back-closed", Severity: Warning, Subject: "cluster",
+		What: fmt.Sprintf("The logs need Kafka %s or later, although inter.broker.protocol.version is %s.", g.OldestKafka, g.Protocol),
+		Means: fmt.Sprintf("They have records of %s, which keep working. An older Kafka cannot load such a partition, and "+
+			"loses the other committed offsets or transactions in it.", g.NewerRecords),
+		Ends: fmt.Sprintf("It ends when the brokers have inter.broker.protocol.version=%s or higher.", g.OldestKafka),
+		Next: fmt.Sprintf("klamm config show broker/%d", g.Broker)}}
 }

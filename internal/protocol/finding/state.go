@@ -25,6 +25,8 @@ type State struct {
 	// LeftThrottle is the rate in bytes a second to which brokers limit copies although no partition is being moved; 0 for
 	// none.
 	LeftThrottle klammapi.Bytes
+	// Awaited has the partitions whose reassignments wait for a broker, and OnRetired the replicas that stay on one.
+	Awaited, OnRetired map[int32]int
 	// Unknown names the parts of the state whose requests have failed, each with the reason.
 	Unknown []string
 }
@@ -56,7 +58,7 @@ func (s State) FindingsWithInfo() []Finding {
 				Next: shell.Command("klamm deletion why", d.Topic)})
 		}
 	}
-	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.groupFindings())
+	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(), s.groupFindings())
 	for _, n := range s.Noted {
 		out = slices.Concat(out, notedFindings(n), taskFindings(n))
 	}

@@ -122,6 +122,8 @@ type StoreStatus struct {
 	SteppedAside bool `json:"steppedAside,omitempty"`
 	// Unprotected reports that the members have no TLS, although clients of the brokers must identify themselves.
 	Unprotected bool `json:"unprotected,omitempty"`
+	// OffVolume reports that etcd.data.dir is not set, and that its default is outside the volume of the log dir.
+	OffVolume bool `json:"offVolume,omitempty"`
 	// Move is a move to another store that is under way.
 	Move *RunningMove `json:"move,omitempty"`
 	// Setting is the line for server.properties if the broker's file names a store or members that it no longer uses.

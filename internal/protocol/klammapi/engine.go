@@ -60,4 +60,6 @@ type EnginePlan struct {
 	Move string `json:"move,omitempty"` // its id, if it has begun
 	From string `json:"from"`
 	To   string `json:"to"`
+	// Notes name what changes with the store.
+	Notes []string `json:"notes,omitempty"`
 }

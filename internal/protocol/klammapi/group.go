@@ -21,6 +21,24 @@ type Group struct {
 	End  Count `json:"end"`
 	// Falling is nil unless the group has members that fall behind.
 	Falling *Falling `json:"falling,omitempty"`
+	OutOfRange
+}
+
+// OutOfRange sums the distances by which the offsets of a group are outside of their logs.
+type OutOfRange struct {
+	Beyond Count `json:"beyondEnd,omitempty"`
+	Missed Count `json:"missed,omitempty"` // offsets that were removed before the group had read them
+}
+
+// Add counts an offset in a log. Unknown values are negative.
+func (o *OutOfRange) Add(offset, start, end int64) {
+	switch {
+	case offset < 0:
+	case offset < start:
+		o.Missed += Count(start - offset)
+	case offset > end && end >= 0:
+		o.Beyond += Count(offset - end)
+	}
 }
 
 // Kind returns the type of a group in words. It returns "" for a classic group, which needs no mention.

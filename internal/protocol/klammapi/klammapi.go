@@ -23,7 +23,12 @@ type Request struct {
 	Version int16
 	Path    string
 	Body    []byte // JSON; empty if the resource needs none
+	// WaitMs is the time that the client gives a slow request, besides the usual one. It is not sent.
+	WaitMs int32
 }
+
+// Timeout implements kmsg.TimeoutRequest.
+func (r *Request) Timeout() int32 { return r.WaitMs }
 
 // Response answers a Request. Version 0: the status as an int16, the body as bytes.
 type Response struct {

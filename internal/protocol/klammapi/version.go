@@ -17,6 +17,13 @@ type NewGroups struct {
 	WaitsForVersion bool    `json:"waits_for_version,omitempty"`
 	KafkaBrokers    Brokers `json:"kafka_brokers,omitempty"`
 	AbsentBrokers   Brokers `json:"absent_brokers,omitempty"` // that may return with Kafka, and have replicas of the offsets topic
+	// Protocol is inter.broker.protocol.version while Kafka may return. KeepsWayBack is set if the groups are not offered
+	// for the sake of that Kafka.
+	Protocol     string `json:"protocol,omitempty"`
+	KeepsWayBack bool   `json:"keeps_way_back,omitempty"`
+	// OldestKafka is set if the logs need a later Kafka than that of Protocol, because of NewerRecords.
+	OldestKafka  string `json:"oldest_kafka,omitempty"`
+	NewerRecords string `json:"newer_records,omitempty"`
 }
 
 // BrokerVersion is the version that a broker supports, or supported when it last ran.

@@ -64,7 +64,7 @@ func (w *World) putRecordBack(id cluster.TopicID, old topicNode) {
 	for n, p := range record.Partitions {
 		known.LeaderEpoch = max(known.LeaderEpoch, p.LeaderEpoch)
 		if s, ok := old.states[n]; ok && old.id == id && slices.Equal(old.partitions[n].Replicas, p.Replicas) {
-			record.Partitions[n] = cluster.DeletedAs(p.Replicas, s)
+			record.Partitions[n] = p.With(s)
 		}
 	}
 	w.store.put(path, coord.EncodeTrashedTopic(coord.PutBackTrashed(record, int64(w.now), known)))

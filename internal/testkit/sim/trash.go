@@ -217,7 +217,7 @@ func (w *World) RestoreTopic(id cluster.TopicID, name string) bool {
 		if len(r.Silent)+len(r.Away) > 0 || len(r.Replicas) == 0 {
 			return false
 		}
-		partitions[p.Partition], outcomes[i] = cluster.ReplicaAssignment{Replicas: r.Replicas}, r
+		partitions[p.Partition], outcomes[i] = r.Assignment(p.DeletedPartition, nil, nil), r
 		if len(r.State.ISR) > 0 {
 			states[p.Partition] = r.State
 		}

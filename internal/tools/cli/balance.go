@@ -147,7 +147,7 @@ func (in *input) followMoves(b *ops.Balance, again string) (ended bool, err erro
 		in.restartTimeout()
 		if time.Since(shown) >= progressEvery {
 			shown = time.Now()
-			fmt.Fprintln(in.Progress(), in.progressOfMoves(moving)+in.awaited(moving))
+			fmt.Fprintln(in.Progress(), in.progressOfMoves(moving)+awaited(moving))
 		}
 	}
 	if in.untimed.Err() != nil {
@@ -160,24 +160,18 @@ func (in *input) followMoves(b *ops.Balance, again string) (ended bool, err erro
 	return false, &ops.Error{Kind: ops.TimedOut, Text: "cannot follow the moves: " + err.Error(), Next: "They continue. To complete them: " + again}
 }
 
-// awaited names the brokers that are down and should get copies, as an addition to a line of progress.
-func (in *input) awaited(moving []ops.Reassignment) string {
-	live, err := in.client.Cluster(in)
-	if err != nil {
-		return ""
-	}
-	var down ops.Brokers
+// awaited says what reassignments wait for, as an addition to a line of progress.
+func awaited(moving []ops.Reassignment) string {
+	var all []string
 	for _, m := range moving {
-		for _, id := range m.Adding {
-			if !slices.Contains(live.Brokers, id) && !slices.Contains(down, id) {
-				down = append(down, id)
-			}
+		if m.Waits != "" && !slices.Contains(all, m.Waits) {
+			all = append(all, m.Waits)
 		}
 	}
-	if len(down) == 0 {
+	if all == nil {
 		return ""
 	}
-	return "; waiting for " + down.Named() + " to start"
+	return "; waiting for " + klammapi.Some(all)
 }
 
 func removeBroker(in *input) (*result, error) {
@@ -229,6 +223,7 @@ func removeBroker(in *input) (*result, error) {
 			return nil, err
 		}
 	}
+	in.restartTimeout()
 	if err := in.client.FinishRetirement(in, left); err != nil {
 		return nil, err
 	}

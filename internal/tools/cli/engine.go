@@ -181,6 +181,9 @@ func moveEngine(in *input) (*result, error) {
 	if err != nil {
 		return nil, notMoved(err)
 	}
+	for _, note := range plan.Notes {
+		in.note("%s", note)
+	}
 	if !in.dryRun {
 		if err := in.confirm(fmt.Sprintf("Move the cluster's state from %s to %s?", plan.From, plan.To)); err != nil {
 			return nil, err

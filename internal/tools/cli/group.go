@@ -59,7 +59,11 @@ func showGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), behindText(g.Behind, g.Age))
+	lag := behindText(g.Behind, g.Age)
+	if g.Behind == 0 && g.Beyond > 0 {
+		lag = "beyond the end"
+	}
+	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), lag)
 	if kind := g.Kind(); kind != "" {
 		head += " (" + kind + ")"
 	}

@@ -85,7 +85,7 @@ func reassignmentStatus(in *input) (*result, error) {
 		r.head = []string{"Nothing moves."}
 		return r, nil
 	}
-	r.head = []string{in.progressOfMoves(moving)}
+	r.head = []string{in.progressOfMoves(moving) + awaited(moving)}
 	return r, nil
 }
 

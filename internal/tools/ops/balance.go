@@ -49,6 +49,9 @@ func (c *Client) planBalance(ctx context.Context, t Target) (*Balance, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkSeesAll(ctx, t.Without...); err != nil {
+		return nil, err
+	}
 	t.Without = slices.Concat(t.Without, retired)
 	for _, b := range brokers {
 		if (b.Away() || b.Silent) && !slices.Contains(t.Without, b.ID) {

@@ -201,6 +201,9 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 	if at >= 0 && !all[at].Away() {
 		return nil, &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is running", id), Next: fmt.Sprintf("To empty it: klamm broker remove %d", id)}
 	}
+	if err := c.checkSeesAll(ctx, id); err != nil {
+		return nil, err
+	}
 	left, err := c.Leftovers(ctx)
 	if err != nil && !isNotKlamm(err) {
 		return nil, err

@@ -70,6 +70,7 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s.Rules = c.TrashRules(ctx)
 	s.Version, err = c.ClusterVersion(ctx)
 	note("its version", err)
+	note("its reassignments", c.addPlacement(ctx, &s))
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.NotedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
@@ -77,4 +78,24 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 		note("its groups", cmp.Or(err, ctx.Err()))
 	}
 	return s, nil
+}
+
+// addPlacement adds the brokers that reassignments wait for, and the replicas on retired brokers.
+func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
+	retired, err := c.Retired(ctx)
+	if err != nil || len(retired) == 0 && !slices.ContainsFunc(s.Brokers, Broker.Away) {
+		return err
+	}
+	moves, err := ListMoves(ctx, c.conn)
+	if err != nil {
+		return refused("list", "the reassignments", err, "")
+	}
+	for _, m := range moves.Sorted() {
+		s.AddReassignment(without(m.Replicas, m.RemovingReplicas))
+	}
+	hidden, err := c.hiddenReplicas(ctx)
+	for _, id := range retired {
+		s.AddRetired(id, hidden[id])
+	}
+	return err
 }

@@ -35,7 +35,7 @@ const (
 // The memory of the entries of a list of groups, without their names.
 const (
 	groupCost   = 200
-	readingCost = 150
+	readingCost = 166
 	commitCost  = 16
 )
 

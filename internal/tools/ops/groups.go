@@ -36,6 +36,7 @@ func (c *Client) Groups(ctx context.Context, pattern string) ([]Group, error) {
 		for _, r := range l.readings {
 			g.Topics, g.Age = append(g.Topics, r.topic), max(g.Age, ages.oldest(r.unread))
 			g.Next, g.End = g.Next+Count(r.next), g.End+Count(r.end)
+			g.Beyond, g.Missed = g.Beyond+r.Beyond, g.Missed+r.Missed
 		}
 		all = append(all, g)
 	}
@@ -57,6 +58,7 @@ type GroupReport struct {
 	Offsets     []GroupOffset `json:"offsets"`
 	Consumers   []Member      `json:"-"`
 	Trend       GroupTrend    `json:"-"`
+	klammapi.OutOfRange
 }
 
 // Member is a member of a group.
@@ -163,6 +165,7 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 		if p.End.Err == nil {
 			o.End = Count(p.End.Offset)
 		}
+		r.Add(p.Commit.At, knownOffset(p.Start), int64(o.End))
 		o.Member = owners[Position{Topic: p.Topic, Partition: p.Partition}]
 		r.Age = max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
@@ -181,9 +184,13 @@ func (g *GroupReport) Furthest() (most GroupOffset) {
 	return most
 }
 
-// Why returns the likely reason why the group is behind, or "" if there is no sign of one.
+// Why returns the likely reason why the group is behind or out of range, or "" if there is no sign of one.
 func (g *GroupReport) Why() string {
 	switch most := g.Furthest(); {
+	case g.Beyond > 0:
+		return "An offset is after the end of its partition, which has lost records or was created again."
+	case g.Missed > 0:
+		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", Plural(int(g.Missed), "record"))
 	case g.Behind <= 0:
 		return ""
 	case g.Members == 0:

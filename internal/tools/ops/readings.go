@@ -33,6 +33,7 @@ type reading struct {
 	next, end int64 // summed over the commits
 	isPartial bool  // the lag of a partition is not known
 	unread    []Position
+	klammapi.OutOfRange
 }
 
 // partitionLag is the first unread record of a partition, and the number of records from there on.
@@ -74,6 +75,14 @@ func (e *extent) recordsOf(partition int32) int64 {
 	return max(e.ends[partition].Offset, 0)
 }
 
+// knownOffset returns -1 for a failed request.
+func knownOffset(o kadm.ListedOffset) int64 {
+	if o.Err != nil {
+		return -1
+	}
+	return o.Offset
+}
+
 // measure computes the lag, and the first unread records of at most some partitions with the longest lags. Its time
 // does not depend on the number of the topic's partitions.
 func (r *reading) measure(e *extent, positions int) {
@@ -88,6 +97,7 @@ func (r *reading) measure(e *extent, positions int) {
 		case c.code != 0:
 			r.behind, r.isPartial = r.behind-e.recordsOf(c.partition), true
 		case c.offset >= 0:
+			r.Add(c.offset, knownOffset(e.starts[c.partition]), end.Offset)
 			lag := max(end.Offset-c.offset, 0)
 			r.behind += lag - e.recordsOf(c.partition)
 			r.next, r.end, valid = r.next+c.offset, r.end+end.Offset, append(valid, c)

@@ -265,15 +265,40 @@ func (c *Client) Reassignments(ctx context.Context) ([]Reassignment, error) {
 	if err != nil {
 		return nil, c.failed("ask for partitions", err)
 	}
+	live, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
 	brief, cancel := c.soon(ctx)
 	defer cancel()
 	dirs, _ := c.adm.DescribeAllLogDirs(brief, details.TopicsSet()) // without the permission there is no progress to show
 	for i := range out {
-		out[i].InSync = details[out[i].Topic].Partitions[out[i].Partition].ISR
+		p := details[out[i].Topic].Partitions[out[i].Partition]
+		out[i].InSync, out[i].Waits = p.ISR, out[i].awaited(p, live.Brokers)
 		out[i].Bytes, out[i].Left = toCopy(&out[i], dirs)
 	}
 	c.addWaits(ctx, out, dirs)
 	return out, nil
+}
+
+// awaited names the brokers without which a reassignment cannot end. It returns "" while it only copies.
+func (r Reassignment) awaited(p kadm.PartitionDetail, live Brokers) string {
+	needed := without(r.Copies, r.Removing)
+	if p.Leader < 0 { // nothing can be copied without a member of the ISR
+		needed = append(needed, without(p.ISR, needed)...)
+	}
+	down, offline := Brokers(without(needed, live)), Brokers(without(needed, without(needed, p.OfflineReplicas)))
+	switch lagging := Brokers(without(without(needed, p.ISR), r.Adding)); {
+	case len(down) > 0:
+		return down.Named() + " to start"
+	case len(offline) > 0:
+		return "a log dir of " + offline.Named()
+	case p.Leader < 0:
+		return "a leader"
+	case len(lagging) > 0 && len(p.ISR) > 0:
+		return lagging.Named() + " to rejoin the ISR"
+	}
+	return ""
 }
 
 // addWaits names the brokers on which reassignments wait for space. It asks those that have described their log dirs.

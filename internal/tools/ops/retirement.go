@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"klamm/internal/protocol/klammapi"
@@ -15,6 +16,28 @@ func (c *Client) Retired(ctx context.Context) (Brokers, error) {
 		return nil, err
 	}
 	return ids, nil
+}
+
+// hiddenReplicas returns the number of replicas on each broker whose topics this user may not describe. Kafka and
+// earlier releases do not tell.
+func (c *Client) hiddenReplicas(ctx context.Context) (hidden map[int32]int, _ error) {
+	if err := c.Ask(ctx, "/hidden-replicas", &hidden); err != nil && !isNotKlamm(err) && !NotFound.Is(err) {
+		return nil, err
+	}
+	return hidden, nil
+}
+
+// checkSeesAll refuses a plan for some brokers, or for all, if ACLs hide replicas on them.
+func (c *Client) checkSeesAll(ctx context.Context, brokers ...int32) error {
+	hidden, err := c.hiddenReplicas(ctx)
+	for _, id := range slices.Sorted(maps.Keys(hidden)) {
+		if len(brokers) == 0 || slices.Contains(brokers, id) {
+			return &Error{Kind: Denied,
+				Text: fmt.Sprintf("broker %d has %s of topics that you may not describe", id, Plural(hidden[id], "replica")),
+				Next: "Nothing has changed. This needs an ACL for DESCRIBE on all topics, including the internal ones."}
+		}
+	}
+	return err
 }
 
 // Retirement describes what is left to do until a broker can stop for good.
@@ -123,14 +146,19 @@ func (c *Client) StartRetirement(ctx context.Context, r *Retirement, rate int64)
 	return c.StartBalance(ctx, &r.Balance, rate)
 }
 
-// FinishRetirement removes the etcd member of an empty broker, if it has one. Its successor must vote by then; see
-// StartSuccession. Afterwards the broker can stop for good.
+// FinishRetirement lets the controller confirm that a broker is empty, and removes its etcd member if it has one. Its
+// successor must vote by then; see StartSuccession. Afterwards the broker can stop for good.
 func (c *Client) FinishRetirement(ctx context.Context, r *Retirement) error {
 	if len(r.Plan.Partitions) > 0 || r.Moving > 0 {
 		return &Error{Kind: Failed, Text: fmt.Sprintf("broker %d is not empty yet", r.Broker), Next: "Progress: klamm reassign status"}
 	}
-	return c.change(ctx, fmt.Sprintf("/brokers/%d/dismiss", r.Broker), nil)
+	req := &klammapi.Request{Path: fmt.Sprintf("/brokers/%d/dismiss", r.Broker), Body: []byte("{}"), WaitMs: dismissWaitMs}
+	return c.ownRequest(ctx, -1, req, &struct{}{})
 }
+
+// dismissWaitMs covers the time until all brokers know a new etcd member, and the five seconds for which etcd wants it
+// to be connected.
+const dismissWaitMs = 25_000
 
 // CancelRetirement lets a broker get new copies again. Running moves continue.
 func (c *Client) CancelRetirement(ctx context.Context, id int32) error {
