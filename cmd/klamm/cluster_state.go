@@ -36,6 +36,9 @@ nothing. docs/guide/recovery.md has the steps.`, Example: "klamm cluster restore
 			Long: `It makes the etcd member of this broker the only one, if the majority of the members is
 lost permanently. The broker must be stopped. With --dry-run it works on a copy, and
 shows the topics and the last change of the member.`, Example: "klamm cluster recover --dry-run" + config}),
+		stateRow((*stateCommand).unfence, cli.Command{Path: "cluster unfence", Short: "Open a store that a migration has fenced",
+			Long: `Use it only while no broker has run on the new store or with Kafka 4. Otherwise the old
+metadata is out of date, and two clusters could run side by side.`, Example: "klamm cluster unfence --dry-run" + config}),
 		stateRow((*stateCommand).certificates, cli.Command{Path: "cluster certificates", Args: "DIR", Short: "Create certificates for the etcd of the brokers",
 			Long: `It creates an authority in DIR, and a certificate for each host of etcd.cluster, for
 etcd.tls.*. If DIR has an authority, it issues new certificates.`, Example: "klamm cluster certificates certs" + config},
@@ -53,6 +56,9 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 	row.Flags = func(f *pflag.FlagSet) {
 		f.StringVar(&file, "config", "", "a broker's server.properties, for its etcd.* or zookeeper.* (required)")
 		f.BoolVar(&c.dryRun, "dry-run", false, "show the effect and change nothing")
+		if row.Path == "cluster backup" {
+			f.BoolVar(&c.left, "left", false, "read the store that the file names, although klamm engine move has left it")
+		}
 	}
 	row.Run = func(in *cli.Input) (_ *cli.Result, err error) {
 		if file == "" {
@@ -61,8 +67,10 @@ func stateRow(do func(*stateCommand, context.Context) error, row cli.Command, ov
 		if c.config, _, err = config.Load(file, overrides, os.Environ()); err != nil {
 			return nil, cli.Usage(err)
 		}
-		if c.config, err = stores.AtItsStore(c.config); err != nil {
-			return nil, err
+		if !c.left {
+			if c.config, err = stores.AtItsStore(c.config); err != nil {
+				return nil, err
+			}
 		}
 		if row.Args != "" {
 			c.file = in.Args()[0]
@@ -96,6 +104,7 @@ type stateCommand struct {
 	file    string
 	config  *config.Broker
 	dryRun  bool
+	left    bool
 	stdout  io.Writer
 	log     *slog.Logger
 	outcome stateOutcome
@@ -118,7 +127,11 @@ func (c *stateCommand) backup(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
-	b, err := migrate.TakeBackup(ctx, from.Store, from.Name)
+	take := migrate.TakeBackup
+	if c.left {
+		take = migrate.TakeLeft
+	}
+	b, err := take(ctx, from.Store, from.Name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
 	}
@@ -163,6 +176,9 @@ func (c *stateCommand) restore(ctx context.Context) (err error) {
 	}
 	fmt.Fprintf(c.stdout, "%s is valid: state of cluster %s, taken %s from %s\n", c.file, b.ClusterID, b.Taken.Format(time.RFC3339), b.From)
 	c.describe(b.Tree)
+	for _, topic := range b.UnconfirmedDeletions() {
+		fmt.Fprintf(c.stdout, "Topic %q stays, because this backup does not show whether its deletion marker was meant for it.\n", topic)
+	}
 	state, err := b.Restorable()
 	if err != nil {
 		return err
@@ -235,6 +251,30 @@ func (c *stateCommand) openTarget(ctx context.Context) (*stores.Connection, erro
 		return nil, nil
 	}
 	return stores.OpenEtcdDir(ctx, c.config.EtcdDataDir, c.log)
+}
+
+func (c *stateCommand) unfence(ctx context.Context) (err error) {
+	s, err := stores.OpenStopped(ctx, c.config, etcdWait, c.log)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	var fenced *migrate.FencedError
+	switch err := migrate.CheckFence(ctx, s.Store); {
+	case err == nil:
+		fmt.Fprintf(c.stdout, "%s is not fenced.\n", s.Name)
+		return nil
+	case !errors.As(err, &fenced):
+		return err
+	case c.dryRun:
+		fmt.Fprintf(c.stdout, "Dry run: %s stays fenced by %s.\n", s.Name, strings.Join(fenced.By, ", "))
+		return nil
+	}
+	if err := migrate.Unfence(ctx, s.Store, fenced.By...); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.stdout, "%s is open again.\n", s.Name)
+	return nil
 }
 
 func (c *stateCommand) recover(ctx context.Context) error {

@@ -22,13 +22,12 @@ func migrateCommand() cli.Command {
 	var o migrateOptions
 	return cli.Command{Path: "migrate", Args: "zookeeper-to-etcd|etcd-to-zookeeper", Min: 1, Max: 1,
 		Short: "Copy the state of a stopped cluster to the other engine",
-		Long: `It compares checksums of both sides. docs/guide/zookeeper.md describes all steps of a
-migration.
+		Long: `It compares both sides. docs/guide/leave-zookeeper.md describes all steps of a migration.
 
 All brokers must be stopped: the command fails while a broker is registered or is the
 controller. The target must be empty, or have a part of the same state, as after an
-interrupted copy, which then continues. The source is not changed. Nodes are only added
-to the target. A cluster that runs can move without a stop: klamm engine move.
+interrupted copy, which then continues. Without --fence, the source is not changed.
+A cluster that runs can move without a stop: klamm engine move.
 
 Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
 		Example: "klamm migrate zookeeper-to-etcd --zookeeper zk1:2181/kafka --etcd-data-dir /var/lib/klamm/etcd",
@@ -38,7 +37,7 @@ Exit codes: 0 done and equal, 1 failure or a difference, 2 usage.`,
 type migrateOptions struct {
 	zookeeper, config, dir, etcdConfig string
 	toEtcd                             bool
-	dryRun, verify                     bool
+	dryRun, verify, fence              bool
 }
 
 func (o *migrateOptions) define(f *pflag.FlagSet) {
@@ -47,6 +46,7 @@ func (o *migrateOptions) define(f *pflag.FlagSet) {
 	f.StringVar(&o.dir, "etcd-data-dir", "", "etcd.data.dir of the broker that will use it, or has used it")
 	f.StringVar(&o.etcdConfig, "etcd-config", "", "instead: a broker's server.properties with etcd.endpoints, or with etcd.cluster and etcd.data.dir")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only read the source and show what would be copied")
+	f.BoolVar(&o.fence, "fence", false, "when both sides are equal, close the source so that no broker starts on it")
 	f.BoolVar(&o.verify, "verify", false, "only compare the two sides")
 }
 
@@ -122,6 +122,11 @@ func (m *migration) run(ctx context.Context) (err error) {
 	if len(source.Nodes) == 0 {
 		return fmt.Errorf("%s is empty: check the address and the chroot, or the directory", from.Name)
 	}
+	if m.options.toEtcd && m.etcd != nil && !m.remoteEtcd() && !m.options.verify {
+		if err := stores.CheckEtcdDir(m.etcd); err != nil {
+			return err
+		}
+	}
 	if m.options.dryRun {
 		return m.preview(ctx, source)
 	}
@@ -137,7 +142,14 @@ func (m *migration) run(ctx context.Context) (err error) {
 		}
 		fmt.Fprintf(m.stdout, "%d nodes written\n", written)
 	}
-	return m.compare(ctx, from, to)
+	if err := m.compare(ctx, from, to); err != nil || !m.options.fence {
+		return err
+	}
+	if err := migrate.Fence(ctx, from.Store, "a copy to "+to.Name); err != nil {
+		return fmt.Errorf("fence %s: %w", from.Name, err)
+	}
+	fmt.Fprintf(m.stdout, "%s is fenced. To go back: klamm cluster unfence\n", from.Name)
+	return nil
 }
 
 // sessionsEnd limits the wait for the sessions of stopped brokers, and sessionsPause is the time between two checks.
@@ -147,11 +159,20 @@ const (
 	sessionsPause = 500 * time.Millisecond
 )
 
+// read reads the source. A repetition of --fence, and --verify, accept one that is fenced.
+func (m *migration) read(ctx context.Context, from *stores.Connection) (migrate.Tree, error) {
+	read := migrate.Read
+	if m.options.fence || m.options.verify {
+		read = migrate.ReadFenced
+	}
+	return read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
+}
+
 // readStopped reads the source when no broker is registered there.
 func (m *migration) readStopped(ctx context.Context, from *stores.Connection) (migrate.Tree, error) {
 	end, said := time.Now().Add(sessionsEnd), false
 	for {
-		source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
+		source, err := m.read(ctx, from)
 		if !errors.Is(err, migrate.ErrRegistered) || time.Now().After(end) {
 			return source, err
 		}
@@ -167,7 +188,7 @@ func (m *migration) readStopped(ctx context.Context, from *stores.Connection) (m
 
 // compare reads and compares both sides. It reads the source again, because it must not have changed meanwhile.
 func (m *migration) compare(ctx context.Context, from, to *stores.Connection) error {
-	source, err := migrate.Read(ctx, from.Store, progress(m.stderr, "reading "+from.Name))
+	source, err := m.read(ctx, from)
 	if err != nil {
 		return fmt.Errorf("%s: %w", from.Name, err)
 	}
@@ -178,6 +199,9 @@ func (m *migration) compare(ctx context.Context, from, to *stores.Connection) er
 	m.describe(to.Name, target)
 	if err := migrate.Same(source, target); err != nil {
 		return fmt.Errorf("the two sides differ: %w", err)
+	}
+	if source.Checksum() != target.Checksum() {
+		fmt.Fprintln(m.stdout, "The checksums differ because the trash or the deletion markers were converted for the target.")
 	}
 	fmt.Fprintln(m.stdout, "The two sides are equal.")
 	return nil

@@ -55,6 +55,7 @@ func kraftRow(direction convert.Direction, row cli.Command) cli.Command {
 		f.StringVar(&m.writeReport, "write-report", "", "only write this node's report into a directory")
 		f.StringVar(&m.reports, "reports", "", "the directory with the reports of all nodes")
 		f.BoolVar(&m.dryRun, "dry-run", false, "name what cannot come along, and change nothing")
+		f.StringSliceVar(&m.accept, "accept", nil, "`KEYS` of settings that may weaken durability, retention or access")
 		f.BoolVar(&m.undo, "undo", false, "take the migration of this node back")
 	}
 	row.Run = func(in *cli.Input) (*cli.Result, error) {
@@ -62,6 +63,9 @@ func kraftRow(direction convert.Direction, row cli.Command) cli.Command {
 			return nil, cli.Usage(errors.New("--write-report is a step of its own: use it without --reports, --undo and --dry-run"))
 		}
 		if err := m.loadConfigs(os.Environ()); err != nil {
+			return nil, cli.Usage(err)
+		}
+		if err := m.loadSettings(os.Environ()); err != nil {
 			return nil, cli.Usage(err)
 		}
 		m.stdout, m.stderr, m.log = in.Progress(), in.Stderr, errorLog(in.Stderr)
@@ -78,13 +82,14 @@ func kraftRow(direction convert.Direction, row cli.Command) cli.Command {
 
 // kraftOutcome is the result of a migration to or from KRaft, for programs.
 type kraftOutcome struct {
-	Node   int32           `json:"node" col:",name"`
-	DryRun bool            `json:"dryRun"`
-	Report string          `json:"report,omitempty"` // the file that was written
-	State  string          `json:"state,omitempty"`  // the checksum, which is the same on all nodes
-	Counts []convert.Count `json:"counts,omitempty"`
-	Notes  []string        `json:"notes,omitempty"`
-	Aside  []string        `json:"setAside,omitempty"`
+	Node     int32               `json:"node" col:",name"`
+	DryRun   bool                `json:"dryRun"`
+	Report   string              `json:"report,omitempty"` // the file that was written
+	State    string              `json:"state,omitempty"`  // the checksum, which is the same on all nodes
+	Counts   []convert.Count     `json:"counts,omitempty"`
+	Notes    []string            `json:"notes,omitempty"`
+	Settings []config.Difference `json:"settings,omitempty"`
+	Aside    []string            `json:"setAside,omitempty"`
 }
 
 type kraftMigration struct {
@@ -92,9 +97,11 @@ type kraftMigration struct {
 	klammFile, kafkaFile string
 	writeReport, reports string
 	dryRun, undo         bool
+	accept               []string
 
 	kafka          convert.KafkaNode
 	klamm          *config.Broker // nil for a node that is only a controller
+	settings       convert.Settings
 	disks          *inplace.Node
 	stdout, stderr io.Writer
 	log            *slog.Logger
@@ -172,7 +179,7 @@ func (m *kraftMigration) run(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case m.undo:
-		return m.takeBack(status)
+		return m.takeBack(ctx, status)
 	case status.Progress == inplace.NotBegun:
 	case m.writeReport != "":
 		return convert.Refuse("node %d is migrated already. For a new report, run the command with --undo first", m.kafka.ID)
@@ -209,7 +216,7 @@ func interrupted(err error) error {
 	return fmt.Errorf("%w; when the cause is removed, run the same command again", err)
 }
 
-func (m *kraftMigration) takeBack(status inplace.Status) error {
+func (m *kraftMigration) takeBack(ctx context.Context, status inplace.Status) error {
 	if err := m.disks.CanUndo(status); err != nil {
 		return err
 	}
@@ -224,7 +231,7 @@ func (m *kraftMigration) takeBack(status inplace.Status) error {
 		}
 		fmt.Fprintf(m.stdout, "The migration of node %d is undone. Start %s when it is undone on all nodes.\n", m.kafka.ID, m.direction.Source())
 	}
-	return nil
+	return m.setFence(ctx, false)
 }
 
 func (m *kraftMigration) saveReport(r convert.Report) error {
@@ -307,8 +314,9 @@ func (m *kraftMigration) convert(ctx context.Context, own convert.Report) error 
 	}
 	var state bytes.Buffer
 	m.outcome.State, m.outcome.Counts, m.outcome.Notes = plan.ID, plan.Counts(), plan.Notes
-	if m.klamm != nil {
-		m.outcome.Notes = append(m.outcome.Notes, m.kafka.Differences(m.klamm)...)
+	m.outcome.Settings = m.settings.Differences(plan, reports)
+	for _, d := range m.outcome.Settings {
+		m.outcome.Notes = append(m.outcome.Notes, d.String())
 	}
 	if m.klamm != nil && m.direction == convert.FromKRaft {
 		nodes, err := plan.Tree(passwordEncoder(m.klamm, "password.encoder.secret").Encode, m.klamm.ReservedBrokerMaxID)
@@ -326,9 +334,15 @@ func (m *kraftMigration) convert(ctx context.Context, own convert.Report) error 
 	for _, note := range m.outcome.Notes {
 		fmt.Fprintf(m.stdout, "Note: %s\n", note)
 	}
+	if err := m.checkConsent(); err != nil {
+		return err
+	}
 	if m.dryRun {
 		fmt.Fprintln(m.stdout, "Dry run: nothing was changed.")
 		return nil
+	}
+	if err := m.setFence(ctx, true); err != nil {
+		return err
 	}
 	if err := m.disks.Convert(plan, state.Bytes(), time.Now()); err != nil {
 		return interrupted(err)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"klamm/internal/coord"
+	"klamm/internal/coord/migrate"
 	"klamm/internal/coord/migrate/takeover"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -34,11 +35,13 @@ func members(c *config.Broker) (ids []cluster.BrokerID) {
 // report describes this node.
 func (m *kraftMigration) report(ctx context.Context) (convert.Report, error) {
 	r, err := m.disks.Survey()
+	r.Settings = m.settings.ForReport()
 	switch {
 	case err != nil || m.klamm == nil:
 		return r, err
 	case m.direction == convert.FromKRaft:
 		r.Quorum, r.HasSecret = members(m.klamm), passwordEncoder(m.klamm, "password.encoder.secret").Secret != ""
+		r.AllowsEveryone = m.klamm.Authorizer.AllowEveryoneIfNoACL
 		return r, nil
 	}
 	r.Quorum, m.disks.HasMember = m.kafka.Voters, slices.Contains(members(m.klamm), m.klamm.ID)
@@ -74,7 +77,7 @@ func (m *kraftMigration) readStore(ctx context.Context) (s stores.MemberState, e
 	if err != nil {
 		return s, err
 	}
-	tree, err := (&migration{stderr: m.stderr}).readStopped(ctx, from)
+	tree, err := (&migration{stderr: m.stderr, options: migrateOptions{fence: true}}).readStopped(ctx, from)
 	if err == nil && len(tree.Nodes) == 0 {
 		err = errors.New("it is empty")
 	}
@@ -84,14 +87,38 @@ func (m *kraftMigration) readStore(ctx context.Context) (s stores.MemberState, e
 	return stores.MemberState{Nodes: tree.Nodes}, nil
 }
 
+// setFence closes the external store that to-kraft leaves, or takes that back for this node. Otherwise a broker that
+// was missed could acknowledge records beside Kafka.
+func (m *kraftMigration) setFence(ctx context.Context, closed bool) error {
+	if m.dryRun || m.direction != convert.ToKRaft || m.klamm == nil || !isExternal(m.klamm) {
+		return nil
+	}
+	left, err := stores.OpenState(ctx, m.klamm, etcdWait, m.log)
+	if err != nil {
+		return interrupted(fmt.Errorf("change the fence of klamm's store: %w", err))
+	}
+	if by := fmt.Sprintf("to-kraft on node %d", m.kafka.ID); closed {
+		err = migrate.Fence(ctx, left.Store, by)
+	} else {
+		err = migrate.Unfence(ctx, left.Store, by)
+	}
+	if err := errors.Join(err, left.Close()); err != nil {
+		return interrupted(fmt.Errorf("change the fence of %s: %w", left.Name, err))
+	}
+	return nil
+}
+
 // checkStoreIsEmpty finds out early whether the broker will be able to write the state from Kafka's disks.
 func (m *kraftMigration) checkStoreIsEmpty(ctx context.Context, state string) error {
 	c := m.klamm
 	if !isExternal(c) {
-		if slices.Contains(members(c), c.ID) && stores.HoldsEtcd(c.EtcdDataDir) {
+		if !slices.Contains(members(c), c.ID) {
+			return nil
+		}
+		if stores.HoldsEtcd(c.EtcdDataDir) {
 			return convert.Refuse("etcd.data.dir=%s has an earlier state. Move it away", c.EtcdDataDir)
 		}
-		return nil
+		return stores.CheckEtcdDir(c)
 	}
 	to, err := stores.OpenState(ctx, c, etcdWait, m.log)
 	if stores.NoChroot(err) {

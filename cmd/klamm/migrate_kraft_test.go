@@ -37,15 +37,17 @@ func TestABrokerGoesToKRaftAndBack(t *testing.T) {
 	logs, klamm, kafka := filepath.Join(dir, "log"), filepath.Join(dir, "klamm.properties"), filepath.Join(dir, "kafka.properties")
 	for file, text := range map[string]string{
 		klamm: fmt.Sprintf("broker.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=%s\netcd.data.dir=%s/etcd\nweb.listen=\nlog.retention.hours=1000\n", logs, dir),
-		kafka: fmt.Sprintf("process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\nlog.dirs=%s/\n", logs),
+		kafka: fmt.Sprintf("process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\nlog.dirs=%s/\n", logs) +
+			"listeners=PLAINTEXT://localhost:9092\n",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+	consent := ""
 	expect := func(exit int, args string, parts ...string) {
 		t.Helper()
-		out := command(t, exit, append(strings.Fields("migrate "+args), "--config", klamm, "--kafka-config", kafka)...)
+		out := command(t, exit, append(strings.Fields("migrate "+args+consent), "--config", klamm, "--kafka-config", kafka)...)
 		for _, part := range parts {
 			if !strings.Contains(out, part) {
 				t.Errorf("%s: %q is missing in\n%s", args, part, out)
@@ -83,7 +85,11 @@ func TestABrokerGoesToKRaftAndBack(t *testing.T) {
 	if out := command(t, 2, "migrate", "to-kraft", "--config", klamm); !strings.Contains(out, "process.roles=broker,controller") {
 		t.Errorf("without Kafka's file: %s", out)
 	}
-	unchanged(func() { expect(0, "to-kraft --dry-run", "1 topics", "log.retention.hours", "Dry run") })
+	unchanged(func() {
+		expect(0, "to-kraft --dry-run", "1 topics", "log.message.timestamp.after.max.ms", "would be refused", "Dry run")
+	})
+	unchanged(func() { expect(1, "to-kraft", "which can weaken retention", "--accept log.retention.ms") })
+	consent = " --accept log.retention.ms"
 	unchanged(func() { expect(0, "to-kraft", "is migrated"); expect(0, "to-kraft --undo", "is undone") })
 
 	reports := " " + filepath.Join(dir, "reports")

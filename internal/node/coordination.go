@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
+	"klamm/internal/coord/migrate"
 	"klamm/internal/stores"
 )
 
@@ -32,7 +34,8 @@ func (b *state) openCoordination(ctx context.Context) error {
 	b.stores.Agent.AwaitDecision(ctx)
 	b.clientStore = lifecycle.NewMigrationGuard(coord.Metered{Store: b.store}, b.log)
 	b.parts.start("migration to KRaft", b.clientStore.Run)
-	if err := coord.Retry(ctx, func() error { return coord.CheckClusterVersion(ctx, b.store) }); err != nil {
+	mayUse := func() error { return cmp.Or(coord.CheckClusterVersion(ctx, b.store), migrate.CheckFence(ctx, b.store)) }
+	if err := coord.Retry(ctx, mayUse); err != nil {
 		return fmt.Errorf("refusing to start: %w", err)
 	}
 	if err := b.takeOverFromKafka(ctx, b.coordination()); err != nil {
@@ -48,7 +51,7 @@ func (b *state) openCoordination(ctx context.Context) error {
 		return err
 	}
 	b.stores.Follow(b.cfg.ID)
-	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.cfg.ZooKeeper.Connect != "", b.log)
+	b.version, err = lifecycle.OpenClusterVersion(ctx, b.store, b.cfg.ClusterVersionMax, b.kafkaBeside(), b.log)
 	if fault := b.coordination().Config.Etcd.Unprotected; err == nil && fault != "" {
 		if b.version.Now().Stored.CreatedWith != 0 {
 			return fmt.Errorf("etcd.cluster: %s", fault)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/base/vfs"
@@ -24,7 +25,12 @@ func (b *base) openDirs() error {
 		for _, d := range b.dirs {
 			errs = append(errs, d.Err)
 		}
-		return fmt.Errorf("no usable directory in log.dirs: %w", errors.Join(errs...))
+		err := fmt.Errorf("no usable directory in log.dirs: %w", errors.Join(errs...))
+		if errors.Is(err, syscall.EROFS) {
+			err = fmt.Errorf("%w. Set log.dirs to a directory that lasts. The package's systemd unit can only write below "+
+				"/var/lib/klamm and its ReadWritePaths", err)
+		}
+		return err
 	}
 	for _, d := range b.dirs {
 		if d.Err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/coord"
@@ -49,4 +50,26 @@ func (b *base) takeOverFromKafka(ctx context.Context, c *stores.Connection) erro
 	}
 	b.log.Info("the coordination store has the state from Kafka's disks", "state", state.From, "nodes", len(state.Tree.Nodes))
 	return errors.Join(dir.Remove(logfile.Takeover), dir.SyncDir("."))
+}
+
+// keepKRaftOut gives each log dir logfile.NoKRaft while the cluster is on etcd. On ZooKeeper, Kafka's brokers may
+// return and migrate to KRaft, for which they need the name.
+func (b *state) keepKRaftOut() {
+	onEtcd := !b.isOnZooKeeper()
+	for _, d := range b.dirs {
+		if d.Err != nil {
+			continue
+		}
+		info, err := d.FS.Stat(logfile.NoKRaft)
+		_, notFromKRaft := d.FS.Stat(logfile.FromKRaft)
+		switch {
+		case onEtcd && errors.Is(err, fs.ErrNotExist):
+			err = vfs.WriteFileAtomic(d.FS, logfile.NoKRaft, []byte(logfile.NoKRaftText))
+		case !onEtcd && err == nil && !info.IsDir() && notFromKRaft != nil:
+			err = d.FS.Remove(logfile.NoKRaft)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			b.log.Warn("cannot update the file that keeps Kafka 4 from starting in a log dir", "dir", d.Path, "err", err)
+		}
+	}
 }

@@ -92,6 +92,7 @@ func (b moving) Adopt(r *mover.Registration) {
 
 // Switched implements mover.Broker.
 func (b moving) Switched(ctx context.Context) {
+	b.keepKRaftOut()
 	if err := b.storeWitness.followed(ctx, b.storeWitness.Continue); err != nil && ctx.Err() == nil {
 		b.log.Warn("cannot note the position in the new coordination store; the next registration does", "err", err)
 	}
@@ -106,6 +107,19 @@ func (b *broker) mustStartAgain(err error) bool {
 type moves struct {
 	*mover.Agent
 	broker *state
+}
+
+// Plan implements admin.Moves.
+func (m moves) Plan(ctx context.Context, req klammapi.EngineMove) (klammapi.EnginePlan, error) {
+	move, err := m.Agent.Plan(ctx, req)
+	if err != nil {
+		return klammapi.EnginePlan{}, err
+	}
+	plan := klammapi.EnginePlan{From: move.From.String(), To: move.To.String(), Notes: m.broker.stores.Differences(move.To)}
+	if move.To.IsZooKeeper() {
+		plan.Notes = append(plan.Notes, m.broker.version.DescribeWayBack())
+	}
+	return plan, nil
 }
 
 // Status implements admin.Moves.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -12,6 +13,13 @@ import (
 // The features of ApiVersions that report consumer groups and share groups. They are never written to /feature,
 // because Kafka's brokers exit on finalized features that they do not know.
 var groupFeatures = map[string]wire.Offers{"group.version": wire.ConsumerGroups, "share.version": wire.ShareGroups}
+
+func (b *state) isOnZooKeeper() bool { return b.coordination().Config.ZooKeeper.Connect != "" }
+
+func (b *state) kafkaBeside() lifecycle.KafkaBeside {
+	return lifecycle.KafkaBeside{Shares: b.cfg.ZooKeeper.Connect != "", OnZooKeeper: b.isOnZooKeeper,
+		Protocol: b.cfg.InterBrokerProtocol}
+}
 
 // offeredGroups returns the new kinds of groups that clients are told of now.
 func (b *state) offeredGroups() wire.Offers {
@@ -36,6 +44,13 @@ func (b *state) newGroups() *klammapi.NewGroups {
 	v, offered := b.version.Now(), b.offeredGroups()
 	out := &klammapi.NewGroups{Broker: int32(b.cfg.ID), Consumer: offered.Has(wire.ConsumerGroups), Share: offered.Has(wire.ShareGroups),
 		WaitsForVersion: v.Usable() < coord.VersionStored}
+	kafka := b.kafkaBeside()
+	if kafka.MayReturn() {
+		out.Protocol, out.KeepsWayBack = kafka.Protocol.String(), v.KeepsWayBack
+		if release, records := v.Formats.OldestKafka(); kafka.IsBefore(release) {
+			out.OldestKafka, out.NewerRecords = release, records
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(v.Kafka)) {
 		if v.Kafka[id].Running {
 			out.KafkaBrokers = append(out.KafkaBrokers, int32(id))

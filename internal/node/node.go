@@ -330,6 +330,7 @@ func (b *member) openLogs(ctx context.Context) error {
 		return fmt.Errorf("open log dirs: %w", err)
 	}
 	b.logs = logs
+	b.keepKRaftOut()
 	b.parts.start("volumes", b.volumes.Run) // the log dirs are locked now
 	b.dynamic.OnTopic(func(topic string, _ *config.LogConfig) { logs.UpdateConfig(topic) })
 	b.dynamic.OnBroker(func([]string, *config.Broker) { logs.UpdateAllConfigs() })
@@ -357,6 +358,7 @@ func (b *member) checkLogs(ctx context.Context) error {
 	}
 	b.retention = lifecycle.NewRetentionWitness(b.self(), b.files(), b.settings)
 	b.retention.Compare(b.storeWitness.IsOther())
+	b.version.SearchNewGroups(ctx, b.self(), coordinator.HasNewGroups)
 	b.evidence = lifecycle.NewStartEvidence(b.self(), len(b.dirs))
 	return b.evidence.Judge(ctx)
 }
@@ -417,7 +419,8 @@ func newCoordinators(from *storage) *coordinators {
 	known := lifecycle.Topics{Store: b.store, Known: b.cache}
 	b.newShareParts()
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
-		ShareState: b.shareState, TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets})
+		ShareState: b.shareState, TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets,
+		SawNewGroup: b.version.SawNewGroup})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
@@ -563,6 +566,7 @@ func (b *service) serve(context.Context) error {
 		b.parts.start("transaction version", b.txnVersion.Run)
 	}
 	b.parts.start("cluster version", func(ctx context.Context) error { return b.version.Run(ctx, b.changeClusterVersion) })
+	b.parts.start("formats of the logs", b.version.RunNotes)
 	b.limits = &clientLimits{server: server, memory: b.memory, state: b.stateMemory, logs: b.logs, handlers: b.handlers, log: b.log}
 	b.parts.start("request server", server.Run)
 	b.parts.start("limits of clients", b.limits.watch)

@@ -75,7 +75,7 @@ func (s *Host) Status() klammapi.StoreStatus {
 	}
 	switch {
 	case c.Stopped != nil:
-		out.Place = klammapi.StoreHere
+		out.Place, out.OffVolume = klammapi.StoreHere, c.offVolume
 	case len(c.Config.Etcd.Endpoints) > 0:
 		out.Place = klammapi.StoreExternal
 	case len(c.Config.Etcd.Cluster) > 0:
@@ -114,10 +114,12 @@ func (s *Host) Check(to move.Place) error {
 		return err
 	case c.Etcd.Unprotected != "":
 		return fmt.Errorf("%s. The move takes these keys with --set", c.Etcd.Unprotected)
-	case (to.IsSingle() || slices.Contains(to.Members(), s.id.Load())) && HoldsEtcd(c.EtcdDataDir):
+	case !to.IsSingle() && !slices.Contains(to.Members(), s.id.Load()):
+		return nil
+	case HoldsEtcd(c.EtcdDataDir):
 		return fmt.Errorf("its etcd.data.dir, %s, has other contents; move them away", c.EtcdDataDir)
 	}
-	return nil
+	return CheckEtcdDir(c)
 }
 
 // Open implements mover.Host.
@@ -144,6 +146,7 @@ func (s *Host) Open(ctx context.Context, p move.Place, isTarget bool) (*mover.Co
 	}
 	c := *opened
 	c.Config = cfg
+	c.offVolume = c.Database != nil && CheckEtcdDir(cfg) != nil
 	return &mover.Connection{Store: c.Store, Place: p, Close: c.Close, Details: &c}, nil
 }
 

@@ -28,6 +28,11 @@ func RecoverEtcd(ctx context.Context, c *config.Broker, saved string, dryRun boo
 	if !HoldsEtcd(c.EtcdDataDir) {
 		return r, nil, fmt.Errorf("etcd.data.dir=%s contains no etcd data of klamm", c.EtcdDataDir)
 	}
+	if !dryRun { // a refusal must come before the first change
+		if _, _, err := RecoverEtcd(ctx, c, saved, true, log); err != nil {
+			return r, nil, err
+		}
+	}
 	dir := c.EtcdDataDir
 	if err := etcdstore.CopyMember(dir, saved); err != nil {
 		return r, nil, err

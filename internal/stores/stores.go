@@ -49,6 +49,8 @@ type Connection struct {
 	ZooKeeper *ZooKeeperStats
 
 	Roster *Roster // nil without etcd.cluster
+
+	offVolume bool // see klammapi.StoreStatus
 }
 
 // ErrInUse reports that another process uses the directory of the embedded etcd.
@@ -162,6 +164,7 @@ func (o Owner) memberConfig(self config.EtcdMember) etcdstore.MemberConfig {
 		Dir: o.Config.EtcdDataDir, Self: MemberOf(self), Peers: peersOf(e), Listen: e.Listen, TLS: etcdTLS(e),
 		AllowedNames: e.AllowedNames, Former: o.Former, Replace: e.Replace, DefragmentUnused: e.DefragmentUnused,
 		CompactEvery: e.CompactEvery, Log: o.Log, Failures: o.Failures, Volumes: o.Volumes,
+		InFile: peersOf(config.Etcd{Cluster: o.inFile}),
 	}
 	if e.Rejoin {
 		c.Replace, c.Founders = true, len(c.Peers)/2+1

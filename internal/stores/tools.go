@@ -12,14 +12,10 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// OpenState connects a tool that only reads to the coordination store in a broker's configuration. The cluster may be
+// OpenState connects a tool to the coordination store in a broker's configuration. The cluster may be
 // running or stopped. While a single broker runs, the tool reaches its etcd through a socket in etcd.data.dir.
 // Otherwise the tool runs that etcd in its own process.
 func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Connection, error) {
-	c, err := AtItsStore(c)
-	if err != nil {
-		return nil, err
-	}
 	if c.ZooKeeper.Connect != "" {
 		return ExamineZooKeeper(ctx, c.ZooKeeper, log)
 	}
@@ -40,6 +36,14 @@ func OpenState(ctx context.Context, c *config.Broker, wait time.Duration, log *s
 	defer cancel()
 	opened, _, err := dialEtcd(ctx, elsewhere)
 	return opened, err
+}
+
+// OpenStopped is OpenState for a cluster that cannot start. It also runs the only member of etcd.cluster.
+func OpenStopped(ctx context.Context, c *config.Broker, wait time.Duration, log *slog.Logger) (*Connection, error) {
+	if c.ZooKeeper.Connect == "" && len(c.Etcd.Cluster) == 1 && HoldsEtcd(c.EtcdDataDir) {
+		return OpenEtcdDir(ctx, c.EtcdDataDir, log)
+	}
+	return OpenState(ctx, c, wait, log)
 }
 
 // HoldsEtcd reports whether the directory contains data of klamm's etcd.

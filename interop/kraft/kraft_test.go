@@ -23,6 +23,7 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/convert"
+	"klamm/interop/etcdserver"
 )
 
 // One node goes from klamm to Kafka 4 and back. klamm runs with Kafka's file, so its etcd is inside a log dir.
@@ -34,6 +35,9 @@ func TestKafka4ServesKlammsDisksAndKlammThoseOfKafka4(t *testing.T) {
 	c.start(klamm)
 	u.live("klamm")
 	c.stop(n)
+	c.start(kafka4) // by mistake
+	n.AwaitExit()
+	c.expect(n.Log.Latest(), kraft.LogDir)
 	c.expect(c.migrate("to-kraft"), "Kafka has no trash", "deleted-by-klamm")
 
 	c.start(kafka4)
@@ -47,6 +51,27 @@ func TestKafka4ServesKlammsDisksAndKlammThoseOfKafka4(t *testing.T) {
 	c.start(klamm)
 	u.live("klamm-again")
 	c.expectNoDoubts()
+}
+
+func TestToKRaftFencesAnExternalStoreUntilAllNodesAreUndone(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.configureKlamm("etcd.endpoints=" + etcdserver.Start(t, etcdserver.Options{}).Endpoints)
+	c.configureKafka()
+	serve := func() {
+		c.start(klamm)
+		for _, n := range c.brokers {
+			n.AwaitOutput("(is ready)")
+		}
+		c.stop(c.brokers...)
+	}
+	serve()
+	c.migrate("to-kraft")
+	first := c.brokers[0]
+	c.migrateNode(first, 0, "to-kraft", "--undo")
+	c.expect(c.run(1, "serve", first.klammConfig, "--override", "web.listen="), "is fenced", "(to-kraft on node 2)")
+	c.migrateNode(c.brokers[1], 0, "to-kraft", "--undo")
+	serve()
 }
 
 // The copies of the state differ, because the nodes stop one after the other. Kafka's last stop is a crash.
@@ -91,7 +116,7 @@ func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
 	u.live("kafka")
 	c.stop(c.brokers[1], first)
 	c.compareLogWithKafka(filepath.Join(first.Dir, "a"))
-	c.configureKlamm(etcdOn(c.brokers[:1]))
+	c.configureKlamm(etcdOn(c.brokers[:1]) + "\nmin.insync.replicas=2")
 	c.expect(c.run(1, "serve", first.klammConfig), "klamm migrate from-kraft")
 	c.migrate("from-kraft")
 

@@ -71,6 +71,17 @@ func deviceOf(dir string) (uint64, error) {
 	return uint64(info.Sys().(*syscall.Stat_t).Dev), nil
 }
 
+// Same reports whether two directories are on one file system, or will be when they are created.
+func Same(a, b string) bool { return nearestDevice(a) == nearestDevice(b) }
+
+func nearestDevice(dir string) uint64 {
+	device, err := deviceOf(dir)
+	if parent := filepath.Dir(dir); err != nil && parent != dir {
+		return nearestDevice(parent)
+	}
+	return device
+}
+
 // Holds reports whether a directory is on a volume of a Set.
 func (v *Volume) Holds(dir string) bool {
 	device, err := deviceOf(dir)

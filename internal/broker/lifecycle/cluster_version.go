@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 )
@@ -25,18 +26,19 @@ type ClusterVersion struct {
 	log   *slog.Logger
 	now   atomic.Pointer[coord.Versions]
 
-	sharedWithKafka  bool
+	kafka            KafkaBeside
+	sawNewGroup      wait.Signal
 	allowedNewGroups atomic.Bool
 }
 
 // OpenClusterVersion reads the cluster's version, and writes it if the store has none. It must run before the broker
 // registers, so that it can tell a new cluster from an upgraded one. This broker raises the version at most to limit;
-// 0 is no limit. sharedWithKafka tells whether Kafka's brokers can use the store.
-func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, sharedWithKafka bool, log *slog.Logger) (*ClusterVersion, error) {
+// 0 is no limit.
+func OpenClusterVersion(ctx context.Context, store coord.Store, limit int32, kafka KafkaBeside, log *slog.Logger) (*ClusterVersion, error) {
 	if limit == 0 {
 		limit = coord.KlammVersion
 	}
-	c := &ClusterVersion{store: store, limit: limit, log: log, sharedWithKafka: sharedWithKafka}
+	c := &ClusterVersion{store: store, limit: limit, log: log, kafka: kafka, sawNewGroup: wait.NewSignal()}
 	return c, c.Refresh(ctx)
 }
 
@@ -58,7 +60,9 @@ func (c *ClusterVersion) Run(ctx context.Context, changed func(before, now int32
 	defer w.Close()
 	w.Add(coord.ClusterVersionPath, coord.WatchNode)
 	w.Add(coord.BrokerIDsPath, coord.WatchChildren)
-	if c.sharedWithKafka {
+	w.Add(coord.FormatsPath, coord.WatchChildren)
+	w.Add(coord.TopicPath(cluster.TransactionStateTopic), coord.WatchNode)
+	if c.kafka.Shares {
 		w.Add(coord.TopicPath(cluster.GroupOffsetsTopic), coord.WatchNode)
 	}
 	for failed := false; ; {
@@ -93,6 +97,7 @@ func (c *ClusterVersion) read(ctx context.Context) error {
 		return err
 	}
 	c.settleKafkaBrokers(&v)
+	v.KeepsWayBack = c.kafka.MayReturn() && c.kafka.IsBefore(coord.KafkaForNewGroups) && !v.Formats.HasNewGroups()
 	if v.AllowsNewGroups() {
 		c.allowedNewGroups.Store(true)
 	}
@@ -116,7 +121,7 @@ func (c *ClusterVersion) read(ctx context.Context) error {
 func (c *ClusterVersion) settleKafkaBrokers(v *coord.Versions) {
 	before := c.now.Load()
 	switch {
-	case !c.sharedWithKafka:
+	case !c.kafka.Shares:
 		v.Kafka = nil
 	case before != nil:
 		for id := range before.Kafka {

@@ -8,6 +8,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 )
 
 func TestNewGroupsWaitForEveryBrokerThatCouldCoordinateThem(t *testing.T) {
@@ -32,7 +33,8 @@ func TestNewGroupsWaitForEveryBrokerThatCouldCoordinateThem(t *testing.T) {
 		return func() { must(session.Close(ctx)) }
 	}
 	open := func(sharedWithKafka bool) *ClusterVersion {
-		c, err := OpenClusterVersion(ctx, store, 0, sharedWithKafka, slog.New(slog.DiscardHandler))
+		kafka := KafkaBeside{Shares: sharedWithKafka, Protocol: config.Default().InterBrokerProtocol}
+		c, err := OpenClusterVersion(ctx, store, 0, kafka, slog.New(slog.DiscardHandler))
 		must(err)
 		return c
 	}

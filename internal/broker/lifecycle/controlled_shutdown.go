@@ -56,8 +56,13 @@ func (s ControlledShutdown) Run(ctx context.Context) {
 		}
 		lone := s.alone() || time.Since(later(began, s.LastFetch())) > loneFetches*s.Config.ReplicaFetchWaitMax
 		if !time.Now().Add(pause).Before(end) || lone {
+			if err != nil {
+				s.Log.Warn("stopping without the controller's confirmation; it elects leaders for any partitions that are left",
+					"followed", !lone, "err", err)
+				return
+			}
 			s.Log.Warn("stopping although this broker still leads partitions with other replicas; the controller elects new leaders when it is gone",
-				"partitions", remaining, "followed", !lone, "err", err)
+				"partitions", remaining, "followed", !lone)
 			return
 		}
 		s.Log.Info("some leaderships are not moved yet, asking the controller again", "partitions", remaining, "err", err)

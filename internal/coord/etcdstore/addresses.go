@@ -13,8 +13,8 @@ import (
 )
 
 // etcd changes the address of a member by a write, which needs a quorum. If most members have new addresses, only the
-// configuration can bring them together. But a configuration can also be older than etcd's list. So a member takes turns
-// between both addresses of a peer until one works. Once there is a quorum, each member corrects its own entry.
+// configuration can bring them together. But a configuration can also be older than etcd's list. So a member takes
+// turns between both addresses of a peer until one works. Once there is a quorum, each member corrects its own entry.
 
 // addresses chooses the addresses of peers. It is safe for concurrent use.
 type addresses struct {

@@ -134,6 +134,8 @@ func (m *memberListener) servePeers(s *etcdserver.EtcdServer, u *upkeep) {
 func (m *memberListener) answerPeer(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-m.hasPaths:
+		m.paths.ServeHTTP(w, r)
+		return
 	default:
 		if r.URL.Path == emptyPath {
 			w.WriteHeader(http.StatusNoContent)
@@ -143,6 +145,8 @@ func (m *memberListener) answerPeer(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-m.hasPaths:
 		m.paths.ServeHTTP(w, r)
+	case <-time.After(peerSilence): // net/http does not notice a peer that hangs up before its body was read
+		panic(http.ErrAbortHandler)
 	case <-r.Context().Done():
 		panic(http.ErrAbortHandler) // closes the connection without an answer
 	}

@@ -38,7 +38,7 @@ const refusalsEvery = 10 * time.Second
 
 func newCertificateNames(c MemberConfig) *certificateNames {
 	n := &certificateNames{log: c.Log, allowed: slices.Clone(c.AllowedNames), named: len(c.AllowedNames) > 0, started: time.Now()}
-	for _, p := range append([]Peer{c.Self}, c.Peers...) {
+	for _, p := range slices.Concat([]Peer{c.Self}, c.Peers, c.InFile) {
 		n.allowed = append(n.allowed, hostOf(p.Addr))
 	}
 	return n

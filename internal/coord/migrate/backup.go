@@ -182,8 +182,8 @@ func ReadBackup(r io.Reader) (Backup, error) {
 	}
 }
 
-// UnconfirmedDeletions returns the topics whose deletion markers are not restored, in order. A backup of a release before
-// 0.4.0 does not show whether a marker was meant for an earlier topic of the name. So the trash must confirm it.
+// UnconfirmedDeletions returns the topics whose deletion markers are not restored, in order. A backup of a release
+// before 0.4.0 does not show whether a marker was meant for an earlier topic of the name. So the trash must confirm it.
 func (b Backup) UnconfirmedDeletions() (topics []string) {
 	nodes := b.Tree.Nodes
 	for _, n := range nodes {

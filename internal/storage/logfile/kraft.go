@@ -29,3 +29,10 @@ func AsideDirName(label string) string { return asidePrefix + label + StrayDirSu
 func IsAsideDir(name string) bool {
 	return strings.HasPrefix(name, asidePrefix) && strings.HasSuffix(name, StrayDirSuffix)
 }
+
+// NoKRaft is a file in the place of KRaft's metadata log, and NoKRaftText is its content. Kafka 4 accepts klamm's
+// meta.properties. Without the file it would begin a new cluster on the disks, and take all logs for strays.
+const (
+	NoKRaft     = "__cluster_metadata-0"
+	NoKRaftText = "This file keeps Kafka from starting here, because the directory belongs to klamm. To return: klamm migrate to-kraft\n"
+)

@@ -116,10 +116,17 @@ func (d *decision) adaptToKlamm() {
 			d.refusals.add("klamm does not accept the settings of topics. Change them in Kafka", "%s (%s)", owner.Name, err.Message)
 		}
 	}
+	allowsEveryone := false
+	for _, r := range d.reports {
+		allowsEveryone = allowsEveryone || r.AllowsEveryone
+	}
 	for id, rule := range im.ACLs {
 		b := binding(rule)
 		switch fault := b.Fault(); {
 		case fault == "":
+		case allowsEveryone:
+			d.refusals.add("klamm cannot keep these ACLs, and with allow.everyone.if.no.acl.found=true their resources "+
+				"would be open to all. Replace them in Kafka, or turn that setting off", "%s on %s (%s)", b.Principal, b.Pattern, fault)
 		case b.Permission == acl.Allow || b.Operation > acl.DescribeTokens: // without it, nobody may do more
 			delete(im.ACLs, id)
 			d.notes.add("rules that klamm cannot keep are left out", "%s on %s (%s)", b.Principal, b.Pattern, fault)

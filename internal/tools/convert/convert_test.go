@@ -158,6 +158,10 @@ func TestDecisions(t *testing.T) {
 		{"a rule that denies a slash", FromKRaft, func(c *stopped) {
 			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 2}
 		}, "refused|a/b"},
+		{"an ACL without which all may read", FromKRaft, func(c *stopped) {
+			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 3}
+			c.reports[1].AllowsEveryone = true
+		}, "refused|open to all|a/b"},
 		{"what klamm lacks", FromKRaft, func(c *stopped) {
 			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 3}
 			c.setting(kraft.GroupResource, "g", "streams.num.standby.replicas", "1")
@@ -226,5 +230,19 @@ func TestGeneratedBrokerIDsAreNotGeneratedAgain(t *testing.T) {
 	}
 	if got := versions[coord.BrokerSequencePath]; got != 2 || err != nil {
 		t.Errorf("the last generated id is number %d, %v", got, err)
+	}
+}
+
+func TestASeparateControllerIsComparedWithTheBrokers(t *testing.T) {
+	c, strict := newStopped(ToKRaft), map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}
+	c.setting(kraft.BrokerResource, "", "min.insync.replicas", "2") // it holds in both programs
+	plan := &Plan{Image: c.Image}
+	broker := Settings{Direction: ToKRaft, Node: KafkaNode{IsBroker: true}, Klamm: strict}
+	there := Settings{Direction: ToKRaft}.Differences(plan, []Report{{IsBroker: true, Settings: broker.ForReport()}})
+	controller := Settings{Direction: FromKRaft, Kafka: strict}
+	back := Settings{Direction: FromKRaft, Node: broker.Node}.Differences(plan, []Report{{Settings: controller.ForReport()}})
+	const want = "[default.replication.factor changes from 3 to 1, which can weaken durability]"
+	if fmt.Sprint(there) != want || fmt.Sprint(back[len(back)-1:]) != want {
+		t.Errorf("to Kafka %v, and back %v", there, back)
 	}
 }

@@ -54,6 +54,10 @@ type Report struct {
 	Quorum []cluster.BrokerID
 	// HasSecret is set if klamm's configuration has a password.encoder.secret.
 	HasSecret bool
+	// Settings has those of the program that has run by which a controller decides.
+	Settings map[string]string
+	// AllowsEveryone is allow.everyone.if.no.acl.found in klamm's configuration.
+	AllowsEveryone bool
 	// LogDirs are the names by which the state knows the log dirs; see State.LogDirs.
 	LogDirs []string
 	// Clean is set if all log dirs have the mark of a clean stop.

@@ -24,8 +24,8 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced and KeepOffsets are
-// required.
+// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced, KeepOffsets and
+// SawNewGroup are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -47,6 +47,9 @@ type Options struct {
 	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have
 	// them.
 	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
+	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
+	// block.
+	SawNewGroup func()
 }
 
 // Coordinator coordinates the groups whose partition of __consumer_offsets this broker leads. It is safe for concurrent

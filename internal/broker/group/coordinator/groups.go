@@ -193,6 +193,7 @@ func (s *groups) batch(a group.Append, withNotes bool) ([]byte, error) {
 	b := record.NewBuilder(o)
 	now := s.NowMs()
 	for _, r := range a.Records {
+		s.c.noteKey(r.Key)
 		if withNotes && r.Note != nil {
 			b.Append(now, r.Key, r.Value, record.Header{Key: noteHeader, Value: r.Note})
 		} else {

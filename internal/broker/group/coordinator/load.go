@@ -162,6 +162,9 @@ func (s *groups) Load(b record.Batch, from int64) error {
 		return err
 	}
 	for _, ev := range events {
+		if r, ok := ev.(group.LoadRecord); ok {
+			s.c.noteKey(r.Key)
+		}
 		s.step(ev)
 	}
 	return nil

@@ -22,10 +22,10 @@ func refusal(text string) error {
 	return &klammapi.Refusal{Status: http.StatusPreconditionFailed, Text: text}
 }
 
-// Plan returns the target that a request would have, or a *klammapi.Refusal. It changes nothing.
-func (a *Agent) Plan(ctx context.Context, req klammapi.EngineMove) (klammapi.EnginePlan, error) {
+// Plan returns the move that a request would begin, or a *klammapi.Refusal. It changes nothing.
+func (a *Agent) Plan(ctx context.Context, req klammapi.EngineMove) (move.Move, error) {
 	_, m, err := a.plan(ctx, req)
-	return klammapi.EnginePlan{From: m.From.String(), To: m.To.String()}, err
+	return m, err
 }
 
 // Ask begins a move and returns its id. The brokers then carry it out by themselves.

@@ -15,10 +15,6 @@ import (
 
 // This file decides what changes on the disks of a node.
 
-// noKafka is the content of a file in the place of Kafka's metadata log. Kafka accepts klamm's meta.properties. Without
-// the file it would begin a new cluster on the disks, and take all logs for strays.
-const noKafka = "This file keeps Kafka from starting here, because the directory belongs to klamm. To return: klamm migrate to-kraft\n"
-
 // Convert changes the directories by a plan. state is the content of logfile.Takeover, for a broker of klamm.
 func (n *Node) Convert(plan *convert.Plan, state []byte, now time.Time) error {
 	label := fmt.Sprintf("%s_%s", n.Direction, now.UTC().Format("20060102T150405Z"))
@@ -75,7 +71,7 @@ func (n *Node) changesOf(d *dir, plan *convert.Plan, aside string) (c changes, e
 		name, snapshot := plan.Snapshot()
 		c.Files = append(c.Files, file{path.Join(kraft.LogDir, name), snapshot})
 	} else if d == n.metadata {
-		c.Files = append(c.Files, file{kraft.LogDir, []byte(noKafka)})
+		c.Files = append(c.Files, file{kraft.LogDir, []byte(logfile.NoKRaftText)})
 	}
 	if !d.hasLogs {
 		return c, nil

@@ -41,7 +41,7 @@ func newDisks(t *testing.T, direction convert.Direction) disks {
 	if direction == convert.ToKRaft {
 		put(t, d[0], logfile.Store, "c 1 2 3")
 		put(t, d[0], logfile.TrashedDir{TopicPartition: cluster.TopicPartition{Topic: "old"}, ID: cluster.TopicID{2}}.Name()+"/0.log", "deleted")
-		put(t, d[2], kraft.LogDir, noKafka)
+		put(t, d[2], kraft.LogDir, logfile.NoKRaftText)
 		put(t, d[3], "member/snap/db", "state")
 	} else {
 		meta = "version=1\nnode.id=1\ncluster.id=c\n"

@@ -1,0 +1,46 @@
+package stores
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"klamm/internal/base/volume"
+	"klamm/internal/coord/migrate/move"
+	"klamm/internal/protocol/config"
+)
+
+// CheckEtcdDir returns an error if etcd.data.dir is not set, and its default is not on the volume of the first log dir.
+// That happens if the log dir is the root of a volume. In a container, the metadata would be lost with the container.
+func CheckEtcdDir(c *config.Broker) error {
+	if c.Explicit()["etcd.data.dir"] != "" || volume.Same(c.EtcdDataDir, c.LogDirs[0]) {
+		return nil
+	}
+	return fmt.Errorf("etcd.data.dir is not set, and its default %s is outside the volume of %s. Set it to a directory "+
+		"that lasts as long as the records, such as %s", c.EtcdDataDir, c.LogDirs[0],
+		filepath.Join(c.LogDirs[0], config.EtcdInLogDir))
+}
+
+// Differences names what changes for this broker with another store. All other settings stay as they are.
+func (s *Host) Differences(to move.Place) (notes []string) {
+	now := s.Now().Config
+	next, err := configAt(s.from.Config, to)
+	if err != nil {
+		return nil // the move is refused with that error
+	}
+	if was, is := now.CoordinationSession(), next.CoordinationSession(); was != is {
+		notes = append(notes, fmt.Sprintf("The session timeout changes from %v to %v (zookeeper.session.timeout.ms, "+
+			"broker.session.timeout.ms).", was, is))
+	}
+	if needsAuthentication(now) && !needsAuthentication(next) {
+		notes = append(notes, "Access weakens: everybody who reaches the new store can change the metadata, including ACLs.")
+	}
+	return notes
+}
+
+// needsAuthentication reports whether the configuration shows that others cannot write to its store.
+func needsAuthentication(c *config.Broker) bool {
+	if c.ZooKeeper.Connect != "" {
+		return c.ZooKeeper.SetACL
+	}
+	return placeOf(c).IsSingle() || c.Etcd.CertFile != "" || c.Etcd.User != ""
+}
