@@ -160,7 +160,12 @@ func (c *Client) RemoveRules(ctx context.Context, rules []Rule) (int, error) {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 			return gone, refused("remove a rule of", rules[i].Principal, err, deref(r.ErrorMessage))
 		}
-		gone += len(r.MatchingACLs)
+		for _, match := range r.MatchingACLs {
+			if err := kerr.ErrorForCode(match.ErrorCode); err != nil {
+				return gone, refused("remove a rule of", rules[i].Principal, err, deref(match.ErrorMessage))
+			}
+			gone++
+		}
 	}
 	return gone, nil
 }

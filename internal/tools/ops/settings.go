@@ -231,6 +231,10 @@ func plan(before []Setting, set map[string]string, unset []string) ([]Change, []
 	}
 	was := func(key string) (Setting, error) {
 		s, ok := known[key]
+		if rest, isOfListener := strings.CutPrefix(key, "listener.name."); !ok && isOfListener {
+			_, general, _ := strings.Cut(rest, ".") // a broker lists a listener's own key only once it is set
+			_, ok = known[general]
+		}
 		if !ok {
 			return s, missing("setting", key, keys)
 		}
