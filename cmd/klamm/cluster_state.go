@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/coord/migrate"
 	"klamm/internal/protocol/config"
-	"klamm/internal/security/certs"
 	"klamm/internal/stores"
 	"klamm/internal/tools/cli"
 )
@@ -41,7 +39,10 @@ shows the topics and the last change of the member.`, Example: "klamm cluster re
 metadata is out of date, and two clusters could run side by side.`, Example: "klamm cluster unfence --dry-run" + config}),
 		stateRow((*stateCommand).certificates, cli.Command{Path: "cluster certificates", Args: "DIR", Short: "Create certificates for the etcd of the brokers",
 			Long: `It creates an authority in DIR, and a certificate for each host of etcd.cluster, for
-etcd.tls.*. If DIR has an authority, it issues new certificates.`, Example: "klamm cluster certificates certs" + config},
+etcd.tls.*. If DIR has an authority, it issues new certificates. With the file of a broker
+that is not in etcd.cluster, it only issues the one for that broker.
+
+For a new cluster, use klamm cluster init.`, Example: "klamm cluster certificates certs" + config},
 			"etcd.without.tls=true"), // the configuration may already name the certificates
 	}
 }
@@ -297,29 +298,5 @@ func (c *stateCommand) recover(ctx context.Context) error {
 2. For each member that returns or is new, move its etcd.data.dir away, run
    "klamm cluster members add BROKERID@HOST:PORT", and start its broker.
 `, saved)
-	return nil
-}
-
-func (c *stateCommand) certificates(context.Context) error {
-	members := c.config.Etcd.Cluster
-	if len(members) == 0 {
-		return errors.New("the configuration has no etcd.cluster. The etcd of a single broker has no port and needs no certificates")
-	}
-	authority, err := certs.OpenAuthority(c.file)
-	if err != nil {
-		return fmt.Errorf("authority in %s: %w", c.file, err)
-	}
-	for _, m := range members {
-		host, _, err := net.SplitHostPort(m.Addr)
-		if err != nil {
-			return err
-		}
-		cert, err := authority.Issue(host)
-		if err != nil {
-			return fmt.Errorf("certificate for %s: %w", host, err)
-		}
-		fmt.Fprintf(c.stdout, "# broker %d\netcd.tls.ca=%s\netcd.tls.cert=%s\netcd.tls.key=%s\n\n", m.ID, filepath.Join(c.file, "ca.pem"), cert, strings.TrimSuffix(cert, ".pem")+".key")
-	}
-	fmt.Fprintf(c.stdout, "Copy ca.pem and the broker's own two files to each broker's machine. Keep %s in another place: anyone who has it can become a member.\n", filepath.Join(c.file, "ca.key"))
 	return nil
 }

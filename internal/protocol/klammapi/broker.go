@@ -31,6 +31,7 @@ type Broker struct {
 	Throttle Bytes    `json:"throttle,omitempty"`
 	Limits   []Limit  `json:"limits,omitempty"`  // that are near or reached
 	Volumes  []Volume `json:"volumes,omitempty"` // none from Kafka and from releases before 0.4.0
+	Security
 
 	fullest float64 // see BrokerStatus.Fullest
 	store   StoreStatus
@@ -82,6 +83,7 @@ func (b Broker) CopyRoom() (room Bytes) {
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle, b.Volumes = s.Bytes, s.Free, s.Total, s.Throttle, s.Volumes
 	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
+	b.Security = s.Security
 	b.Dirs, b.fullest, b.store, b.lacks = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store, s.LacksOfBrokers
 }
 
@@ -104,6 +106,14 @@ type BrokerStatus struct {
 
 	Volumes        []Volume        `json:"volumes,omitempty"`
 	LacksOfBrokers []LackOfBrokers `json:"lacksOfBrokers,omitempty"`
+	Security
+}
+
+// Security is the state of a broker's own credentials.
+type Security struct {
+	Certificates []Certificate `json:"certificates,omitempty"`
+	// StaleLogin is the SCRAM user with which the broker logs in to others, if the cluster has another password for it.
+	StaleLogin string `json:"staleLogin,omitempty"`
 }
 
 // LackOfBrokers is an internal topic that clients wait for, because it needs more brokers than are live.

@@ -21,6 +21,8 @@ func (s Standing) CutOff() bool { return !s.Session || s.Voters.Spare() < 0 }
 type Voters struct {
 	Reached Brokers `json:"reached,omitempty"`
 	Missing Brokers `json:"missing,omitempty"`
+	// Errors has the results of the attempts to reach the missing ones.
+	Errors []Evidence `json:"errors,omitempty"`
 }
 
 // All returns the number of voters.

@@ -19,6 +19,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 )
 
 // checkInterval is the shortest time between two checks of the files for changes.
@@ -28,6 +29,8 @@ const checkInterval = 5 * time.Second
 type Source struct {
 	// Failures records files that cannot be read again. It may be nil, and must be set before the first connection.
 	Failures *background.Failures
+	// Peers is nil unless brokers use the listener. It must be set before the first connection, too.
+	Peers *Peers
 
 	log     *slog.Logger
 	name    string // of the listener, for the log
@@ -37,7 +40,8 @@ type Source struct {
 		sync.Mutex
 		cfg    *config.TLS
 		looked time.Time
-		files  []fileState // at the time when current was read
+		files  []fileState // at the time when they were last read
+		failed bool        // they were not used. That can end without a change, by chown or when a certificate becomes valid
 	}
 }
 
@@ -45,6 +49,7 @@ type Source struct {
 type material struct {
 	server, client *tls.Config
 	revoked        revocations
+	needed         []klammapi.Certificate
 }
 
 // fileState shows whether a file has changed.
@@ -64,7 +69,7 @@ func Open(listener string, cfg *config.TLS, log *slog.Logger) (*Source, error) {
 // stay in use, and the error names the file or setting that is wrong.
 func (s *Source) Reconfigure(cfg *config.TLS) error {
 	files := look(cfg)
-	m, err := read(cfg, s.warn)
+	m, err := s.readNext(cfg, s.warn)
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", s.name, err)
 	}
@@ -72,7 +77,7 @@ func (s *Source) Reconfigure(cfg *config.TLS) error {
 	defer s.mu.Unlock()
 	s.current.Store(m)
 	s.warnOverdue(m)
-	s.mu.cfg, s.mu.looked, s.mu.files = cfg, time.Now(), files
+	s.mu.cfg, s.mu.looked, s.mu.files, s.mu.failed = cfg, time.Now(), files, false
 	return nil
 }
 
@@ -91,6 +96,9 @@ func (s *Source) Client(host string) *tls.Config {
 
 var reloadTask = background.Task{Name: "certificate reload", Effect: "The old certificate stays in use until it expires."}
 
+// Refresh uses changed files, also if no connection is made.
+func (s *Source) Refresh() { s.fresh() }
+
 // fresh returns the present content of the files. If a file cannot be read it returns the last content that could.
 func (s *Source) fresh() *material {
 	s.mu.Lock()
@@ -98,19 +106,25 @@ func (s *Source) fresh() *material {
 	if due {
 		s.mu.looked = time.Now()
 	}
-	known, cfg := s.mu.files, s.mu.cfg
+	known, cfg, failed := s.mu.files, s.mu.cfg, s.mu.failed
 	s.mu.Unlock()
 	if !due {
 		return s.current.Load()
 	}
 	files := look(cfg)
-	if slices.Equal(files, known) {
+	isRetry := slices.Equal(files, known)
+	if isRetry && !failed {
 		return s.current.Load()
 	}
 	old := s.current.Load()
-	m, err := read(cfg, s.warn)
+	m, err := s.readNext(cfg, func(message string) {
+		if !isRetry {
+			s.warn(message)
+		}
+	})
 	switch {
 	case !s.replace(cfg, files, m): // Reconfigure was faster
+	case err != nil && isRetry:
 	case err != nil:
 		s.Failures.NoteFinal(reloadTask.Of("listener "+s.name, ""), err, func() bool { return s.current.Load() != old })
 		s.log.Error("cannot use changed certificates, keeping the old ones", "listener", s.name, "err", err)
@@ -137,15 +151,17 @@ func (s *Source) replace(cfg *config.TLS, files []fileState, m *material) bool {
 	if s.mu.cfg != cfg {
 		return false
 	}
-	if s.mu.files = files; m != nil {
+	s.mu.files, s.mu.failed = files, m == nil
+	if m != nil {
 		s.current.Store(m)
 	}
 	return true
 }
 
-func look(cfg *config.TLS) []fileState {
+func look(cfg *config.TLS, others ...string) []fileState {
 	var out []fileState
-	for _, path := range append(storeFiles("ssl.keystore", cfg.KeyStore.Location), cfg.TrustStore.Location, cfg.Revoked) {
+	others = append(others, cfg.TrustStore.Location, cfg.Revoked)
+	for _, path := range append(storeFiles("ssl.keystore", cfg.KeyStore.Location), others...) {
 		if info, err := os.Stat(path); path != "" && err == nil {
 			out = append(out, fileState{path, info.Size(), info.ModTime()})
 		}
@@ -177,7 +193,8 @@ func read(cfg *config.TLS, warn func(string)) (*material, error) {
 	if revoked != nil {
 		server.VerifyConnection = revoked.check
 	}
-	return &material{server, client, revoked}, nil
+	trusted, _ := Trusted(cfg, func(string) {}) // clientConfig has reported its faults
+	return &material{server, client, revoked, needed(chainsIn(keys), trusted, time.Now())}, nil
 }
 
 // verifyChain verifies a server's certificate without its name.

@@ -9,8 +9,10 @@ import (
 )
 
 // chains returns the listener's own certificates, each with the CAs that its key store has.
-func (m *material) chains() (chains [][]*x509.Certificate) {
-	for _, pair := range m.client.Certificates {
+func (m *material) chains() [][]*x509.Certificate { return chainsIn(m.client.Certificates) }
+
+func chainsIn(keys []tls.Certificate) (chains [][]*x509.Certificate) {
+	for _, pair := range keys {
 		if chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...)); err == nil {
 			chains = append(chains, chain)
 		}
@@ -23,20 +25,25 @@ func (m *material) chains() (chains [][]*x509.Certificate) {
 func (s *Source) Check(host string, interBroker bool) error {
 	m := s.fresh()
 	for _, chain := range m.chains() {
-		if err := checkChain(chain, time.Now()); err != nil {
-			return err
-		}
-		if err := matchHost(chain, host); err != nil && !m.client.InsecureSkipVerify {
-			return err
-		}
-		if !interBroker {
-			continue
-		}
-		if _, err := chainsOf(chain, m.client.RootCAs); err != nil {
+		if err := m.check(chain, host, interBroker); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (m *material) check(chain []*x509.Certificate, host string, interBroker bool) error {
+	if err := checkChain(chain, time.Now()); err != nil {
+		return err
+	}
+	if err := matchHost(chain, host); err != nil && !m.client.InsecureSkipVerify {
+		return err
+	}
+	if !interBroker {
+		return nil
+	}
+	_, err := chainsOf(chain, m.client.RootCAs)
+	return err
 }
 
 var refusedSignatures = []x509.SignatureAlgorithm{

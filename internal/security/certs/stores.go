@@ -175,6 +175,18 @@ func readTrusted(cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
 
 // addTrusted is like readTrusted, but adds to a pool.
 func addTrusted(pool *x509.CertPool, cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
+	trusted, err := Trusted(cfg, warn)
+	if trusted == nil {
+		return nil, err
+	}
+	for _, c := range trusted {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// Trusted returns the certificates of a trust store, or nil without one. warn gets those that Go cannot parse.
+func Trusted(cfg *config.TLS, warn func(string)) (trusted []*x509.Certificate, _ error) {
 	var s *store
 	var err error
 	name := "ssl.truststore.certificates"
@@ -196,7 +208,7 @@ func addTrusted(pool *x509.CertPool, cfg *config.TLS, warn func(string)) (*x509.
 		if c, err := x509.ParseCertificate(der); err != nil {
 			skipped = append(skipped, fmt.Sprintf("certificate number %d cannot be used (%s)", i+1, strings.TrimPrefix(err.Error(), "x509: ")))
 		} else {
-			pool.AddCert(c)
+			trusted = append(trusted, c)
 		}
 	}
 	if len(skipped) == len(s.trusted) {
@@ -205,5 +217,5 @@ func addTrusted(pool *x509.CertPool, cfg *config.TLS, warn func(string)) (*x509.
 	for _, reason := range skipped {
 		warn(name + ": " + reason + ", and is not trusted")
 	}
-	return pool, nil
+	return trusted, nil
 }
