@@ -71,7 +71,7 @@ func (s *Server) changing(act action) http.Handler {
 			if s.o.NeedsLogin {
 				s.loginPage(w, r, http.StatusForbidden, s.site.backTo(r), "You are not signed in, or your session has ended. Nothing was changed.")
 			} else {
-				http.Error(w, capital(errNoBroker.Error())+". Nothing was changed.", http.StatusServiceUnavailable)
+				http.Error(w, capital(s.sessions.whyNoBroker().Error())+". Nothing was changed.", http.StatusServiceUnavailable)
 			}
 			return
 		}

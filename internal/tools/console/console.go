@@ -346,7 +346,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 			http.Redirect(w, r, "/login?to="+url.QueryEscape(r.URL.RequestURI()), http.StatusSeeOther)
 			return
 		}
-		s.broken(w, errNoBroker)
+		s.broken(w, s.sessions.whyNoBroker())
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
@@ -482,7 +482,7 @@ func failure(err error) *failed {
 	return out
 }
 
-var errNoBroker = errors.New("the broker does not answer its own console yet")
+var errNoBroker = errors.New("the console cannot connect to its broker")
 
 func (s *Server) broken(w http.ResponseWriter, err error) {
 	w.Header().Set("Refresh", "1")

@@ -84,7 +84,8 @@ func (s *Server) makeLink(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		s.o.Log.Info("refused a link to the console", "user", login.User, "client", r.RemoteAddr, "err", err)
-		http.Error(w, "the broker refuses the login", http.StatusForbidden)
+		status, reason := loginFailure(err, "the broker refuses the login")
+		http.Error(w, reason, status)
 		return
 	}
 	key, ok := s.links.add(se, s.o.Now())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/connlimit"
@@ -87,8 +90,9 @@ type sessions struct {
 	memory *budget.Account // of all sessions; nil for no limit
 	mu     struct {
 		sync.Mutex
-		byKey  map[string]*session
-		shared *session // of a cluster whose clients need no login
+		byKey   map[string]*session
+		shared  *session // of a cluster whose clients need no login
+		failure error    // of the last attempt to open that
 	}
 }
 
@@ -166,7 +170,7 @@ func (s *sessions) find(r *http.Request) *session {
 		if s.mu.shared == nil {
 			ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 			defer cancel()
-			s.mu.shared, _ = s.open(ctx, Login{}) // the page reports that the broker does not answer
+			s.mu.shared, s.mu.failure = s.open(ctx, Login{})
 		}
 		se = s.mu.shared
 	}
@@ -324,7 +328,8 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 	se, err := s.logIn(ctx, r, Login{User: r.PostFormValue("user"), Password: r.PostFormValue("password")})
 	if err != nil {
 		s.o.Log.Info("refused a login to the console", "user", r.PostFormValue("user"), "client", r.RemoteAddr, "err", err)
-		s.loginPage(w, r, http.StatusForbidden, r.PostFormValue("to"), "The name or the password is wrong.")
+		status, reason := loginFailure(err, "The name or the password is wrong.")
+		s.loginPage(w, r, status, r.PostFormValue("to"), reason)
 		return
 	}
 	if err := s.enter(w, r, se); err != nil {
@@ -332,6 +337,33 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.Redirect(w, r, safeTarget(r.PostFormValue("to")), http.StatusSeeOther)
+}
+
+// loginFailure returns the response to a login that has failed. It only has the text refused if a broker has checked
+// the credentials.
+func loginFailure(err error, refused string) (status int, text string) {
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		return http.StatusForbidden, refused
+	}
+	return http.StatusServiceUnavailable, "The console cannot log in to its broker: " + withoutNext(err) + "."
+}
+
+// withoutNext returns the text of an error without the advice for the command line.
+func withoutNext(err error) string {
+	if e, ok := errors.AsType[*ops.Error](err); ok {
+		return e.Text
+	}
+	return err.Error()
+}
+
+// whyNoBroker returns the reason why there is no shared session.
+func (s *sessions) whyNoBroker() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.failure == nil {
+		return errNoBroker
+	}
+	return fmt.Errorf("%w: %s", errNoBroker, withoutNext(s.mu.failure))
 }
 
 // enter gives the browser the cookie of a new session. It closes the session if there are too many.
