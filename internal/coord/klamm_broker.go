@@ -19,6 +19,8 @@ type KlammBroker struct {
 	// Forgotten reports that the operator has given the broker up, so that the cluster's version does not wait for it.
 	// It ends with the broker's next start.
 	Forgotten bool
+	// User is the SCRAM user with which the broker logs in to the others. It is "" for none, and before 0.4.0.
+	User string
 }
 
 // EncodeKlammBroker returns the data of a broker's node.
@@ -37,6 +39,9 @@ func EncodeKlammBroker(b KlammBroker) []byte {
 	if b.Forgotten {
 		out = append(out, `,"forgotten":true`...)
 	}
+	if b.User != "" {
+		out = appendString(append(out, `,"user":`...), b.User)
+	}
 	return append(out, '}')
 }
 
@@ -50,6 +55,7 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 		LogDirs   []string `json:"log_dirs"`
 		Supports  int32    `json:"supports"`
 		Forgotten bool     `json:"forgotten"`
+		User      string   `json:"user"`
 	}
 	if err := decodeJSON("klamm broker", data, &j); err != nil {
 		return KlammBroker{}, err
@@ -57,7 +63,7 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 	if j.Supports == 0 {
 		j.Supports = VersionTrash // the only version that wrote the node without the field
 	}
-	return KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten}, nil
+	return KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User}, nil
 }
 
 // ReadKlammBroker reads a broker's node. It returns an empty KlammBroker if the node does not exist.

@@ -55,6 +55,7 @@ func (b *service) adminOptions() admin.Options {
 		Rules:       b.access.rules,
 		Quotas:      b.quotas.clients,
 		Throttle:    b.quotas.replicas,
+		Security:    b.access.status,
 		NewGroups:   b.newGroups,
 		Held:        b.heldTopics,
 		Connections: func() []*wire.Conn { return b.server.Connections() },

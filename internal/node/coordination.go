@@ -20,9 +20,11 @@ func (b *state) openCoordination(ctx context.Context) error {
 	}
 	var err error
 	owner := stores.Owner{Config: b.cfg, Log: b.log, Failures: b.failures, Volumes: b.volumes, Former: b.hasKnownAStore()}
-	if b.stores, err = stores.Start(ctx, stores.Options{Owner: owner, Dirs: b.dirs, Given: b.opts.Coordination}); err != nil {
+	options := stores.Options{Owner: owner, Dirs: b.dirs, Given: b.opts.Coordination}
+	if b.stores, err = stores.Start(b.explainingWait(ctx), options); err != nil {
 		return err
 	}
+	b.later.stores.Store(b.stores)
 	// A broker behaves like Kafka's as long as its file or its store is ZooKeeper, so that these can return.
 	if c := b.coordination().Config; c.ZooKeeper.Connect != "" {
 		b.cfg = c

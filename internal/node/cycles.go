@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync/atomic"
 
 	"klamm/internal/broker/api"
 	"klamm/internal/broker/audit"
@@ -15,8 +16,11 @@ import (
 	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
+	"klamm/internal/security/authorizer"
+	"klamm/internal/stores"
 )
 
 // cycles lets a part call a part that is created after it and depends on it. Each method is one
@@ -34,6 +38,8 @@ type cycles struct {
 
 	shareCoordinator *sharecoordinator.Coordinator
 	shares           *leader.Manager
+
+	stores atomic.Pointer[stores.Host] // its caller runs before it is set
 }
 
 // Logs and replicas: replicas keep their records in logs, and go offline when a log fails.
@@ -79,3 +85,26 @@ func (c *cycles) reconnectProducers() { c.server.ReconnectProducers() }
 
 // Withdrawal and server: the controller asks the withdrawal before an election, and is older than the server.
 func (c *cycles) disconnectClients() { c.server.Disconnect() }
+
+// Certificates and stores: the certificates of the store are watched before it is open, and change when it moves.
+func (c *cycles) storeConfig(atStart *config.Broker) *config.Broker {
+	if s := c.stores.Load(); s != nil {
+		return s.Now().Config
+	}
+	return atStart
+}
+
+// Authorizer and server: the server asks the authorizer, which keeps the rights of the brokers that are connected.
+func (c *cycles) connectedBrokers() (out []authorizer.Client) {
+	for _, conn := range c.server.Connections() {
+		if conn.InterBroker() && conn.FromBroker() {
+			out = append(out, authorizer.Client{Principal: conn.Principal(), Host: conn.RemoteHost()})
+		}
+	}
+	return out
+}
+
+// Presence and requests: requests wait for the presence, which reports why those of the controller do not arrive.
+func (c *cycles) controllerDenial() error { return c.handlers.ControllerDenial() }
+
+func (c *cycles) lastRefusal() error { return c.server.LastRefusal() }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"klamm/internal/testkit/testcluster"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +21,8 @@ import (
 // exist.
 func TestBoardsForKafkaFindTheirSeries(t *testing.T) {
 	t.Parallel()
-	r := start(t, configure(t, t.TempDir(), nil))
+	cert := testcluster.NewCA(t).Issue("broker")
+	r := start(t, configure(t, t.TempDir(), map[string]string{"web.tls.cert": cert.CertFile, "web.tls.key": cert.KeyFile}))
 	client := r.client(t, kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("orders"), kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(client)
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {

@@ -131,9 +131,9 @@ func (m moves) Status(ctx context.Context) klammapi.Engine {
 
 func (b *state) storeName() string { return b.coordination().Name }
 
-func (b *state) voters(ctx context.Context) (reached, missing []int32) {
+func (b *state) voters(ctx context.Context) klammapi.Voters {
 	if ask := b.coordination().Voters; ask != nil {
 		return ask(ctx)
 	}
-	return nil, nil
+	return klammapi.Voters{}
 }

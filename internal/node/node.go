@@ -111,7 +111,7 @@ type base struct {
 	close     cleanup
 	later     *cycles
 	failures  *background.Failures
-	doing     atomic.Pointer[admin.Health] // see nowDoing
+	doing     atomic.Pointer[startStep] // see nowDoing
 }
 
 // entrance has the addresses of the broker, and the parts that limit clients.
@@ -280,13 +280,13 @@ func openEntrance(ctx context.Context, from *base) (*entrance, error) {
 	if err := b.access.secureListeners(b.parts); err != nil {
 		return nil, err
 	}
-	return b, inOrder(ctx, b.bindListeners, b.bindWeb)
+	return b, inOrder(ctx, b.bindListeners, b.watchCertificates, b.bindWeb)
 }
 
 // openState also returns the parts that it has opened before an error.
 func openState(ctx context.Context, from *entrance) (*state, error) {
 	b := &state{entrance: from}
-	return b, inOrder(ctx, b.openCoordination, b.loadConfigs)
+	return b, inOrder(ctx, b.openCoordination, b.createInitialUsers, b.loadConfigs)
 }
 
 // join opens the logs and registers the broker. It also returns the parts that it has opened before an error.
@@ -338,12 +338,12 @@ func (b *member) openLogs(ctx context.Context) error {
 }
 
 func (b *state) loadAccess(ctx context.Context) error {
-	return b.access.load(ctx, b.store, b.clientStore, b.later.isController)
+	return b.access.load(ctx, b.store, b.clientStore, b.later)
 }
 
 // self returns the broker for the parts in package lifecycle. The logs must be open.
 func (b *member) self() lifecycle.Broker {
-	return lifecycle.Broker{ID: b.cfg.ID, Store: b.store, Logs: b.logs, Log: b.log}
+	return lifecycle.Broker{ID: b.cfg.ID, Store: b.store, Logs: b.logs, Log: b.log, User: b.cfg.ScramLogin().User}
 }
 
 func (b *base) files() lifecycle.Files {
@@ -453,6 +453,7 @@ func newControl(from *storage, groups *coordinator.Coordinator) (*control, error
 	b.presence = lifecycle.NewPresence(lifecycle.PresenceOptions{
 		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Reconciler: b.reconciler, Controller: b.driver.ActiveControllerID,
 		Together: b.opts.Together, Address: b.interBrokerAddress(), StoreName: b.storeName,
+		Diagnose: b.whyUnannounced,
 	})
 	b.later.driver, b.later.presence = b.driver, b.presence
 	return b, nil

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,30 +37,32 @@ type access struct {
 	users     *users.Store
 	secret    atomic.Pointer[[]byte] // that brokers share; see sasl.Options.Pepper and proof
 	proofs    proofs
+	watch     *certs.Watch
+	login     atomic.Pointer[loginCheck]
 	rules     *authorizer.Authorizer // nil when none is configured
 	tokens    *token.Manager         // nil without a secret for them
 }
 
 // load reads the access rules, the delegation tokens and the secret that brokers share, as far as they are configured.
 // It runs before the first request is served. Changes by clients go to guarded, which refuses them during a migration.
-func (a *access) load(ctx context.Context, store, guarded coord.Store, isController func() bool) error {
-	if err := a.loadRules(ctx, guarded); err != nil {
+func (a *access) load(ctx context.Context, store, guarded coord.Store, later *cycles) error {
+	if err := a.loadRules(ctx, guarded, later.connectedBrokers); err != nil {
 		return err
 	}
-	if err := a.loadTokens(ctx, guarded, isController); err != nil {
+	if err := a.loadTokens(ctx, guarded, later.isController); err != nil {
 		return err
 	}
 	a.proofs.store = store
 	return coord.Retry(ctx, func() error { return a.loadSecret(ctx) })
 }
 
-func (a *access) loadRules(ctx context.Context, store coord.Store) error {
+func (a *access) loadRules(ctx context.Context, store coord.Store, brokers func() []authorizer.Client) error {
 	c := a.cfg.Authorizer
 	if !c.Enabled {
 		return nil
 	}
 	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers,
-		AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL, Failures: a.failures})
+		AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL, Failures: a.failures, Brokers: brokers})
 	if err := coord.Retry(ctx, func() error { return a.rules.EnsureRoots(ctx) }); err != nil {
 		return err
 	}
@@ -289,35 +290,4 @@ func (a *access) risk(l *boundListener) string {
 		return "this listener is open to the network without authentication: everybody who can connect has the permissions of User:ANONYMOUS"
 	}
 	return "this listener is open to the network without authentication: everybody who can connect can read, write and delete every topic"
-}
-
-// followCertificates applies new settings of a listener's key and trust stores while the broker runs. If it cannot read
-// them, it logs an error and keeps the old ones. The setting may come from a Kafka broker on another machine.
-func (a *access) followCertificates(now *config.Broker) {
-	for _, l := range a.cfg.Listeners {
-		s, set := a.listeners[l.Name], now.Security[l.Name].TLS
-		if s.certs == nil || set == nil || reflect.DeepEqual(set, s.tls) {
-			continue
-		}
-		if err := s.certs.Reconfigure(set); err != nil {
-			a.log.Error("cannot use the new certificates of a listener, keeping the old ones", "listener", l.Name, "err", err)
-			continue
-		}
-		s.tls = set
-		a.log.Info("using the new certificates of a listener", "listener", l.Name)
-	}
-}
-
-// checkCertificates returns an error if a new setting names key or trust stores that cannot be read.
-func (a *access) checkCertificates(now, next *config.Broker) error {
-	for _, l := range a.cfg.Listeners {
-		was, set := now.Security[l.Name].TLS, next.Security[l.Name].TLS
-		if set == nil || reflect.DeepEqual(set, was) {
-			continue
-		}
-		if _, err := certs.Open(l.Name, set, a.log); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -70,7 +69,7 @@ func (b *service) seedUser(ctx context.Context, name, password string) error {
 		set := map[string]string{}
 		for _, m := range scram.Mechanisms() {
 			c, known := b.access.users.Credential(m, name)
-			if !known || !bytes.Equal(c.StoredKey, m.FromSalted(m.Salted(password, c.Salt, c.Iterations), c.Salt, c.Iterations).StoredKey) {
+			if !known || !m.Matches(c, password) {
 				set[m.Name] = m.NewCredential(password, m.MinIterations).String()
 			}
 		}

@@ -32,7 +32,7 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 	b.webListener = l
 	b.close.add("web listener", func() error { _ = l.Close(); return nil })
 	b.webAddress, err = web.Open(web.AddressOptions{Listener: l, Log: b.log, CertFile: b.cfg.WebSite.CertFile, KeyFile: b.cfg.WebSite.KeyFile,
-		Starting: func() admin.Health { return *b.doing.Load() }})
+		Starting: b.starting})
 	if err == nil {
 		b.close.add("web address", b.webAddress.Close)
 	}
@@ -41,7 +41,7 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 
 // nowDoing sets the reason that probes get until the broker has all its parts, and the next step for a person.
 func (b *base) nowDoing(what, next string) {
-	b.doing.Store(&admin.Health{Problem: "the broker " + what, Next: next})
+	b.doing.Store(&startStep{Health: admin.Health{Problem: "the broker " + what, Next: next}})
 }
 
 // waitsForStore is nowDoing for the connection to the coordination store.
@@ -56,7 +56,7 @@ func (b *base) waitsForStore() {
 	case len(c.Etcd.Endpoints) > 0:
 		b.nowDoing("waits for etcd", "check that the servers in etcd.endpoints run, have a majority, and can be reached from here")
 	case len(c.Etcd.Cluster) > 0:
-		b.nowDoing("waits for a majority of the members in etcd.cluster", "start the other brokers in etcd.cluster; the log of this broker names the missing ones")
+		b.nowDoing("waits for a majority of the members in etcd.cluster", "check that the other brokers in etcd.cluster run, and can be reached from here")
 	default:
 		b.nowDoing("starts its etcd", "wait a few seconds")
 	}
@@ -109,7 +109,7 @@ func (b *service) startWeb() error {
 	o := web.Options{
 		Address: b.webAddress, Log: b.log, Hosts: b.cfg.WebHosts, Pprof: b.opts.Pprof,
 		Health: b.admin.Health, CaughtUp: b.admin.CaughtUp, Metrics: b.metrics(), Admin: b.admin,
-		Console: b.consoleClient(), Memory: b.memory,
+		Console: b.consoleClient(), Memory: b.memory, MetricsToken: b.cfg.WebSite.MetricsToken,
 	}
 	if b.access.rules != nil {
 		o.Allows = b.access.rules.Allows
@@ -200,7 +200,8 @@ func (b *service) metrics() prometheus.Gatherer {
 		return problem == "" && b.volumes.Hung() == nil
 	}
 	volumes := func() []klammapi.Volume { return b.admin.DescribeVolumes(func(string) bool { return true }) }
-	return metrics.New(metrics.Volumes(volumes), metrics.Process(isReady), metrics.Changing(unlessHung))
+	return metrics.New(metrics.Volumes(volumes), metrics.Process(isReady), metrics.Certificates(b.access.watch.Certificates),
+		metrics.Changing(unlessHung))
 }
 
 // consoleClient returns the configuration with which the console connects to this broker.

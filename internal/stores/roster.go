@@ -101,11 +101,11 @@ func (r *Roster) replaceMember(e *etcdstore.Engine) error {
 	return former.Close()
 }
 
-func (r *Roster) voters(ctx context.Context) (reached, missing []int32) {
+func (r *Roster) voters(ctx context.Context) klammapi.Voters {
 	if e := r.member(); e != nil {
 		return e.Voters(ctx)
 	}
-	return nil, nil
+	return klammapi.Voters{}
 }
 
 func (r *Roster) crashed(ctx context.Context, id cluster.BrokerID) {

@@ -16,6 +16,7 @@ import (
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Connection is an open connection to a coordination engine, which may run in this process.
@@ -40,7 +41,7 @@ type Connection struct {
 	SteppedAside func() bool
 	// Voters asks the members of etcd.cluster that vote whether they run. It may be nil, and only answers if one runs in
 	// this process.
-	Voters func(context.Context) (reached, missing []int32)
+	Voters func(context.Context) klammapi.Voters
 	// Crashed hastens the election of etcd's leader if it ran in a broker that has crashed. It may be nil.
 	Crashed func(context.Context, cluster.BrokerID)
 	// Database returns the state of the database of an engine in this process. It is nil for other engines.

@@ -8,10 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-	dto "github.com/prometheus/client_model/go"
-
 	"klamm/internal/broker/admin"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -119,48 +115,4 @@ func (a access) call(r *http.Request) klammapi.Call {
 		SeesCluster:     a.mayDescribe(r, acl.Cluster, acl.ClusterName),
 		Forwarded:       r.Header.Get(admin.ForwardedHeader) != "",
 	}
-}
-
-// serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have
-// names of users and client ids. They need the permission for DescribeClientQuotas. The software of clients needs the
-// permission to describe the cluster, like the list of connections.
-func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
-	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		families, err := s.o.Metrics.Gather()
-		countBuilt(rw, memoryOf(families))
-		if s.access.allows == nil {
-			return families, err
-		}
-		seesQuotas := s.access.may(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
-		seesCluster := s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
-		hidden := func(m *dto.Metric) bool {
-			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool {
-				switch l.GetName() {
-				case "topic":
-					return !s.access.mayDescribe(r, acl.Topic, l.GetValue())
-				case "consumergroup":
-					return !s.access.mayDescribe(r, acl.Group, l.GetValue())
-				case "user", "clientId", "client_id":
-					return !seesQuotas
-				case "client_software_name":
-					return !seesCluster
-				}
-				return false
-			})
-		}
-		for _, f := range families {
-			f.Metric = slices.DeleteFunc(f.Metric, hidden)
-		}
-		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
-	})
-	promhttp.HandlerFor(gather, promhttp.HandlerOpts{DisableCompression: true}).ServeHTTP(rw, r)
-}
-
-// memoryOf returns the approximate bytes of gathered metrics.
-func memoryOf(families []*dto.MetricFamily) (n int) {
-	const seriesCost = 600
-	for _, f := range families {
-		n += seriesCost * len(f.Metric)
-	}
-	return n
 }

@@ -38,6 +38,7 @@ type Options struct {
 	Admin            *admin.Server
 	Console          Console
 	Memory           *budget.Budget // of all clients
+	MetricsToken     string         // web.metrics.token
 }
 
 // Server serves the web address of one broker. Only people who use the console can change the cluster through it.

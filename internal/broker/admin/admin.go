@@ -49,6 +49,7 @@ type Options struct {
 
 	Throttle    func() int64                       // of replicas, in bytes a second; 0 for none
 	Held        func() (unknown, earlier []string) // see settings.Follower.Held
+	Security    func() klammapi.Security
 	NewGroups   func() *klammapi.NewGroups
 	Connections func() []*wire.Conn
 	Writers     func(topic string) []klammapi.Writer
@@ -63,7 +64,7 @@ type Coordination struct {
 	Moves  Moves
 	Status func() klammapi.StoreStatus
 	// Voters asks the members that vote whether they run. It returns none unless one runs in this process.
-	Voters func(context.Context) (reached, missing []int32)
+	Voters func(context.Context) klammapi.Voters
 	// Members asks the members of etcd.cluster for their state. It returns none if that setting is empty.
 	Members func(context.Context) ([]klammapi.EtcdMember, error)
 	// RemoveMember removes the member of a broker, by its id.

@@ -100,7 +100,7 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		}
 	}
 	if in.whole {
-		state.Partitions = s.counts(in.topic)
+		state.Partitions, state.AtRisk = s.counts(in.topic), s.topicsAtRisk(in.topic)
 	}
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()

@@ -29,11 +29,14 @@ func (s *Server) Health() Health {
 		return Health{Problem: "the disk of " + v.Name() + " hangs: it completes no write",
 			Next: "check the device, its free space and the kernel's log; the broker returns by itself"}
 	}
-	h := Health{}
+	h, certificates := Health{}, s.Security().Certificates
 	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
-		return h
+		return h.Blaming(certificates)
 	}
-	h.Notes = s.volumeNotes()
+	if c := s.closedToClients(certificates); c != nil {
+		return Health{Problem: "no client can connect: " + c.String(), Next: renew}
+	}
+	h.Notes = slices.Concat(s.volumeNotes(), certificateNotes(certificates))
 	for _, limit := range s.Limits() {
 		if limit.Reached {
 			h.Notes = append(h.Notes, Note{Text: fmt.Sprintf("limit reached: %s (%s)", limit.Effect, limit.Name)})

@@ -36,7 +36,7 @@ func (s *Server) askVoters() klammapi.Voters {
 	defer s.voters.Unlock()
 	if time.Since(s.voters.at) > votersLife {
 		// The members have a time limit of their own. A client that leaves must not make them look missing.
-		s.voters.Reached, s.voters.Missing = s.Coordination.Voters(context.Background())
+		s.voters.Voters = s.Coordination.Voters(context.Background())
 		s.voters.at = time.Now()
 	}
 	return s.voters.Voters
@@ -49,7 +49,7 @@ func (s *Server) CaughtUp() (h Health) {
 		return h
 	}
 	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
-		return h
+		return h.Blaming(s.Security().Certificates)
 	}
 	if n := behindLeaders(s.Topics.Image(), s.Broker.ID); n > 0 {
 		return Health{Problem: "the broker is not in sync yet with " + klammapi.Plural(n, "partition"), Next: "wait; klamm partition list --behind shows them"}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
+	"klamm/internal/security/authorizer"
 )
 
 // aclRefusal returns the error of a whole request about access rules, if it has one.
@@ -122,6 +124,9 @@ func (h *Handlers) handleCreateACLs(ctx context.Context, r *wire.Request) {
 }
 
 func (h *Handlers) aclStoreError(err error) cluster.APIError {
+	if errors.Is(err, authorizer.ErrLockout) {
+		return cluster.Errorf(cluster.PolicyViolation, "%v", err)
+	}
 	if err != nil {
 		h.d.Log.Error("cannot change access rules in the coordination store", "err", err)
 	}

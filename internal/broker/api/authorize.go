@@ -70,7 +70,9 @@ var (
 // accepts them on inter-broker listeners only.
 func (h *Handlers) betweenBrokers(handle func(ctx context.Context, r *wire.Request)) func(context.Context, *wire.Request) {
 	return func(ctx context.Context, r *wire.Request) {
-		if h.allowedOnCluster(r, acl.ClusterAction) {
+		allowed := h.allowedOnCluster(r, acl.ClusterAction)
+		h.noteController(r, allowed)
+		if allowed {
 			handle(ctx, r)
 			return
 		}

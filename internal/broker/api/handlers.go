@@ -157,6 +157,8 @@ type Handlers struct {
 
 	rejections                 *rejections
 	convertedUp, convertedDown atomic.Int64 // messages
+
+	deniedController atomic.Pointer[string] // see noteController
 }
 
 // Conversions returns the number of messages that were converted from the formats of old producers and to those of old

@@ -97,6 +97,9 @@ func (h *Handlers) handleAlterUserSCRAM(ctx context.Context, r *wire.Request) {
 			c.err = refusal
 		}
 		if !c.err.Failed() {
+			c.err = h.checkBrokersLogin(ctx, user, c.set)
+		}
+		if !c.err.Failed() {
 			c.err = h.settings.AlterCredentials(ctx, user, c.set)
 		}
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()

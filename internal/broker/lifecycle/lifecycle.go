@@ -19,4 +19,5 @@ type Broker struct {
 	Store coord.Store
 	Logs  *commitlog.Manager
 	Log   *slog.Logger
+	User  string // see coord.KlammBroker
 }

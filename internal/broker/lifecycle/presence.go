@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	doubtAtMost = time.Second
 	// announcedWarning is the time after which the log says that the broker still waits for the controller.
 	announcedWarning = 10 * time.Second
+	// diagnosisInterval is the time between two searches for the cause, and limits each of them.
+	diagnosisInterval = 3 * time.Second
 )
 
 // PresenceOptions configures a Presence. All fields are required.
@@ -35,6 +38,8 @@ type PresenceOptions struct {
 	Together   int           // the number of brokers that must know each other before this one is ready; 0 for any
 	Address    string        // of this broker, for other brokers
 	StoreName  func() string // for people
+	// Diagnose returns an error that may keep the controller's requests from this broker, or nil.
+	Diagnose func(context.Context) error
 }
 
 // Presence makes sure that clients get complete metadata. Their requests wait at its gate until a controller has sent
@@ -44,6 +49,7 @@ type Presence struct {
 	gate     *metadata.Gate
 	renewed  wait.Signal // has an entry after each registration but the first
 	stopping atomic.Bool
+	obstacle atomic.Pointer[error]       // the last result of Diagnose; nil for none
 	missing  atomic.Pointer[[]liveTopic] // existing topics that may be missing from the metadata; nil when the metadata is complete
 }
 
@@ -120,6 +126,7 @@ func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) erro
 	knowsItself := func(im *metadata.Image) bool {
 		return im.IsFor(p.o.Registration.Epoch()) && im.Controller() != cluster.NoBroker && im.HasBroker(p.o.Broker.ID) && len(im.Brokers()) >= p.o.Together
 	}
+	defer p.diagnose(ctx)()
 	for known := false; !known; {
 		var err error
 		if known, err = p.await(ctx, failed, announcedWarning, knowsItself); err != nil {
@@ -149,6 +156,28 @@ func (p *Presence) AwaitAnnounced(ctx context.Context, failed <-chan error) erro
 	p.missing.Store(nil)
 	p.gate.Open()
 	return nil
+}
+
+// diagnose keeps looking for the reason why the broker is not announced, until stop is called.
+func (p *Presence) diagnose(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer p.obstacle.Store(nil)
+		for wait.Sleep(ctx, diagnosisInterval) {
+			attempt, cancel := context.WithTimeout(ctx, diagnosisInterval)
+			if err := p.o.Diagnose(attempt); err != nil {
+				p.obstacle.Store(&err)
+			} else {
+				p.obstacle.Store(nil)
+			}
+			cancel()
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // await waits until the metadata fulfils a condition. It returns false when the time is over.
@@ -223,6 +252,10 @@ func (p *Presence) Problem() (reason, next string) {
 	case active == cluster.NoBroker:
 		return "no broker is the controller", "wait a few seconds for the election; if it does not end, look for \"controller\" in the logs of the brokers"
 	case !im.IsFor(p.o.Registration.Epoch()) || !im.HasBroker(p.o.Broker.ID):
+		if err := p.obstacle.Load(); err != nil {
+			return fmt.Sprintf("the controller, broker %d, has not announced this broker: %v", active, *err),
+				fmt.Sprintf("remove the cause of this error; the log of broker %d has the controller's side", active)
+		}
 		return fmt.Sprintf("the controller, broker %d, has not announced this broker", active),
 			fmt.Sprintf("check that broker %d reaches this one at its advertised address %s; the log of broker %d shows the reason", active, p.o.Address, active)
 	case len(im.Brokers()) < p.o.Together:

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -71,4 +72,24 @@ func (m *Manager) AlterCredentials(ctx context.Context, name string, set map[str
 		}
 		return settings, cluster.APIError{}
 	})
+}
+
+// CreateUsers creates users from their credentials, all or none. It does nothing if one of them exists.
+func CreateUsers(ctx context.Context, store coord.Store, m *scram.Mechanism, credentials map[string]string) error {
+	group := &coord.AtomicGroup{}
+	for name, text := range credentials {
+		if _, err := m.ParseCredential(text); err != nil {
+			return fmt.Errorf("user %s: %w", name, err)
+		}
+		node, err := readOwnerNode(ctx, store, user(name))
+		if err != nil || len(node.settings) > 0 {
+			return err
+		}
+		group.Ops = append(group.Ops, node.writes(map[string]string{m.Name: text})...)
+	}
+	coord.WriteGroups(ctx, store, []*coord.AtomicGroup{group})
+	if coord.IsConflict(group.Err) { // another broker was faster
+		return nil
+	}
+	return group.Err
 }

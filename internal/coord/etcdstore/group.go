@@ -18,6 +18,7 @@ import (
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/volume"
+	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -232,9 +233,9 @@ func (e *Engine) awaitMajority(ctx context.Context) error {
 			notice.Reset(quorumNoticeEvery)
 		}
 		if missing := e.group.links.missing(ctx, e.peersNow()); len(missing) > 0 {
-			e.log.Warn("waiting for a majority of the etcd members", "missing", strings.Join(missing, "; "))
+			e.log.Warn("waiting for a majority of the etcd members", "missing", wait.Explain(ctx, strings.Join(missing, "; ")))
 		} else {
-			e.log.Warn("waiting for the etcd members to elect a leader; all of them are reachable")
+			e.log.Warn(wait.Explain(ctx, "waiting for the etcd members to elect a leader; all of them are reachable"))
 		}
 	}
 }

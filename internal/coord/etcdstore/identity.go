@@ -102,7 +102,7 @@ func ListedAddress(ctx context.Context, c MemberConfig) (string, error) {
 			return "", nil
 		}
 		if waited%quorumNoticeEvery == quorumNoticeAfter {
-			c.Log.Warn("waiting for an etcd member", "missing", strings.Join(l.missing(ctx, c.Peers), "; "))
+			c.Log.Warn("waiting for an etcd member", "missing", wait.Explain(ctx, strings.Join(l.missing(ctx, c.Peers), "; ")))
 		}
 		if !wait.Sleep(ctx, promoteEvery) {
 			return "", fmt.Errorf("wait for an etcd member: %w", ctx.Err())

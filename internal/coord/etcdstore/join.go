@@ -29,7 +29,8 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 	}
 	others := c.others()
 	var noticed time.Time
-	notice := func(message string, attrs ...any) {
+	notice := func(message string, attrs ...any) { // the last of attrs is the cause
+		wait.Explain(ctx, fmt.Sprintf("%s: %v", message, attrs[len(attrs)-1]))
 		if ctx.Err() == nil && time.Since(noticed) >= quorumNoticeEvery {
 			noticed = time.Now()
 			e.log.Warn(message, attrs...)
@@ -98,7 +99,7 @@ func (e *Engine) agreedMembers(ctx context.Context) ([]*membership.Member, error
 		}
 		if waited%quorumNoticeEvery == quorumNoticeAfter {
 			e.log.Warn("waiting until the other etcd members agree about this one; if this lasts, reconnect or stop the member that is behind",
-				"answers", strings.Join(report, "; "))
+				"answers", wait.Explain(ctx, strings.Join(report, "; ")))
 		}
 		if !wait.Sleep(ctx, promoteEvery) {
 			return nil, fmt.Errorf("wait until the other etcd members agree about this one: %w", ctx.Err())

@@ -146,7 +146,8 @@ func (d *Client) await(ctx context.Context, c ClientConfig) error {
 		}
 		if time.Since(noticed) >= quorumNoticeEvery {
 			noticed = time.Now()
-			c.Log.Warn("waiting for etcd", "endpoints", strings.Join(c.Endpoints, ","), "err", c.reason(ctx, last))
+			c.Log.Warn("waiting for etcd", "endpoints", strings.Join(c.Endpoints, ","),
+				"err", wait.Explain(ctx, c.reason(ctx, last).Error()))
 		}
 		if !wait.Sleep(ctx, promoteEvery) {
 			return c.unanswered(ctx, last)

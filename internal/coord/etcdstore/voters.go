@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // Voters returns the brokers whose members vote, by whether they answer now. It needs no majority, because it uses this
 // member's own list. It returns none for the member of a single broker, and for a removed one.
-func (e *Engine) Voters(ctx context.Context) (reached, missing []int32) {
+func (e *Engine) Voters(ctx context.Context) (v klammapi.Voters) {
 	if e.group == nil || e.group.aside.removed.Load() {
-		return nil, nil
+		return v
 	}
 	var others []Peer
 	for _, m := range e.server.Cluster().Members() {
@@ -20,20 +21,21 @@ func (e *Engine) Voters(ctx context.Context) (reached, missing []int32) {
 		case m.ID != e.server.MemberID():
 			others = append(others, Peer{cluster.BrokerID(id), addrOfURL(m.PeerURLs[0])})
 		case e.SteppedAside():
-			missing = append(missing, int32(id))
+			v.Missing = append(v.Missing, int32(id))
 		default:
-			reached = append(reached, int32(id))
+			v.Reached = append(v.Reached, int32(id))
 		}
 	}
 	_, errs := e.group.links.ask(ctx, others)
 	for i, p := range others {
 		if errs[i] == nil {
-			reached = append(reached, int32(p.Broker))
+			v.Reached = append(v.Reached, int32(p.Broker))
 		} else {
-			missing = append(missing, int32(p.Broker))
+			v.Missing = append(v.Missing, int32(p.Broker))
+			v.Errors = append(v.Errors, klammapi.Evidence{Where: "member " + p.String(), Value: errs[i].Error()})
 		}
 	}
-	slices.Sort(reached)
-	slices.Sort(missing)
-	return reached, missing
+	slices.Sort(v.Reached)
+	slices.Sort(v.Missing)
+	return v
 }

@@ -283,6 +283,7 @@ func (l *link) note(err error) {
 		l.mu.up = make(chan struct{})
 	}
 	l.mu.Unlock()
+	wait.Explain(l.ctx, err.Error())
 	if first && l.ctx.Err() == nil {
 		l.o.Log.Warn("cannot connect to zookeeper, retrying", "err", err) // once for each outage
 	}

@@ -20,6 +20,7 @@ type Broker struct {
 	BrokerSessionTimeout     time.Duration    `key:"broker.session.timeout.ms" default:"6000" is:"own" doc:"How long the cluster waits for a silent broker before it considers it dead. At least 1000; rounded up to whole seconds."`
 	BrokerCrashDetection     bool             `key:"broker.crash.detection.enable" default:"true" is:"own" doc:"Whether brokers replace a peer at once when its connection closes and its port refuses. With false, this broker suspects no peer and is only replaced when its session ends."`
 	ClusterVersionMax        int32            `key:"klamm.cluster.version.max" default:"0" min:"0" is:"own" doc:"Highest version to which this broker raises the cluster; 0: no limit. Set the present version on all brokers before an upgrade to keep the way back open."`
+	InitialUsers             string           `key:"klamm.initial.users.file" default:"" is:"own" doc:"File with the SCRAM-SHA-512 credentials that a cluster without any user gets at a broker's start. klamm cluster init writes it."`
 	EtcdDataDir              string           `key:"etcd.data.dir" default:"" is:"own" doc:"Folder of the embedded etcd. Empty: the first log dir's path with -etcd appended."`
 	Etcd                     Etcd             // the other keys of etcd
 	ZooKeeper                ZooKeeper        // zookeeper.*

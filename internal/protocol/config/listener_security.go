@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -70,6 +71,19 @@ type Login struct {
 	Username, Password string
 	Users              map[string]string // passwords by name, of the options user_NAME
 	Options            map[string]string // the other options
+}
+
+// ScramLogin is how a broker logs in to the others.
+type ScramLogin struct{ Mechanism, User, Password string }
+
+// ScramLogin returns the zero value unless brokers log in to each other with SCRAM.
+func (b *Broker) ScramLogin() ScramLogin {
+	s := cmp.Or(b.Security[b.InterBrokerListener].SASL, b.Security[b.ControlPlaneListener].SASL)
+	if s == nil || !strings.HasPrefix(s.InterBrokerMechanism, "SCRAM-") {
+		return ScramLogin{}
+	}
+	login := s.Logins[s.InterBrokerMechanism]
+	return ScramLogin{s.InterBrokerMechanism, login.Username, login.Password}
 }
 
 const (

@@ -176,6 +176,9 @@ func (s settings) addFile(path string) ([]Warning, error) {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
 	for _, p := range props {
+		if p.value, err = expandFolders(p.value, path); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, p.line, err)
+		}
 		s[p.key] = setting{p.value, fmt.Sprintf("%s:%d", filepath.Base(path), p.line)}
 	}
 	return doubts, nil

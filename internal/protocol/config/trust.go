@@ -2,6 +2,7 @@ package config
 
 import (
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -26,4 +27,16 @@ func (b *Broker) TrustStores() []TLS {
 		}
 	}
 	return stores
+}
+
+// OutsideTrustStores returns the trust stores that the broker uses for identity providers and a schema registry.
+func (b *Broker) OutsideTrustStores() []TLS {
+	stores := b.TrustStores()
+	if b.WebOIDC.Issuer == "" && b.WebSchemaRegistry == "" {
+		stores = stores[1:] // only the console uses the broker's own
+	}
+	if len(stores) > 0 {
+		stores = append(stores, JavaTrustStore())
+	}
+	return slices.DeleteFunc(stores, func(s TLS) bool { return s.TrustStore.Location == "" && s.Trusted == "" })
 }

@@ -11,6 +11,8 @@ type WebSite struct {
 	URL      string `key:"web.url" default:"" is:"own" doc:"Address of the console in browsers if it is behind a proxy, such as https://ops.example.net/kafka. Empty: the address in the request."`
 	CertFile string `key:"web.tls.cert" default:"" is:"own" doc:"PEM file with the certificate chain of web.listen, which then also serves HTTPS. Other machines get the console only that way."`
 	KeyFile  string `key:"web.tls.key" default:"" is:"own" doc:"PEM file with the key of web.tls.cert."`
+
+	MetricsToken string `key:"web.metrics.token" default:"" is:"password own" doc:"Bearer token with which /metrics has all series, such as consumer lag, whatever the ACLs of User:ANONYMOUS."`
 }
 
 // checkWebSite checks the keys of WebSite.

@@ -26,7 +26,7 @@ func (s State) Voters() (best klammapi.Voters) {
 // membershipFindings reports the faults that make the rest of the state old or unknown, so they come first.
 func (s State) membershipFindings() []Finding {
 	if s.StoreLost() {
-		return append([]Finding{s.lostStoreFinding()}, s.silentFindings()...)
+		return append([]Finding{withMemberErrors(s.lostStoreFinding(), s.Voters())}, s.silentFindings()...)
 	}
 	return slices.Concat(s.controllerFindings(), s.standingFindings(), s.silentFindings(), voterFindings(s.Voters()))
 }
@@ -121,5 +121,5 @@ func voterFindings(v klammapi.Voters) []Finding {
 		f.What = fmt.Sprintf("No further broker with an etcd member may stop. Start %s.", v.Missing.Named())
 		f.Means = fmt.Sprintf("Only %d of %d members can be reached. After the next failure, etcd has no majority and no leader can be elected.", len(v.Reached), v.All())
 	}
-	return []Finding{f}
+	return []Finding{withMemberErrors(f, v)}
 }

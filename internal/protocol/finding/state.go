@@ -19,6 +19,7 @@ type State struct {
 	Groups     []klammapi.Group
 	Trash      []klammapi.DeletedTopic
 	Rules      klammapi.TrashRules
+	AtRisk     klammapi.TopicsAtRisk
 	Held       klammapi.HeldTopics
 	Noted      []klammapi.NotedLogs
 	Version    klammapi.ClusterVersion // the zero value if unknown
@@ -38,7 +39,8 @@ func (s State) Findings() []Finding {
 
 // FindingsWithInfo is like Findings, but also returns those that need no action.
 func (s State) FindingsWithInfo() []Finding {
-	out := slices.Concat(s.membershipFindings(), s.partitionFindings(), s.diskFindings(), s.storeFindings(), s.engineFindings(), s.trashFindings(), s.limitFindings(), heldFindings(s.Held),
+	out := slices.Concat(s.securityFindings(), s.membershipFindings(), s.partitionFindings(),
+		s.diskFindings(), s.storeFindings(), s.engineFindings(), s.trashFindings(), s.limitFindings(), heldFindings(s.Held),
 		s.internalTopicFindings())
 	if s.LeftThrottle > 0 {
 		out = append(out, Finding{Code: "throttle-left", Severity: Warning, Subject: "cluster", What: fmt.Sprintf("A throttle of %s/s is left from moves that have ended.", s.LeftThrottle),
@@ -58,7 +60,8 @@ func (s State) FindingsWithInfo() []Finding {
 				Next: shell.Command("klamm deletion why", d.Topic)})
 		}
 	}
-	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(), s.groupFindings())
+	out = slices.Concat(out, s.releaseFindings(), s.newGroupFindings(), s.wayBackFindings(), s.placementFindings(),
+		s.redundancyFindings(), s.groupFindings())
 	for _, n := range s.Noted {
 		out = slices.Concat(out, notedFindings(n), taskFindings(n))
 	}

@@ -78,6 +78,7 @@ func (c *Conn) read() {
 			continue
 		case errors.Is(err, errStopping):
 		case errors.As(err, &bad):
+			c.noteRefusal(bad)
 			c.logClose(bad.reason, bad.err, bad.key, bad.version, bad.clientID)
 		default: // the client has closed the connection, or was idle for too long
 			c.close()

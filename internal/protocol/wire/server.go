@@ -95,6 +95,7 @@ type Server struct {
 	longWork  *wait.Places  // see newLongWork
 	draining  chan struct{} // closed when the server stops reading
 	nextID    atomic.Uint64
+	refusal   atomic.Pointer[refusal]
 	held      atomic.Int64 // number of connections in holdAndClose
 	unplaced  atomic.Int64 // number of connections that wait because of max.connections
 

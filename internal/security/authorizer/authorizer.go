@@ -27,6 +27,8 @@ type Options struct {
 	AllowEveryoneIfNoACL bool     // allow.everyone.if.no.acl.found: everybody may use a resource that no pattern matches
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
+	// Brokers returns the brokers that no change may lock out. It may be nil.
+	Brokers func() []Client
 }
 
 // Authorizer decides the permissions of clients. It is safe for concurrent use.
@@ -36,6 +38,7 @@ type Authorizer struct {
 	failures   *background.Failures
 	superUsers map[string]bool
 	openElse   bool
+	brokers    func() []Client
 	rules      atomic.Pointer[acl.Rules]
 	// refreshing is a lock that is held while nodes are read and applied, so that older content never replaces newer
 	// content. It is a channel because it is held during IO.
@@ -44,7 +47,7 @@ type Authorizer struct {
 
 // New returns an authorizer without rules. Load reads them.
 func New(o Options) *Authorizer {
-	a := &Authorizer{store: o.Store, log: o.Log, failures: o.Failures,
+	a := &Authorizer{store: o.Store, log: o.Log, failures: o.Failures, brokers: o.Brokers,
 		superUsers: map[string]bool{}, openElse: o.AllowEveryoneIfNoACL, refreshing: make(chan struct{}, 1)}
 	for _, u := range o.SuperUsers {
 		a.superUsers[u] = true

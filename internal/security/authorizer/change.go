@@ -92,6 +92,9 @@ func (a *Authorizer) change(ctx context.Context, p acl.Pattern, alter func([]acl
 		if slices.Equal(now, next) {
 			return nil
 		}
+		if err := a.checkLockout(p, next); err != nil {
+			return err
+		}
 		_, err = a.store.Multi(ctx, write(p, next, version), announcement(p))
 		if errors.Is(err, coord.ErrNoNode) && version == absent {
 			// The node of the type was removed. Kafka creates missing parents, too.

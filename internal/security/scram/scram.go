@@ -97,6 +97,11 @@ func (m *Mechanism) FromSalted(salted, salt []byte, iterations int) Credential {
 	}
 }
 
+// Matches reports whether a credential is that of a password.
+func (m *Mechanism) Matches(c Credential, password string) bool {
+	return hmac.Equal(c.StoredKey, m.FromSalted(m.Salted(password, c.Salt, c.Iterations), c.Salt, c.Iterations).StoredKey)
+}
+
 // NewCredential returns a credential with a random salt.
 func (m *Mechanism) NewCredential(password string, iterations int) Credential {
 	salt := make([]byte, 16)

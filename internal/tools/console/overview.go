@@ -45,6 +45,7 @@ func overview(r *request) builder {
 	brokers, err := r.beginBrokers()
 	standings := r.beginStandings()
 	noted := optional(r, "noted", func() []ops.NotedLogs { return r.client.NotedLogs(r.part, brokers.wait()) })
+	atRisk := begin(r, "noted", func() (klammapi.TopicsAtRisk, error) { return r.client.TopicsAtRisk(r.part) })
 	throttle := optional(r, "throttle", func() ops.Bytes { return r.client.LeftThrottle(r.part, brokers.wait()) })
 	recoveries := optional(r, "recoveries", func() []ops.Recovery {
 		if counts, err := r.client.Counts(r.part); err != nil || counts.Leaderless == 0 {
@@ -72,7 +73,8 @@ func overview(r *request) builder {
 		}
 		p.Happened = happenings(changes.value(), p.Traffic.members, changesShown)
 		p.judge(r, finding.State{Brokers: brokers.list(), Standings: standings.value(), Partitions: counts, Deletions: r.stuckDeletions(), Groups: groups.value(), Trash: trash.value(),
-			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value()})
+			Rules: rules.value(), LeftThrottle: throttle.value(), Recoveries: recoveries.value(), Noted: noted.value(),
+			AtRisk: atRisk.value()})
 		nameOffline(p.Findings, offline.value())
 		return p, nil
 	}

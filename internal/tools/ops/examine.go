@@ -71,6 +71,10 @@ func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s.Version, err = c.ClusterVersion(ctx)
 	note("its version", err)
 	note("its reassignments", c.addPlacement(ctx, &s))
+	if len(s.Brokers) > 1 {
+		s.AtRisk, err = c.TopicsAtRisk(ctx)
+		note("the replicas of its topics", err)
+	}
 	s.Held = c.heldTopics(ctx, s.Brokers)
 	s.Noted = c.NotedLogs(ctx, s.Brokers)
 	s.LeftThrottle = c.LeftThrottle(ctx, s.Brokers)
@@ -98,4 +102,26 @@ func (c *Client) addPlacement(ctx context.Context, s *finding.State) error {
 		s.AddRetired(id, hidden[id])
 	}
 	return err
+}
+
+// TopicsAtRisk returns the topics that would not survive the loss of one broker. If the user may not read their
+// settings, it only finds those with one replica.
+func (c *Client) TopicsAtRisk(ctx context.Context) (out klammapi.TopicsAtRisk, err error) {
+	if c.forConsole() {
+		err = c.askSeed(ctx, &klammapi.Request{Path: "/topics-at-risk"}, &out)
+		return out, err
+	}
+	parts, err := c.Partitions(ctx, "")
+	if err != nil {
+		return out, err
+	}
+	fewest := map[string]int{}
+	for _, p := range parts {
+		fewest[p.Topic] = min(cmp.Or(fewest[p.Topic], len(p.Copies)), len(p.Copies))
+	}
+	minimums, err := c.minInSync(ctx, parts)
+	for topic, replicas := range fewest {
+		out.Add(topic, replicas, minimums[topic])
+	}
+	return out, err
 }

@@ -97,7 +97,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
 		// Waiting does not end these, and a restart does not make them worse.
-		if f.Code != "disk-nearly-full" && f.Code != "store-unprotected" && f.Code != "too-few-brokers" {
+		if !slices.Contains([]string{"disk-nearly-full", "store-unprotected", "too-few-brokers", "certificate-expires"}, f.Code) {
 			h.Findings = append(h.Findings, f)
 		}
 	}
@@ -144,6 +144,9 @@ func (c *Client) CanStop(ctx context.Context, id int32, accept bool) (*StopCheck
 		return nil, err
 	}
 	check := &StopCheck{Broker: id, Obstacles: storeObstacles(s, id)}
+	if reason := s.Lockout(); reason != "" {
+		check.Obstacles = append(check.Obstacles, Obstacle{Reason: "It might not rejoin the others: " + reason + "."})
+	}
 	if !s.StoreLost() {
 		parts = slices.DeleteFunc(parts, func(p PartitionState) bool { return p.Leader < 0 || !slices.Contains(p.InSync, id) })
 		minimums, err := c.minInSync(ctx, parts)

@@ -1,0 +1,80 @@
+package web
+
+import (
+	"crypto/subtle"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+
+	"klamm/internal/security/acl"
+)
+
+// serveMetrics omits the metrics of topics and groups that the client may not describe. The metrics of quotas have
+// names of users and client ids. They need the permission for DescribeClientQuotas. The software of clients needs the
+// permission to describe the cluster, like the list of connections. A client with web.metrics.token gets all.
+func (s *Server) serveMetrics(rw http.ResponseWriter, r *http.Request) {
+	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	seesAll := hasToken && s.o.MetricsToken != ""
+	if seesAll && subtle.ConstantTimeCompare([]byte(token), []byte(s.o.MetricsToken)) != 1 {
+		rw.Header().Set("WWW-Authenticate", "Bearer")
+		http.Error(rw, "the token is not web.metrics.token of this broker", http.StatusUnauthorized)
+		return
+	}
+	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := s.o.Metrics.Gather()
+		countBuilt(rw, memoryOf(families))
+		if s.access.allows == nil || seesAll {
+			return append(families, hiddenLag(0)), err
+		}
+		seesQuotas := s.access.may(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
+		seesCluster := s.access.mayDescribe(r, acl.Cluster, acl.ClusterName)
+		hidden := func(m *dto.Metric) bool {
+			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool {
+				switch l.GetName() {
+				case "topic":
+					return !s.access.mayDescribe(r, acl.Topic, l.GetValue())
+				case "consumergroup":
+					return !s.access.mayDescribe(r, acl.Group, l.GetValue())
+				case "user", "clientId", "client_id":
+					return !seesQuotas
+				case "client_software_name":
+					return !seesCluster
+				}
+				return false
+			})
+		}
+		lags := 0
+		for _, f := range families {
+			all := len(f.Metric)
+			f.Metric = slices.DeleteFunc(f.Metric, hidden)
+			if f.GetName() == "kafka_consumergroup_lag_sum" {
+				lags = all - len(f.Metric)
+			}
+		}
+		families = append(families, hiddenLag(lags))
+		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
+	})
+	promhttp.HandlerFor(gather, promhttp.HandlerOpts{DisableCompression: true}).ServeHTTP(rw, r)
+}
+
+// memoryOf returns the approximate bytes of gathered metrics.
+func memoryOf(families []*dto.MetricFamily) (n int) {
+	const seriesCost = 600
+	for _, f := range families {
+		n += seriesCost * len(f.Metric)
+	}
+	return n
+}
+
+// hiddenLag tells a client that its alerts about consumer lag are blind.
+func hiddenLag(series int) *dto.MetricFamily {
+	return &dto.MetricFamily{
+		Name: new("klamm_metrics_lag_denied"), Type: dto.MetricType_GAUGE.Enum(),
+		Help:   new("pairs of a group and a topic whose consumer lag the ACLs hide from this client"),
+		Metric: []*dto.Metric{{Gauge: &dto.Gauge{Value: new(float64(series))}}},
+	}
+}
