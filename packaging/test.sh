@@ -48,11 +48,14 @@ echo broker.id=1 >/etc/klamm/short.properties
 refusal=$(unshare --mount sh -c "mount -t tmpfs -o $tmp none /tmp && timeout 20 klamm serve /etc/klamm/short.properties" 2>&1 || true)
 [[ $refusal == */tmp/kafka-logs*/var/lib/klamm* ]] || fail "without log.dirs, the unit's broker says: $refusal"
 
-(cd / && exec setpriv --reuid "$user" --regid "$user" --init-groups "${start[@]}") &
-broker=$!
+start_unit() {
+	(cd / && exec setpriv --reuid "$user" --regid "$user" --init-groups "${start[@]}") &
+	broker=$!
+}
+start_unit
 trap 'kill $broker 2>/dev/null || true' EXIT
 
-kafka_topics() { klamm kafka-topics.sh --bootstrap-server 127.0.0.1:9092 "$@"; }
+kafka_topics() { klamm kafka-topics.sh --bootstrap-server localhost:9092 "$@"; }
 kafka_topics --list # waits for a broker that is starting
 klamm topic create orders
 echo hello | klamm produce orders
@@ -60,6 +63,18 @@ klamm topic delete orders --yes
 [ -z "$(kafka_topics --list --exclude-internal)" ] || fail "the topic was not deleted"
 klamm trash restore orders
 [ "$(klamm consume orders)" = hello ] || fail "the restored topic lacks its record"
+kill $broker
+wait $broker
+
+# A folder of "cluster init", copied as in the guide.
+rm -r /var/lib/klamm/*
+klamm cluster init prod --hosts localhost
+tar -cC prod/localhost . | tar -xC /etc/klamm
+chown -R klamm: /etc/klamm
+start_unit
+kafka_topics --list --command-config prod/admin.properties
+klamm topic create orders --command-config prod/admin.properties
+echo hello | klamm produce orders --command-config prod/admin.properties
 kill $broker
 wait $broker
 

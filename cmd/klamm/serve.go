@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"strings"
@@ -100,6 +101,9 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	cfg := launch.Config
 	for _, w := range launch.Warnings {
 		log.Warn("configuration", "warning", w.String())
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, &ops.Error{Text: err.Error(), Next: "For the package's unit, run: chown -R klamm: /etc/klamm", Cause: err}
 	}
 	if err != nil {
 		return nil, err

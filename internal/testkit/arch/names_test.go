@@ -21,7 +21,7 @@ var (
 )
 
 // writtenFiles are names that comments and pages mention, of files that klamm or its users write.
-var writtenFiles = map[string]bool{
+var writtenFiles = map[string]bool{"prometheus.yml": true,
 	"about.txt": true, // of records that recovery cut off
 }
 

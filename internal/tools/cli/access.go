@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,35 +58,6 @@ including access rules. The result is ordinary rules, which klamm acl list shows
 			Long: `KIND is topic, group, transactional-id, delegation-token, user or cluster (without NAME). WHO is a user name, or a principal such as
 User:CN=app. Without --host, only rules for all addresses decide.`,
 			Example: "klamm acl check interns write topic orders --host 10.1.2.3", Flags: func(f *pflag.FlagSet) { f.String("host", "*", "for a client with this address") }, Run: checkRule},
-
-		{Path: "user list", Short: "List users with a password", Example: "klamm user list", Run: func(in *input) (*result, error) {
-			users, err := in.client.Users(in)
-			r := &result{data: users}
-			if len(users) == 0 {
-				r.head = []string{"No user has a password. Create a user: klamm user create NAME"}
-			}
-			return done(r, err)
-		}},
-		{Path: "user create", Args: "NAME", Min: 1, Max: 1, Short: "Create a user with a password (SCRAM)", Example: "klamm user create billing", Changes: true, Run: createUser,
-			Long:  "The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.",
-			Flags: func(f *pflag.FlagSet) { f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512") }},
-		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user, for all its mechanisms", Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword},
-		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete the passwords of a user; access rules remain", Example: "klamm user delete billing", Changes: true, Complete: userNames,
-			Run: func(in *input) (*result, error) {
-				if _, err := in.client.User(in, in.args[0]); err != nil {
-					return nil, err
-				}
-				if in.dryRun {
-					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
-				}
-				if err := in.confirm("User:" + in.args[0] + " will no longer be able to log in. Continue?"); err != nil {
-					return nil, err
-				}
-				if err := in.client.DeleteUser(in, in.args[0]); err != nil { // also if one mechanism is left
-					return nil, err
-				}
-				return said(in.args[0], "User:%s can no longer log in.", in.args[0]), nil
-			}},
 
 		{Path: "quota list", Short: "List the limits of clients", Example: "klamm quota list", Run: listQuotas},
 		{Path: "quota set", Args: "WHO LIMIT=VALUE...", Min: 2, Max: -1, Short: "Set limits for clients", Long: quotaLong,
@@ -224,53 +194,6 @@ func checkRule(in *input) (*result, error) {
 	}
 	r.data = decisions
 	return r, refusal
-}
-
-func userNames(in *input) []string {
-	if in.client == nil {
-		return nil
-	}
-	users, _ := in.client.Users(in) // no completion without a cluster
-	return names(users)
-}
-
-func createUser(in *input) (*result, error) {
-	if _, err := in.client.User(in, in.args[0]); err == nil {
-		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already",
-			Next: "To change the password: " + shell.Command("klamm user password", in.args[0])}
-	}
-	return setPassword(in, in.on("sha256"), "User:%s can log in.")
-}
-
-// changePassword changes the password and keeps the user's mechanisms.
-func changePassword(in *input) (*result, error) {
-	u, err := in.client.User(in, in.args[0])
-	if err != nil {
-		return nil, err
-	}
-	return setPassword(in, u.HasOnlySHA256(), "User:%s has a new password. Connected clients stay connected.")
-}
-
-func setPassword(in *input, sha256 bool, outcome string) (*result, error) {
-	name := in.args[0]
-	if in.dryRun {
-		return said(name, "Would set the password of User:%s. Nothing has changed.", name), nil
-	}
-	password, err := in.password("Password for User:" + name + ", empty to generate one:")
-	if err != nil {
-		return nil, err
-	}
-	made := password == ""
-	if made {
-		password = strings.ToLower(rand.Text())
-	}
-	err = in.client.SetPassword(in, name, password, sha256)
-	r := said(map[string]string{"name": name}, outcome, name)
-	if made {
-		r.data = map[string]string{"name": name, "password": password}
-		r.head[0] += fmt.Sprintf(" Password: %s (shown once)", password)
-	}
-	return done(r, err)
 }
 
 // quotaRow is a quota with its effect.

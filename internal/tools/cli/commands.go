@@ -4,8 +4,10 @@ import "slices"
 
 // commands is the table of all commands.
 func commands() []Command {
-	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(), groupCommands(), txnCommands(), configCommands(), accessCommands(),
-		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(), controllerCommands(), engineCommands(), contextCommands(), setupCommands())
+	return slices.Concat(topicCommands(), trashCommands(), auditCommands(), deletionCommands(), messageCommands(),
+		groupCommands(), txnCommands(), configCommands(), accessCommands(), userCommands(), []Command{initCommand()},
+		clusterCommands(), healthCommands(), brokerCommands(), reassignCommands(), balanceCommands(), logCommands(),
+		controllerCommands(), engineCommands(), contextCommands(), setupCommands())
 }
 
 // nounHelp describes the commands with verbs.
@@ -22,7 +24,7 @@ var nounHelp = map[string]string{
 	"reassign":   "Move partitions between brokers",
 	"broker":     "Show brokers, change their log levels, and remove them",
 	"partition":  "Find partitions with problems, and elect leaders",
-	"cluster":    "Show, check and balance the cluster, manage the members of its etcd, back up its state",
+	"cluster":    "Set up, check and balance the cluster, manage the members of its etcd, back up its state",
 	"controller": "Show the controller's work, and move it to another broker",
 	"engine":     "Show where the cluster keeps its state, and move it between ZooKeeper and etcd",
 	"log":        "Show the directories of partitions, move partitions, and read their files",

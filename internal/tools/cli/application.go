@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/lazy"
+	"klamm/internal/protocol/config"
+	"klamm/internal/security/certs"
+	"klamm/internal/tools/clientprops"
+	"klamm/internal/tools/ops"
+	"klamm/internal/tools/provision"
+)
+
+// This file has the options with which the commands for users give an application its ACLs and its settings.
+
+func defineApplication(f *pflag.FlagSet) {
+	f.StringSlice("producer", nil, "allow writing to these topics, and creating them")
+	f.StringSlice("consumer", nil, "allow reading these topics")
+	f.StringArray("group", nil, "allow this consumer group; repeatable (default with --consumer: NAME)")
+	f.StringArray("transactional-id", nil, "allow this transactional id; repeatable")
+}
+
+func defineClientConfig(f *pflag.FlagSet) {
+	f.String("client-config", "", "write settings for Java and librdkafka into this folder")
+}
+
+var topicPattern = lazy.Regexp(`^(\*|[a-zA-Z0-9._][a-zA-Z0-9._-]{0,248}\*?)$`)
+
+// applicationACLs returns the ACLs of the options. READ and WRITE imply DESCRIBE.
+func applicationACLs(in *input) (acls []ops.Rule, err error) {
+	allow := func(operation, kind string, names []string) {
+		for _, name := range names {
+			if name == "" || kind == "topic" && !topicPattern().MatchString(name) {
+				err = usageNext("For example: --producer orders --consumer 'shop.*'", "%q is not the name of a %s", name, kind)
+			}
+			acl := ops.Rule{Principal: "User:" + in.args[0], Operation: operation, Kind: kind, Host: "*"}
+			acl.Name, acl.Prefix = namePattern(name)
+			acls = append(acls, acl)
+		}
+	}
+	written, read := must(in.flags.GetStringSlice("producer")), must(in.flags.GetStringSlice("consumer"))
+	groups := in.list("group")
+	if len(groups) == 0 && len(read) > 0 {
+		groups = in.args[:1]
+	}
+	allow("write", "topic", written)
+	allow("create", "topic", written)
+	allow("read", "topic", read)
+	allow("read", "group", groups)
+	allow("write", "transactional-id", in.list("transactional-id"))
+	if len(acls) > 0 && strings.HasSuffix(in.args[0], "*") {
+		return nil, usageNext("Choose a name without it.", "in ACLs, the * of %q would stand for others", in.args[0])
+	}
+	return acls, err
+}
+
+// clientConfig is the folder of --client-config. It is nil without that option.
+type clientConfig struct {
+	provision.Client
+	dir string
+}
+
+// newClientConfig describes the listener that the command itself uses.
+func newClientConfig(in *input, sha256 bool) (*clientConfig, error) {
+	if in.str("client-config") == "" {
+		return nil, nil
+	}
+	own, err := in.ownLogin()
+	if err != nil {
+		return nil, err
+	}
+	if own.Mechanism == "" {
+		return nil, usageNext("Connect to the listener that the application will use, with --command-config.",
+			"--client-config needs a listener with SASL, and this one takes no passwords")
+	}
+	c := &clientConfig{Client: provision.Client{User: in.args[0], Mechanism: "SCRAM-SHA-512", TLS: own.TLS != nil}}
+	if sha256 {
+		c.Mechanism = "SCRAM-SHA-256"
+	}
+	if own.Mechanism != c.Mechanism {
+		in.note("klamm: you log in with %s, and the application with %s. Check that the listener offers both.",
+			own.Mechanism, c.Mechanism)
+	}
+	if c.TLS {
+		c.AnyHost = !own.TLS.VerifyHost
+		if c.CAs, err = certs.Trusted(own.TLS, func(string) {}); err != nil {
+			return nil, err
+		}
+	}
+	brokers, err := in.client.KnownBrokers(in)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range slices.DeleteFunc(brokers, ops.Broker.Away) {
+		i := strings.LastIndexByte(b.Address, ':') // an IPv6 address has no brackets there
+		c.Brokers = append(c.Brokers, net.JoinHostPort(b.Address[:i], b.Address[i+1:]))
+	}
+	c.dir, err = filepath.Abs(in.str("client-config"))
+	return c, cmp.Or(err, provision.CheckValue("user", c.User), provision.CheckValue("path", c.dir), c.CheckDir(c.dir))
+}
+
+func (in *input) ownLogin() (config.Client, error) {
+	at, _ := in.cluster() // the command has connected with it
+	props, err := clientprops.Read(at.CommandConfig)
+	if err != nil {
+		return config.Client{}, err
+	}
+	return config.ParseClient(props)
+}
+
+// prepare finds the usual reasons for which write would fail, before the cluster changes.
+func (c *clientConfig) prepare(password string) error {
+	if c == nil {
+		return nil
+	}
+	if err := provision.CheckValue("password", password); err != nil {
+		return err
+	}
+	c.Password = password
+	return os.MkdirAll(c.dir, 0o700)
+}
+
+// write writes the files, and names them in the command's result.
+func (c *clientConfig) write(r *result, data map[string]string) error {
+	if err := provision.Write(c.dir, c.Files(c.dir)); err != nil {
+		return ops.InPart(err, "the password is set, but the client settings are not written")
+	}
+	data["java"], data["librdkafka"] = filepath.Join(c.dir, provision.JavaFile), filepath.Join(c.dir, provision.LibrdkafkaFile)
+	r.head = append(r.head, "For Java and klamm: "+data["java"], "For librdkafka and kcat: "+data["librdkafka"])
+	return nil
+}

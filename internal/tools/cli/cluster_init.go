@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/tools/provision"
+)
+
+const initLong = `It writes a folder for each broker, admin.properties for you, and prometheus.yml. The
+cluster has TLS, SCRAM, ACLs that deny by default, and three replicas.
+
+To add a broker, run it again with one more host. It never changes a server.properties,
+and only replaces keys with --renew. See docs/guide/cluster.md and rotation.md.`
+
+func initCommand() Command {
+	var o provision.Options
+	var days int
+	var dryRun bool
+	return Command{
+		Path: "cluster init", Args: "DIR", Min: 1, Max: 1, Offline: true,
+		Short: "Write the files of a secure cluster", Long: initLong,
+		Example: "klamm cluster init prod --hosts kafka1,kafka2,kafka3\nklamm cluster init prod --renew",
+		Flags: func(f *pflag.FlagSet) {
+			f.StringSliceVar(&o.Hosts, "hosts", nil, "names or addresses at which clients and brokers reach the machines")
+			f.BoolVar(&o.Renew, "renew", false, "replace the keys and certificates of all brokers")
+			f.BoolVar(&o.NewCA, "new-ca", false, "begin to replace the cluster's own CA")
+			f.IntVar(&days, "days", 730, "life of new certificates")
+			f.StringVar(&o.CA, "ca", "", "file with your company's CA, for the certificates that clients see")
+			f.StringVar(&o.CAKey, "ca-key", "", "file with the key of --ca; it is not copied")
+			f.StringVar(&o.Certs, "certs", "", "folder with HOST.pem and HOST.key from --ca, instead of --ca-key")
+			f.BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
+		},
+		Run: func(in *input) (*result, error) {
+			if days < 1 || days > 7300 {
+				return nil, usageNext("Write a number from 1 to 7300.", "--days %d is not a life of a certificate", days)
+			}
+			o.Dir, o.Life = in.args[0], time.Duration(days)*24*time.Hour
+			plan, err := provision.NewPlan(o)
+			if err != nil {
+				return nil, usageNext("Nothing was written.", "%v", err)
+			}
+			for _, warning := range plan.Warnings {
+				in.note("klamm: warning: %s.", warning)
+			}
+			if dryRun || len(plan.Files) == 0 {
+				return &result{data: plan.Brokers, tail: []string{"Nothing has changed."}}, nil
+			}
+			return done(&result{data: plan.Brokers, tail: stepsAfterInit(o, plan)}, provision.Write(o.Dir, plan.Files))
+		},
+	}
+}
+
+func stepsAfterInit(o provision.Options, plan *provision.Plan) (lines []string) {
+	if slices.ContainsFunc(plan.Brokers, func(b provision.Broker) bool { return b.State == "changed" }) {
+		lines = append(lines, "Copy the changed folders to their brokers. New certificates need no restart.")
+	}
+	if o.NewCA {
+		lines = append(lines, "Give clients the new ca.pem. Then continue with --renew, as in docs/guide/rotation.md.")
+	}
+	i := slices.IndexFunc(plan.Brokers, func(b provision.Broker) bool { return b.State == "new" })
+	if i < 0 {
+		return lines
+	}
+	first, admin := plan.Brokers[i], filepath.Join(o.Dir, provision.AdminFile)
+	lines = append(lines, "Copy each new folder to its host, and start the broker:",
+		"  "+shell.Command("klamm serve", filepath.Join(first.Folder, "server.properties")),
+		"With the package, put the files into /etc/klamm instead, and run as root:",
+		"  chown -R klamm: /etc/klamm && systemctl enable --now klamm")
+	if !plan.IsNew {
+		return append(lines, "Then give it partitions: klamm cluster balance --wait")
+	}
+	return append(lines, "Then connect:",
+		"  "+shell.Command("klamm context add", plan.Name(), shell.Option("--command-config", admin)),
+		fmt.Sprintf("The console is at https://%s. The user admin has its password in %s.",
+			net.JoinHostPort(first.Host, "8080"), admin),
+		fmt.Sprintf("Keep %s private, and keep a copy: new brokers and renewals need its ca.key.", o.Dir))
+}

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/tools/ops"
+)
+
+const createUserLong = `The password is read from the terminal, or from the first line of the input. If it is empty, klamm generates one and shows it once.
+
+--producer and --consumer add the ACLs of kafka-acls.sh's options of these names. A name that ends in * is a prefix.
+With --client-config, a generated password goes into the files instead.`
+
+func userCommands() []Command {
+	return []Command{
+		{Path: "user list", Short: "List users with a password", Example: "klamm user list", Run: func(in *input) (*result, error) {
+			users, err := in.client.Users(in)
+			r := &result{data: users}
+			if len(users) == 0 {
+				r.head = []string{"No user has a password. Create a user: klamm user create NAME"}
+			}
+			return done(r, err)
+		}},
+		{Path: "user create", Args: "NAME", Min: 1, Max: 1, Short: "Create a user with a password (SCRAM)", Long: createUserLong,
+			Example: "klamm user create billing\nklamm user create billing --consumer orders --client-config billing",
+			Changes: true, Run: createUser, Flags: func(f *pflag.FlagSet) {
+				f.Bool("sha256", false, "for SCRAM-SHA-256 instead of SCRAM-SHA-512")
+				defineApplication(f)
+				defineClientConfig(f)
+			}},
+		{Path: "user password", Args: "NAME", Min: 1, Max: 1, Short: "Change the password of a user, for all its mechanisms",
+			Example: "klamm user password billing", Changes: true, Complete: userNames, Run: changePassword, Flags: defineClientConfig},
+		{Path: "user delete", Args: "NAME", Min: 1, Max: 1, Short: "Delete the passwords of a user; its ACLs remain", Example: "klamm user delete billing", Changes: true, Complete: userNames,
+			Run: func(in *input) (*result, error) {
+				if _, err := in.client.User(in, in.args[0]); err != nil {
+					return nil, err
+				}
+				if in.dryRun {
+					return said(in.args[0], "Would delete the passwords of User:%s. Nothing has changed.", in.args[0]), nil
+				}
+				if err := in.confirm("User:" + in.args[0] + " will no longer be able to log in. Continue?"); err != nil {
+					return nil, err
+				}
+				if err := in.client.DeleteUser(in, in.args[0]); err != nil { // also if one mechanism is left
+					return nil, err
+				}
+				return said(in.args[0], "User:%s can no longer log in.", in.args[0]), nil
+			}},
+	}
+}
+
+func userNames(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	users, _ := in.client.Users(in) // no completion without a cluster
+	return names(users)
+}
+
+func createUser(in *input) (*result, error) {
+	if _, err := in.client.User(in, in.args[0]); err == nil {
+		return nil, &ops.Error{Kind: ops.Failed, Text: "User:" + in.args[0] + " exists already",
+			Next: "To change the password: " + shell.Command("klamm user password", in.args[0])}
+	}
+	acls, err := applicationACLs(in)
+	if err != nil {
+		return nil, err
+	}
+	return setPassword(in, in.on("sha256"), acls, "User:%s can log in.")
+}
+
+// changePassword changes the password and keeps the user's mechanisms.
+func changePassword(in *input) (*result, error) {
+	u, err := in.client.User(in, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return setPassword(in, u.HasOnlySHA256(), nil, "User:%s has a new password. Connected clients stay connected.")
+}
+
+// setPassword adds the ACLs first. The user only exists when they do, so the command can be repeated after a failure.
+func setPassword(in *input, sha256 bool, acls []ops.Rule, outcome string) (*result, error) {
+	name := in.args[0]
+	settings, err := newClientConfig(in, sha256)
+	if err != nil {
+		return nil, err
+	}
+	var granted []string
+	for _, acl := range acls {
+		granted = append(granted, acl.Sentence()+".")
+	}
+	if in.dryRun {
+		r := said(name, "Would set the password of User:%s. Nothing has changed.", name)
+		r.head = append(granted, r.head...)
+		return r, nil
+	}
+	given, err := in.password("Password for User:" + name + ", empty to generate one:")
+	if err != nil {
+		return nil, err
+	}
+	password := cmp.Or(given, strings.ToLower(rand.Text()))
+	if err := settings.prepare(password); err != nil {
+		return nil, err
+	}
+	if len(acls) > 0 {
+		if err := in.client.AddRules(in, acls); err != nil {
+			return nil, err
+		}
+	}
+	err = in.client.SetPassword(in, name, password, sha256)
+	data := map[string]string{"name": name}
+	r := said(data, outcome, name)
+	r.head = append(r.head, granted...)
+	if settings != nil && err == nil {
+		if err = settings.write(r, data); err == nil {
+			return r, nil
+		}
+	}
+	if given == "" {
+		data["password"] = password
+		r.head[0] += fmt.Sprintf(" Password: %s (shown once)", password)
+	}
+	return done(r, err)
+}

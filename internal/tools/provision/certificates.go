@@ -1,0 +1,156 @@
+package provision
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"klamm/internal/protocol/config"
+	"klamm/internal/security/certs"
+)
+
+// The certificates in a broker's folder, besides caFile.
+const (
+	serverFile = "server.pem"
+	peerFile   = "peer.pem"
+	peerCAFile = "peer-ca.pem"
+)
+
+// peerName is the common name of all peer certificates. server.properties has it, too.
+const peerName = "klamm-broker"
+
+// authorities has the CAs that issue certificates, and those that are trusted.
+type authorities struct {
+	peerIssuer         *certs.Identity
+	serverIssuer       *certs.Identity // nil without the key of a company's CA
+	peerCAs, serverCAs []*x509.Certificate
+}
+
+func readCAs(path string) ([]*x509.Certificate, error) {
+	cas, err := certs.Trusted(&config.TLS{TrustStore: config.Store{Location: path}}, func(string) {})
+	if err != nil {
+		return nil, fmt.Errorf("read the CAs%s", strings.TrimPrefix(err.Error(), "ssl.truststore.location"))
+	}
+	return cas, nil
+}
+
+func (p *Plan) addAuthorities(hosts []string) (err error) {
+	if err := p.addOwnCA(hosts); err != nil {
+		return err
+	}
+	company := cmp.Or(p.o.CA, p.path(companyFile))
+	switch {
+	case p.o.CAKey != "" && p.o.Certs != "":
+		return errors.New("use either --ca-key or --certs")
+	case p.o.CA != "" || exists(company):
+	case p.o.CAKey != "" || p.o.Certs != "":
+		return errors.New("--ca-key and --certs need --ca, with the certificates of that CA")
+	default:
+		p.serverIssuer, p.serverCAs = p.peerIssuer, p.peerCAs
+		return nil
+	}
+	if p.serverCAs, err = readCAs(company); err != nil {
+		return err
+	}
+	p.add(companyFile, certs.EncodePEM(p.serverCAs), public)
+	if p.o.CAKey != "" {
+		p.serverIssuer, err = certs.ReadIdentity(p.o.CAKey, company)
+	}
+	return err
+}
+
+func (p *Plan) addOwnCA(hosts []string) (err error) {
+	var former []*x509.Certificate
+	switch {
+	case p.o.NewCA && p.o.Renew:
+		return errors.New("brokers must trust a new CA before it issues certificates: use --new-ca, copy the folders, " +
+			"and then use --renew")
+	case p.o.NewCA: // the former key may be lost
+		former, err = readCAs(p.path(folderOf(hosts[0]), peerCAFile))
+		p.add(formerFile, certs.EncodePEM(former), public)
+	case exists(p.path(formerFile)):
+		former, err = readCAs(p.path(formerFile))
+	}
+	if err != nil {
+		return err
+	}
+	if p.IsNew || p.o.NewCA {
+		p.peerIssuer, err = certs.NewCA("klamm CA " + rand.Text()[:8])
+	} else {
+		p.peerIssuer, err = certs.ReadIdentity(p.path(keyFile))
+	}
+	if err != nil {
+		return fmt.Errorf("%w. Put the cluster's CA back, or replace it as in docs/guide/rotation.md", err)
+	}
+	if p.IsNew || p.o.NewCA {
+		p.add(keyFile, p.peerIssuer.PEM(), secret)
+	}
+	p.peerCAs = slices.Concat(p.peerIssuer.Chain, former)
+	return nil
+}
+
+// addCertificates plans the two certificates of a host, and returns the earlier of their ends.
+func (p *Plan) addCertificates(host string) (time.Time, error) {
+	folder := folderOf(host)
+	before, err := certs.ReadIdentity(p.path(folder, peerFile))
+	if err == nil && (!before.IsFrom(p.peerCAs) || before.Chain[0].VerifyHostname(host) != nil) {
+		return time.Time{}, fmt.Errorf("%s belongs to another cluster or host: its %s is not from %s or %s, or not for %s",
+			p.path(folder), peerFile, keyFile, formerFile, host)
+	}
+	peer, err := p.addCertificate(host, peerFile, p.peerCAs, func() (*certs.Identity, error) {
+		return p.peerIssuer.Issue(certs.Request{CommonName: peerName, Host: host, Client: true, Life: p.o.Life})
+	})
+	if err != nil {
+		return time.Time{}, err
+	}
+	server, err := p.addCertificate(host, serverFile, p.serverCAs, func() (*certs.Identity, error) { return p.newServer(host) })
+	return slices.MinFunc([]time.Time{peer, server}, time.Time.Compare), err
+}
+
+// addCertificate keeps a file unless it is to be renewed, and returns the end of its certificate.
+func (p *Plan) addCertificate(host, file string, cas []*x509.Certificate, issue func() (*certs.Identity, error)) (time.Time, error) {
+	name := filepath.Join(folderOf(host), file)
+	if exists(p.path(name)) && !p.o.Renew {
+		kept, err := certs.ReadIdentity(p.path(name))
+		if err != nil {
+			return time.Time{}, fmt.Errorf("%w; --renew replaces it", err)
+		}
+		if !kept.IsFrom(cas) {
+			return time.Time{}, fmt.Errorf("clients would no longer trust %s: keep its CA in the file of --ca until it is renewed",
+				p.path(name))
+		}
+		return kept.Chain[0].NotAfter, nil
+	}
+	id, err := issue()
+	if err == nil {
+		err = id.Verify(host, cas)
+	}
+	if err != nil {
+		return time.Time{}, fmt.Errorf("the certificate for %s: %w", host, err)
+	}
+	p.add(name, id.PEM(), secret)
+	return id.Chain[0].NotAfter, nil
+}
+
+func (p *Plan) newServer(host string) (*certs.Identity, error) {
+	const commonNameMax = 64 // RFC 5280
+	if p.serverIssuer != nil {
+		name := host[:min(len(host), commonNameMax)]
+		return p.serverIssuer.Issue(certs.Request{CommonName: name, Host: host, Life: p.o.Life})
+	}
+	if p.o.Certs == "" {
+		return nil, errors.New("it comes from your company's CA: add --certs DIR or --ca-key FILE")
+	}
+	base := filepath.Join(p.o.Certs, folderOf(host))
+	files := slices.DeleteFunc([]string{base + ".pem", base + ".crt", base + ".key"}, func(f string) bool { return !exists(f) })
+	if len(files) == 0 {
+		return nil, fmt.Errorf("%[1]s.pem and %[1]s.key do not exist", base)
+	}
+	return certs.ReadIdentity(files...)
+}

@@ -1,0 +1,81 @@
+package provision
+
+import (
+	"cmp"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"klamm/internal/base/textfile"
+)
+
+//go:embed server.properties
+var serverTemplate string
+
+// serverProperties returns the first configuration of a broker.
+func (s *state) serverProperties(host string) []byte {
+	replicas, members, minISR := s.Founders, 1, 1 // a second member would only be a second way to lose the quorum
+	if s.Founders >= 3 {
+		replicas, members, minISR = 3, 3, 2
+	}
+	voters := addresses(s.Hosts[:members], "2380")
+	for i, addr := range voters {
+		voters[i] = fmt.Sprint(i+1, "@", addr)
+	}
+	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
+	return []byte(strings.NewReplacer(
+		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host),
+		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
+		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
+		"@MEMBERS@", strings.Join(voters, ","), "@REPLICAS@", strconv.Itoa(replicas), "@MIN_ISR@", strconv.Itoa(minISR),
+	).Replace(serverTemplate))
+}
+
+const prometheusTemplate = `# klamm cluster init writes this file again. Copy the job into the configuration of your Prometheus,
+# and ca.pem and metrics.token beside that. docs/guide/monitoring.md has the alerts.
+scrape_configs:
+  - job_name: %s
+    scheme: https
+    tls_config: {ca_file: ca.pem}
+    authorization: {credentials_file: metrics.token}
+    static_configs:
+      - targets: %s
+        labels: {cluster: %s}
+`
+
+func prometheusJob(cluster string, hosts []string) []byte {
+	quote := func(v any) []byte {
+		text, _ := json.Marshal(v) // of strings
+		return text
+	}
+	return fmt.Appendf(nil, prometheusTemplate, quote("klamm-"+cluster), quote(addresses(hosts, "8080")), quote(cluster))
+}
+
+// updateAdmin puts the present hosts and CAs into admin.properties. The rest may have been edited, and stays.
+func (p *Plan) updateAdmin(hosts []string) error {
+	text, err := textfile.Read(p.path(AdminFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // it is kept in a safer place
+	}
+	const bootstrap = "bootstrap.servers="
+	known := addresses(p.state.Hosts, "9092")
+	isEdited := func(addr string) bool { return !slices.Contains(known, addr) }
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		servers, isBootstrap := strings.CutPrefix(line, bootstrap)
+		switch {
+		case isBootstrap && !slices.ContainsFunc(strings.Split(servers, ","), isEdited):
+			lines[i] = bootstrap + strings.Join(addresses(hosts, "9092"), ",")
+		case strings.HasPrefix(line, trustKey) && !strings.HasSuffix(line, `\`):
+			lines[i] = trustLine(p.serverCAs)
+		}
+	}
+	p.add(AdminFile, []byte(strings.Join(lines, "\n")), secret)
+	return err
+}
