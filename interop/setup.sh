@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the software for the interop tests with the usual package clients, into a cache that later runs use again:
-# kcat, iproute2 and a Kerberos KDC (Debian), a Python environment with confluent-kafka, kafka-python and aiokafka, Node modules with kafkajs and
+# kcat, iproute2, Prometheus and a Kerberos KDC (Debian), a Python environment with confluent-kafka, kafka-python and aiokafka, Node modules with kafkajs and
 # @platformatic/kafka (which needs Node.js 20.19 or later) and playwright-core, Chromium (Debian), Kafka's and ZooKeeper's jars (Maven),
 # and helm, etcd and the servers of Kubernetes (conda-forge, which needs micromamba).
 # Prints the environment variables for the tests. Needs root for apt-get if a package is missing, and for the network namespaces of the tests.
@@ -59,6 +59,17 @@ if [ ! -f "$kubernetes/ok-1" ]; then
   touch "$kubernetes/ok-1"
 fi
 
+prometheus=$cache/interop-prometheus
+if [ ! -f "$prometheus/ok-1" ]; then
+  mkdir -p "$prometheus"
+  apt-get update -qq >&2
+  packages=(prometheus)
+  if apt-cache show promtool 2>/dev/null | grep '^Version:' >/dev/null; then packages+=(promtool); fi
+  # Installing the package would start a server.
+  (cd "$prometheus" && apt-get download -qq "${packages[@]}" && for deb in *.deb; do dpkg-deb -x "$deb" .; done) >&2
+  touch "$prometheus/ok-1"
+fi
+
 classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (testcluster.JavaOptions)
   local dir=$cache/kafka-$1
   if [ ! -f "$dir/classes.jsa" ]; then
@@ -94,6 +105,7 @@ cat <<ENV
 export INTEROP_PYTHON=$venv/bin/python
 export INTEROP_NODE_MODULES=$npm
 export INTEROP_KUBERNETES=$kubernetes/bin
+export INTEROP_PROMETHEUS=$prometheus/usr/bin
 export KAFKA_JARS_2_4_1=$jars24
 export KAFKA_JARS_3_9_1=$jars39
 export KAFKA_JARS_4_1_0=$jars41

@@ -1,37 +1,49 @@
 # Alert rules for Prometheus. Copy the file and name it under rule_files in prometheus.yml.
+# Clusters must differ in one of the labels job, namespace and cluster.
 groups:
   - name: klamm
     rules:
+      # The brokers among the targets: by the name of their job, or by what they have reported.
+      - record: klamm:up
+        expr: up{job=~"(.*/)?klamm(-.*)?"} or up and on (job, namespace, cluster, instance) last_over_time(klamm_volume_full[1d])
+      # The range covers targets that vanish with their pods.
+      - alert: KlammAllBrokersDown
+        expr: group by (job, namespace, cluster) (last_over_time(klamm:up[1d])) unless group by (job, namespace, cluster) (klamm:up == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No broker of {{ $labels.job }} responds"
+          description: They are down, or still wait for their quorum; /readyz has the reason. An expired certificate also fails the scrape.
       - alert: KlammNoController
-        expr: sum(kafka_controller_kafkacontroller_activecontrollercount) < 1
+        expr: sum by (job, namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount) < 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: No broker is the controller
           description: Topics cannot be created or deleted, and partitions of a broker that fails get no new leader. klamm doctor shows the reason.
       - alert: KlammPartitionsOffline
-        expr: max(kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        expr: max by (job, namespace, cluster) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions cannot be read or written"
           description: No broker that is here is known to have all records. klamm partition list --leaderless names them.
       - alert: KlammBelowMinISR
-        expr: sum(kafka_server_replicamanager_underminisrpartitioncount) > 0
+        expr: sum by (job, namespace, cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions refuse producers with acks=all"
           description: They have fewer copies in sync than min.insync.replicas. klamm partition list --behind names them.
       - alert: KlammCopiesBehind
-        expr: sum(kafka_server_replicamanager_underreplicatedpartitions) > 0
+        expr: sum by (job, namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions have a missing copy"
           description: A broker is away or too slow. klamm doctor names it.
       - alert: KlammBrokerDown
-        expr: up{job="klamm"} == 0
+        expr: klamm:up == 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -51,7 +63,8 @@ groups:
           summary: "{{ $labels.dir }} at {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: &largest >-
             Delete topics or records, shorten a retention, or add space. The largest topics:
-            {{ range printf "sort_desc(klamm_volume_topic_bytes{instance=%q,dir=%q})" $labels.instance $labels.dir | query }}
+            {{ range printf "sort_desc(klamm_volume_topic_bytes{job=%q,namespace=%q,cluster=%q,instance=%q,dir=%q})"
+            $labels.job $labels.namespace $labels.cluster $labels.instance $labels.dir | query }}
             {{- .Labels.topic }} ({{ .Value | humanize }}B) {{ end }}
       - alert: KlammDiskFills
         expr: klamm_volume_full_in_seconds > 0 < 6 * 3600
@@ -79,35 +92,90 @@ groups:
           summary: "The disk of the cluster's state is nearly full at {{ $labels.instance }}"
           description: Free some space. Until then the cluster refuses changes, or continues without this etcd member; /readyz of the broker says which. Clients can still write records.
       - alert: KlammProducersSlow
-        expr: max by (instance) (kafka_network_requestmetrics_totaltimems{request="Produce", quantile="0.99"}) > 1000
+        expr: max by (job, namespace, cluster, instance) (kafka_network_requestmetrics_totaltimems{request="Produce", quantile="0.99"}) > 1000
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Producers wait {{ $value }} ms at {{ $labels.instance }}"
           description: kafka_network_requestmetrics_localtimems is the disk, remotetimems the other brokers, requestqueuetimems a busy broker.
       - alert: KlammDeletionWaits
-        expr: max(kafka_controller_kafkacontroller_topicsineligibletodeletecount) > 0
+        expr: max by (job, namespace, cluster) (kafka_controller_kafkacontroller_topicsineligibletodeletecount) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} deletions of topics wait"
           description: klamm deletion list shows the reasons.
       - alert: KlammTaskFailing
-        expr: sum by (task) (klamm_tasks_failing) > 0
+        expr: sum by (job, namespace, cluster, task) (klamm_tasks_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A background task fails: {{ $labels.task }}"
           description: klamm doctor names the partition and the error.
       - alert: KlammBatchesRejected
-        expr: sum by (reason) (increase(klamm_rejected_batches_total{reason=~"CORRUPT_MESSAGE|INVALID_RECORD|INVALID_TIMESTAMP|MESSAGE_TOO_LARGE|UNSUPPORTED_COMPRESSION_TYPE"}[10m])) > 0
+        expr: sum by (job, namespace, cluster, reason) (increase(klamm_rejected_batches_total{reason=~"CORRUPT_MESSAGE|INVALID_RECORD|INVALID_TIMESTAMP|MESSAGE_TOO_LARGE|UNSUPPORTED_COMPRESSION_TYPE"}[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "Brokers reject batches with {{ $labels.reason }}"
           description: Their producers may drop the records. The brokers' logs name the topic and the client in "rejected a batch".
-      - alert: KlammFinding
-        expr: max by (code, severity) (klamm_findings{severity="error"}) > 0
+      - alert: KlammCertificateExpires
+        expr: klamm_certificate_expiry_timestamp_seconds and klamm_certificate_due_timestamp_seconds < time()
         for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: &certificate "{{ $labels.subject }} for {{ $labels.use }} at {{ $labels.instance }} ends at {{ $value | humanizeTimestamp }}"
+          description: &renew Renew it as in docs/guide/rotation.md. That needs no restart.
+      # It fires in the last tenth of the warning's time, because afterwards Prometheus may be refused, too.
+      - alert: KlammCertificateEnds
+        expr: >-
+          klamm_certificate_expiry_timestamp_seconds{role!="trusted"}
+          < time() + (klamm_certificate_expiry_timestamp_seconds - klamm_certificate_due_timestamp_seconds) / 10
+        labels: {severity: critical}
+        annotations: {summary: *certificate, description: *renew}
+      # This series outlasts a change of the coordinator.
+      - record: klamm:consumer_lag
+        expr: max by (job, namespace, cluster, consumergroup, topic) (kafka_consumergroup_lag_sum)
+      - alert: KlammConsumerLagGrows
+        expr: min_over_time(klamm:consumer_lag[5m]) > max_over_time(klamm:consumer_lag[5m] offset 10m) > 100
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing"
+          description: Its consumers are down, stuck or too slow. klamm group show has the partitions and the members.
+      # Offsets and logs come from different scrapes, so each comparison takes an older value on one side.
+      - alert: KlammOffsetOutOfRange
+        expr: >-
+          count by (job, namespace, cluster, consumergroup, topic) (
+            kafka_consumergroup_current_offset < on (job, namespace, cluster, topic, partition) group_left
+            min by (job, namespace, cluster, topic, partition) (kafka_topic_partition_oldest_offset offset 2m)
+          or
+            kafka_consumergroup_current_offset offset 2m > on (job, namespace, cluster, topic, partition) group_left
+            max by (job, namespace, cluster, topic, partition) (kafka_topic_partition_current_offset))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} misses records of {{ $labels.topic }}"
+          description: Its committed offset is before the start of a log, or beyond the end. klamm doctor says which.
+      - alert: KlammConsumerLagHidden
+        expr: sum by (job, namespace, cluster) (klamm_metrics_lag_denied) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: ACLs hide consumer lag from Prometheus
+          description: Alerts about these groups cannot fire. Give Prometheus web.metrics.token, as in docs/guide/monitoring.md.
+      - alert: KlammFinding
+        expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "klamm doctor finds {{ $labels.code }}"
+          description: klamm doctor shows the effects and the next step.
+      # All warnings but those with an alert above.
+      - alert: KlammWarning
+        expr: >-
+          max by (job, namespace, cluster, code) (klamm_findings{severity="warning",
+          code!~"broker-down|replicas-behind|disk-nearly-full|deletion-waits|task-failing|certificate-expires"}) > 0
+        for: 15m
         labels: {severity: warning}
         annotations:
           summary: "klamm doctor finds {{ $labels.code }}"
