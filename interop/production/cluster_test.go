@@ -58,6 +58,11 @@ func startCluster(t *testing.T, settings ...string) *cluster {
 func (c *cluster) start() {
 	c.Helper()
 	c.Start()
+	c.admit()
+}
+
+func (c *cluster) admit() {
+	c.Helper()
 	c.run("context add site -b " + strings.Join(c.Addrs(), ",") + " --command-config " + c.adminConfig)
 	c.run("context use site")
 	c.awaitOnAll("topic list", c.adminConfig, "")
