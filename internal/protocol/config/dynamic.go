@@ -238,8 +238,10 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	set := s.static.Explicit()
 	for _, layer := range []map[string]string{s.all, s.mine} {
 		for k, v := range layer {
-			for _, other := range brokerSynonyms(k) {
-				delete(set, other)
+			if !listenerKey().MatchString(k) { // the other listeners still need the general key
+				for _, other := range brokerSynonyms(k) {
+					delete(set, other)
+				}
 			}
 			set[k] = v
 		}
