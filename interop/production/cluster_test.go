@@ -63,9 +63,9 @@ func (c *cluster) start() {
 
 func (c *cluster) admit() {
 	c.Helper()
+	c.awaitOnAll("topic list", c.adminConfig, "")
 	c.run("context add site -b " + strings.Join(c.Addrs(), ",") + " --command-config " + c.adminConfig)
 	c.run("context use site")
-	c.awaitOnAll("topic list", c.adminConfig, "")
 	c.run("user create " + app)
 	c.run("acl allow shop read,write topic shop.* --group shop.* -y")
 	c.run("acl allow shop write transactional-id shop.* -y")
