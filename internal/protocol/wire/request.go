@@ -40,7 +40,7 @@ type Request struct {
 	Conn          *Conn
 	// Msg has its version set. Its strings are copies. The Records of a Produce request alias a pooled frame and are
 	// valid until Respond or Close. The byte slices of all other requests may be kept. The values of UnknownTags must not
-	// be read, except with TaggedTopicID and TaggedMarkerStamp.
+	// be read, except in the requests of withReadTags.
 	Msg      kmsg.Request
 	Received time.Time // when the frame had arrived completely
 	Size     int       // size of the frame in bytes, without its length field
@@ -253,6 +253,9 @@ func newRequest(h header, body []byte, msg kmsg.Request, frame *buffer) (*Reques
 	return r, nil
 }
 
+// withReadTags are the requests whose handlers read the values of klamm's own tags.
+var withReadTags = []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.WriteShareGroupState}
+
 // hasByteFields reports whether a request contains byte slices, which alias the decoded bytes in kmsg.
 var hasByteFields = func() (has [KeyCount]bool) {
 	for key := range has {
@@ -260,7 +263,9 @@ var hasByteFields = func() (has [KeyCount]bool) {
 			has[key] = holdsBytes(reflect.TypeOf(req).Elem())
 		}
 	}
-	has[kmsg.AddPartitionsToTxn], has[kmsg.WriteTxnMarkers] = true, true // see topicIDTag and markerStampTag
+	for _, key := range withReadTags {
+		has[key] = true
+	}
 	return has
 }()
 
