@@ -56,7 +56,8 @@ func (b *base) waitsForStore() {
 	case len(c.Etcd.Endpoints) > 0:
 		b.nowDoing("waits for etcd", "check that the servers in etcd.endpoints run, have a majority, and can be reached from here")
 	case len(c.Etcd.Cluster) > 0:
-		b.nowDoing("waits for a majority of the members in etcd.cluster", "check that the other brokers in etcd.cluster run, and can be reached from here")
+		b.nowDoing("waits for a majority of the members in etcd.cluster",
+			"check that the other brokers in etcd.cluster run, and can be reached from here")
 	default:
 		b.nowDoing("starts its etcd", "wait a few seconds")
 	}

@@ -79,7 +79,8 @@ func (s State) Lockout() string {
 func withMemberErrors(f Finding, v klammapi.Voters) Finding {
 	f.Evidence = v.Errors
 	if i := slices.IndexFunc(v.Errors, func(e Evidence) bool { return IsTLSError(e.Value) }); i >= 0 {
-		f.What = fmt.Sprintf("Only %d of %d etcd members can be reached. TLS with %s fails.", len(v.Reached), v.All(), v.Errors[i].Where)
+		f.What = fmt.Sprintf("Only %d of %d etcd members can be reached. TLS with %s fails.",
+			len(v.Reached), v.All(), v.Errors[i].Where)
 		f.Ends, f.Next = "It ends by itself when the certificates are valid. Do not restart brokers before.", CheckStoreTLS
 	}
 	return f

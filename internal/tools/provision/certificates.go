@@ -114,7 +114,9 @@ func (p *Plan) addCertificates(host string) (time.Time, error) {
 }
 
 // addCertificate keeps a file unless it is to be renewed, and returns the end of its certificate.
-func (p *Plan) addCertificate(host, file string, cas []*x509.Certificate, issue func() (*certs.Identity, error)) (time.Time, error) {
+func (p *Plan) addCertificate(
+	host, file string, cas []*x509.Certificate, issue func() (*certs.Identity, error),
+) (time.Time, error) {
 	name := filepath.Join(folderOf(host), file)
 	if exists(p.path(name)) && !p.o.Renew {
 		kept, err := certs.ReadIdentity(p.path(name))
