@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -101,6 +102,7 @@ type groupMember struct {
 // StartMember starts the member and waits until the cluster has a majority or ctx ends. Meanwhile it logs which members
 // are missing. Brokers may start in any order.
 func StartMember(ctx context.Context, c MemberConfig) (*Engine, error) {
+	c.Peers = slices.Clone(c.Peers) // the member reads them for as long as it runs
 	dir, err := claimDir(c.Dir)
 	if err != nil {
 		if c.Listener != nil {
