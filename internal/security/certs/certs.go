@@ -180,7 +180,11 @@ func read(cfg *config.TLS, warn func(string)) (*material, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := clientConfig(cfg, revoked, warn)
+	trusted, err := Trusted(cfg, warn)
+	if err != nil {
+		return nil, err
+	}
+	client, err := clientConfig(cfg, trusted, revoked, warn)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +197,6 @@ func read(cfg *config.TLS, warn func(string)) (*material, error) {
 	if revoked != nil {
 		server.VerifyConnection = revoked.check
 	}
-	trusted, _ := Trusted(cfg, func(string) {}) // clientConfig has reported its faults
 	return &material{server, client, revoked, needed(chainsIn(keys), trusted, time.Now())}, nil
 }
 

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 
 	"klamm/internal/protocol/config"
 )
@@ -13,7 +14,12 @@ func Client(cfg *config.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := clientConfig(cfg, revoked, func(string) {}) // a handshake that needs what was left out reports it
+	ignore := func(string) {} // a handshake that needs what was left out reports it
+	trusted, err := Trusted(cfg, ignore)
+	if err != nil {
+		return nil, err
+	}
+	c, err := clientConfig(cfg, trusted, revoked, ignore)
 	if err != nil {
 		return nil, err
 	}
@@ -26,10 +32,10 @@ func Client(cfg *config.TLS) (*tls.Config, error) {
 }
 
 // clientConfig returns the configuration of connections to servers, without a certificate of this side.
-func clientConfig(cfg *config.TLS, revoked revocations, warn func(string)) (*tls.Config, error) {
-	trusted, err := readTrusted(cfg, warn)
-	if err != nil {
-		return nil, err
+func clientConfig(cfg *config.TLS, cas []*x509.Certificate, revoked revocations, warn func(string)) (*tls.Config, error) {
+	var trusted *x509.CertPool // nil for the system's CAs
+	if cas != nil {
+		trusted = poolOf(cas)
 	}
 	lowest, highest, err := versions(cfg.Protocols, warn)
 	if err != nil {

@@ -44,7 +44,7 @@ func FuzzStores(f *testing.F) {
 		}
 		store := config.Store{Location: path, Password: password}
 		_, _ = readKeys(&config.TLS{KeyStore: store, KeyPassword: password})
-		_, _ = readTrusted(&config.TLS{TrustStore: store}, func(string) {})
+		_, _ = Trusted(&config.TLS{TrustStore: store}, func(string) {})
 		_, _ = readRevoked(path)
 	})
 }

@@ -23,8 +23,12 @@ func Outside(warn func(string), stores ...config.TLS) *tls.Config {
 		pool = x509.NewCertPool()
 	}
 	for _, s := range stores {
-		if _, err := addTrusted(pool, &s, warn); err != nil {
+		trusted, err := Trusted(&s, warn)
+		if err != nil {
 			warn(err.Error())
+		}
+		for _, c := range trusted {
+			pool.AddCert(c)
 		}
 	}
 	return &tls.Config{RootCAs: pool}

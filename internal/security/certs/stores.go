@@ -167,25 +167,8 @@ func parseKey(der []byte) any {
 	return nil
 }
 
-// readTrusted reads the trusted authorities. It returns nil for those of the system. It leaves out certificates that Go
-// cannot parse, since large stores have some, and passes the reason to warn.
-func readTrusted(cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
-	return addTrusted(x509.NewCertPool(), cfg, warn)
-}
-
-// addTrusted is like readTrusted, but adds to a pool.
-func addTrusted(pool *x509.CertPool, cfg *config.TLS, warn func(string)) (*x509.CertPool, error) {
-	trusted, err := Trusted(cfg, warn)
-	if trusted == nil {
-		return nil, err
-	}
-	for _, c := range trusted {
-		pool.AddCert(c)
-	}
-	return pool, nil
-}
-
-// Trusted returns the certificates of a trust store, or nil without one. warn gets those that Go cannot parse.
+// Trusted returns the certificates of a trust store, or nil without one. It leaves out those that Go cannot parse,
+// since large stores have some, and passes the reason to warn.
 func Trusted(cfg *config.TLS, warn func(string)) (trusted []*x509.Certificate, _ error) {
 	var s *store
 	var err error

@@ -95,7 +95,7 @@ func (p *Plan) addOwnCA(hosts []string) (err error) {
 	return nil
 }
 
-// addCertificates plans the two certificates of a host, and returns the earlier of their ends.
+// addCertificates plans the two certificates of a host, and returns the earlier expiry time.
 func (p *Plan) addCertificates(host string) (time.Time, error) {
 	folder := folderOf(host)
 	before, err := certs.ReadIdentity(p.path(folder, peerFile))
@@ -113,7 +113,8 @@ func (p *Plan) addCertificates(host string) (time.Time, error) {
 	return slices.MinFunc([]time.Time{peer, server}, time.Time.Compare), err
 }
 
-// addCertificate keeps a file unless it is to be renewed, and returns the end of its certificate.
+// addCertificate issues a certificate if the file is missing or Renew is set. It returns the expiry time of the new or
+// existing certificate.
 func (p *Plan) addCertificate(
 	host, file string, cas []*x509.Certificate, issue func() (*certs.Identity, error),
 ) (time.Time, error) {
