@@ -66,8 +66,8 @@ func (h *Handlers) handleProduce(ctx context.Context, r *wire.Request) {
 			name, known = h.d.Replicas.TopicName(im, t.TopicID)
 		}
 		mayWrite := known && h.allowed(r, acl.Write, acl.Topic, name)
-		if mayWrite && cached(im, name) {
-			h.writers.note(name, r)
+		if mayWrite {
+			h.writers.note(im, name, r)
 		}
 		for pi := range t.Partitions {
 			p := &t.Partitions[pi]

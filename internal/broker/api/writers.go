@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
@@ -26,7 +27,7 @@ const (
 )
 
 type writers struct {
-	topics sync.Map // by name, *topicWriters
+	topics sync.Map // by writtenTopic, *topicWriters
 	count  atomic.Int64
 }
 
@@ -41,14 +42,19 @@ type writer struct {
 	at         atomic.Int64 // Unix time in milliseconds
 }
 
-// cached reports whether the topic exists. The names that clients invent must not fill the memory.
-func cached(im *metadata.Image, topic string) bool {
-	_, ok := im.Topic(topic)
-	return ok
+// writtenTopic tells a topic from earlier ones of its name. Old controllers give no id.
+type writtenTopic struct {
+	name string
+	id   cluster.TopicID
 }
 
 // note remembers that the client of a request writes to a topic.
-func (w *writers) note(topic string, r *wire.Request) {
+func (w *writers) note(im *metadata.Image, name string, r *wire.Request) {
+	current, ok := im.Topic(name)
+	if !ok { // the names that clients invent must not fill the memory
+		return
+	}
+	topic := writtenTopic{current.Name, current.ID}
 	by, now, client := r.Conn.Principal(), r.Received.UnixMilli(), r.ClientID[:min(len(r.ClientID), clientNameMax)]
 	found, ok := w.topics.Load(topic)
 	if !ok {
@@ -80,7 +86,11 @@ func (w *writers) note(topic string, r *wire.Request) {
 // Writers returns the last clients that have written to a topic through this broker, the latest first.
 func (h *Handlers) Writers(topic string) []klammapi.Writer {
 	out := []klammapi.Writer{}
-	found, ok := h.writers.topics.Load(topic)
+	current, ok := h.d.Cache.Image().Topic(topic)
+	if !ok {
+		return out
+	}
+	found, ok := h.writers.topics.Load(writtenTopic{current.Name, current.ID})
 	if !ok {
 		return out
 	}
