@@ -90,7 +90,7 @@ SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
 INTEROP = $(SETUP) && $(GOTEST) -tags interop
 RUN = .
 # Chromium needs the cores for itself: beside JVMs it cannot draw a page in the time for which that is shown.
-BROWSER_TESTS = ^TestTheConsole(InABrowser|DuringFaults|WhileItWaitsForABroker|WithoutPermissions)$$
+BROWSER_TESTS = ^TestTheConsole(InABrowser|DuringFaults|WhileItWaitsForABroker|WithoutPermissions|WithLongNames)$$
 interop:
 ifeq ($(RUN),.)
 	$(INTEROP) -count=1 -parallel 2 -run '$(BROWSER_TESTS)' ./interop

@@ -203,3 +203,55 @@ func TestTheConsoleWithoutPermissions(t *testing.T) {
 		"/audit":         {"klamm acl allow guest"},
 	})
 }
+
+// Names, paths and errors have any length. None of them makes a page wider than the screen.
+func TestTheConsoleWithLongNames(t *testing.T) {
+	t.Parallel()
+	// A browser does not break lines at dots and underscores. A topic's name has at most 249 characters.
+	long := func(kind string) string { return (kind + strings.Repeat(".eu_west.payments", 15))[:249] }
+	topic, old, group, user := long("topic"), long("old"), long("group"), long("user")
+	b := newBroker(t)
+	dir := filepath.Join(b.Dir, long("disk"))
+	failing := testcluster.NewExt4(t, dir, 64<<20)
+	b.Set("log.dirs="+filepath.Join(b.Dir, "a")+","+dir, "broker.rack="+long("rack"), "web.access=full",
+		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS",
+		"deletion.protection.topics="+topic, "broker.id=1",
+		"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1", "group.initial.rebalance.delay.ms=0")
+	b.Start()
+	klamm := func(input string, args ...string) result {
+		return commandInput(t, input, testcluster.Binary(), append([]string{"-b", b.Addr}, args...)...)
+	}
+	for _, name := range []string{topic, old} {
+		klamm("", "topic", "create", name, "--partitions", "2").ok(t)
+		klamm(long("value")+"\n", "produce", name).ok(t)
+	}
+	command(t, "kcat", "-b", b.Addr, "-G", group, "-o", "beginning", "-c", "1", topic).ok(t)
+	klamm("", "topic", "delete", old, "--yes").ok(t)
+	klamm("", "acl", "allow", user, "read", "topic", topic).ok(t)
+	klamm("", "quota", "set", "user="+user, "produce=1MB/s").ok(t)
+
+	v := newVisitor(t)
+	v.sees("long names", b, "", says{
+		"/":                                  {topic},
+		"/topics":                            {topic},
+		"/topics/" + topic:                   {topic},
+		"/topics/" + topic + "?tab=groups":   {group},
+		"/topics/" + topic + "?tab=access":   {user},
+		"/topics/" + topic + "?tab=timeline": {topic},
+		"/topics/" + topic + "/delete":       {topic},
+		"/groups/" + group:                   {group, topic},
+		"/groups/" + group + "/seek?to=now":  {group, topic},
+		"/deletions":                         {old, topic},
+		"/controller":                        {"is the controller"},
+		"/access":                            {user, topic},
+		"/audit":                             {user, old},
+	})
+
+	failing.Break()
+	klamm("", "topic", "create", "orders", "--partitions", "4") // it finds the fault, and may report it
+	v.sees("a long error", b, "", says{
+		"/":          {"has a failed log dir: " + dir},
+		"/brokers":   {"failed: " + dir},
+		"/brokers/1": {"operation not permitted"},
+	})
+}

@@ -32,18 +32,23 @@ async function look(state) {
       const found = await page.waitForFunction(t => document.querySelector('main').innerText.replace(/\s+/g, ' ').includes(t), text, { timeout: 20_000 }).catch(() => null);
       if (!found) problems.push(`${path} does not say "${text}", but: ${(await page.innerText('main')).replace(/\s+/g, ' ').slice(0, 1500)}`);
     }
-    for (const width of [390, 1440]) {
+    for (const width of [390, 1024, 1440]) {
       await page.setViewportSize({ width, height: 900 });
       const wide = await page.evaluate(() => document.documentElement.scrollWidth);
       if (wide > width) problems.push(`${path}: ${wide} pixels wide on a screen of ${width}`);
       if (pictures) await page.screenshot({ path: pictureOf(state, path, width), fullPage: true });
     }
+    // Only on small screens may a table scroll within its card.
+    const cut = await page.locator('.card').evaluateAll(cards => cards.filter(c => c.scrollWidth > c.clientWidth).map(c => c.innerText));
+    for (const text of cut) problems.push(`${path}: a card is too narrow for "${text.slice(0, 40)}"`);
   }
   await page.close();
   return problems;
 }
 
-const pictureOf = (state, path, width) => `${pictures}/${state.name.replace(/\W+/g, '-')}${path.replace(/\W+/g, '-')}${width}.png`;
+// A file's name has at most 255 bytes, so long names in a path are cut.
+const slug = text => text.replace(/([\w.]{20})[\w.]+/g, '$1').replace(/\W+/g, '-');
+const pictureOf = (state, path, width) => `${pictures}/${slug(state.name)}${slug(path)}${width}.png`;
 
 // shownEarly returns the visible early version of a page as soon as it has the texts, or the last one before the page.
 async function shownEarly(page, texts) {
