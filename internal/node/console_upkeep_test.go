@@ -46,6 +46,11 @@ func TestTheConsoleChangesGroupsPartitionsAndUsers(t *testing.T) {
 	has(s.post("/topics/orders/grow", grow), "orders has 4 partitions now.")
 
 	shows("/groups", `<td class="n">2</td>`)
+	steps[0].Next = 100
+	s.check(s.admin.Seek(ctx, "a/b", steps[:1]))
+	for _, path := range []string{"/groups", "/topics/orders?tab=groups"} {
+		shows(path, `<td class="n">beyond the end</td>`)
+	}
 	shows("/groups/a%2Fb/delete", "<dt>Topics</dt><dd>orders</dd>")
 	has(s.post("/groups/a%2Fb/delete", nil), "the typed name is different")
 	has(s.post("/groups/a%2Fb/delete", url.Values{"confirm": {"a/b"}}), "Deleted group a/b.")

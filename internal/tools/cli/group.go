@@ -59,10 +59,7 @@ func showGroup(in *input) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	lag := behindText(g.Behind, g.Age)
-	if g.Behind == 0 && g.Beyond > 0 {
-		lag = "beyond the end"
-	}
+	lag := behindText(g.Behind, g.Beyond, g.Age)
 	head := fmt.Sprintf("%s, %s, %s, %s", g.Name, g.State, ops.Plural(g.Members, "member"), lag)
 	if kind := g.Kind(); kind != "" {
 		head += " (" + kind + ")"

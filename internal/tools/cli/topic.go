@@ -129,7 +129,8 @@ func showTopic(in *input) (*result, error) {
 		if i > 0 {
 			label = ""
 		}
-		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, ops.Plural(reader.Members, "member"), behindText(reader.Behind, reader.Age)))
+		lag := behindText(reader.Behind, reader.Beyond, reader.Age)
+		add(label, fmt.Sprintf("%s, %s, %s", reader.Group, ops.Plural(reader.Members, "member"), lag))
 	}
 	if t.LacksReaders {
 		add("not known", "some groups cannot be read now, see klamm group list")
@@ -156,10 +157,12 @@ func (in *input) writtenBy(writers []ops.Writer) string {
 	return fmt.Sprintf("%s ago, by %s", in.age(writers[0].At), strings.Join(names, ", "))
 }
 
-func behindText(n ops.Count, age ops.Age) string {
+func behindText(n, beyond ops.Count, age ops.Age) string {
 	switch {
 	case n < 0:
 		return "not known how far behind"
+	case n == 0 && beyond > 0:
+		return "beyond the end"
 	case n == 0:
 		return "up to date"
 	}

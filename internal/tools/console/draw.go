@@ -18,8 +18,9 @@ import (
 // escape everything else.
 var functions = template.FuncMap{
 	"chart": chart, "lines": lines, "bars": bars, "spark": spark, "disk": disk, "share": share, "bar": bar, "leads": leads, "wait": wait, "colored": colored, "late": late, "drawTerms": drawTerms, "drawRecords": drawRecords,
-	"names":      func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
-	"ruleFields": fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,
+	"consumerLag": consumerLag,
+	"names":       func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
+	"ruleFields":  fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,
 	"shortWho": func(principal string) string { return strings.TrimPrefix(principal, "User:") },
 	"operations": func() []string {
 		return []string{"read", "write", "describe", "create", "delete", "alter", "describe-configs", "alter-configs", "all"}

@@ -165,6 +165,14 @@ func late(age ops.Age, behind ops.Count) template.HTML {
 	return template.HTML(records)
 }
 
+// consumerLag is late for a group whose offsets can be beyond the end of their partitions.
+func consumerLag(age ops.Age, behind, beyond ops.Count) template.HTML {
+	if behind == 0 && beyond > 0 {
+		return "beyond the end"
+	}
+	return late(age, behind)
+}
+
 type seekPage struct {
 	Group, To string
 	Steps     []ops.SeekStep

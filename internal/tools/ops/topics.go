@@ -227,6 +227,7 @@ type Reader struct {
 	Members int    `json:"members"`
 	Behind  Count  `json:"behind"`          // records
 	Age     Age    `json:"ageMs,omitempty"` // of the oldest of them
+	klammapi.OutOfRange
 	commits []commit
 }
 
@@ -402,7 +403,8 @@ func (c *Client) readers(ctx context.Context, topic string) (readers []Reader, a
 		arePartial = arePartial || isFault(g.err)
 		if at := slices.IndexFunc(g.readings, func(r reading) bool { return r.topic == topic }); at >= 0 {
 			r := g.readings[at]
-			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind), Age: ages.oldest(r.unread), commits: r.commits})
+			readers = append(readers, Reader{Group: g.name, Members: g.members, Behind: Count(r.behind),
+				Age: ages.oldest(r.unread), OutOfRange: r.OutOfRange, commits: r.commits})
 		}
 	}
 	slices.SortStableFunc(readers, func(a, b Reader) int { return cmp.Compare(b.Behind, a.Behind) })
