@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"klamm/internal/coord"
 	"klamm/internal/coord/zkstore"
@@ -41,10 +43,27 @@ func TestAClusterIsSwappedWhileTransactionsRun(t *testing.T) {
 	c, faults := newMixedTrio(t)
 	t.Setenv("KLAMM_INTEROP_ROUNDS", "6")
 	next := 0
-	(&chaos{trio: c, faults: []func(*chaos) string{func(x *chaos) string {
+	x := &chaos{trio: c, faults: []func(*chaos) string{func(x *chaos) string {
 		next++
 		return faults.swap(x, next%3)
-	}}}).run()
+	}}}
+	x.afterFaults = x.restartConsumer
+	x.run()
+}
+
+// restartConsumer replaces a member of the consumer protocol, which has failed at Kafka's coordinator. A client only
+// learns on a new connection that the protocol is offered again.
+func (x *chaos) restartConsumer(g *watchedGroup) {
+	g.some(x.r).die()
+	for i := range x.brokers {
+		testcluster.Await(x.t, "the consumer protocol is offered again", func() (bool, string) {
+			req := kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+			resp, err := req.RequestWith(x.t.Context(), g.cl.Broker(i+1))
+			offered := err == nil && kversion.FromApiVersionsResponse(resp).HasKey(kmsg.ConsumerGroupHeartbeat.Int16())
+			return offered, fmt.Sprintf("broker %d: %v, %v", i+1, resp, err)
+		})
+	}
+	g.joinNew()
 }
 
 func newMixedTrio(t *testing.T) (*trio, mixedFaults) {

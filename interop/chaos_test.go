@@ -33,6 +33,9 @@ type chaos struct {
 	state  clusterState // nil if no fault restores it
 	saved  string       // an older copy of the state
 	old    [3]string    // an older copy of each broker's log dir
+
+	// afterFaults, if set, gets the group of the consumer protocol after the last round.
+	afterFaults func(*watchedGroup)
 }
 
 // clusterState is the store of the brokers' state. It is saved and restored while all brokers are down.
@@ -145,6 +148,9 @@ func (x *chaos) run() {
 		if rounds++; interrupted.Err() != nil {
 			break
 		}
+	}
+	if x.afterFaults != nil {
+		x.afterFaults(modern)
 	}
 	txns.finish()
 	l.finish()
