@@ -47,7 +47,11 @@ func (e *Engine) initialMembers(ctx context.Context) (initial types.URLsMap, fre
 				notice("cannot replace the etcd member of this broker yet, retrying. That needs a majority of the members without this one", "err", err)
 			}
 		case len(members) > 0:
-			return c.joinOf(members)
+			initial, fresh, err = c.joinOf(members)
+			if err != nil || fresh || e.group.links.versionDecided(ctx, others) {
+				return initial, fresh, err
+			}
+			notice("waiting to join the etcd cluster", "reason", "no member knows its etcd version yet, which needs a leader")
 		case c.Former && len(others) == 0:
 			return nil, false, errors.New("log.dirs belong to a cluster, but the etcd data that describes it is gone; put etcd.data.dir back, or start with empty log.dirs")
 		case c.Former:

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
@@ -34,27 +36,44 @@ func (l *links) close() { l.client.CloseIdleConnections() }
 
 // members requests the list of all members from a member.
 func (l *links) members(ctx context.Context, p Peer) ([]*membership.Member, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.tls.URL(p.Addr)+"/members", nil)
-	if err != nil {
+	var out []*membership.Member
+	if err := l.get(ctx, p, "/members", &out); err != nil {
 		return nil, err
+	}
+	return out, nil
+}
+
+// versionDecided reports whether one of the peers knows the etcd version of its cluster. A new cluster serves requests
+// before its leader has decided that version, and etcd refuses to join it until then.
+func (l *links) versionDecided(ctx context.Context, peers []Peer) bool {
+	return slices.ContainsFunc(peers, func(p Peer) bool {
+		var v version.Versions
+		return l.get(ctx, p, "/version", &v) == nil && v.Cluster != "not_decided"
+	})
+}
+
+// get decodes a member's JSON response into out.
+func (l *links) get(ctx context.Context, p Peer, path string, out any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.tls.URL(p.Addr)+path, nil)
+	if err != nil {
+		return err
 	}
 	resp, err := l.client.Do(req)
 	if err != nil {
-		return nil, innermost(err)
+		return innermost(err)
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end below, or not needed
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
+		return fmt.Errorf("answered %s: no etcd member listens there", resp.Status)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
 	if err != nil {
-		return nil, innermost(err)
+		return innermost(err)
 	}
-	var out []*membership.Member
-	if err := json.Unmarshal(body, &out); err != nil {
-		return nil, errors.New("did not answer as an etcd member")
+	if err := json.Unmarshal(body, out); err != nil {
+		return errors.New("did not answer as an etcd member")
 	}
-	return out, nil
+	return nil
 }
 
 // innermost returns the reason inside an error of an HTTP client.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
@@ -17,7 +18,11 @@ import (
 // listingPeer returns the address of a peer that answers with the first list of members once, and then with the later.
 func listingPeer(t *testing.T, first, later []*membership.Member) string {
 	var asked atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/version" {
+			_ = json.NewEncoder(w).Encode(version.Versions{Cluster: version.Version})
+			return
+		}
 		list := first
 		if asked.Swap(true) {
 			list = later
@@ -80,5 +85,27 @@ func TestAPeerThatIsBehindDoesNotDecideHowAMemberJoins(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// It runs alone, because a peer must answer within peerProbeTimeout.
+func TestAMemberJoinsOnlyWhenTheClusterHasAnEtcdVersion(t *testing.T) {
+	self := Peer{2, "127.0.0.1:2"}
+	members := []*membership.Member{listedMember(1, "127.0.0.1:1", true), listedMember(7, self.Addr, false)}
+	var asked atomic.Int32
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/members":
+			_ = json.NewEncoder(w).Encode(members)
+		case asked.Add(1) == 1:
+			_ = json.NewEncoder(w).Encode(version.Versions{Cluster: "not_decided"})
+		default:
+			_ = json.NewEncoder(w).Encode(version.Versions{Cluster: version.Version})
+		}
+	}))
+	defer peer.Close()
+	got := joinOutcome(t, MemberConfig{Self: self, Peers: []Peer{{1, peer.Listener.Addr().String()}, self}})
+	if got != "joins" || asked.Load() < 2 {
+		t.Errorf("the member %s after %d requests for the version; the second one returns it", got, asked.Load())
 	}
 }
