@@ -68,6 +68,8 @@ func unsupported(supported map[string]cluster.VersionRange, finalized map[string
 
 // UpdateFeatures is the request to change finalized features (KIP-584). Reply: UpdateFeaturesResult.
 type UpdateFeatures struct {
+	// Derived has the levels of features that are in force without being stored. They cannot be changed.
+	Derived      map[string]int16
 	Updates      []FeatureUpdate
 	ValidateOnly bool
 }
@@ -122,7 +124,7 @@ func (c *Core) handleUpdateFeatures(ev UpdateFeatures) error {
 		if err != nil {
 			return err
 		}
-		target, outcomes := c.judgeFeatures(ev.Updates, cur.Levels)
+		target, outcomes := c.judgeFeatures(ev, cur.Levels)
 		switch {
 		case cur.Err != "":
 			c.reply(UpdateFeaturesResult{Features: failFeatures(outcomes, cur.Err), Version: -1})
@@ -148,7 +150,7 @@ func (c *Core) handleUpdateFeatures(ev UpdateFeatures) error {
 			return nil
 		}
 	}
-	_, outcomes := c.judgeFeatures(ev.Updates, nil)
+	_, outcomes := c.judgeFeatures(ev, nil)
 	c.reply(UpdateFeaturesResult{Features: failFeatures(outcomes, "other writers keep changing /feature, try again"), Version: -1})
 	return nil
 }
@@ -188,20 +190,22 @@ func failFeatures(outcomes []FeatureOutcome, why string) []FeatureOutcome {
 
 // judgeFeatures returns the outcome of each update, in order, and the finalized levels with the valid ones. If a
 // request names a feature twice, the first update counts (Kafka keeps updates by name).
-func (c *Core) judgeFeatures(updates []FeatureUpdate, existing map[string]int16) (target map[string]int16, outcomes []FeatureOutcome) {
+func (c *Core) judgeFeatures(ev UpdateFeatures, existing map[string]int16) (target map[string]int16, outcomes []FeatureOutcome) {
 	target = maps.Clone(existing)
 	if target == nil {
 		target = map[string]int16{}
 	}
 	seen := map[string]bool{}
-	for _, u := range updates {
+	for _, u := range ev.Updates {
 		if seen[u.Feature] {
 			continue
 		}
 		seen[u.Feature] = true
 		level, finalized := existing[u.Feature]
 		o := FeatureOutcome{Feature: u.Feature}
-		if why := c.judgeFeature(u, level, finalized); why != "" {
+		if derived, ok := ev.Derived[u.Feature]; ok && !finalized {
+			o = judgeDerivedFeature(u, derived)
+		} else if why := c.judgeFeature(u, level, finalized); why != "" {
 			o.Err, o.Message = cluster.InvalidRequest, why
 		} else if u.deletes() {
 			delete(target, u.Feature)
@@ -211,6 +215,16 @@ func (c *Core) judgeFeatures(updates []FeatureUpdate, existing map[string]int16)
 		outcomes = append(outcomes, o)
 	}
 	return target, outcomes
+}
+
+// judgeDerivedFeature accepts the updates that ask for nothing new.
+func judgeDerivedFeature(u FeatureUpdate, level int16) FeatureOutcome {
+	o := FeatureOutcome{Feature: u.Feature}
+	if u.Level != level && (u.Type != UpgradeFeature || u.Level < 1 || u.Level > level) {
+		o.Err = cluster.InvalidUpdateVersion
+		o.Message = fmt.Sprintf("%s has level %d, which follows from the release of klamm and cannot be changed", u.Feature, level)
+	}
+	return o
 }
 
 // deletes reports whether the update deletes the feature: a level below 1, which counts as a downgrade (Kafka:

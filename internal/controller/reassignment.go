@@ -61,7 +61,13 @@ func (p *partitionContext) isReassigned() bool {
 
 // AlterPartitionReassignments is the request to start, replace or cancel reassignments (KIP-455). Reply:
 // AlterPartitionReassignmentsResult.
-type AlterPartitionReassignments struct{ Partitions []PartitionReassignment }
+type AlterPartitionReassignments struct {
+	Partitions []PartitionReassignment
+	// Stopped are brokers that may get replicas although they are not live. The reassignment then waits for them.
+	Stopped []cluster.BrokerID
+	// KeepsReplicationFactor refuses targets with another number of replicas (KIP-860).
+	KeepsReplicationFactor bool
+}
 
 // PartitionReassignment names the new replicas of one partition; a nil Target cancels the reassignment in progress.
 type PartitionReassignment struct {
@@ -92,7 +98,8 @@ func (r AlterPartitionReassignments) detail() string { return aboutPartitions(le
 // the answer:
 //
 //	target empty, with a broker twice or a negative id, or with a
-//	  broker to add that is not live                                 INVALID_REPLICA_ASSIGNMENT
+//	  broker to add that is neither live nor stopped                 INVALID_REPLICA_ASSIGNMENT
+//	another number of replicas, if the request forbids that          INVALID_REPLICATION_FACTOR
 //	cancellation where nothing is in progress                        NO_REASSIGNMENT_IN_PROGRESS
 //	topic queued for deletion, partition unknown                     UNKNOWN_TOPIC_OR_PARTITION
 //	the state cannot be read                                         UNKNOWN_SERVER_ERROR
@@ -117,7 +124,7 @@ func (c *Core) handleAlterPartitionReassignments(ev AlterPartitionReassignments)
 	all := make([]*reassignment, len(order))
 	taken := map[cluster.TopicPartition]bool{}
 	for i, tp := range order {
-		all[i] = c.buildReassignment(tp, asked[tp].Target)
+		all[i] = c.buildReassignment(tp, asked[tp].Target, ev)
 		taken[tp] = all[i].err == cluster.None
 	}
 	// This request replaces one that old tools wrote.
@@ -136,17 +143,23 @@ func (c *Core) handleAlterPartitionReassignments(ev AlterPartitionReassignments)
 }
 
 // buildReassignment checks the request for one partition. A nil target cancels.
-func (c *Core) buildReassignment(tp cluster.TopicPartition, target []cluster.BrokerID) *reassignment {
+func (c *Core) buildReassignment(tp cluster.TopicPartition, target []cluster.BrokerID,
+	ev AlterPartitionReassignments) *reassignment {
 	r := &reassignment{p: c.ctx.partition(tp)}
 	current := cluster.ReplicaAssignment{}
 	if r.p != nil {
 		current = r.p.assignment
 	}
 	if target != nil {
-		if r.validateTarget(target); r.err == cluster.None {
-			if dead := filter(reassignTo(current, target).Adding, func(id cluster.BrokerID) bool { return !c.ctx.isLive(id) }); len(dead) > 0 {
-				r.fail(cluster.InvalidReplicaAssignment, "Replica assignment has brokers that are not alive. Replica list: %v", dead)
-			}
+		r.validateTarget(target)
+		isUnknown := func(id cluster.BrokerID) bool { return !c.ctx.isLive(id) && !slices.Contains(ev.Stopped, id) }
+		switch factor := len(targetOf(current)); {
+		case r.err != cluster.None:
+		case slices.ContainsFunc(difference(target, originOf(current)), isUnknown):
+			r.fail(cluster.InvalidReplicaAssignment, "Replica assignment has brokers that are not alive. Replica list: %v",
+				filter(difference(target, originOf(current)), isUnknown))
+		case ev.KeepsReplicationFactor && r.p != nil && len(target) != factor:
+			r.fail(cluster.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(target))
 		}
 	} else if !current.BeingReassigned() {
 		r.err = cluster.NoReassignmentInProgress

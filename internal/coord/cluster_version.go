@@ -27,6 +27,8 @@ const (
 	VersionTrash = 3
 	// VersionStored is the first that keeps ClusterVersionPath. It has consumer groups and share groups.
 	VersionStored = 4
+	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
+	VersionKafka4 = 5
 )
 
 // ReleaseOf returns the number of the first release that supports a version.
@@ -38,6 +40,8 @@ func ReleaseOf(version int32) string {
 		return "0.2.0"
 	case version == VersionStored:
 		return "0.3.0"
+	case version == VersionKafka4:
+		return "0.4.0"
 	}
 	return "a later release"
 }
@@ -172,6 +176,10 @@ func (v Versions) AllowsNewGroups() bool {
 	return v.Usable() >= VersionStored && len(v.Kafka) == 0 && !v.KeepsWayBack
 }
 
+// IsLikeKafka4 reports whether Kafka 4 is the reference for the cluster's behaviour. Otherwise a broker of Kafka 3 or
+// of an earlier release could become the controller, and the limits of ZooKeeper mode apply.
+func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && len(v.Kafka) == 0 }
+
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
 	if v.Usable() >= version {
@@ -227,24 +235,18 @@ func ReadVersions(ctx context.Context, s Store) (Versions, error) {
 	if err != nil {
 		return Versions{}, err
 	}
-	names, err := List(ctx, s, KlammBrokersPath)
+	var reads Reads
+	known, err := readKlammBrokers(ctx, s, &reads)
 	if err != nil {
-		return Versions{}, fmt.Errorf("list the brokers that run klamm: %w", err)
+		return Versions{}, err
 	}
 	formats, err := List(ctx, s, FormatsPath)
 	if err != nil {
 		return Versions{}, fmt.Errorf("list the formats of the logs: %w", err)
 	}
-	var reads Reads
 	shares, txns := reads.Presence(TopicPath(cluster.ShareStateTopic)), reads.Presence(TopicPath(cluster.TransactionStateTopic))
 	stored := Read(&reads, ClusterVersionPath, DecodeClusterVersion)
 	offsets := reads.Topic(cluster.GroupOffsetsTopic)
-	known := map[cluster.BrokerID]*Found[KlammBroker]{}
-	for _, name := range names {
-		if id, ok := ParseBrokerName(name); ok {
-			known[id] = Read(&reads, KlammBrokerPath(id), DecodeKlammBroker)
-		}
-	}
 	if err := reads.Do(ctx, s); err != nil {
 		return Versions{}, fmt.Errorf("read the cluster's version: %w", err)
 	}

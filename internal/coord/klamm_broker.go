@@ -2,8 +2,11 @@ package coord
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"klamm/internal/protocol/cluster"
 )
@@ -16,11 +19,22 @@ type KlammBroker struct {
 	LogDirs []string
 	// Supports is the KlammVersion of the broker's last start. WriteKlammBroker sets it.
 	Supports int32
-	// Forgotten reports that the operator has given the broker up, so that the cluster's version does not wait for it.
-	// It ends with the broker's next start.
+	// Forgotten reports that the operator has given the broker up, so that it gets no new replicas and the
+	// cluster's version does not wait for it. It ends with the broker's next start.
 	Forgotten bool
 	// User is the SCRAM user with which the broker logs in to the others. It is "" for none, and before 0.4.0.
 	User string
+	// Rack and Endpoints are those of its last start. They are empty before 0.4.0.
+	Rack      string
+	Endpoints []cluster.Endpoint
+}
+
+// storedEndpoint is a cluster.Endpoint in a broker's node.
+type storedEndpoint struct {
+	Listener         string `json:"listener"`
+	SecurityProtocol string `json:"protocol"`
+	Host             string `json:"host"`
+	Port             int32  `json:"port"`
 }
 
 // EncodeKlammBroker returns the data of a broker's node.
@@ -42,6 +56,17 @@ func EncodeKlammBroker(b KlammBroker) []byte {
 	if b.User != "" {
 		out = appendString(append(out, `,"user":`...), b.User)
 	}
+	if b.Rack != "" {
+		out = appendString(append(out, `,"rack":`...), b.Rack)
+	}
+	if len(b.Endpoints) > 0 {
+		stored := make([]storedEndpoint, len(b.Endpoints))
+		for i, e := range b.Endpoints {
+			stored[i] = storedEndpoint(e)
+		}
+		list, _ := json.Marshal(stored) // strings and numbers cannot fail
+		out = append(append(out, `,"endpoints":`...), list...)
+	}
 	return append(out, '}')
 }
 
@@ -51,11 +76,13 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 		return KlammBroker{}, nil
 	}
 	var j struct {
-		Version   int32    `json:"version"`
-		LogDirs   []string `json:"log_dirs"`
-		Supports  int32    `json:"supports"`
-		Forgotten bool     `json:"forgotten"`
-		User      string   `json:"user"`
+		Version   int32            `json:"version"`
+		LogDirs   []string         `json:"log_dirs"`
+		Supports  int32            `json:"supports"`
+		Forgotten bool             `json:"forgotten"`
+		User      string           `json:"user"`
+		Rack      string           `json:"rack"`
+		Endpoints []storedEndpoint `json:"endpoints"`
 	}
 	if err := decodeJSON("klamm broker", data, &j); err != nil {
 		return KlammBroker{}, err
@@ -63,7 +90,11 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 	if j.Supports == 0 {
 		j.Supports = VersionTrash // the only version that wrote the node without the field
 	}
-	return KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User}, nil
+	b := KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User, Rack: j.Rack}
+	for _, e := range j.Endpoints {
+		b.Endpoints = append(b.Endpoints, cluster.Endpoint(e))
+	}
+	return b, nil
 }
 
 // ReadKlammBroker reads a broker's node. It returns an empty KlammBroker if the node does not exist.
@@ -76,6 +107,41 @@ func ReadKlammBroker(ctx context.Context, s Store, id cluster.BrokerID) (KlammBr
 		return KlammBroker{}, fmt.Errorf("read %s: %w", KlammBrokerPath(id), err)
 	}
 	return DecodeKlammBroker(node.Data)
+}
+
+// ReadMembers returns the brokers that have run klamm and were not forgotten, sorted by id, as of their last start. It
+// leaves out those whose node cannot be read.
+func ReadMembers(ctx context.Context, s Store) ([]cluster.Broker, error) {
+	var reads Reads
+	known, err := readKlammBrokers(ctx, s, &reads)
+	if err == nil {
+		err = reads.Do(ctx, s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var members []cluster.Broker
+	for _, id := range slices.Sorted(maps.Keys(known)) {
+		if b := known[id]; b.WasRead() && !b.Value.Forgotten {
+			members = append(members, cluster.Broker{ID: id, Rack: b.Value.Rack, Endpoints: b.Value.Endpoints})
+		}
+	}
+	return members, nil
+}
+
+// readKlammBrokers adds the nodes of all brokers to reads.
+func readKlammBrokers(ctx context.Context, s Store, reads *Reads) (map[cluster.BrokerID]*Found[KlammBroker], error) {
+	names, err := List(ctx, s, KlammBrokersPath)
+	if err != nil {
+		return nil, fmt.Errorf("list the brokers that run klamm: %w", err)
+	}
+	known := map[cluster.BrokerID]*Found[KlammBroker]{}
+	for _, name := range names {
+		if id, ok := ParseBrokerName(name); ok {
+			known[id] = Read(reads, KlammBrokerPath(id), DecodeKlammBroker)
+		}
+	}
+	return known, nil
 }
 
 // WriteKlammBroker replaces the node of this process's broker. It is safe to repeat.

@@ -24,6 +24,8 @@ func TestTheProcessMayUseTheLeastOfItsLimits(t *testing.T) {
 			"/sys/fs/cgroup/pod/klamm/memory.max": "max\n", "/sys/fs/cgroup/pod/memory.max": "1073741824\n"}, 1 << 30},
 		"container with a view of its own": {map[string]string{"/proc/meminfo": total, "/proc/self/cgroup": "0::/\n",
 			"/sys/fs/cgroup/memory.max": "536870912\n"}, 512 << 20},
+		"MemoryHigh of systemd": {map[string]string{"/proc/meminfo": total, "/proc/self/cgroup": "0::/\n",
+			"/sys/fs/cgroup/memory.max": "max\n", "/sys/fs/cgroup/memory.high": "536870912\n"}, 512 << 20},
 		"control group v1": {map[string]string{"/proc/meminfo": total, "/proc/self/cgroup": "5:cpu:/a\n4:memory:/a\n",
 			"/sys/fs/cgroup/memory/a/memory.limit_in_bytes": "2147483648\n"}, 2 << 30},
 		"nothing known": {nil, 4 << 30},

@@ -3,17 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"klamm/internal/broker/txn/version"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -46,7 +41,9 @@ func (b *entrance) bindListeners(ctx context.Context) error {
 		b.bound[i].advertised = b.advertisedEndpoint(&b.bound[i])
 		b.warnOpenListener(&b.bound[i])
 		b.warnOfCertificate(&b.bound[i])
-		b.access.takeShortcut(&b.bound[i])
+	}
+	if needsLoop(b.cfg) {
+		b.loop = newLoop()
 	}
 	return nil
 }
@@ -128,6 +125,9 @@ func (b *service) serverConfig() wire.ServerConfig {
 		interBroker := len(b.bound) == 1 || l.name == c.InterBrokerListener || l.name == c.ControlPlaneListener
 		ls = append(ls, b.access.listeners[l.name].apply(wire.Listener{Name: l.name, Net: l.net, InterBroker: interBroker}))
 	}
+	if b.loop != nil { // the names of configured listeners have no lower case
+		ls = append(ls, wire.Listener{Name: "self", Net: b.loop, InterBroker: true, Principal: loopPrincipal})
+	}
 	return wire.ServerConfig{
 		Listeners: ls, API: b.table, Handler: b.handlers.Handle, Log: b.log,
 		Limits: limits(b.dynamic.Broker()), Features: b.wireFeatures,
@@ -137,59 +137,6 @@ func (b *service) serverConfig() wire.ServerConfig {
 		PaceConnection: b.quotas.pace,
 		HoldConnection: func(host string) time.Duration { return b.quotas.connections.Admit(host, time.Now()) },
 	}
-}
-
-// wireFeatures returns the features for ApiVersions. Kafka reports the same minimum and maximum level for a finalized
-// feature. Clients use the response with the highest epoch, and ignore epochs below 0, which mean that /feature does
-// not exist.
-func (b *service) wireFeatures() wire.Features {
-	stored, epoch := b.features.Now()
-	txns := b.transactionVersion()
-	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed, Offers: b.offeredGroups()}
-	derived := map[string]int16{}
-	if txns.Level > 0 {
-		derived[transactionVersionFeature] = txns.Level
-	}
-	for name, kind := range groupFeatures {
-		if f.Offers.Has(kind) {
-			derived[name] = 1
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(derived)) {
-		s := kmsg.NewApiVersionsResponseSupportedFeature()
-		s.Name, s.MinVersion, s.MaxVersion = name, 0, derived[name]
-		f.Supported = append(f.Supported, s)
-	}
-	levels := map[string]int16{}
-	maps.Copy(levels, stored)
-	maps.Copy(levels, derived)
-	for _, name := range slices.Sorted(maps.Keys(levels)) {
-		l := kmsg.NewApiVersionsResponseFinalizedFeature()
-		l.Name, l.MinVersionLevel, l.MaxVersionLevel = name, levels[name], levels[name]
-		f.Finalized = append(f.Finalized, l)
-	}
-	return f
-}
-
-const transactionVersionFeature = "transaction.version"
-
-// transactionVersion returns the level of transaction.version. With ZooKeeper, Kafka brokers without that feature may
-// join. With etcd, only a release of klamm that is being upgraded can lack it.
-func (b *coordinators) transactionVersion() version.State {
-	if b.txnVersion != nil {
-		return b.txnVersion.Now()
-	}
-	return version.OfCluster(b.version.Now().Usable())
-}
-
-type dialFunc func(ctx context.Context, addr string) (*wire.ClientConn, error)
-
-// dialer returns a function that connects to a listener of any broker, with the security settings of this broker's
-// listener. The client id is the broker's id, as between Kafka's brokers.
-func (b *entrance) dialer(listener string) dialFunc {
-	cfg := b.access.listeners[listener].client(wire.ClientConfig{ClientID: strconv.Itoa(int(b.cfg.ID)), Proof: b.access.proof})
-	cfg.Dial = wire.NewConnectLimit(b.cfg.SocketConnectionSetupTimeout, b.cfg.SocketConnectionSetupTimeoutMax).Bound(cfg.Dial)
-	return func(ctx context.Context, addr string) (*wire.ClientConn, error) { return wire.Dial(ctx, addr, cfg) }
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

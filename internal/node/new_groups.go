@@ -10,10 +10,6 @@ import (
 	"klamm/internal/protocol/wire"
 )
 
-// The features of ApiVersions that report consumer groups and share groups. They are never written to /feature,
-// because Kafka's brokers exit on finalized features that they do not know.
-var groupFeatures = map[string]wire.Offers{"group.version": wire.ConsumerGroups, "share.version": wire.ShareGroups}
-
 func (b *state) isOnZooKeeper() bool { return b.coordination().Config.ZooKeeper.Connect != "" }
 
 func (b *state) kafkaBeside() lifecycle.KafkaBeside {

@@ -119,6 +119,7 @@ type entrance struct {
 	*base
 	access      *access
 	bound       []boundListener
+	loop        *loop          // nil unless needsLoop
 	webListener net.Listener   // nil when web.listen is empty
 	webAddress  *web.Address   // likewise
 	memory      *budget.Budget // of all requests
@@ -343,7 +344,8 @@ func (b *state) loadAccess(ctx context.Context) error {
 
 // self returns the broker for the parts in package lifecycle. The logs must be open.
 func (b *member) self() lifecycle.Broker {
-	return lifecycle.Broker{ID: b.cfg.ID, Store: b.store, Logs: b.logs, Log: b.log, User: b.cfg.ScramLogin().User}
+	return lifecycle.Broker{ID: b.cfg.ID, Store: b.store, Logs: b.logs, Log: b.log,
+		Member: coord.KlammBroker{User: b.cfg.ScramLogin().User, Rack: b.cfg.BrokerRack, Endpoints: b.endpoints()}}
 }
 
 func (b *base) files() lifecycle.Files {
@@ -475,10 +477,12 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 	b.handlers = api.New(api.Deps{
 		Log: b.log, BrokerID: c.ID, ClusterID: b.clusterID, BrokerEpoch: b.registration.Epoch,
 		Table: b.table, LikeKafka39: c.ZooKeeper.Connect != "", NewGroups: b.servedGroups, Config: b.dynamic, Cache: b.cache, Gate: b.presence.Gate(), Store: b.clientStore,
-		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Link: b.channel, Features: b.features,
+		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Features: b.features,
 		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 		Shares: b.shares, ShareState: b.shareCoordinator,
+		LikeKafka4: b.isLikeKafka4, NewLink: b.newControllerLink, DerivedFeatures: b.derivedFeatures,
+		EtcdMembers: b.admin.Coordination.Members,
 	})
 	b.later.audit, b.later.handlers = b.audit, b.handlers
 	return b

@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -61,7 +60,8 @@ func (a *access) loadRules(ctx context.Context, store coord.Store, brokers func(
 	if !c.Enabled {
 		return nil
 	}
-	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log, SuperUsers: c.SuperUsers,
+	a.rules = authorizer.New(authorizer.Options{Store: store, Log: a.log,
+		SuperUsers:           append(slices.Clip(c.SuperUsers), loopPrincipal),
 		AllowEveryoneIfNoACL: c.AllowEveryoneIfNoACL, Failures: a.failures, Brokers: brokers})
 	if err := coord.Retry(ctx, func() error { return a.rules.EnsureRoots(ctx) }); err != nil {
 		return err
@@ -103,9 +103,8 @@ type listenerSecurity struct {
 	mapper   *certs.Mapper
 	sasl     *wire.SASL // nil without SASL
 	login    *config.SASL
-	oauth    *oauth.Validator  // nil without OAUTHBEARER
-	shortcut map[string]string // the bound address by the advertised one; see takeShortcut
-	asBroker wire.LoginFunc    // logs in to other brokers; nil without SASL
+	oauth    *oauth.Validator // nil without OAUTHBEARER
+	asBroker wire.LoginFunc   // logs in to other brokers; nil without SASL
 }
 
 // checkTokensBy prepares the validation of OAUTHBEARER tokens and keeps the provider's keys up to date.
@@ -241,7 +240,7 @@ func (s *listenerSecurity) apply(l wire.Listener) wire.Listener {
 
 // client secures connections to the same listener of other brokers.
 func (s *listenerSecurity) client(cfg wire.ClientConfig) wire.ClientConfig {
-	cfg.Dial = s.dialTCP
+	cfg.Dial = wire.DialTCP
 	if s.certs != nil {
 		cfg.Dial = s.dialTLS
 	}
@@ -249,24 +248,12 @@ func (s *listenerSecurity) client(cfg wire.ClientConfig) wire.ClientConfig {
 	return cfg
 }
 
-// takeShortcut lets a broker that is alone reach itself at its bound address. A single node of KRaft never connects to
-// its advertised address, so in containers that often has a port which only the host can reach.
-func (a *access) takeShortcut(l *boundListener) {
-	if c := a.cfg; c.Translated != nil && c.ZooKeeper.Connect == "" && len(c.Etcd.Endpoints) == 0 && len(c.Etcd.Cluster) < 2 {
-		a.listeners[l.name].shortcut = map[string]string{l.advertised.Addr(): l.net.Addr().String()}
-	}
-}
-
-func (s *listenerSecurity) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return wire.DialTCP(ctx, cmp.Or(s.shortcut[addr], addr))
-}
-
 func (s *listenerSecurity) dialTLS(ctx context.Context, addr string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
-	nc, err := s.dialTCP(ctx, addr)
+	nc, err := wire.DialTCP(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -27,9 +27,10 @@ import (
 // site is a cluster on a store in memory. Its brokers stop and start one by one.
 type site struct {
 	*testing.T
-	dir     string
-	engine  *memstore.Engine
-	brokers map[int32]*running
+	settings map[string]string // of the brokers that start next
+	dir      string
+	engine   *memstore.Engine
+	brokers  map[int32]*running
 }
 
 func newSite(t *testing.T, ids ...int32) *site {
@@ -58,8 +59,11 @@ func (s *site) home(id int32) string { return filepath.Join(s.dir, fmt.Sprint(id
 func (s *site) start(ids ...int32) {
 	s.Helper()
 	for _, id := range ids {
-		s.brokers[id] = startOn(s.T, configure(s.T, s.home(id), map[string]string{"broker.id": fmt.Sprint(id), "log.trash.disk.percent": "100",
-			"log.segment.delete.delay.ms": "0", "log.initial.task.delay.ms": "1", "controlled.shutdown.enable": "false", "replica.fetch.backoff.ms": "20"}), s.engine.Client())
+		settings := map[string]string{"broker.id": fmt.Sprint(id), "log.trash.disk.percent": "100",
+			"log.segment.delete.delay.ms": "0", "log.initial.task.delay.ms": "1", "controlled.shutdown.enable": "false",
+			"replica.fetch.backoff.ms": "20"}
+		maps.Copy(settings, s.settings)
+		s.brokers[id] = startOn(s.T, configure(s.T, s.home(id), settings), s.engine.Client())
 	}
 	s.awaitBrokers()
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
@@ -25,7 +26,7 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := func(topic string) int64 {
-		offsets, err := adm.FetchOffsets(t.Context(), "billing")
+		offsets, err := fetchOffsets(t, r, "billing")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +58,7 @@ func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
 	adm := kadm.NewClient(r.client(t))
 	at := func(topic string) int64 {
-		offsets, err := adm.FetchOffsets(t.Context(), "billing")
+		offsets, err := fetchOffsets(t, r, "billing")
 		if o, ok := offsets.Lookup(topic, 0); ok && err == nil {
 			return o.At
 		}
@@ -141,4 +142,14 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 			t.Errorf("the offsets of topic %s do not return", c.topic)
 		}
 	}
+}
+
+// fetchOffsets asks with a new client, because an old one remembers the former name of a restored topic's id.
+func fetchOffsets(t *testing.T, r *running, group string) (kadm.OffsetResponses, error) {
+	adm, err := kadm.NewOptClient(kgo.SeedBrokers(r.addr))
+	if err != nil {
+		return nil, err
+	}
+	defer adm.Close()
+	return adm.FetchOffsets(t.Context(), group)
 }

@@ -36,7 +36,8 @@ func MemberOf(m config.EtcdMember) etcdstore.Peer {
 
 // DescribeMember converts a member to the form that people see.
 func DescribeMember(i etcdstore.MemberInfo) klammapi.EtcdMember {
-	m := klammapi.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: klammapi.Bytes(i.Bytes), Version: i.Version}
+	m := klammapi.EtcdMember{Broker: cmp.Or(i.Name, "?"), Address: i.Addr, Role: "voter", State: "runs", Bytes: klammapi.Bytes(i.Bytes), Version: i.Version,
+		Term: i.Term, Index: i.Index}
 	switch {
 	case i.Leader:
 		m.Role = "leader"

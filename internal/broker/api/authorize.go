@@ -41,6 +41,9 @@ func (h *Handlers) allowedOnCluster(r *wire.Request, op acl.Operation) bool {
 func (h *Handlers) operationsOn(r *wire.Request, t acl.ResourceType, name string) int32 {
 	granted := int32(0)
 	for _, op := range t.Operations() {
+		if h.d.LikeKafka39 && t.IsOfKafka4(op) {
+			continue
+		}
 		if h.d.Authorizer == nil || h.allowedQuietly(r, op, t, name) {
 			granted |= 1 << op
 		}

@@ -225,6 +225,12 @@ func guardedClusterRequests() []guardedRequest {
 		{0, kmsg.NewPtrListPartitionReassignmentsRequest(), acl.Describe, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
 			return r.(*kmsg.ListPartitionReassignmentsResponse).ErrorCode
 		}},
+		{0, kmsg.NewPtrUnregisterBrokerRequest(), acl.Alter, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
+			return r.(*kmsg.UnregisterBrokerResponse).ErrorCode
+		}},
+		{2, kmsg.NewPtrDescribeQuorumRequest(), acl.Describe, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
+			return r.(*kmsg.DescribeQuorumResponse).ErrorCode
+		}},
 		{1, kmsg.NewPtrUpdateFeaturesRequest(), acl.Alter, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 { return r.(*kmsg.UpdateFeaturesResponse).ErrorCode }},
 		{0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), acl.Describe, acl.Cluster, clusterRefused, func(r kmsg.Response) int16 {
 			return r.(*kmsg.DescribeUserSCRAMCredentialsResponse).ErrorCode

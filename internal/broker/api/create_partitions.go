@@ -14,7 +14,7 @@ import (
 
 // CreatePartitions, key 37, versions 0-3.
 //
-// Only the active controller's broker serves it; others answer NOT_CONTROLLER per topic. It needs ALTER on each topic.
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs ALTER on each topic.
 // topics.Manager checks the additions, in Kafka's order and with its texts. The answer comes, as for CreateTopics, when
 // all partitions of the topics have leaders. Kafka fails the whole request if one topic meets an unexpected error; here
 // only that topic is answered with UNKNOWN_SERVER_ERROR.

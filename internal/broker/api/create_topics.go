@@ -17,7 +17,7 @@ import (
 
 // CreateTopics, key 19, versions 0-7.
 //
-// Only the active controller's broker serves it; others answer NOT_CONTROLLER per topic. It needs CREATE on the cluster
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs CREATE on the cluster
 // or on each topic. topics.Manager checks the topics, in Kafka's order and with its texts.
 //
 // The answer comes when every partition of the new topics has a leader in this broker's metadata, so that a client can

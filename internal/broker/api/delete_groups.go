@@ -11,7 +11,7 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// DeleteGroups, key 42, versions 0-2 (v2 flexible). It needs DELETE on each group. It deletes empty groups with their
+// DeleteGroups, key 42, versions 0-3. It needs DELETE on each group. It deletes empty groups with their
 // offsets. Others are answered with NON_EMPTY_GROUP, unknown ones with GROUP_ID_NOT_FOUND. A group that is named twice
 // is answered once.
 func (h *Handlers) handleDeleteGroups(_ context.Context, r *wire.Request) {

@@ -14,7 +14,7 @@ import (
 
 // DeleteTopics, key 20, versions 0-6.
 //
-// Only the active controller's broker serves it; others answer NOT_CONTROLLER per topic. It needs DELETE on each topic,
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs DELETE on each topic,
 // whether it exists or not. For a topic that is named by its id, the answer contains the name only if the client has
 // DESCRIBE.
 //

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
@@ -13,7 +14,7 @@ import (
 // controller, the cluster id and, on request, the authorized operations.
 //
 //	v1  the endpoint type must be brokers
-//	v2  fenced brokers, of which there are none under a ZooKeeper-mode controller
+//	v2  on request the stopped members, as fenced brokers
 func (h *Handlers) handleDescribeCluster(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeClusterRequest)
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
@@ -43,5 +44,20 @@ func (h *Handlers) handleDescribeCluster(_ context.Context, r *wire.Request) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = h.clusterOperationsFor(r)
 	}
-	r.Respond(resp, 0)
+	if !req.IncludeFencedBrokers {
+		r.Respond(resp, 0)
+		return
+	}
+	h.queue(r, h.bounded(func(ctx context.Context, r *wire.Request) {
+		stopped, err := h.topics.Stopped(ctx, im.HasBroker)
+		e := coord.APIError(err)
+		resp.ErrorCode, resp.ErrorMessage = int16(e.Code), nullable(e.Message)
+		for _, b := range stopped {
+			if at, ok := b.Endpoint(r.Conn.Listener()); ok {
+				resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
+					NodeID: int32(b.ID), Host: at.Host, Port: at.Port, Rack: rackOf(b), IsFenced: true})
+			}
+		}
+		r.Respond(resp, 0)
+	}, r))
 }

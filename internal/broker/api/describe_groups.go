@@ -11,16 +11,14 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// DescribeGroups, key 15, versions 0-5. It needs DESCRIBE on each group. The members' metadata and assignments are set
+// DescribeGroups, key 15, versions 0-6. It needs DESCRIBE on each group. The members' metadata and assignments are set
 // only while the group is stable. A group that is unknown or not classic has the state Dead. A group that is named
 // twice is described once.
-//
-// v6, of Kafka 4, answers an unknown group with an error. It is not served, because kafka-consumer-groups of Kafka 4
-// then ends with a stack trace instead of a message.
 //
 //	v3  authorized operations
 //	v4  instance ids
 //	v5  flexible
+//	v6  GROUP_ID_NOT_FOUND with the state Dead
 func (h *Handlers) handleDescribeGroups(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DescribeGroupsRequest)
 	groups := once(req.Groups)
@@ -63,6 +61,13 @@ func (h *Handlers) describedGroup(r *wire.Request, req *kmsg.DescribeGroupsReque
 		return out
 	}
 	out.State, out.ProtocolType, out.Protocol = d.State, d.ProtocolType, d.Protocol
+	if req.Version >= 6 && d.State == group.Dead.String() {
+		out.ErrorCode, out.ErrorMessage = int16(cluster.GroupIDNotFound), new("Group "+d.Group+" not found.")
+		if d.OtherKind {
+			out.ErrorMessage = new("Group " + d.Group + " is not a classic group.")
+		}
+		return out
+	}
 	if req.IncludeAuthorizedOperations {
 		out.AuthorizedOperations = h.operationsOn(r, acl.Group, d.Group)
 	}

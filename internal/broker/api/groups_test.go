@@ -281,7 +281,7 @@ func TestGroupsAreListedDescribedAndDeleted(t *testing.T) {
 				ProtocolMetadata: joinRequest("", "", nil).Protocols[0].Metadata, MemberAssignment: []byte("mine")}}
 			nosuch.Group, nosuch.State = "nosuch", "Dead"
 			if v == 4 {
-				const all = 1<<acl.Read | 1<<acl.Describe | 1<<acl.Delete
+				const all = 1<<acl.Read | 1<<acl.Describe | 1<<acl.Delete | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
 				busy.AuthorizedOperations, nosuch.AuthorizedOperations = all, all
 			}
 			want.Groups = []kmsg.DescribeGroupsResponseGroup{busy, nosuch}

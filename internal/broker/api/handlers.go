@@ -25,8 +25,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"klamm/internal/base/budget"
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/quota"
@@ -63,6 +61,13 @@ type Deps struct {
 	// LikeKafka39 offers clients no newer versions than Kafka 3.9 in ZooKeeper mode, so that clients see no difference
 	// between brokers.
 	LikeKafka39 bool
+	// LikeKafka4 is coord.Versions.IsLikeKafka4. NewLink is only called while it is true.
+	LikeKafka4 func() bool
+	NewLink    func(LinkOptions) ControllerLink
+	// DerivedFeatures returns the levels of the features that follow from the brokers, and that nobody can set.
+	DerivedFeatures func() map[string]int16
+	// EtcdMembers asks the members of etcd.cluster for their state.
+	EtcdMembers func(context.Context) ([]klammapi.EtcdMember, error)
 	// NewGroups returns the new kinds of groups that this broker offers or has offered; nil for all.
 	NewGroups func() wire.Offers
 	Config    *config.Dynamic // broker config as it is now, and per-topic settings
@@ -81,7 +86,6 @@ type Deps struct {
 	ProducerIDs    *producerid.Manager
 	Controller     Controller        // this broker's own controller module
 	Features       FinalizedFeatures // the finalized features as this broker knows them
-	Link           ControllerLink    // sends requests to the active controller on any broker
 	LogLevels      *loglevel.Levels  // of this broker
 	// Memory limits the memory of all clients together; nil for no limit.
 	Memory *budget.Budget
@@ -124,11 +128,6 @@ type FinalizedFeatures interface {
 	Await(version int32, deadline time.Time, done func(seen bool))
 }
 
-// ControllerLink sends a request to the active controller and waits for the answer. It is safe for concurrent use.
-type ControllerLink interface {
-	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
-}
-
 const (
 	adminWorkers   = 8 // for requests that use the store; more would not make the store faster
 	controlWorkers = 2 // for the controller's requests; at a failover the old and the new controller have a connection each
@@ -149,6 +148,7 @@ type Handlers struct {
 	allTopics   allTopicsCache
 	denials     denialLog
 	writers     writers
+	links       sync.Map // of each *wire.Conn whose requests were forwarded
 	surveys     *wait.Turns
 	changes     *changePace
 	senders     *senders.Check
@@ -177,7 +177,8 @@ func New(d Deps) *Handlers {
 	}
 	h := &Handlers{
 		rejections: newRejections(), d: d,
-		topics:      topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller, Limit: d.Partitions}),
+		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
+			Limit: d.Partitions, LikeKafka4: d.LikeKafka4}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},

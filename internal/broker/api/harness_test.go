@@ -33,6 +33,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/protocol/wire/wiretest"
 	"klamm/internal/security/authorizer"
@@ -134,9 +135,11 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	b.h = New(Deps{
 		Log: log, BrokerID: 0, ClusterID: "test-cluster", BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
 		Table: wire.NewAPITable(), LikeKafka39: properties["zookeeper.connect"] != "", Config: b.config, Cache: b.cache, Store: coord.Metered{Store: b.store},
-		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Link: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
+		Replicas: replicas, Groups: b.groups, Transactions: verify, TxnCoordinator: b.transactions, ProducerIDs: ids, Controller: b.ctl, Features: lifecycle.NewFinalizedFeatures(b.store, nil, log),
 		Memory: b.memory, State: b.state, Quotas: quotas, Settings: follower, LogLevels: loglevel.New(log.Handler(), slog.LevelInfo), Authorizer: newTestAuthorizer(t, ctx, b, log),
 		Shares: b.shares, ShareState: b.shareCoordinator,
+		LikeKafka4: func() bool { return false }, DerivedFeatures: func() map[string]int16 { return nil },
+		EtcdMembers: func(context.Context) ([]klammapi.EtcdMember, error) { return nil, nil },
 	})
 	b.background = append(b.background, b.h.d.Features.(*lifecycle.FinalizedFeatures).Run)
 	b.h.topics.Intn = func(int) int { return 0 } // assignments start at the first broker

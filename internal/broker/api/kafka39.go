@@ -7,6 +7,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 var kafka39 = map[kmsg.Key]int16{
 	kmsg.Produce: 11, kmsg.Fetch: 17, kmsg.ListOffsets: 9, kmsg.Metadata: 12, kmsg.DescribeLogDirs: 4, kmsg.DescribeCluster: 1,
 	kmsg.DescribeTopicPartitions: -1, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4, kmsg.WriteTxnMarkers: 1,
+	kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.DescribeGroups: 5, kmsg.DeleteGroups: 2, kmsg.ListTransactions: 1,
+	kmsg.AlterPartitionAssignments: 0, kmsg.DescribeQuorum: -1, kmsg.UnregisterBroker: -1,
 }
 
 // transactions2 has the versions that transaction.version 2 needs (KIP-890, KIP-1228). They are offered while all
@@ -18,6 +20,8 @@ func (d *Deps) serve(a servedAPI) {
 	d.Table.OfferWith(a.key.Int16(), a.needs())
 	top, newer := kafka39[a.key]
 	switch more, ok := transactions2[a.key]; {
+	case (a.key == kmsg.OffsetCommit || a.key == kmsg.OffsetFetch) && !d.Config.Broker().InterBrokerProtocol.TopicIDs():
+		d.Table.Serve(a.key.Int16(), a.min, top, a.scope()) // later versions would hide the offsets of topics without ids
 	case !newer || !d.LikeKafka39:
 		d.Table.Serve(a.key.Int16(), a.min, a.max, a.scope())
 	case ok:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"klamm/internal/security/acl"
 )
 
-// OffsetCommit, key 8, versions 1-9. It needs READ on the group and on each topic. Version 0, which stores offsets in
+// OffsetCommit, key 8, versions 1-10. It needs READ on the group and on each topic. Version 0, which stores offsets in
 // ZooKeeper, is not served; Kafka 4 has dropped it, too. A partition that is not in this broker's metadata is
 // UNKNOWN_TOPIC_OR_PARTITION; the group coordinator handles the others.
 //
@@ -22,7 +23,8 @@ import (
 //	v6     the leader epoch of the record before the offset
 //	v7     static members
 //	v8     flexible
-//	v9     members of the consumer protocol, whose epoch stands for the generation
+//	v9     members of the consumer protocol, whose epoch stands for the generation; GROUP_ID_NOT_FOUND
+//	v10    topic ids instead of names
 func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -31,13 +33,20 @@ func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 		expires = time.Now().UnixMilli() + req.RetentionTimeMillis
 	}
 	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
-		BeforeEpochs: req.Version < 9}, h: h, r: r}
+		BeforeEpochs: req.Version < 9, ReportsUnknownGroup: req.Version >= 9 && !h.d.LikeKafka39}, h: h, r: r}
 	c.checkGroup()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
-		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		refused := c.checkTopic(t.Topic)
+		refused, isKnown := cmp.Or(c.refused, cluster.UnknownTopicID), true
+		if req.Version >= 10 {
+			t.Topic, isKnown = h.d.Cache.Image().TopicName(t.TopicID)
+		}
+		if isKnown {
+			refused = c.checkTopic(t.Topic)
+		}
+		out.Topic, out.TopicID = t.Topic, t.TopicID
+		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		if known, ok := h.d.Cache.Image().Topic(t.Topic); ok && refused == cluster.None {
 			n := min(len(t.Partitions), len(known.Partitions))
 			c.Offsets, c.codes = slices.Grow(c.Offsets, n), slices.Grow(c.codes, n)
@@ -45,7 +54,8 @@ func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
 			c.add(group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
-				Metadata: text(p.Metadata), CommitTimestamp: p.Timestamp, ExpireTimestamp: expires}, refused, &out.Partitions[j].ErrorCode)
+				Metadata: text(p.Metadata), CommitTimestamp: p.Timestamp, ExpireTimestamp: expires, TopicID: t.TopicID},
+				refused, &out.Partitions[j].ErrorCode)
 		}
 	}
 	if !c.proceeds(resp) {
@@ -88,7 +98,9 @@ func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code
 		*code = int16(refused)
 		return
 	}
-	o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
+	if o.TopicID.IsZero() {
+		o.TopicID = c.h.d.Cache.Image().TopicID(o.Topic)
+	}
 	c.Offsets, c.codes = append(c.Offsets, o), append(c.codes, code)
 }
 

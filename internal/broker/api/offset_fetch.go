@@ -8,12 +8,13 @@ import (
 
 	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
 
-// OffsetFetch, key 9, versions 1-9. It needs DESCRIBE on the group and on each topic. Version 0, which reads from
+// OffsetFetch, key 9, versions 1-10. It needs DESCRIBE on the group and on each topic. Version 0, which reads from
 // ZooKeeper, is not served. A partition without a committed offset is answered with -1 and no error, whether it exists
 // or not.
 //
@@ -24,6 +25,7 @@ import (
 //	v7  only stable offsets: UNSTABLE_OFFSET_COMMIT where a transaction is open (KIP-447)
 //	v8  several groups, each with its error
 //	v9  member id and epoch, for members of the consumer protocol
+//	v10 topic ids instead of names
 func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetFetchRequest)
 	groups := allOffsetsOnce(req.Groups)
@@ -33,11 +35,15 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 	answers := make([]kmsg.OffsetFetchResponseGroup, len(groups))
 	var asks []group.Request
 	var fetches []*groupFetch
+	image := h.d.Cache.Image()
 	for i := range groups {
 		g := &groupFetch{at: i, group: &groups[i], topics: map[string]bool{}}
 		if !h.allowed(r, acl.Describe, acl.Group, g.group.Group) {
 			answers[i] = fetchedGroup(g.group.Group, &group.FetchOffsetsResult{Err: cluster.GroupAuthorizationFailed})
 			continue
+		}
+		if req.Version >= 10 {
+			g.resolveIDs(image)
 		}
 		asks, fetches = append(asks, h.askedOffsets(r, g, req.RequireStable)), append(fetches, g)
 	}
@@ -51,6 +57,9 @@ func (h *Handlers) handleOffsetFetch(_ context.Context, r *wire.Request) {
 			}
 			h.hideOffsets(r, g, &results[i])
 			answers[g.at] = fetchedGroup(g.group.Group, &results[i])
+			if req.Version >= 10 {
+				g.addIDs(image, &answers[g.at])
+			}
 		}
 		resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 		resp.Groups = answers
@@ -83,6 +92,42 @@ type groupFetch struct {
 	at     int // its place in the answer
 	group  *kmsg.OffsetFetchRequestGroup
 	topics map[string]bool
+	// unknown has the response for the topic ids that do not exist.
+	unknown []kmsg.OffsetFetchResponseGroupTopic
+}
+
+// resolveIDs gives the topics of the request their names, and takes out those that do not exist.
+func (g *groupFetch) resolveIDs(im *metadata.Image) {
+	known := g.group.Topics[:0] // stays nil if the request is for all topics
+	for _, t := range g.group.Topics {
+		if name, ok := im.TopicName(t.TopicID); ok {
+			t.Topic = name
+			known = append(known, t)
+			continue
+		}
+		out := kmsg.OffsetFetchResponseGroupTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			out.Partitions = append(out.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+				Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: int16(cluster.UnknownTopicID)})
+		}
+		g.unknown = append(g.unknown, out)
+	}
+	g.group.Topics = known
+}
+
+// addIDs gives the topics of the response their ids. It leaves out the offsets of topics that do not exist any more.
+func (g *groupFetch) addIDs(im *metadata.Image, resp *kmsg.OffsetFetchResponseGroup) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	known := resp.Topics[:0]
+	for _, t := range resp.Topics {
+		if id := im.TopicID(t.Topic); !id.IsZero() {
+			t.TopicID = id
+			known = append(known, t)
+		}
+	}
+	resp.Topics = append(known, g.unknown...)
 }
 
 // askedOffsets returns the request to the group coordinator, for the topics that the client may DESCRIBE.

@@ -6,15 +6,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/controller"
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
 )
 
-// AlterPartitionReassignments, key 45, version 0 (KIP-455). It needs ALTER on the cluster. The answer comes when the
+// AlterPartitionReassignments, key 45, versions 0-1 (KIP-455). It needs ALTER on the cluster. The answer comes when the
 // reassignments have begun; the timeout is ignored, as in Kafka. A broker that is not the controller answers
 // NOT_CONTROLLER for the whole request.
-func (h *Handlers) handleAlterPartitionReassignments(_ context.Context, r *wire.Request) {
+//
+//	v1  can forbid a change of the replication factor (KIP-860)
+func (h *Handlers) handleAlterPartitionReassignments(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	if !h.allowedOnCluster(r, acl.Alter) {
@@ -22,7 +25,17 @@ func (h *Handlers) handleAlterPartitionReassignments(_ context.Context, r *wire.
 		r.Respond(resp, 0)
 		return
 	}
-	var asked controller.AlterPartitionReassignments
+	resp.AllowReplicationFactorChange = req.Version < 1 || req.AllowReplicationFactorChange
+	asked := controller.AlterPartitionReassignments{KeepsReplicationFactor: !resp.AllowReplicationFactorChange}
+	stopped, err := h.topics.Stopped(ctx, h.d.Cache.Image().HasBroker)
+	if e := coord.APIError(err); e.Failed() {
+		resp.ErrorCode, resp.ErrorMessage = int16(e.Code), nullable(e.Message)
+		r.Respond(resp, 0)
+		return
+	}
+	for _, b := range stopped {
+		asked.Stopped = append(asked.Stopped, b.ID)
+	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			one := controller.PartitionReassignment{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}}

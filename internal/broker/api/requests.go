@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/api/auditing"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
@@ -39,6 +40,8 @@ const (
 	// ofConsumerGroups and ofShareGroups requests are only offered while the cluster allows these groups.
 	ofConsumerGroups
 	ofShareGroups
+	// forwarded requests are only served by the controller, see forwarding.go.
+	forwarded
 )
 
 func (a *servedAPI) has(t traits) bool { return a.traits&t != 0 }
@@ -57,8 +60,8 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.Fetch, 0, 18, hasNone, 0, h.handleFetch, nil},
 		{kmsg.ListOffsets, 0, 11, hasNone, 0, h.handleListOffsets, nil},
 		{kmsg.Metadata, 0, 13, hasEffect, 0, h.handleMetadata, nil},
-		{kmsg.OffsetCommit, 1, 9, commitsOffsets, 0, h.handleOffsetCommit, auditing.OffsetsMoved},
-		{kmsg.OffsetFetch, 1, 9, hasNone, 0, h.handleOffsetFetch, nil},
+		{kmsg.OffsetCommit, 1, 10, commitsOffsets, 0, h.handleOffsetCommit, auditing.OffsetsMoved},
+		{kmsg.OffsetFetch, 1, 10, hasNone, 0, h.handleOffsetFetch, nil},
 		{kmsg.FindCoordinator, 0, 6, hasNone, 0, h.handleFindCoordinator, nil},
 		{kmsg.JoinGroup, 0, 9, hasNone, 0, h.handleJoinGroup, nil},
 		{kmsg.Heartbeat, 0, 4, hasNone, 0, h.handleHeartbeat, nil},
@@ -66,9 +69,9 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.SyncGroup, 0, 5, hasNone, 0, h.handleSyncGroup, nil},
 		{kmsg.ConsumerGroupHeartbeat, 0, 1, hasEffect, ofConsumerGroups, h.handleConsumerGroupHeartbeat, nil},
 		{kmsg.ConsumerGroupDescribe, 0, 1, hasNone, ofConsumerGroups, h.handleConsumerGroupDescribe, nil},
-		{kmsg.DescribeGroups, 0, 5, hasNone, 0, h.handleDescribeGroups, nil},
+		{kmsg.DescribeGroups, 0, 6, hasNone, 0, h.handleDescribeGroups, nil},
 		{kmsg.ListGroups, 0, 5, hasNone, surveys, h.handleListGroups, nil},
-		{kmsg.DeleteGroups, 0, 2, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},
+		{kmsg.DeleteGroups, 0, 3, hasEffect, 0, h.handleDeleteGroups, auditing.GroupsDeleted},
 		{kmsg.OffsetDelete, 0, 0, hasEffect, 0, h.handleOffsetDelete, auditing.OffsetsDeleted},
 		{kmsg.ShareGroupHeartbeat, 1, 1, hasNone, ofShareGroups, h.handleShareGroupHeartbeat, nil},
 		{kmsg.ShareGroupDescribe, 1, 1, hasNone, ofShareGroups, h.handleShareGroupDescribe, nil},
@@ -78,11 +81,11 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.ShareFetch, 1, 2, hasNone, ofShareGroups, h.handleShareFetch, nil},
 		{kmsg.ShareAcknowledge, 1, 2, hasNone, ofShareGroups, h.handleShareAcknowledge, nil},
 		{kmsg.OffsetForLeaderEpoch, 0, 4, hasNone, 0, h.handleOffsetForLeaderEpoch, nil},
-		{kmsg.CreateTopics, 0, 7, administers, writes, h.handleCreateTopics, auditing.TopicsCreated},
-		{kmsg.DeleteTopics, 0, 6, administers, writes, h.handleDeleteTopics, auditing.TopicsDeleted},
+		{kmsg.CreateTopics, 0, 7, administers, writes | forwarded, h.handleCreateTopics, auditing.TopicsCreated},
+		{kmsg.DeleteTopics, 0, 6, administers, writes | forwarded, h.handleDeleteTopics, auditing.TopicsDeleted},
 		{kmsg.DeleteRecords, 0, 2, hasEffect, 0, h.handleDeleteRecords, auditing.RecordsDeleted},
 		{kmsg.InitProducerID, 0, 5, hasEffect, 0, h.handleInitProducerID, auditing.ProducerFenced},
-		{kmsg.CreatePartitions, 0, 3, administers, writes, h.handleCreatePartitions, auditing.PartitionsCreated},
+		{kmsg.CreatePartitions, 0, 3, administers, writes | forwarded, h.handleCreatePartitions, auditing.PartitionsCreated},
 		{kmsg.DescribeConfigs, 0, 4, administers, local, h.handleDescribeConfigs, nil},
 		{kmsg.AlterConfigs, 0, 2, administers, local | writes, h.handleAlterConfigs, auditing.ConfigsReplaced},
 		{kmsg.IncrementalAlterConfigs, 0, 1, administers, local | writes, h.handleIncrementalAlterConfigs, auditing.ConfigsAltered},
@@ -92,7 +95,7 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.AlterReplicaLogDirs, 0, 2, administers, local | writes, h.handleAlterReplicaLogDirs, auditing.ReplicasMoved},
 		{kmsg.DescribeLogDirs, 0, 5, administers, local | listsReplicas, h.handleDescribeLogDirs, nil},
 		{kmsg.DescribeUserSCRAMCredentials, 0, 0, administers, local, h.handleDescribeUserSCRAM, nil},
-		{kmsg.AlterUserSCRAMCredentials, 0, 0, administers, local | writes, h.handleAlterUserSCRAM, auditing.UsersAltered},
+		{kmsg.AlterUserSCRAMCredentials, 0, 0, administers, local | writes | forwarded, h.handleAlterUserSCRAM, auditing.UsersAltered},
 		{kmsg.CreateDelegationToken, 0, 3, administers, local | writes, h.handleCreateToken, auditing.TokenCreated},
 		{kmsg.RenewDelegationToken, 0, 2, administers, local | writes, h.handleRenewToken, auditing.TokenRenewed},
 		{kmsg.ExpireDelegationToken, 0, 2, administers, local | writes, h.handleExpireToken, auditing.TokenExpired},
@@ -108,12 +111,14 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.TxnOffsetCommit, 0, 5, hasEffect, 0, h.handleTxnOffsetCommit, nil},
 		{kmsg.EndTxn, 0, 5, hasEffect, 0, h.handleEndTxn, nil},
 		{kmsg.DescribeTransactions, 0, 0, hasNone, 0, h.handleDescribeTransactions, nil},
-		{kmsg.ListTransactions, 0, 1, hasNone, surveys, h.handleListTransactions, nil},
+		{kmsg.ListTransactions, 0, 2, hasNone, surveys, h.handleListTransactions, nil},
 		{kmsg.WriteTxnMarkers, 0, 2, hasEffect, 0, h.handleWriteTxnMarkers, auditing.TransactionsEnded},
-		{kmsg.ElectLeaders, 0, 2, hasEffect, 0, h.handleElectLeaders, auditing.LeadersElected},
-		{kmsg.UpdateFeatures, 0, 1, hasEffect, 0, h.handleUpdateFeatures, nil},
-		{kmsg.AlterPartitionAssignments, 0, 0, hasEffect, 0, h.handleAlterPartitionReassignments, auditing.PartitionsMoved},
-		{kmsg.ListPartitionReassignments, 0, 0, hasNone, surveys, h.handleListPartitionReassignments, nil},
+		{kmsg.ElectLeaders, 0, 2, hasEffect, forwarded, h.handleElectLeaders, auditing.LeadersElected},
+		{kmsg.UpdateFeatures, 0, 1, hasEffect, forwarded, h.handleUpdateFeatures, nil},
+		{kmsg.AlterPartitionAssignments, 0, 1, hasEffect, forwarded, h.onWorker(h.handleAlterPartitionReassignments), auditing.PartitionsMoved},
+		{kmsg.ListPartitionReassignments, 0, 0, hasNone, surveys | forwarded, h.handleListPartitionReassignments, nil},
+		{kmsg.UnregisterBroker, 0, 0, administers, writes, h.handleUnregisterBroker, auditing.BrokerUnregistered},
+		{kmsg.DescribeQuorum, 0, 2, hasNone, 0, h.onWorker(h.handleDescribeQuorum), nil},
 
 		// Brokers send many of these over one connection, for different partitions. Epochs protect their order.
 		{kmsg.LeaderAndISR, 0, 7, hasNone, ofBrokers | local, h.controlInOrder(h.confirmed(h.handleLeaderAndISR)), nil},
@@ -146,6 +151,9 @@ func (h *Handlers) add(a servedAPI) {
 	if a.has(listsReplicas) {
 		a.handle = h.listingReplicas(a.handle)
 	}
+	if a.has(forwarded) {
+		a.handle = h.forwarding(a.handle)
+	}
 	if a.has(ofBrokers) {
 		a.handle = h.betweenBrokers(a.handle)
 	}
@@ -157,7 +165,14 @@ func (h *Handlers) add(a servedAPI) {
 
 // addOwn enters klamm's own requests. Few of them change something, so their writes are counted but not delayed.
 func (h *Handlers) addOwn() {
-	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: h.onWorker(h.handleOwn)})
+	onWorker := h.onWorker(h.handleOwn)
+	h.add(servedAPI{key: kmsg.Key(wire.KeyOwn), effect: hasNone, handle: func(ctx context.Context, r *wire.Request) {
+		if r.Msg.(*klammapi.Request).Path == actForPath {
+			h.handleActFor(r)
+			return
+		}
+		onWorker(ctx, r)
+	}})
 	h.d.Table.ServeOwn()
 }
 

@@ -17,7 +17,8 @@ import (
 // The controller checks each feature on its own and writes the valid ones together. The answer comes when this broker
 // has seen the change. After the timeout, accepted updates are answered with FEATURE_UPDATE_FAILED. A broker that is
 // not the controller answers NOT_CONTROLLER. klamm has no features to finalize, like Kafka's brokers with ZooKeeper, so
-// clients can only delete features that others finalized.
+// clients can only delete features that others finalized. An upgrade of a derived feature succeeds if it has
+// that level or a higher one, because scripts for Kafka begin with it.
 //
 //	v1  upgrade type instead of a flag, validate only
 func (h *Handlers) handleUpdateFeatures(_ context.Context, r *wire.Request) {
@@ -29,7 +30,9 @@ func (h *Handlers) handleUpdateFeatures(_ context.Context, r *wire.Request) {
 		return
 	}
 	deadline := time.Now().Add(max(0, requestTimeout(req.TimeoutMillis)))
-	askController(h, updateFeaturesAsked(req), func(result controller.UpdateFeaturesResult) {
+	asked := updateFeaturesAsked(req)
+	asked.Derived = h.d.DerivedFeatures()
+	askController(h, asked, func(result controller.UpdateFeaturesResult) {
 		resp.ErrorCode, resp.ErrorMessage = int16(result.Err), nullable(result.Message)
 		for _, f := range result.Features {
 			out := kmsg.NewUpdateFeaturesResponseResult()

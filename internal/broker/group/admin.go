@@ -12,7 +12,7 @@ func (c *Core) describe(id string) Description {
 	if g := c.groups[id]; g != nil && g.members == nil {
 		return Description{Group: id, State: Empty.String()}
 	}
-	return Description{Group: id, State: Dead.String()}
+	return Description{Group: id, State: Dead.String(), OtherKind: c.groups[id] != nil}
 }
 
 // States returns all states.

@@ -139,6 +139,7 @@ type (
 
 	// Description is the result of Describe. The state is Dead for an unknown group, and for one that is not classic.
 	Description struct {
+		OtherKind    bool // the group exists, and is not classic
 		Err          cluster.ErrorCode
 		Group        string
 		State        string

@@ -177,7 +177,11 @@ func (c *Core) handleCommit(e Commit) {
 	g := c.groups[e.Group]
 	if g == nil {
 		if e.Generation >= 0 && e.Txn == nil {
-			c.reply(e.Token, commitError(e, cluster.IllegalGeneration))
+			code := cluster.IllegalGeneration
+			if e.ReportsUnknownGroup {
+				code = cluster.GroupIDNotFound
+			}
+			c.reply(e.Token, commitError(e, code))
 			return
 		}
 		// The group only stores offsets, and its consumers assign their partitions themselves.

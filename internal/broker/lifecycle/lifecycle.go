@@ -19,5 +19,6 @@ type Broker struct {
 	Store coord.Store
 	Logs  *commitlog.Manager
 	Log   *slog.Logger
-	User  string // see coord.KlammBroker
+	// Member is what the store remembers of the broker, without its log dirs.
+	Member coord.KlammBroker
 }

@@ -46,7 +46,7 @@ func (e *StartEvidence) Judge(ctx context.Context) error {
 // with the same id: that one must not change the names of the first one's log dirs.
 func (e *StartEvidence) Remember(ctx context.Context) error {
 	err := coord.Retry(ctx, func() error {
-		return coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: e.starts, User: e.b.User})
+		return e.write(ctx, e.starts)
 	})
 	if err != nil {
 		return fmt.Errorf("write the names of the log dirs: %w", err)
@@ -81,9 +81,15 @@ func (e *StartEvidence) forgetLostDirs(ctx context.Context, settled commitlog.Wi
 	if len(e.starts) <= e.dirs {
 		return true
 	}
-	err := coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, coord.KlammBroker{LogDirs: settled, User: e.b.User})
+	err := e.write(ctx, settled)
 	if err != nil && ctx.Err() == nil {
 		e.b.Log.Warn("cannot delete the names of lost log dirs from the store, retrying", "err", err)
 	}
 	return err == nil
+}
+
+func (e *StartEvidence) write(ctx context.Context, logDirs []string) error {
+	member := e.b.Member
+	member.LogDirs = logDirs
+	return coord.WriteKlammBroker(ctx, e.b.Store, e.b.ID, member)
 }

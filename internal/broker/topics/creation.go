@@ -75,7 +75,9 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		return
 	}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
-	v := creationValidator{manager: m, assignReplicas: m.newAssigner(ctx), room: &room, image: m.Cache.Image(), found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
+	image := m.Cache.Image()
+	v := creationValidator{manager: m, members: m.newMembers(ctx, racksOf(image.Brokers())), room: &room, image: image,
+		found: found, existing: existing, validateOnly: validateOnly, trash: m.trashOnce(ctx, items)}
 	var groups []*coord.AtomicGroup
 	var writing []*Creation
 	gate := coord.VersionGate{Store: m.Store}

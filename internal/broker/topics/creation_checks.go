@@ -25,8 +25,8 @@ type creationValidator struct {
 	// trash returns the deleted topics. It reads them once for all restorations of the request.
 	trash func() (*restorable, error)
 
-	assignReplicas assigner
-	validateOnly   bool
+	members      *members
+	validateOnly bool
 }
 
 // validate runs the checks in Kafka's order and returns the first failure. It fills in the item's replicas and settings
@@ -72,7 +72,7 @@ func nullSettings(settings []Setting) cluster.APIError {
 	return cluster.Errorf(cluster.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(null, ","))
 }
 
-// assign takes the client's assignment, or makes one over the live brokers.
+// assign takes the client's assignment, or makes one.
 func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	if len(c.Assignment) > 0 {
 		c.Replicas = c.Assignment
@@ -93,7 +93,7 @@ func (v *creationValidator) assign(c *Creation) cluster.APIError {
 	if e := v.room.precheck(partitions, c.priority()); e.Failed() {
 		return e
 	}
-	lists, e := v.assignReplicas(racksOf(v.image.Brokers()), partitions, rf, cluster.RandomStart)
+	lists, e := v.members.assign(partitions, rf, cluster.RandomStart)
 	for p, replicas := range lists {
 		c.Replicas[int32(p)] = replicas
 	}
@@ -123,9 +123,7 @@ func (v *creationValidator) checkName(c *Creation) cluster.APIError {
 	return cluster.Errorf(cluster.InvalidTopicException, "Topic '%s' collides with existing topics: %s", c.Name, strings.Join(colliding, ", "))
 }
 
-// checkAssignment checks an assignment that the client chose. Assignments by klamm are always valid. Unlike Kafka,
-// klamm requires that all brokers are live. In Kafka, a topic without a live replica has no leader, is missing from all
-// metadata, and cannot be deleted.
+// checkAssignment checks an assignment that the client chose. Assignments by klamm are always valid.
 func (v *creationValidator) checkAssignment(c *Creation) cluster.APIError {
 	if len(c.Assignment) == 0 {
 		return cluster.APIError{}
@@ -153,12 +151,13 @@ func (v *creationValidator) checkAssignment(c *Creation) cluster.APIError {
 	for i, p := range partitions {
 		lists[i] = c.Replicas[p]
 	}
-	if dead := unknownBrokers(lists, v.image.HasBroker); len(dead) > 0 {
+	dead, e := v.members.unknown(lists)
+	if len(dead) > 0 {
 		slices.Sort(dead)
 		return cluster.Errorf(cluster.InvalidReplicaAssignment, "Replica assignment names brokers that are not live: %s. Live brokers: %s.",
 			joinIDs(dead), joinIDs(idsOf(v.image.Brokers())))
 	}
-	return cluster.APIError{}
+	return e
 }
 
 func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {

@@ -18,7 +18,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options are the parts that a Manager works with. All fields but Limit are required.
+// Options are the parts that a Manager works with. Fields are required unless their comment says otherwise.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -26,6 +26,8 @@ type Options struct {
 	Store      coord.Store
 	Controller Controller     // of this broker
 	Limit      PartitionLimit // optional
+	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
+	LikeKafka4 func() bool
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent

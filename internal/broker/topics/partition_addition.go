@@ -35,13 +35,13 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 	if len(pending) == 0 {
 		return
 	}
-	brokers, err := readBrokers(ctx, m.Store)
+	live, err := readBrokers(ctx, m.Store)
 	if err != nil {
 		m.failAdditions(pending, "could not read brokers before adding partitions", err)
 		return
 	}
 	room := admission{manager: m, charge: charge, validateOnly: validateOnly}
-	assign := m.newAssigner(ctx)
+	brokers := m.newMembers(ctx, live)
 	for try := 0; len(pending) > 0; try++ {
 		left := maxPartitionsPerRequest
 		names := make([]string, 0, len(pending))
@@ -59,7 +59,7 @@ func (m *Manager) AddPartitions(ctx context.Context, items []*Addition, validate
 			if p.Err = chargeAssignment(ctx, p.Count); p.Err.Failed() {
 				continue
 			}
-			topic, e := m.extend(p, found[p.Topic], brokers, assign, left, &room)
+			topic, e := m.extend(p, found[p.Topic], brokers, left, &room)
 			if p.Err = e; e.Failed() {
 				continue
 			}
@@ -115,7 +115,7 @@ func (m *Manager) failAdditions(items []*Addition, message string, err error) {
 
 // extend checks an addition in Kafka's order and returns the topic with the new partitions. most is the highest number
 // of partitions that may be added.
-func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, assign assigner, most int, room *admission) (coord.Topic, cluster.APIError) {
+func (m *Manager) extend(p *Addition, t *Stored, brokers *members, most int, room *admission) (coord.Topic, cluster.APIError) {
 	switch {
 	case t == nil || !t.Exists || len(t.Topic.Partitions) == 0:
 		return coord.Topic{}, cluster.Errorf(cluster.UnknownTopicOrPartition, "The topic '%s' does not exist.", p.Topic)
@@ -143,7 +143,7 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, a
 	if !ok { // Kafka: AdminOperationException
 		return coord.Topic{}, cluster.APIError{Code: cluster.UnknownServerError}
 	}
-	lists, e := newPartitions(p, first.Replicas, old, brokers, assign)
+	lists, e := newPartitions(p, first.Replicas, old, brokers)
 	if e.Failed() {
 		return coord.Topic{}, e
 	}
@@ -157,22 +157,23 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers []cluster.BrokerRack, a
 
 // newPartitions returns the replicas of the new partitions: the client's choice, or an assignment that continues the
 // pattern of partition 0, whose replicas are first.
-func newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers []cluster.BrokerRack, assign assigner) ([][]cluster.BrokerID, cluster.APIError) {
+func newPartitions(p *Addition, first []cluster.BrokerID, old int, brokers *members) ([][]cluster.BrokerID, cluster.APIError) {
 	increment := p.Count - old
 	if p.Assignment != nil {
 		return p.Assignment, checkNewPartitions(p.Assignment, increment, old, len(first), brokers)
 	}
-	start := max(0, slices.IndexFunc(brokers, func(b cluster.BrokerRack) bool { return len(first) > 0 && b.ID >= first[0] }))
-	return assign(brokers, increment, len(first), cluster.AssignmentStart{Index: start, Partition: old})
+	start := max(0, slices.IndexFunc(brokers.live, func(b cluster.BrokerRack) bool { return len(first) > 0 && b.ID >= first[0] }))
+	return brokers.assign(increment, len(first), cluster.AssignmentStart{Index: start, Partition: old})
 }
 
 // checkNewPartitions validates an assignment that the client chose (Kafka: createPartitions,
 // validateReplicaAssignment). Kafka checks again later that all brokers are available; the first rule here implies it.
-func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationFactor int, brokers []cluster.BrokerRack) cluster.APIError {
-	isKnown := func(id cluster.BrokerID) bool {
-		return slices.ContainsFunc(brokers, func(b cluster.BrokerRack) bool { return b.ID == id })
+func checkNewPartitions(lists [][]cluster.BrokerID, increment, old, replicationFactor int, brokers *members) cluster.APIError {
+	unknown, e := brokers.unknown(lists)
+	if e.Failed() {
+		return e
 	}
-	if unknown := unknownBrokers(lists, isKnown); len(unknown) > 0 {
+	if len(unknown) > 0 {
 		return cluster.Errorf(cluster.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", joinIDs(unknown))
 	}
 	if len(lists) != increment {

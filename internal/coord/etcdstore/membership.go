@@ -38,6 +38,8 @@ type MemberInfo struct {
 	// full, the cluster's state cannot change.
 	Full    bool
 	Version string
+	// Term and Index are those of Raft. The index is the last one that the member knows as committed.
+	Term, Index int64
 }
 
 // statusTimeout limits the wait for the status of a member.
@@ -196,6 +198,7 @@ func (m *Membership) ask(ctx context.Context, info *MemberInfo, started bool) {
 		return
 	}
 	info.Leader, info.Bytes, info.Used, info.Version = s.Leader == info.ID, s.DbSize, s.DbSizeInUse, s.Version
+	info.Term, info.Index = int64(s.RaftTerm), int64(s.RaftIndex)
 	if s.Leader == 0 {
 		info.Err = errors.New("knows no leader")
 	}

@@ -40,8 +40,7 @@ func AssignReplicas(brokers []BrokerRack, partitions, replicationFactor int, at 
 	case replicationFactor <= 0:
 		return nil, Errorf(InvalidReplicationFactor, "Replication factor must be larger than 0.")
 	case replicationFactor > len(brokers):
-		return nil, Errorf(InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.",
-			replicationFactor, len(brokers))
+		return nil, tooFewBrokers(replicationFactor, len(brokers))
 	}
 	if intn == nil {
 		intn = rand.IntN
@@ -65,6 +64,35 @@ func AssignReplicas(brokers []BrokerRack, partitions, replicationFactor int, at 
 		// Kafka: AdminOperationException, which has no error code, so clients do not see its text.
 		return nil, APIError{Code: UnknownServerError}
 	}
+}
+
+func tooFewBrokers(factor, brokers int) APIError {
+	return Errorf(InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", factor, brokers)
+}
+
+// AssignWithStopped is AssignReplicas for the live brokers. If these are too few, stopped ones get the last replicas in
+// turn, first those in racks without a replica. As in Kafka 4, a stopped broker is never the preferred leader.
+func AssignWithStopped(live, stopped []BrokerRack, partitions, factor int, at AssignmentStart,
+	intn func(n int) int) ([][]BrokerID, APIError) {
+	if factor <= len(live) || len(live) == 0 || partitions <= 0 {
+		return AssignReplicas(live, partitions, factor, at, intn)
+	}
+	if all := len(live) + len(stopped); factor > all {
+		return nil, tooFewBrokers(factor, all)
+	}
+	lists, e := AssignReplicas(live, partitions, len(live), at, intn)
+	for p := range lists {
+		first := (at.Partition + p) % len(stopped)
+		used, left := slices.Clone(live), slices.Concat(stopped[first:], stopped[:first])
+		for len(used) < factor {
+			i := max(0, slices.IndexFunc(left, func(b BrokerRack) bool {
+				return !slices.ContainsFunc(used, func(u BrokerRack) bool { return u.Rack == b.Rack })
+			}))
+			lists[p], used = append(lists[p], left[i].ID), append(used, left[i])
+			left = slices.Delete(left, i, i+1)
+		}
+	}
+	return lists, e
 }
 
 // roundRobin is the state of one assignment. shift grows by one each time the first replicas have used all brokers

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -130,4 +131,14 @@ func TestAssignmentIsBalanced(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStoppedBrokersGetTheLastReplicasInTurnAndByRack(t *testing.T) {
+	live, stopped := []BrokerRack{{1, "a"}}, []BrokerRack{{2, "a"}, {3, "b"}, {4, "b"}}
+	for factor, want := range map[int]string{1: "[[1] [1] [1]]", 2: "[[1 3] [1 3] [1 4]]", 3: "[[1 3 2] [1 3 4] [1 4 2]]", 5: "[]"} {
+		got, e := AssignWithStopped(live, stopped, 3, factor, AssignmentStart{}, nil)
+		if fmt.Sprint(got) != want || e.Failed() != (factor == 5) {
+			t.Errorf("%d replicas: %v, %v; want %s", factor, got, e, want)
+		}
+	}
 }

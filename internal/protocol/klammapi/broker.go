@@ -206,4 +206,6 @@ type EtcdMember struct {
 	State   string `json:"state" col:"STATE"`           // "runs", or the fault
 	Bytes   Bytes  `json:"bytes" col:"DATABASE,drop=2"` // -1 if the member does not answer
 	Version string `json:"version,omitempty" col:"ETCD,drop=1"`
+	// Term and Index are those of Raft, for DescribeQuorum.
+	Term, Index int64 `json:"-"`
 }

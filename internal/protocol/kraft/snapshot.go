@@ -14,6 +14,9 @@ import (
 // MetadataVersion is the feature that decides the versions of all records. A snapshot begins with it.
 const MetadataVersion = "metadata.version"
 
+// MetadataVersionOf44 is its level in a new cluster of Kafka 4.4: 4.4-IV2.
+const MetadataVersionOf44 = 33
+
 // snapshotBatch is the size from which a batch of a snapshot takes no more records. Kafka reads up to 8 MiB.
 const snapshotBatch = 256 << 10
 

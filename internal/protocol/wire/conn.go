@@ -41,6 +41,7 @@ type Conn struct {
 
 	software   atomic.Pointer[[2]string]
 	identity   atomic.Pointer[Identity] // nil until the client is authenticated
+	origin     atomic.Pointer[Origin]   // see ActFor
 	account    atomic.Pointer[budget.Account]
 	lastActive atomic.Int64 // time of the last byte read or written, by clock.Nanos
 	muteUntil  atomic.Int64 // by clock.Nanos; 0 if the connection is not muted
@@ -97,6 +98,9 @@ func newConn(ctx context.Context, id uint64, srv *Server, l *Listener, nc net.Co
 	if socket, ok := nc.(syscall.Conn); ok {
 		c.out.socket, _ = socket.SyscallConn() // without it, records are copied
 	}
+	if l.Principal != "" {
+		c.identity.Store(&Identity{Principal: l.Principal})
+	}
 	if l.SASL != nil {
 		c.account.Store(srv.budget.Stranger())
 	} else {
@@ -112,14 +116,19 @@ func (c *Conn) ID() uint64 { return c.id }
 // Listener returns the name of the connection's listener.
 func (c *Conn) Listener() string { return c.listener.Name }
 
-// InterBroker reports whether that listener is marked InterBroker.
-func (c *Conn) InterBroker() bool { return c.listener.InterBroker }
+// InterBroker reports whether that listener is marked InterBroker. It is false for forwarded requests.
+func (c *Conn) InterBroker() bool { return c.listener.InterBroker && !c.IsForwarded() }
 
 // RemoteAddr returns the client's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 
 // RemoteHost returns the client's address without the port.
-func (c *Conn) RemoteHost() string { return c.host }
+func (c *Conn) RemoteHost() string {
+	if o := c.origin.Load(); o != nil {
+		return o.Host
+	}
+	return c.host
+}
 
 // LocalAddr returns the address that the client connected to.
 func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }
@@ -135,6 +144,9 @@ func (c *Conn) ClientSoftware() (name, version string) {
 
 // Principal returns the client's principal. It is AnonymousPrincipal for clients without authentication.
 func (c *Conn) Principal() string {
+	if o := c.origin.Load(); o != nil {
+		return o.Principal
+	}
 	if who := c.identity.Load(); who != nil {
 		return who.Principal
 	}
@@ -143,6 +155,9 @@ func (c *Conn) Principal() string {
 
 // ByToken reports whether the client has authenticated with a delegation token.
 func (c *Conn) ByToken() bool {
+	if o := c.origin.Load(); o != nil {
+		return o.Token
+	}
 	who := c.identity.Load()
 	return who != nil && who.Token
 }

@@ -11,6 +11,7 @@ import (
 
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
+	"klamm/internal/base/connlimit"
 )
 
 const (
@@ -62,6 +63,9 @@ func (c *Conn) memory() *budget.Account { return c.account.Load() }
 func (c *Conn) Client() string {
 	if name := c.Principal(); name != AnonymousPrincipal {
 		return name
+	}
+	if o := c.origin.Load(); o != nil {
+		return connlimit.Network(o.Host)
 	}
 	return c.network
 }

@@ -64,6 +64,9 @@ func (r *reader) takeProof() (proof []byte) {
 // If the proof is wrong, FromBroker closes the connection, so that the request gets no response. The sender may be a
 // broker that has yet to learn of a new secret. It repeats the request on a new connection, with a new proof.
 func (c *Conn) FromBroker() bool {
+	if c.IsForwarded() {
+		return false
+	}
 	if c.fromBroker.Load() {
 		return true
 	}

@@ -29,6 +29,8 @@ type Listener struct {
 	SASL *SASL
 	// TLSPrincipal, if set, returns the principal of a TLS connection without SASL. "" means anonymous.
 	TLSPrincipal func(tls.ConnectionState) (string, error)
+	// Principal, if set, is the principal of all connections. It is for a listener that only this process can reach.
+	Principal string
 }
 
 // ServerConfig configures a Server.

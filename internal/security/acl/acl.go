@@ -66,8 +66,9 @@ const (
 	IdempotentWrite Operation = 12
 	CreateTokens    Operation = 13
 	DescribeTokens  Operation = 14
+	TwoPhaseCommit  Operation = 15
 
-	operationsEnd = 15
+	operationsEnd = 16
 )
 
 // Permission is the effect of a rule: it allows or denies.
@@ -106,7 +107,7 @@ var (
 	resourceNames = [resourceTypesEnd]string{"Unknown", "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User"}
 	patternNames  = [5]string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"}
 	opNames       = [operationsEnd]string{"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction",
-		"DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens"}
+		"DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit"}
 	permissionNames = [4]string{"Unknown", "Any", "Deny", "Allow"}
 	// resourceEnums is how notifications spell the types.
 	resourceEnums = [resourceTypesEnd]string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"}
@@ -186,7 +187,7 @@ func (b *Binding) Fault() string {
 		return fmt.Sprintf("a rule cannot have the resource type %d", b.Type)
 	case b.Kind != Literal && b.Kind != Prefixed:
 		return fmt.Sprintf("a rule cannot have the pattern type %s: it must be LITERAL or PREFIXED", b.Kind)
-	case b.Operation < All || b.Operation > DescribeTokens:
+	case b.Operation < All || b.Operation > TwoPhaseCommit:
 		return fmt.Sprintf("a rule cannot have the operation %d", b.Operation)
 	case b.Permission != Allow && b.Permission != Deny:
 		return fmt.Sprintf("a rule cannot have the permission type %d", b.Permission)

@@ -24,7 +24,7 @@ func (f *Filter) Fault() string {
 		return fmt.Sprintf("resource type %d is unknown", f.Type)
 	case f.Kind < AnyPattern || f.Kind > Prefixed:
 		return fmt.Sprintf("pattern type %d is unknown", f.Kind)
-	case f.Operation < AnyOperation || f.Operation > DescribeTokens:
+	case f.Operation < AnyOperation || f.Operation > TwoPhaseCommit:
 		return fmt.Sprintf("operation %d is unknown", f.Operation)
 	case f.Permission < AnyPermission || f.Permission > Allow:
 		return fmt.Sprintf("permission type %d is unknown", f.Permission)

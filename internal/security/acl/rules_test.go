@@ -238,7 +238,7 @@ func TestRulesThatCannotBeCreated(t *testing.T) {
 		"a name with a slash":   func(b *Binding) { b.Host = "example.org/8" },
 		"both kinds of address": func(b *Binding) { b.Host = "::ffff:0:0/90" },
 		"no principal type":     func(b *Binding) { b.Principal = "alice" },
-		"an operation too high": func(b *Binding) { b.Operation = 15 },
+		"an operation too high": func(b *Binding) { b.Operation = 16 },
 	} {
 		b := good
 		change(&b)

@@ -260,7 +260,8 @@ func (w *World) askRandom(from *Node) {
 	case 8:
 		w.requestRandomReassignment()
 	case 9, 10:
-		w.ask(to, token, controller.AlterPartitionReassignments{Partitions: w.randomReassignment()})
+		w.ask(to, token, controller.AlterPartitionReassignments{Partitions: w.randomReassignment(),
+			Stopped: []cluster.BrokerID{2, 3}})
 	case 11:
 		w.ask(to, token, controller.ListPartitionReassignments{All: w.rng.IntN(2) == 0, Partitions: w.randomPartitions()})
 	case 6, 7:

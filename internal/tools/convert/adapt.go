@@ -127,7 +127,7 @@ func (d *decision) adaptToKlamm() {
 		case allowsEveryone:
 			d.refusals.add("klamm cannot keep these ACLs, and with allow.everyone.if.no.acl.found=true their resources "+
 				"would be open to all. Replace them in Kafka, or turn that setting off", "%s on %s (%s)", b.Principal, b.Pattern, fault)
-		case b.Permission == acl.Allow || b.Operation > acl.DescribeTokens: // without it, nobody may do more
+		case b.Permission == acl.Allow || b.Operation > acl.TwoPhaseCommit: // without it, nobody may do more
 			delete(im.ACLs, id)
 			d.notes.add("rules that klamm cannot keep are left out", "%s on %s (%s)", b.Principal, b.Pattern, fault)
 		default:
@@ -170,8 +170,9 @@ func (d *decision) adaptSettingToKlamm(owner kraft.Resource, key string) {
 		kraft.Unset(d.Image.Configs, owner, key)
 		d.notes.add(unknownToKlamm, "%s of %s", key, describe(owner))
 	}
+	anySecret := slices.ContainsFunc(slices.Collect(maps.Values(d.reports)), func(r *Report) bool { return r.HasSecret })
 	for _, r := range d.reports {
-		if r.IsBroker && !r.HasSecret && isPassword(owner, key) {
+		if r.IsBroker && anySecret && !r.HasSecret && isPassword(owner, key) {
 			d.refusals.add("klamm stores passwords encoded. Give all brokers the same password.encoder.secret, or delete these settings", "%s of %s", key, describe(owner))
 		}
 	}

@@ -154,7 +154,13 @@ func TestDecisions(t *testing.T) {
 		{"a migration from ZooKeeper", FromKRaft, func(c *stopped) { c.FromZooKeeper = true }, "refused|not finished"},
 		{"tiered storage", FromKRaft, func(c *stopped) { c.setting(kraft.TopicResource, "t", "remote.storage.enable", "true") }, "refused|tiered storage"},
 		{"a value that klamm would replace", FromKRaft, func(c *stopped) { c.setting(kraft.TopicResource, "t", "cleanup.policy", "keep") }, "refused|cleanup.policy"},
-		{"a password without a secret", FromKRaft, func(c *stopped) { c.setting(kraft.BrokerResource, "1", "listener.name.a.ssl.key.password", "p") }, "refused|password.encoder.secret"},
+		{"a password without a secret", FromKRaft, func(c *stopped) {
+			c.setting(kraft.BrokerResource, "1", "listener.name.a.ssl.key.password", "p")
+		}, "ssl.key.password:p"},
+		{"a password, and a secret on one broker", FromKRaft, func(c *stopped) {
+			c.setting(kraft.BrokerResource, "1", "listener.name.a.ssl.key.password", "p")
+			c.reports[0].HasSecret = true
+		}, "refused|password.encoder.secret"},
 		{"a rule that denies a slash", FromKRaft, func(c *stopped) {
 			c.ACLs[kraft.UUID{1}] = kraft.ACL{ResourceType: 3, Name: "a/b", PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, Permission: 2}
 		}, "refused|a/b"},

@@ -9,7 +9,8 @@ import (
 
 // knownFeatures has the highest level of each feature in Kafka 4.4. Later ones may store what klamm would misread.
 var knownFeatures = map[string]int16{
-	kraft.MetadataVersion: 33, "kraft.version": 1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, "streams.version": 1,
+	kraft.MetadataVersion: kraft.MetadataVersionOf44,
+	"kraft.version":       1, transactionVersion: 2, groupVersion: 1, shareVersion: 2, "streams.version": 1,
 	"eligible.leader.replicas.version": 1,
 }
 

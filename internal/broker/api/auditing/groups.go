@@ -73,6 +73,9 @@ func OffsetsMoved(b *Broker, r *wire.Request) func(wire.Response) []Item {
 func (b *Broker) committedBefore(r *wire.Request, req *kmsg.OffsetCommitRequest) *atomic.Pointer[klammapi.Offsets] {
 	ask := group.FetchOffsets{Group: req.Group}
 	for _, t := range req.Topics {
+		if req.Version >= 10 {
+			t.Topic, _ = b.Cache.Image().TopicName(t.TopicID) // the commit of an unknown id fails
+		}
 		for _, p := range t.Partitions {
 			ask.Partitions = append(ask.Partitions, cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 		}

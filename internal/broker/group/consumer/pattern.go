@@ -8,6 +8,7 @@ import (
 	"regexp/syntax"
 	"slices"
 
+	"klamm/internal/base/re2"
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 )
@@ -43,29 +44,12 @@ func newPattern(text string) (*pattern, *cluster.APIError) {
 	if len(text) > patternSizeMax {
 		return p, refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex is longer than %d bytes.", patternSizeMax)
 	}
-	tree, err := syntax.Parse(text, syntax.Perl)
-	if err == nil && patternSize(tree) > patternSizeMax {
-		err = &syntax.Error{Code: syntax.ErrLarge}
-	}
-	if err == nil {
-		p.re, err = regexp.Compile(`^(?:` + tree.String() + `)$`) // the text itself could end inside of \Q
-	}
+	re, size, err := re2.CompileWhole(text, patternSizeMax)
 	if fault, ok := errors.AsType[*syntax.Error](err); ok {
 		return p, refuse(cluster.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", text, fault.Code)
 	}
-	p.bytes = patternSize(tree) * patternStepBytes
+	p.re, p.bytes = re, size*patternStepBytes
 	return p, nil
-}
-
-func patternSize(tree *syntax.Regexp) int {
-	n := 1
-	if tree.Op == syntax.OpLiteral {
-		n = len(tree.Rune)
-	}
-	for _, sub := range tree.Sub {
-		n += patternSize(sub)
-	}
-	return n * max(tree.Min, tree.Max, 1) // the parser limits nested repetitions to 1000 in all
 }
 
 // patternFor returns the group's pattern with a text, or a new one. It returns nil for "".

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+
+	"klamm/internal/broker/api"
+	"klamm/internal/broker/lifecycle"
+	"klamm/internal/protocol/wire"
+)
+
+type dialFunc func(ctx context.Context, addr string) (*wire.ClientConn, error)
+
+// dialer returns a function that connects to a listener of any broker, with the security settings of this broker's
+// listener. The client id is the broker's id, as between Kafka's brokers.
+func (b *entrance) dialer(listener string) dialFunc {
+	return b.dialerAs(listener, strconv.Itoa(int(b.cfg.ID)))
+}
+
+func (b *entrance) dialerAs(listener, clientID string) dialFunc {
+	plain := wire.ClientConfig{ClientID: clientID, Proof: b.access.proof}
+	cfg := b.access.listeners[listener].client(plain)
+	cfg.Dial = wire.NewConnectLimit(b.cfg.SocketConnectionSetupTimeout, b.cfg.SocketConnectionSetupTimeoutMax).Bound(cfg.Dial)
+	plain.Dial = b.loop.dial
+	return func(ctx context.Context, addr string) (*wire.ClientConn, error) {
+		isOwn := func(l boundListener) bool { return l.name == listener && l.advertised.Addr() == addr }
+		if b.loop != nil && slices.ContainsFunc(b.bound, isOwn) {
+			return wire.Dial(ctx, addr, plain)
+		}
+		return wire.Dial(ctx, addr, cfg)
+	}
+}
+
+// newControllerLink returns a channel for the forwarded requests of one client.
+func (b *storage) newControllerLink(o api.LinkOptions) api.ControllerLink {
+	dial := b.dialerAs(b.cfg.InterBrokerListener, o.ClientID)
+	return lifecycle.NewControllerChannel(lifecycle.ControllerChannelOptions{
+		Log: slog.New(slog.DiscardHandler), Cache: b.cache, Listener: b.cfg.InterBrokerListener, SocketTimeout: o.Timeout,
+		Dial: func(ctx context.Context, addr string) (*wire.ClientConn, error) {
+			conn, err := dial(ctx, addr)
+			err = o.Greet(ctx, conn, err)
+			if err != nil && conn != nil {
+				_ = conn.Close() // it has sent no request of the client
+			}
+			return conn, err
+		},
+	})
+}

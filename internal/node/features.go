@@ -1,0 +1,74 @@
+package node
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/broker/txn/version"
+	"klamm/internal/protocol/kraft"
+	"klamm/internal/protocol/wire"
+)
+
+func (b *state) isLikeKafka4() bool { return b.version.Now().IsLikeKafka4() }
+
+// derivedFeatures returns the levels that follow from the brokers of the cluster. They are never written to /feature,
+// because Kafka's brokers exit on finalized features that they do not know.
+func (b *coordinators) derivedFeatures() map[string]int16 {
+	levels, offered := map[string]int16{}, b.offeredGroups()
+	if level := b.transactionVersion().Level; level > 0 {
+		levels[transactionVersionFeature] = level
+	}
+	if offered.Has(wire.ConsumerGroups) {
+		levels["group.version"] = 1
+	}
+	if offered.Has(wire.ShareGroups) {
+		levels["share.version"] = 1
+		if b.isLikeKafka4() {
+			levels["share.version"] = 2 // dead letter topics
+		}
+	}
+	if b.cfg.ZooKeeper.Connect == "" && b.isLikeKafka4() { // tools take Kafka's release from it
+		levels[kraft.MetadataVersion] = kraft.MetadataVersionOf44
+	}
+	return levels
+}
+
+// wireFeatures returns the features for ApiVersions. Kafka reports the same minimum and maximum level for a finalized
+// feature. Clients use the response with the highest epoch, and ignore epochs below 0, which mean that /feature does
+// not exist.
+func (b *service) wireFeatures() wire.Features {
+	stored, epoch := b.features.Now()
+	txns := b.transactionVersion()
+	f := wire.Features{FinalizedEpoch: int64(epoch) + txns.Epoch + 1, OffersWithheld: !txns.Mixed, Offers: b.offeredGroups()}
+	derived := b.derivedFeatures()
+	for _, name := range slices.Sorted(maps.Keys(derived)) {
+		s := kmsg.NewApiVersionsResponseSupportedFeature()
+		s.Name, s.MinVersion, s.MaxVersion = name, 0, derived[name]
+		if name == kraft.MetadataVersion { // it has no level 0
+			s.MinVersion = s.MaxVersion
+		}
+		f.Supported = append(f.Supported, s)
+	}
+	levels := map[string]int16{}
+	maps.Copy(levels, stored)
+	maps.Copy(levels, derived)
+	for _, name := range slices.Sorted(maps.Keys(levels)) {
+		l := kmsg.NewApiVersionsResponseFinalizedFeature()
+		l.Name, l.MinVersionLevel, l.MaxVersionLevel = name, levels[name], levels[name]
+		f.Finalized = append(f.Finalized, l)
+	}
+	return f
+}
+
+const transactionVersionFeature = "transaction.version"
+
+// transactionVersion returns the level of transaction.version. With ZooKeeper, Kafka brokers without that feature may
+// join. With etcd, only a release of klamm that is being upgraded can lack it.
+func (b *coordinators) transactionVersion() version.State {
+	if b.txnVersion != nil {
+		return b.txnVersion.Now()
+	}
+	return version.OfCluster(b.version.Now().Usable())
+}
