@@ -38,7 +38,11 @@ func TestKeysHaveKafkasTypesAndDefaults(t *testing.T) {
 	byKind := facts(t)
 	older := slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return d.Kafka4 })
 	compareKeys(t, "broker", slices.DeleteFunc(slices.Clone(byKind["broker"]), isOfKafka4), older)
-	compareKeys(t, "topic", byKind["topic"], config.TopicKeys())
+	compareKeys(t, "topic", byKind["topic"],
+		slices.DeleteFunc(slices.Clone(config.TopicKeys()), func(d *config.Definition) bool { return d.Kafka4 }))
+	for _, fact := range byKind["broker"] {
+		checkAccountedFor(t, "broker", fact)
+	}
 	compareModes(t, byKind)
 	compareSynonyms(t, byKind["synonyms"])
 }
@@ -48,15 +52,19 @@ func isOfKafka4(fact []string) bool {
 	return ok && d.Kafka4
 }
 
-func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
-	out, err := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(testcluster.Jars(t, "4.4.0"), "*"), "GroupKeys.java").Output()
+func TestEveryKeyOfKafka4WorksOrHasAReason(t *testing.T) {
+	out, err := exec.Command("java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(testcluster.Jars(t, "4.4.0"), "*"), "Kafka4Keys.java").Output()
 	if err != nil {
 		t.Fatalf("java: %v", err)
 	}
-	var brokers, groups [][]string
+	var brokers, topics, groups [][]string
 	defaults := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		checkAccountedFor(t, f[0], f[1:])
+		if f[0] == "topic" && config.IsTopicKeyOfKafka4(f[1]) {
+			topics = append(topics, f[1:])
+		}
 		if f[0] == "broker" {
 			defaults[f[1]] = strings.TrimPrefix(f[3], `\N`)
 		}
@@ -67,8 +75,29 @@ func TestKeysOfTheNewGroupsAreThoseOfKafka4(t *testing.T) {
 		}
 	}
 	compareKeys(t, "broker", brokers, slices.DeleteFunc(slices.Clone(config.BrokerKeys()), func(d *config.Definition) bool { return !d.Kafka4 }))
+	compareKeys(t, "topic", topics,
+		slices.DeleteFunc(slices.Clone(config.TopicKeys()), func(d *config.Definition) bool { return !d.Kafka4 }))
 	compareKeys(t, "group", groups, config.GroupKeys())
 	compareWithMigration(t, defaults)
+}
+
+// checkAccountedFor checks that a public key of Kafka has an effect in klamm, or a reason why not.
+func checkAccountedFor(t *testing.T, kind string, fact []string) {
+	t.Helper()
+	key, isInternal := fact[0], fact[4] == "true"
+	_, known := config.LookupTopic(key)
+	switch kind {
+	case "broker":
+		_, defined := config.LookupBroker(key)
+		less := config.Shortfall(key)
+		known = strings.Contains(less, ": ") || less == "" && (defined || config.IsReadAtStart(key))
+	case "group":
+		_, known = config.LookupGroup(key)
+		known = known || strings.HasPrefix(key, "streams.") // refused with that reason
+	}
+	if !known && !isInternal {
+		t.Errorf("the %s key %s has no effect, and no reason in gaps.go", kind, key)
+	}
 }
 
 // compareWithMigration checks what a migration assumes about Kafka 4, for each key with an effect in klamm.
@@ -159,7 +188,7 @@ func compareSynonyms(t *testing.T, want [][]string) {
 	}
 	for _, d := range config.TopicKeys() {
 		listed := slices.ContainsFunc(want, func(w []string) bool { return w[0] == d.Name })
-		if !listed && !d.Own && len(d.Synonyms()) > 0 {
+		if !listed && !d.Own && !d.Kafka4 && len(d.Synonyms()) > 0 {
 			t.Errorf("%s has synonyms, in Kafka none", d.Name)
 		}
 	}

@@ -152,6 +152,13 @@ func (d *Dynamic) validateBroker(set map[string]string, perBroker bool) *Error {
 	if err := validateDynamic(set, perBroker); err != nil {
 		return err
 	}
+	stored := d.StoredBrokerSettings()
+	for _, k := range slices.Sorted(maps.Keys(set)) {
+		// An earlier release may have stored it. On ZooKeeper, it may be meant for Kafka's brokers.
+		if err := checkUndefined(k); err != nil && stored[k] != set[k] && d.Broker().ZooKeeper.Connect == "" {
+			return err
+		}
+	}
 	next := *d.current.Load()
 	if perBroker {
 		next.mine = set
@@ -162,6 +169,9 @@ func (d *Dynamic) validateBroker(set map[string]string, perBroker bool) *Error {
 	if faults != nil {
 		f := faults.List[0]
 		return refuse(cluster.InvalidRequest, "Invalid value %s for configuration %s: %s", f.Value, f.Key, f.Problem)
+	}
+	if problem := effective.cordonProblem(); problem != "" && set[cordonedKey] != "" && set[cordonedKey] != stored[cordonedKey] {
+		return refuse(cluster.InvalidRequest, "%s", problem)
 	}
 	if err := validateThreads(d.Broker(), effective); err != nil {
 		return err
@@ -248,6 +258,13 @@ func validateThreads(before, after *Broker) *Error {
 			continue
 		}
 		return refuse(cluster.InvalidRequest, "Dynamic thread count update validation failed for %s=%d, %s", k, is, problem)
+	}
+	perThread := func(b *Broker) int64 {
+		threads, _ := b.values["log.cleaner.threads"].(int64)
+		return b.LogCleanerDedupeBufferSize / max(1, threads)
+	}
+	if size := perThread(after); size != perThread(before) && size <= 1<<20 {
+		return refuse(cluster.InvalidRequest, "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
 	}
 	return nil
 }

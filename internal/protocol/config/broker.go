@@ -28,13 +28,15 @@ type Broker struct {
 	WebHosts                 []string         `key:"web.hosts" default:"" is:"own" doc:"Host names that web.listen accepts in requests, besides localhost and IP addresses; * for all. Empty: none if it is a loopback address, else all, except for a console without a login."`
 	WebSite                  WebSite
 	WebOIDC                  OIDC
-	WebSchemaRegistry        string          `key:"web.schema.registry.url" default:"" is:"password own" doc:"Schema registry with which the console shows Avro and Protobuf records as JSON, such as https://user:password@registry:8081."`
-	WebMask                  []string        `key:"web.mask" default:"" is:"own" doc:"JSON fields that the console hides, each as topic:field, such as orders:card.*. Both parts may have *. Users who sign in and may ALTER the topic see them."`
-	WebChanges               bool            `key:"web.access" default:"read" oneof:"read,full" true:"full" is:"string own" doc:"What the console permits: read permits no changes; full permits the changes that the user's ACLs allow."`
-	LogDirs                  []string        // log.dirs, else log.dir; absolute or relative to the working directory
-	ClusterID                string          // CLUSTER_ID of the environment; "" for the one the data has, or a new one
-	Translated               []string        // what Load has made of the keys of KRaft and the variables of images, for the log
-	InterBrokerProtocol      ProtocolVersion `key:"inter.broker.protocol.version" default:"3.9-IV0" check:"protocolVersion" doc:"Kafka release whose protocol brokers use with each other."`
+	WebSchemaRegistry        string   `key:"web.schema.registry.url" default:"" is:"password own" doc:"Schema registry with which the console shows Avro and Protobuf records as JSON, such as https://user:password@registry:8081."`
+	WebMask                  []string `key:"web.mask" default:"" is:"own" doc:"JSON fields that the console hides, each as topic:field, such as orders:card.*. Both parts may have *. Users who sign in and may ALTER the topic see them."`
+	WebChanges               bool     `key:"web.access" default:"read" oneof:"read,full" true:"full" is:"string own" doc:"What the console permits: read permits no changes; full permits the changes that the user's ACLs allow."`
+	LogDirs                  []string // log.dirs, else log.dir; absolute or relative to the working directory
+	ClusterID                string   // CLUSTER_ID of the environment; "" for the one the data has, or a new one
+	Translated               []string // what Load has made of the keys of KRaft and the variables of images, for the log
+	// ScramUsers has the passwords of the users that an image's variables ask for.
+	ScramUsers          map[string]string
+	InterBrokerProtocol ProtocolVersion `key:"inter.broker.protocol.version" default:"3.9-IV0" check:"protocolVersion" doc:"Kafka release whose protocol brokers use with each other."`
 
 	// Listeners.
 	Listeners []Endpoint
@@ -118,6 +120,8 @@ type Broker struct {
 	ProducerIDExpirationCheckInterval     time.Duration `key:"producer.id.expiration.check.interval.ms" default:"600000" min:"1" is:"low internal" doc:"How often expired producer ids are removed."`
 	LogCleanerEnable                      bool          `key:"log.cleaner.enable" default:"true" doc:"Whether compacted topics are compacted."`
 	LogCleanerBackoff                     time.Duration `key:"log.cleaner.backoff.ms" default:"15000" min:"0" is:"long cluster-wide" doc:"Pause of the log cleaner when there is nothing to compact."`
+	LogCleanerIOMaxBytesPerSecond         float64       `key:"log.cleaner.io.max.bytes.per.second" default:"1.7976931348623157E308" is:"cluster-wide" doc:"Limit of the log cleaner's reading and writing together."`
+	CordonedLogDirs                       []string      `key:"cordoned.log.dirs" default:"" is:"per-broker kafka4" doc:"Log dirs that get no new replicas while another one is online. At least one must be left."`
 	LogCleanerDedupeBufferSize            int64         `key:"log.cleaner.dedupe.buffer.size" default:"134217728" is:"cluster-wide" doc:"Memory of the log cleaner for the keys of a log, in bytes."`
 	LogDefaults                           *LogConfig    // of topics without settings of their own
 

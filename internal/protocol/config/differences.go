@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,12 +71,8 @@ var protections = []struct {
 }
 
 func weakened(key, before, after string) string {
-	matches := func(pattern string) bool {
-		ok, _ := path.Match(pattern, key) // the patterns are valid
-		return ok
-	}
 	for _, p := range protections {
-		if !slices.ContainsFunc(strings.Fields(p.keys), matches) {
+		if !matchesAny(p.keys, key) {
 			continue
 		}
 		if p.isWeaker(before, after) {

@@ -77,13 +77,13 @@ func settingsTables() string {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.Join(slices.Compact(append([]string{d.Name}, d.brokerKeys...)), "`, `"), less)
 		}
 	}
-	b.WriteString("\nThese settings of brokers have no effect, nor do those of KRaft and tiered storage:\n")
-	for _, d := range brokerDefinitions {
-		if Shortfall(d.Name) != "" && topicKeyOf[d.Name] == "" && !d.Internal && !slices.Contains(foreignKeys, d) && d.Type != Class {
-			fmt.Fprintf(&b, " `%s`", d.Name)
-		}
+	b.WriteString("\nThe settings of brokers below have no effect, except those with a row of their own above. A file may have them.\n\n")
+	b.WriteString("| settings | reason | a change while brokers run |\n|---|---|---|\n")
+	for _, g := range gaps {
+		change := map[bool]string{false: "refused", true: "accepted where Kafka accepts it"}[g.harmless]
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.Join(strings.Fields(g.keys), "` `"), g.reason, change)
 	}
-	b.WriteString("\n\n")
+	b.WriteString("\n")
 	return b.String()
 }
 

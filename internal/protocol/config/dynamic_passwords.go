@@ -60,6 +60,9 @@ func (d *Dynamic) encodePasswords(set, stored, before map[string]string) (map[st
 			continue
 		}
 		encoded, err := d.encoder("password.encoder.secret").Encode(v)
+		if IsUnencrypted(encoded) && d.Broker().ZooKeeper.Connect != "" { // Kafka may take this broker's place
+			err = ErrNoSecret
+		}
 		if err != nil {
 			return nil, refuse(cluster.InvalidRequest, "%s cannot be stored: %s. Set password.encoder.secret in the file and restart", k, err)
 		}

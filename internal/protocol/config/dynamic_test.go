@@ -86,7 +86,9 @@ segment.index.bytes=10485760 sensitive=false synonyms={DEFAULT_CONFIG:log.index.
 segment.jitter.ms=0 sensitive=false synonyms={}
 segment.ms=604800000 sensitive=false synonyms={}
 unclean.leader.election.enable=false sensitive=false synonyms={DEFAULT_CONFIG:unclean.leader.election.enable=false}`
-	entries := slices.DeleteFunc(d.DescribeTopic("T-a", nil), func(e Entry) bool { return e.Name == "compression.lz4.level" || IsOwnTopicKey(e.Name) })
+	entries := slices.DeleteFunc(d.DescribeTopic("T-a", nil), func(e Entry) bool {
+		return e.Name == "compression.lz4.level" || IsOwnTopicKey(e.Name) || IsTopicKeyOfKafka4(e.Name)
+	})
 	if diff := cmp.Diff(want, lines(entries)); diff != "" {
 		t.Error(diff)
 	}
@@ -264,11 +266,12 @@ func TestBrokerChangesAreRefusedWithKafkasText(t *testing.T) {
 		{"Kerberos, for all", "sasl.kerberos.min.time.before.relogin", "58000", false, "Cannot update these configs at default cluster level, broker id must be specified: Set(sasl.kerberos.min.time.before.relogin)"},
 		{"renewal of tokens", "sasl.login.refresh.window.factor", "0.5", true, ""},
 		{"mechanisms", "sasl.enabled.mechanisms", "PLAIN", true, "klamm cannot change these configs while it runs: sasl.enabled.mechanisms. Set them in the file and restart"},
-		{"password without a secret", "listener.name.x.ssl.keystore.password", "p", true, "listener.name.x.ssl.keystore.password cannot be stored: password encoder secret not configured. Set password.encoder.secret in the file and restart"},
+		{"password without a secret", "listener.name.x.ssl.keystore.password", "p", true, ""},
 		{"listeners", "listeners", "PLAINTEXT://:1", true, "klamm cannot change these configs while it runs: listeners. Set them in the file and restart"},
 		{"one listener's limit for all", "listener.name.x.max.connections", "5", false, ""},
 		{"threads more than doubled", "num.io.threads", "17", true, "Dynamic thread count update validation failed for num.io.threads=17, value should not be greater than double the current value 8"},
 		{"threads less than halved", "num.io.threads", "3", false, "Dynamic thread count update validation failed for num.io.threads=3, value should be at least half the current value 8"},
+		{"cleaner without memory", "log.cleaner.dedupe.buffer.size", "1000", false, "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread."},
 		{"retention of zero", "log.retention.ms", "0", true, "Invalid value 0 for configuration log.retention.ms: must be -1 for no limit, or 1 or more"},
 	} {
 		_, err := d.AlterBroker(nil, []Change{{c.key, Set, ptr(c.value)}}, c.perBroker)
@@ -282,6 +285,14 @@ func TestBrokerChangesAreRefusedWithKafkasText(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestOnZooKeeperAPasswordNeedsTheSecret(t *testing.T) {
+	d := dynamic(t, map[string]string{"zookeeper.connect": "zk:2181"})
+	_, err := d.AlterBroker(nil, []Change{{"listener.name.x.ssl.keystore.password", Set, ptr("p")}}, true)
+	if err == nil || !strings.Contains(err.Message, "Set password.encoder.secret") {
+		t.Errorf("got %v", err)
 	}
 }
 

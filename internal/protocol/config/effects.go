@@ -11,6 +11,8 @@ var withoutEffect = map[string]string{
 	"message.format.version":       "batches are always written in the newest format, also with an inter.broker.protocol.version below 3.0",
 	"local.retention.bytes":        noRemoteStorage,
 	"local.retention.ms":           noRemoteStorage,
+	"remote.copy.lag.bytes":        noRemoteStorage,
+	"remote.copy.lag.ms":           noRemoteStorage,
 	"remote.log.copy.disable":      noRemoteStorage,
 	"remote.log.delete.on.disable": noRemoteStorage,
 }
@@ -34,7 +36,10 @@ func Shortfall(key string) string {
 		return "has no effect: " + withoutEffect[key]
 	case partialEffect[key] != "":
 		return "has a part of its effect: " + partialEffect[key]
-	case d != nil && !hasEffect[key] && !isOfListeners(d):
+	case hasEffect[key] || topicIndex[key] != nil || d != nil && isOfListeners(d):
+	case gapOf(key) != nil:
+		return "has no effect: " + gapOf(key).reason
+	case d != nil:
 		return "has no effect"
 	}
 	return ""

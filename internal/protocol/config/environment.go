@@ -54,7 +54,8 @@ func (t *translation) addEnvironment(env []string) {
 		case prefix == "CLUSTER_ID", !isKey && notSettings().MatchString(name):
 		case isKey:
 			t.settings[known] = setting{value, "environment " + name}
-		case prefix != "KLAMM_" && (listenerKey().MatchString(key) || strings.HasPrefix(key, providersKey) || isKRaftKey(key)):
+		case prefix != "KLAMM_" && (listenerKey().MatchString(key) || strings.HasPrefix(key, providersKey) ||
+			isKRaftKey(key) || gapOf(key) != nil || IsReadAtStart(key)):
 			t.settings[key] = setting{value, "environment " + name}
 		default:
 			t.doubts = append(t.doubts, Warning{key, fmt.Sprintf("environment variable %s is ignored: there is no key %s%s", name, key, hint(key))})
@@ -203,9 +204,21 @@ func (t *translation) bitnamiLogins(listeners []Endpoint) {
 			}
 		}
 	}
-	if hasSCRAM && len(users) > 0 {
-		t.doubts = append(t.doubts, Warning{"", "the users of KAFKA_CLIENT_USERS can only log in with PLAIN: for SCRAM, create them with klamm user create"})
+	t.scramUsers = map[string]string{}
+	for i := 0; hasSCRAM && i < len(users); i++ {
+		t.scramUsers[users[i]] = passwords[i]
 	}
+}
+
+// systemProperties returns those of the variables. It leaves out a JAAS file that Bitnami's image would have made,
+// because bitnamiLogins has its entries.
+func (t *translation) systemProperties(env []string) systemProperties {
+	p := systemPropertiesOf(env)
+	if file := p[jaasFileProperty]; t.isBitnami && strings.HasPrefix(file, "/opt/bitnami/kafka/conf") &&
+		path.Base(file) == "kafka_jaas.conf" && !t.machine.exists(file) {
+		delete(p, jaasFileProperty)
+	}
+	return p
 }
 
 func (t *translation) bitnamiZooKeeper() {

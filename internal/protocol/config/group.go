@@ -29,6 +29,9 @@ type Group struct {
 	ShareReadCommitted           bool          `key:"share.isolation.level" default:"read_uncommitted" oneof:"read_committed,read_uncommitted" true:"read_committed" is:"string" doc:"With read_committed, a share group gets only the records of committed transactions, and those outside of transactions."`
 	ShareRenewAcknowledgeEnable  bool          `key:"share.renew.acknowledge.enable" default:"true" doc:"Whether members of a share group may renew their locks."`
 
+	DeadLetterTopic        string `key:"errors.deadletterqueue.topic.name" default:"" doc:"Topic for the records that a share group rejects or that use up their deliveries."`
+	DeadLettersCopyRecords bool   `key:"errors.deadletterqueue.copy.record.enable" default:"false" doc:"Whether dead letters have the key and value of their record, besides the headers that locate it."`
+
 	values map[string]any
 }
 
@@ -165,15 +168,13 @@ func (d *Dynamic) AlterGroup(current map[string]string, changes []Change) (map[s
 }
 
 // groupValueMax is the length of the longest value of a group's setting.
-const groupValueMax = 200
+const groupValueMax = 249 // the longest name of a topic
 
 func (b *Broker) checkGroupSetting(key, text string) *Error {
 	d := groupIndex[key]
 	switch {
 	case d == nil && strings.HasPrefix(key, "streams."):
 		return refuse(cluster.InvalidConfig, "Unknown group config name: %s. klamm has no streams groups.", key)
-	case d == nil && strings.HasPrefix(key, "errors.deadletterqueue."):
-		return refuse(cluster.InvalidConfig, "Unknown group config name: %s. klamm has no dead-letter queues.", key)
 	case d == nil:
 		return refuse(cluster.InvalidConfig, "Unknown group config name: %s", key)
 	case len(text) > groupValueMax:
@@ -182,6 +183,11 @@ func (b *Broker) checkGroupSetting(key, text string) *Error {
 	v, err := d.parse(text)
 	if err != nil {
 		return refuse(cluster.InvalidConfig, "%s", err)
+	}
+	if key == DeadLetterTopicKey && v != "" {
+		if err := b.ShareGroups.CheckDeadLetterTopic(v.(string)); err != nil {
+			return refuse(cluster.InvalidConfig, "%s: %s", key, err)
+		}
 	}
 	if nearest, least, most := b.clamp(d, v); nearest != v {
 		return refuse(cluster.InvalidConfig, "%s must be in the range %d to %d inclusive.", key, least, most)

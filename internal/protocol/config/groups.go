@@ -1,9 +1,13 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // ConsumerGroups has the broker's settings for groups of the consumer protocol (KIP-848). Those that a group can
@@ -21,6 +25,27 @@ type ConsumerGroups struct {
 type ShareGroups struct {
 	MaxSize     int `key:"group.share.max.size" default:"200" min:"1" max:"1000" is:"kafka4" doc:"Maximum number of members of a share group."`
 	MaxSessions int `key:"group.share.max.share.sessions" default:"2000" min:"1" is:"kafka4" doc:"Maximum number of members of share groups that fetch from this broker."`
+
+	DeadLetterPrefix        string `key:"errors.deadletterqueue.topic.name.prefix" default:"dlq." is:"cluster-wide kafka4" doc:"Prefix that the names of dead letter topics must have. It may be empty."`
+	CreatesDeadLetterTopics bool   `key:"errors.deadletterqueue.auto.create.topics.enable" default:"false" is:"cluster-wide kafka4" doc:"Whether a missing dead letter topic is created at its first use."`
+}
+
+// The keys that connect a share group with its dead letter topic.
+const (
+	DeadLetterTopicKey  = "errors.deadletterqueue.topic.name"   // of the group
+	TakesDeadLettersKey = "errors.deadletterqueue.group.enable" // of the topic
+)
+
+// CheckDeadLetterTopic returns the reason why a dead letter topic cannot have a name, or nil.
+func (s ShareGroups) CheckDeadLetterTopic(name string) error {
+	switch {
+	case strings.HasPrefix(name, "__"):
+		return errors.New("DLQ topic name must not start with '__'")
+	case !strings.HasPrefix(name, s.DeadLetterPrefix):
+		return fmt.Errorf("DLQ topic name must start with '%s', the brokers' errors.deadletterqueue.topic.name.prefix",
+			s.DeadLetterPrefix)
+	}
+	return cluster.ValidateTopicName(name)
 }
 
 // ShareState has the settings of __share_group_state and its coordinator.

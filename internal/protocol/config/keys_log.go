@@ -4,7 +4,6 @@ package config
 var logKeys = []*Definition{
 	clusterWide(def("log.cleaner.io.buffer.load.factor", Double, "0.9", Medium, nil, "How full the cleaner's key table may get.")),
 	clusterWide(def("log.cleaner.io.buffer.size", Int, "524288", Medium, atLeast(0), "Memory of all cleaner threads for reading and writing.")),
-	clusterWide(def("log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308", Medium, nil, "Limit of the cleaner's reading and writing together.")),
 	clusterWide(def("log.cleaner.threads", Int, "1", Medium, atLeast(0), "Number of threads that compact logs.")),
 	def("log.dir", String, "/tmp/kafka-logs", High, nil, "Folder of the logs if log.dirs is not set."),
 	null("log.dirs", String, High, nil, "Folders of the logs, separated by commas. Each partition is in one of them."),

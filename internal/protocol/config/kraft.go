@@ -22,14 +22,15 @@ type machine struct {
 // only through its machine.
 type translation struct {
 	settings
-	machine   machine
-	hasFile   bool
-	variables map[string]string // of the images, which are not settings
-	isBitnami bool
-	notes     []string // the changes, for the log
-	doubts    []Warning
-	faults    []Fault
-	rejoins   bool // see Etcd.Rejoin
+	machine    machine
+	hasFile    bool
+	variables  map[string]string // of the images, which are not settings
+	isBitnami  bool
+	notes      []string // the changes, for the log
+	doubts     []Warning
+	faults     []Fault
+	scramUsers map[string]string // see Broker.ScramUsers
+	rejoins    bool              // see Etcd.Rejoin
 }
 
 const (
@@ -168,7 +169,10 @@ func (t *translation) quorum(own controllerListener, roles []string) {
 	if t.given("etcd.cluster") || t.given("etcd.endpoints") {
 		return
 	}
-	id := cmp.Or(t.text("node.id"), t.text("broker.id"))
+	id := t.text("broker.id")
+	if t.given("node.id") {
+		id = t.text("node.id")
+	}
 	key, voters := t.voters(own, id, slices.Contains(roles, "controller"))
 	isVoter := slices.ContainsFunc(voters, func(m EtcdMember) bool { return fmt.Sprint(m.ID) == id })
 	secured := own.Protocol != "PLAINTEXT"
@@ -242,7 +246,7 @@ func (t *translation) members(key string, voters []EtcdMember, own controllerLis
 // kraftPrefixes begin the keys that only KRaft or later releases of Kafka have.
 var kraftPrefixes = []string{
 	rolesKey, controllersKey, "controller.quorum.", "controller.performance.", "metadata.log.", "metadata.max.", "sasl.mechanism.controller.protocol",
-	"early.start.listeners", "errors.deadletterqueue.", "group.streams.", "inter.broker.protocol.version",
+	"early.start.listeners", "group.streams.", "inter.broker.protocol.version",
 }
 
 func isKRaftKey(key string) bool {
@@ -257,7 +261,7 @@ func (t *translation) dropKRaftKeys() {
 			dropped = append(dropped, key)
 		}
 	}
-	t.notes = append(t.notes, "left out, because they are for KRaft, streams groups or dead letters: "+strings.Join(dropped, ", "))
+	t.notes = append(t.notes, "left out, because they are for KRaft or streams groups: "+strings.Join(dropped, ", "))
 	const protocolsKey = "group.coordinator.rebalance.protocols"
 	if list := splitEntries(t.text(protocolsKey)); slices.Contains(list, "streams") {
 		list = slices.DeleteFunc(list, func(p string) bool { return p == "streams" })

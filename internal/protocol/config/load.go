@@ -139,7 +139,7 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	if path == "" {
 		t.replicate()
 	}
-	faults = slices.Concat(faults, unresolved, t.faults, t.addSystemProperties(systemPropertiesOf(env)))
+	faults = slices.Concat(faults, unresolved, t.faults, t.addSystemProperties(t.systemProperties(env)))
 	b, more, err := t.build(clusterID)
 	if found, ok := err.(*Faults); ok {
 		faults = append(faults, found.List...)
@@ -148,7 +148,7 @@ func load(path string, overrides, env []string, on machine) (*Broker, []Warning,
 	if len(faults) > 0 {
 		return nil, warnings, &Faults{faults}
 	}
-	b.Translated, b.Etcd.Rejoin = t.notes, t.rejoins
+	b.Translated, b.Etcd.Rejoin, b.ScramUsers = t.notes, t.rejoins, t.scramUsers
 	return b, warnings, nil
 }
 
@@ -217,6 +217,9 @@ func (s settings) build(clusterID string) (*Broker, []Warning, error) {
 	}
 	b.fill()
 	b.ClusterID = clusterID
+	if problem := b.cordonProblem(); problem != "" { // no fault, because release 0.3.0 has started with it
+		c.doubts = append(c.doubts, Warning{cordonedKey, problem})
+	}
 	return b, c.warnings(true), nil
 }
 
@@ -246,7 +249,9 @@ func (c *checker) warnings(listIdle bool) []Warning {
 		case listIdle && partialEffect[topicKeyOf[k]] != "":
 			out = append(out, Warning{k, k + " " + Shortfall(k)})
 		case hasEffect[k] || c.used[k]:
-		case known || slices.Contains(pluginKeys, k) || base != k:
+		case gapOf(k) != nil && !gapOf(k).harmless && !known:
+			out = append(out, Warning{k, k + " has no effect: " + gapOf(k).reason})
+		case known || gapOf(k) != nil || slices.Contains(pluginKeys, k) || base != k:
 			idle = append(idle, k)
 		case len(k) >= 40 && !strings.Contains(k, "."): // a line of a private key, for example
 			out = append(out, Warning{"", fmt.Sprintf("an unknown key is ignored (%s): if it continues a value, end the line before it with a backslash", c.sources[k])})

@@ -19,8 +19,8 @@ import (
 
 // PasswordEncoder keeps passwords of dynamic configs in the form in which Kafka stores them (Kafka:
 // EncryptingPasswordEncoder): fields name:value joined by commas, with everything that decoding needs but the secret
-// (password.encoder.secret). It also decodes values that other parameters have encoded. The zero value has no secret
-// and refuses both.
+// (password.encoder.secret). It also decodes values that other parameters have encoded. The zero value has no secret,
+// and stores passwords unencrypted, as Kafka 4 does.
 type PasswordEncoder struct {
 	Secret     string
 	KeyFactory string // PBKDF2WithHmacSHA512 if empty
@@ -29,8 +29,14 @@ type PasswordEncoder struct {
 	Iterations int    // password.encoder.iterations
 }
 
-// ErrNoSecret reports that a password cannot be stored or read without password.encoder.secret.
+// ErrNoSecret reports that a password cannot be read without password.encoder.secret.
 var ErrNoSecret = errors.New("password encoder secret not configured")
+
+// unencryptedPrefix begins the stored form of a password without a secret. Kafka cannot read that form.
+const unencryptedPrefix = "unencryptedPassword:"
+
+// IsUnencrypted reports whether a stored value is a password that was encoded without a secret.
+func IsUnencrypted(stored string) bool { return strings.HasPrefix(stored, unencryptedPrefix) }
 
 const saltBytes = 256
 
@@ -59,7 +65,7 @@ func (e PasswordEncoder) key(salt []byte) (cipher.Block, error) {
 // Encode returns the stored form of a password.
 func (e PasswordEncoder) Encode(password string) (string, error) {
 	if e.Secret == "" {
-		return "", ErrNoSecret
+		return unencryptedPrefix + base64.StdEncoding.EncodeToString([]byte(password)), nil
 	}
 	if e.KeyFactory == "" {
 		e.KeyFactory = "PBKDF2WithHmacSHA512"
@@ -99,6 +105,10 @@ func (e PasswordEncoder) Encode(password string) (string, error) {
 
 // Decode returns the password of a stored form.
 func (e PasswordEncoder) Decode(stored string) (string, error) {
+	if text, ok := strings.CutPrefix(stored, unencryptedPrefix); ok {
+		plain, err := base64.StdEncoding.DecodeString(text)
+		return string(plain), err
+	}
 	if e.Secret == "" {
 		return "", ErrNoSecret
 	}

@@ -40,6 +40,8 @@ var topicDefinitions = byName(append([]*Definition{
 	onBroker("log.local.retention.ms", def("local.retention.ms", Long, "-2", Medium, atLeast(-2), "Local age limit of a topic with remote storage; -2 takes retention.ms.")),
 	onBroker("log.message.format.version", def("message.format.version", String, "3.0-IV1", Medium, protocolVersion, "Ignored since 3.0: batches are always written in the newest format.")),
 	onBroker("log.message.timestamp.difference.max.ms", def("message.timestamp.difference.max.ms", Long, "9223372036854775807", Medium, atLeast(0), "Older setting for message.timestamp.before.max.ms and message.timestamp.after.max.ms, used for each that is not set.")),
+	onBroker("log.remote.copy.lag.bytes", kafka4(def("remote.copy.lag.bytes", Long, "-1", Medium, atLeast(-1), "Bytes after a segment from which it is copied to remote storage."))),
+	onBroker("log.remote.copy.lag.ms", kafka4(def("remote.copy.lag.ms", Long, "0", Medium, atLeast(-1), "Age from which a segment is copied to remote storage."))),
 	def("remote.log.copy.disable", Boolean, "false", Medium, nil, "Stops copying to remote storage and keeps the remote data."),
 	def("remote.log.delete.on.disable", Boolean, "false", Medium, nil, "Whether switching remote storage off removes the remote data."),
 	def("remote.storage.enable", Boolean, "false", Medium, nil, "Whether segments move to remote storage; klamm has none."),
@@ -99,4 +101,11 @@ func indexByName(list []*Definition) map[string]*Definition {
 		m[d.Name] = d
 	}
 	return m
+}
+
+// IsTopicKeyOfKafka4 reports whether Kafka 4 has added a topic's setting. Kafka 3 and klamm 0.3.0 refuse all changes of
+// a topic that has one.
+func IsTopicKeyOfKafka4(name string) bool {
+	d := topicIndex[name]
+	return d != nil && d.Kafka4
 }
