@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"klamm/internal/base/background"
 	"klamm/internal/broker/metadata"
@@ -49,6 +50,12 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 	for _, s := range n.Strays() {
 		if dir := path.Join(s.Dir, s.TP.String()); sees(s.TP.Topic) && !kept[dir] {
 			out.Stray.Add(dir, s.Reason)
+		}
+	}
+	for _, l := range n.Logs.Logs() {
+		if b, ok := l.RetentionBlock(); ok && sees(l.TopicPartition().Topic) {
+			out.Blocked.Add(l.TopicPartition().String(), fmt.Sprintf("a record before offset %d has the time %s",
+				b.End, time.UnixMilli(b.TimestampMs).UTC().Format(time.RFC3339)))
 		}
 	}
 	out.Tasks = failingTasks(n.Logs.Failures().Lasting(), sees)

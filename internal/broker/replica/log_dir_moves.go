@@ -322,6 +322,9 @@ func (m *Manager) alterReplicaLogDirLocked(r ReplicaLogDir) (cluster.ErrorCode, 
 	if p != nil {
 		log = p.Log()
 	}
+	if m.logs.IsCordoned(r.Dir) && (log == nil || log.Dir() != r.Dir) { // its present dir cancels a move
+		return cluster.InvalidReplicaAssignment, errors.New("the log dir is in cordoned.log.dirs")
+	}
 	if log == nil {
 		if !m.logs.PreferDir(r.TP, r.Dir) {
 			return cluster.ReplicaNotAvailable, errors.New("this broker has no such replica, and cannot remember the log dir for it, because it does so for too many others")

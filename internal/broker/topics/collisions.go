@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -15,15 +16,15 @@ const (
 	namesPerSpelling = 8
 )
 
-// collisionCandidates returns at least the topics that collide with one of the names, by the name that they have in
-// metrics. It returns nil if none of the names can collide.
+// collisionCandidates returns at least the topics that collide with one of the names, by their collisionKey.
+// It returns nil if none of the names can collide.
 func (m *Manager) collisionCandidates(ctx context.Context, names []string) (map[string][]string, error) {
-	if !slices.ContainsFunc(names, cluster.HasCollidingChars) {
+	if !m.IgnoresCase && !slices.ContainsFunc(names, cluster.HasCollidingChars) {
 		return nil, nil
 	}
 	var all []string
 	var err error
-	if wanted, ok := spellings(names, max(fewSpellings, m.Cache.Image().TopicCount()/namesPerSpelling)); ok {
+	if wanted, ok := spellings(names, max(fewSpellings, m.Cache.Image().TopicCount()/namesPerSpelling)); ok && !m.IgnoresCase {
 		all, err = m.existing(ctx, wanted)
 	} else {
 		all, err = coord.List(ctx, m.Store, coord.TopicsPath)
@@ -33,10 +34,33 @@ func (m *Manager) collisionCandidates(ctx context.Context, names []string) (map[
 	}
 	existing := make(map[string][]string, len(all))
 	for _, name := range all {
-		metric := cluster.TopicMetricName(name)
-		existing[metric] = append(existing[metric], name)
+		key := collisionKey(name)
+		existing[key] = append(existing[key], name)
 	}
 	return existing, nil
+}
+
+// collisionKey is the same for all names that can collide, in metrics or on disk.
+func collisionKey(name string) string { return strings.ToLower(cluster.TopicMetricName(name)) }
+
+// checkCollisions refuses a name that collides with one of some existing ones.
+func (m *Manager) checkCollisions(name string, existing []string) cluster.APIError {
+	var colliding []string
+	for _, other := range existing {
+		switch {
+		case cluster.TopicMetricName(other) == cluster.TopicMetricName(name):
+			colliding = append(colliding, other)
+		case m.IgnoresCase && strings.EqualFold(other, name):
+			return cluster.Errorf(cluster.InvalidTopicException, "Topic '%s' collides with the existing topic '%s', "+
+				"because the file names in log.dirs ignore case. Choose another name.", name, other)
+		}
+	}
+	if colliding == nil || !cluster.HasCollidingChars(name) {
+		return cluster.APIError{}
+	}
+	slices.Sort(colliding)
+	return cluster.Errorf(cluster.InvalidTopicException, "Topic '%s' collides with existing topics: %s",
+		name, strings.Join(colliding, ", "))
 }
 
 // spellings returns the legal names that differ from one of the names only in dots and underscores, and those

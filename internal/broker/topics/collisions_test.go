@@ -33,3 +33,20 @@ func TestTheSearchForCollisionsCostsTheSameBesideManyTopics(t *testing.T) {
 		return func(int) { want("shop.eu.orders", "shop_eu_orders", names[0]) }
 	})
 }
+
+func TestNamesThatDifferInCaseCollideWhereFileNamesIgnoreIt(t *testing.T) {
+	for _, ignores := range []bool{false, true} {
+		m := New(Options{Store: memstore.New().Client(), Cache: metadata.New(slog.New(slog.DiscardHandler)), IgnoresCase: ignores})
+		for _, name := range []string{"orders", "Shop.eu"} {
+			if err := coord.EnsurePath(t.Context(), m.Store, coord.TopicPath(name), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for name, want := range map[string]bool{"Orders": ignores, "shop.eu": ignores, "Shop_eu": true, "shop_eu": false} {
+			found, err := m.collisionCandidates(t.Context(), []string{name})
+			if e := m.checkCollisions(name, found[collisionKey(name)]); err != nil || e.Failed() != want {
+				t.Errorf("%s, with IgnoresCase %v: %v, %v", name, ignores, e, err)
+			}
+		}
+	}
+}

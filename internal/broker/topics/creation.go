@@ -106,8 +106,8 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 			continue
 		}
 		if v.existing != nil {
-			metric := cluster.TopicMetricName(c.Name)
-			v.existing[metric] = append(v.existing[metric], c.Name)
+			key := collisionKey(c.Name)
+			v.existing[key] = append(v.existing[key], c.Name)
 		}
 		if ops == nil {
 			if m.topicIDs() {
@@ -122,13 +122,16 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 	m.settleCreations(ctx, writing, groups)
 }
 
-// RequireSetting returns an error if a running broker would ignore a setting about deletions. As the controller, it
-// would delete a protected topic for good.
+// RequireSetting returns an error if a running broker would ignore a setting. It could then delete a protected topic
+// for good, or skip a dead letter.
 func RequireSetting(ctx context.Context, gate *coord.VersionGate, key string) cluster.APIError {
-	if !config.IsOwnTopicKey(key) && key != config.ProtectedTopicsKey {
-		return cluster.APIError{}
+	switch {
+	case config.IsOwnTopicKey(key), key == config.ProtectedTopicsKey:
+		return gate.Require(ctx, coord.VersionTrash, key)
+	case config.IsTopicKeyOfKafka4(key), key == config.DeadLetterTopicKey:
+		return gate.Require(ctx, coord.VersionKafka4, key)
 	}
-	return gate.Require(ctx, coord.VersionTrash, key)
+	return cluster.APIError{}
 }
 
 // writes returns the writes of the topic's nodes. Its config comes first and is written even when empty, so a reader

@@ -18,8 +18,8 @@ type creationValidator struct {
 	room    *admission
 	image   *metadata.Image
 	found   map[string]*Stored
-	// existing has the topics that may collide with those of the request, and its accepted ones, by their name in
-	// metrics. It is nil if no name of the request can collide.
+	// existing has the topics that may collide with those of the request, and its accepted ones, by their
+	// collisionKey. It is nil if no name of the request can collide.
 	existing map[string][]string
 	assigned int // partitions of the topics accepted so far
 	// trash returns the deleted topics. It reads them once for all restorations of the request.
@@ -112,15 +112,8 @@ func (v *creationValidator) checkName(c *Creation) cluster.APIError {
 		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is marked for deletion.", c.Name)
 	case t.Exists:
 		return topicExists(c.Name)
-	case !cluster.HasCollidingChars(c.Name):
-		return cluster.APIError{}
 	}
-	colliding := v.existing[cluster.TopicMetricName(c.Name)]
-	if len(colliding) == 0 {
-		return cluster.APIError{}
-	}
-	slices.Sort(colliding)
-	return cluster.Errorf(cluster.InvalidTopicException, "Topic '%s' collides with existing topics: %s", c.Name, strings.Join(colliding, ", "))
+	return v.manager.checkCollisions(c.Name, v.existing[collisionKey(c.Name)])
 }
 
 // checkAssignment checks an assignment that the client chose. Assignments by klamm are always valid.

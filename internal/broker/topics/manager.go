@@ -28,6 +28,8 @@ type Options struct {
 	Limit      PartitionLimit // optional
 	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
 	LikeKafka4 func() bool
+	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
+	IgnoresCase bool
 }
 
 // Controller is the part of this broker's controller module that a Manager needs. Its methods are safe for concurrent

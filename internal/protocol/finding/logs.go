@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"strings"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
@@ -31,6 +32,18 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 			What:  fmt.Sprintf("Broker %d has lost segment files of %s.", n.Broker, klammapi.Plural(n.Lost.Count, "log")),
 			Means: "No complete replica could lead, so readers skip their records. Check the disk. If you have a backup of the files, stop the broker and put them back.",
 			Ends:  "It ends after 7 days, or five minutes after you remove the directory of the note.", Next: "cat " + n.Lost.First[0].Where + "/about.txt"})
+	}
+	if len(n.Blocked.First) > 0 {
+		first := n.Blocked.First[0].Where
+		topic := first[:max(0, strings.LastIndexByte(first, '-'))]
+		out = append(out, Finding{Code: "retention-blocked", Severity: Warning, Subject: subject, Evidence: n.Blocked.First,
+			What: fmt.Sprintf("On broker %d, a timestamp in the future blocks the retention of %s, such as %s.",
+				n.Broker, klammapi.Plural(n.Blocked.Count, "partition"), first),
+			Means: "No later record expires before that time, so the disk may become full. " +
+				"A producer has a wrong clock, or sends microseconds.",
+			Ends: "When the records before that offset may go, delete them with kafka-delete-records.sh, or set " +
+				"retention.bytes. Correct the producer first, because the next step refuses such records.",
+			Next: shell.Command("klamm topic set", topic, "message.timestamp.after.max.ms=3600000")})
 	}
 	if n.OlderStore != "" {
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,

@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,6 +24,15 @@ func IsTLSError(text string) bool {
 func (s State) securityFindings() (out []Finding) {
 	for _, b := range s.Brokers {
 		out = append(out, certificateFindings(b)...)
+		for _, key := range slices.Sorted(maps.Keys(b.MissingChecks)) {
+			out = append(out, Finding{
+				Code: "security-check-missing", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),
+				What:  fmt.Sprintf("Broker %d sets %s, but %s.", b.ID, key, b.MissingChecks[key]),
+				Means: "The broker accepts certificates or tokens that this check would refuse.",
+				Ends:  "It does not end by itself.",
+				Next:  "Get that protection in another way, remove the setting from the broker's file, and restart it.",
+			})
+		}
 		if b.StaleLogin != "" {
 			out = append(out, Finding{
 				Code: "broker-password-stale", Severity: Error, Subject: fmt.Sprint("broker ", b.ID),

@@ -114,6 +114,8 @@ type Security struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// StaleLogin is the SCRAM user with which the broker logs in to others, if the cluster has another password for it.
 	StaleLogin string `json:"staleLogin,omitempty"`
+	// MissingChecks are the settings that ask for a security check which klamm does not make, each with the reason.
+	MissingChecks map[string]string `json:"missingChecks,omitempty"`
 }
 
 // LackOfBrokers is an internal topic that clients wait for, because it needs more brokers than are live.

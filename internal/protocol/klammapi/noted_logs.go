@@ -7,6 +7,8 @@ type NotedLogs struct {
 	Cut    NotedDirs `json:"cut"`   // records that recovery cut off logs
 	Kept   NotedDirs `json:"kept"`  // logs that the coordination store did not know
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
+	// Blocked are the partitions whose retention waits for a timestamp in the future.
+	Blocked NotedDirs `json:"blocked,omitzero"`
 	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
 	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.

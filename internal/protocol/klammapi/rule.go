@@ -122,5 +122,25 @@ func (r Rule) complete() Rule {
 
 // OperationName returns the name of an operation in commands.
 func OperationName(o kadm.ACLOperation) string {
-	return strings.ToLower(strings.ReplaceAll(o.String(), "_", "-"))
+	return strings.ToLower(strings.ReplaceAll(KafkaOperationName(o), "_", "-"))
+}
+
+// twoPhaseCommit is an operation of Kafka 4.1 that the client library lacks.
+const twoPhaseCommit kadm.ACLOperation = 15
+
+// KafkaOperationName returns a name such as DESCRIBE_CONFIGS.
+func KafkaOperationName(o kadm.ACLOperation) string {
+	if o == twoPhaseCommit {
+		return "TWO_PHASE_COMMIT"
+	}
+	return o.String()
+}
+
+// ParseOperation reads the name of an operation in any case, with or without separators.
+func ParseOperation(name string) (kadm.ACLOperation, error) {
+	name = strings.NewReplacer("-", "", "_", "").Replace(strings.TrimSpace(name))
+	if strings.EqualFold(name, "TwoPhaseCommit") {
+		return twoPhaseCommit, nil
+	}
+	return kmsg.ParseACLOperation(name)
 }

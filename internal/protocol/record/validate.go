@@ -25,6 +25,7 @@ type ProduceOptions struct {
 	Origin               Origin
 	APIVersion           int16         // of the produce request, for its rules and error messages; 0 if there is none
 	MaxMessageBytes      int           // max.message.bytes; 0 means no limit
+	MaxRecordBytes       int           // max.decompressed.message.bytes; 0 means no limit
 	Compacted            bool          // cleanup.policy contains compact: every record needs a key
 	TimestampType        TimestampType // message.timestamp.type
 	NowMs                int64
@@ -199,6 +200,10 @@ func validateRecord(r *Record, b *Batch, index int32, o *ProduceOptions) (string
 		// Kafka rewrites a compressed batch with wrong inner offsets. It stores an uncompressed one unchanged, which
 		// consumers then cannot read. No current client sends such batches.
 		return fmt.Sprintf("Inner record has offset delta %d instead of %d in topic partition %s", r.offsetDelta, index, o.TopicPartition), cluster.InvalidRecord
+	}
+	if o.MaxRecordBytes > 0 && r.Size > o.MaxRecordBytes && b.Codec() != None && o.Origin == Client {
+		return fmt.Sprintf("A record of %d bytes exceeds max.decompressed.message.bytes=%d in topic partition %s.",
+			r.Size, o.MaxRecordBytes, o.TopicPartition), cluster.InvalidRecord
 	}
 	if o.Compacted && r.Key == nil && !b.IsControl() {
 		return fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s.", o.TopicPartition), cluster.InvalidRecord

@@ -99,7 +99,7 @@ func (l *Log) Check(b []byte, o *AppendOptions) (Checked, error) {
 	cfg, now := l.cfg.Load(), time.Now().UnixMilli()
 	opts := record.ProduceOptions{
 		TopicPartition: l.tp, Origin: o.Origin, APIVersion: o.APIVersion, MaxMessageBytes: cfg.MaxMessageBytes, Compacted: cfg.Compact,
-		TimestampType: cfg.MessageTimestampType, NowMs: now,
+		TimestampType: cfg.MessageTimestampType, NowMs: now, MaxRecordBytes: cfg.MaxDecompressedMessageBytes,
 		TimestampBeforeMaxMs: cfg.TimestampBeforeMaxMs, TimestampAfterMaxMs: cfg.TimestampAfterMaxMs, Pace: o.Pace,
 	}
 	info, err := record.ValidateProduce(b, &opts)
@@ -290,9 +290,13 @@ func (l *Log) materialize() error {
 	name := *l.name.Load()
 	err := l.dir.fs.Mkdir(name, vfs.DirPerm)
 	if errors.Is(err, fs.ErrExist) {
-		// The directory was created by hand since the start. An empty one is fine. Otherwise only this log fails.
+		// The directory was created by hand, or is that of a topic whose name differs only in case. An empty one is
+		// fine. Otherwise only this log fails.
 		if there, rerr := l.dir.fs.ReadDir(name); rerr != nil || len(there) > 0 {
-			return &StorageError{Dir: l.dir.path, Err: fmt.Errorf("%s exists and is not an empty directory: %w", name, err)}
+			err = fmt.Errorf("%s exists and is not an empty directory: %w", name, err)
+			ended := func() bool { return l.onDisk.Load() || l.hasEnded() }
+			l.m.o.Failures.NoteFinal(creationTask.Of(l.tp.String(), l.tp.Topic), err, ended)
+			return &StorageError{Dir: l.dir.path, Err: err}
 		}
 		err = nil
 	}

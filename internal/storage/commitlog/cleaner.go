@@ -133,17 +133,31 @@ func (l *Log) cleanable(cfg *config.LogConfig, nowMs int64) (job cleanJob, overd
 	return job, overdue, nil
 }
 
+// newCleanerPace returns a function that the cleaner calls with the bytes that it reads and writes. It waits as long as
+// log.cleaner.io.max.bytes.per.second requires, and returns errCleanAborted if the compaction must end.
+func (l *Log) newCleanerPace(ctx context.Context) func(bytes int) error {
+	const step = 100 * time.Millisecond // after it, a wait notices a new rate or a deleted log
+	owed, paidAt := 0.0, time.Now()
+	return func(bytes int) error {
+		owed += float64(bytes)
+		for ctx.Err() == nil && l.usable() == nil {
+			rate, now := l.m.o.CleanerRate(), time.Now()
+			owed, paidAt = max(0, owed-rate*now.Sub(paidAt).Seconds()), now
+			if isAhead := rate > 0 && owed > rate*step.Seconds(); !isAhead {
+				return nil
+			}
+			wait.Sleep(ctx, step)
+		}
+		return errCleanAborted
+	}
+}
+
 // clean compacts all segments below the job's upper limit.
 func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error {
-	done := func() error {
-		if ctx.Err() != nil || l.usable() != nil {
-			return errCleanAborted
-		}
-		return nil
-	}
+	pace := l.newCleanerPace(ctx)
 	list := *l.segments.Load()
 	truncations := l.truncations.Load()
-	dirty, err := l.readDirty(list, job, dedupeBytes, done)
+	dirty, err := l.readDirty(list, job, dedupeBytes, pace)
 	if err != nil {
 		return err
 	}
@@ -154,7 +168,7 @@ func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error 
 	if err := l.m.checkpointRecoveryPoints(l.dir, l.m.logsIn(l.dir)); err != nil {
 		return err
 	}
-	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.age.Millis(), cfg: l.cfg.Load(), done: done}
+	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.age.Millis(), cfg: l.cfg.Load(), pace: pace}
 	c.txns.init(l.abortedFrom(list, list[0].base))
 	limits := *c.cfg // the copy of a group must fit beside it
 	room := min(l.dir.volume.FileMax(), l.dir.volume.Status().Room[volume.Upkeep]/2)

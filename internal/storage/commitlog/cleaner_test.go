@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -404,4 +405,20 @@ func TestAWriteAfterTheCompactionLagLetsOldValuesBeRemoved(t *testing.T) {
 	if !cleanOnce(t, b) || l.Size() != size/2 {
 		t.Errorf("%d of %d bytes remain, want two of four records", l.Size(), size)
 	}
+}
+
+func TestTheCleanerKeepsToItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rate = 1000
+		b := compactedBroker(t, vfs.NewMem())
+		b.opts.CleanerRate = func() float64 { return rate }
+		l := b.open().log("t", 0)
+		fillTable(t, l, 200)
+		active, before, began := l.active().size.Load(), l.Size(), time.Now()
+		cleanOnce(t, b)
+		moved := 2*(before-active) + l.Size() - active // it reads twice, and writes what is left
+		if took := time.Since(began).Seconds(); math.Abs(took-float64(moved)/rate) > 0.2 {
+			t.Errorf("%d bytes took %.1f s", moved, took)
+		}
+	})
 }

@@ -37,6 +37,7 @@ package commitlog
 
 import (
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -120,13 +121,15 @@ type Options struct {
 	// FlushInterval is log.flush.scheduler.interval.ms. If it is unset or config.Forever, flush.ms is checked every
 	// second.
 	FlushInterval              time.Duration
-	CheckpointInterval         time.Duration        // log.flush.offset.checkpoint.interval.ms
-	LogStartCheckpointInterval time.Duration        // log.flush.start.offset.checkpoint.interval.ms
-	ProducerIDExpiration       func() time.Duration // producer.id.expiration.ms
-	ProducerIDCheckInterval    time.Duration        // producer.id.expiration.check.interval.ms
-	CleanerEnable              bool                 // log.cleaner.enable
-	CleanerBackoff             func() time.Duration // log.cleaner.backoff.ms
-	CleanerDedupeBytes         func() int64         // log.cleaner.dedupe.buffer.size
+	CheckpointInterval         time.Duration         // log.flush.offset.checkpoint.interval.ms
+	LogStartCheckpointInterval time.Duration         // log.flush.start.offset.checkpoint.interval.ms
+	ProducerIDExpiration       func() time.Duration  // producer.id.expiration.ms
+	ProducerIDCheckInterval    time.Duration         // producer.id.expiration.check.interval.ms
+	CleanerEnable              bool                  // log.cleaner.enable
+	CleanerBackoff             func() time.Duration  // log.cleaner.backoff.ms
+	CleanerDedupeBytes         func() int64          // log.cleaner.dedupe.buffer.size
+	CleanerRate                func() float64        // log.cleaner.io.max.bytes.per.second; nil for no limit
+	Cordoned                   func(dir string) bool // cordoned.log.dirs; nil for none
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
 }
@@ -148,6 +151,12 @@ func (o *Options) setDefaults() {
 	set(&o.ProducerIDCheckInterval, 10*time.Minute)
 	if o.CleanerBackoff == nil {
 		o.CleanerBackoff = func() time.Duration { return 15 * time.Second }
+	}
+	if o.CleanerRate == nil {
+		o.CleanerRate = func() float64 { return math.MaxFloat64 }
+	}
+	if o.Cordoned == nil {
+		o.Cordoned = func(string) bool { return false }
 	}
 	if o.CleanerDedupeBytes == nil {
 		o.CleanerDedupeBytes = func() int64 { return 128 << 20 }

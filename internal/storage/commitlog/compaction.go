@@ -28,7 +28,7 @@ type dirtyPart struct {
 }
 
 // readDirty reads the dirty part of a log until the keys have used up the memory limit.
-func (l *Log) readDirty(list []*segment, job cleanJob, dedupeBytes int64, done func() error) (dirtyPart, error) {
+func (l *Log) readDirty(list []*segment, job cleanJob, dedupeBytes int64, pace func(int) error) (dirtyPart, error) {
 	d := dirtyPart{latest: map[keyHash]int64{}, producers: map[int64]int64{}, end: job.dirty}
 	room := int(max(dedupeBytes/keyBytes, 1))
 	var txns cleanTxns
@@ -37,7 +37,7 @@ func (l *Log) readDirty(list []*segment, job cleanJob, dedupeBytes int64, done f
 	for i := max(floorSegment(list, job.dirty), 0); i < len(list) && list[i].base < job.upper; i++ {
 		s := list[i]
 		err := s.scan(func(b record.Batch) error {
-			if err := done(); err != nil {
+			if err := pace(len(b.Raw)); err != nil {
 				return err
 			}
 			if b.NextOffset() <= job.dirty {
@@ -121,7 +121,7 @@ type compaction struct {
 	nowMs int64
 	txns  cleanTxns
 	last  map[int64]lastOfProducer
-	done  func() error
+	pace  func(bytes int) error
 	// skipped is the error of the last batch that was too large to be compacted.
 	skipped error
 }
@@ -154,11 +154,14 @@ func (c *compaction) fill(out *segment, group []*segment) error {
 	}
 	for _, s := range group {
 		err := s.scan(func(b record.Batch) error {
-			if err := c.done(); err != nil {
+			if err := c.pace(len(b.Raw)); err != nil {
 				return err
 			}
 			kept, err := c.filter(b)
 			if err != nil || len(kept) == 0 {
+				return err
+			}
+			if err := c.pace(len(kept)); err != nil {
 				return err
 			}
 			if !c.log.dir.volume.Admit(volume.Upkeep, len(kept)) {

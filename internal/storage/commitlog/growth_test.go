@@ -53,7 +53,7 @@ func (b *broker) writtenTopic(name string) *Log {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	mustAppend(b.t, l, batchOf(3, 10, nowMs))
+	mustAppend(b.t, l, batchOf(3, 10, time.Now().UnixMilli()))
 	return l
 }
 
@@ -96,7 +96,7 @@ func TestAnIdleLogHasNoPeriodicWorkAndNoOpenFile(t *testing.T) {
 		b := crowded(t, 20).run()
 		busy, _ := b.Get(tp("other-0", 0))
 		for range 2*idleFileAfter/time.Second + 1 {
-			mustAppend(t, busy, batchOf(1, 10, nowMs))
+			mustAppend(t, busy, batchOf(1, 10, time.Now().UnixMilli()))
 			time.Sleep(time.Second)
 		}
 		synctest.Wait()

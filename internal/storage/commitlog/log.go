@@ -55,10 +55,11 @@ type Log struct {
 	// future is true for the copy of a log that moves to this dir. Only the Move writes and flushes it.
 	future atomic.Bool
 	// truncations is the number of truncations. A flush that overlaps with one does not raise the recovery point.
-	truncations atomic.Int64
-	flushedMs   atomic.Int64
-	cleaned     atomic.Int64 // all records below are compacted
-	uncleanable atomic.Bool  // compaction failed
+	truncations    atomic.Int64
+	flushedMs      atomic.Int64
+	cleaned        atomic.Int64 // all records below are compacted
+	uncleanable    atomic.Bool  // compaction failed
+	retentionBlock atomic.Pointer[RetentionBlock]
 	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.
 	found atomic.Pointer[integrity.Facts]
 	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline

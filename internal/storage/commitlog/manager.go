@@ -8,6 +8,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/integrity"
+	"klamm/internal/storage/logfile"
 )
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
@@ -145,7 +147,7 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 			}
 			continue
 		}
-		if best == nil || d.isBetterHome(best) {
+		if best == nil || m.prefers(d, best) {
 			best = d
 		}
 	}
@@ -165,6 +167,28 @@ func (m *Manager) findOrAdd(tp cluster.TopicPartition, id cluster.TopicID, isNew
 	}
 	m.addLocked(l)
 	return l, nil
+}
+
+// prefers reports whether a new log should go to one dir rather than to another.
+func (m *Manager) prefers(d, other *logDir) bool {
+	if cordoned := m.IsCordoned(d.path); cordoned != m.IsCordoned(other.path) {
+		return !cordoned
+	}
+	return d.isBetterHome(other)
+}
+
+// IsCordoned reports whether a log dir is in cordoned.log.dirs.
+func (m *Manager) IsCordoned(dir string) bool { return m.o.Cordoned(dir) }
+
+// IgnoresCase reports whether a log dir takes names that differ only in case for the same, as on macOS.
+func (m *Manager) IgnoresCase() bool {
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool {
+		if !d.online() {
+			return false
+		}
+		_, err := d.fs.Stat(strings.ToUpper(logfile.Meta))
+		return err == nil
+	})
 }
 
 func (m *Manager) addLocked(l *Log) {

@@ -83,6 +83,9 @@ func (l *Log) applyRetention(nowMs int64) (int, error) {
 		largest, err := s.largestTimestamp()
 		return err == nil && nowMs-largest > cfg.RetentionMs.Milliseconds() && !s.unchecked, err
 	})
+	if err == nil {
+		err = l.noteRetentionBlockLocked(cfg.RetentionMs)
+	}
 	return deleted + n, l.ioError(err)
 }
 

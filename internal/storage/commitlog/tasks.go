@@ -15,6 +15,8 @@ var Compaction = background.Task{Name: "compaction", Effect: "Outdated records s
 var (
 	largeBatchTask = background.Task{Name: "compaction of a large batch",
 		Effect: "Its records stay, also those whose keys have a newer value or a tombstone."}
+	creationTask = background.Task{Name: "creation of a log",
+		Effect: "The replica accepts no records. Where file names ignore case, the directory may be another topic's."}
 	compactionSpaceTask = background.Task{Name: "compaction on a full disk", Effect: Compaction.Effect}
 	retentionTask       = background.Task{Name: "retention", Effect: "Old segments stay, so the disk may become full."}
 	removalTask         = background.Task{Name: "removal of deleted files", Effect: "They still take disk space."}
