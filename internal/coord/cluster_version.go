@@ -182,6 +182,11 @@ func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && le
 
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
+	for id, b := range v.Kafka {
+		if b.Running && version >= VersionKafka4 {
+			return cluster.Errorf(cluster.PolicyViolation, "%s needs klamm on all brokers, and broker %d runs Kafka.", feature, id)
+		}
+	}
 	if v.Usable() >= version {
 		return cluster.APIError{}
 	}

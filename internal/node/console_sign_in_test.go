@@ -30,7 +30,7 @@ type identityProvider struct {
 	wrongNonce       atomic.Bool
 	codes            atomic.Int32 // exchanged for tokens
 	brief            atomic.Bool  // access tokens of a sign-in have expired, and must be refreshed
-	scope            atomic.Value // of the last request
+	scope, prompt    atomic.Value // of the last request
 	foreign          atomic.Bool  // access tokens are for the provider's own services, unless a scope names the brokers
 	revoked          atomic.Bool  // refresh tokens are refused
 	fleeting         atomic.Bool  // refreshed tokens expire so soon that each use refreshes them again
@@ -84,6 +84,7 @@ func newIdentityProvider(t *testing.T) *identityProvider {
 			t.Errorf("the console asks for %s", r.URL)
 		}
 		p.scope.Store(q.Get("scope"))
+		p.prompt.Store(q.Get("prompt"))
 		p.nonce.Store(q.Get("nonce"))
 		p.challenge.Store(q.Get("code_challenge"))
 		http.Redirect(w, r, q.Get("redirect_uri")+"?code=c&state="+url.QueryEscape(q.Get("state")), http.StatusFound)
@@ -236,6 +237,15 @@ func TestPeopleSignInAtAProviderWhoseAccessTokensAreItsOwn(t *testing.T) {
 		} else if status == http.StatusOK {
 			wantAnna(t, r, person)
 		}
+	}
+}
+
+func TestTheProviderGetsTheConfiguredParameters(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	r := startWithLogins(t, p, map[string]string{"web.oidc.parameters": "prompt=consent"})
+	if status, _ := visit(t, browser(t), r.web+"/login/provider"); status != http.StatusOK || p.prompt.Load() != "consent" {
+		t.Errorf("status %d with prompt %q", status, p.prompt.Load())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/broker/replica"
 	sharecoordinator "klamm/internal/broker/share/coordinator"
 	"klamm/internal/broker/share/leader"
+	"klamm/internal/broker/topics"
 	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
@@ -60,6 +61,10 @@ func (c *cycles) partitionChanged(tp cluster.TopicPartition) { c.shares.Partitio
 
 // Share groups and handlers: the handlers pass requests on, and create the topic of the state at its first use.
 func (c *cycles) createShareState(ctx context.Context) { c.handlers.CreateShareState(ctx) }
+
+func (c *cycles) createOwnTopic(ctx context.Context, t topics.NewTopic) error {
+	return c.handlers.CreateOwnTopic(ctx, t)
+}
 
 func (c *cycles) partitionsRemoved(removed metadata.Changes) { c.groups.PartitionsRemoved(removed) }
 

@@ -35,7 +35,8 @@ func (b *base) openDirs() error {
 	for _, d := range b.dirs {
 		if d.Err != nil {
 			b.log.Error("cannot use a log dir; the broker starts with the others", "dir", d.Path, "err", d.Err)
-		} else if info, err := os.Stat(d.Path); err == nil && info.Mode().Perm()&0o005 != 0 {
+		} else if info, err := os.Stat(d.Path); err == nil && info.Mode().Perm()&0o005 != 0 && info.Mode()&os.ModeSticky == 0 {
+			// With the sticky bit, it is meant for any user, as in the container image.
 			b.log.Warn("every user of this machine can open the log dir, and read records in files that were written with old permissions", "dir", d.Path,
 				"next", shell.Command("chmod o-rwx", d.Path))
 		}

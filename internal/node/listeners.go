@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"klamm/internal/base/tcpport"
 	"klamm/internal/coord/etcdstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
@@ -51,16 +52,15 @@ func (b *entrance) bindListeners(ctx context.Context) error {
 // listen opens one address. For "localhost" it opens the IPv4 and the IPv6 loopback, if the machine has both, on the
 // same port.
 func listen(ctx context.Context, host string, port int) (net.Listener, error) {
-	var lc net.ListenConfig
 	if !strings.EqualFold(host, "localhost") {
-		return lc.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+		return tcpport.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	}
-	v4, err := lc.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	v4, err := tcpport.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err != nil {
 		return nil, err
 	}
 	bound := v4.Addr().(*net.TCPAddr).Port
-	v6, err := lc.Listen(ctx, "tcp6", net.JoinHostPort("::1", strconv.Itoa(bound)))
+	v6, err := tcpport.Listen(ctx, "tcp6", net.JoinHostPort("::1", strconv.Itoa(bound)))
 	if err != nil {
 		return v4, nil // no IPv6 loopback, or its port is taken: clients then resolve the name to IPv4
 	}

@@ -23,7 +23,8 @@ type loginCheck struct {
 }
 
 func (a *access) status() klammapi.Security {
-	return klammapi.Security{Certificates: a.watch.Certificates(), StaleLogin: a.staleLogin()}
+	return klammapi.Security{Certificates: a.watch.Certificates(), StaleLogin: a.staleLogin(),
+		MissingChecks: a.cfg.MissingChecks()}
 }
 
 // staleLogin returns the SCRAM user of this broker if the cluster has another password for it, and otherwise "".

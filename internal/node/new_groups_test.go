@@ -17,8 +17,8 @@ func TestNewGroupsAreOfferedAtOnceOrTheDoctorSaysWhyNot(t *testing.T) {
 	dir := t.TempDir()
 	for _, step := range []struct{ key, value, want, why string }{
 		{"klamm.cluster.version.max", "3", "false [transaction.version]", "the cluster's version is below"},
-		{"klamm.cluster.version.max", "0", "true [group.version share.version transaction.version]", ""},
-		{"group.coordinator.rebalance.protocols", "classic", "true [share.version transaction.version]", "lacks consumer"},
+		{"klamm.cluster.version.max", "0", "true [group.version metadata.version share.version transaction.version]", ""},
+		{"group.coordinator.rebalance.protocols", "classic", "true [metadata.version share.version transaction.version]", "lacks consumer"},
 	} {
 		b := start(t, configure(t, dir, map[string]string{step.key: step.value}))
 		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(t.Context(), b.client(t))

@@ -316,7 +316,7 @@ func (b *member) openLogs(ctx context.Context) error {
 
 		MaxSmallSegments:           c.SmallSegmentsMax,
 		RecoveryThreads:            c.NumRecoveryThreadsPerDataDir,
-		InitialTaskDelay:           c.LogInitialTaskDelay,
+		InitialTaskDelay:           max(c.LogInitialTaskDelay, time.Millisecond), // 0 would mean the default
 		RetentionInterval:          c.LogRetentionCheckInterval,
 		FlushInterval:              c.LogFlushSchedulerInterval,
 		CheckpointInterval:         c.LogFlushOffsetCheckpointInterval,
@@ -325,6 +325,8 @@ func (b *member) openLogs(ctx context.Context) error {
 		ProducerIDCheckInterval:    c.ProducerIDExpirationCheckInterval,
 		CleanerEnable:              c.LogCleanerEnable,
 		CleanerBackoff:             func() time.Duration { return b.dynamic.Broker().LogCleanerBackoff },
+		CleanerRate:                func() float64 { return b.dynamic.Broker().LogCleanerIOMaxBytesPerSecond },
+		Cordoned:                   func(dir string) bool { return b.dynamic.Broker().IsCordoned(dir) },
 		CleanerDedupeBytes:         func() int64 { return b.dynamic.Broker().LogCleanerDedupeBufferSize },
 	})
 	if err != nil {
@@ -468,7 +470,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 	b.audit = audit.New(audit.Options{
 		Log: b.log, Stored: func() bool { return b.dynamic.Broker().AuditTopicEnable }, Topics: b.cache, Dir: b.files().First(), Dial: b.dialBroker,
 		Failures:    b.failures,
-		CreateTopic: func(ctx context.Context, t topics.NewTopic) error { return b.handlers.CreateOwnTopic(ctx, t) },
+		CreateTopic: b.later.createOwnTopic,
 	})
 	b.history = admin.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	b.trends = lag.NewHistory(b.lagReader())
@@ -482,7 +484,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 		Shares: b.shares, ShareState: b.shareCoordinator,
 		LikeKafka4: b.isLikeKafka4, NewLink: b.newControllerLink, DerivedFeatures: b.derivedFeatures,
-		EtcdMembers: b.admin.Coordination.Members,
+		EtcdMembers: b.admin.Coordination.Members, IgnoresCase: b.logs.IgnoresCase(),
 	})
 	b.later.audit, b.later.handlers = b.audit, b.handlers
 	return b

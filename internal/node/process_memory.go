@@ -43,19 +43,21 @@ func processMemory(goLimit int64, read func(string) ([]byte, error)) int64 {
 	}
 	groups, _ := read("/proc/self/cgroup")
 	for line := range strings.Lines(string(groups)) {
-		root, file := "/sys/fs/cgroup", "memory.max"
+		root, files := "/sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		switch {
 		case len(parts) != 3:
 			continue
 		case parts[1] == "memory": // cgroup v1
-			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			root, files = "/sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		case parts[1] != "":
 			continue
 		}
 		for at := path.Clean("/" + parts[2]); ; at = path.Dir(at) {
-			if text, err := read(path.Join(root, at, file)); err == nil {
-				consider(strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)) // "max" is no limit
+			for _, file := range files {
+				if text, err := read(path.Join(root, at, file)); err == nil {
+					consider(strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)) // "max" is no limit
+				}
 			}
 			if at == "/" {
 				break

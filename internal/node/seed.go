@@ -114,6 +114,7 @@ func (b *service) seedTopic(ctx context.Context, t topics.NewTopic) error {
 			return fmt.Sprintf("%d brokers for the copies of topic %s", copies, t.Name), nil
 		}
 		if time.Since(asked) >= time.Second {
+			t.Essential = true
 			asked, refused = time.Now(), b.handlers.CreateOwnTopic(ctx, t)
 		}
 		if refused != nil && !b.coordination().Private { // the cause may pass, and others need this broker meanwhile

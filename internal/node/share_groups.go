@@ -3,6 +3,7 @@ package node
 import (
 	"klamm/internal/broker/lifecycle"
 	sharecoordinator "klamm/internal/broker/share/coordinator"
+	"klamm/internal/broker/share/deadletter"
 	"klamm/internal/broker/share/leader"
 )
 
@@ -11,7 +12,11 @@ func (b *coordinators) newShareParts() {
 	b.shareCoordinator = sharecoordinator.New(sharecoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
 		Purged: lifecycle.Topics{Store: b.store, Known: b.cache}.Purged})
 	b.shareState = sharecoordinator.NewClient(b.shareCoordinator, sharecoordinator.ClientOptions{Broker: b.cfg.ID, Dial: b.dialBroker, CreateTopic: b.later.createShareState})
-	b.shares = leader.New(leader.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory, Ask: b.shareState.Ask})
+	letters := deadletter.New(deadletter.Options{Config: b.dynamic, Cache: b.cache, Dial: b.dialBroker,
+		CreateTopic: b.later.createOwnTopic})
+	b.close.add("dead letters", letters.Close)
+	b.shares = leader.New(leader.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
+		Ask: b.shareState.Ask, DeadLetters: letters, Failures: b.failures})
 	b.later.shareCoordinator, b.later.shares = b.shareCoordinator, b.shares
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/base/httpclient"
+	"klamm/internal/base/tcpport"
 	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
 	"klamm/internal/protocol/klammapi"
@@ -25,7 +26,7 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 	if b.cfg.WebListen == "" {
 		return nil
 	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.WebListen)
+	l, err := tcpport.Listen(ctx, "tcp", b.cfg.WebListen)
 	if err != nil {
 		return fmt.Errorf("web.listen=%s: %w; stop what uses the port, choose another, or leave web.listen empty", b.cfg.WebListen, err)
 	}
@@ -211,7 +212,8 @@ func (b *service) consoleClient() web.Console {
 	c := web.Console{Off: site.Console == "off", Open: site.Console == "open", URL: site.URL, Changes: b.cfg.WebChanges,
 		Masks: b.cfg.WebMask, Registry: b.cfg.WebSchemaRegistry, Audit: b.audit.Note}
 	if o := b.cfg.WebOIDC; o.Issuer != "" {
-		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL, Scopes: o.Scopes, Token: o.Token}
+		c.Provider = &web.Provider{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, RedirectURL: o.RedirectURL,
+			Scopes: o.Scopes, Parameters: o.Parameters, Token: o.Token}
 	}
 	if c.Provider != nil || c.Registry != "" {
 		c.Outside = httpclient.Outside(certs.Outside(func(text string) { b.log.Warn(text) }, b.cfg.TrustStores()...))

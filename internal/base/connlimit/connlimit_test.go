@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"testing"
 )
 
@@ -40,7 +41,7 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 	if answers(dial("127.0.0.1")) {
 		t.Error("a connection beyond the limit is served")
 	}
-	if !answers(dial("127.0.0.2")) {
+	if runtime.GOOS == "linux" && !answers(dial("127.0.0.2")) { // macOS has only one such address
 		t.Error("another address is not served")
 	}
 	_ = held[0].Close()

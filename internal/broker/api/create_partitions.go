@@ -14,10 +14,10 @@ import (
 
 // CreatePartitions, key 37, versions 0-3.
 //
-// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs ALTER on each topic.
-// topics.Manager checks the additions, in Kafka's order and with its texts. The answer comes, as for CreateTopics, when
-// all partitions of the topics have leaders. Kafka fails the whole request if one topic meets an unexpected error; here
-// only that topic is answered with UNKNOWN_SERVER_ERROR.
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs ALTER on each
+// topic. topics.Manager checks the additions, in Kafka's order and with its texts. The answer comes, as for
+// CreateTopics, when all partitions of the topics have leaders. Kafka fails the whole request if one topic meets an
+// unexpected error; here only that topic is answered with UNKNOWN_SERVER_ERROR.
 //
 //	v3  mutation quota is strict
 func (h *Handlers) handleCreatePartitions(ctx context.Context, r *wire.Request) {

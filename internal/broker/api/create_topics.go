@@ -17,8 +17,8 @@ import (
 
 // CreateTopics, key 19, versions 0-7.
 //
-// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs CREATE on the cluster
-// or on each topic. topics.Manager checks the topics, in Kafka's order and with its texts.
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs CREATE on the
+// cluster or on each topic. topics.Manager checks the topics, in Kafka's order and with its texts.
 //
 // The answer comes when every partition of the new topics has a leader in this broker's metadata, so that a client can
 // use the topic at once. If the name is still being deleted, the creation waits for that. After the timeout the
@@ -200,7 +200,6 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 // CreateOwnTopic creates a topic that the brokers themselves write to, if it does not exist. It returns once the topic
 // is in the store.
 func (h *Handlers) CreateOwnTopic(ctx context.Context, topic topics.NewTopic) error {
-	topic.Essential = true
 	item := &topics.Creation{NewTopic: topic}
 	h.topics.Create(ctx, []*topics.Creation{item}, false, nil)
 	if item.Err.Failed() && item.Err.Code != cluster.TopicAlreadyExists {

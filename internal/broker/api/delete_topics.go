@@ -14,9 +14,9 @@ import (
 
 // DeleteTopics, key 20, versions 0-6.
 //
-// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs DELETE on each topic,
-// whether it exists or not. For a topic that is named by its id, the answer contains the name only if the client has
-// DESCRIBE.
+// Only the active controller's broker serves it; others forward it, or answer NOT_CONTROLLER. It needs DELETE on each
+// topic, whether it exists or not. For a topic that is named by its id, the answer contains the name only if the client
+// has DESCRIBE.
 //
 // The answer comes when the topics have left this broker's metadata, which is before their data is deleted. After the
 // timeout the others are answered with REQUEST_TIMED_OUT, and their deletion continues. A timeout of 0 or less answers

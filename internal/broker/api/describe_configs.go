@@ -134,7 +134,9 @@ func (h *Handlers) describeTopicConfigs(res *kmsg.DescribeConfigsRequestResource
 	}
 	entries := h.d.Config.DescribeTopicWith(res.ResourceName, settings, askedKeys(res))
 	if h.d.LikeKafka39 && len(res.ConfigNames) == 0 { // the list looks like that of the Kafka brokers beside this one
-		entries = slices.DeleteFunc(entries, func(e config.Entry) bool { return e.IsDefault() && config.IsOwnTopicKey(e.Name) })
+		entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
+			return e.IsDefault() && (config.IsOwnTopicKey(e.Name) || config.IsTopicKeyOfKafka4(e.Name))
+		})
 	}
 	return entries, cluster.APIError{}
 }

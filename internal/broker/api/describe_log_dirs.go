@@ -37,7 +37,7 @@ func (h *Handlers) handleDescribeLogDirs(_ context.Context, r *wire.Request) {
 	for _, dir := range h.d.Replicas.DescribeLogDirs(want) {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.ErrorCode, out.Dir, out.TotalBytes, out.UsableBytes = int16(dir.Err), dir.Path, dir.TotalBytes, dir.UsableBytes
-		out.Topics = logDirTopics(dir.Replicas)
+		out.Topics, out.IsCordoned = logDirTopics(dir.Replicas), h.d.Config.Broker().IsCordoned(dir.Path)
 		resp.Dirs = append(resp.Dirs, out)
 	}
 	r.Respond(resp, 0)

@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -73,10 +73,10 @@ func (h *Handlers) describeQuorum(ctx context.Context, resp *kmsg.DescribeQuorum
 			voter = state(id, -1, -1)
 		}
 		votes[id], p.CurrentVoters = true, append(p.CurrentVoters, voter)
-		if host, port, err := net.SplitHostPort(m.Address); err == nil {
-			number, _ := strconv.ParseUint(port, 10, 16) // the addresses of members are valid
+		if at := (url.URL{Host: m.Address}); at.Host != "" {
+			port, _ := strconv.ParseUint(at.Port(), 10, 16) // the addresses of members are valid
 			resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: int32(id),
-				Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: "ETCD", Host: host, Port: uint16(number)}}})
+				Listeners: []kmsg.DescribeQuorumResponseNodeListener{{Name: "ETCD", Host: at.Hostname(), Port: uint16(port)}}})
 		}
 	}
 	for _, b := range im.Brokers() {

@@ -91,6 +91,8 @@ type Deps struct {
 	Memory *budget.Budget
 	// State limits the producers in the logs; nil for no limit.
 	State *budget.State
+	// IgnoresCase is that of topics.Options.
+	IgnoresCase bool
 	// Partitions is optional. It limits the partitions that clients create.
 	Partitions topics.PartitionLimit
 	// Authorizer is optional: without one, every client may do everything.
@@ -178,7 +180,7 @@ func New(d Deps) *Handlers {
 	h := &Handlers{
 		rejections: newRejections(), d: d,
 		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
-			Limit: d.Partitions, LikeKafka4: d.LikeKafka4}),
+			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, IgnoresCase: d.IgnoresCase}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},

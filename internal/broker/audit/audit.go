@@ -5,13 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/loglevel"
@@ -248,35 +245,12 @@ func (a *Audit) write(ctx context.Context, changes []*klammapi.Change) error {
 	if err != nil {
 		return err
 	}
-	return produceTo(ctx, conn, records)
-}
-
-func produceTo(ctx context.Context, conn interface {
-	Request(context.Context, kmsg.Request) (kmsg.Response, error)
-}, records []byte) error {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, -1, int32(writeTimeout.Milliseconds())
-	t, p := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	t.Topic, p.Records = klammapi.AuditTopic, records
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	resp, err := conn.Request(ctx, req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
-				return fmt.Errorf("the leader answers %s", cluster.ErrorCode(p.ErrorCode))
-			}
-		}
-	}
-	return nil
+	return conn.Produce(ctx, cluster.TopicPartition{Topic: klammapi.AuditTopic}, records, writeTimeout)
 }
 
 // topicSettings returns a topic that keeps changes for 90 days, up to 256 MB.
 func topicSettings(brokers int) topics.NewTopic {
-	t := topics.NewTopic{Name: klammapi.AuditTopic, Partitions: 1, ReplicationFactor: int16(min(brokers, 3))}
+	t := topics.NewTopic{Name: klammapi.AuditTopic, Partitions: 1, ReplicationFactor: int16(min(brokers, 3)), Essential: true}
 	for key, value := range map[string]string{"retention.ms": "7776000000", "retention.bytes": "268435456", "segment.bytes": "16777216"} {
 		t.Settings = append(t.Settings, topics.Setting{Name: key, Value: &value})
 	}

@@ -3,6 +3,7 @@ package settings
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,10 +28,8 @@ type Alteration struct {
 func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly bool) {
 	gate := coord.VersionGate{Store: m.Store}
 	for _, a := range items {
-		for _, c := range a.Changes {
-			if !a.Err.Failed() && c.Value != nil {
-				a.Err = topics.RequireSetting(ctx, &gate, c.Name)
-			}
+		if !a.Err.Failed() {
+			a.Err = requireSettings(ctx, &gate, a.Changes)
 		}
 	}
 	pending := items
@@ -52,7 +51,11 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 				continue
 			}
 			var settings map[string]string
-			if settings, a.Err = m.altered(a, nodes[i]); a.Err.Failed() || validateOnly {
+			settings, a.Err = m.altered(a, nodes[i])
+			if !a.Err.Failed() && slices.ContainsFunc(slices.Collect(maps.Values(settings)), config.IsUnencrypted) {
+				a.Err = gate.Require(ctx, coord.VersionKafka4, "A password without password.encoder.secret")
+			}
+			if a.Err.Failed() || validateOnly {
 				continue
 			}
 			groups = append(groups, &coord.AtomicGroup{Ops: nodes[i].writes(settings)})
@@ -71,6 +74,15 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 			}
 		}
 	}
+}
+
+func requireSettings(ctx context.Context, gate *coord.VersionGate, changes []config.Change) (e cluster.APIError) {
+	for _, c := range changes {
+		if !e.Failed() && c.Value != nil {
+			e = topics.RequireSetting(ctx, gate, c.Name)
+		}
+	}
+	return e
 }
 
 // configNode is the config node of a topic or broker as it was read. A topic has a second node for the settings that

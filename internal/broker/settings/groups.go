@@ -68,6 +68,9 @@ func (m *Manager) GroupSettings(ctx context.Context, ids []string) map[string]ma
 
 // AlterGroup changes the settings of a group, or with replace gives it only those in changes.
 func (m *Manager) AlterGroup(ctx context.Context, id string, changes []config.Change, replace, validateOnly bool) cluster.APIError {
+	if e := requireSettings(ctx, &coord.VersionGate{Store: m.Store}, changes); e.Failed() {
+		return e
+	}
 	return m.alterEntity(ctx, group(id), validateOnly, func(current map[string]string) (map[string]string, cluster.APIError) {
 		if replace {
 			current = nil

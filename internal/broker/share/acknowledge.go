@@ -64,6 +64,8 @@ func (p *Partition) Acknowledge(now Time, member string, acks []Acknowledgement,
 			s.release(c, &counts)
 		case how == Accept:
 			s.finish(state.Acknowledged)
+		case how == Reject:
+			s.giveUp(c, true)
 		default:
 			s.finish(state.Archived)
 		}

@@ -58,13 +58,13 @@ func (p *Partition) Next(logStart int64, c Config) (offset int64, ok bool) {
 		i++
 	}
 	// The limit counts locks, not the distance from the start offset as in Kafka. So one slow record stops no others.
-	return p.spans[i].first, p.locked < int64(c.LocksMax) && !p.failing
+	return p.spans[i].first, p.locked+p.dead < int64(c.LocksMax) && !p.failing
 }
 
 // Acquire locks available records for a member, the oldest first. batches are those of the log from the result of
 // Next on. It stops at the first batch that is of no use, and archives the offsets without records on its way.
 func (p *Partition) Acquire(from int64, batches iter.Seq[Batch], w Want, c Config) Acquisition {
-	room := int64(c.LocksMax) - p.locked
+	room := int64(c.LocksMax) - p.locked - p.dead
 	plan := planner{spans: p.spans, want: w, limit: c.DeliveryLimit, enough: min(w.Records, room), most: room + overshootMax}
 	if w.Strict {
 		plan.most = plan.enough

@@ -27,6 +27,7 @@ type Config struct {
 	DeliveryLimit int
 	LocksMax      int // of records
 	Renewable     bool
+	DeadLetters   bool // the group has a dead letter topic
 }
 
 // Counts says what has happened to records.
@@ -50,6 +51,7 @@ type Partition struct {
 	spans  []span
 	spare  []span // memory for the next spans
 	locked int64  // records
+	dead   int64  // records that wait for their dead letter
 	counts Counts
 
 	changed bool // since the last write began
@@ -72,6 +74,7 @@ type fate struct {
 	state    state.Delivery
 	count    int16
 	unsaved  bool   // the next write includes it
+	rejected bool   // by a member of this leader; only while archiving
 	member   string // holds the lock
 	deadline Time   // of the lock; Never until the member is told of it
 }
@@ -94,7 +97,7 @@ func New(key state.Key, leaderEpoch cluster.LeaderEpoch, read state.Result, rese
 			spans = add(spans, span{first: at, last: r.First - 1})
 		}
 		s := span{max(r.First, at), r.Last, fate{count: r.Count}}
-		if r.State.Finished() {
+		if r.State.Settled() {
 			s.state = r.State
 		}
 		spans, at = add(spans, s), r.Last+1
@@ -147,10 +150,13 @@ func (p *Partition) replace(spans []span) {
 	if spans[0].state.Finished() {
 		spans, p.changed = slices.Delete(spans, 0, 1), true
 	}
-	p.spare, p.spans, p.locked = p.spans[:0], spans, 0
+	p.spare, p.spans, p.locked, p.dead = p.spans[:0], spans, 0, 0
 	for i := range spans {
-		if spans[i].state == state.Acquired {
+		switch spans[i].state {
+		case state.Acquired:
 			p.locked += spans[i].len()
+		case state.Archiving:
+			p.dead += spans[i].len()
 		}
 		p.changed = p.changed || spans[i].unsaved
 	}
@@ -214,7 +220,7 @@ func (s *span) release(c Config, counts *Counts) {
 			counts.FirstExhausted = s.first
 		}
 		counts.Exhausted += s.len()
-		s.finish(state.Archived)
+		s.giveUp(c, false)
 	}
 }
 

@@ -28,6 +28,8 @@ type history struct {
 	deliveries []int16
 	settled    bool // a leader has taken an acknowledgement that finishes it
 	confirmed  bool // and the member was told so
+	rejected   bool // that acknowledgement
+	lettered   bool // the dead letter topic has it
 }
 
 func newChecker() checker {
@@ -121,7 +123,7 @@ func (w *world) checkAcquisition(p *Partition, want Want, a Acquisition) (wasDon
 				w.fail("offset %d is acquired, and has no record for the group", offset)
 			}
 			h := w.history(p.stateEpoch, offset)
-			h.attempts, wasDone = max(h.attempts, r.Count), wasDone || h.confirmed
+			h.attempts, wasDone = max(h.attempts, r.Count), wasDone || h.confirmed || h.lettered
 		}
 	}
 	return wasDone
@@ -171,12 +173,24 @@ func (w *world) checkAcknowledgement(h holding, p *Partition, start int64, types
 	return finished
 }
 
-func (w *world) checkConfirmation(p *Partition, finished []int64) {
+func (w *world) checkConfirmation(p *Partition, finished []int64, types map[int64]int8) {
 	for _, offset := range finished {
 		w.seen["accepted"]++
-		w.history(p.stateEpoch, offset).confirmed = true
-		if s := w.storedState(offset); w.stored.StateEpoch == p.stateEpoch && !s.State.Finished() {
+		h := w.history(p.stateEpoch, offset)
+		h.confirmed, h.rejected = true, types[offset] == Reject
+		if s := w.storedState(offset); w.stored.StateEpoch == p.stateEpoch && !s.State.Settled() {
 			w.fail("a member is told that offset %d is finished, and a new coordinator would have %+v", offset, s)
+		}
+	}
+}
+
+// checkDeadLetters checks that no new leader would deliver the records again.
+func (w *world) checkDeadLetters(p *Partition, letters []DeadLetter) {
+	for _, l := range letters {
+		w.seen["dead letter"]++
+		w.history(p.stateEpoch, l.Offset).lettered = true
+		if s := w.storedState(l.Offset); w.stored.StateEpoch == p.stateEpoch && !s.State.Settled() {
+			w.fail("offset %d gets a dead letter, and a new coordinator would have %+v", l.Offset, s)
 		}
 	}
 }
@@ -201,7 +215,14 @@ func (w *world) checkEnd() {
 		w.fail("at the end %d requests have no answer, and the state is %+v of %d offsets", w.unanswered, w.stored, w.end)
 	}
 	for offset := w.from; offset < w.end; offset++ {
-		if h := w.history(w.stateEpoch, offset); w.exists[offset] && !h.settled && int(h.attempts) < w.config.DeliveryLimit {
+		h := w.history(w.stateEpoch, offset)
+		if isDue := h.rejected || w.exists[offset] && !h.settled; w.config.DeadLetters && isDue && !h.lettered {
+			w.fail("offset %d has no dead letter after %+v", offset, h)
+		}
+		if h.lettered && h.confirmed && !h.rejected {
+			w.fail("offset %d was accepted, and has a dead letter", offset)
+		}
+		if w.exists[offset] && !h.settled && int(h.attempts) < w.config.DeliveryLimit {
 			w.fail("offset %d is skipped after %+v", offset, h)
 		}
 	}

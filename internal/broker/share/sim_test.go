@@ -33,7 +33,8 @@ func TestSimulatedShareGroupsKeepTheirPromises(t *testing.T) {
 			seen[what] += n
 		}
 	}
-	for _, what := range []string{"delivered", "accepted", "withdrawn", "exhausted", "fenced", "truncated", "refused", "cut", "reset", "suspect"} {
+	for _, what := range []string{"delivered", "accepted", "withdrawn", "exhausted", "fenced", "truncated", "refused", "cut", "reset", "suspect",
+		"dead letter"} {
 		if seen[what] == 0 {
 			t.Errorf("no run has %s anything", what)
 		}
@@ -67,7 +68,8 @@ var simKey = state.Key{Group: "g"}
 func simulate(t *testing.T, seed uint64) *world {
 	r := rand.New(rand.NewPCG(seed, 0))
 	w := &world{t: t, seed: seed, rand: r, seen: map[string]int{}, checker: newChecker(),
-		config: Config{LockDuration: 100, DeliveryLimit: 2 + r.IntN(5), LocksMax: 3 + r.IntN(30), Renewable: true}}
+		config: Config{LockDuration: 100, DeliveryLimit: 2 + r.IntN(5), LocksMax: 3 + r.IntN(30), Renewable: true,
+			DeadLetters: seed%2 == 0}}
 	w.core = state.New()
 	w.reset(0)
 	w.elect()
@@ -313,6 +315,7 @@ type simLeader struct {
 	epoch   cluster.LeaderEpoch
 	p       *Partition
 	loading bool
+	sending *Partition     // whose dead letters are on their way
 	locks   map[int64]lock // as the members of p know them
 }
 
@@ -351,6 +354,7 @@ func (w *world) proceed(l *simLeader) {
 	}
 	w.seen["exhausted"] += int(p.TakeCounts().Exhausted)
 	w.checkSpans(p)
+	w.sendDeadLetters(l)
 	if p.IsIdle() && w.sometimes(30) {
 		l.p = nil
 	}
@@ -367,6 +371,29 @@ func (w *world) proceed(l *simLeader) {
 			w.proceed(l)
 		})
 	}
+}
+
+// sendDeadLetters starts a write to the dead letter topic. The write may fail, or only its response.
+func (w *world) sendDeadLetters(l *simLeader) {
+	p := l.p
+	if l.sending == p || !p.HasDeadLetters() {
+		return
+	}
+	l.sending = p
+	letters := p.DeadLetters(1+w.rand.IntN(5), w.config)
+	w.await(p, func(code cluster.ErrorCode) {
+		w.messages = append(w.messages, func() {
+			if code == cluster.None && !w.sometimes(4) {
+				w.checkDeadLetters(p, letters)
+				if !w.sometimes(4) {
+					p.Archive(letters)
+				}
+			}
+			if l.sending == p {
+				l.sending = nil
+			}
+		})
+	})
 }
 
 // await is Partition.Await for a request, which must be answered once.
@@ -447,7 +474,7 @@ func (w *world) acknowledge(h holding) {
 	finished := w.checkAcknowledgement(h, p, start, types)
 	w.await(p, func(code cluster.ErrorCode) {
 		if code == cluster.None {
-			w.checkConfirmation(p, finished)
+			w.checkConfirmation(p, finished, types)
 		}
 	})
 	w.proceed(h.l)

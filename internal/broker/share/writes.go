@@ -35,7 +35,7 @@ func (p *Partition) NextWrite() (r state.Request, ok bool) {
 		// After a failure it is unknown which changes are missing.
 		if (s.unsaved || p.failing) && (s.state != state.Available || s.count > 0) {
 			stored := state.Range{First: s.first, Last: s.last, Count: s.count}
-			if s.state.Finished() {
+			if s.state.Settled() {
 				stored.State = s.state
 			}
 			r.Ranges = append(r.Ranges, stored)
@@ -71,6 +71,6 @@ func (p *Partition) Abandon() []func(cluster.ErrorCode) {
 	return p.Written(cluster.NotLeaderOrFollower)
 }
 
-// IsIdle reports whether the partition has no locks and the coordinator has all changes. Discarding it then loses
-// nothing.
-func (p *Partition) IsIdle() bool { return p.locked == 0 && !p.changed && !p.writing }
+// IsIdle reports whether the partition has no locks or dead letters, and the coordinator has all changes.
+// Discarding it then loses nothing.
+func (p *Partition) IsIdle() bool { return p.locked+p.dead == 0 && !p.changed && !p.writing }

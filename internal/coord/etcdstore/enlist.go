@@ -7,11 +7,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"klamm/internal/base/tcpport"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -39,7 +39,7 @@ func Enlist(ctx context.Context, m *Membership, c MemberConfig, leaving cluster.
 	if err := checkDir(c.Dir); err != nil {
 		return nil, err
 	}
-	if c.Listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(c.Listen, c.Self.Addr)); err != nil {
+	if c.Listener, err = tcpport.Listen(ctx, "tcp", cmp.Or(c.Listen, c.Self.Addr)); err != nil {
 		return nil, fmt.Errorf("%w; choose another address, or set etcd.listen if the address to bind differs", err)
 	}
 	c.Peers, c.Former = []Peer{c.Self}, true

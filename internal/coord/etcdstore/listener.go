@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"klamm/internal/base/connlimit"
+	"klamm/internal/base/tcpport"
 )
 
 // memberListener is the listener of a member. Peers use HTTP/1 on it, and clients use gRPC, which is HTTP/2.
@@ -63,7 +64,7 @@ func listenMember(ctx context.Context, c MemberConfig) (*memberListener, error) 
 		if addr == "" {
 			addr = c.Self.Addr
 		}
-		if l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", addr); err != nil {
+		if l, err = tcpport.Listen(ctx, "tcp", addr); err != nil {
 			return nil, fmt.Errorf("listen on %s: %w; if the address to bind differs from the one in etcd.cluster, set etcd.listen", addr, err)
 		}
 	}

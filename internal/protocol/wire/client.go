@@ -160,6 +160,24 @@ func (c *ClientConn) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	return resp, nil
 }
 
+// Produce appends a batch to a partition with acks=all.
+func (c *ClientConn) Produce(ctx context.Context, to cluster.TopicPartition, batch []byte, timeout time.Duration) error {
+	resp, err := c.Request(ctx, &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(timeout.Milliseconds()),
+		Topics: []kmsg.ProduceRequestTopic{{Topic: to.Topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}}}}})
+	if err != nil {
+		return err
+	}
+	topics := resp.(*kmsg.ProduceResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+		return fmt.Errorf("%w: the Produce response lacks the partition", ErrMalformed)
+	}
+	if code := cluster.ErrorCode(topics[0].Partitions[0].ErrorCode); code != cluster.None {
+		return fmt.Errorf("the leader responds %s", code)
+	}
+	return nil
+}
+
 // FetchReply is the response to Fetch.
 type FetchReply struct {
 	*kmsg.FetchResponse

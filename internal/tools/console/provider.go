@@ -26,6 +26,8 @@ type Provider struct {
 	RedirectURL string
 	// Scopes are requested besides openid.
 	Scopes []string
+	// Parameters are added to the authorization request. Each is name=value.
+	Parameters []string
 	// Token is the token for the login at the broker: "access", "id", or anything else for the first that it accepts.
 	Token string
 	// UserClaim is the claim with the name of the user.
@@ -115,7 +117,13 @@ func (s *Server) toProvider(w http.ResponseWriter, r *http.Request) {
 	c := s.site.cookie(r, attemptCookie, "/login/")
 	c.Value, c.SameSite, c.MaxAge = url.QueryEscape(a.encode()), http.SameSiteLaxMode, int(attemptLife/time.Second)
 	http.SetCookie(w, c)
-	http.Redirect(w, r, config.AuthCodeURL(a.state, oidc.Nonce(a.nonce), oauth2.S256ChallengeOption(a.verifier)), http.StatusSeeOther)
+	var options []oauth2.AuthCodeOption
+	for _, p := range s.provider.Parameters {
+		name, value, _ := strings.Cut(p, "=")
+		options = append(options, oauth2.SetAuthURLParam(name, value))
+	}
+	options = append(options, oidc.Nonce(a.nonce), oauth2.S256ChallengeOption(a.verifier))
+	http.Redirect(w, r, config.AuthCodeURL(a.state, options...), http.StatusSeeOther)
 }
 
 // fromProvider signs in a person whom the provider sends back.

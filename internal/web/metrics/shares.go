@@ -26,6 +26,7 @@ func SharePartitions(shares *leader.Manager) Source {
 		e.counter("klamm_share_partition_loads_total", "times that this leader has read a share group's state of a partition", float64(m.Loads))
 		e.counter("klamm_share_records_delivered_total", "deliveries of records to members of share groups", float64(m.Delivered))
 		e.counter("klamm_share_records_redelivered_total", "those of them that were not the first of their record", float64(m.Redelivered))
+		e.counter("klamm_share_dead_letters_total", "records that were written to dead letter topics", float64(m.DeadLetters))
 		e.counter("klamm_share_records_exhausted_total", "records that share groups have skipped because of share.delivery.count.limit", float64(m.Exhausted))
 		e.counter("klamm_share_writes_failed_total", "writes of this leader that no share coordinator has confirmed in time, and that were repeated", float64(m.FailedWrites))
 	}

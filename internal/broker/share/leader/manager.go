@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"klamm/internal/base/background"
 	"klamm/internal/base/budget"
 	"klamm/internal/base/clock"
 	"klamm/internal/base/loglevel"
@@ -26,19 +27,22 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/share"
+	"klamm/internal/broker/share/deadletter"
 	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
 )
 
-// Options configure a Manager. All fields except State are required.
+// Options configure a Manager. All fields except State and Failures are required.
 type Options struct {
-	Log      *slog.Logger
-	Config   *config.Dynamic
-	Cache    *metadata.Cache
-	Replicas *replica.Manager
-	State    *budget.State // counts and limits sessions and share partitions, as members
+	Log         *slog.Logger
+	Config      *config.Dynamic
+	Cache       *metadata.Cache
+	Replicas    *replica.Manager
+	State       *budget.State // counts and limits sessions and share partitions, as members
+	Failures    *background.Failures
+	DeadLetters *deadletter.Writer
 	// Ask sends a request to the share coordinator of its key. It does not block, and calls done once within seconds.
 	Ask func(r state.Request, done func(state.Result))
 }
@@ -63,6 +67,7 @@ type Manager struct {
 	acknowledged                                [share.Renew + 1]atomic.Int64
 	expired, exhausted, evicted, locked, spans  atomic.Int64
 	delivered, redelivered, loads, failedWrites atomic.Int64
+	deadLetters                                 atomic.Int64
 }
 
 // New returns a manager without sessions.
@@ -167,7 +172,7 @@ func now() share.Time { return share.Time(clock.Millis()) }
 
 func configOf(g *config.Group) share.Config {
 	return share.Config{LockDuration: share.Time(g.ShareRecordLockDuration.Milliseconds()), DeliveryLimit: g.ShareDeliveryCountLimit,
-		LocksMax: g.SharePartitionMaxRecordLocks, Renewable: g.ShareRenewAcknowledgeEnable}
+		LocksMax: g.SharePartitionMaxRecordLocks, Renewable: g.ShareRenewAcknowledgeEnable, DeadLetters: g.DeadLetterTopic != ""}
 }
 
 // Metrics are the figures of a manager. Those of records count offsets.
@@ -178,13 +183,15 @@ type Metrics struct {
 	Locked, Spans               int64 // now
 	Delivered, Redelivered      int64
 	Evicted                     int64 // sessions whose members did not come back
+	DeadLetters                 int64 // written
 	Loads, FailedWrites         int64
 }
 
 // Metrics returns the present figures.
 func (m *Manager) Metrics() Metrics {
 	out := Metrics{Counts: share.Counts{Expired: m.expired.Load(), Exhausted: m.exhausted.Load()}, Locked: m.locked.Load(), Spans: m.spans.Load(),
-		Delivered: m.delivered.Load(), Redelivered: m.redelivered.Load(), Evicted: m.evicted.Load(), Loads: m.loads.Load(), FailedWrites: m.failedWrites.Load()}
+		Delivered: m.delivered.Load(), Redelivered: m.redelivered.Load(), Evicted: m.evicted.Load(), Loads: m.loads.Load(), FailedWrites: m.failedWrites.Load(),
+		DeadLetters: m.deadLetters.Load()}
 	for i := range m.acknowledged {
 		out.Acknowledged[i] = m.acknowledged[i].Load()
 	}

@@ -40,6 +40,8 @@ type partition struct {
 	used    bool       // since the last check for idleness
 	waiters []*request // fetches that wait for records, oldest first
 	retryAt share.Time // of the next request to the coordinator
+	sending bool       // dead letters
+	sendAt  share.Time // of the next attempt for them
 	timer   *time.Timer
 	timerAt share.Time
 
@@ -80,6 +82,11 @@ func (p *partition) proceedLocked() {
 	switch {
 	case p.core != nil:
 		p.wakeWaitersLocked()
+		if p.sendAt <= at {
+			p.startLettersLocked()
+		} else {
+			wake = min(wake, p.sendAt)
+		}
 		if p.retryAt <= at {
 			p.writeLocked()
 		}
@@ -330,8 +337,8 @@ func (p *partition) reportLocked() {
 		addTo(&m.acknowledged[i], n)
 	}
 	addTo(&m.expired, counts.Expired)
-	if counts.Exhausted > 0 {
-		m.exhausted.Add(counts.Exhausted)
+	addTo(&m.exhausted, counts.Exhausted)
+	if counts.Exhausted > 0 && !p.config().DeadLetters {
 		p.warn("a share group skips records that no member has accepted within share.delivery.count.limit deliveries", "records", counts.Exhausted, "first_offset", counts.FirstExhausted)
 	}
 }

@@ -41,15 +41,21 @@ func (p *partition) readLocked(log *commitlog.Log, maxBytes int32, mustFit bool)
 	if !ok || from >= log.HighWatermark() {
 		return from, found
 	}
-	maxBytes = min(maxBytes, readBytesMax)
-	p.m.o.Replicas.Fetch(replica.FetchRequest{ReplicaID: -1, ReplicaEpoch: cluster.NoBrokerEpoch, MaxBytes: maxBytes, HardMaxBytes: mustFit, Isolation: isolationOf(g),
-		Partitions: []replica.FetchPartition{{TP: p.tp, TopicID: p.key.TopicID, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch,
-			FetchOffset: from, MaxBytes: maxBytes}},
-	}, func(results []replica.FetchResult) { found = results[0] }) // at once, because it must not wait
+	found = p.fetch(from, min(maxBytes, readBytesMax), mustFit, isolationOf(g))
 	if found.Err == cluster.OffsetOutOfRange { // retention has just passed the offset
 		found.Err = cluster.None
 	}
 	return from, found
+}
+
+// fetch locates the batches from an offset on.
+func (p *partition) fetch(from int64, maxBytes int32, mustFit bool, level replica.Isolation) (found replica.FetchResult) {
+	p.m.o.Replicas.Fetch(replica.FetchRequest{
+		ReplicaID: -1, ReplicaEpoch: cluster.NoBrokerEpoch, MaxBytes: maxBytes, HardMaxBytes: mustFit, Isolation: level,
+		Partitions: []replica.FetchPartition{{TP: p.tp, TopicID: p.key.TopicID, FetchOffset: from, MaxBytes: maxBytes,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch}},
+	}, func(results []replica.FetchResult) { found = results[0] }) // at once, because it must not wait
+	return found
 }
 
 // acquireLocked locks records for a member. The caller must release the records of the result, which are the batches

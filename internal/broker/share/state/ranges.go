@@ -14,12 +14,15 @@ const (
 	Available    Delivery = 0
 	Acquired     Delivery = 1 // never stored
 	Acknowledged Delivery = 2
-	Archiving    Delivery = 3 // only Kafka stores it, for a record on its way to a dead letter queue
+	Archiving    Delivery = 3 // its dead letter has yet to be written
 	Archived     Delivery = 4
 )
 
-// Finished reports whether a record in this state is never delivered again.
-func (d Delivery) Finished() bool { return d >= Acknowledged }
+// Settled reports whether a record in this state is never delivered again.
+func (d Delivery) Settled() bool { return d >= Acknowledged }
+
+// Finished reports whether nothing is left to do for a record in this state.
+func (d Delivery) Finished() bool { return d.Settled() && d != Archiving }
 
 // Range is the state of the offsets from First to Last.
 type Range struct {

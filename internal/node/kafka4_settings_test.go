@@ -1,0 +1,84 @@
+package node
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
+	"klamm/internal/protocol/wire"
+)
+
+func TestACordonedLogDirGetsNoNewReplicas(t *testing.T) {
+	s := newSite(t)
+	cordoned, open := filepath.Join(s.dir, "a"), filepath.Join(s.dir, "b")
+	s.settings = map[string]string{"log.dirs": cordoned + "," + open}
+	s.start(1)
+	const alter = "configs --alter --broker 1 --add-config cordoned.log.dirs="
+	s.wantOf(alter+"*", "klamm broker decommission 1")
+	s.wantOf(alter+"/elsewhere", "not in log.dirs")
+	s.wantOf(alter+cordoned, "Completed")
+	s.create("t", []int32{1}, []int32{1}, []int32{1}, []int32{1})
+	if logs, _ := filepath.Glob(filepath.Join(open, "t-*")); len(logs) != 4 {
+		t.Errorf("the other log dir has %v", logs)
+	}
+	moved, err := s.admin().AlterBrokerReplicaLogDirs(t.Context(), 1, kadm.AlterReplicaLogDirsReq{cordoned: {"t": {0: {}}}})
+	if err != nil || !errors.Is(moved["t"][0].Err, kerr.InvalidReplicaAssignment) {
+		t.Errorf("a move to it: %+v, %v", moved, err)
+	}
+}
+
+func TestSettingsOfKafka4WorkOrAreRefusedByName(t *testing.T) {
+	s := newSite(t)
+	s.settings = map[string]string{"listener.name.x.oauthbearer.sasl.oauthbearer.jwt.validator.class": "com.example.Strict"}
+	s.start(1)
+	s.awaitFinding("security-check-missing", true)
+	for setting, text := range map[string]string{
+		"group.streams.assignment.interval.ms=5":          "klamm has no streams groups",
+		"retention.ms=5":                                  "use log.retention.ms",
+		"log.retention.byte=5":                            "did you mean log.retention.bytes",
+		"group.coordinator.cached.buffer.max.bytes=60000": "Completed",
+		"listener.name.x.ssl.truststore.password=p":       "Completed",
+	} {
+		s.wantOf("configs --alter --broker 1 --add-config "+setting, text)
+	}
+	s.wantOf("topics --create --topic t --config max.decompressed.message.bytes=1000 --config remote.copy.lag.ms=0", "Created")
+	cl := s.first().client(t, kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.DefaultProduceTopic("t"))
+	s.check(cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 900))).FirstErr())
+	if err := cl.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, 1100))).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+		t.Errorf("a record above the limit: %v", err)
+	}
+}
+
+func TestATimestampInMicrosecondsIsAFindingUntilItsSegmentIsDeleted(t *testing.T) {
+	s := newSite(t)
+	s.settings = map[string]string{"log.retention.check.interval.ms": "20"}
+	s.start(1)
+	s.create("t", []int32{1})
+	batch := record.NewBuilder(record.BuilderOptions{}) // the client library has no such times
+	batch.Append(time.Now().UnixMicro(), nil, nil)
+	raw, err := batch.Build()
+	s.check(err)
+	conn, err := wire.Dial(t.Context(), s.first().addr, wire.ClientConfig{})
+	s.check(err)
+	defer conn.Close()
+	s.check(conn.Produce(t.Context(), cluster.TopicPartition{Topic: "t"}, raw, time.Minute))
+	s.wantOf("configs --alter --topic t --add-config retention.ms=1", "Completed")
+	s.awaitFinding("retention-blocked", true)
+	s.first().getWith(t, "/api/v1/findings", "such as t-0", "before offset 4", "message.timestamp.after.max.ms")
+	if h, err := s.tools().Health(t.Context()); err != nil || !h.Healthy {
+		t.Errorf("it holds up a rolling restart: %+v, %v", h, err)
+	}
+
+	s.produce("t", 0)
+	_, err = s.admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
+	s.check(err)
+	s.awaitFinding("retention-blocked", false)
+	s.await("the later records expire", func() bool { return s.tool("get-offsets --topic t --time earliest") == "t:0:7\n" })
+}
