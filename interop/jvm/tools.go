@@ -6,6 +6,7 @@ package jvm
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"os"
@@ -41,6 +42,21 @@ var ToolClasses = map[string]string{
 	"kafka-reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 	"kafka-topics":              "org.apache.kafka.tools.TopicCommand",
 	"kafka-transactions":        "org.apache.kafka.tools.TransactionsCommand",
+}
+
+// Kafka4Class returns the class of a script in Kafka 4.4.
+func Kafka4Class(script string) string {
+	const tools = "org.apache.kafka.tools."
+	added := map[string]string{
+		"kafka-groups":                 tools + "GroupsCommand",
+		"kafka-share-groups":           tools + "consumer.group.ShareGroupCommand",
+		"kafka-console-share-consumer": tools + "consumer.ConsoleShareConsumer",
+	}
+	class := cmp.Or(added[script], ToolClasses[script])
+	if strings.HasPrefix(class, "kafka.") { // rewritten in Java since
+		return tools + class[strings.LastIndexByte(class, '.')+1:]
+	}
+	return class
 }
 
 // TimesClass prints what Java makes of dates and durations. See Tools.java.

@@ -17,8 +17,10 @@ import (
 
 func TestMain(m *testing.M) { testcluster.Main(m) }
 
-func startJava(t *testing.T) *jvm.Tools {
-	return jvm.StartTools(t, testcluster.Jars(t, "3.9.1"), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
+func startJava(t *testing.T) *jvm.Tools { return startJavaOf(t, "3.9.1") }
+
+func startJavaOf(t *testing.T, release testcluster.Program) *jvm.Tools {
+	return jvm.StartTools(t, testcluster.Jars(t, release), "-Djava.security.manager=allow", "-Duser.language=en", "-Duser.country=US")
 }
 
 func runKlamm(t *testing.T, tool string, args []string, stdin string) jvm.Result {
@@ -33,13 +35,8 @@ var (
 	// The help of Kafka's tools lists options at the start of a line, or indented by two spaces with their short forms.
 	optionsInHelp = regexp.MustCompile(`(?m)^(?:  )?(--?[a-z][\w.-]*(?:(?: [A-Z_]+)?, --?[a-zA-Z][\w.-]*)*)`)
 	optionName    = regexp.MustCompile(`(?:^|, )(--?[a-zA-Z][\w.-]*)`)
-	// These tools have a further help for each command.
-	commands = map[string][]string{
-		"kafka-cluster":         {"cluster-id", "unregister"},
-		"kafka-features":        {"describe", "upgrade", "downgrade", "disable"},
-		"kafka-metadata-quorum": {"describe", "add-controller", "remove-controller"},
-		"kafka-transactions":    {"list", "describe", "describe-producers", "find-hanging", "abort"},
-	}
+	// Some tools have a further help for each command, and list those indented by four spaces.
+	commandInHelp = regexp.MustCompile(`(?m)^    ([a-z][a-zA-Z-]+)(?:$|  )`)
 )
 
 func optionsIn(help string) (names []string) {
@@ -52,22 +49,37 @@ func optionsIn(help string) (names []string) {
 }
 
 func TestEveryOptionOfKafkasToolsIsKnownOrRefusedWithTheNextStep(t *testing.T) {
-	java := startJava(t)
+	t.Run("3.9.1", func(t *testing.T) {
+		compareOptions(t, startJava(t), func(tool string) string { return jvm.ToolClasses[tool] })
+	})
+	t.Run("4.4.0", func(t *testing.T) { compareOptions(t, startJavaOf(t, "4.4.0"), jvm.Kafka4Class) })
+}
+
+func compareOptions(t *testing.T, java *jvm.Tools, classOf func(tool string) string) {
 	for script := range kafkatool.Names() {
 		tool := strings.TrimSuffix(script, ".sh")
-		if jvm.ToolClasses[tool] == "" { // new in Kafka 4
+		if classOf(tool) == "" { // new in Kafka 4
 			continue
 		}
+		ourHelp := runKlamm(t, tool, []string{"--help"}, "").Stdout
+		hasCommands := strings.Contains(ourHelp, "\nCommands: ")
 		// Some tools check their required options before they print the help.
 		args := []string{"--help"}
-		if commands[tool] == nil && tool != "kafka-producer-perf-test" && tool != "kafka-dump-log" {
+		if !hasCommands && tool != "kafka-producer-perf-test" && tool != "kafka-dump-log" {
 			args = append(args, "--bootstrap-server", "127.0.0.1:1")
 		}
-		help := java.Run(t, jvm.ToolClasses[tool], args, "").Out
-		for _, command := range commands[tool] {
-			help += java.Run(t, jvm.ToolClasses[tool], []string{command, "--help"}, "").Out
+		help := java.Run(t, classOf(tool), args, "").Out
+		commands := commandInHelp.FindAllStringSubmatch(help, -1)
+		if hasCommands != (len(commands) > 0) {
+			t.Errorf("%s has the commands %q in Kafka", tool, commands)
 		}
-		theirs, ours := optionsIn(help), optionsIn(runKlamm(t, tool, []string{"--help"}, "").Stdout)
+		for _, m := range commands {
+			help += java.Run(t, classOf(tool), []string{m[1], "--help"}, "").Out
+			if strings.Contains(runKlamm(t, tool, []string{m[1]}, "").Stderr, "Name exactly one of these commands") {
+				t.Errorf("%s lacks the command %s", tool, m[1])
+			}
+		}
+		theirs, ours := optionsIn(help), optionsIn(ourHelp)
 		if len(theirs) < 3 {
 			t.Errorf("%s: no options in:\n%s", tool, help)
 		}
@@ -94,7 +106,12 @@ func TestEveryOptionIsCompared(t *testing.T) {
 			}
 		}
 	}
-	used["kafka-configs --group"] = true // of Kafka 4; see shareSteps
+	for _, line := range slices.Concat(shareSteps, kafka4Steps) {
+		words := strings.Fields(strings.TrimPrefix(line, "figures "))
+		for _, word := range words {
+			used["kafka-"+words[0]+" "+word] = true
+		}
+	}
 	// klamm adds --web. The others are in the test above, or are added to each step.
 	elsewhere := []string{"--help", "--version", "--bootstrap-server", "--web"}
 	for tool := range jvm.ToolClasses {

@@ -100,7 +100,7 @@ func readScript(t *testing.T, file string) script {
 
 // reversed returns the options in reverse order, each with its arguments. Commands fix the order of their options.
 func (s step) reversed() step {
-	if commands[s.tool] != nil {
+	if slices.Contains([]string{"kafka-cluster", "kafka-features", "kafka-metadata-quorum", "kafka-transactions"}, s.tool) {
 		return s
 	}
 	var args []string

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -19,13 +18,6 @@ import (
 	"klamm/internal/testkit/testcluster"
 	"klamm/interop/jvm"
 )
-
-// kafka4Classes are the classes of Kafka 4.4's tools for share groups.
-var kafka4Classes = map[string]string{
-	"share-groups":           "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
-	"console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
-	"configs":                "org.apache.kafka.tools.ConfigCommand",
-}
 
 // shareSteps run with Kafka's tool for the group named kafka, and with klamm's for the group named klamm. $G is that
 // name. The topic one has one partition, so that its records have one order.
@@ -63,7 +55,7 @@ var shareSteps = []string{
 }
 
 func TestToolsForShareGroupsPrintWhatThoseOfKafka4Print(t *testing.T) {
-	java := jvm.StartTools(t, testcluster.Jars(t, "4.4.0"), "-Djava.security.manager=allow")
+	java := startJavaOf(t, "4.4.0")
 	c := startCluster(t, script{brokers: "1", settings: []string{"share.coordinator.state.topic.num.partitions=1", "log.retention.ms=-1"},
 		files: []txtar.File{{Name: "offsets.csv", Data: []byte("one,0,2\n")}}})
 	for name, partitions := range map[string]int32{"one": 1, "two": 2} {
@@ -100,20 +92,13 @@ func TestToolsForShareGroupsPrintWhatThoseOfKafka4Print(t *testing.T) {
 			}
 			return jvm.Result{Exit: r.Exit, Stdout: plain.Replace(r.Stdout), Stderr: plain.Replace(logLine.ReplaceAllString(r.Stderr, ""))}
 		}
-		want := result("kafka", func(args []string) jvm.Result { return java.Run(t, kafka4Classes[words[0]], args, "") })
+		want := result("kafka", func(args []string) jvm.Result { return java.Run(t, jvm.Kafka4Class("kafka-"+words[0]), args, "") })
 		got := result("klamm", func(args []string) jvm.Result { return runKlamm(t, "kafka-"+words[0], args, "") })
 		if got != want {
 			t.Errorf("%s\nKafka: %d %q %q\nklamm: %d %q %q", line, want.Exit, want.Stdout, want.Stderr, got.Exit, got.Stdout, got.Stderr)
 		}
 	}
 	c.compareDumpOfNewGroups(java)
-	for _, tool := range []string{"share-groups", "console-share-consumer"} {
-		theirs := optionsIn(java.Run(t, kafka4Classes[tool], []string{"--help"}, "").Out)
-		ours := optionsIn(runKlamm(t, "kafka-"+tool, []string{"--help"}, "").Stdout)
-		if missing := slices.DeleteFunc(slices.Clone(theirs), func(name string) bool { return slices.Contains(ours, name) }); len(missing) > 0 || len(theirs) < 10 {
-			t.Errorf("%s lacks %v of %v", tool, missing, theirs)
-		}
-	}
 }
 
 // compareDumpOfNewGroups adds a consumer group with a pattern and a classic member, and dumps the offsets topic.

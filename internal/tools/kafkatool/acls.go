@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
 )
 
@@ -25,7 +26,7 @@ var aclsTool = tool{name: "kafka-acls.sh", does: "list, add and remove access ru
 	{name: "resource-pattern-type", arg: "type", help: "literal, prefixed; for --list and --remove also any and match."},
 	{name: "topic", many: true, arg: "topic", help: "Rules on a topic."}, {name: "transactional-id", many: true, arg: "id", help: "Rules on a transactional id."}, {name: "user-principal", many: true, arg: "type:name", help: "Rules on a user."},
 	{name: "authorizer", arg: "class", instead: useBroker}, {name: "authorizer-properties", arg: "name=value", instead: useBroker},
-	{name: "zk-tls-config-file", arg: "file", instead: useBroker},
+	{name: "zk-tls-config-file", arg: "file", instead: useBroker}, controllerOption,
 }}
 
 // aclResource is a resource pattern, or a filter for some.
@@ -47,7 +48,8 @@ type aclRule struct {
 }
 
 func (r aclRule) String() string {
-	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host, strings.ToUpper(r.operation.String()), strings.ToUpper(r.permission.String()))
+	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", r.principal, r.host,
+		klammapi.KafkaOperationName(r.operation), strings.ToUpper(r.permission.String()))
 }
 
 func checkAclOptions(a *arguments) error {
@@ -171,7 +173,7 @@ func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 	}
 	var ops []kmsg.ACLOperation
 	for _, text := range c.all("operation") {
-		op, err := kmsg.ParseACLOperation(strings.TrimSpace(text))
+		op, err := klammapi.ParseOperation(text)
 		if err != nil || op == kmsg.ACLOperationAny {
 			return nil, usage("Cannot parse argument '%s' of option operation", text)
 		}
@@ -188,15 +190,15 @@ func (c *call) aclOperations(r aclResource) ([]kmsg.ACLOperation, error) {
 // checkOperation refuses an operation that no request needs on the resource. A rule that denies it protects nothing.
 func checkOperation(kind kmsg.ACLResourceType, op kmsg.ACLOperation) error {
 	supported := append(acl.ResourceType(kind).Operations(), acl.All)
-	if likeKafka4() && kind == kmsg.ACLResourceTypeGroup {
-		supported = append(supported, acl.DescribeConfigs, acl.AlterConfigs)
-	}
 	if slices.Contains(supported, acl.Operation(op)) {
 		return nil
 	}
+	if !likeKafka4() {
+		supported = slices.DeleteFunc(supported, acl.ResourceType(kind).IsOfKafka4)
+	}
 	names := make([]string, len(supported))
 	for i, x := range supported {
-		names[i] = byRelease(x.String(), kmsg.ACLOperation(x).String())
+		names[i] = byRelease(x.String(), klammapi.KafkaOperationName(kmsg.ACLOperation(x)))
 	}
 	list := strings.Join(names, ", ")
 	return usage("ResourceType %s only supports operations %s", kind, byRelease(list, "["+list+"]"))

@@ -1,6 +1,10 @@
 package kafkatool
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // api is a request that Kafka 3.9.1's tools know, with its highest version there.
 type api struct {
@@ -52,4 +56,16 @@ func apisOfRelease() []api {
 		}
 	}
 	return all
+}
+
+// requireVersion returns an error if a broker lacks a version of a request. The client would silently drop the fields
+// of that version.
+func (c *call) requireVersion(key kmsg.Key, version int16, what string) error {
+	versions, err := c.adm.ApiVersions(c)
+	for _, v := range versions.Sorted() {
+		if top, _ := v.KeyMaxVersion(key.Int16()); v.Err == nil && top < version {
+			return says("Broker %d does not support %s, which needs version %d of %s.", v.NodeID, what, version, key.Name())
+		}
+	}
+	return err
 }

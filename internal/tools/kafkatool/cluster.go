@@ -65,20 +65,67 @@ func versionSpan(low, high int16) string {
 	return strconv.Itoa(int(low))
 }
 
-var clusterTool = tool{name: "kafka-cluster.sh", does: "print the id of the cluster", commands: []string{"cluster-id", "unregister"}, run: runCluster, options: []option{
-	bootstrapOption.withShort("b"), controllerOption.withShort("C"), {name: "config", client: true, short: "c", arg: "file", help: "Properties of the client."},
-	{name: "id", short: "i", arg: "broker", bits: 32, help: "With unregister: the broker. Only clusters with KRaft have that request."},
-}}
+var clusterTool = tool{name: "kafka-cluster.sh", does: "print the id and the brokers of the cluster", run: runCluster,
+	commands: []string{"cluster-id", "unregister", "list-endpoints", "api-versions"},
+	refused:  map[string]string{"unregister-controller": noControllers},
+	options: []option{
+		bootstrapOption.withShort("b"), controllerOption.withShort("C"),
+		{name: "config", newName: "command-config", client: true, short: "c", arg: "file", help: "Properties of the client."},
+		{name: "id", short: "i", arg: "broker", bits: 32, help: "With unregister: a stopped broker that will not return."},
+		{name: "include-fenced-brokers", help: "With list-endpoints: also the stopped brokers."},
+	}}
 
 func runCluster(c *call) error {
-	if c.command() == "unregister" {
+	switch c.command() {
+	case "unregister":
 		return unregisterBroker(c)
+	case "list-endpoints":
+		return listEndpoints(c)
+	case "api-versions":
+		return apiVersions(c)
 	}
 	m, err := c.adm.BrokerMetadata(c)
 	if err == nil {
 		c.printf("Cluster ID: %s\n", m.Cluster)
 	}
 	return err
+}
+
+// responseError returns the error of a response with its message, or nil.
+func responseError(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return says("%s", exception(kerr.ErrorForCode(code), *cmp.Or(message, new(""))))
+}
+
+func listEndpoints(c *call) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = c.has("include-fenced-brokers")
+	resp, err := req.RequestWith(c, c.client())
+	switch {
+	case err != nil:
+		return err
+	case resp.ErrorCode != 0:
+		return responseError(resp.ErrorCode, resp.ErrorMessage)
+	case req.IncludeFencedBrokers && resp.Version < 2:
+		return says("The broker does not support --include-fenced-brokers. 'klamm broker list' shows stopped brokers.")
+	}
+	slices.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	hosts, racks := 0, 0
+	for _, b := range resp.Brokers {
+		hosts, racks = max(hosts, len(b.Host)), max(racks, len(*cmp.Or(b.Rack, new(""))))
+	}
+	format := fmt.Sprintf("%%-10v %%-%dv %%-10v %%-%dv %%-10v %%-15v\n", hosts, cmp.Or(racks, 10))
+	c.printf(format, "ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
+	for _, b := range resp.Brokers {
+		state := "unfenced"
+		if b.IsFenced {
+			state = "fenced"
+		}
+		c.printf(format, b.NodeID, b.Host, b.Port, *cmp.Or(b.Rack, new("null")), state, "broker")
+	}
+	return nil
 }
 
 func unregisterBroker(c *call) error {
@@ -89,7 +136,7 @@ func unregisterBroker(c *call) error {
 	req.BrokerID = int32(c.number("id", 0))
 	resp, err := req.RequestWith(c, c.client())
 	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
+		err = responseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	switch {
 	case tooOld(err):
@@ -105,80 +152,25 @@ func unregisterBroker(c *call) error {
 // onlyKRaft is the next step for requests that only clusters with KRaft answer.
 const onlyKRaft = "Only clusters with KRaft have this. For them, use Kafka's own tool."
 
-var featuresTool = tool{name: "kafka-features.sh", does: "describe the finalized features of a cluster", run: describeFeatures,
-	commands: []string{"describe", "upgrade", "downgrade", "disable"}, options: []option{
-		bootstrapOption, configOption, controllerOption,
-		{name: "dry-run", instead: featuresRise}, {name: "feature", arg: "name=level", instead: featuresRise},
-		{name: "metadata", arg: "version", instead: featuresRise}, {name: "unsafe", instead: featuresRise},
-	}}
-
-const featuresRise = "klamm's controller sets the levels of features by itself. For a cluster with KRaft, use Kafka's own tool."
-
-func describeFeatures(c *call) error {
-	if c.command() != "describe" {
-		return says("klamm does not support %s. %s", c.command(), featuresRise)
-	}
-	versions, err := c.adm.ApiVersions(c)
-	if err != nil && len(versions) == 0 {
+var clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
+	switch names, err := c.configResources(kmsg.ConfigResourceTypeClientMetrics); {
+	case tooOld(err):
+	case err != nil:
 		return err
+	case c.has("list"):
+		c.printf("%s\n", strings.Join(names, "\n"))
+		return nil
+	case len(names) == 0:
+		return nil
+	default:
+		return says("klamm cannot describe subscriptions to client metrics. %s", onlyKRaft)
 	}
-	for _, v := range versions.Sorted() {
-		if err = v.Err; err != nil {
-			continue
-		}
-		raw := v.Raw()
-		epoch := "-"
-		if raw.FinalizedFeaturesEpoch >= 0 {
-			epoch = fmt.Sprint(raw.FinalizedFeaturesEpoch)
-		}
-		slices.SortFunc(raw.SupportedFeatures, func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
-		for _, f := range raw.SupportedFeatures {
-			level := int16(0)
-			for _, fin := range raw.FinalizedFeatures {
-				if fin.Name == f.Name {
-					level = fin.MaxVersionLevel
-				}
-			}
-			c.printf("Feature: %s\tSupportedMinVersion: %d\tSupportedMaxVersion: %d\tFinalizedVersionLevel: %d\tEpoch: %s\n", f.Name, f.MinVersion, f.MaxVersion, level, epoch)
-		}
-		break // all brokers of a cluster say the same
-	}
-	return err
-}
-
-// Requests that only KRaft clusters answer. The tools say so as Kafka's do against ZooKeeper mode.
-var (
-	quorumTool = tool{name: "kafka-metadata-quorum.sh", does: "belongs to KRaft; says so", run: func(c *call) error {
-		text := kafkaErrors + "UnsupportedVersionException: The node does not support DESCRIBE_QUORUM"
-		c.errorf("%s\njava.util.concurrent.ExecutionException: %s\n", text, text)
-		return exit(1)
-	}, options: []option{bootstrapOption, configOption, controllerOption,
-		{name: "status", help: noEffect}, {name: "replication", help: noEffect}, {name: "human-readable", help: noEffect},
-		{name: "controller-id", short: "i", arg: "id", instead: noQuorum}, {name: "controller-directory-id", short: "d", arg: "id", instead: noQuorum},
-		{name: "dry-run", instead: noQuorum},
-	}, notes: func() string { return noQuorum }}
-	clientMetricsTool = tool{name: "kafka-client-metrics.sh", does: "list subscriptions to client metrics, of which klamm has none", run: func(c *call) error {
-		switch names, err := c.configResources(kmsg.ConfigResourceTypeClientMetrics); {
-		case tooOld(err):
-		case err != nil:
-			return err
-		case c.has("list"):
-			c.printf("%s\n", strings.Join(names, "\n"))
-			return nil
-		case len(names) == 0:
-			return nil
-		default:
-			return says("klamm cannot describe subscriptions to client metrics. %s", onlyKRaft)
-		}
-		text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
-		c.printf("Error while executing client metrics command : %s\n", text)
-		c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
-		return exit(1)
-	}, options: []option{bootstrapOption, configOption, {name: "list", help: "List the subscriptions."}, {name: "describe", help: noEffect},
-		{name: "alter", instead: onlyKRaft}, {name: "delete", instead: onlyKRaft}, {name: "name", arg: "name", instead: onlyKRaft},
-		{name: "generate-name", instead: onlyKRaft}, {name: "interval", arg: "ms", instead: onlyKRaft},
-		{name: "match", arg: "selectors", instead: onlyKRaft}, {name: "metrics", arg: "prefixes", instead: onlyKRaft},
-	}, notes: func() string { return onlyKRaft }}
-)
-
-const noQuorum = "klamm has no KRaft quorum. 'klamm cluster members' shows and changes the members of its etcd."
+	text := "The node does not support " + byRelease("LIST_CLIENT_METRICS_RESOURCES", "LIST_CONFIG_RESOURCES")
+	c.printf("Error while executing client metrics command : %s\n", text)
+	c.logged("ERROR", "org.apache.kafka.tools.ClientMetricsCommand", "%sUnsupportedVersionException: %s\n", kafkaErrors, text)
+	return exit(1)
+}, options: []option{bootstrapOption, configOption, {name: "list", help: "List the subscriptions."}, {name: "describe", help: noEffect},
+	{name: "alter", instead: onlyKRaft}, {name: "delete", instead: onlyKRaft}, {name: "name", arg: "name", instead: onlyKRaft},
+	{name: "generate-name", instead: onlyKRaft}, {name: "interval", arg: "ms", instead: onlyKRaft},
+	{name: "match", arg: "selectors", instead: onlyKRaft}, {name: "metrics", arg: "prefixes", instead: onlyKRaft},
+}, notes: func() string { return onlyKRaft }}

@@ -12,6 +12,9 @@ import (
 
 // checkOptions returns the first mistake in the options of a tool.
 func (t *tool) checkOptions(a *arguments) error {
+	if len(a.words) > 0 && t.refused[a.command()] != "" {
+		return says("klamm does not support %s. %s", a.command(), t.refused[a.command()])
+	}
 	if t.commands != nil && (len(a.words) != 1 || !slices.Contains(t.commands, a.words[0])) {
 		return usage("Name exactly one of these commands: %s", strings.Join(t.commands, ", "))
 	}

@@ -23,6 +23,7 @@ var configsTool = tool{name: "kafka-configs.sh", does: "describe and change sett
 	{name: "all", help: "With --describe: all settings, also defaults."},
 	{name: "alter", help: "Change settings."},
 	bootstrapOption, controllerOption,
+	{name: "client-metrics", arg: "name", instead: onlyKRaft},
 	{name: "broker", arg: "id", help: "The broker's id."},
 	{name: "broker-defaults", help: "The defaults of all brokers."},
 	{name: "broker-logger", arg: "id", help: "The broker whose log levels are meant."},

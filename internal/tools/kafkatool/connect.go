@@ -62,9 +62,9 @@ func (c *call) connect(t *tool) error {
 // requestTimeoutMs is the time that a broker may take for a request.
 func (c *call) requestTimeoutMs() int32 { return int32(c.requestTimeout.Milliseconds()) }
 
-// bootstrapServers returns the first addresses. Only a tool without an option for them reads the property.
+// bootstrapServers returns the first addresses. A tool that requires its option for them ignores the property.
 func (c *call) bootstrapServers(t *tool) ([]string, error) {
-	if _, err := lookup(t.options, bootstrapOption.name); err != nil {
+	if o, err := lookup(t.options, bootstrapOption.name); err != nil || o.property != "" {
 		return seedBrokers(c.props["bootstrap.servers"])
 	}
 	servers := cmp.Or(c.value("bootstrap-server"), c.value("broker-list"))

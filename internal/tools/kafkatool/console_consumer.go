@@ -18,8 +18,9 @@ import (
 var consoleConsumerTool = tool{name: "kafka-console-consumer.sh", does: "print the records of topics", clientID: "console-consumer", waits: true,
 	check: checkConsumerOptions, run: consoleConsume, options: []option{
 		bootstrapOption,
-		{name: "consumer-property", arg: "name=value", many: true, help: "A property of the client. It overrides the file."},
-		{name: "consumer.config", client: true, arg: "file", help: "Properties of the client."},
+		{name: "consumer-property", newName: "command-property", arg: "name=value", many: true,
+			help: "A property of the client. It overrides the file."},
+		{name: "consumer.config", newName: "command-config", client: true, arg: "file", help: "Properties of the client."},
 		{name: "enable-systest-events", help: noEffect},
 		{name: "formatter", arg: "class", help: "Kafka's DefaultMessageFormatter, LoggingMessageFormatter, NoOpMessageFormatter or OffsetsMessageFormatter."},
 		{name: "formatter-config", arg: "file", help: "A file with the keys of --property."},
@@ -31,8 +32,9 @@ var consoleConsumerTool = tool{name: "kafka-console-consumer.sh", does: "print t
 		{name: "max-messages", arg: "n", bits: 64, help: "Stop after this many records."},
 		{name: "offset", arg: "offset", help: "With --partition: earliest, latest or a number."},
 		{name: "partition", arg: "id", bits: 32, help: "The partition."},
-		{name: "property", arg: "name=value", many: true, help: "print.timestamp, print.key, print.offset, print.partition, print.headers, print.value, " +
-			"key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer."},
+		{name: "property", newName: "formatter-property", arg: "name=value", many: true,
+			help: "print.timestamp, print.key, print.offset, print.epoch, print.partition, print.headers, print.value, " +
+				"key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer."},
 		{name: "skip-message-on-error", help: "Continue after a record that a deserializer refuses."},
 		{name: "timeout-ms", arg: "ms", bits: 64, help: "Stop when no record comes for this long."},
 		{name: "topic", arg: "topic", help: "The topic."},
@@ -158,7 +160,7 @@ func (p *consoleConsumer) printAll() error {
 			break
 		}
 		before := p.processed
-		if err := cmp.Or(p.print(fetches.Records()), p.fetchError(fetches)); err != nil {
+		if err := cmp.Or(p.print(fetches.Records()), p.fetchError(p.consumer, fetches)); err != nil {
 			return err
 		}
 		if p.processed > before {

@@ -176,7 +176,7 @@ func (p *shareConsumer) printAll(ctx context.Context) error {
 		fetches := p.consumer.PollFetches(polling)
 		cancel()
 		before := p.processed
-		if err := cmp.Or(p.print(fetches.Records()), p.fetchError(fetches)); err != nil {
+		if err := cmp.Or(p.print(fetches.Records()), p.fetchError(p.consumer, fetches)); err != nil {
 			return err
 		}
 		if p.processed > before {

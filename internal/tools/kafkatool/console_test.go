@@ -41,7 +41,7 @@ func TestConsumersEndOnlyForErrorsThatStay(t *testing.T) {
 		&kgo.ErrGroupSession{Err: kerr.GroupAuthorizationFailed}: true,
 		kerr.TopicAuthorizationFailed:                            true,
 	} {
-		if got := c.fetchError(kgo.NewErrFetch(err)); (got != nil) != ends {
+		if got := c.fetchError(nil, kgo.NewErrFetch(err)); (got != nil) != ends {
 			t.Errorf("%v: got %v", err, got)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/javatime"
 	"klamm/internal/tools/producer"
 )
 
@@ -28,6 +30,12 @@ type consumerConfig struct {
 func (p properties) consumerConfig() (consumerConfig, error) {
 	reset, errReset := choose(p, "auto.offset.reset", "latest", map[string]kgo.Offset{
 		"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(), "none": kgo.NewOffset().AtCommitted()})
+	if age, ok := strings.CutPrefix(p.trimmed("auto.offset.reset", ""), "by_duration:"); ok {
+		if ms, ok := javatime.ParseDuration(age); ok && ms >= 0 {
+			since := time.Now().Add(-time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
+			reset, errReset = kgo.NewOffset().AfterMilli(max(0, since.UnixMilli())), nil
+		}
+	}
 	autoCommit, errCommit := choose(p, "enable.auto.commit", "true", booleans)
 	readCommitted, errLevel := choose(p, "isolation.level", "read_uncommitted", map[string]bool{"read_committed": true, "read_uncommitted": false})
 	fetching, errFetching := p.fetchOptions()
@@ -165,13 +173,15 @@ func commitOffsets(ctx context.Context, client *kgo.Client, offsets map[string]m
 }
 
 // fetchError returns the first error of a poll that ends a consumer. It prints those that the client recovers from.
-func (c *call) fetchError(fetches kgo.Fetches) error {
+func (c *call) fetchError(client *kgo.Client, fetches kgo.Fetches) error {
+	c.followRecreated(client, fetches)
 	for _, e := range fetches.Errors() {
 		_, truncated := errors.AsType[*kgo.ErrDataLoss](e.Err)
 		_, leftGroup := errors.AsType[*kgo.ErrGroupSession](e.Err)
 		rejoins := errors.Is(e.Err, kerr.UnknownMemberID) || errors.Is(e.Err, kerr.IllegalGeneration) || errors.Is(e.Err, kerr.RebalanceInProgress)
 		switch {
 		case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
+		case errors.Is(e.Err, kerr.UnknownTopicID):
 		case truncated, leftGroup && (rejoins || !permanent(e.Err)):
 			c.logged("WARN", "org.apache.kafka.clients.consumer.KafkaConsumer", "%s", errorText(e.Err))
 		case e.Topic != "":

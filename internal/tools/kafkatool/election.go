@@ -13,7 +13,7 @@ import (
 )
 
 var electionTool = tool{name: "kafka-leader-election.sh", does: "elect leaders of partitions", check: checkElectionOptions, run: electLeaders, options: []option{
-	{name: "admin.config", client: true, arg: "config file", help: "Properties of the client."},
+	{name: "admin.config", newName: "command-config", client: true, arg: "config file", help: "Properties of the client."},
 	{name: "all-topic-partitions", help: "All partitions that are eligible."}, bootstrapOption,
 	{name: "election-type", arg: "PREFERRED|UNCLEAN", help: "REQUIRED: the preferred replica, or one that may lack records."},
 	{name: "partition", arg: "id", bits: 32, help: "The partition."}, {name: "path-to-json-file", arg: "file", help: `{"partitions": [{"topic": "t", "partition": 1}]}`},

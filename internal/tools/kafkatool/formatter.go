@@ -63,6 +63,7 @@ func (c *call) formatter() (formatter, error) {
 	add("partition", func(r *kgo.Record) (string, error) { return fmt.Sprint("Partition:", r.Partition), nil })
 	add("offset", func(r *kgo.Record) (string, error) { return fmt.Sprint("Offset:", r.Offset), nil })
 	add("delivery", func(r *kgo.Record) (string, error) { return deliveryText(r), nil })
+	add("epoch", func(r *kgo.Record) (string, error) { return epochText(r), nil })
 	add("headers", func(r *kgo.Record) (string, error) { return headersText(r, header, p.text("headers.separator", ",")) })
 	add("key", func(r *kgo.Record) (string, error) { return key(r.Key) })
 	add("value", func(r *kgo.Record) (string, error) { return value(r.Value) })
@@ -98,6 +99,13 @@ func deliveryText(r *kgo.Record) string {
 		return fmt.Sprint("Delivery:", n)
 	}
 	return "Delivery:NOT_PRESENT"
+}
+
+func epochText(r *kgo.Record) string {
+	if r.LeaderEpoch >= 0 {
+		return fmt.Sprint("Epoch:", r.LeaderEpoch)
+	}
+	return "Epoch:NOT_PRESENT"
 }
 
 func headersText(r *kgo.Record, deserialize deserializer, separator string) (_ string, faults error) {

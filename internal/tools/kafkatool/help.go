@@ -1,6 +1,7 @@
 package kafkatool
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -17,11 +18,17 @@ func (t *tool) help() string {
 	if t.commands != nil {
 		wrap(&b, "Commands:", len("Commands: "), strings.Join(t.commands, ", "))
 	}
+	for _, command := range slices.Sorted(maps.Keys(t.refused)) {
+		wrap(&b, "", len("Commands: "), command+" is not supported. "+t.refused[command])
+	}
 	b.WriteString("\n")
 	wrap(&b, "Option", helpColumn, "Description")
 	wrap(&b, "------", helpColumn, "-----------")
 	for _, o := range slices.Concat(t.options, common) {
 		name, text := "--"+o.name, o.help
+		if o.newName != "" {
+			name += ", --" + o.newName
+		}
 		if o.short != "" {
 			name += ", -" + o.short
 		}

@@ -1,5 +1,5 @@
 // Package kafkatool has Kafka's command line tools under their own names, such as kafka-configs.sh. They accept the
-// options of the tools of Apache Kafka 3.9, print the same text and return the same exit codes. So scripts need no
+// options of the tools of Apache Kafka 3.9 and 4.4, and have the text and the exit codes of 3.9. So scripts need no
 // change. An environment variable selects the texts of Kafka 4.1 instead.
 package kafkatool
 
@@ -25,12 +25,13 @@ type tool struct {
 	name       string // as its script is called
 	does       string // one line for the help
 	options    []option
-	commands   []string // the words of which one selects the action, or nil
-	lastCounts bool     // an option may be repeated, as in all tools with commands
-	local      bool     // needs no cluster
-	waits      bool     // tries for a long time to reach a broker, so it reports the first failure
-	probes     bool     // does not wait for a broker to start, because health checks use it
-	clientID   string   // the default of client.id, if it is not that of an admin client
+	commands   []string          // the words of which one selects the action, or nil
+	refused    map[string]string // further commands of Kafka's tool, each with the next step
+	lastCounts bool              // an option may be repeated, as in all tools with commands
+	local      bool              // needs no cluster
+	waits      bool              // tries for a long time to reach a broker, so it reports the first failure
+	probes     bool              // does not wait for a broker to start, because health checks use it
+	clientID   string            // the default of client.id, if it is not that of an admin client
 	run        func(*call) error
 
 	// These may be nil.

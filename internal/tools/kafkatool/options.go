@@ -13,6 +13,7 @@ import (
 type option struct {
 	name     string
 	short    string // the letter that stands for it, or ""
+	newName  string // its name in Kafka 4.4, if that is another
 	arg      string // the name of its argument; "" if it takes none
 	optional bool   // the argument may be missing
 	bits     int    // if not 0, the argument is a whole number of this size
@@ -108,7 +109,9 @@ func (o option) takes(table []option, word string) bool {
 	}
 	name, dashes := strings.CutPrefix(word, "--")
 	name, _, _ = strings.Cut(name, "=")
-	return !dashes || !slices.ContainsFunc(table, func(other option) bool { return name != "" && strings.HasPrefix(other.name, name) })
+	return !dashes || !slices.ContainsFunc(table, func(other option) bool {
+		return name != "" && (strings.HasPrefix(other.name, name) || other.newName == name)
+	})
 }
 
 func isNumber(s string) bool {
@@ -119,7 +122,7 @@ func isNumber(s string) bool {
 func lookup(table []option, name string) (option, error) {
 	var near []option
 	for _, o := range table {
-		if o.name == name || o.short == name && name != "" {
+		if name != "" && (o.name == name || o.newName == name || o.short == name) {
 			return o, nil
 		}
 		if strings.HasPrefix(o.name, name) && name != "" && o.instead == "" {

@@ -17,13 +17,15 @@ var consumerPerfTool = tool{name: "kafka-consumer-perf-test.sh", does: "measure 
 	check: checkConsumerPerfOptions, run: consumerPerf, options: []option{
 		bootstrapOption,
 		{name: "broker-list", arg: "host:port", help: "The old name of --bootstrap-server."},
-		{name: "consumer.config", client: true, arg: "file", help: "Properties of the client."},
+		{name: "consumer.config", newName: "command-config", client: true, arg: "file", help: "Properties of the client."},
+		{name: "command-property", arg: "name=value", many: true, help: "A property of the client. It overrides the file."},
 		{name: "date-format", arg: "pattern", help: "The form of times (" + perfDateFormat + ")."},
 		{name: "fetch-size", arg: "bytes", bits: 32, property: "max.partition.fetch.bytes", help: "The most bytes per partition and request."},
 		{name: "from-latest", help: "Begin with the newest record if the group has no offsets."},
 		{name: "group", arg: "group", help: "The consumer group."},
 		{name: "hide-header", help: "Leave the first line out."},
-		{name: "messages", arg: "n", bits: 64, help: "REQUIRED: how many records."},
+		{name: "include", arg: "expression", help: "Instead of --topic: topics, as a regular expression."},
+		{name: "messages", newName: "num-records", arg: "n", bits: 64, help: "REQUIRED: how many records."},
 		{name: "num-fetch-threads", arg: "n", bits: 32, help: noEffect},
 		{name: "print-metrics", help: noEffect},
 		{name: "reporting-interval", arg: "ms", bits: 64, help: "With --show-detailed-stats: the time between two lines (5000)."},
@@ -42,6 +44,9 @@ func checkConsumerPerfOptions(a *arguments) error {
 	}
 	if a.number("reporting-interval", 1) <= 0 {
 		return says("Reporting interval must be greater than 0.")
+	}
+	if a.has("include") {
+		return cmp.Or(a.excludes("include", "topic"), a.require("messages"))
 	}
 	return a.require("topic", "messages")
 }
@@ -80,7 +85,7 @@ func consumerPerf(c *call) error {
 		fetches := client.PollRecords(ctx, 500) // Java's max.poll.records
 		expired := ctx.Err() != nil
 		cancel()
-		if err := c.fetchError(fetches); err != nil {
+		if err := c.fetchError(client, fetches); err != nil {
 			return err
 		}
 		if now.at = c.now(); now.records == 0 {
@@ -127,7 +132,11 @@ func (c *call) perfConsumer() (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.newClient(append(config.options(), kgo.ConsumeTopics(c.value("topic")))...)
+	topics, err := c.subscription()
+	if err != nil {
+		return nil, err
+	}
+	return c.newClient(append(config.options(), topics...)...)
 }
 
 func (a *arguments) perfTime(t time.Time) string {

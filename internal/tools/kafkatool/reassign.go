@@ -9,12 +9,15 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/tools/ops"
 )
 
 var reassignTool = tool{name: "kafka-reassign-partitions.sh", does: "move partitions between brokers", clientID: "reassign-partitions-tool",
 	check: checkReassignOptions, report: reportReassignError, run: reassign, options: []option{
+		controllerOption,
+		{name: "disallow-replication-factor-change", help: "With --execute: refuse another number of replicas."},
 		{name: "additional", help: "Add to reassignments that are under way."}, bootstrapOption, {name: "broker-list", arg: "ids", help: "With --generate: brokers to move to."},
 		{name: "cancel", help: "Cancel reassignments."}, configOption, {name: "disable-rack-aware", help: "With --generate: ignore racks."},
 		{name: "execute", help: "Start the reassignment."}, {name: "generate", help: "Propose a reassignment."}, {name: "list", help: "List what moves."},
@@ -32,6 +35,7 @@ func checkReassignOptions(a *arguments) error {
 		a.needs("broker-list", "generate"),
 		a.needs("topics-to-move-json-file", "generate"),
 		a.needs("throttle", "execute"),
+		a.needs("disallow-replication-factor-change", "execute"),
 		a.needs(dirThrottleOption, "execute"),
 		a.excludes("reassignment-json-file", "list", "generate"),
 	)
@@ -145,6 +149,13 @@ func (c *call) refusedMoves(title string, resp kadm.AlterPartitionAssignmentsRes
 }
 
 func executePlan(c *call) error {
+	ctx := c.Context
+	if c.has("disallow-replication-factor-change") {
+		if err := c.requireVersion(kmsg.AlterPartitionAssignments, 1, "--disallow-replication-factor-change"); err != nil {
+			return err
+		}
+		ctx = kadm.ForbidAlterRf(ctx)
+	}
 	p, moving, err := c.planUnderWay()
 	if err != nil {
 		return err
@@ -170,7 +181,7 @@ func executePlan(c *call) error {
 		req.Assign(x.Topic, x.Partition, x.Replicas)
 		names = append(names, x.String())
 	}
-	resp, err := c.adm.AlterPartitionAssignments(c, req)
+	resp, err := c.adm.AlterPartitionAssignments(ctx, req)
 	if err == nil {
 		err = c.refusedMoves("Error reassigning partition(s):", resp)
 	}

@@ -4,19 +4,23 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/base/re2"
 	"klamm/internal/tools/ops"
 )
 
 var transactionsTool = tool{name: "kafka-transactions.sh", does: "list, describe and abort transactions", check: checkTransactionOptions, run: transactions,
-	commands: []string{"list", "describe", "describe-producers", "find-hanging", "abort"}, options: []option{
+	commands: []string{"list", "describe", "describe-producers", "find-hanging", "abort", "forceTerminateTransaction"},
+	options: []option{
 		bootstrapOption, configOption,
 		{name: "broker-id", arg: "id", bits: 32, help: "With describe-producers and find-hanging: ask this broker instead of the leaders."},
 		{name: "coordinator-epoch", arg: "n", bits: 32, help: "With abort and --producer-id: the coordinator epoch."},
@@ -27,18 +31,21 @@ var transactionsTool = tool{name: "kafka-transactions.sh", does: "list, describe
 		{name: "producer-id", arg: "id", bits: 64, help: "With abort, instead of --start-offset: the producer id."},
 		{name: "start-offset", arg: "offset", bits: 64, help: "With abort: the first offset of the transaction."},
 		{name: "topic", arg: "name", help: "The topic."},
-		{name: "transactional-id", arg: "id", help: "With describe: the transactional id."},
+		{name: "transactional-id", newName: "transactionalId", arg: "id", help: "The transactional id."},
+		{name: "transactional-id-pattern", arg: "expression", help: "With list: only the ids that match it."},
 	}}
 
 var transactionCommands = map[string]struct {
 	run                func(*call) error
 	required, optional []string
 }{
-	"list":               {listTransactions, nil, []string{"duration-filter"}},
+	"list":               {listTransactions, nil, []string{"duration-filter", "transactional-id-pattern"}},
 	"describe":           {describeTransaction, []string{"transactional-id"}, nil},
 	"describe-producers": {describeProducers, []string{"topic", "partition"}, []string{"broker-id"}},
 	"find-hanging":       {findHanging, nil, []string{"broker-id", "max-transaction-timeout", "topic", "partition"}},
 	"abort":              {abortTransaction, []string{"topic", "partition"}, []string{"start-offset", "producer-id", "producer-epoch", "coordinator-epoch"}},
+
+	"forceTerminateTransaction": {fenceProducer, []string{"transactional-id"}, nil},
 }
 
 func checkTransactionOptions(a *arguments) error {
@@ -68,6 +75,10 @@ func (c *call) columns(rows [][]string) {
 func listTransactions(c *call) error {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.DurationFilterMillis = max(c.number("duration-filter", -1), -1)
+	ids, _, err := re2.CompileWhole(cmp.Or(c.value("transactional-id-pattern"), "(?s).*"), math.MaxInt)
+	if err != nil { // the tool matches it, because only brokers since Kafka 4.1 do
+		return says("--transactional-id-pattern: %v", err)
+	}
 	var rows [][]string
 	for _, shard := range c.client().RequestSharded(c, req) {
 		if shard.Err != nil {
@@ -81,11 +92,27 @@ func listTransactions(c *call) error {
 			return says("Broker %d is too old for --duration-filter. Omit the option.", shard.Meta.NodeID)
 		}
 		for _, t := range resp.TransactionStates {
-			rows = append(rows, cells(t.TransactionalID, shard.Meta.NodeID, t.ProducerID, t.TransactionState))
+			if ids.MatchString(t.TransactionalID) {
+				rows = append(rows, cells(t.TransactionalID, shard.Meta.NodeID, t.ProducerID, t.TransactionState))
+			}
 		}
 	}
 	slices.SortFunc(rows, slices.Compare)
 	c.columns(append([][]string{{"TransactionalId", "Coordinator", "ProducerId", "TransactionState"}}, rows...))
+	return nil
+}
+
+// fenceProducer aborts the open transaction of an id, as the start of a new producer does.
+func fenceProducer(c *call) error {
+	id := c.value("transactional-id")
+	client, err := c.newClient(kgo.TransactionalID(id), kgo.TransactionTimeout(c.requestTimeout))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if _, _, err := client.ProducerID(c); err != nil {
+		return says("Failed to force terminate transactionalId `%s`: %s", id, errorText(err))
+	}
 	return nil
 }
 

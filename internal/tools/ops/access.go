@@ -54,7 +54,7 @@ func ruleOnWire(r Rule) (op kadm.ACLOperation, kind kmsg.ACLResourceType, patter
 		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not a resource type for access rules", r.Kind),
 			Next: "Write topic, group, cluster, transactional-id, delegation-token or user."}
 	}
-	if op, err = kmsg.ParseACLOperation(strings.ReplaceAll(r.Operation, "-", "_")); err != nil || op <= kmsg.ACLOperationAny {
+	if op, err = klammapi.ParseOperation(r.Operation); err != nil || op <= kmsg.ACLOperationAny {
 		return op, kind, pattern, perm, &Error{Kind: Usage, Text: fmt.Sprintf("%q is not an operation", r.Operation),
 			Next: "Write read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, idempotent-write or all."}
 	}

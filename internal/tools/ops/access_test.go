@@ -62,7 +62,7 @@ func isUsage(err error) bool {
 
 func TestARuleForAnOperationThatNoRequestNeedsHasAWarning(t *testing.T) {
 	for op, want := range map[string]string{"read": "", "all": "",
-		"write": "No request to klamm needs write on a group. Use one of these operations: read, delete, describe."} {
+		"write": "No request to klamm needs write on a group. Use one of these operations: read, delete, describe, describe-configs, alter-configs."} {
 		if got := RuleWarning(Rule{Deny: true, Operation: op, Kind: "group", Name: "g"}); got != want {
 			t.Errorf("%s: %q, want %q", op, got, want)
 		}

@@ -97,7 +97,9 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	h := &Health{Brokers: answering(s.Brokers), Findings: []finding.Finding{}}
 	for _, f := range s.Findings() {
 		// Waiting does not end these, and a restart does not make them worse.
-		if !slices.Contains([]string{"disk-nearly-full", "store-unprotected", "too-few-brokers", "certificate-expires"}, f.Code) {
+		lasting := []string{"disk-nearly-full", "store-unprotected", "too-few-brokers", "certificate-expires",
+			"security-check-missing"}
+		if !slices.Contains(lasting, f.Code) {
 			h.Findings = append(h.Findings, f)
 		}
 	}

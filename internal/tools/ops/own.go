@@ -26,6 +26,9 @@ import (
 func withOwnRequests() []kgo.Opt {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(klammapi.Key, 0)
+	// Later versions have topic ids. The client remembers their names, which a restoration can change.
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 9)
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9)
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(klammapi.Software, klammapi.ToolVersion)}
 }
 

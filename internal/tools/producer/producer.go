@@ -5,9 +5,13 @@
 package producer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -19,10 +23,25 @@ const (
 	minBytes = 512 // the smallest one
 )
 
-// Producer writes the records of each partition in the order of the calls.
+// Producer writes the records of each partition in the order of the calls. If its topic is deleted and created again,
+// it goes on with the new one, as Java's producer does. It is safe for concurrent use.
 type Producer struct {
-	batchBytes      int
+	batchBytes, recordBytes int
+	opts                    []kgo.Opt
+	ctx                     context.Context // ends with Close
+	stop                    context.CancelFunc
+
+	mu              sync.Mutex // held while the clients are used; their callbacks do not take it
 	batches, single *kgo.Client
+
+	staleMu sync.Mutex
+	stale   []pending // refused because of the topic's id, in order
+}
+
+// pending is a record without an outcome.
+type pending struct {
+	*kgo.Record
+	done func(*kgo.Record, error)
 }
 
 // NewClient returns a client for batches up to a size.
@@ -32,16 +51,27 @@ func NewClient(batchBytes int, opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // New returns a producer for batches up to batchBytes, and for single records up to recordBytes.
-func New(batchBytes, recordBytes int, opts ...kgo.Opt) (p *Producer, err error) {
-	p = &Producer{batchBytes: min(batchBytes, recordBytes)}
-	if p.batches, err = NewClient(p.batchBytes, opts...); err != nil {
+func New(batchBytes, recordBytes int, opts ...kgo.Opt) (*Producer, error) {
+	p := &Producer{batchBytes: min(batchBytes, recordBytes), recordBytes: recordBytes, opts: slices.Clip(opts)}
+	if err := p.openLocked(); err != nil {
 		return nil, err
 	}
-	if p.single, err = NewClient(recordBytes, append(slices.Clone(opts), kgo.ProducerLinger(0))...); err != nil {
-		p.batches.Close()
-		return nil, err
-	}
+	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p, nil
+}
+
+func (p *Producer) openLocked() error {
+	batches, err := NewClient(p.batchBytes, p.opts...)
+	if err != nil {
+		return err
+	}
+	single, err := NewClient(p.recordBytes, append(p.opts, kgo.ProducerLinger(0))...)
+	if err != nil {
+		batches.Close()
+		return err
+	}
+	p.batches, p.single = batches, single
+	return nil
 }
 
 // BatchBytes returns an upper bound for the size of a batch with one record.
@@ -57,25 +87,99 @@ func BatchBytes(r *kgo.Record) int {
 // Produce writes a record and calls done with the outcome. It blocks while too many records are unanswered. For a
 // record above the size of a batch, it waits for the earlier records and then for this one.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.repeatLocked(ctx)
+	p.sendLocked(ctx, r, func(r *kgo.Record, err error) {
+		if !errors.Is(err, kerr.UnknownTopicID) {
+			done(r, err)
+			return
+		}
+		p.staleMu.Lock()
+		defer p.staleMu.Unlock()
+		p.stale = append(p.stale, pending{r, done})
+		if len(p.stale) == 1 {
+			go p.repeat() // the next line of a person may never come
+		}
+	})
+}
+
+func (p *Producer) sendLocked(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	if BatchBytes(r) <= p.batchBytes {
 		p.batches.Produce(ctx, r, done)
 		return
 	}
-	err := p.Flush(ctx)
+	err := p.batches.Flush(ctx)
+	if err == nil && p.hasStale() { // it must not overtake them
+		err = kerr.UnknownTopicID
+	}
 	if err == nil {
 		err = p.single.ProduceSync(ctx, r).FirstErr()
 	}
 	done(r, err)
 }
 
+func (p *Producer) hasStale() bool {
+	p.staleMu.Lock()
+	defer p.staleMu.Unlock()
+	return len(p.stale) > 0
+}
+
+func (p *Producer) repeat() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.repeatLocked(p.ctx)
+}
+
+// repeatLocked sends the stale records once more, with new clients. A purge of the topic would keep the producer id
+// and restart its sequences, so a topic that has returned from the trash would drop records as duplicates.
+func (p *Producer) repeatLocked(ctx context.Context) {
+	if !p.hasStale() {
+		return
+	}
+	err := cmp.Or(p.batches.Flush(ctx), p.ctx.Err())
+	if err == nil {
+		p.closeLocked()
+		err = p.openLocked()
+	}
+	p.staleMu.Lock()
+	stale := p.stale
+	p.stale = nil
+	p.staleMu.Unlock()
+	for _, r := range stale {
+		if err != nil {
+			r.done(r.Record, err)
+		} else {
+			p.sendLocked(ctx, r.Record, r.done)
+		}
+	}
+}
+
 // Ping returns nil if a broker answers.
-func (p *Producer) Ping(ctx context.Context) error { return p.batches.Ping(ctx) }
+func (p *Producer) Ping(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.batches.Ping(ctx)
+}
 
 // Flush waits until all records have their outcome.
-func (p *Producer) Flush(ctx context.Context) error { return p.batches.Flush(ctx) }
+func (p *Producer) Flush(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := p.batches.Flush(ctx)
+	p.repeatLocked(ctx)
+	return cmp.Or(err, p.batches.Flush(ctx))
+}
 
 // Close closes the connections. Records without an outcome fail.
 func (p *Producer) Close() {
+	p.stop()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closeLocked()
+}
+
+func (p *Producer) closeLocked() {
 	p.batches.Close()
 	p.single.Close()
 }
