@@ -58,6 +58,13 @@ func NewRegistry(address string, transport http.RoundTripper) (*Registry, error)
 		return nil, nil
 	}
 	u, err := url.Parse(address)
+	switch {
+	case strings.Count(address, "://") > 1:
+		return nil, errors.New("the schema registry has several addresses; give one, such as that of its load balancer")
+	case strings.Contains(address, "://") && strings.Contains(address, "@") && (err != nil || u.User == nil):
+		return nil, errors.New("the password in the address of the schema registry needs escapes: " +
+			"write %2F for /, %3F for ?, %23 for # and %25 for %")
+	}
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("the address of the schema registry must look like http://registry:8081") // err may have the password
 	}

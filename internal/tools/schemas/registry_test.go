@@ -166,3 +166,16 @@ func FuzzSchemas(f *testing.F) {
 		}
 	})
 }
+
+func TestABadAddressIsExplainedWithoutItsPassword(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://key:top/secret@registry": "needs escapes",
+		"http://a:8081,http://b:8081":     "several addresses",
+		"registry:8081":                   "must look like",
+	} {
+		_, err := NewRegistry(address, nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
