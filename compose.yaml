@@ -1,7 +1,7 @@
 # Three brokers on one machine, each with an etcd member and a volume: `docker compose up`. docs/guide/cluster.md says more.
 x-broker: &broker
   image: klamm
-  build: .
+  pull_policy: never
   stop_grace_period: 60s
 x-environment: &environment
   KAFKA_LISTENERS: PLAINTEXT://0.0.0.0:9092
@@ -17,6 +17,7 @@ x-environment: &environment
 services:
   kafka1:
     <<: *broker
+    build: . # only here, because builds of one tag at the same time can fail
     environment: {<<: *environment, KAFKA_BROKER_ID: 1, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka1:9092"}
     volumes: ["kafka1:/data"]
   kafka2:

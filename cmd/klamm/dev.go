@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,6 +18,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/shell"
+	"klamm/internal/base/tcpport"
 	"klamm/internal/node"
 	"klamm/internal/tools/cli"
 )
@@ -141,7 +141,7 @@ func (o devOptions) webAddress() string {
 	if o.webGiven || o.web == "" {
 		return o.web
 	}
-	l, err := net.Listen("tcp", o.web)
+	l, err := tcpport.Listen(context.Background(), "tcp", o.web)
 	if err != nil {
 		return "127.0.0.1:0"
 	}

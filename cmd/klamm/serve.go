@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"strings"
 	"syscall"
@@ -111,6 +112,10 @@ func (o *serveOptions) run(in *cli.Input) (*cli.Result, error) {
 	for _, change := range cfg.Translated {
 		log.Info("translated the configuration", "change", change)
 	}
+	users := map[string]string{}
+	maps.Copy(users, cfg.ScramUsers)
+	maps.Copy(users, launch.Seed.Users)
+	launch.Seed.Users = users
 	if o.launcher {
 		defer image.Forward(cfg, log)()
 	}

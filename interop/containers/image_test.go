@@ -250,12 +250,23 @@ func TestThreeNodesOfKRaftFormOneClusterWithItsTopics(t *testing.T) {
 		box.awaitHealthy(t)
 	}
 	boxes[0].await(t, "a record is written", func() error {
-		_, err := boxes[0].exec(t.Context(), "sh", "-c", "echo hello | klamm produce orders -b kafka-0:19092")
+		_, err := boxes[0].exec(t.Context(), "sh", "-c", "echo hello | klamm produce orders")
 		return err
 	})
 	for _, box := range boxes { // two of them must ask another broker
 		box.wantInConsole(t, "/topics/orders", "hello")
 	}
+	boxes[1].await(t, "its tools see a healthy cluster", func() error {
+		_, err := boxes[1].exec(t.Context(), "klamm", "cluster", "health")
+		return err
+	})
+	boxes[2].await(t, "the quorum has three voters", func() error {
+		out, err := boxes[2].exec(t.Context(), "kafka-metadata-quorum", "--bootstrap-server", "kafka-2:19092", "describe", "--status")
+		if strings.Count(out, `"endpoints": ["ETCD://kafka-`) != 3 {
+			return errors.Join(err, errors.New(out))
+		}
+		return err
+	})
 }
 
 func TestTheImageAloneServesTheHostOnItsPort(t *testing.T) {

@@ -99,6 +99,7 @@ type spec struct {
 	Mounts            []mount
 	ReadOnly          bool // the root file system
 	Root              string
+	User, Group       int // the image's, if User is 0
 }
 
 // container is a running container, or one that has ended.
@@ -133,6 +134,9 @@ func startContainer(s spec) (*container, error) {
 	}
 	for to, from := range base {
 		s.Mounts = append(s.Mounts, mount{From: from, To: to})
+	}
+	if s.User == 0 {
+		s.User, s.Group = imageUser, imageUser
 	}
 	s.Env = append([]string{"PATH=" + imagePath, "HOME=/", "HOSTNAME=" + s.Hostname}, s.Env...)
 	c := &container{spec: s, cmd: exec.Command("/proc/self/exe"), ended: make(chan struct{})}
@@ -185,7 +189,7 @@ func becomeContainer() error {
 	if s.ReadOnly {
 		errs = append(errs, protect(s.Root))
 	}
-	errs = append(errs, syscall.Chroot(s.Root), os.Chdir("/data"), syscall.Setgroups(nil), syscall.Setgid(imageUser), syscall.Setuid(imageUser), os.Setenv("PATH", imagePath))
+	errs = append(errs, syscall.Chroot(s.Root), os.Chdir("/data"), syscall.Setgroups(nil), syscall.Setgid(s.Group), syscall.Setuid(s.User), os.Setenv("PATH", imagePath))
 	path, err := exec.LookPath(s.Command[0])
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return err
@@ -203,8 +207,8 @@ func (c *container) copyIn(path, text string) error {
 
 // exec runs a command beside the container's own.
 func (c *container) exec(ctx context.Context, command ...string) (string, error) {
-	user := strconv.Itoa(imageUser)
-	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", strconv.Itoa(c.cmd.Process.Pid), "-m", "-n", "-u", "-p", "-r", "-w", "-S", user, "-G", user}, command...)...)
+	user, group := strconv.Itoa(c.User), strconv.Itoa(c.Group)
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", strconv.Itoa(c.cmd.Process.Pid), "-m", "-n", "-u", "-p", "-r", "-w", "-S", user, "-G", group}, command...)...)
 	cmd.Env, cmd.WaitDelay = c.Env, time.Second
 	out, err := cmd.CombinedOutput()
 	return string(out), err

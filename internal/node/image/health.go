@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -55,8 +54,11 @@ func (s *Status) Ready(c *config.Broker, at node.Endpoint) {
 		return
 	}
 	now := brokerStatus{Ready: true, Web: strings.NewReplacer("//[::]:", "//127.0.0.1:", "//0.0.0.0:", "//127.0.0.1:").Replace(at.Web)}
-	if i := slices.IndexFunc(c.Listeners, func(l config.Endpoint) bool { return l.Protocol == "PLAINTEXT" }); i >= 0 {
-		now.Plaintext = localAddress(c.Listeners[i])
+	for _, l := range c.Listeners {
+		// The other brokers may only be reachable from here on the listener that the broker itself uses.
+		if l.Protocol == "PLAINTEXT" && (now.Plaintext == "" || l.Name == c.InterBrokerListener) {
+			now.Plaintext = localAddress(l)
+		}
 	}
 	s.now.Store(&now)
 }
@@ -74,6 +76,15 @@ func askBroker() (s brokerStatus, err error) {
 		return s, err
 	}
 	return s, json.Unmarshal([]byte(text), &s)
+}
+
+// OwnBroker returns the address at which the broker of this container needs no login, or "" if there is none.
+func OwnBroker() string {
+	if !Inside() {
+		return ""
+	}
+	s, _ := askBroker() // a container may have none
+	return s.Plaintext
 }
 
 // checkHealth returns nil if clients can work with the broker of this container, or if the container is for tools.

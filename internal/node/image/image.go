@@ -1,4 +1,4 @@
-// Package image makes klamm's container image behave like those of Apache Kafka and Confluent. Compose files and the
+// Package image makes klamm's container image behave like those of Apache, Confluent and Bitnami. Compose files and the
 // modules of Testcontainers call the scripts of these images, and wait for lines in their logs.
 //
 // The image has scripts of one line at these paths. They run `klamm image VERB`, or the launcher, which is
@@ -41,6 +41,8 @@ func Main(ctx context.Context, args, tools []string, klamm func(args []string) i
 		err = WriteFiles(args[0], tools)
 	case verb == "health":
 		err = checkHealth(ctx, os.Environ(), stdout)
+	case verb == "cub":
+		err = cub(ctx, args)
 	case verb == "kafka-storage":
 		err = storage(args, usersDir, stdout)
 	case verb == "zookeeper-server-start" && len(args) > 0:

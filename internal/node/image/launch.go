@@ -3,6 +3,7 @@ package image
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -33,8 +34,13 @@ type container struct {
 
 // Load is config.Load with the defaults of Kafka's images. After an error, only the warnings are set.
 func Load(ctx context.Context, file string, overrides, env []string) (Launch, error) {
-	return load(file, overrides, env, container{mounts: mountPoints(), exists: exists, isFree: isFree, usersDir: usersDir,
+	unlinked := errors.Join(linkEntries(apacheMounted, apacheConfig), linkEntries(bitnamiMounted, bitnamiConfig))
+	l, err := load(file, overrides, env, container{mounts: mountPoints(), exists: exists, isFree: isFree, usersDir: usersDir,
 		hasStandIn: func(addr string) bool { return awaitStandIn(ctx, addr) }})
+	if unlinked != nil {
+		l.Warnings = append(l.Warnings, config.Warning{Message: "mounted files are only at their mount: " + unlinked.Error()})
+	}
+	return l, err
 }
 
 func mountPoints() (points []string) {
@@ -54,10 +60,11 @@ func isFree(addr string) bool {
 
 // sources has all places in which the user may have set a key.
 type sources struct {
-	file      map[string]string
-	env       []string
-	overrides []string
-	notes     []string // of the launcher's changes
+	file       map[string]string
+	env        []string
+	overrides  []string
+	isDebezium bool
+	notes      []string // of the launcher's changes
 }
 
 func lookUp(entries []string, name string) (value string, set bool) {
@@ -107,22 +114,19 @@ func (s *sources) take(name string) string {
 
 func load(file string, overrides, env []string, in container) (l Launch, err error) {
 	s := &sources{env: slices.Clone(env), overrides: slices.Clone(overrides)}
-	if file == "" && in.exists(sharedFile) {
-		file = sharedFile
-	}
+	file = in.settingsFile(file)
 	if file != "" {
 		s.file, _, _ = config.ReadProperties(file) // config.Load reports its faults
 	}
+	s.fromDebezium(in)
+	s.nameIgnored(in)
 	if l.Seed.Topics, err = parseTopics(s.take(topicsVariable), s.take(topicsVariable+"_SEPARATOR")); err != nil {
 		return l, err
 	}
 	if l.Seed.Users, err = readUsers(in.usersDir); err != nil {
 		return l, err
 	}
-	if s.text("listeners") == "" && s.text("advertised.listeners") == "" {
-		s.set("listeners", "PLAINTEXT://0.0.0.0:9092", "as in Kafka's image")
-		s.set("advertised.listeners", "PLAINTEXT://localhost:9092", "as in Kafka's image")
-	}
+	s.placeListeners()
 	if addr := s.text("zookeeper.connect"); isLoopback(addr) && in.hasStandIn(addr) {
 		s.set("zookeeper.connect", "", "because the embedded etcd stands in for the ZooKeeper of zookeeper-server-start")
 	}
@@ -159,7 +163,7 @@ func (s *sources) placeData(hasFile bool, in container) {
 	}
 	isElsewhere := path.IsAbs(logDir) && !isBelow(logDir, dataDir)
 	if isElsewhere && !hasFile && s.text("process.roles") == "" && s.text("etcd.data.dir") == "" && s.text("zookeeper.connect") == "" &&
-		s.text("etcd.endpoints") == "" && !in.exists(dataDir+"/klamm-data/etcd") {
+		s.text("etcd.endpoints") == "" && !in.hasOwnState() {
 		s.set("etcd.data.dir", path.Join(strings.TrimSpace(logDir), config.EtcdInLogDir), "on the volume of the records")
 	}
 }

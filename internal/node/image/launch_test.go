@@ -147,3 +147,27 @@ func TestTheEntryPointTellsProgramsFromCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestTheVariablesOfOtherImagesHaveTheirEffect(t *testing.T) {
+	const voter = " KAFKA_CONTROLLER_QUORUM_VOTERS=2@127.0.0.1:9093"
+	host := mustLoad(t, plain(t, nil, nil), "KAFKA_LISTENERS=PLAINTEXT://:9092").Config.AdvertisedListeners[0].Host
+	for env, want := range map[string]string{
+		"KAFKA_CFG_ZOOKEEPER_CONNECT=zk:2181":                             "1 [PLAINTEXT://HOST:9092] zk:2181 [klamm-data/log]",
+		"KAFKA_ADVERTISED_HOST_NAME=kafka KAFKA_ADVERTISED_PORT=19092":    "1 [PLAINTEXT://kafka:19092]  [klamm-data/log]",
+		"KAFKA_PROCESS_ROLES=broker,controller KAFKA_BROKER_ID=2" + voter: "2 [PLAINTEXT://localhost:9092]  [klamm-data/log]",
+		"NODE_ID=2 NODE_ROLE=combined" + voter:                            "2 [PLAINTEXT://HOST:9092]  [/kafka/data/2]",
+		"ZOOKEEPER_CONNECT=zk:2181 ADVERTISED_HOST_NAME=kafka":            "1 [PLAINTEXT://kafka:9092] zk:2181 [/kafka/data/1]",
+	} {
+		c := mustLoad(t, plain(t, nil, []string{"/kafka/data"}), strings.Fields(env)...).Config
+		want = strings.Replace(want, "HOST", host, 1)
+		if got := fmt.Sprintf("%d %v %s %v", c.ID, c.AdvertisedListeners, c.ZooKeeper.Connect, c.LogDirs); got != want {
+			t.Errorf("%s: %s, want %s", env, got, want)
+		}
+	}
+	earlier := plain(t, []string{"/data/klamm-data/log", "/data/klamm-data/etcd"}, nil)
+	c := mustLoad(t, earlier, "ZOOKEEPER_CONNECT=zk:2181", "KAFKA_JMX_PORT=9101").Config
+	if notes := fmt.Sprint(c.Translated); c.ZooKeeper.Connect != "" || !strings.Contains(notes, "ignoring Debezium's") ||
+		!strings.Contains(notes, "KAFKA_JMX_PORT") {
+		t.Errorf("beside the data of 0.3.0: zookeeper.connect=%s, %s", c.ZooKeeper.Connect, notes)
+	}
+}

@@ -36,6 +36,7 @@ type Env struct {
 	Now            func() time.Time
 	Getenv         func(string) string
 	ConfigDir      string         // holds contexts.yaml
+	OwnBroker      func() string  // returns the broker of this container, or ""; may be nil
 	Observe        func(data any) // receives the data of a command before it is written; nil outside tests
 
 	root *cobra.Command // the parser of this run, which has its options
@@ -50,9 +51,19 @@ func OSEnv() Env {
 	}
 	e.Interactive = e.Terminal && term.IsTerminal(int(os.Stdin.Fd()))
 	if dir, err := os.UserConfigDir(); err == nil {
-		e.ConfigDir = filepath.Join(dir, "klamm")
+		e.ConfigDir = configDir(dir, os.Getenv("XDG_CONFIG_HOME"))
 	}
 	return e
+}
+
+// configDir returns klamm's folder in the system's, or in that of XDG_CONFIG_HOME, which Go ignores on macOS. A folder
+// that exists stays in use.
+func configDir(system, xdg string) string {
+	dir := filepath.Join(system, "klamm")
+	if _, err := os.Stat(dir); err != nil && filepath.IsAbs(xdg) {
+		return filepath.Join(xdg, "klamm")
+	}
+	return dir
 }
 
 // input has everything that a command needs.

@@ -167,6 +167,9 @@ func (in *input) cluster() (clusterEntry, error) {
 		at = entry
 		at.name = name
 	}
+	if brokers+at.Brokers+in.commandConfig == "" && in.OwnBroker != nil {
+		brokers = in.OwnBroker()
+	}
 	at.Brokers = cmp.Or(brokers, at.Brokers, defaultBroker)
 	if in.commandConfig != "" { // another login must not get the context's password
 		at.CommandConfig, at.PasswordCommand = in.commandConfig, ""

@@ -117,6 +117,9 @@ func eachRecord(in *input, headers []kgo.RecordHeader, use func(*kgo.Record)) er
 			r.Key = []byte(in.str("key"))
 		}
 		if sep := in.str("key-separator"); sep != "" {
+			if len(line) == 0 && len(in.args) == 1 && !in.on("tombstone") { // such as the last line of a file
+				return nil
+			}
 			key, value, ok := bytes.Cut(line, []byte(sep))
 			if !ok {
 				return usage("line %d has no %q between key and value", number, sep)
