@@ -169,7 +169,7 @@ func (x *target) commitInGroups(groups, partitions int, suffix, metadata string)
 	for p := range int32(partitions) {
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Metadata: &metadata})
 	}
-	cl := x.client("mallory", "m")
+	cl := x.client("mallory", "m", testcluster.OffsetsByName())
 	for i := range groups {
 		req := &kmsg.OffsetCommitRequest{Group: fmt.Sprint("mallory-", i), Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
 		if i > 0 {

@@ -244,14 +244,13 @@ func deleteConcurrently(c *plane) {
 	c.awaitNoFolders("twice", 0, 1, 2)
 }
 
-// A broker that is not the controller refuses the request. Tools that ask it find the controller.
+// A broker that is not the controller forwards the request.
 func deleteThroughAnyBroker(c *plane) {
 	c.createOnAll("asked", 2)
 	other := c.brokers[c.others(c.controller())[0]]
-	if code := dialProtocol(c.t, other.Addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 41 {
+	if code := dialProtocol(c.t, other.Addr).do(deleteRequest(6, "asked")).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 0 {
 		c.t.Errorf("a broker that is not the controller answers %d", code)
 	}
-	other.topics("--delete", "--topic", "asked").ok(c.t)
 	c.awaitForgotten("asked", 0, 1, 2)
 	if r := other.topics("--describe", "--topic", "asked"); r.exit == 0 {
 		c.t.Errorf("the deleted topic is described:\n%s", r.stdout)

@@ -354,7 +354,11 @@ func TestKafkaConsumerGroupsToolManagesGroups(t *testing.T) {
 			if out := k.groups("--describe", "--group", "shift").ok(t); strings.Contains(out, "managed         0") {
 				t.Errorf("the deleted offset is described:\n%s", out)
 			}
-			if out := k.groups("--describe", "--group", "nosuch"); !strings.Contains(out.stdout+out.stderr, "Consumer group 'nosuch' does not exist.") {
+			unknown := "Consumer group 'nosuch' does not exist."
+			if r.v4 { // DescribeGroups 6 has an error for it
+				unknown = "GroupIdNotFoundException: Group nosuch not found."
+			}
+			if out := k.groups("--describe", "--group", "nosuch"); !strings.Contains(out.stdout+out.stderr, unknown) {
 				t.Errorf("an unknown group: %+v", out)
 			}
 			if out := k.groups("--delete", "--group", "shift").ok(t); !strings.Contains(out, "Deletion of requested consumer groups ('shift') was successful.") {

@@ -60,7 +60,8 @@ func TestThreeBrokersSurviveKillsWhileTopicsAreRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tools.Close()
-	x := &trashRun{trio: c, r: rand.New(rand.NewPCG(seed, 1)), load: c.startLoad("n"), adm: kadm.NewClient(c.client()), ops: tools, down: -1}
+	x := &trashRun{trio: c, r: rand.New(rand.NewPCG(seed, 1)), load: c.startLoad("n"), ops: tools, down: -1,
+		adm: kadm.NewClient(c.client(testcluster.OffsetsByName()))}
 	for n := range setting("KLAMM_INTEROP_ROUNDS", 3) {
 		x.round(fmt.Sprint("t", n), []string{"own name", "another name", "swap"}[(n+seed%3)%3])
 		if t.Failed() {

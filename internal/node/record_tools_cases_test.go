@@ -81,7 +81,7 @@ var recordToolCases = map[string]recordToolCase{
 	"read-wrong-password":     {command: strings.Replace(firstTwo, "ADDR", "LOCKED", 1) + "--consumer.config FILE", file: wrongLogin, values: threeValues, failsOnlyHere: true},
 	"read-past-a-marker":      {command: consumerTool + "--from-beginning --group NAME --isolation-level read_committed", untilCommit: 3, values: []string{"a", "aborted"}},
 	"read-login":              {command: strings.Replace(firstTwo, "ADDR", "LOCKED", 1) + loginOptions("--consumer-property"), values: threeValues},
-	"read-formatter-file":     {command: firstTwo + "--formatter-config FILE", file: "print.offset=True\nprint.epoch=true\nprint.headers=true\nprint.key=true\nnull.literal=\nline.separator=;", values: threeValues},
+	"read-formatter-file":     {command: firstTwo + "--formatter-config FILE", file: "print.offset=True\nprint.unknown=true\nprint.headers=true\nprint.key=true\nnull.literal=\nline.separator=;", values: threeValues},
 	"read-no-fields":          {command: firstTwo + "--property print.value=no", values: threeValues},
 	"read-backslash":          {command: firstTwo + `--property print.key=true --property key.separator=\t`, values: threeValues},
 	"read-unknown-formatter":  {command: firstTwo + "--group NAME --formatter com.example.Formatter", values: threeValues},

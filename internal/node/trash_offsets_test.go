@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
@@ -16,7 +15,7 @@ import (
 
 func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
 	if _, err := adm.CreateTopic(t.Context(), 2, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +25,7 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := func(topic string) int64 {
-		offsets, err := fetchOffsets(t, r, "billing")
+		offsets, err := adm.FetchOffsets(t.Context(), "billing")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,9 +55,9 @@ func TestGroupsContinueAtTheirOffsetsAfterARestoration(t *testing.T) {
 func TestARestoredTopicGetsOnlyItsOwnOffsets(t *testing.T) {
 	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
 	at := func(topic string) int64 {
-		offsets, err := fetchOffsets(t, r, "billing")
+		offsets, err := adm.FetchOffsets(t.Context(), "billing")
 		if o, ok := offsets.Lookup(topic, 0); ok && err == nil {
 			return o.At
 		}
@@ -115,7 +114,7 @@ func TestACommittedOffsetHasTheIDOfItsTopic(t *testing.T) {
 func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 	t.Parallel()
 	r := start(t, configure(t, t.TempDir(), map[string]string{"log.trash.retention.ms": "3600000", "log.trash.disk.percent": "100"}))
-	adm := kadm.NewClient(r.client(t))
+	adm := kadm.NewClient(r.client(t, testcluster.OffsetsByName()))
 	for _, c := range []struct {
 		topic, group, metadata string
 		partitions             int32
@@ -142,14 +141,4 @@ func TestOffsetsWithLongOrBinaryTextsAreRestored(t *testing.T) {
 			t.Errorf("the offsets of topic %s do not return", c.topic)
 		}
 	}
-}
-
-// fetchOffsets asks with a new client, because an old one remembers the former name of a restored topic's id.
-func fetchOffsets(t *testing.T, r *running, group string) (kadm.OffsetResponses, error) {
-	adm, err := kadm.NewOptClient(kgo.SeedBrokers(r.addr))
-	if err != nil {
-		return nil, err
-	}
-	defer adm.Close()
-	return adm.FetchOffsets(t.Context(), group)
 }

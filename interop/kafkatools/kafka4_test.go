@@ -27,7 +27,7 @@ var kafka4Steps = []string{
 	"figures metadata-quorum $B describe --replication --human-readable",
 	"console-producer $B --topic t --command-config $FILES/empty --command-property acks=1 --reader-property parse.key=true",
 	"console-consumer $B --topic t --max-messages 2 --command-config $FILES/empty --formatter-property print.key=true " +
-		"--formatter-property print.epoch=true --command-property auto.offset.reset=by_duration:PT1H",
+		"--command-property auto.offset.reset=by_duration:PT1H",
 	"figures producer-perf-test $B --topic perf --num-records 4 --throughput -1 --payload-monotonic --warmup-records 1 " +
 		"--key-distribution range --record-key-range 2 --random-seed 5 --reporting-interval 600000 --transactional-id perf " +
 		"--command-config $FILES/empty --command-property linger.ms=1 batch.size=100",
@@ -79,6 +79,6 @@ func TestTheOptionsOfKafka4DoWhatTheyDoThere(t *testing.T) {
 		}
 	}
 	const keyed = "--from-beginning --formatter-property print.key=true --max-messages "
-	klamm("console-consumer $B --topic t "+keyed+"2", "k\tv\nk\tv\n")
+	klamm("console-consumer $B --topic t "+keyed+"2 --formatter-property print.epoch=true", strings.Repeat("Epoch:0\tk\tv\n", 2))
 	klamm("console-consumer $B --topic perf "+keyed+"8", strings.Repeat("0\t0\n1\t1\n0\t2\n1\t3\n", 2))
 }

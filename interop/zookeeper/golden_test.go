@@ -33,7 +33,8 @@ var differing = []struct {
 	pattern *regexp.Regexp
 	instead string
 }{
-	{regexp.MustCompile(`,"klamm":\{[^}]*\}`), ``}, // klamm's own part of a registration, see coord.KlammRegistration
+	{regexp.MustCompile(`,"klamm":\{[^}]*\}`), ``},        // klamm's own part of a registration, see coord.KlammRegistration
+	{regexp.MustCompile(`,"klamm_left":\[\[.*?\]\]`), ``}, // and of a partition's state
 	{regexp.MustCompile(`"timestamp":"\d+"`), `"timestamp":"T"`},
 	{regexp.MustCompile(`"port":\d+`), `"port":P`},
 	{regexp.MustCompile(`://[^"]*:\d+"`), `://HOST:P"`},

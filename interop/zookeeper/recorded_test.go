@@ -38,8 +38,10 @@ func TestKlammsToolsPrintWhatKafkasPrinted(t *testing.T) {
 			return strings.Contains(out, "FinalizedVersionLevel: 2"), out
 		})
 		// These steps show the intended differences of the brokers.
-		s.replay("3.9", "api-versions", "features describe", "zk /brokers/ids/B")
-		s.replay("4.1", "api-versions", "features describe")
+		s.replay("3.9", "api-versions", "features describe", "client-metrics", "zk /brokers/ids/B")
+		s.replay("4.1", "api-versions", "features describe", "client-metrics")
+		s.compareWithOriginal("4.1", "4.1.0", "kafka-client-metrics.sh $B --list",
+			"org.apache.kafka.tools.ClientMetricsCommand $B --list")
 		s.compareWithOriginal("3.9", kafka, "kafka-broker-api-versions.sh $B", "kafka.admin.BrokerApiVersionsCommand $B")
 		s.compareWithOriginal("4.1", "4.1.0", "kafka-broker-api-versions.sh $B", "org.apache.kafka.tools.BrokerApiVersionsCommand $B")
 		s.compareWithOriginal("3.9", kafka, "kafka-features.sh $B describe", "org.apache.kafka.tools.FeatureCommand $B describe")
