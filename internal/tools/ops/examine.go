@@ -49,8 +49,8 @@ func (c *Client) heldTopics(ctx context.Context, of []Broker) (out HeldTopics) {
 func (c *Client) Examine(ctx context.Context) (finding.State, error) {
 	s, err := c.examineBrokers(ctx)
 	hangs := func(b Broker) bool { return b.DiskState() == klammapi.VolumeHangs }
-	if err != nil || s.StoreLost() || slices.ContainsFunc(s.Brokers, hangs) { // the other questions would wait in vain
-		return s, err
+	if err != nil || slices.ContainsFunc(s.Standings, klammapi.Standing.CutOff) || slices.ContainsFunc(s.Brokers, hangs) {
+		return s, err // the other questions would wait in vain
 	}
 	// Kafka's brokers do not know klamm's requests, and users without a permission still get the rest.
 	note := func(what string, err error) {
