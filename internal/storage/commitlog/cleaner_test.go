@@ -413,11 +413,17 @@ func TestTheCleanerKeepsToItsRate(t *testing.T) {
 		b := compactedBroker(t, vfs.NewMem())
 		b.opts.CleanerRate = func() float64 { return rate }
 		l := b.open().log("t", 0)
-		fillTable(t, l, 200)
+		for i := range 200 { // without zstd, whose shared encoders have channels that must stay outside the bubble
+			batch := keyed(time.Now().UnixMilli(), []string{fmt.Sprint("k", i%7), "v"})
+			if _, err := l.AppendAsLeader(batch, AppendOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.MaybeIncrementHighWatermark(l.LogEndOffset())
 		active, before, began := l.active().size.Load(), l.Size(), time.Now()
 		cleanOnce(t, b)
 		moved := 2*(before-active) + l.Size() - active // it reads twice, and writes what is left
-		if took := time.Since(began).Seconds(); math.Abs(took-float64(moved)/rate) > 0.2 {
+		if took := time.Since(began).Seconds(); moved == 0 || math.Abs(took-float64(moved)/rate) > 0.2 {
 			t.Errorf("%d bytes took %.1f s", moved, took)
 		}
 	})
