@@ -61,7 +61,7 @@ func catalogue() []kind {
 		{"store-was-older", from{brokers: {Warning}, logDirs: {Error}},
 			"logs are newer than [the store](../guide/recovery.md): a backup was restored, or the cluster no longer uses this store. A running broker reports it for a day"},
 		{"retention-blocked", from{brokers: {Warning}},
-			"a [timestamp in the future](../guide/topics.md#timestamps-in-the-future) keeps a partition from expiring"},
+			"a [timestamp in the future](../guide/disks.md#timestamps-in-the-future) keeps a partition from expiring"},
 		{"task-failing", from{brokers: {Warning}},
 			"a [background task](../guide/monitoring.md#background-tasks), such as compaction or retention, has given up or keeps failing"},
 		{"stray-replicas", from{brokers: {Info}, treeAndBrokers: {Warning}},
