@@ -53,6 +53,7 @@ func TestProducersAreDisconnectedAfterTheirAnswers(t *testing.T) {
 		consumer.send(metadataFrame(1))
 		producer.correlations(1)
 		consumer.correlations(1)
+		synctest.Wait() // until the second request is in flight
 		h.srv.ReconnectProducers()
 		synctest.Wait()
 		respondEmpty(held)
