@@ -111,8 +111,16 @@ func (b *testBroker) sendLeadership(name string, id cluster.TopicID, leaderEpoch
 	}
 }
 
-// All users share the zstd encoder, so it must not be created in the bubble of one test.
-var _ = func() error { _, err := record.Compress(nil, nil, record.Compression{Codec: record.Zstd}); return err }()
+// All users share the encoder and the decoder of zstd, so they must not be created in the bubble of one test.
+func init() {
+	b := record.NewBuilder(record.BuilderOptions{Compression: record.Compression{Codec: record.Zstd}})
+	b.Append(0, nil, nil)
+	raw, errBuild := b.Build()
+	batch, _, errParse := record.NextBatch(raw)
+	if err := errors.Join(errBuild, errParse, batch.ForEach(0, func(*record.Record) error { return nil })); err != nil {
+		panic(err)
+	}
+}
 
 // batch returns a batch with one record for each value.
 func batch(t *testing.T, o record.BuilderOptions, values ...string) []byte {
