@@ -140,7 +140,12 @@ func (c *trio) createTopic(name string) {
 func (c *trio) awaitInSync(topics ...string) {
 	c.t.Helper()
 	for _, b := range c.brokers {
-		cl := kadm.NewClient(client(c.t, b, kgo.MetadataMinAge(20*time.Millisecond)))
+		// No ping: a broker refuses Metadata until it has noticed that its disk no longer hangs.
+		cl, err := kadm.NewOptClient(kgo.SeedBrokers(b.Addr), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF())
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		c.t.Cleanup(cl.Close)
 		testcluster.Await(c.t, "all replicas are in sync", func() (bool, string) {
 			if c.repair != nil {
 				c.repair()
