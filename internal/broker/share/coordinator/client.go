@@ -35,10 +35,10 @@ type Client struct {
 	stop     context.CancelFunc
 	creating atomic.Bool
 	tasks    sync.WaitGroup
+	conns    *wire.Pool
 
 	mu    sync.Mutex // a leaf lock
 	lanes map[lane][]*call
-	links map[cluster.BrokerID]*link
 }
 
 // The pauses between the attempts of a call, and between two attempts to create the topic.
@@ -49,7 +49,7 @@ const (
 
 // NewClient returns a client for the broker of a coordinator.
 func NewClient(local *Coordinator, o ClientOptions) *Client {
-	c := &Client{o: o, local: local, log: local.o.Log, lanes: map[lane][]*call{}, links: map[cluster.BrokerID]*link{}}
+	c := &Client{o: o, local: local, log: local.o.Log, lanes: map[lane][]*call{}, conns: wire.NewPool(o.Dial)}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -61,9 +61,7 @@ func (c *Client) Run(ctx context.Context) error {
 	c.stop()
 	c.mu.Unlock()
 	c.tasks.Wait()
-	for _, l := range c.links { // no task is left that could use them
-		l.close()
-	}
+	c.conns.Close()
 	return nil
 }
 

@@ -3,13 +3,11 @@ package coordinator
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/share/state"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/wire"
 )
 
 // lane names the calls that can share a request to another broker. A lane has one request under way, and collects the
@@ -22,19 +20,6 @@ type lane struct {
 
 // callsMax limits the calls in one request.
 const callsMax = 500
-
-// link is the connection to one broker.
-type link struct {
-	sync.Mutex // held while it dials
-	conn       *wire.ClientConn
-}
-
-func (l *link) close() {
-	if l.conn != nil {
-		_ = l.conn.Close() // all its requests have their results
-		l.conn = nil
-	}
-}
 
 // queue adds a call to its lane, and starts the lane if it is not running.
 func (c *Client) queue(l lane, k *call) {
@@ -91,31 +76,9 @@ func (c *Client) send(l lane, calls []*call) {
 func (c *Client) request(broker cluster.BrokerID, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout())
 	defer cancel()
-	conn, err := c.connect(ctx, broker)
+	conn, err := c.conns.Get(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
 	return conn.Request(ctx, req)
-}
-
-// connect returns a connection that is not known to be closed.
-func (c *Client) connect(ctx context.Context, broker cluster.BrokerID) (*wire.ClientConn, error) {
-	c.mu.Lock()
-	l := c.links[broker]
-	if l == nil {
-		l = &link{}
-		c.links[broker] = l
-	}
-	c.mu.Unlock()
-	l.Lock()
-	defer l.Unlock()
-	if l.conn != nil && l.conn.Err() == nil {
-		return l.conn, nil
-	}
-	l.close()
-	conn, err := c.o.Dial(ctx, broker)
-	if err == nil {
-		l.conn = conn
-	}
-	return conn, err
 }

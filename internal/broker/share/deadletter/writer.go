@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"klamm/internal/broker/metadata"
@@ -30,17 +29,15 @@ var ErrJustCreated = errors.New("it has just been created")
 
 // Writer produces dead letters with acks=all, as the broker's own principal. It is safe for concurrent use.
 type Writer struct {
-	o    Options
-	ctx  context.Context
-	stop context.CancelFunc
-
-	mu    sync.Mutex
-	conns map[cluster.BrokerID]*wire.ClientConn
+	o     Options
+	ctx   context.Context
+	stop  context.CancelFunc
+	conns *wire.Pool
 }
 
 // New returns a writer, which must be closed.
 func New(o Options) *Writer {
-	w := &Writer{o: o, conns: map[cluster.BrokerID]*wire.ClientConn{}}
+	w := &Writer{o: o, conns: wire.NewPool(o.Dial)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	return w
 }
@@ -48,11 +45,7 @@ func New(o Options) *Writer {
 // Close ends the writes and closes the connections.
 func (w *Writer) Close() error {
 	w.stop()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, conn := range w.conns {
-		_ = conn.Close() // its writes fail, and the next leader repeats them
-	}
+	w.conns.Close() // pending writes fail, and the next leader repeats them
 	return nil
 }
 
@@ -88,7 +81,7 @@ func (w *Writer) write(ctx context.Context, topic string, from Source, letters [
 	if err != nil || n == 0 {
 		return 0, cmp.Or(err, fmt.Errorf("raise its max.message.bytes for the record at offset %d", letters[0].Offset))
 	}
-	conn, err := w.connect(ctx, p.Leader)
+	conn, err := w.conns.Get(ctx, p.Leader)
 	if err != nil {
 		return 0, err
 	}
@@ -103,26 +96,4 @@ func (w *Writer) create(ctx context.Context, topic string) error {
 	err := w.o.CreateTopic(ctx, topics.NewTopic{Name: topic, Partitions: -1, ReplicationFactor: -1,
 		Settings: []topics.Setting{{Name: config.TakesDeadLettersKey, Value: new("true")}}})
 	return cmp.Or(err, ErrJustCreated)
-}
-
-// connect returns the connection to a broker, which all writes share.
-func (w *Writer) connect(ctx context.Context, id cluster.BrokerID) (*wire.ClientConn, error) {
-	w.mu.Lock()
-	old := w.conns[id]
-	w.mu.Unlock()
-	if old != nil && old.Err() == nil {
-		return old, nil
-	}
-	conn, err := w.o.Dial(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.conns[id] != old || w.ctx.Err() != nil { // another write was faster, or the writer is closed
-		_ = conn.Close()
-		return w.conns[id], w.ctx.Err()
-	}
-	w.conns[id] = conn
-	return conn, nil
 }
