@@ -96,7 +96,7 @@ func responseError(code int16, message *string) error {
 	if code == 0 {
 		return nil
 	}
-	return says("%s", exception(kerr.ErrorForCode(code), *cmp.Or(message, new(""))))
+	return says("%s", exception(kerr.ErrorForCode(code), deref(message)))
 }
 
 func listEndpoints(c *call) error {
@@ -114,7 +114,7 @@ func listEndpoints(c *call) error {
 	slices.SortFunc(resp.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	hosts, racks := 0, 0
 	for _, b := range resp.Brokers {
-		hosts, racks = max(hosts, len(b.Host)), max(racks, len(*cmp.Or(b.Rack, new(""))))
+		hosts, racks = max(hosts, len(b.Host)), max(racks, len(deref(b.Rack)))
 	}
 	format := fmt.Sprintf("%%-10v %%-%dv %%-10v %%-%dv %%-10v %%-15v\n", hosts, cmp.Or(racks, 10))
 	c.printf(format, "ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
