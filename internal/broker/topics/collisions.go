@@ -17,7 +17,7 @@ const (
 )
 
 // collisionCandidates returns at least the topics that collide with one of the names, by their collisionKey.
-// It returns nil if none of the names can collide.
+// It returns nil if the log dirs are case-sensitive and no name contains a dot or an underscore.
 func (m *Manager) collisionCandidates(ctx context.Context, names []string) (map[string][]string, error) {
 	if !m.IgnoresCase && !slices.ContainsFunc(names, cluster.HasCollidingChars) {
 		return nil, nil

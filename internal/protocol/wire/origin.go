@@ -14,9 +14,8 @@ func (c *Conn) Origin() Origin {
 	return Origin{c.Principal(), c.ByToken(), c.RemoteHost(), [2]string{name, version}}
 }
 
-// ActFor turns the connection of a broker into that of one of its clients. From then on it has that client's principal,
-// address and memory, and none of the broker's rights. The caller must have checked that the sender is a broker, and
-// run on the connection's reader.
+// ActFor marks the connection as forwarded. Later requests use the principal, address and memory budget of o instead
+// of the broker's. The caller must verify that the peer is a broker, and call ActFor on the reader goroutine.
 func (c *Conn) ActFor(o Origin) {
 	c.origin.Store(&o)
 	c.software.Store(&o.Software)

@@ -27,7 +27,7 @@ func (l *Log) noteRetentionBlockLocked(retention time.Duration) error {
 		l.retentionBlock.Store(nil)
 		return nil
 	}
-	if len(list) == 1 { // the operator has to delete the whole segment, so it gets no more records
+	if len(list) == 1 { // roll the active segment, so that new records are not deleted with it
 		if _, err := l.rollLocked(l.LogEndOffset()); err != nil {
 			return err
 		}

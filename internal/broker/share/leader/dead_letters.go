@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// One attempt sends at most lettersMax dead letters, and copies no more records once it has letterBytesMax.
-	lettersMax, letterBytesMax = 1000, 1 << 20
+	// lettersMax is the maximum number of dead letters in one batch.
+	lettersMax = 1000
+	// letterBytesMax limits the size of the copied records in one batch. The last record may exceed it.
+	letterBytesMax = 1 << 20
 	// letterPause is the time between a failed attempt and the next one.
 	letterPause share.Time = 1000
 )
