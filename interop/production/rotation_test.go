@@ -129,6 +129,7 @@ func TestAClusterRecoversFromExpiredCertificates(t *testing.T) {
 	f := c.newFeed("shop.orders", []*writer{c.franzWriter()})
 	f.write(2)
 	f.flush()
+	leader := c.etcdLeader()
 	c.renewFor(10 * time.Second)
 	c.copyToBrokers("peer.pem")
 	c.awaitFinding("certificate-expired [broker 1]", "certificate-expired [broker 3]", "for etcd expired")
@@ -138,11 +139,15 @@ func TestAClusterRecoversFromExpiredCertificates(t *testing.T) {
 		m.Launch()
 		c.awaitPage(m.Web+"/readyz", "for etcd expired on", "needs no restart")
 	}
-	restart(c.Machines[2])
-	c.awaitDoctorAt(c.Machines[0], "TLS with member")
-	restart(c.Machines[1])
+	// Sessions are renewed at etcd's leader. A broker that cannot connect to the next one loses its metadata.
+	restart(c.Machines[leader])
+	others := slices.Delete(slices.Clone(c.Machines), leader, leader+1)
+	for _, m := range others {
+		c.awaitDoctorAt(m, "TLS with member|is not ready: .* expired on")
+	}
+	restart(others[1])
 	c.copyToBrokers("server.pem")
-	c.awaitDoctorAt(c.Machines[0], "renew the certificate")
+	c.awaitDoctorAt(others[0], "renew the certificate")
 
 	c.follow("Renew the certificates", func() {})
 	f.writers[0] = c.franzWriter()
@@ -150,11 +155,25 @@ func TestAClusterRecoversFromExpiredCertificates(t *testing.T) {
 	f.verify()
 }
 
-func (c *cluster) awaitDoctorAt(m *testcluster.Machine, text string) {
+// etcdLeader returns the index of the machine whose member leads.
+func (c *cluster) etcdLeader() (index int) {
 	c.Helper()
-	testcluster.Await(c, "the doctor says "+text, func() (bool, string) {
+	testcluster.Await(c, "etcd has a leader", func() (bool, string) {
+		out, _ := c.try("cluster members")
+		index = slices.IndexFunc(c.Machines, func(m *testcluster.Machine) bool {
+			return regexp.MustCompile(regexp.QuoteMeta(m.HostName) + `:2380\s+leader`).MatchString(out)
+		})
+		return index >= 0, out
+	})
+	return index
+}
+
+func (c *cluster) awaitDoctorAt(m *testcluster.Machine, pattern string) {
+	c.Helper()
+	testcluster.Await(c, "the doctor says "+pattern, func() (bool, string) {
 		out, _ := c.try("doctor --pause 100ms --timeout 10s --command-config " + c.adminConfig + " -b " + m.Addr)
-		return strings.Contains(out, text), out
+		c.Log(out)
+		return regexp.MustCompile(pattern).MatchString(out), out
 	})
 }
 

@@ -1,5 +1,7 @@
 package admin
 
+import "klamm/internal/protocol/klammapi"
+
 // requests is the table of klamm's own requests. A part of a path in braces is an argument. Programs depend on the
 // paths and on the JSON of the answers, so /broker and /topics keep a different answer for each transport.
 var requests = []row{
@@ -9,6 +11,7 @@ var requests = []row{
 	{both, "/version", anyClient, (*Server).clusterVersion, "the version of the cluster, and those that its brokers support"},
 	{kafka, "/status", describesCluster, (*Server).status, "disks, traffic and throttle of this broker"},
 	{kafka, "/standing", anyClient, (*Server).standing, "whether this broker reaches the store and the etcd members"},
+	{kafka, klammapi.ReadinessPath, anyClient, (*Server).readiness, "why this broker does not serve clients"},
 	{kafka, "/console", anyClient, (*Server).consoleAddress, "the web address of this broker"},
 	{kafka, "/etcd-members", describesCluster, (*Server).etcdMembers, "the members of etcd.cluster"},
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},

@@ -31,6 +31,14 @@ func (s *Server) ownStanding() klammapi.Standing {
 	return out
 }
 
+func (s *Server) readiness(*request) (any, error) {
+	var h Health
+	if h.Problem, h.Next = s.Presence.Problem(); h.Problem != "" {
+		h = h.Blaming(s.Security().Certificates)
+	}
+	return klammapi.Standing{Broker: int32(s.Broker.ID), NotReady: h.Problem, Next: h.Next}, nil
+}
+
 func (s *Server) askVoters() klammapi.Voters {
 	s.voters.Lock()
 	defer s.voters.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
 
@@ -23,6 +24,8 @@ func (a *servedAPI) needsAnnouncement(r *wire.Request) bool {
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
+	case *klammapi.Request:
+		return req.Path != klammapi.ReadinessPath
 	}
 	return !a.has(local)
 }

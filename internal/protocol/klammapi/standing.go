@@ -14,6 +14,9 @@ type Standing struct {
 	Voters Voters `json:"voters"`
 }
 
+// ReadinessPath returns Broker, NotReady and Next of a Standing. A broker without metadata answers no other path.
+const ReadinessPath = "/readiness"
+
 // CutOff reports whether the broker has lost the coordination store, so that its metadata is old.
 func (s Standing) CutOff() bool { return !s.Session || s.Voters.Spare() < 0 }
 

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"time"
+
+	"klamm/internal/protocol/klammapi"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,7 +35,7 @@ func (c *Client) askCluster(ctx context.Context) (*Cluster, error) {
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	m, err := c.askSeeds(ctx, req)
 	if err != nil {
-		return nil, c.failed("ask for the brokers", err)
+		return nil, c.withReadiness(ctx, c.failed("ask for the brokers", err))
 	}
 	out := &Cluster{ID: deref(m.ClusterID), Controller: m.ControllerID, Brokers: make(Brokers, len(m.Brokers)), hosts: m.Brokers}
 	for i, b := range m.Brokers {
@@ -40,6 +43,25 @@ func (c *Client) askCluster(ctx context.Context) (*Cluster, error) {
 	}
 	slices.Sort(out.Brokers)
 	return out, nil
+}
+
+// readinessTimeout limits the question why a broker sends no metadata. The time of the command may be over by then.
+const readinessTimeout = time.Second
+
+// withReadiness adds to an error why the first seed broker is not ready, if it says so.
+func (c *Client) withReadiness(ctx context.Context, err error) error {
+	e, ok := err.(*Error)
+	if !ok || c.forConsole() || e.Kind != TimedOut && !errors.Is(err, io.EOF) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
+	defer cancel()
+	var s klammapi.Standing
+	if c.askSeed(ctx, &klammapi.Request{Path: klammapi.ReadinessPath}, &s) != nil || s.NotReady == "" {
+		return err
+	}
+	return &Error{Kind: e.Kind, Text: fmt.Sprintf("broker %d is not ready: %s", s.Broker, s.NotReady),
+		Next: "Next step: " + s.Next, Cause: e.Cause}
 }
 
 // seedTimeout limits the wait for one of the given brokers if there is another one.
