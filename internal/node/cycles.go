@@ -6,15 +6,9 @@ import (
 
 	"klamm/internal/broker/api"
 	"klamm/internal/broker/audit"
-	"klamm/internal/broker/group"
-	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lifecycle"
-	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
-	sharecoordinator "klamm/internal/broker/share/coordinator"
-	"klamm/internal/broker/share/leader"
 	"klamm/internal/broker/topics"
-	txncoordinator "klamm/internal/broker/txn/coordinator"
 	"klamm/internal/controller/driver"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -29,16 +23,11 @@ import (
 type cycles struct {
 	replicas  *replica.Manager
 	leftovers *lifecycle.Leftovers
-	groups    *coordinator.Coordinator
-	txns      *txncoordinator.Coordinator
 	driver    *driver.Driver
 	presence  *lifecycle.Presence
 	audit     *audit.Audit
 	server    *wire.Server
 	handlers  *api.Handlers
-
-	shareCoordinator *sharecoordinator.Coordinator
-	shares           *leader.Manager
 
 	stores atomic.Pointer[stores.Host] // its caller runs before it is set
 }
@@ -49,28 +38,11 @@ func (c *cycles) logDirFailed(dir string, err error) { c.replicas.OnLogDirFailur
 
 func (c *cycles) logFailed(tp cluster.TopicPartition, err error) { c.replicas.OnLogFailure(tp, err) }
 
-// Replicas and coordinators: coordinators write to replicas, and run where these lead.
-
-func (c *cycles) leadershipChanged(elected, resigned []replica.PartitionEpoch) {
-	c.groups.LeadershipChanged(elected, resigned)
-	c.txns.LeadershipChanged(elected, resigned)
-	c.shareCoordinator.LeadershipChanged(elected, resigned)
-}
-
-func (c *cycles) partitionChanged(tp cluster.TopicPartition) { c.shares.PartitionChanged(tp) }
-
 // Share groups and handlers: the handlers pass requests on, and create the topic of the state at its first use.
 func (c *cycles) createShareState(ctx context.Context) { c.handlers.CreateShareState(ctx) }
 
 func (c *cycles) createOwnTopic(ctx context.Context, t topics.NewTopic) error {
 	return c.handlers.CreateOwnTopic(ctx, t)
-}
-
-func (c *cycles) partitionsRemoved(removed metadata.Changes) { c.groups.PartitionsRemoved(removed) }
-
-// Trash and groups: groups put the offsets of a deleted topic into the trash, and get them back with the topic.
-func (c *cycles) restoreOffsets(partition int32, offsets []group.DroppedOffset, done func(bool)) {
-	c.groups.RestoreOffsets(partition, offsets, done)
 }
 
 // Trash and audit: the audit writes to a topic, and the trash notes its own removals there.

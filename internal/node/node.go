@@ -257,7 +257,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	coordinators := newCoordinators(b.storage)
-	control, err := newControl(b.storage, coordinators.groups)
+	control, err := newControl(b.storage)
 	if err != nil {
 		return err
 	}
@@ -408,7 +408,6 @@ func newStorage(from *member) (*storage, error) {
 		Broker: c.ID, Store: b.store, Logs: b.logs, Replicas: b.replicas, Topics: b.cache, Settings: b.dynamic, Log: b.log, Locked: c.TrashLocked,
 		IsController:   b.later.isController,
 		Audit:          b.later.noteChange,
-		RestoreOffsets: b.later.restoreOffsets,
 		RemovedAtStart: b.removedTrash,
 	})
 	b.withdrawal = b.newWithdrawal()
@@ -420,15 +419,15 @@ func newStorage(from *member) (*storage, error) {
 func newCoordinators(from *storage) *coordinators {
 	b := &coordinators{storage: from}
 	c := b.cfg
-	known := lifecycle.Topics{Store: b.store, Known: b.cache}
-	b.newShareParts()
+	known := &lifecycle.Topics{Store: b.store, Known: b.cache}
+	b.newShareParts(known)
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
-		ShareState: b.shareState, TopicsGone: known.Gone, TopicIDs: known.IDs, TopicsReplaced: (&lifecycle.Predecessors{Store: b.store}).DeletedAt, KeepOffsets: b.trash.KeepOffsets,
+		ShareState: b.shareState, Topics: known, KeepOffsets: b.trash.KeepOffsets,
 		SawNewGroup: b.version.SawNewGroup})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
-		ProducerIDs: b.producerIDs, TopicGone: known.IsGone, ReplicasLeft: known.HasReplicas, Creations: known.Creations,
+		ProducerIDs: b.producerIDs, Topics: known,
 		KeepMarker: b.trash.KeepMarker, BrokerEpoch: b.registration.Epoch, SharedWithKafka: c.ZooKeeper.Connect != "",
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			return b.dialBroker(ctx, id)
@@ -438,12 +437,12 @@ func newCoordinators(from *storage) *coordinators {
 	}
 	b.txns.SetVersion(b.transactionVersion().Level)
 	b.verifier = verifier.New(verifier.Options{Log: b.log, Cache: b.cache, Timeout: min(c.RequestTimeout, verificationTimeout), Dial: b.dialBroker})
-	b.later.groups, b.later.txns = b.groups, b.txns
+	b.trash.Register(b.trash.Offsets(b.groups.RestoreOffsets), b.trash.Markers)
 	return b
 }
 
 // newControl creates the controller, and the parts that follow the controller of the cluster.
-func newControl(from *storage, groups *coordinator.Coordinator) (*control, error) {
+func newControl(from *storage) (*control, error) {
 	b := &control{storage: from}
 	var err error
 	if b.driver, err = driver.New(b.driverOptions()); err != nil {
@@ -452,7 +451,7 @@ func newControl(from *storage, groups *coordinator.Coordinator) (*control, error
 	b.features = lifecycle.NewFinalizedFeatures(b.store, nil, b.log)
 	b.reconciler = &lifecycle.Reconciler{
 		Cache: b.cache, Store: b.store, Log: b.log,
-		Forgotten: groups.PartitionsRemoved,
+		Forgotten: b.replicas.AnnounceRemovals,
 	}
 	b.presence = lifecycle.NewPresence(lifecycle.PresenceOptions{
 		Broker: b.self(), Registration: b.registration, Cluster: b.cache, Reconciler: b.reconciler, Controller: b.driver.ActiveControllerID,
@@ -524,11 +523,8 @@ func (b *storage) replicaOptions() replica.Options {
 		Dial:           func(ctx context.Context, id cluster.BrokerID) (replica.Conn, error) { return b.dialBroker(ctx, id) },
 		AwaitsMarkers:  func(id cluster.TopicID, p int32) bool { return b.trash.AwaitsMarkers(id, p) },
 		Hooks: replica.Hooks{
-			LeadershipChanged: b.later.leadershipChanged,
-			PartitionsRemoved: b.later.partitionsRemoved,
-			PartitionChanged:  b.later.partitionChanged,
-			LogDirFailed:      b.dirFailures.Report,
-			LogFailed:         b.dirFailures.ReportLog,
+			LogDirFailed: b.dirFailures.Report,
+			LogFailed:    b.dirFailures.ReportLog,
 		},
 	}
 }

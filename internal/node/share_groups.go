@@ -8,16 +8,15 @@ import (
 )
 
 // newShareParts creates the parts that keep the records of share groups. Their membership is in the group coordinator.
-func (b *coordinators) newShareParts() {
+func (b *coordinators) newShareParts(known *lifecycle.Topics) {
 	b.shareCoordinator = sharecoordinator.New(sharecoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
-		Purged: lifecycle.Topics{Store: b.store, Known: b.cache}.Purged})
+		Topics: known})
 	b.shareState = sharecoordinator.NewClient(b.shareCoordinator, sharecoordinator.ClientOptions{Broker: b.cfg.ID, Dial: b.dialBroker, CreateTopic: b.later.createShareState})
 	letters := deadletter.New(deadletter.Options{Config: b.dynamic, Cache: b.cache, Dial: b.dialBroker,
 		CreateTopic: b.later.createOwnTopic})
 	b.close.add("dead letters", letters.Close)
 	b.shares = leader.New(leader.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
 		Ask: b.shareState.Ask, DeadLetters: letters, Failures: b.failures})
-	b.later.shareCoordinator, b.later.shares = b.shareCoordinator, b.shares
 }
 
 // startShareParts starts them. They must end before the server, so that waiting fetches are answered.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/vfs"
-	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -34,15 +34,6 @@ func newTestReplicas(t *testing.T, ctx context.Context, b *testBroker, log *slog
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Registered: func() bool { return true },
 		Dial: func(context.Context, cluster.BrokerID) (replica.Conn, error) {
 			return nil, errors.New("no other broker runs here")
-		},
-		Hooks: replica.Hooks{
-			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) {
-				b.groups.LeadershipChanged(elected, resigned)
-				b.transactions.LeadershipChanged(elected, resigned)
-				b.shareCoordinator.LeadershipChanged(elected, resigned)
-			},
-			PartitionChanged:  func(tp cluster.TopicPartition) { b.shares.PartitionChanged(tp) },
-			PartitionsRemoved: func(c metadata.Changes) { b.groups.PartitionsRemoved(c) },
 		},
 	})
 	if err != nil {
@@ -148,3 +139,14 @@ func produceRequest(topic string, acks int16, records []byte) *kmsg.ProduceReque
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
 	return req
 }
+
+// liveTopics takes no topic for deleted, because many tests announce topics that the store does not have.
+type liveTopics struct{ *lifecycle.Topics }
+
+func (b *testBroker) storedTopics() liveTopics { return liveTopics{&lifecycle.Topics{Store: b.store}} }
+
+func (liveTopics) Gone(context.Context, map[string]cluster.TopicCommits) ([]string, error) {
+	return nil, nil
+}
+
+func (liveTopics) IsGone(context.Context, string, cluster.TopicID) (bool, error) { return false, nil }

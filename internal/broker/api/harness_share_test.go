@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"klamm/internal/broker/lifecycle"
 	"klamm/internal/broker/replica"
 	sharecoordinator "klamm/internal/broker/share/coordinator"
 	"klamm/internal/broker/share/leader"
@@ -29,7 +28,7 @@ type shareParts struct {
 
 func (b *testBroker) addShareParts(log *slog.Logger, replicas *replica.Manager) {
 	b.shareCoordinator = sharecoordinator.New(sharecoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, State: b.state,
-		Purged: lifecycle.Topics{Store: b.store}.Purged})
+		Topics: b.storedTopics()})
 	b.shareState = sharecoordinator.NewClient(b.shareCoordinator, sharecoordinator.ClientOptions{
 		CreateTopic: func(ctx context.Context) { b.h.CreateShareState(ctx) },
 		Dial: func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {

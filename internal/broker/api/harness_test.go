@@ -114,15 +114,14 @@ func newTestBroker(t *testing.T, ctx context.Context, properties map[string]stri
 	replicas := newTestReplicas(t, ctx, b, log)
 	b.addShareParts(log, replicas)
 	b.groups = coordinator.New(coordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, Memory: b.memory, State: b.state,
-		ShareState: b.shareState, TopicsGone: func(context.Context, map[string]cluster.TopicCommits) ([]string, error) { return nil, nil }})
+		ShareState: b.shareState, Topics: b.storedTopics()})
 	toItself := func(ctx context.Context, _ cluster.BrokerID) (*wire.ClientConn, error) {
 		return wire.Dial(ctx, "b0:9093", wire.ClientConfig{ClientID: "0", Dial: b.net.Dial, Proof: func() []byte { return []byte(testProof) }})
 	}
 	ids := producerid.New(producerid.Options{Log: log, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Controller: b.ctl, Store: b.store, InterBrokerProtocol: static.InterBrokerProtocol})
 	b.transactions = txncoordinator.New(txncoordinator.Options{Log: log, Config: b.config, Cache: b.cache, Replicas: replicas, ProducerIDs: ids, State: b.state,
 		BrokerEpoch: func() cluster.BrokerEpoch { return 7 },
-		Creations:   lifecycle.Topics{Store: b.store}.Creations,
-		TopicGone:   func(context.Context, string, cluster.TopicID) (bool, error) { return false, nil },
+		Topics:      b.storedTopics(),
 		Dial: func(ctx context.Context, id cluster.BrokerID) (txncoordinator.Conn, error) {
 			conn, err := toItself(ctx, id)
 			return proxiedConn{conn, &b.proxy}, err

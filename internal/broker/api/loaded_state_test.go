@@ -22,8 +22,7 @@ func (b *testBroker) resign(topic string, partitions int32) (resume func()) {
 		all = append(all, replica.PartitionEpoch{TP: cluster.TopicPartition{Topic: topic, Partition: p}, LeaderEpoch: 1})
 	}
 	tell := func(elected, resigned []replica.PartitionEpoch) {
-		b.groups.LeadershipChanged(elected, resigned)
-		b.transactions.LeadershipChanged(elected, resigned)
+		b.h.d.Replicas.AnnounceLeaderships(elected, resigned)
 		b.settle()
 	}
 	tell(nil, all)

@@ -20,6 +20,9 @@ import (
 type Topics struct {
 	Store coord.Store
 	Known *metadata.Cache
+
+	mu    sync.Mutex // held while the trash is read
+	trash coord.TrashCache
 }
 
 // Gone returns the topics that do not exist. The caller asks only about topics that are missing from this broker's
@@ -27,7 +30,7 @@ type Topics struct {
 //
 // A topic with a deletion marker is gone as soon as the broker has any metadata: the controller has removed it from
 // there. Until then it may be one whose deletion the controller is about to reject.
-func (t Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits) (gone []string, err error) {
+func (t *Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits) (gone []string, err error) {
 	var reads coord.Reads
 	names := slices.Sorted(maps.Keys(topics))
 	nodes, markers := make([]*coord.Found[coord.Topic], len(names)), make([]*coord.Found[struct{}], len(names))
@@ -52,7 +55,7 @@ func (t Topics) Gone(ctx context.Context, topics map[string]cluster.TopicCommits
 
 // IDs returns the ids of those topics that exist and can be read. It leaves out a topic that may be older than the
 // offsets with its name; see storeDoubt.
-func (t Topics) IDs(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
+func (t *Topics) IDs(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
 	nodes, doubt, err := readWithDoubt(ctx, t.Store, topics)
 	if err != nil {
 		return nil, err
@@ -82,7 +85,7 @@ func readWithDoubt(ctx context.Context, s coord.Store, topics map[string]cluster
 
 // IsGone reports whether the topic with this id does not exist; with a zero id, whether no topic of the name exists.
 // A topic with a deletion marker is gone as soon as it is missing from this broker's metadata.
-func (t Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
+func (t *Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
 	var reads coord.Reads
 	present, marker := reads.Topic(topic), reads.DeletionMarker(topic)
 	if err := reads.Do(ctx, t.Store); err != nil {
@@ -104,7 +107,7 @@ func (t Topics) IsGone(ctx context.Context, topic string, id cluster.TopicID) (b
 
 // HasReplicas reports whether a broker may still have replicas of a deleted topic, because the deletion is running or
 // has ended without that broker. Leftovers that cannot be read count as replicas.
-func (t Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
+func (t *Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicID) (bool, error) {
 	// The topic is read first, because the controller records the leftovers before it removes the topic.
 	present, err := coord.ReadTopic(ctx, t.Store, topic)
 	if err != nil || present.ID == id {
@@ -131,7 +134,7 @@ func (t Topics) HasReplicas(ctx context.Context, topic string, id cluster.TopicI
 }
 
 // Creations returns the ids and creation times of those topics that exist and can be read.
-func (t Topics) Creations(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error) {
+func (t *Topics) Creations(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error) {
 	var reads coord.Reads
 	nodes := make([]*coord.Found[coord.Topic], len(topics))
 	for i, name := range topics {
@@ -156,42 +159,34 @@ func (t Topics) Creations(ctx context.Context, topics []string) (map[string]clus
 	return out, nil
 }
 
-// Predecessors looks up the deleted topics whose names are in use again. It is safe for concurrent use.
-type Predecessors struct {
-	Store coord.Store
-
-	mu    sync.Mutex // held while the trash is read
-	trash coord.TrashCache
-}
-
-// DeletedAt returns the time at which the last topic of the same name was deleted, for those of the sorted topics that
+// Replaced returns the time at which the last topic of the same name was deleted, for those of the sorted topics that
 // exist and had one. It only knows the topics in the trash. It leaves out topics in doubt; see storeDoubt.
-func (p *Predecessors) DeletedAt(ctx context.Context, topics []string) (map[string]int64, error) {
-	p.mu.Lock()
-	deleted, _, err := p.trash.Read(ctx, p.Store)
-	p.mu.Unlock()
+func (t *Topics) Replaced(ctx context.Context, topics []string) (map[string]int64, error) {
+	t.mu.Lock()
+	deleted, _, err := t.trash.Read(ctx, t.Store)
+	t.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	deleted = slices.DeleteFunc(deleted, func(t coord.TrashNode) bool {
-		_, wanted := slices.BinarySearch(topics, t.Topic)
-		return !wanted || t.RestoredAs != ""
+	deleted = slices.DeleteFunc(deleted, func(d coord.TrashNode) bool {
+		_, wanted := slices.BinarySearch(topics, d.Topic)
+		return !wanted || d.RestoredAs != ""
 	})
 	if len(deleted) == 0 {
 		return nil, nil
 	}
 	names := map[string]cluster.TopicCommits{}
-	for _, t := range deleted {
-		names[t.Topic] = cluster.TopicCommits{}
+	for _, d := range deleted {
+		names[d.Topic] = cluster.TopicCommits{}
 	}
-	nodes, doubt, err := readWithDoubt(ctx, p.Store, names)
+	nodes, doubt, err := readWithDoubt(ctx, t.Store, names)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]int64{}
-	for _, t := range deleted {
-		if now := nodes[t.Topic]; now.Err == nil && !doubt.concerns(now) && !now.Value.ID.IsZero() && now.Value.ID != t.TopicID { // otherwise it is being deleted
-			out[t.Topic] = max(out[t.Topic], t.DeletedMs)
+	for _, d := range deleted {
+		if now := nodes[d.Topic]; now.Err == nil && !doubt.concerns(now) && !now.Value.ID.IsZero() && now.Value.ID != d.TopicID { // otherwise it is being deleted
+			out[d.Topic] = max(out[d.Topic], d.DeletedMs)
 		}
 	}
 	return out, nil

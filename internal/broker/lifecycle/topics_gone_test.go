@@ -21,7 +21,7 @@ import (
 // deletion.
 func TestTopicsAreGoneWithoutTheirNodeOrWithAMarker(t *testing.T) {
 	store := memstore.New().Client()
-	topics := Topics{store, metadata.New(slog.New(slog.DiscardHandler))}
+	topics := Topics{Store: store, Known: metadata.New(slog.New(slog.DiscardHandler))}
 	if err := coord.EnsurePersistentPaths(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestADeletedTopicHasReplicasUntilEveryBrokerHasRemovedThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, want := range map[byte]bool{1: true, 2: true, 3: false} {
-		if got, err := (Topics{Store: store}).HasReplicas(t.Context(), "t", cluster.TopicID{id}); got != want || err != nil {
+		if got, err := (&Topics{Store: store}).HasReplicas(t.Context(), "t", cluster.TopicID{id}); got != want || err != nil {
 			t.Errorf("the topic with id %d has replicas: %v, %v", id, got, err)
 		}
 	}
@@ -82,21 +82,21 @@ func TestPredecessorsAreDeletedTopicsWhoseNamesAreInUse(t *testing.T) {
 	if _, err := store.Multi(t.Context(), ops...); err != nil {
 		t.Fatal(err)
 	}
-	p := Predecessors{Store: store}
+	p := Topics{Store: store}
 	asked := []string{"again", "back", "going", "gone", "other"}
-	if got, err := p.DeletedAt(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
+	if got, err := p.Replaced(t.Context(), asked); err != nil || !maps.Equal(got, map[string]int64{"again": 30}) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if got, err := (Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone")); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
+	if got, err := (&Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, "again", "gone")); err != nil || !maps.Equal(got, map[string]cluster.TopicID{"again": {2}}) {
 		t.Errorf("ids: %v, %v", got, err)
 	}
 	if err := coord.EnsurePath(t.Context(), store, coord.RestoredPath, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := (Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, asked...)); err != nil || len(got) > 0 {
+	if got, err := (&Topics{Store: store}).IDs(t.Context(), commitsFor(cluster.TopicID{9}, 0, asked...)); err != nil || len(got) > 0 {
 		t.Errorf("ids in a restored store: %v, %v", got, err)
 	}
-	if got, err := p.DeletedAt(t.Context(), asked); err != nil || len(got) > 0 {
+	if got, err := p.Replaced(t.Context(), asked); err != nil || len(got) > 0 {
 		t.Errorf("in a restored store: %v, %v", got, err)
 	}
 }
@@ -113,7 +113,7 @@ func commitsFor(id cluster.TopicID, lastMs int64, topics ...string) map[string]c
 func TestTheDoubtAboutARestoredStoreHasLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memstore.New().Client()
-		topics := Topics{store, metadata.New(slog.New(slog.DiscardHandler))}
+		topics := Topics{Store: store, Known: metadata.New(slog.New(slog.DiscardHandler))}
 		at, unknown, trashed := time.Now().UnixMilli(), cluster.TopicID{8}, cluster.TopicID{9}
 		if err := errors.Join(
 			coord.EnsurePath(t.Context(), store, coord.TopicPath("of-the-backup"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{1}})),

@@ -11,7 +11,7 @@ import (
 
 // Purged returns those of the ids whose topics neither exist nor are in the trash. It returns none while the store is
 // in doubt (see storeDoubt), or has a topic that cannot be read.
-func (t Topics) Purged(ctx context.Context, ids []cluster.TopicID) ([]cluster.TopicID, error) {
+func (t *Topics) Purged(ctx context.Context, ids []cluster.TopicID) ([]cluster.TopicID, error) {
 	ids, err := t.notTrashed(ctx, ids)
 	if err != nil || len(ids) == 0 {
 		return nil, err
@@ -37,7 +37,7 @@ func (t Topics) Purged(ctx context.Context, ids []cluster.TopicID) ([]cluster.To
 	return t.notTrashed(ctx, slices.DeleteFunc(ids, func(id cluster.TopicID) bool { return present[id] }))
 }
 
-func (t Topics) notTrashed(ctx context.Context, ids []cluster.TopicID) (out []cluster.TopicID, err error) {
+func (t *Topics) notTrashed(ctx context.Context, ids []cluster.TopicID) (out []cluster.TopicID, err error) {
 	var reads coord.Reads
 	records := make([]*coord.Found[struct{}], len(ids))
 	for i, id := range ids {

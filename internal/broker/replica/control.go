@@ -108,9 +108,7 @@ func (m *Manager) takeOfflineLocked(tps []cluster.TopicPartition) {
 		p.close()
 		m.topics.leave(p.tp.Topic)
 	}
-	if len(resigned) > 0 && m.hooks.LeadershipChanged != nil {
-		m.hooks.LeadershipChanged(nil, resigned)
-	}
+	m.AnnounceLeaderships(nil, resigned)
 }
 
 // OnLogDirFailure takes the partitions of a failed log dir offline and keeps the others (Kafka:

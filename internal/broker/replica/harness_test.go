@@ -131,16 +131,18 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	b.Manager, err = New(Options{
 		Config: cfg, Logs: logs, Metadata: b.cache, BrokerEpoch: o.epochNow, Registered: o.registered, Controller: o.controller,
 		Dial: o.dial, Log: slog.New(slog.DiscardHandler), LogDirMoveRate: o.moveRate, Hooks: Hooks{
-			LeadershipChanged: func(elected, resigned []PartitionEpoch) {
-				b.elected, b.resigned = append(b.elected, elected...), append(b.resigned, resigned...)
-			},
-			PartitionsRemoved: func(c metadata.Changes) { b.removed = append(b.removed, c.Removed...) },
-			LogDirFailed:      func(dir string) { b.dirs = append(b.dirs, dir) },
+			LogDirFailed: func(dir string) { b.dirs = append(b.dirs, dir) },
 		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.Subscribe(Subscriber{
+		LeadershipChanged: func(elected, resigned []PartitionEpoch) {
+			b.elected, b.resigned = append(b.elected, elected...), append(b.resigned, resigned...)
+		},
+		PartitionsRemoved: func(c metadata.Changes) { b.removed = append(b.removed, c.Removed...) },
+	})
 	return b
 }
 

@@ -351,9 +351,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 	m.fetchers.remove(refetch)
 	m.fetchers.add(follow)
 	m.resumeMovesLocked()
-	if (len(elected) > 0 || len(resigned) > 0) && m.hooks.LeadershipChanged != nil {
-		m.hooks.LeadershipChanged(elected, resigned)
-	}
+	m.AnnounceLeaderships(elected, resigned)
 	change.wake = slices.Concat(change.wake, refetch, failed)
 	return change
 }

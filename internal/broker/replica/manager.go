@@ -29,19 +29,8 @@ type PartitionEpoch struct {
 	LeaderEpoch cluster.LeaderEpoch
 }
 
-// Hooks notify the node of the effects of control requests and failed disks. Any of them may be nil. They are called in
-// the order of the requests, while the next control request waits. So they must not block, and must not call
-// HandleLeaderAndISR, HandleStopReplica or HandleUpdateMetadata.
+// Hooks notify the node of failed disks. The rules of Subscriber apply to them.
 type Hooks struct {
-	// LeadershipChanged lists partitions of the internal topics that this broker now leads, with their leader epochs,
-	// and partitions that it does not lead any longer (Kafka: RequestHandlerHelper.onLeadershipChange).
-	LeadershipChanged func(elected, resigned []PartitionEpoch)
-	// PartitionsRemoved reports partitions that the controller announced as deleted, so that their committed offsets can
-	// be removed.
-	PartitionsRemoved func(metadata.Changes)
-	// PartitionChanged is called when the records, the high watermark or the leadership of a partition may have changed.
-	// Unlike the others it is called concurrently, after each append.
-	PartitionChanged func(cluster.TopicPartition)
 	// LogDirFailed is called by OnLogDirFailure when the partitions of the dir are offline. The node must notify the
 	// controller.
 	LogDirFailed func(dir string)
@@ -85,6 +74,7 @@ type Manager struct {
 	brokerEpoch func() cluster.BrokerEpoch
 	registered  func() bool
 	hooks       Hooks
+	subscribers []Subscriber
 	log         *slog.Logger
 
 	env      environment
@@ -347,9 +337,7 @@ func (m *Manager) wakeAll(tp cluster.TopicPartition) {
 func (m *Manager) wakeFetches(tp cluster.TopicPartition) {
 	m.changes.note(tp)
 	m.fetches.wake(tp)
-	if m.hooks.PartitionChanged != nil {
-		m.hooks.PartitionChanged(tp)
-	}
+	m.announceChange(tp)
 }
 
 // Changes returns the latest changes of partitions, for the sessions of followers.

@@ -156,9 +156,7 @@ func (m *Manager) stopLocked(stops []stop, codes []cluster.ErrorCode) []bool {
 			resigned = append(resigned, PartitionEpoch{s.tp, max(s.epoch, cluster.NoLeaderEpoch)})
 		}
 	}
-	if len(resigned) > 0 && m.hooks.LeadershipChanged != nil {
-		m.hooks.LeadershipChanged(nil, resigned)
-	}
+	m.AnnounceLeaderships(nil, resigned)
 	return accepted
 }
 

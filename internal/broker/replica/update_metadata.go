@@ -31,9 +31,7 @@ func (m *Manager) HandleUpdateMetadata(req *kmsg.UpdateMetadataRequest, on Contr
 	changes := m.metadata.Apply(req)
 	m.unannounced.remove(changes.Partitions)
 	m.unannounced.remove(changes.Removed)
-	if len(changes.Removed) > 0 && m.hooks.PartitionsRemoved != nil {
-		m.hooks.PartitionsRemoved(changes)
-	}
+	m.AnnounceRemovals(changes)
 	adopted := m.adoptOrphansLocked()
 	m.noteCaughtUp(changes.Partitions)
 	m.control.Unlock()

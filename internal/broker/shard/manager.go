@@ -56,6 +56,7 @@ type Manager[M Machine] struct {
 func New[M Machine](o Options, newMachine func(*Shard) M) *Manager[M] {
 	m := &Manager[M]{o: o, newMachine: newMachine, wake: wait.NewSignal(), loads: newLoads()}
 	m.mu.shards, m.mu.last, m.mu.epochs = map[int32]*Shard{}, map[int32]*Shard{}, map[int32]cluster.LeaderEpoch{}
+	o.Replicas.Subscribe(replica.Subscriber{LeadershipChanged: m.LeadershipChanged})
 	return m
 }
 
@@ -83,7 +84,7 @@ func (m *Manager[M]) Run(ctx context.Context) error {
 	}
 }
 
-// LeadershipChanged implements replica.Hooks.LeadershipChanged. It starts shards for elected partitions and ends those
+// LeadershipChanged starts shards for elected partitions and ends those
 // of resigned ones. It ignores other topics, and changes with an older leader epoch than the latest one for the
 // partition. It does not block.
 func (m *Manager[M]) LeadershipChanged(elected, resigned []replica.PartitionEpoch) {

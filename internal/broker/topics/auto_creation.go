@@ -2,10 +2,10 @@ package topics
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -172,23 +172,16 @@ type LackOfBrokers struct {
 
 // lackOfBrokers reports whether an internal topic needs more brokers than are live.
 func (a *AutoCreation) lackOfBrokers(topic string) (LackOfBrokers, bool) {
-	key := replicationFactorKeys[topic]
+	key := internalTopics[topic].replicationFactorKey
 	lack := LackOfBrokers{Topic: topic, Setting: key, Replicas: int(a.newTopic(topic).ReplicationFactor), Brokers: len(a.topics.Cache.Image().Brokers())}
 	return lack, key != "" && lack.Replicas > lack.Brokers
-}
-
-// replicationFactorKeys has the setting for the replicas of each internal topic.
-var replicationFactorKeys = map[string]string{
-	cluster.GroupOffsetsTopic:     "offsets.topic.replication.factor",
-	cluster.TransactionStateTopic: "transaction.state.log.replication.factor",
-	cluster.ShareStateTopic:       "share.coordinator.state.topic.replication.factor",
 }
 
 // LacksOfBrokers returns the internal topics that clients have needed, and for which there are still too few brokers.
 func (a *AutoCreation) LacksOfBrokers() (out []LackOfBrokers) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, topic := range slices.Sorted(maps.Keys(replicationFactorKeys)) {
+	for _, topic := range slices.Sorted(maps.Keys(internalTopics)) {
 		_, exists := a.topics.Cache.Image().Partition(cluster.TopicPartition{Topic: topic})
 		if lack, ok := a.lackOfBrokers(topic); ok && !exists && a.refused[topic] != nil {
 			out = append(out, lack)
@@ -215,49 +208,18 @@ func (a *AutoCreation) refusalDue(topic string, now time.Time) (silent int, due 
 	return silent, true
 }
 
-// newTopic returns a topic with the broker's defaults. Internal topics have partitions, replicas and settings of their
-// own.
+// newTopic returns a topic with the broker's defaults, or an internal topic.
 func (a *AutoCreation) newTopic(name string) NewTopic {
 	b := a.topics.Config.Broker()
-	t := NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor, Essential: cluster.IsInternalTopic(name)}
-	set := func(key, value string) { t.Settings = append(t.Settings, Setting{key, &value}) }
-	switch name {
-	case cluster.GroupOffsetsTopic:
-		t.Partitions, t.ReplicationFactor = int32(b.OffsetsTopicNumPartitions), b.OffsetsTopicReplicationFactor
-		set("cleanup.policy", "compact")
-		set("compression.type", "producer")
-		set("segment.bytes", strconv.Itoa(b.OffsetsTopicSegmentBytes))
-	case cluster.TransactionStateTopic:
-		t.Partitions, t.ReplicationFactor = int32(b.TransactionStateLogNumPartitions), b.TransactionStateLogReplicationFactor
-		set("cleanup.policy", "compact")
-		set("compression.type", "uncompressed")
-		set("min.insync.replicas", strconv.Itoa(b.TransactionStateLogMinISR))
-		set("segment.bytes", strconv.Itoa(b.TransactionStateLogSegmentBytes))
-		set("unclean.leader.election.enable", "false")
-	case cluster.ShareStateTopic:
-		t.Partitions, t.ReplicationFactor = int32(b.ShareState.NumPartitions), a.shareStateReplicas()
-		minISR := b.ShareState.MinISR
-		if t.ReplicationFactor < b.ShareState.ReplicationFactor { // one broker may still fail
-			minISR = min(minISR, max(int(t.ReplicationFactor)-1, 1))
-		}
-		set("cleanup.policy", "delete") // the coordinator deletes the records before its checkpoints
-		set("retention.ms", "-1")
-		set("retention.bytes", "-1")
-		set("compression.type", "producer")
-		set("min.insync.replicas", strconv.Itoa(minISR))
-		set("segment.bytes", strconv.Itoa(b.ShareState.SegmentBytes))
-		set("unclean.leader.election.enable", "false")
+	row, isInternal := internalTopics[name]
+	if !isInternal {
+		return NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor}
+	}
+	l := row.layout(b, a.topics.Cache.Image())
+	t := NewTopic{Name: name, Partitions: int32(l.partitions), ReplicationFactor: l.replicas, Essential: true}
+	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
+		value := fmt.Sprint(l.settings[key])
+		t.Settings = append(t.Settings, Setting{key, &value})
 	}
 	return t
-}
-
-// shareStateReplicas returns the replication factor of __share_group_state, which small clusters need not set. The live
-// brokers may be few because others are down. So the replicas of __consumer_offsets count as brokers, too.
-func (a *AutoCreation) shareStateReplicas() int16 {
-	b, im := a.topics.Config.Broker(), a.topics.Cache.Image()
-	brokers := int(b.OffsetsTopicReplicationFactor)
-	if p, ok := im.Partition(cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic}); ok {
-		brokers = len(p.Replicas)
-	}
-	return int16(min(int(b.ShareState.ReplicationFactor), max(brokers, len(im.Brokers()))))
 }

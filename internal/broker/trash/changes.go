@@ -34,21 +34,21 @@ func (t *Trash) lookAtChanges(ctx context.Context, w coord.Watcher, failing bool
 		}
 		changed[id] = true
 	}
-	dropped := t.dropped.take()
-	for _, list := range dropped {
-		for _, o := range list.offsets {
-			changed[o.TopicID] = true
+	companions := t.beginVisits()
+	for _, v := range companions {
+		for _, id := range v.unsaved {
+			changed[id] = true
 		}
 	}
-	if len(changed)+len(dropped) == 0 {
-		return true
+	if len(changed) == 0 {
+		return companions.save(ctx, nil) == nil
 	}
 	c, ok := t.readSome(ctx, slices.Collect(maps.Keys(changed)))
 	if !ok {
-		t.dropped.keep(dropped...)
+		companions.postpone()
 		return false
 	}
-	return t.lookAtSome(ctx, c, dropped) == nil
+	return t.lookAtSome(ctx, c, companions) == nil
 }
 
 // someTopics has the state of a check of some topics.
@@ -91,7 +91,7 @@ func (t *Trash) readSome(ctx context.Context, ids []cluster.TopicID) (c someTopi
 }
 
 // lookAtSome does the work of look for some topics.
-func (t *Trash) lookAtSome(ctx context.Context, c someTopics, dropped []droppedList) error {
+func (t *Trash) lookAtSome(ctx context.Context, c someTopics, companions visits) error {
 	sizes := make(map[cluster.TopicID]int, len(c.records))
 	for _, topic := range c.records {
 		sizes[topic.TopicID] = sizeOf(topic)
@@ -113,5 +113,5 @@ func (t *Trash) lookAtSome(ctx context.Context, c someTopics, dropped []droppedL
 	vouched := t.vouched // it concerns older directories than these
 	err := t.dispose(ctx, c.held, c.records, nil, c.store)
 	t.vouched = vouched
-	return errors.Join(err, t.keepOffsets(ctx, dropped, c.records), t.report(ctx, c.records, here, c.store.registration), t.purge(ctx, c.records))
+	return errors.Join(err, companions.save(ctx, c.records), t.report(ctx, c.records, here, c.store.registration), t.purge(ctx, c.records))
 }

@@ -35,6 +35,14 @@ const allPartitions = -1
 
 var errNotRecorded = errors.New("the controller has not recorded the topic in the trash yet, so the marker cannot be saved")
 
+// Markers is the Companion for the outcomes of transactions. KeepMarker saves them.
+func (t *Trash) Markers() Visit {
+	leaders := t.o.Topics.Image()
+	return Visit{restore: func(ctx context.Context, restored []*restoredTopic) error {
+		return t.restoreMarkers(ctx, restored, leaders)
+	}}
+}
+
 // KeepMarker saves a marker for a deleted topic. state and epoch identify the coordinator. It reports whether the
 // transaction may complete. It must not if the topic was restored, or the coordinator was replaced. It returns an error
 // while the topic lacks a record that it will get.

@@ -63,6 +63,27 @@ func (d *droppedOffsets) take() []droppedList {
 	return out
 }
 
+// OffsetWriter writes offsets to a partition of __consumer_offsets, and calls done when they are replicated.
+type OffsetWriter func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
+
+// Offsets returns the Companion for committed offsets.
+func (t *Trash) Offsets(write OffsetWriter) Companion {
+	t.writeOffsets = write
+	return func() Visit {
+		dropped := t.dropped.take()
+		v := Visit{postpone: func() { t.dropped.keep(dropped...) }, restore: t.restoreOffsets}
+		v.save = func(ctx context.Context, records []coord.TrashNode) error {
+			return t.keepOffsets(ctx, dropped, records)
+		}
+		for _, list := range dropped {
+			for _, o := range list.offsets {
+				v.unsaved = append(v.unsaved, o.TopicID)
+			}
+		}
+		return v
+	}
+}
+
 // KeepOffsets remembers committed offsets that a group coordinator of this broker removes with their topic. partition
 // is that of __consumer_offsets. It does not block. saved is called when the offsets are in the store, or when their
 // topic is gone without a record.
@@ -244,7 +265,7 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 			TopicID: topic.id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
 	}
 	safe := make(chan bool, 1)
-	t.o.RestoreOffsets(partition, offsets, func(ok bool) { safe <- ok })
+	t.writeOffsets(partition, offsets, func(ok bool) { safe <- ok })
 	ctx, cancel := context.WithTimeout(ctx, restoreOffsetsTimeout)
 	defer cancel()
 	select {

@@ -29,7 +29,7 @@ func (r rig) saveOffset(present byte, refusals int) *[]int64 {
 	r.write(coord.TopicPath("t"), coord.EncodeTopic(coord.Topic{ID: cluster.TopicID{present}}))
 	r.announce(cluster.GroupOffsetsTopic, cluster.TopicID{9})
 	var accepted []int64
-	r.o.RestoreOffsets = func(_ int32, offsets []group.DroppedOffset, done func(bool)) {
+	r.writeOffsets = func(_ int32, offsets []group.DroppedOffset, done func(bool)) {
 		if refusals--; refusals < 0 {
 			accepted = append(accepted, offsets[0].Offset)
 		}

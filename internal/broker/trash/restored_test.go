@@ -32,6 +32,7 @@ func newRig(t *testing.T, isController bool) rig {
 	}
 	store, log := memstore.New().Client(), slog.New(slog.DiscardHandler)
 	r := rig{New(Options{Broker: 1, Store: store, Logs: logs, Topics: metadata.New(log), Settings: settings, IsController: func() bool { return isController }, Log: log}), t, store}
+	r.Register(r.Offsets(nil), r.Markers)
 	r.write(coord.TrashPath, nil)
 	return r
 }

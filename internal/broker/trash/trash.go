@@ -14,7 +14,6 @@ import (
 	"klamm/internal/base/cowmap"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
-	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/coord"
@@ -48,8 +47,6 @@ type Options struct {
 	Log      *slog.Logger
 	// IsController reports whether this broker is the active controller.
 	IsController func() bool
-	// RestoreOffsets writes offsets to a partition of __consumer_offsets, and calls done when they are replicated.
-	RestoreOffsets func(partition int32, offsets []group.DroppedOffset, done func(ok bool))
 	// Locked reports log.trash.locked: nobody can remove deleted topics early.
 	Locked bool
 	// Audit records that a deleted topic was removed from a full disk.
@@ -62,15 +59,17 @@ type Options struct {
 // record of the topic, and while the store does not answer. The broker reports the data that it has, because a topic is
 // restored from the replicas that have records.
 type Trash struct {
-	o         Options
-	dropped   droppedOffsets
-	cache     coord.TrashCache
-	reported  map[cluster.TopicID]reported
-	vouched   vouched
-	sizes     map[cluster.TopicID]int // the share of each recorded topic in partitions
-	checksAll atomic.Bool             // the next check must be one of all topics
-	empty     emptyTopics
-	warned    map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
+	o            Options
+	companions   []Companion
+	writeOffsets OffsetWriter
+	dropped      droppedOffsets
+	cache        coord.TrashCache
+	reported     map[cluster.TopicID]reported
+	vouched      vouched
+	sizes        map[cluster.TopicID]int // the share of each recorded topic in partitions
+	checksAll    atomic.Bool             // the next check must be one of all topics
+	empty        emptyTopics
+	warned       map[*volume.Volume]bool // those with a warning that deleted topics will soon be removed
 
 	partitions atomic.Int64                                  // see Partitions
 	awaiting   atomic.Pointer[cowmap.Map[partitionID, bool]] // see AwaitsMarkers
@@ -180,9 +179,8 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 // look removes the data that no restoration can need, and reports the rest.
 func (t *Trash) look(ctx context.Context) error {
 	t.elsewhere = nil
-	dropped := t.dropped.take()
+	companions := t.beginVisits()
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
-	leaders := t.o.Topics.Image()
 	topics, damaged, err := t.cache.Read(ctx, t.o.Store)
 	var restored []*restoredTopic
 	if err == nil {
@@ -197,7 +195,7 @@ func (t *Trash) look(ctx context.Context) error {
 		if errors.Is(err, coord.ErrNoPermission) && t.awaiting.Load() == nil {
 			t.awaitMarkers(nil, held)
 		}
-		t.dropped.keep(dropped...)
+		companions.postpone()
 		return err
 	}
 	recorded, partitions := map[cluster.TopicID]bool{}, 0
@@ -221,8 +219,8 @@ func (t *Trash) look(ctx context.Context) error {
 			delete(t.reported, id)
 		}
 	}
-	return errors.Join(err, t.keepOffsets(ctx, dropped, topics), t.restoreOffsets(ctx, restored), t.report(ctx, topics, here, store.registration),
-		t.restoreMarkers(ctx, restored, leaders), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
+	return errors.Join(err, companions.save(ctx, topics), t.report(ctx, topics, here, store.registration),
+		companions.restore(ctx, restored), t.purge(ctx, topics), t.purgeEmpty(ctx, topics), t.giveWay(ctx, topics, held))
 }
 
 // purge removes the records of topics whose retention has ended, and of restored topics that were deleted again. Only

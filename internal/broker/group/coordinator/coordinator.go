@@ -24,8 +24,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, TopicIDs, TopicsReplaced, KeepOffsets and
-// SawNewGroup are required.
+// Options configure a Coordinator. All fields except Memory, State, KeepOffsets and SawNewGroup are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -34,15 +33,7 @@ type Options struct {
 	ShareState state.Client   // only share groups need it
 	Memory     *budget.Budget // limits the answer to a leader
 	State      *budget.State  // counts and limits offsets and members
-	// TopicsGone returns those of the topics that do not exist or are being deleted, according to the coordination
-	// store. It may block until ctx ends.
-	TopicsGone func(ctx context.Context, topics map[string]cluster.TopicCommits) ([]string, error)
-	// TopicIDs returns the ids of those topics that exist, according to the coordination store. It may block until ctx
-	// ends.
-	TopicIDs func(ctx context.Context, topics map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error)
-	// TopicsReplaced returns those of the topics that had a predecessor of the same name, with the time of its deletion
-	// in milliseconds since 1970. It may block until ctx ends.
-	TopicsReplaced func(ctx context.Context, topics []string) (map[string]int64, error)
+	Topics     shard.Topics
 	// KeepOffsets, if set, receives the offsets that are removed with a topic, and their partition of
 	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have
 	// them.
@@ -68,20 +59,15 @@ func New(o Options) *Coordinator {
 		LoadBufferSize: func() int { return o.Config.Broker().OffsetsLoadBufferSize },
 		TickInterval:   func() time.Duration { return o.Config.Broker().OffsetsRetentionCheckInterval },
 	}, c.newGroups)
+	o.Replicas.Subscribe(replica.Subscriber{PartitionsRemoved: c.partitionsRemoved})
 	return c
 }
 
 // Run runs the shards until the context ends. It then replies to all waiting requests. It must be called once.
 func (c *Coordinator) Run(ctx context.Context) error { return c.shards.Run(ctx) }
 
-// LeadershipChanged implements replica.Hooks.LeadershipChanged. It does not block.
-func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpoch) {
-	c.shards.LeadershipChanged(elected, resigned)
-}
-
-// PartitionsRemoved implements replica.Hooks.PartitionsRemoved. It removes the committed offsets of the partitions. It
-// does not block.
-func (c *Coordinator) PartitionsRemoved(changes metadata.Changes) {
+// partitionsRemoved removes the committed offsets of the partitions. It does not block.
+func (c *Coordinator) partitionsRemoved(changes metadata.Changes) {
 	e := group.PartitionsDeleted{Partitions: changes.Removed, TopicIDs: changes.RemovedIDs, Successors: map[string]cluster.TopicID{}}
 	for name, deleted := range changes.RemovedIDs {
 		if id := c.o.Cache.Image().TopicID(name); !id.IsZero() && id != deleted {

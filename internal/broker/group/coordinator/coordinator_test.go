@@ -70,17 +70,17 @@ func TestStaleLeadershipIsIgnored(t *testing.T) {
 		b.lead([]int32{1})
 		b.lead([]int32{1}) // a new epoch of the same leader: the groups stay
 		j := b.member("g")
-		b.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 0}})
+		b.shards.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 0}})
 		b.wantCode("after an old resignation", b.heartbeat("g", j), cluster.None)
-		b.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 1}}, nil)
+		b.shards.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 1}}, nil)
 		b.wantCode("after an old election", b.heartbeat("g", j), cluster.None)
-		b.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: cluster.TopicPartition{Topic: cluster.TransactionStateTopic}, LeaderEpoch: 9}})
+		b.shards.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: cluster.TopicPartition{Topic: cluster.TransactionStateTopic}, LeaderEpoch: 9}})
 		b.wantCode("after a resignation of another topic", b.heartbeat("g", j), cluster.None)
 		b.follow()
-		b.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 2}}, nil)
+		b.shards.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 2}}, nil)
 		b.wantCode("an old election after the resignation", b.heartbeat("g", j), cluster.NotCoordinator)
-		b.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: -1}})
-		b.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 0}}, nil)
+		b.shards.LeadershipChanged(nil, []replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: -1}})
+		b.shards.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 0}}, nil)
 		synctest.Wait()
 		if _, code := b.committed("g"); code == cluster.NotCoordinator {
 			t.Error("a topic that was deleted and created again is not served in epoch 0")
@@ -525,7 +525,7 @@ func TestTheEndAnswersEverything(t *testing.T) {
 		}
 		b.wantCode("after the end", b.commit("g", 1), cluster.CoordinatorNotAvailable)
 		b.List(nil, func(r group.ListResult) { b.wantCode("list", r.Err, cluster.CoordinatorNotAvailable) })
-		b.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 99}}, nil)
+		b.shards.LeadershipChanged([]replica.PartitionEpoch{{TP: offsetsTopic, LeaderEpoch: 99}}, nil)
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
+	"klamm/internal/broker/shard"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
@@ -130,27 +131,12 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 		Config: config.Default().WithID(1), Logs: b.logs, Metadata: b.cache, Log: log, Controller: noController{},
 		BrokerEpoch: func() cluster.BrokerEpoch { return 1 }, Registered: func() bool { return !b.expired.Load() },
 		Dial: func(context.Context, cluster.BrokerID) (replica.Conn, error) { return nil, errors.New("nobody there") },
-		Hooks: replica.Hooks{
-			LeadershipChanged: func(elected, resigned []replica.PartitionEpoch) { b.LeadershipChanged(elected, resigned) },
-			PartitionsRemoved: func(c metadata.Changes) { b.PartitionsRemoved(c) },
-		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.Coordinator = New(Options{Log: log, Config: dynamic, Cache: b.cache, Replicas: b.replicas,
-		TopicsGone: func(_ context.Context, topics map[string]cluster.TopicCommits) ([]string, error) {
-			if b.gone == nil {
-				return nil, nil
-			}
-			return b.gone(slices.Sorted(maps.Keys(topics)))
-		},
-		TopicIDs: func(context.Context, map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
-			if b.ids == nil {
-				return nil, nil
-			}
-			return b.ids()
-		},
+		Topics: storedTopics{b: b},
 		KeepOffsets: func(_ int32, offsets []group.DroppedOffset, saved func()) {
 			if b.dropped != nil {
 				b.dropped <- offsets
@@ -160,8 +146,7 @@ func newTestBroker(t *testing.T, properties map[string]string) *testBroker {
 			} else {
 				b.saving <- saved
 			}
-		},
-		TopicsReplaced: func(context.Context, []string) (map[string]int64, error) { return b.replaced, nil }})
+		}})
 	for _, run := range []func(context.Context) error{b.replicas.Run, b.logs.Run, b.cache.Run, b.Run} {
 		b.running.Go(func() { _ = run(b.ctx) })
 	}
@@ -338,3 +323,27 @@ func (b *testBroker) heartbeat(id string, j group.JoinResult) cluster.ErrorCode 
 }
 
 const second = time.Second
+
+// storedTopics answers with the fields of the broker.
+type storedTopics struct {
+	shard.Topics
+	b *testBroker
+}
+
+func (s storedTopics) Gone(_ context.Context, topics map[string]cluster.TopicCommits) ([]string, error) {
+	if s.b.gone == nil {
+		return nil, nil
+	}
+	return s.b.gone(slices.Sorted(maps.Keys(topics)))
+}
+
+func (s storedTopics) IDs(context.Context, map[string]cluster.TopicCommits) (map[string]cluster.TopicID, error) {
+	if s.b.ids == nil {
+		return nil, nil
+	}
+	return s.b.ids()
+}
+
+func (s storedTopics) Replaced(context.Context, []string) (map[string]int64, error) {
+	return s.b.replaced, nil
+}

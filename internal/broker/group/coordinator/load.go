@@ -53,12 +53,12 @@ func (s *groups) presentIDs(ctx context.Context, committed []group.CommittedPart
 			}
 		}
 	}
-	if s.c.o.TopicIDs == nil || len(names) == 0 {
+	if len(names) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	ids, err := s.c.o.TopicIDs(ctx, commitsOf(committed, names))
+	ids, err := s.c.o.Topics.IDs(ctx, commitsOf(committed, names))
 	switch {
 	case err != nil && disputed != "":
 		return nil, fmt.Errorf("find out whether the committed offsets of %s belong to an earlier topic with that name: %w", disputed, err)
@@ -99,12 +99,12 @@ func (s *groups) replacedUnseen(ctx context.Context, committed []group.Committed
 			names[p.Topic] = true
 		}
 	}
-	if s.c.o.TopicsReplaced == nil || len(names) == 0 {
+	if len(names) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	deleted, err := s.c.o.TopicsReplaced(ctx, slices.Sorted(maps.Keys(names)))
+	deleted, err := s.c.o.Topics.Replaced(ctx, slices.Sorted(maps.Keys(names)))
 	if err != nil {
 		s.Log().Warn(unknownPredecessors, "err", err)
 		return nil
@@ -136,7 +136,7 @@ func (s *groups) deletedUnseen(ctx context.Context, committed []group.CommittedP
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicsGoneTimeout)
 	defer cancel()
-	names, err := s.c.o.TopicsGone(ctx, commitsOf(committed, asked))
+	names, err := s.c.o.Topics.Gone(ctx, commitsOf(committed, asked))
 	if err != nil {
 		s.Log().Warn("cannot read from the coordination store which topics exist; keeping the committed offsets of deleted topics until this partition's groups load again", "err", err)
 		return nil

@@ -28,9 +28,7 @@ type Options struct {
 	Cache    *metadata.Cache
 	Replicas *replica.Manager
 	State    *budget.State // counts and limits the state, as committed offsets
-	// Purged returns those of the topics that neither exist nor are in the trash, according to the coordination store.
-	// It may block until ctx ends.
-	Purged func(ctx context.Context, ids []cluster.TopicID) ([]cluster.TopicID, error)
+	Topics   shard.Topics
 }
 
 // Coordinator keeps the state of the keys whose partition of __share_group_state this broker leads. It is safe for
@@ -63,11 +61,6 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	purging.Wait()
 	c.cuts.Wait()
 	return err
-}
-
-// LeadershipChanged implements replica.Hooks.LeadershipChanged. It does not block.
-func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpoch) {
-	c.shards.LeadershipChanged(elected, resigned)
 }
 
 // Ask carries out a request, and calls done when its result is replicated. The result is NOT_COORDINATOR if the broker

@@ -63,7 +63,7 @@ func (c *Coordinator) purged(ctx context.Context) ([]cluster.TopicID, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return c.o.Purged(ctx, slices.Collect(maps.Keys(ids)))
+	return c.o.Topics.Purged(ctx, slices.Collect(maps.Keys(ids)))
 }
 
 // unknownTopics returns the topics with state that the metadata lacks.

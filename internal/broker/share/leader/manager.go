@@ -74,6 +74,7 @@ type Manager struct {
 func New(o Options) *Manager {
 	m := &Manager{o: o, lines: loglevel.Limiter[string]{Burst: 3, Every: time.Minute}}
 	m.mu.sessions, m.mu.groups, m.mu.byTP = map[sessionKey]*session{}, map[string]map[state.Partition]*partition{}, map[cluster.TopicPartition][]*partition{}
+	o.Replicas.Subscribe(replica.Subscriber{PartitionChanged: m.partitionChanged})
 	return m
 }
 
@@ -103,8 +104,8 @@ func (m *Manager) partitions() []*partition {
 	return slices.Concat(slices.Collect(maps.Values(m.mu.byTP))...)
 }
 
-// PartitionChanged implements replica.Hooks.PartitionChanged. It does not block.
-func (m *Manager) PartitionChanged(tp cluster.TopicPartition) {
+// partitionChanged wakes the share partitions of a partition. It does not block.
+func (m *Manager) partitionChanged(tp cluster.TopicPartition) {
 	if !m.any.Load() {
 		return
 	}

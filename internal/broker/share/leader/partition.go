@@ -128,7 +128,7 @@ func (p *partition) wakeWaitersLocked() {
 	if offset, ok := p.core.Next(log.LogStartOffset(), p.config()); ok {
 		next = offset
 	}
-	// The order matters: records that arrive after the check find the new offset in PartitionChanged.
+	// The order matters: records that arrive after the check find the new offset in partitionChanged.
 	if p.awaited.Swap(next) != next && log.HighWatermark() > next {
 		p.offer()
 	}

@@ -41,14 +41,8 @@ type Options struct {
 	// State counts and limits the transactional ids.
 	State *budget.State
 	// Dial connects to a broker on the inter-broker listener.
-	Dial func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
-	// TopicGone reports whether the topic with this id was deleted, according to the coordination store. If the id is
-	// zero, it reports whether there is no topic with that name. It may block until ctx ends.
-	TopicGone func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
-	// ReplicasLeft reports whether a broker may still have replicas of a deleted topic. It may block until ctx ends.
-	ReplicasLeft func(ctx context.Context, topic string, id cluster.TopicID) (bool, error)
-	// Creations returns the ids and creation times of those topics that exist. It may block until ctx ends.
-	Creations func(ctx context.Context, topics []string) (map[string]cluster.TopicCreation, error)
+	Dial   func(ctx context.Context, broker cluster.BrokerID) (Conn, error)
+	Topics shard.Topics
 	// KeepMarker saves the marker for a deleted topic that can be restored. It reports whether the transaction may
 	// complete. state and epoch identify the coordinator.
 	KeepMarker func(ctx context.Context, topic string, id cluster.TopicID, m coord.TrashedMarker, state cluster.TopicPartition,
@@ -113,11 +107,6 @@ type tasks struct {
 }
 
 func (t *tasks) start(run func(context.Context)) { t.all.Go(func() { run(t.ctx) }) }
-
-// LeadershipChanged implements replica.Hooks.LeadershipChanged. It does not block.
-func (c *Coordinator) LeadershipChanged(elected, resigned []replica.PartitionEpoch) {
-	c.shards.LeadershipChanged(elected, resigned)
-}
 
 // SetVersion sets the cluster's transaction.version, which is 0 until the first call. It does not block.
 func (c *Coordinator) SetVersion(version int16) {

@@ -13,14 +13,14 @@ import (
 
 // A Kafka broker that joins the cluster changes both the version and the leaders.
 func TestTheVersionChangesWhileCoordinatorsAreElected(t *testing.T) {
-	c := New(Options{Log: slog.New(slog.DiscardHandler), Config: config.NewDynamic(config.Default())})
+	c := New(Options{Replicas: &replica.Manager{}, Log: slog.New(slog.DiscardHandler), Config: config.NewDynamic(config.Default())})
 	elected, done := make(chan struct{}), make(chan struct{})
 	var both sync.WaitGroup
 	both.Go(func() {
 		defer close(elected)
 		for epoch := range cluster.LeaderEpoch(10_000) {
 			p := []replica.PartitionEpoch{{TP: cluster.TopicPartition{Topic: cluster.TransactionStateTopic}, LeaderEpoch: epoch}}
-			c.LeadershipChanged(p, p)
+			c.shards.LeadershipChanged(p, p)
 		}
 	})
 	both.Go(func() {

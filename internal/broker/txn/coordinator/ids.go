@@ -190,11 +190,11 @@ func (s *ids) askTopic(m txn.Marker, partitions []cluster.TopicPartition) {
 func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster.TopicPartition) (a txn.TopicAnswer, err error) {
 	topic, id := m.Partition.Topic, m.Partition.TopicID
 	a.Marker = m
-	if a.Gone, err = s.c.o.TopicGone(ctx, topic, id); err != nil {
+	if a.Gone, err = s.c.o.Topics.IsGone(ctx, topic, id); err != nil {
 		return a, err
 	}
 	if id.IsZero() || a.Gone && (s.c.o.SharedWithKafka || !s.c.o.Config.Broker().TransactionPartitionVerification) {
-		present, err := s.c.o.Creations(ctx, []string{topic})
+		present, err := s.c.o.Topics.Creations(ctx, []string{topic})
 		if err != nil {
 			return a, err
 		}
@@ -203,7 +203,7 @@ func (s *ids) topicState(ctx context.Context, m txn.Marker, partitions []cluster
 	if !a.Gone || id.IsZero() {
 		return a, nil
 	}
-	if a.ReplicasLeft, err = s.c.o.ReplicasLeft(ctx, topic, id); err != nil {
+	if a.ReplicasLeft, err = s.c.o.Topics.HasReplicas(ctx, topic, id); err != nil {
 		return a, err
 	}
 	kept := coord.TrashedMarker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: m.Commit}

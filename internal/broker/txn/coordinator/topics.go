@@ -33,7 +33,7 @@ func (c *Coordinator) presentTopics(ctx context.Context, q txn.AskCreations) (cr
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if !q.IDsOnly {
-		return c.o.Creations(ctx, q.Topics)
+		return c.o.Topics.Creations(ctx, q.Topics)
 	}
 	var polled creations
 	var pollErr error
@@ -45,7 +45,7 @@ func (c *Coordinator) presentTopics(ctx context.Context, q txn.AskCreations) (cr
 			cancel()
 		}
 	})
-	stored, err := c.o.Creations(ctx, q.Topics)
+	stored, err := c.o.Topics.Creations(ctx, q.Topics)
 	if err == nil {
 		cancel()
 	}

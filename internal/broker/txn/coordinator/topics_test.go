@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/broker/metadata"
+	"klamm/internal/broker/replica"
+	"klamm/internal/broker/shard"
 	"klamm/internal/broker/txn"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -51,8 +53,8 @@ func besideBrokers(t *testing.T, answers ...*kmsg.MetadataResponse) (*Coordinato
 		update.LiveBrokers = append(update.LiveBrokers, kmsg.UpdateMetadataRequestLiveBroker{ID: int32(id)})
 	}
 	cache.Apply(update)
-	c := New(Options{Log: log, Config: config.NewDynamic(config.Default()), Cache: cache,
-		Creations: func(ctx context.Context, _ []string) (creations, error) { <-ctx.Done(); return nil, ctx.Err() },
+	c := New(Options{Replicas: &replica.Manager{}, Log: log, Config: config.NewDynamic(config.Default()), Cache: cache,
+		Topics: storedTopics{},
 		Dial: func(_ context.Context, id cluster.BrokerID) (Conn, error) {
 			dials.Add(1)
 			return metadataConn{answer: answers[id]}, nil
@@ -112,9 +114,22 @@ func TestTheBrokersAreNotAskedIfTheStoreAnswersOrTimesAreNeeded(t *testing.T) {
 			t.Errorf("the creation of a topic is %v without the store", got)
 		}
 		stored := creations{"t": {ID: cluster.TopicID{2}}}
-		c.o.Creations = func(context.Context, []string) (creations, error) { return stored, nil }
+		c.o.Topics = storedTopics{created: stored}
 		if got, err := c.presentTopics(t.Context(), idOfT); err != nil || !maps.Equal(got, stored) || dials.Load() != 0 {
 			t.Errorf("%v, %v after %d connections", got, err, dials.Load())
 		}
 	})
+}
+
+// storedTopics does not answer while created is nil.
+type storedTopics struct {
+	shard.Topics
+	created creations
+}
+
+func (s storedTopics) Creations(ctx context.Context, _ []string) (creations, error) {
+	if s.created == nil {
+		<-ctx.Done()
+	}
+	return s.created, ctx.Err()
 }
