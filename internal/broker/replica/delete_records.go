@@ -96,24 +96,54 @@ func (m *Manager) deleteOne(part DeleteRecordsPartition, internalTopicsAllowed b
 func (p *Partition) deleteRecords(offset int64) (target, low int64, code cluster.ErrorCode) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if !p.servesClientsLocked() {
-		return 0, 0, cluster.NotLeaderOrFollower
+	if target, code = p.deletionTargetLocked(offset); code != cluster.None {
+		return 0, 0, code
 	}
-	log := p.mu.log
-	if !log.Config().Delete {
-		return 0, 0, cluster.PolicyViolation
-	}
-	if target = offset; target == -1 {
-		target = log.HighWatermark()
-	}
-	if target < 0 {
-		return 0, 0, cluster.OffsetOutOfRange
-	}
-	if err := log.MaybeIncrementLogStartOffset(target, "client record deletion"); err != nil {
+	if err := p.mu.log.MaybeIncrementLogStartOffset(target, "client record deletion"); err != nil {
 		return 0, 0, commitlog.Code(err)
 	}
 	return target, p.lowWatermarkLocked(), cluster.None
 }
+
+func (p *Partition) deletionTargetLocked(offset int64) (int64, cluster.ErrorCode) {
+	switch log := p.mu.log; {
+	case !p.servesClientsLocked():
+		return 0, cluster.NotLeaderOrFollower
+	case !log.Config().Delete:
+		return 0, cluster.PolicyViolation
+	case offset == -1:
+		return log.HighWatermark(), cluster.None
+	case offset < 0 || offset > log.HighWatermark():
+		return 0, cluster.OffsetOutOfRange
+	}
+	return offset, cluster.None
+}
+
+// CheckDeleteRecords returns the log and the offset to which DeleteRecords would move its start, or the error.
+func (m *Manager) CheckDeleteRecords(part DeleteRecordsPartition) (*commitlog.Log, int64, cluster.ErrorCode) {
+	p, code := m.lookup(part.TP)
+	if code != cluster.None {
+		return nil, 0, code
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	target, code := p.deletionTargetLocked(part.Offset)
+	return p.mu.log, target, code
+}
+
+// Leads reports whether this broker serves the clients of a partition.
+func (m *Manager) Leads(tp cluster.TopicPartition) bool {
+	p, state := m.Partition(tp)
+	if state != HostedOnline {
+		return false
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.servesClientsLocked()
+}
+
+// StartMoved tells followers and waiting consumers that the start of a leader's log has changed.
+func (m *Manager) StartMoved(tp cluster.TopicPartition) { m.wakeFetches(tp) }
 
 // deleteRecordsOp waits for followers (Kafka: DelayedDeleteRecords).
 type deleteRecordsOp struct {
@@ -182,4 +212,17 @@ func (op *deleteRecordsOp) complete(bool) {
 		}
 	}
 	op.done(op.results)
+}
+
+// ISR returns the ISR of a partition that this broker leads, including replicas that are about to join it.
+func (m *Manager) ISR(tp cluster.TopicPartition) []cluster.BrokerID {
+	p, state := m.Partition(tp)
+	if state != HostedOnline {
+		return nil
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.DeleteFunc(slices.Clone(p.mu.assignment.Replicas), func(id cluster.BrokerID) bool {
+		return !p.mu.isr.inMaximal(id)
+	})
 }

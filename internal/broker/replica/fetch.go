@@ -277,8 +277,9 @@ func (p *Partition) read(req *FetchRequest, part *FetchPartition, r *FetchResult
 	// Take the log's end before the read: appends after it must not keep a follower out of the ISR.
 	fetch.leaderEndOffset = log.LogEndOffset()
 	r.more = part.FetchOffset < fetch.leaderEndOffset
+	hidden := p.readsHidden(req)
 	if part.LastFetchedEpoch != cluster.NoLeaderEpoch {
-		diverging, code := divergence(log, part)
+		diverging, code := divergence(log, part, hidden)
 		if code != cluster.None {
 			return fetch, code, nil
 		}
@@ -288,12 +289,13 @@ func (p *Partition) read(req *FetchRequest, part *FetchPartition, r *FetchResult
 			return fetch, cluster.None, nil
 		}
 	}
-	res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(limits.max), MinOneMessage: limits.minOne, Isolation: req.isolation()})
+	res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(limits.max), MinOneMessage: limits.minOne,
+		Isolation: req.isolation(), Hidden: hidden})
 	if err != nil {
 		return fetch, commitlog.Code(err), err
 	}
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = res.HighWatermark, res.LastStableOffset, res.LogStartOffset
-	r.AbortedTxns = res.Aborted
+	r.AbortedTxns, fetch.leaderStartOffset = res.Aborted, res.LogStartOffset
 	*from = res.Fetch
 	switch {
 	case p.withholdsLocked(req, part), res.Records.Len() == 0 || res.FirstEntryIncomplete && !req.HardMaxBytes:
@@ -304,12 +306,15 @@ func (p *Partition) read(req *FetchRequest, part *FetchPartition, r *FetchResult
 	return fetch, cluster.None, nil
 }
 
+func (p *Partition) readsHidden(req *FetchRequest) bool { return req.fromFollower() && p.env.undoes() }
+
 // divergence compares the epoch of the reader's last record with this log. If the result is not nil, the reader's log
 // has diverged from this one at or before that offset (KIP-595, Kafka: Partition.readRecords).
-func divergence(log *commitlog.Log, part *FetchPartition) (*EpochEndOffset, cluster.ErrorCode) {
+func divergence(log *commitlog.Log, part *FetchPartition, hidden bool) (*EpochEndOffset, cluster.ErrorCode) {
 	epoch, end := log.OffsetForLeaderEpoch(part.LastFetchedEpoch)
 	switch {
-	case epoch == cluster.NoLeaderEpoch || end < 0 || part.FetchOffset < log.LogStartOffset():
+	case epoch == cluster.NoLeaderEpoch || end < 0 || part.FetchOffset < log.Floor(),
+		part.FetchOffset < log.LogStartOffset() && !hidden:
 		return nil, cluster.OffsetOutOfRange
 	case epoch < part.LastFetchedEpoch || end < part.FetchOffset:
 		return &EpochEndOffset{LeaderEpoch: epoch, EndOffset: end}, cluster.None
@@ -380,7 +385,7 @@ func (p *Partition) available(req *FetchRequest, part *FetchPartition, from *com
 	if code != cluster.None {
 		return 0, code != cluster.UnknownLeaderEpoch // UNKNOWN_LEADER_EPOCH cannot occur later: leader epochs only grow
 	}
-	end := log.EndOffsetMetadata()
+	end, hidden := log.EndOffsetMetadata(), p.readsHidden(req)
 	bound := end.Offset
 	switch req.isolation() {
 	case commitlog.HighWatermark:
@@ -389,7 +394,7 @@ func (p *Partition) available(req *FetchRequest, part *FetchPartition, from *com
 		bound = log.LastStableOffset()
 	}
 	if part.LastFetchedEpoch != cluster.NoLeaderEpoch {
-		if diverging, code := divergence(log, part); diverging != nil || code != cluster.None {
+		if diverging, code := divergence(log, part, hidden); diverging != nil || code != cluster.None {
 			return 0, true
 		}
 	}
@@ -401,7 +406,8 @@ func (p *Partition) available(req *FetchRequest, part *FetchPartition, from *com
 	case part.FetchOffset >= bound, p.withholdsLocked(req, part):
 		return 0, false
 	case from.Position < 0:
-		res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(req.maxBytesOf(part)), MinOneMessage: true, Isolation: req.isolation()})
+		res, err := log.Read(part.FetchOffset, commitlog.ReadOptions{MaxBytes: int(req.maxBytesOf(part)), MinOneMessage: true,
+			Isolation: req.isolation(), Hidden: hidden})
 		if err != nil {
 			return 0, true
 		}

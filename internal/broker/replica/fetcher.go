@@ -352,7 +352,7 @@ func (f *fetcher) refused(part *followed) {
 
 // process applies the response to each partition.
 func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
-	var risen []*commitlog.Log
+	var moved []*commitlog.Log
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
@@ -361,21 +361,21 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 				continue
 			}
 			f.processPartition(ctx, &part, &t.Partitions[j])
-			if t.Partitions[j].LogStartOffset <= part.LogStartOffset {
+			if t.Partitions[j].LogStartOffset == part.LogStartOffset {
 				continue
 			}
-			if log, ok := f.m.logs.Get(part.TP); ok && log.LogStartOffset() > part.LogStartOffset {
-				risen = append(risen, log)
+			if log, ok := f.m.logs.Get(part.TP); ok && log.LogStartOffset() != part.LogStartOffset {
+				moved = append(moved, log)
 			}
 		}
 	}
-	f.saveStarts(risen)
+	f.saveStarts(moved)
 	if len(f.proven) > 0 {
 		f.completeProven()
 	}
 }
 
-// saveStarts writes increased log start offsets to disk before the next fetch reports them to the leader, which then
+// saveStarts writes changed log start offsets to disk before the next fetch reports them to the leader, which then
 // completes a DeleteRecords request.
 func (f *fetcher) saveStarts(logs []*commitlog.Log) {
 	if len(logs) == 0 {

@@ -119,7 +119,7 @@ func (fm *fetcherManager) followed(s followStart) *followed {
 	case known && fm.m.versions.TruncationOnFetch:
 		part.lastEpoch = epoch
 	case known:
-		part.truncating = log.LogEndOffset() > log.LogStartOffset()
+		part.truncating = log.LogEndOffset() > log.Floor()
 	default:
 		part.truncating = log.LogEndOffset() > log.HighWatermark()
 	}

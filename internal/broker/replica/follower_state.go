@@ -13,10 +13,11 @@ import (
 
 // followerState is the leader's knowledge of one follower, from its fetches (Kafka: Replica.scala ReplicaState).
 type followerState struct {
-	id          cluster.BrokerID
-	brokerEpoch cluster.BrokerEpoch // from the last fetch; -1 before the first
-	startOffset int64               // log start offset; -1 if unknown
-	endOffset   int64               // log end offset; -1 if unknown
+	id              cluster.BrokerID
+	brokerEpoch     cluster.BrokerEpoch // from the last fetch; -1 before the first
+	startOffset     int64               // log start offset; -1 if unknown
+	sentStartOffset int64               // the leader's, in the response to the last fetch
+	endOffset       int64               // log end offset; -1 if unknown
 	// leaderEndOffset and fetchTime are the leader's log end offset and the time of the last fetch.
 	leaderEndOffset int64
 	fetchTime       time.Time
@@ -112,14 +113,15 @@ func (p *Partition) hasFollowerLocked(id cluster.BrokerID) bool {
 
 // followerFetch describes one follower's fetch of a partition.
 type followerFetch struct {
-	id              cluster.BrokerID
-	brokerEpoch     cluster.BrokerEpoch
-	offset          int64
-	startOffset     int64
-	leaderEndOffset int64 // taken before the read, so that appends during it do not count against the follower
-	leaderEpoch     cluster.LeaderEpoch
-	now             time.Time
-	full            bool
+	id                cluster.BrokerID
+	brokerEpoch       cluster.BrokerEpoch
+	offset            int64
+	startOffset       int64
+	leaderStartOffset int64 // in the response
+	leaderEndOffset   int64 // taken before the read, so that appends during it do not count against the follower
+	leaderEpoch       cluster.LeaderEpoch
+	now               time.Time
+	full              bool
 }
 
 // noteFollowerFetch records the progress of a follower and proposes it for the ISR when it has caught up. It returns
@@ -142,6 +144,10 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	}
 	state := &p.followers.list[i]
 	endBefore, startBefore := state.endOffset, state.startOffset
+	// A follower that has missed an undo would hide the records again as a leader.
+	knowsStart := f.startOffset <= f.leaderStartOffset || !p.env.undoes() ||
+		startBefore >= 0 && state.brokerEpoch == f.brokerEpoch && state.sentStartOffset == f.leaderStartOffset
+	state.sentStartOffset = f.leaderStartOffset
 	state.fetched(f.offset, f.startOffset, f.leaderEndOffset, f.brokerEpoch, f.now)
 	state.full, state.dismissed = f.full, state.dismissed && f.full
 	if f.full {
@@ -155,7 +161,7 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	if f.offset != endBefore && p.advanceHighWatermarkLocked(f.now) {
 		high = p.mu.log.HighWatermark()
 	}
-	expand := mayJoin && p.mayExpandLocked(f.id, f.offset)
+	expand := mayJoin && knowsStart && p.mayExpandLocked(f.id, f.offset)
 	if mayJoin && f.offset >= f.leaderEndOffset && !contains(p.mu.isr.committed, f.id) {
 		p.env.changes.hurry() // if it cannot join now, only another look at the idle partition tries again
 	}
@@ -211,10 +217,7 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 	if _, err = log.SetHighWatermark(got.HighWatermark); err != nil {
 		return info, err
 	}
-	if got.LogStartOffset > log.LogStartOffset() {
-		err = log.MaybeIncrementLogStartOffset(min(got.LogStartOffset, log.HighWatermark()), "leader's log start offset moved")
-	}
-	return info, err
+	return info, log.CopyStart(got.LogStartOffset, got.LogStartOffset < log.LogStartOffset() && p.env.undoes())
 }
 
 // appendFetchedLocked appends fetched records. If the leader's log starts inside a batch, an empty log whose start is
@@ -222,7 +225,7 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 func (p *Partition) appendFetchedLocked(records []byte) (commitlog.AppendInfo, error) {
 	log := p.mu.log
 	if h, err := record.ParseHeader(records); err == nil && h.BaseOffset < log.LogEndOffset() &&
-		log.LogEndOffset() == log.LogStartOffset() && h.LastOffset() >= log.LogEndOffset() {
+		log.LogEndOffset() == log.Floor() && h.LastOffset() >= log.LogEndOffset() {
 		if err := log.TruncateFullyAndStartAt(h.BaseOffset); err != nil {
 			return commitlog.AppendInfo{}, err
 		}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"math"
+
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
 )
@@ -13,6 +15,10 @@ const (
 	EarliestLocalTimestamp = -4
 	LatestTieredTimestamp  = -5
 )
+
+// NotAFollower replaces a replica id from a sender that is no broker. Some clients send one, but must not get the
+// offset of a hidden record.
+const NotAFollower cluster.BrokerID = math.MaxInt32
 
 // ListOffsetsPartition asks for the offset of a timestamp, which may be one of the special ones.
 type ListOffsetsPartition struct {
@@ -83,6 +89,9 @@ func (p *Partition) listOffset(replica cluster.BrokerID, isolation Isolation, pa
 			return ListOffsetsResult{}, cluster.OffsetNotAvailable
 		}
 		return ListOffsetsResult{Timestamp: -1, Offset: bound, LeaderEpoch: epoch}, cluster.None
+	}
+	if part.Timestamp == EarliestTimestamp && replica >= 0 && replica != NotAFollower && p.env.undoes() {
+		return ListOffsetsResult{Timestamp: -1, Offset: log.Floor(), LeaderEpoch: cluster.NoLeaderEpoch}, cluster.None
 	}
 	found, ok, err := log.OffsetForTimestamp(part.Timestamp, pace)
 	if err != nil {

@@ -46,7 +46,7 @@ func (m *Manager) DescribeLogDirs(want map[cluster.TopicPartition]bool) []LogDir
 	for _, log := range append(logs, futures...) {
 		tp := log.TopicPartition()
 		if dir := at[log.Dir()]; dir != nil && (want == nil || want[tp]) {
-			r := LogDirReplica{TP: tp, Size: log.Size(), Future: slices.Contains(futures, log)}
+			r := LogDirReplica{TP: tp, Size: log.VisibleSize(), Future: slices.Contains(futures, log)}
 			r.OffsetLag = m.offsetLag(log, r.Future)
 			dir.Replicas = append(dir.Replicas, r)
 		}

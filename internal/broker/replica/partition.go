@@ -74,6 +74,7 @@ type environment struct {
 	throttle *quota.Replication // for leaders on this broker
 	// rackAware is set if consumers are sent to the replicas in their racks.
 	rackAware bool
+	undoes    func() bool // see Options.Undoes
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append.
 	highWatermarkMoved func(cluster.TopicPartition)
 }

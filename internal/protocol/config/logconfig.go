@@ -5,6 +5,7 @@ package config
 import (
 	"maps"
 	"math"
+	"strings"
 	"time"
 
 	"klamm/internal/protocol/record"
@@ -146,3 +147,6 @@ func timestampLimit(limit, difference int64) int64 {
 	}
 	return limit
 }
+
+// IsThrottleKey reports whether a setting of topics or brokers throttles reassignments.
+func IsThrottleKey(key string) bool { return strings.Contains(key, ".replication.throttled.") }

@@ -32,7 +32,7 @@ var topicDefinitions = byName(append([]*Definition{
 	onBroker("compression.gzip.level", def("compression.gzip.level", Int, "-1", Medium, gzipLevel, "Level for compression.type=gzip: 1 to 9, -1 is the library's choice.")),
 	onBroker("compression.lz4.level", def("compression.lz4.level", Int, "9", Medium, between(1, "17"), "Level for compression.type=lz4.")),
 	onBroker("compression.zstd.level", def("compression.zstd.level", Int, "3", Medium, between(-131072, "22"), "Level for compression.type=zstd.")),
-	onBroker("log.trash.retention.ms", own(def("trash.retention.ms", Long, "86400000", High, atLeast(0), "How long the topic can be restored after its deletion. Its data stays on disk for that time; 0 removes it at once."))),
+	onBroker("log.trash.retention.ms", own(def("trash.retention.ms", Long, "86400000", High, atLeast(0), "How long the topic or its records can be restored after their deletion. The data stays on disk for that time; 0 removes it at once."))),
 	own(def(DeletionProtectionKey, Boolean, "false", High, nil, "Whether the topic is protected: nobody can delete it, not even a super user, while this is true.")),
 	own(internal(def(ProtectionEndsKey, Long, "0", Medium, atLeast(0), "Time in milliseconds since 1970 at which deletion.protection ends; 0: never."))),
 	own(internal(def(ProtectionSuspendedKey, Long, "0", Medium, atLeast(0), "Time in milliseconds since 1970 up to which the topic can be deleted although it is protected."))),

@@ -126,7 +126,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	periodic := func(interval time.Duration, logs func() []*Log, work func(*Log)) {
 		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
 	}
-	periodic(m.o.RetentionInterval, m.liveLogs, m.retain)
+	g.Go(func() error {
+		for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = m.o.RetentionInterval {
+			_ = m.Retain(ctx, m.liveLogs()) // it has noted the failure
+		}
+		return nil
+	})
 	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { l.report(timedFlushTask, l.maybeFlushByTime(clock.Millis())) })
 	periodic(m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
 	g.Go(func() error {
@@ -158,14 +163,6 @@ func (m *Manager) checkpointEvery(ctx context.Context, task background.Task, int
 		for _, d := range m.dirs {
 			m.reportDir(d, task, errors.Join(m.removeOutdated(d), write(d, m.logsIn(d)), d.setWhole()))
 		}
-	}
-}
-
-func (m *Manager) retain(l *Log) {
-	n, err := l.applyRetention(m.age.Millis())
-	l.report(retentionTask, err)
-	if n > 0 {
-		m.log.Info("deleted old segments", "partition", l.tp.String(), "segments", n, "offset", l.LogStartOffset())
 	}
 }
 

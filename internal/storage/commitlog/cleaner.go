@@ -25,6 +25,17 @@ func (m *Manager) serveCleaner(ctx context.Context) {
 			if l == nil {
 				break
 			}
+			graceOf, unknown := m.graces(ctx)
+			if unknown != nil && !l.dir.volume.Status().Short {
+				break
+			}
+			if unknown != nil {
+				m.keeper.Sacrificed(l.tp.Topic)
+			} else if !l.mayCompact(job, graceOf) {
+				m.postponeWaiting(postponed, graceOf)
+				postponed[l] = true
+				continue
+			}
 			began, before := time.Now(), l.Size()
 			err := l.clean(ctx, job, m.o.CleanerDedupeBytes())
 			if errors.Is(err, errNoRoomToClean) {
@@ -49,6 +60,16 @@ func (m *Manager) serveCleaner(ctx context.Context) {
 	}
 }
 
+// postponeWaiting marks the logs whose compaction waits for an undo, so that one round does not search for each.
+func (m *Manager) postponeWaiting(postponed map[*Log]bool, graceOf func(*Log) Grace) {
+	for _, l := range m.Logs() {
+		if cfg := l.cfg.Load(); cfg.Compact && l.onDisk.Load() && graceOf(l).CompactedSinceMs != 0 {
+			_, overdue, _ := l.cleanable(cfg, m.age.Millis()) // dirtiest reports errors
+			postponed[l] = postponed[l] || !l.mayCompact(cleanJob{overdue: overdue, cfg: cfg}, graceOf)
+		}
+	}
+}
+
 // errCleanAborted ends a compaction whose log has changed or whose broker stops.
 var errCleanAborted = errors.New("compaction aborted")
 
@@ -60,6 +81,8 @@ var errNoRoomToClean = errors.New("the disk has no space for the compacted copy 
 type cleanJob struct {
 	dirty, upper int64
 	ratio        float64
+	overdue      bool              // by max.compaction.lag.ms
+	cfg          *config.LogConfig // the one that was in force
 }
 
 // dirtiest returns the log with the largest share of dirty bytes, among those that exceed the minimum share or whose
@@ -82,6 +105,7 @@ func (m *Manager) dirtiest(except map[*Log]bool) (*Log, cleanJob) {
 			continue
 		}
 		if best == nil || j.ratio > job.ratio {
+			j.overdue, j.cfg = overdue, cfg
 			best, job = l, j
 		}
 	}
@@ -94,7 +118,7 @@ func (l *Log) cleanable(cfg *config.LogConfig, nowMs int64) (job cleanJob, overd
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := *l.segments.Load()
-	start := l.start.Load()
+	start := l.floor.Load()
 	job.dirty = l.cleaned.Load()
 	if job.dirty < start || job.dirty > list[len(list)-1].base {
 		job.dirty = start

@@ -105,6 +105,8 @@ type Options struct {
 	MaxSmallSegments int
 	// HoldDeleted keeps the directories of deleted topics' replicas until Manager.LetGo.
 	HoldDeleted bool
+	// Hides keeps deleted records until the Keeper gives them up.
+	Hides bool
 	// OnDirFailure is called by Run, once per failed dir, after the manager has removed the dir's logs.
 	OnDirFailure func(dir string, err error)
 	// OnLogFailure is called by Run, once for each log that fails while its dir works.

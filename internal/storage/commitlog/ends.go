@@ -114,7 +114,7 @@ func (l *Log) reaches(end int64, epoch cluster.LeaderEpoch) bool {
 		return false
 	}
 	found, known := l.epochs.forOffset(end - 1)
-	return epoch == cluster.NoLeaderEpoch || !known || end <= l.LogStartOffset() || found == epoch
+	return epoch == cluster.NoLeaderEpoch || !known || end <= l.Floor() || found == epoch
 }
 
 // startEnds replaces the dir's table. The marks of compareEnds must be durable before.

@@ -68,16 +68,6 @@ func (c *epochCache) latest() (logfile.EpochStart, bool) {
 	return c.entries[len(c.entries)-1], true
 }
 
-// earliest returns the first entry.
-func (c *epochCache) earliest() (logfile.EpochStart, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.entries) == 0 {
-		return logfile.EpochStart{Epoch: cluster.NoLeaderEpoch, Start: -1}, false
-	}
-	return c.entries[0], true
-}
-
 // endOffset returns the largest known epoch that is not above the given one, and the offset after its last record
 // (KIP-279). It returns -1, -1 if there is none.
 func (c *epochCache) endOffset(epoch cluster.LeaderEpoch, logEnd int64) (cluster.LeaderEpoch, int64) {

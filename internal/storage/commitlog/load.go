@@ -76,7 +76,7 @@ func (l *Log) load(at loadState) error {
 		l.m.log.Warn("ignoring a log start offset beyond the end of a cleanly closed log",
 			"partition", l.tp.String(), "start", at.start, "end", end, "file", logfile.LogStarts)
 		ld.at.start = 0
-		l.start.Store((*l.segments.Load())[0].base)
+		l.loadStart((*l.segments.Load())[0].base)
 	} else if end < at.start {
 		// A client had deleted the records before the start, and a power cut has removed the end of the log.
 		if err := l.setAside(cutOff{why: "the log ended before its start", offset: end, rest: *l.segments.Load()}); err != nil {
@@ -308,7 +308,7 @@ func (ld *loader) openSegments() error {
 		}
 	}
 	l.setSegments(list)
-	l.start.Store(max(ld.at.start, list[0].base))
+	l.loadStart(max(ld.at.start, list[0].base))
 	slices.Sort(l.producers.snapshots)
 	for _, s := range list[:ld.recoverFrom()] { // recovery builds the indexes of the others
 		ld.openIndexesOf(s, aborted[s.base])
@@ -437,7 +437,7 @@ func (ld *loader) findAborted(s *segment) error {
 	if err := ld.resetAborted(s); err != nil {
 		return err
 	}
-	if err := ld.l.rebuildProducers(max(s.base, ld.l.start.Load())); err != nil {
+	if err := ld.l.rebuildProducers(max(s.base, ld.l.floor.Load())); err != nil {
 		return err
 	}
 	f, err := s.file(logfile.LogSuffix, false)
@@ -511,7 +511,7 @@ func (ld *loader) readTail(s *segment) (end int64, sane bool, err error) {
 // another partition. Followers would otherwise truncate their logs at wrong offsets.
 func (ld *loader) checkEpochs(end int64) error {
 	l := ld.l
-	if known, ok := l.epochs.forOffset(end - 1); ld.lastEpoch < 0 || end <= l.start.Load() || ok && known == ld.lastEpoch {
+	if known, ok := l.epochs.forOffset(end - 1); ld.lastEpoch < 0 || end <= l.floor.Load() || ok && known == ld.lastEpoch {
 		return nil
 	}
 	l.m.log.Warn("leader-epoch-checkpoint contradicts the last batch, rebuilding it from the segments", "partition", l.tp.String(), "dir", l.dir.path)
@@ -593,7 +593,7 @@ func (l *Log) removeStraySnapshots(end int64) error {
 func (ld *loader) publish(end int64) {
 	l := ld.l
 	active := l.active()
-	l.start.Store(min(max(l.start.Load(), ld.at.start), end))
+	l.loadStart(min(max(l.start.Load(), ld.at.start), end))
 	if ld.at.clean {
 		l.recovery.Store(end)
 	} else {
@@ -604,7 +604,7 @@ func (ld *loader) publish(end int64) {
 	}
 	l.metaSynced.Store(ld.at.clean)
 	l.epochs.truncateFromEnd(end)
-	l.epochs.truncateFromStart(l.start.Load())
+	l.epochs.truncateFromStart(l.floor.Load())
 	l.marks.end = OffsetMetadata{Offset: end, SegmentBase: active.base, Position: active.size.Load()}
 	l.noteEnd(end) // of a log that is restored while the broker runs
 	l.marks.hw = OffsetMetadata{Position: -1}

@@ -31,7 +31,7 @@ const noOffset = -1
 // Log is one partition's log (Kafka: UnifiedLog). Safe for concurrent use.
 //
 // Invariants:
-//  1. start <= high watermark <= end; last stable offset <= high watermark.
+//  1. floor <= start <= high watermark <= end; last stable offset <= high watermark.
 //  2. There is at least one segment. Segments are sorted by base offset. Only the last one, the active segment, grows.
 //  3. The log has complete, validated batches with ascending offsets up to the end.
 //  4. There is no file before the first append (onDisk is false), which creates the directory, partition.metadata and
@@ -45,7 +45,9 @@ type Log struct {
 	name     atomic.Pointer[string] // of the partition's directory in the log dir
 	topicID  atomic.Pointer[cluster.TopicID]
 	segments atomic.Pointer[[]*segment]
-	start    atomic.Int64
+	start    atomic.Int64 // the first offset that clients see
+	floor    atomic.Int64 // the first offset that followers see; see hidden.go
+	hidden   hiddenState
 	recovery atomic.Int64 // the recovery point: all records below are durable
 	unstable atomic.Int64 // first unstable offset; -1 if there is none
 	epochs   epochCache
@@ -161,7 +163,7 @@ func (l *Log) Dir() string { return l.dir.path }
 // Config returns the effective configuration.
 func (l *Log) Config() *config.LogConfig { return l.cfg.Load() }
 
-// LogStartOffset returns the first offset that may be read.
+// LogStartOffset returns the first offset that clients may read.
 func (l *Log) LogStartOffset() int64 { return l.start.Load() }
 
 // LogEndOffset returns the offset of the next record.
@@ -197,13 +199,7 @@ func (l *Log) LastStableOffset() int64 {
 func (l *Log) RecoveryPoint() int64 { return l.recovery.Load() }
 
 // Size returns the number of bytes in all segments.
-func (l *Log) Size() int64 {
-	var sum int64
-	for _, s := range *l.segments.Load() {
-		sum += s.size.Load()
-	}
-	return sum
-}
+func (l *Log) Size() int64 { return sizeOf(*l.segments.Load()) }
 
 // Segments returns the number of segments.
 func (l *Log) Segments() int { return len(*l.segments.Load()) }

@@ -101,6 +101,7 @@ func (ld *loader) matchSegments(entries []logfile.ListedSegment) (lost []logfile
 		case size == e.Size, size > e.Size && e.Lost:
 			list[i].listing = listed
 		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
+			ld.l.floor.Store(max(ld.l.floor.Load(), list[i+1].base)) // an undo must not show a gap
 			outdated = true
 		default:
 			lost = append(lost, logfile.ListedSegment{Base: e.Base, Size: max(e.Size, size+1), Lost: true})

@@ -24,9 +24,10 @@ import (
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
 type Manager struct {
-	o    Options
-	log  *slog.Logger
-	dirs []*logDir
+	keeper Keeper // nil without Options.Hides
+	o      Options
+	log    *slog.Logger
+	dirs   []*logDir
 
 	mu        sync.RWMutex // guards the fields below and logDir.logs; not held during IO
 	logs      map[cluster.TopicPartition]*Log

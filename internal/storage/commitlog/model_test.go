@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -13,6 +14,7 @@ import (
 // model is a log as plain values: the epoch of every offset from start to end.
 type model struct {
 	start, end, hw int64
+	kept           int64 // the start before the changes that can be undone
 	batches        []modelBatch
 	promised       int64 // flushed up to here
 }
@@ -55,7 +57,7 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		b := newBroker(t)
-		b.opts.Log = quiet
+		b.opts.Log, b.opts.Hides = quiet, rapid.Bool().Draw(rt, "hides")
 		b.cfg.SegmentBytes, b.cfg.IndexIntervalBytes, b.cfg.RetentionMs = 1200, 150, -1
 		b.open()
 		l := b.log("t", 0)
@@ -65,6 +67,7 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 			b.open()
 			l = b.log("t", 0)
 			m.start = l.LogStartOffset() // moves up durably only with the checkpoint, or with segments
+			m.kept = min(m.kept, m.start)
 			hw, err := l.SetHighWatermark(m.hw)
 			if err != nil {
 				rt.Fatal(err)
@@ -107,8 +110,18 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 				m.start = max(m.start, to)
 			},
 			"retention": func(rt *rapid.T) {
-				if _, err := l.applyRetention(clock); err != nil {
+				g := Grace{Leads: true, Hides: true, From: m.kept, Erases: rapid.Bool().Draw(rt, "erases")}
+				if _, _, err := l.retain(clock, l.noteForRetention(), g); err != nil || l.Floor() < m.kept {
+					rt.Fatalf("the floor is %d, want %d: %v", l.Floor(), m.kept, err)
+				}
+			},
+			"purge": func(*rapid.T) { m.kept = m.start },
+			"undo": func(rt *rapid.T) {
+				if err := errors.Join(l.Show(m.kept), b.SaveLogStarts([]*Log{l})); err != nil {
 					rt.Fatal(err)
+				}
+				if b.opts.Hides {
+					m.start = m.kept
 				}
 			},
 			"flush": func(rt *rapid.T) {
@@ -138,7 +151,7 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 				if err := l.TruncateFullyAndStartAt(to); err != nil {
 					rt.Fatal(err)
 				}
-				*m = model{start: to, end: to, hw: to}
+				*m = model{start: to, kept: to, end: to, hw: to}
 				if err := l.Flush(); err != nil { // only a file name records the new start
 					rt.Fatal(err)
 				}
@@ -188,4 +201,10 @@ func checkModel(rt *rapid.T, l *Log, m *model) {
 			rt.Fatalf("epoch %d ends at %d %d, want %d", last.epoch, e, end, m.end)
 		}
 	}
+}
+
+// applyRetention runs a retention check for which no change can be undone.
+func (l *Log) applyRetention(nowMs int64) (int, error) {
+	n, _, err := l.retain(nowMs, l.noteForRetention(), Grace{Leads: true})
+	return n, err
 }

@@ -46,7 +46,7 @@ func NewMove(from, to *Log) (*Move, error) {
 	if err := mv.align(); err != nil {
 		return nil, err
 	}
-	if to.LogEndOffset() > to.LogStartOffset() {
+	if to.LogEndOffset() > to.Floor() {
 		mv.compacted = min(mv.compacted, to.cleaned.Load())
 	}
 	return mv, mv.follow()
@@ -69,7 +69,7 @@ func (l *Log) takeCut() int64 {
 // align truncates a copy that another Move has made, perhaps before a crash that removed the end of either log. It
 // compares offsets and leader epochs, as brokers do (KIP-279).
 func (mv *Move) align() error {
-	if start := mv.from.LogStartOffset(); mv.to.LogStartOffset() > start {
+	if start := mv.from.Floor(); mv.to.Floor() > start {
 		return mv.to.TruncateFullyAndStartAt(start) // only the copy's new start has survived the crash
 	}
 	if end := mv.from.LogEndOffset(); mv.to.LogEndOffset() > end {
@@ -77,16 +77,16 @@ func (mv *Move) align() error {
 			return err
 		}
 	}
-	for mv.to.LogEndOffset() > mv.to.LogStartOffset() {
+	for mv.to.LogEndOffset() > mv.to.Floor() {
 		epoch, known := mv.to.LatestEpoch()
 		common, end := mv.from.OffsetForLeaderEpoch(epoch)
 		if !known || end < 0 {
-			return mv.to.TruncateFullyAndStartAt(mv.from.LogStartOffset()) // it is unknown which records they have in common
+			return mv.to.TruncateFullyAndStartAt(mv.from.Floor()) // it is unknown which records they have in common
 		}
 		own := mv.to.LogEndOffset()
 		if common != epoch {
 			if _, own = mv.to.OffsetForLeaderEpoch(common); own < 0 {
-				own = mv.to.LogStartOffset()
+				own = mv.to.Floor()
 			}
 		}
 		if _, err := mv.to.TruncateTo(min(own, end)); err != nil || common == epoch {
@@ -104,33 +104,31 @@ func (mv *Move) follow() error {
 			return err
 		}
 	}
-	start := from.LogStartOffset()
-	if end := to.LogEndOffset(); end < start || to.LogStartOffset() == end && end != start {
+	start := from.Floor()
+	if end := to.LogEndOffset(); end < start || to.Floor() == end && end != start {
 		return to.TruncateFullyAndStartAt(start)
 	}
 	if _, err := to.SetHighWatermark(from.HighWatermark()); err != nil {
 		return err
 	}
-	if start <= to.LogStartOffset() {
+	if start <= to.Floor() {
 		return nil
 	}
-	if err := to.MaybeIncrementLogStartOffset(start, "the log that is moved starts there"); err != nil {
-		return err
-	}
-	return to.dropBelowStart()
+	return to.dropBelow(start)
 }
 
-// dropBelowStart deletes the segments before the log's start.
-func (l *Log) dropBelowStart() error {
+// dropBelow raises the floor of a copy, and deletes the segments before it.
+func (l *Log) dropBelow(floor int64) error {
+	if err := l.MaybeIncrementLogStartOffset(floor, "the log that is moved starts there"); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
 		return err
 	}
-	_, err := l.deleteOldest("log start offset", func(_, next *segment) (bool, error) {
-		return next != nil && next.base <= l.start.Load(), nil
-	})
-	return l.ioError(err)
+	l.raiseFloor(floor)
+	return l.ioError(l.deleteOldest(max(floorSegment(*l.segments.Load(), floor), 0)))
 }
 
 // Step copies about limit bytes, but at least one batch, and returns the number of bytes. done is true if the copy
@@ -163,7 +161,7 @@ func (mv *Move) Step(limit int) (n int, done bool, err error) {
 // read reads the next batches into buf. If the log was truncated, or retention has deleted the records after the end of
 // the copy, it returns no bytes, and done is false.
 func (mv *Move) read(limit int) (n int, done bool, err error) {
-	r, err := mv.from.Read(mv.to.LogEndOffset(), ReadOptions{MaxBytes: limit, Isolation: LogEnd, MinOneMessage: true})
+	r, err := mv.from.Read(mv.to.LogEndOffset(), ReadOptions{MaxBytes: limit, Isolation: LogEnd, MinOneMessage: true, Hidden: true})
 	if Code(err) == cluster.OffsetOutOfRange {
 		return 0, false, nil
 	}
@@ -187,7 +185,7 @@ func (mv *Move) read(limit int) (n int, done bool, err error) {
 func (mv *Move) append(b []byte) error {
 	_, err := mv.to.AppendAsFollower(b)
 	var unexpected *UnexpectedOffsetError
-	if errors.As(err, &unexpected) && mv.to.LogStartOffset() == unexpected.Next {
+	if errors.As(err, &unexpected) && mv.to.Floor() == unexpected.Next {
 		// The log starts inside its first batch.
 		if err = mv.to.TruncateFullyAndStartAt(unexpected.First); err == nil {
 			_, err = mv.to.AppendAsFollower(b)
@@ -263,7 +261,9 @@ func (l *Log) takeOver(from *Log, compacted int64) {
 		s := l.active()
 		l.setEnd(OffsetMetadata{Offset: end, SegmentBase: s.base, Position: s.size.Load()})
 	}
-	l.start.Store(max(l.start.Load(), from.start.Load()))
+	l.floor.Store(max(l.floor.Load(), from.floor.Load()))
+	l.start.Store(max(l.floor.Load(), from.start.Load()))
+	l.hidden.copied.Store(from.hidden.copied.Load())
 	l.epochs.copyOf(&from.epochs)
 	p := &l.producers
 	p.entries = make(map[int64]*producerEntry, len(from.producers.entries))

@@ -37,10 +37,7 @@ func (l *Log) OffsetForTimestamp(ts int64, pace func()) (found TimestampOffset, 
 		return TimestampOffset{-1, l.LogEndOffset(), e.Epoch}, true, nil
 	case EarliestTimestamp, EarliestLocalTimestamp:
 		start := l.start.Load()
-		epoch := cluster.NoLeaderEpoch
-		if e, ok := l.epochs.earliest(); ok && e.Start <= start {
-			epoch = e.Epoch
-		}
+		epoch, _ := l.epochs.forOffset(start)
 		return TimestampOffset{-1, start, epoch}, true, nil
 	case LatestTieredTimestamp: // there is no tiered storage
 		return TimestampOffset{-1, -1, cluster.NoLeaderEpoch}, true, nil
@@ -76,7 +73,7 @@ type segmentTimes struct {
 }
 
 func (l *Log) timestampView() ([]segmentTimes, error) {
-	list := *l.segments.Load()
+	list := l.visibleSegments()
 	out := make([]segmentTimes, 0, len(list))
 	for _, s := range list {
 		largest, err := s.largestTimestamp()

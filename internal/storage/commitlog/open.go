@@ -302,7 +302,7 @@ func (m *Manager) readCheckpoint(d *logDir, name string) (offsets map[cluster.To
 func (l *Log) breakOff(at loadState, err error) {
 	l.release()
 	l.setSegments([]*segment{l.newSegment(0)})
-	l.start.Store(at.start)
+	l.loadStart(at.start)
 	l.recovery.Store(at.recoveryPoint)
 	l.cleaned.Store(at.cleaned)
 	l.marks.hw = OffsetMetadata{Offset: at.highWatermark, Position: -1}

@@ -237,7 +237,7 @@ func (l *Log) allowJump(producerID int64, now cluster.LeaderEpoch) {
 	if e.n > 0 {
 		last = e.batches[e.n-1].lastOffset
 	}
-	then, known := l.epochs.forOffset(max(last, l.LogStartOffset()))
+	then, known := l.epochs.forOffset(max(last, l.Floor()))
 	e.resumed = known && now-then >= cluster.RestorationRise
 }
 

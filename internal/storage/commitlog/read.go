@@ -23,6 +23,7 @@ type ReadOptions struct {
 	Isolation Isolation
 	// MinOneMessage returns the complete first batch even if it is larger than MaxBytes.
 	MinOneMessage bool
+	Hidden        bool // the read may begin at the floor
 }
 
 // ReadResult is the result of a read. The caller must release Records.
@@ -85,7 +86,11 @@ func (l *Log) readOnce(offset int64, o ReadOptions) (ReadResult, error) {
 	}
 	r.MaxOffset = bound.Offset
 	r.Fetch = OffsetMetadata{Offset: offset, Position: -1}
-	if offset < r.LogStartOffset || offset > end.Offset {
+	first := &l.start
+	if o.Hidden {
+		first = &l.floor
+	}
+	if offset < first.Load() || offset > end.Offset {
 		return ReadResult{}, l.outOfRange(offset, r.LogStartOffset, end.Offset)
 	}
 	if offset >= bound.Offset {
@@ -103,7 +108,7 @@ func (l *Log) readOnce(offset int64, o ReadOptions) (ReadResult, error) {
 	if err := l.readFrom(list, offset, bound, o, &r); err != nil {
 		return ReadResult{}, err
 	}
-	if start := l.start.Load(); offset < start { // retention has passed the offset in the meantime, and the slice may start after it
+	if start := first.Load(); offset < start { // retention has passed the offset in the meantime, and the slice may start after it
 		r.Records.Release()
 		return ReadResult{}, l.outOfRange(offset, start, end.Offset)
 	}

@@ -22,7 +22,7 @@ func (ld *loader) recover() (int64, error) {
 	ld.recoveredFrom = base
 	// Do not trust later snapshots: they may not have reached the disk before the crash.
 	doubtful := l.setAsideSnapshots(base)
-	if err := l.rebuildProducers(max(base, l.start.Load())); err != nil {
+	if err := l.rebuildProducers(max(base, l.floor.Load())); err != nil {
 		return 0, err
 	}
 	end := base
@@ -39,6 +39,8 @@ func (ld *loader) recover() (int64, error) {
 			// Compaction only works below the recovery point. So the gap is a loss, or was copied from a leader.
 			if s.base > max(end, ld.at.recoveryPoint, ld.at.start) {
 				ld.beforeGaps = append(ld.beforeGaps, list[i-1])
+			} else if s.base > max(end, ld.at.recoveryPoint) {
+				l.floor.Store(max(l.floor.Load(), s.base)) // an undo must not show a gap
 			}
 			l.producers.mapEnd = s.base
 			if err := l.takeSnapshot(); err != nil {

@@ -29,15 +29,16 @@ type PendingDelete struct {
 // removal is a directory, or a list of files, that will be removed.
 type removal struct {
 	wait.Place
-	dir   *logDir
-	name  string    // of the directory; "" if it is a list of files
-	held  *heldName // not nil: do not remove the directory until LetGo
-	log   *Log      // the log that the files belong to
-	files []string  // names in the log's directory
-	since time.Time
-	due   time.Time
-	tries int
-	err   error
+	dir    *logDir
+	name   string    // of the directory; "" if it is a list of files
+	held   *heldName // not nil: do not remove the directory until LetGo
+	log    *Log      // the log that the files belong to
+	files  []string  // names in the log's directory
+	since  time.Time
+	due    time.Time
+	tries  int
+	purged bool // see Free
+	err    error
 }
 
 // removals is the queue of directories and files to remove. Failed removals are retried without end, after increasing

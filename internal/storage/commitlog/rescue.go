@@ -148,7 +148,8 @@ func (r *Rescue) RemoveTrash(may func(cluster.TopicID) bool) map[cluster.TopicID
 const rescueTrashMin = 16 << 10
 
 // RemoveExpired removes the segments that retention would delete. settings returns nil for a topic that must stay.
-func (r *Rescue) RemoveExpired(settings func(topic string) *config.LogConfig) {
+// It returns the topics that have lost segments, which an undo may have needed.
+func (r *Rescue) RemoveExpired(settings func(topic string) *config.LogConfig) (topics []string) {
 	now := min(time.Now().UnixMilli(), lastWrite(r.dirs).Add(24*time.Hour).UnixMilli()) // the clock may be wrong
 	starts := map[string]map[cluster.TopicPartition]int64{}
 	for _, d := range r.dirs {
@@ -160,13 +161,14 @@ func (r *Rescue) RemoveExpired(settings func(topic string) *config.LogConfig) {
 			return
 		}
 		if cfg := settings(tp.Topic); cfg != nil && cfg.Delete {
-			r.warn(r.expire(d, cfg, starts[d.Path][tp], now))
+			r.warn(r.expire(d, cfg, starts[d.Path][tp], now, func() { topics = append(topics, tp.Topic) }))
 		}
 	})
+	return slices.Compact(topics)
 }
 
 // expire removes the oldest segments of one log.
-func (r *Rescue) expire(d rescueDir, cfg *config.LogConfig, start, nowMs int64) error {
+func (r *Rescue) expire(d rescueDir, cfg *config.LogConfig, start, nowMs int64, removing func()) error {
 	var bases, sizes []int64
 	var size int64
 	for _, f := range d.files {
@@ -195,6 +197,7 @@ func (r *Rescue) expire(d rescueDir, cfg *config.LogConfig, start, nowMs int64) 
 				return err
 			}
 		}
+		removing()
 		if err := d.removeSegment(bases[i]); err != nil {
 			return err
 		}

@@ -1,10 +1,13 @@
 package commitlog
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 )
@@ -32,107 +35,124 @@ func (l *Log) raiseStart(offset int64, reason string) {
 	}
 	// Kafka raises the recovery point, too, without a flush. A power cut could then remove the end of the segment.
 	l.start.Store(offset)
-	l.epochs.truncateFromStart(offset)
-	l.m.later(l)
-	p := &l.producers
-	p.replicated(offset)
-	p.mapEnd = max(p.mapEnd, offset)
+	if !l.m.o.Hides {
+		l.raiseFloor(offset)
+	}
+	l.producers.replicated(offset)
 	l.updateUnstable()
 	l.m.log.Debug("log start offset moved", "partition", l.tp.String(), "offset", offset, "reason", reason)
 }
 
-// applyRetention deletes the segments that are below the log start or exceed the retention size or time. It returns
-// their number.
-func (l *Log) applyRetention(nowMs int64) (int, error) {
-	if err := l.checkExpired(nowMs); err != nil {
-		return 0, l.ioError(err)
+// retain deletes the segments that are below the log start or exceed the retention size or time, unless an undo needs
+// them. It returns their number, and the offset up to which clients should see no records.
+func (l *Log) retain(nowMs int64, n noted, g Grace) (deleted int, expired int64, err error) {
+	present := n.cfg.Retention()
+	kept := present
+	if g.Former != nil {
+		kept = present.Union(*g.Former)
+		err = l.checkExpired(nowMs, kept)
+	}
+	if err := cmp.Or(err, l.checkExpired(nowMs, present)); err != nil {
+		return 0, 0, l.ioError(err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.usable() != nil || !l.onDisk.Load() || l.keepsAllRecords() {
+	if !l.isAsNoted(n) {
+		return 0, 0, nil
+	}
+	if g.Hides {
+		n.start = min(n.start, g.From)
+	}
+	if g.Leads || n.copied {
+		l.raiseFloor(min(n.start, l.start.Load()))
+	}
+	list := *l.segments.Load()
+	deleted = max(floorSegment(list, l.floor.Load()), 0)
+	// Kafka keeps the active segment until it rolls, which needs new records.
+	if l.floor.Load() >= l.LogEndOffset() && l.active().size.Load() > 0 && (g.Erases || l.dir.volume.Status().Short) {
+		deleted = len(list)
+	}
+	more, err := l.countExpired(list[deleted:], kept, nowMs)
+	deleted += more
+	if err = errors.Join(err, l.deleteOldest(deleted)); err == nil {
+		expired, err = l.spare(nowMs, present, g)
+	}
+	if err == nil && present.Delete && present.Ms >= 0 {
+		err = l.noteRetentionBlockLocked(n.cfg.RetentionMs)
+	}
+	return deleted, expired, l.ioError(err)
+}
+
+// spare returns the offset below which the log only has records because of a grace, and notes their size. If all have
+// expired it rolls the log, as their deletion would.
+func (l *Log) spare(nowMs int64, present config.Retention, g Grace) (upTo int64, err error) {
+	if !g.Hides && g.Former == nil {
+		l.hidden.spared.Store(0)
 		return 0, nil
 	}
-	cfg := l.cfg.Load()
-	deleted, err := l.deleteOldest("log start offset", func(_, next *segment) (bool, error) {
-		if next == nil { // Kafka keeps the active segment until it rolls, which needs new records
-			return l.LogEndOffset() <= l.start.Load() && l.dir.volume.Status().Short, nil
+	visible := l.visibleSegments()
+	n, err := l.countExpired(visible, present, nowMs)
+	if upTo = l.LogEndOffset(); n < len(visible) {
+		upTo = max(visible[n].base, l.start.Load())
+	} else if _, err := l.rollLocked(upTo); err != nil {
+		return 0, err
+	}
+	spared := l.SizeBelow(upTo)
+	if l.awaitsUndo(g) {
+		spared = max(spared, l.SizeBelow(l.active().base))
+	}
+	l.hidden.spared.Store(spared)
+	return upTo, err
+}
+
+// countExpired returns how many segments exceed the retention size or time, from the first of a list that ends with
+// the active one. Their records are all below the high watermark (Kafka: UnifiedLog.deleteOldSegments).
+func (l *Log) countExpired(list []*segment, r config.Retention, nowMs int64) (n int, _ error) {
+	if !r.Delete {
+		return 0, nil
+	}
+	hw, end, left := l.HighWatermark(), l.LogEndOffset(), sizeOf(list)
+	for ; n < len(list); n++ {
+		s, isActive := list[n], n+1 == len(list)
+		if isActive && (hw < end || s.size.Load() == 0) || !isActive && hw < list[n+1].base {
+			break
 		}
-		return next.base <= l.start.Load(), nil
-	})
-	if err != nil || !cfg.Delete {
-		return deleted, l.ioError(err)
-	}
-	if excess := l.Size() - cfg.RetentionBytes; cfg.RetentionBytes >= 0 && excess >= 0 {
-		n, err := l.deleteOldest("retention size", func(s, _ *segment) (bool, error) {
-			size := s.size.Load()
-			if excess < size {
-				return false, nil
-			}
-			excess -= size
-			return true, nil
-		})
-		deleted += n
-		if err != nil {
-			return deleted, l.ioError(err)
+		if left -= s.size.Load(); r.Bytes >= 0 && left >= r.Bytes {
+			continue
 		}
-	}
-	if cfg.RetentionMs < 0 {
-		return deleted, nil
-	}
-	n, err := l.deleteOldest("retention time", func(s, _ *segment) (bool, error) {
+		if r.Ms < 0 {
+			break
+		}
 		largest, err := s.largestTimestamp()
-		return err == nil && nowMs-largest > cfg.RetentionMs.Milliseconds() && !s.unchecked, err
-	})
-	if err == nil {
-		err = l.noteRetentionBlockLocked(cfg.RetentionMs)
+		if err != nil || nowMs-largest <= r.Ms || s.unchecked {
+			return n, err
+		}
 	}
-	return deleted + n, l.ioError(err)
+	return n, nil
 }
 
 // keepsAllRecords reports whether retention and compaction must leave the log unchanged for now.
 func (l *Log) keepsAllRecords() bool { return l.kept.Load() || l.HasLostSegments() }
 
-// deleteOldest deletes the oldest segments for which give returns true and whose records are all below the high
-// watermark (Kafka: UnifiedLog.deleteOldSegments). If the active segment is among them, it rolls the log first.
-func (l *Log) deleteOldest(reason string, give func(s, next *segment) (bool, error)) (int, error) {
-	list := *l.segments.Load()
-	hw, end := l.HighWatermark(), l.LogEndOffset()
-	n := 0
-	for ; n < len(list); n++ {
-		var next *segment
-		upper := end
-		if n+1 < len(list) {
-			next = list[n+1]
-			upper = next.base
-		}
-		if hw < upper || next == nil && list[n].size.Load() == 0 {
-			break
-		}
-		ok, err := give(list[n], next)
-		if err != nil {
-			return 0, err
-		}
-		if !ok {
-			break
-		}
-	}
+// deleteOldest deletes n segments. If the active segment is among them, it rolls the log first.
+func (l *Log) deleteOldest(n int) error {
 	if n == 0 {
-		return 0, nil
+		return nil
 	}
-	if n == len(list) {
-		if _, err := l.rollLocked(end); err != nil {
-			return 0, err
+	if n == l.Segments() {
+		if _, err := l.rollLocked(l.LogEndOffset()); err != nil {
+			return err
 		}
-		list = *l.segments.Load()
 	}
-	gone := list[:n]
-	l.raiseStart(list[n].base, reason)
-	l.setSegments(slices.Clone(list[n:]))
-	if err := l.discard(gone); err != nil {
-		return n, err
-	}
+	list := *l.segments.Load()
 	first := list[n].base
-	return n, l.removeSnapshots(func(o int64) bool { return o < first })
+	l.raiseStart(first, "retention")
+	l.raiseFloor(first)
+	l.setSegments(slices.Clone(list[n:]))
+	if err := l.discard(list[:n]); err != nil {
+		return err
+	}
+	return l.removeSnapshots(func(o int64) bool { return o < first })
 }
 
 // maybeFlushByTime flushes a log whose oldest unflushed record has waited for flush.ms. nowMs is the time of
@@ -148,9 +168,9 @@ func (l *Log) maybeFlushByTime(nowMs int64) error {
 // checkExpired checks the largest timestamps of the segments that are too old. After a start these come from the time
 // indexes, and a damaged index, such as one of zeros, must not cost records. If the segment's file was written that
 // long ago, too, the two agree. Otherwise the batches decide. checkExpired reads them without the log's mutex.
-func (l *Log) checkExpired(nowMs int64) error {
-	for cfg := l.cfg.Load(); cfg.Delete && cfg.RetentionMs >= 0; {
-		s, err := l.firstUnchecked(nowMs - cfg.RetentionMs.Milliseconds())
+func (l *Log) checkExpired(nowMs int64, r config.Retention) error {
+	for r.Delete && r.Ms >= 0 {
+		s, err := l.firstUnchecked(nowMs - r.Ms)
 		if err != nil || s == nil {
 			return err
 		}
@@ -169,12 +189,13 @@ func (l *Log) firstUnchecked(before int64) (*segment, error) {
 	if l.usable() != nil || !l.onDisk.Load() || l.keepsAllRecords() {
 		return nil, nil
 	}
+	firstVisible := l.visibleSegments()[0].base
 	for _, s := range *l.segments.Load() {
 		largest, err := s.largestTimestamp()
-		if err != nil || largest >= before {
+		if err != nil || largest >= before && s.base >= firstVisible {
 			return nil, err
 		}
-		if !s.unchecked {
+		if !s.unchecked || largest >= before {
 			continue
 		}
 		fi, err := l.dir.fs.Stat(s.path(logfile.LogSuffix))

@@ -21,7 +21,7 @@ func (l *Log) RetentionBlock() (RetentionBlock, bool) {
 // noteRetentionBlockLocked looks for a RetentionBlock. It ignores a timestamp that delays the retention only a little,
 // as that of a producer in the wrong time zone does.
 func (l *Log) noteRetentionBlockLocked(retention time.Duration) error {
-	list := *l.segments.Load()
+	list := l.visibleSegments()
 	oldest := list[0]
 	if oldest.maxTimestamp <= time.Now().UnixMilli()+max(time.Hour, retention/10).Milliseconds() {
 		l.retentionBlock.Store(nil)
@@ -31,7 +31,7 @@ func (l *Log) noteRetentionBlockLocked(retention time.Duration) error {
 		if _, err := l.rollLocked(l.LogEndOffset()); err != nil {
 			return err
 		}
-		list = *l.segments.Load()
+		list = l.visibleSegments()
 	}
 	if len(list) > 1 {
 		l.retentionBlock.Store(&RetentionBlock{oldest.maxTimestamp, list[1].base})

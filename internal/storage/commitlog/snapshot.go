@@ -158,7 +158,7 @@ func (l *Log) confirmSnapshots(aside []int64) error {
 // removes unreadable snapshots, because the batches have the same information.
 func (l *Log) loadSnapshot(upTo int64) error {
 	p := &l.producers
-	start := l.start.Load()
+	start := l.floor.Load()
 	p.reset(start)
 	p.snapEnd = start
 	for i := len(p.snapshots) - 1; i >= 0; i-- {

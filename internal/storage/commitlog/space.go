@@ -68,7 +68,8 @@ func (m *Manager) Contents(v *volume.Volume) (c volume.Contents) {
 	for _, logs := range [][]*Log{m.sortedLogs(), m.Futures()} {
 		for _, l := range logs {
 			if l.dir.volume == v && !l.isUnavailable() {
-				c.Logs += l.Size()
+				spared := l.SparedBytes()
+				c.Logs, c.Trash = c.Logs+l.Size()-spared, c.Trash+spared
 			}
 		}
 	}
@@ -103,19 +104,16 @@ func (m *Manager) relieve(ctx context.Context, v *volume.Volume) {
 		m.removal.crowds.Set()
 	}
 	if s.Short && m.named.Load() { // before that, logs that the store does not know may lack the mark of Keep
-		for _, l := range m.sortedLogs() {
-			if ctx.Err() == nil && l.dir.volume == v && !l.isUnavailable() {
-				m.retain(l)
-			}
-		}
+		isElsewhere := func(l *Log) bool { return l.dir.volume != v || l.isUnavailable() }
+		_ = m.Retain(ctx, slices.DeleteFunc(slices.Clone(m.sortedLogs()), isElsewhere)) // it has noted the failure
 	}
 	if s.Shortfall > 0 || s.Room[volume.Copy] == 0 {
 		m.HurryRemovals(v)
 	}
 }
 
-// HurryRemovals ends the delay of the deleted files on a volume. It reports whether there are whole directories among
-// them. Removals that have failed keep their pauses, and do not count.
+// HurryRemovals ends the delay of the deleted files on a volume. It reports whether there are whole directories or
+// purged records among them. Removals that have failed keep their pauses, and do not count.
 func (m *Manager) HurryRemovals(v *volume.Volume) (dirs bool) {
 	r := &m.removal
 	r.mu.Lock()
@@ -124,15 +122,19 @@ func (m *Manager) HurryRemovals(v *volume.Volume) (dirs bool) {
 		if x.held != nil || x.tries > 0 || x.dir.volume != v {
 			continue
 		}
-		dirs = dirs || x.name != ""
-		if x.Queued() {
-			r.due.Remove(x)
-			r.due.Add(x, clock.Nanos())
-			r.urgent.Set()
-			r.wake.Set()
-		}
+		dirs = dirs || x.name != "" || x.purged
+		r.hurryLocked(x)
 	}
 	return dirs
+}
+
+func (r *removals) hurryLocked(x *removal) {
+	if x.Queued() {
+		r.due.Remove(x)
+		r.due.Add(x, clock.Nanos())
+		r.urgent.Set()
+		r.wake.Set()
+	}
 }
 
 // isBetterHome reports whether a new log should rather be in this dir than in another one. The caller holds Manager.mu.

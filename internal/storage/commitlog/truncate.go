@@ -134,6 +134,8 @@ func (l *Log) restartLocked(offset int64) error {
 	}
 	l.setSegments([]*segment{s})
 	l.start.Store(offset)
+	l.floor.Store(offset)
+	l.hidden.lowerings.Add(1)
 	l.emptied.Store(noOffset)
 	l.marks.Lock()
 	l.marks.end = OffsetMetadata{Offset: offset, SegmentBase: offset}
@@ -177,7 +179,9 @@ func (l *Log) lowerStart(offset int64) error {
 	if offset >= max(l.start.Load(), l.savedStart) {
 		return nil
 	}
+	l.floor.Store(min(l.floor.Load(), offset))
 	l.start.Store(min(l.start.Load(), offset))
+	l.hidden.lowerings.Add(1)
 	l.savedStart = min(l.savedStart, offset)
 	if !l.onDisk.Load() {
 		return nil

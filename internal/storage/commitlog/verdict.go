@@ -50,7 +50,7 @@ func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
 	lost := l.lostEntries()
 	f.Hole = len(lost) > 0 && lost[0].Base < l.active().base // otherwise only the end is missing
-	f.HasRecords = l.LogEndOffset() > l.LogStartOffset()
+	f.HasRecords = l.LogEndOffset() > l.Floor()
 	return f
 }
 
@@ -85,7 +85,7 @@ func (m *Manager) SetComplete(logs []*Log) error {
 // no record.
 func (l *Log) LastRecord() (cluster.LeaderEpoch, int64) {
 	end := l.LogEndOffset()
-	if end == l.LogStartOffset() {
+	if end == l.Floor() {
 		return cluster.NoLeaderEpoch, end
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)

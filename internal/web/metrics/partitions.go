@@ -40,10 +40,10 @@ func (e emitter) partitions(o PartitionOptions) {
 			shown++
 			labels := []string{"topic", topic.Name, "partition", partitionLabel(p.Index)}
 			if here {
-				e.gauge("kafka_log_log_size", "size of the partition's log on this broker, in bytes", float64(log.Size()), labels...)
+				e.gauge("kafka_log_log_size", "size of the partition's log on this broker, in bytes", float64(log.VisibleSize()), labels...)
 				e.gauge("kafka_log_log_logendoffset", "offset of the next record", float64(log.LogEndOffset()), labels...)
 				e.gauge("kafka_log_log_logstartoffset", "offset of the first record", float64(log.LogStartOffset()), labels...)
-				e.gauge("kafka_log_log_numlogsegments", "number of segments", float64(log.Segments()), labels...)
+				e.gauge("kafka_log_log_numlogsegments", "number of segments", float64(log.VisibleSegments()), labels...)
 			}
 			if leads {
 				e.replication(p, o.MinISR(topic.Name), labels)

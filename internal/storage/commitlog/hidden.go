@@ -1,0 +1,109 @@
+package commitlog
+
+import "sync/atomic"
+
+// A log has two first offsets. Clients see the records from its start on, and followers those from its floor on. The
+// records in between are hidden: an undo shows them again by lowering the start, and moves no file. Only the retention
+// check raises the floor. It is not stored, so a loaded log has it at its first segment until then. Without
+// Options.Hides, the floor always equals the start.
+
+// hiddenState is the part of a Log that concerns hidden records.
+type hiddenState struct {
+	lowerings atomic.Int64 // counts the times that the start has fallen
+	// copied is set once the start comes from a leader. A replica that was away may have missed an undo.
+	copied atomic.Bool
+	spared atomic.Int64 // see SparedBytes
+}
+
+// Floor returns the first offset that followers may read.
+func (l *Log) Floor() int64 { return l.floor.Load() }
+
+// FirstStoredOffset returns the base offset of the oldest segment, whose file also has records below the floor.
+func (l *Log) FirstStoredOffset() int64 { return (*l.segments.Load())[0].base }
+
+// visibleSegments leaves out the segments that Kafka would remove at its next retention check.
+func (l *Log) visibleSegments() []*segment {
+	list := *l.segments.Load()
+	if !l.m.o.Hides {
+		return list
+	}
+	return list[max(floorSegment(list, l.start.Load()), 0):]
+}
+
+// VisibleSize is Size without the hidden segments.
+func (l *Log) VisibleSize() int64 { return sizeOf(l.visibleSegments()) }
+
+// VisibleSegments is Segments without the hidden ones.
+func (l *Log) VisibleSegments() int { return len(l.visibleSegments()) }
+
+func sizeOf(list []*segment) (sum int64) {
+	for _, s := range list {
+		sum += s.size.Load()
+	}
+	return sum
+}
+
+// SizeBelow returns the bytes of the segments whose records are all below an offset.
+func (l *Log) SizeBelow(offset int64) int64 {
+	list := *l.segments.Load()
+	if offset >= l.LogEndOffset() {
+		return sizeOf(list)
+	}
+	return sizeOf(list[:max(floorSegment(list, offset), 0)])
+}
+
+// SparedBytes returns the bytes that the last retention check has kept for an undo. While compaction waits, that is an
+// upper limit.
+func (l *Log) SparedBytes() int64 { return l.hidden.spared.Load() }
+
+// Show lowers the start to an offset, or to the floor. The caller saves it with SaveLogStarts.
+func (l *Log) Show(offset int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	start := l.start.Load()
+	if offset = max(offset, l.floor.Load()); offset < start {
+		l.savedStart = max(l.savedStart, start)
+		l.start.Store(offset)
+		l.hidden.lowerings.Add(1) // after the start, since noteForRetention reads it before
+		l.hidden.spared.Store(0)
+		l.updateUnstable()
+	}
+	return nil
+}
+
+// CopyStart gives a follower's log the start of its leader, as far as it has the records.
+func (l *Log) CopyStart(offset int64, mayFall bool) (err error) {
+	switch start := l.start.Load(); {
+	case offset > start:
+		err = l.MaybeIncrementLogStartOffset(min(offset, l.HighWatermark()), "leader's log start offset moved")
+	case mayFall && offset >= 0 && max(offset, l.floor.Load()) < start:
+		err = l.Show(offset)
+	}
+	if err == nil && !l.hidden.copied.Load() {
+		l.hidden.copied.Store(true)
+	}
+	return err
+}
+
+// raiseFloor gives up the records below an offset that is not above the start. The caller holds mu.
+func (l *Log) raiseFloor(offset int64) {
+	if offset <= l.floor.Load() {
+		return
+	}
+	l.floor.Store(offset)
+	l.epochs.truncateFromStart(offset)
+	l.m.later(l)
+	l.producers.mapEnd = max(l.producers.mapEnd, offset)
+}
+
+// loadStart sets the start of a log that is being loaded, and the floor below it.
+func (l *Log) loadStart(offset int64) {
+	l.start.Store(offset)
+	if l.m.o.Hides {
+		offset = min(offset, max(l.floor.Load(), l.FirstStoredOffset()))
+	}
+	l.floor.Store(offset)
+}
