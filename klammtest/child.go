@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"os/signal"
 	"syscall"
@@ -63,7 +64,9 @@ func (j job) run(ctx context.Context, ready func()) error {
 	if j.Broker == 0 {
 		return node.RunDevStore(ctx, j.Dir, log, ready)
 	}
-	o := node.DevOptions{Brokers: j.Brokers, Dir: j.Dir, Settings: j.Settings, Log: log, LogLevel: slog.LevelWarn, Version: "klammtest",
+	settings := map[string]string{"log.trash.retention.ms": "0"} // a test should see the times of Kafka
+	maps.Copy(settings, j.Settings)
+	o := node.DevOptions{Brokers: j.Brokers, Dir: j.Dir, Settings: settings, Log: log, LogLevel: slog.LevelWarn, Version: "klammtest",
 		Adjust: func(_ int, s map[string]string) { s["listeners"] = j.Listeners }}
 	return node.RunDevBroker(ctx, o, j.Broker, j.Together, ready)
 }

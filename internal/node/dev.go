@@ -130,8 +130,8 @@ func (o DevOptions) configs() ([]*config.Broker, error) {
 		"transaction.state.log.replication.factor": copies,
 		"transaction.state.log.min.isr":            strconv.Itoa(min(2, o.Brokers)),
 		"group.initial.rebalance.delay.ms":         "0",
-		"controlled.shutdown.enable":               "false", // all stop together
-		"log.trash.retention.ms":                   "0",     // test suites delete many topics
+		"controlled.shutdown.enable":               "false",  // all stop together
+		"log.trash.retention.ms":                   "600000", // short, because test suites delete many topics
 		"web.access":                               "full",
 	}
 	maps.Copy(settings, o.Settings)

@@ -41,6 +41,7 @@ import (
 	"klamm/internal/broker/txn/producerid"
 	"klamm/internal/broker/txn/verifier"
 	"klamm/internal/broker/txn/version"
+	"klamm/internal/broker/undo"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
@@ -191,6 +192,7 @@ type service struct {
 	*control
 	admin    *admin.Server
 	audit    *audit.Audit
+	undo     *undo.Service
 	history  *admin.History
 	trends   *lag.History
 	table    *wire.APITable
@@ -308,6 +310,7 @@ func (b *member) openLogs(ctx context.Context) error {
 		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: b.sharedMemory(boot), Log: b.log,
 		MaxOpenFiles: maxLogFiles(openFilesLimit()),
 		HoldDeleted:  true,
+		Hides:        true,
 		Failures:     b.failures,
 		LogConfig:    b.dynamic.LogConfig,
 		OnDirFailure: b.logDirFailed,
@@ -471,6 +474,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		Failures:    b.failures,
 		CreateTopic: b.later.createOwnTopic,
 	})
+	b.undo = b.newUndo()
 	b.history = admin.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	b.trends = lag.NewHistory(b.lagReader())
 	b.table = wire.NewAPITable()
@@ -481,7 +485,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		Replicas: b.replicas, Groups: b.groups, Transactions: b.verifier, TxnCoordinator: b.txns, ProducerIDs: b.producerIDs, Controller: b.driver, Features: b.features,
 		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
-		Shares: b.shares, ShareState: b.shareCoordinator,
+		Undo: b.undo, Shares: b.shares, ShareState: b.shareCoordinator,
 		LikeKafka4: b.isLikeKafka4, NewLink: b.newControllerLink, DerivedFeatures: b.derivedFeatures,
 		EtcdMembers: b.admin.Coordination.Members, IgnoresCase: b.logs.IgnoresCase(),
 	})
@@ -522,6 +526,7 @@ func (b *storage) replicaOptions() replica.Options {
 		LogDirMoveRate: func() int64 { return b.dynamic.Broker().ReplicaAlterLogDirsIOMaxBytesPerSecond },
 		Dial:           func(ctx context.Context, id cluster.BrokerID) (replica.Conn, error) { return b.dialBroker(ctx, id) },
 		AwaitsMarkers:  func(id cluster.TopicID, p int32) bool { return b.trash.AwaitsMarkers(id, p) },
+		Undoes:         b.isLikeKafka4,
 		Hooks: replica.Hooks{
 			LogDirFailed: b.dirFailures.Report,
 			LogFailed:    b.dirFailures.ReportLog,
@@ -571,6 +576,7 @@ func (b *service) serve(context.Context) error {
 	b.parts.start("cluster version", func(ctx context.Context) error { return b.version.Run(ctx, b.changeClusterVersion) })
 	b.parts.start("formats of the logs", b.version.RunNotes)
 	b.limits = &clientLimits{server: server, memory: b.memory, state: b.stateMemory, logs: b.logs, handlers: b.handlers, log: b.log}
+	b.parts.start("undo entries", b.undo.Run) // ends after the server, whose requests wait for it
 	b.parts.start("request server", server.Run)
 	b.parts.start("limits of clients", b.limits.watch)
 	b.startShareParts()

@@ -38,6 +38,8 @@ type disks struct {
 	diskConfig *atomic.Pointer[config.Dynamic]
 	// removedTrash has the deleted topics whose files the start has removed, each with a log dir.
 	removedTrash map[cluster.TopicID]string
+	// rescuedTopics have lost expired or hidden segments in the same way.
+	rescuedTopics []string
 }
 
 // openVolumes gives each log dir the owner of its volume, and makes room for the start.
@@ -121,7 +123,7 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	if err != nil {
 		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
 	} else {
-		rescue.RemoveExpired(spare.Retention)
+		b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Retention)...)
 		maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
 	}
 	if enough() {

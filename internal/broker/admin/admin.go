@@ -16,6 +16,7 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/trash"
+	"klamm/internal/broker/undo"
 	"klamm/internal/controller/driver"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/config"
@@ -37,6 +38,7 @@ type Options struct {
 	Volumes      *volume.Set
 	Replicas     *replica.Manager
 	Trash        *trash.Trash
+	Undo         *undo.Service
 	Controller   *driver.Driver
 	Presence     *lifecycle.Presence
 	Leftovers    *lifecycle.Leftovers

@@ -87,7 +87,7 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 		state.Standings = []klammapi.Standing{standing}
 	}
 	if in.files {
-		state.Noted = []klammapi.NotedLogs{s.Notes.Report(in.topic)}
+		state.Noted = []klammapi.NotedLogs{s.noted(in.topic, in.group)}
 	}
 	var silent []cluster.BrokerID
 	if x.silent != nil {

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
+	"klamm/internal/security/acl"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -85,4 +86,13 @@ func failingTasks(failures []background.Failure, sees func(topic string) bool) (
 	return out
 }
 
-func (s *Server) notedLogs(r *request) (any, error) { return s.Notes.Report(r.Sees), nil }
+func (s *Server) notedLogs(r *request) (any, error) { return s.noted(r.Sees, r.SeesGroup), nil }
+
+// noted is for clients that may describe the cluster.
+func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
+	out := s.Notes.Report(sees)
+	out.Unread = s.Undo.Unread(func(_ acl.Operation, t acl.ResourceType, name string) bool {
+		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
+	})
+	return out
+}

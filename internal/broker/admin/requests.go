@@ -1,6 +1,9 @@
 package admin
 
-import "klamm/internal/protocol/klammapi"
+import (
+	"klamm/internal/broker/undo"
+	"klamm/internal/protocol/klammapi"
+)
 
 // requests is the table of klamm's own requests. A part of a path in braces is an argument. Programs depend on the
 // paths and on the JSON of the answers, so /broker and /topics keep a different answer for each transport.
@@ -64,6 +67,13 @@ var requests = []row{
 	{kafka, "/trash/groups", anyClient, (*Server).groupsInTrash, "the groups that get offsets back with a deleted topic"},
 	{kafka, "/trash/purge", deletesTopic, (*Server).purge, "remove a deleted topic for good"},
 
+	{kafka, "/undo", anyClient, undoHandler((*undo.Service).List), "changes that can be undone"},
+	{kafka, "/undo/apply", madeChange, auditedUndoHandler("apply", (*undo.Service).Apply), "undo a change"},
+	{kafka, "/undo/show", madeChange, undoHandler((*undo.Service).Show), "show hidden records on this broker"},
+	{kafka, "/undo/finish", madeChange, undoHandler((*undo.Service).Finish), "complete an undo of records"},
+	{kafka, "/undo/purge", madeChange, auditedUndoHandler("purge", (*undo.Service).Purge), "make a change final"},
+	{kafka, "/undo/free", madeChange, undoHandler((*undo.Service).Free), "remove purged records on this broker"},
+
 	{kafka, "/identity", anyClient, (*Server).identity, "the principal and the host of the client"},
 	{kafka, "/connections", describesCluster, (*Server).clients, "open connections by client"},
 	{kafka, "/quotas", describesCluster, (*Server).quotaUses, "the clients under a quota"},
@@ -99,5 +109,6 @@ const (
 	describesCluster            // DESCRIBE on the cluster
 	describesTopic              // DESCRIBE on the topic in the path
 	deletesTopic                // DELETE on the topic in the body, which only the handler can look up
+	madeChange                  // the ACLs of the change in an undo entry, which only the handler can look up
 	altersCluster               // ALTER on the cluster; the audit gets the change or its refusal
 )

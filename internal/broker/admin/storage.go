@@ -49,7 +49,7 @@ func (s *Server) storage(r *request) (any, error) {
 func (s *Server) ledSizes(r *request) (any, error) {
 	sizes := make(klammapi.TopicSizes, 0, s.Topics.Image().TopicCount())
 	s.eachLog(r.Sees, func(log *commitlog.Log, leads, visible bool) {
-		if size := log.Size(); size > 0 && leads && visible {
+		if size := log.VisibleSize(); size > 0 && leads && visible {
 			sizes = sizes.Add(log.TopicPartition().Topic, klammapi.Bytes(size))
 		}
 	})

@@ -162,7 +162,7 @@ func (h *Handlers) handleDeleteACLs(ctx context.Context, r *wire.Request) {
 		}
 	}
 	if len(filters) > 0 {
-		for i, deleted := range h.d.Authorizer.Delete(ctx, filters) {
+		for i, deleted := range h.d.Authorizer.Delete(ctx, filters, h.d.Undo.BeforeACLs) {
 			for _, d := range deleted {
 				out := kmsg.NewDeleteACLsResponseResultMatchingACL()
 				e := h.aclStoreError(d.Err)

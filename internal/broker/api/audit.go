@@ -6,6 +6,7 @@ import (
 
 	"klamm/internal/broker/api/auditing"
 	"klamm/internal/broker/topics"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -18,8 +19,14 @@ func (h *Handlers) audited(describe auditing.Describe, handle handler) handler {
 	}
 	return func(ctx context.Context, r *wire.Request) {
 		if list := describe(h.audit, r); list != nil {
+			request := undoRequest(r)
+			ctx = undo.WithRequest(ctx, request)
 			r.OnAnswer = func(answer wire.Response) {
-				for _, item := range list(answer) {
+				for i, item := range list(answer) {
+					if item.Target != nil {
+						item.Outcome = request.Outcome(*item.Target)
+					}
+					item.Routine = item.Routine || item.Outcome.Routine || item.Outcome.ID != "" && i >= linesKept
 					h.auditChange(r, item)
 				}
 			}
@@ -28,11 +35,21 @@ func (h *Handlers) audited(describe auditing.Describe, handle handler) handler {
 	}
 }
 
+// linesKept is the number of lines of one request that are not routine, if undo entries have all its changes.
+const linesKept = 20
+
 func (h *Handlers) auditChange(r *wire.Request, item auditing.Item) {
 	c := klammapi.Change{At: r.Received, By: r.Conn.Principal(), From: r.Conn.RemoteHost(), Client: r.ClientID, What: item.What, Topic: item.Topic, Undo: item.Undo,
-		Shows: item.Shows, Group: item.Group, Refused: item.Refused}
+		Shows: item.Shows, Group: item.Group, Refused: item.Refused, Routine: item.Routine}
 	switch code := cluster.ErrorCode(item.Code); code {
 	case cluster.None, cluster.RequestTimedOut: // the change continues after a timeout
+		if item.Outcome.Silent {
+			return
+		}
+		// The former setting alone brings no record back.
+		if c.UndoID = item.Outcome.ID; c.UndoID != "" && (c.Undo == "" || c.Shows == klammapi.ShowsSettings) {
+			c.Undo = undo.Command(c.UndoID)
+		}
 	case cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed,
 		cluster.DelegationTokenAuthorizationFailed, cluster.TransactionalIDAuthorizationFailed:
 		c.Refused, c.Undo = "the access rules do not allow it", ""

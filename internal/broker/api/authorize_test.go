@@ -28,7 +28,7 @@ func (b *testBroker) grant(op acl.Operation, t acl.ResourceType, name string) {
 
 // revoke removes every rule about an operation.
 func (b *testBroker) revoke(op acl.Operation) {
-	b.h.d.Authorizer.Delete(b.ctx, []acl.Filter{{Type: acl.AnyResource, Kind: acl.AnyPattern, Operation: op, Permission: acl.AnyPermission}})
+	b.h.d.Authorizer.Delete(b.ctx, []acl.Filter{{Type: acl.AnyResource, Kind: acl.AnyPattern, Operation: op, Permission: acl.AnyPermission}}, nil)
 }
 
 const topicRefused, groupRefused, clusterRefused = cluster.TopicAuthorizationFailed, cluster.GroupAuthorizationFailed, cluster.ClusterAuthorizationFailed

@@ -14,7 +14,7 @@ import (
 // DeleteGroups, key 42, versions 0-3. It needs DELETE on each group. It deletes empty groups with their
 // offsets. Others are answered with NON_EMPTY_GROUP, unknown ones with GROUP_ID_NOT_FOUND. A group that is named twice
 // is answered once.
-func (h *Handlers) handleDeleteGroups(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleDeleteGroups(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DeleteGroupsRequest)
 	var asks []group.Request
 	seen := map[string]bool{}
@@ -35,7 +35,7 @@ func (h *Handlers) handleDeleteGroups(_ context.Context, r *wire.Request) {
 		}
 		asks = append(asks, group.DeleteGroup{Group: id})
 	}
-	askGroups(h.d.Groups, r.Conn.Client(), asks, func(results []group.ErrorResult) {
+	changeGroups(ctx, h, r, asks, func(results []group.ErrorResult) {
 		for i, res := range results {
 			add(asks[i].GroupID(), res.Err)
 		}

@@ -15,7 +15,7 @@ import (
 // DeleteRecords, key 21, versions 0-2. It needs DELETE on each topic, and for internal topics the same as Produce. It
 // moves the log start offset of partitions that this broker leads to a given offset, or for -1 to the high watermark.
 // The answer comes when all in-sync replicas have done the same, or after the timeout.
-func (h *Handlers) handleDeleteRecords(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleDeleteRecords(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DeleteRecordsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	im := h.d.Cache.Image()
@@ -44,10 +44,19 @@ func (h *Handlers) handleDeleteRecords(_ context.Context, r *wire.Request) {
 		}
 	}
 	timeout := time.Duration(req.TimeoutMillis) * time.Millisecond
-	h.d.Replicas.DeleteRecords(timeout, h.mayChangeInternalTopics(r), ask, func(results []replica.DeleteRecordsResult) {
-		for i, res := range results {
-			where[i].ErrorCode, where[i].LowWatermark = int16(res.Err), res.LowWatermark
+	proceed := func(codes []cluster.ErrorCode) {
+		n := 0
+		for i, code := range codes {
+			if where[i].ErrorCode = int16(code); code == cluster.None {
+				ask[n], where[n], n = ask[i], where[i], n+1
+			}
 		}
-		r.Respond(resp, 0)
-	})
+		h.d.Replicas.DeleteRecords(timeout, h.mayChangeInternalTopics(r), ask[:n], func(results []replica.DeleteRecordsResult) {
+			for i, res := range results {
+				where[i].ErrorCode, where[i].LowWatermark = int16(res.Err), res.LowWatermark
+			}
+			r.Respond(resp, 0)
+		})
+	}
+	h.withUndo(ctx, r, func(ctx context.Context) { h.d.Undo.DeleteRecords(ctx, ask, proceed) })
 }

@@ -38,6 +38,7 @@ import (
 	"klamm/internal/broker/share/leader"
 	"klamm/internal/broker/topics"
 	"klamm/internal/broker/txn/producerid"
+	"klamm/internal/broker/undo"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -103,6 +104,8 @@ type Deps struct {
 	Own OwnResources
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
 	Audit func(klammapi.Change)
+	// Undo keeps what requests destroy. It may be nil.
+	Undo *undo.Service
 }
 
 // Controller is this broker's controller module. Its methods are safe for concurrent use.
@@ -183,7 +186,7 @@ func New(d Deps) *Handlers {
 			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, IgnoresCase: d.IgnoresCase}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
-		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store},
+		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Before: d.Undo.BeforeSettings},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
 		surveys:     wait.NewTurns(surveysMax),
 		changes:     newChangePace(d.Log),

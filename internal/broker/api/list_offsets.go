@@ -75,6 +75,9 @@ func (h *Handlers) handleListOffsets(_ context.Context, r *wire.Request) {
 		}
 	}
 	replicaID, isolation := cluster.BrokerID(req.ReplicaID), replica.Isolation(req.IsolationLevel)
+	if replicaID >= 0 && !r.Exempt {
+		replicaID = replica.NotAFollower
+	}
 	results := h.listOffsets(r, replicaID, isolation, ask)
 	for i, res := range results {
 		fillListOffsets(where[i], &res, req.Version)

@@ -25,7 +25,7 @@ import (
 //	v8     flexible
 //	v9     members of the consumer protocol, whose epoch stands for the generation; GROUP_ID_NOT_FOUND
 //	v10    topic ids instead of names
-func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	expires := int64(-1)
@@ -65,7 +65,7 @@ func (h *Handlers) handleOffsetCommit(_ context.Context, r *wire.Request) {
 		for i, code := range res.Errs {
 			*c.codes[i] = int16(code)
 		}
-		r.Respond(resp, 0)
+		c.respond(ctx, res, resp)
 	})
 }
 

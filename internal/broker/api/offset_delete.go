@@ -14,7 +14,7 @@ import (
 // OffsetDelete, key 47, version 0 (KIP-496). It needs DELETE on the group and READ on each topic. It deletes committed
 // offsets, except those of topics that the group's members subscribe to: GROUP_SUBSCRIBED_TO_TOPIC. Unknown partitions
 // are UNKNOWN_TOPIC_OR_PARTITION.
-func (h *Handlers) handleOffsetDelete(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleOffsetDelete(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.OffsetDeleteRequest)
 	if !h.allowed(r, acl.Delete, acl.Group, req.Group) {
 		resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
@@ -43,7 +43,7 @@ func (h *Handlers) handleOffsetDelete(_ context.Context, r *wire.Request) {
 			where = append(where, out)
 		}
 	}
-	askGroup(h.d.Groups, r.Conn.Client(), e, func(res group.DeleteOffsetsResult) {
+	changeGroup(ctx, h, r, e, func(res group.DeleteOffsetsResult) {
 		resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		if resp.ErrorCode = int16(res.Err); res.Err == cluster.None {
 			for i, code := range res.Errs {

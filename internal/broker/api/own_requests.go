@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
@@ -33,6 +35,9 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 		SeesTransaction: func(id string) bool { return h.allowedQuietly(r, acl.Describe, acl.TransactionalID, id) },
 		Deletes:         func(topic string) bool { return h.allowed(r, acl.Delete, acl.Topic, topic) },
 		Alters:          func() bool { return h.allowedOnCluster(r, acl.Alter) },
+		Allows: func(op kmsg.ACLOperation, t kmsg.ACLResourceType, name string) bool {
+			return h.allowedQuietly(r, acl.Operation(op), acl.ResourceType(t), name)
+		},
 	})
 	if err := r.Work().Take(len(json)); err != nil {
 		status, json = 503, []byte(`{"error":"`+err.Error()+`"}`)

@@ -107,7 +107,7 @@ func shareOffsetsByTopic(offsets []share.OffsetResult) (topics [][]share.OffsetR
 
 // AlterShareGroupOffsets, key 91, version 0 (KIP-932). It needs READ on the group and on each topic. It sets the start
 // offsets of a group without members, and creates the group if needed. The partitions forget their delivery counts.
-func (h *Handlers) handleAlterShareGroupOffsets(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleAlterShareGroupOffsets(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.AlterShareGroupOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	var refused []share.OffsetResult
@@ -140,12 +140,12 @@ func (h *Handlers) handleAlterShareGroupOffsets(_ context.Context, r *wire.Reque
 			}
 		}
 	}
-	askGroup(h.d.Groups, r.Conn.Client(), e, answer)
+	changeGroup(ctx, h, r, e, answer)
 }
 
 // DeleteShareGroupOffsets, key 92, version 0 (KIP-932). It needs DELETE on the group and READ on each topic. It removes
 // the state of a group without members for whole topics. The group then begins by share.auto.offset.reset again.
-func (h *Handlers) handleDeleteShareGroupOffsets(_ context.Context, r *wire.Request) {
+func (h *Handlers) handleDeleteShareGroupOffsets(ctx context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.DeleteShareGroupOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	var refused []share.OffsetResult
@@ -172,5 +172,5 @@ func (h *Handlers) handleDeleteShareGroupOffsets(_ context.Context, r *wire.Requ
 			refused = append(refused, share.OffsetResult{TopicPartition: cluster.TopicPartition{Topic: t.Topic}, Err: topicDenied})
 		}
 	}
-	askGroup(h.d.Groups, r.Conn.Client(), e, answer)
+	changeGroup(ctx, h, r, e, answer)
 }

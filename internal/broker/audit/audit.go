@@ -113,11 +113,13 @@ func (a *Audit) Note(c klammapi.Change) {
 	a.wake.Set()
 }
 
-// appendBounded appends a change. If the list is full, it drops the oldest refusal, or the oldest change if there is no
-// refusal.
+// appendBounded appends a change. If the list is full, it drops the oldest refusal, routine change or twin of the new
+// one. Only if there is none, it drops the oldest change.
 func appendBounded(list []*klammapi.Change, c *klammapi.Change) []*klammapi.Change {
 	if len(list) >= kept {
-		at := max(slices.IndexFunc(list, func(c *klammapi.Change) bool { return c.Refused != "" }), 0)
+		at := max(slices.IndexFunc(list, func(o *klammapi.Change) bool {
+			return o.Refused != "" || o.Routine || c.Refused == "" && o.What == c.What && o.By == c.By && o.Undo == c.Undo
+		}), 0)
 		list = slices.Delete(list, at, at+1)
 	}
 	return append(list, c)

@@ -120,7 +120,12 @@ type (
 	}
 
 	// CommitResult is the result of Commit. Errs is parallel to the offsets of the request.
-	CommitResult struct{ Errs []cluster.ErrorCode }
+	CommitResult struct {
+		Errs []cluster.ErrorCode
+		// Replaced has the offsets that a commit without membership has changed. Rewinds is set if it lowered one.
+		Replaced []FetchedOffset
+		Rewinds  bool
+	}
 
 	// FetchOffsetsResult is the result of FetchOffsets.
 	FetchOffsetsResult struct {

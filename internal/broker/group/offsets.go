@@ -165,7 +165,7 @@ func (o *committed) partitions() []cluster.TopicPartition {
 }
 
 func commitError(e Commit, code cluster.ErrorCode) CommitResult {
-	return CommitResult{repeat(code, len(e.Offsets))}
+	return CommitResult{Errs: repeat(code, len(e.Offsets))}
 }
 
 // handleCommit follows Kafka's GroupCoordinator.doCommitOffsets and doTxnCommitOffsets.
@@ -236,7 +236,7 @@ func (c *Core) handleCommit(e Commit) {
 		}
 	}
 	if len(records) == 0 {
-		c.reply(e.Token, CommitResult{errs})
+		c.reply(e.Token, CommitResult{Errs: errs})
 		g.MaybeForget()
 		return
 	}
@@ -245,12 +245,26 @@ func (c *Core) handleCommit(e Commit) {
 		for _, i := range accepted {
 			errs[i] = commitAppendError(code)
 		}
+		result := CommitResult{Errs: errs}
+		mayReset := code == cluster.None && e.Generation < 0 && e.Txn == nil && !e.Restored
 		for n, i := range written {
+			if mayReset {
+				result.noteReplaced(g, e.Offsets[i], len(written)-n)
+			}
 			c.settle(g, e.Offsets[i].TopicPartition, values[n], e.Txn, code)
 		}
-		c.reply(e.Token, CommitResult{errs})
+		c.reply(e.Token, result)
 		g.MaybeForget()
 	})
+}
+
+// noteReplaced notes the offset that o is about to replace. left is the most that can follow, with this one.
+func (r *CommitResult) noteReplaced(g *Group, o CommitOffset, left int) {
+	if old, had := g.offsets[o.TopicPartition]; had && old.offset != o.Offset && old.offset >= 0 {
+		r.Rewinds = r.Rewinds || o.Offset < old.offset
+		r.Replaced = append(slices.Grow(r.Replaced, left), FetchedOffset{TopicPartition: o.TopicPartition,
+			Offset: old.offset, LeaderEpoch: old.leaderEpoch, Metadata: old.metadata})
+	}
 }
 
 // settle processes the result of an offset's append.

@@ -3,6 +3,8 @@ package lag
 
 import (
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,6 +61,32 @@ func (r Reader) Read(ctx context.Context, groupsMax, offsetsMax int) []Group {
 func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []Group, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+	groups, undone, complete := r.offsets(ctx, groupsMax, offsetsMax)
+	r.fillEnds(ctx, groups, commitlog.LatestTimestamp)
+	for i, lags := range undone {
+		for j, lag := range lags {
+			if o := &groups[i].Offsets[j]; lag >= 0 {
+				o.Next = max(o.Next, o.End-lag)
+			}
+		}
+	}
+	return groups, complete
+}
+
+// ReadStarts returns the offsets of all groups in some topics, with the log start offset in place of End.
+func (r Reader) ReadStarts(ctx context.Context, wanted func(topic string) bool) []Group {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	groups, _, _ := r.offsets(ctx, math.MaxInt, math.MaxInt)
+	for i, g := range groups {
+		groups[i].Offsets = slices.DeleteFunc(g.Offsets, func(o Offset) bool { return !wanted(o.Topic) })
+	}
+	r.fillEnds(ctx, groups, commitlog.EarliestTimestamp)
+	return groups
+}
+
+// offsets reads the offsets of groups. undone is parallel to groups; see offsetsIn.
+func (r Reader) offsets(ctx context.Context, groupsMax, offsetsMax int) (groups []Group, undone [][]int64, complete bool) {
 	all := make(chan group.ListResult, 1)
 	r.Groups.List(nil, func(v group.ListResult) { all <- v })
 	list := await(ctx, all)
@@ -69,23 +97,13 @@ func (r Reader) read(ctx context.Context, groupsMax, offsetsMax int) (groups []G
 		answers[i] = make(chan any, 1)
 		r.Groups.Ask("", offsetsRequest(g), func(v any) { answers[i] <- v })
 	}
-	var undone [][]int64 // parallel to groups
 	for i, g := range listed {
 		if offsets, lags := offsetsIn(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
 			groups, undone = append(groups, Group{g.Group, g.Generation, g.Members, offsets}), append(undone, lags)
 			offsetsMax -= len(offsets)
 		}
 	}
-	complete = ctx.Err() == nil && list.Err == cluster.None
-	r.fillEnds(ctx, groups)
-	for i, lags := range undone {
-		for j, lag := range lags {
-			if o := &groups[i].Offsets[j]; lag >= 0 {
-				o.Next = max(o.Next, o.End-lag)
-			}
-		}
-	}
-	return groups, complete
+	return groups, undone, ctx.Err() == nil && list.Err == cluster.None
 }
 
 func offsetsRequest(g group.Overview) group.Request {
@@ -129,8 +147,9 @@ func offsetsIn(answer any) (out []Offset, undone []int64) {
 	return out, undone
 }
 
-// fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader.
-func (r Reader) fillEnds(ctx context.Context, groups []Group) {
+// fillEnds reads the end offsets of the partitions, from the replica here if there is one, else from the leader. With
+// EarliestTimestamp it reads the leader's start offsets.
+func (r Reader) fillEnds(ctx context.Context, groups []Group, timestamp int64) {
 	ends := map[cluster.TopicPartition]int64{}
 	elsewhere := map[cluster.BrokerID][]cluster.TopicPartition{}
 	image := r.Topics.Image()
@@ -141,7 +160,7 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group) {
 				continue
 			}
 			ends[tp] = -1
-			if log, ok := r.Logs.Get(tp); ok {
+			if log, ok := r.Logs.Get(tp); ok && timestamp == commitlog.LatestTimestamp {
 				ends[tp] = log.HighWatermark()
 			} else if p, ok := image.Partition(tp); ok && p.Leader != cluster.NoBroker {
 				elsewhere[p.Leader] = append(elsewhere[p.Leader], tp)
@@ -149,7 +168,7 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group) {
 		}
 	}
 	for leader, partitions := range elsewhere {
-		r.askLeader(ctx, leader, partitions, ends)
+		r.askLeader(ctx, leader, partitions, timestamp, ends)
 	}
 	for _, g := range groups {
 		for i, o := range g.Offsets {
@@ -159,7 +178,8 @@ func (r Reader) fillEnds(ctx context.Context, groups []Group) {
 }
 
 // askLeader reads end offsets from another broker. Partitions without an answer keep -1.
-func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition, ends map[cluster.TopicPartition]int64) {
+func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitions []cluster.TopicPartition,
+	timestamp int64, ends map[cluster.TopicPartition]int64) {
 	conn, err := r.Dial(ctx, leader)
 	if err != nil {
 		return
@@ -171,7 +191,7 @@ func (r Reader) askLeader(ctx context.Context, leader cluster.BrokerID, partitio
 	for _, tp := range partitions {
 		t := topics.Topic(tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = tp.Partition, -1
+		p.Partition, p.Timestamp = tp.Partition, timestamp
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = topics.Topics

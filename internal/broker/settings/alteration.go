@@ -23,6 +23,29 @@ type Alteration struct {
 	Err cluster.APIError
 }
 
+// Write is a valid change of stored settings. Manager.Before may add conditions, or refuse it with an error of the
+// store.
+type Write struct {
+	Entity
+	TopicID       cluster.TopicID
+	Before, After map[string]string
+
+	Conditions []coord.Op
+	Err        error
+}
+
+// write applies the groups of the writes that Before does not refuse.
+func (m *Manager) write(ctx context.Context, writes []*Write, groups []*coord.AtomicGroup) {
+	if m.Before != nil {
+		m.Before(ctx, writes)
+	}
+	for i, w := range writes {
+		groups[i].Ops, groups[i].Err = append(groups[i].Ops, w.Conditions...), w.Err
+	}
+	isRefused := func(g *coord.AtomicGroup) bool { return g.Err != nil }
+	coord.WriteGroups(ctx, m.Store, slices.DeleteFunc(slices.Clone(groups), isRefused))
+}
+
 // Alter checks the changes and writes those that pass, unless validateOnly is set. Items that already have an error are
 // skipped (Kafka: ZkAdminManager.alterConfigs).
 func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly bool) {
@@ -46,6 +69,7 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 		}
 		var groups []*coord.AtomicGroup
 		var writing []*Alteration
+		var writes []*Write
 		for i, a := range pending {
 			if a.Err.Failed() {
 				continue
@@ -59,9 +83,13 @@ func (m *Manager) Alter(ctx context.Context, items []*Alteration, validateOnly b
 				continue
 			}
 			groups = append(groups, &coord.AtomicGroup{Ops: nodes[i].writes(settings)})
-			writing = append(writing, a)
+			w := &Write{Entity: a.Entity, Before: nodes[i].settings, After: settings}
+			if topic := nodes[i].topic; topic != nil {
+				w.TopicID = topic.Value.ID
+			}
+			writing, writes = append(writing, a), append(writes, w)
 		}
-		coord.WriteGroups(ctx, m.Store, groups)
+		m.write(ctx, writes, groups)
 		pending = nil
 		for i, a := range writing {
 			switch err := groups[i].Err; {

@@ -181,6 +181,13 @@ func (f *Follower) ReadTopics(ctx context.Context, names []string) error {
 	}
 }
 
+// Reload reads and applies the settings of topics and brokers, without waiting for a notification.
+func (f *Follower) Reload(ctx context.Context, entities []Entity) error {
+	return f.read(ctx, slices.DeleteFunc(entities, func(e Entity) bool {
+		return e.Kind == coord.BrokerConfigs && e != Broker("") && e != f.thisBroker()
+	}))
+}
+
 // ForgetTopic drops the settings of a deleted topic.
 func (f *Follower) ForgetTopic(name string) {
 	f.applyMu.Lock()

@@ -53,6 +53,8 @@ type Manager struct {
 	Log    *slog.Logger
 	Config *config.Dynamic
 	Store  coord.Store
+	// Before, if set, is called before Alter writes settings.
+	Before func(context.Context, []*Write)
 }
 
 // alterEntity passes the present settings of a user, client id, address or group to change, and writes the result

@@ -14,30 +14,47 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// giveWay purges deleted topics whose space a volume needs. It waits until their space is free before it purges more.
+// Occupant is data on a volume that is only kept for an undo, such as a deleted topic.
+type Occupant struct {
+	Name           string
+	SinceMs, Bytes int64
+	Purge          func(context.Context) error
+}
+
+// Tenant lists occupants of a volume that give way in one order with the deleted topics.
+type Tenant func(context.Context, *volume.Volume) ([]Occupant, error)
+
+// Share adds a tenant. It must be called before Run.
+func (t *Trash) Share(with Tenant) { t.tenants = append(t.tenants, with) }
+
+// giveWay purges the occupants whose space a volume needs. It waits until their space is free before it purges more.
 func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []commitlog.HeldLog) error {
 	if err := t.purgeRemoved(ctx, topics); err != nil {
 		return err
 	}
 	for _, v := range t.o.Logs.Volumes() {
-		here, sizes := oldestFirst(topics, t.bytesOn(v, held))
+		here, err := t.occupants(ctx, v, topics, t.bytesOn(v, held))
+		if err != nil {
+			return err
+		}
 		if len(here) == 0 {
 			delete(t.warned, v)
 			continue
 		}
 		facts := v.Refresh().Facts
 		facts.Trash = 0
-		for _, size := range sizes {
-			facts.Trash += size
+		sizes := make([]int64, len(here))
+		for i, o := range here {
+			sizes[i], facts.Trash = o.Bytes, facts.Trash+o.Bytes
 		}
-		t.warnAhead(v, facts, here[0].Topic)
+		t.warnAhead(v, facts, here[0].Name)
 		if volume.Judge(facts, v.Settings()).TrashExcess == 0 || t.o.Logs.HurryRemovals(v) {
 			continue
 		}
 		facts.Usage = v.Refresh().Usage // a removal may just have ended
 		chosen := volume.Judge(facts, v.Settings()).Purges(sizes)
 		for _, i := range chosen {
-			if err := t.purgeForSpace(ctx, here[i], v.Name()); err != nil {
+			if err := here[i].Purge(ctx); err != nil {
 				return err
 			}
 		}
@@ -93,16 +110,22 @@ func (t *Trash) bytesOn(v *volume.Volume, held []commitlog.HeldLog) map[cluster.
 	return bytes
 }
 
-// oldestFirst returns the topics that have bytes, and their sizes. It skips restored ones, which need their files.
-func oldestFirst(topics []coord.TrashNode, bytes map[cluster.TopicID]int64) (here []coord.TrashNode, sizes []int64) {
+// occupants returns those with bytes on a volume, the oldest first. It skips restored topics, which need their files.
+func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.TrashNode,
+	bytes map[cluster.TopicID]int64) (here []Occupant, _ error) {
 	for _, topic := range topics {
 		if topic.RestoredAs == "" && bytes[topic.TopicID] > 0 {
-			here = append(here, topic)
+			purge := func(ctx context.Context) error { return t.purgeForSpace(ctx, topic, v.Name()) }
+			here = append(here, Occupant{topic.Topic, topic.DeletedMs, bytes[topic.TopicID], purge})
 		}
 	}
-	slices.SortStableFunc(here, func(a, b coord.TrashNode) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
-	for _, topic := range here {
-		sizes = append(sizes, bytes[topic.TopicID])
+	for _, tenant := range t.tenants {
+		more, err := tenant(ctx, v)
+		if err != nil {
+			return nil, err
+		}
+		here = append(here, slices.DeleteFunc(more, func(o Occupant) bool { return o.Bytes == 0 })...)
 	}
-	return here, sizes
+	slices.SortStableFunc(here, func(a, b Occupant) int { return cmp.Compare(a.SinceMs, b.SinceMs) })
+	return here, nil
 }

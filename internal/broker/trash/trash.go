@@ -61,6 +61,7 @@ type Options struct {
 type Trash struct {
 	o            Options
 	companions   []Companion
+	tenants      []Tenant
 	writeOffsets OffsetWriter
 	dropped      droppedOffsets
 	cache        coord.TrashCache

@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/base/volume"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
@@ -48,9 +50,13 @@ func TestTheTopicDeletedFirstGivesWayFirst(t *testing.T) {
 		return coord.TrashNode{TrashedTopic: coord.TrashedTopic{TopicID: id(n), DeletedMs: deleted, RestoredAs: restored}}
 	}
 	topics := []coord.TrashNode{topic(1, 30, ""), topic(2, 20, ""), topic(3, 10, "again"), topic(4, 5, "")}
-	here, sizes := oldestFirst(topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
-	if !slices.Equal(sizes, []int64{200, 100}) || here[0].TopicID != id(2) || here[1].TopicID != id(1) {
-		t.Errorf("the order is %v, with the sizes %v", here, sizes)
+	var trash Trash
+	trash.Share(func(context.Context, *volume.Volume) ([]Occupant, error) {
+		return []Occupant{{SinceMs: 25, Bytes: 50}, {}}, nil
+	})
+	here, err := trash.occupants(t.Context(), nil, topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
+	if err != nil || !slices.EqualFunc(here, []int64{200, 50, 100}, func(o Occupant, bytes int64) bool { return o.Bytes == bytes }) {
+		t.Errorf("the order is %v: %v", here, err)
 	}
 }
 

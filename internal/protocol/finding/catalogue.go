@@ -62,6 +62,8 @@ func catalogue() []kind {
 			"logs are newer than [the store](../guide/recovery.md): a backup was restored, or the cluster no longer uses this store. A running broker reports it for a day"},
 		{"retention-blocked", from{brokers: {Warning}},
 			"a [timestamp in the future](../guide/disks.md#timestamps-in-the-future) keeps a partition from expiring"},
+		{"unread-records-hidden", from{brokers: {Warning}},
+			"a change that [can be undone](../guide/undo.md) has hidden records beyond the committed offsets of a group"},
 		{"task-failing", from{brokers: {Warning}},
 			"a [background task](../guide/monitoring.md#background-tasks), such as compaction or retention, has given up or keeps failing"},
 		{"stray-replicas", from{brokers: {Info}, treeAndBrokers: {Warning}},

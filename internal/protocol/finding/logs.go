@@ -3,6 +3,7 @@ package finding
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"klamm/internal/base/shell"
 	"klamm/internal/protocol/klammapi"
@@ -44,6 +45,14 @@ func notedFindings(n klammapi.NotedLogs) (out []Finding) {
 			Ends: "When the records before that offset may go, delete them with kafka-delete-records.sh, or set " +
 				"retention.bytes. Correct the producer first, because the next step refuses such records.",
 			Next: shell.Command("klamm topic set", topic, "message.timestamp.after.max.ms=3600000")})
+	}
+	for _, e := range n.Unread {
+		out = append(out, Finding{Code: "unread-records-hidden", Severity: Warning, Subject: "undo entry " + e.ID,
+			What:  fmt.Sprintf("A change by %s has hidden records that %s had not read: %s.", e.By, klammapi.Plural(len(e.Unread), "group"), e.What),
+			Means: "The consumers of " + klammapi.Some(e.Unread) + " skip them.",
+			Ends: fmt.Sprintf("It can be undone until %s. If it was meant, make it final: %s",
+				e.Until.UTC().Format(time.RFC3339), shell.Command("klamm undo purge", e.ID)),
+			Next: shell.Command("klamm undo apply", e.ID)})
 	}
 	if n.OlderStore != "" {
 		out = append(out, Finding{Code: "store-was-older", Severity: Warning, Subject: subject,

@@ -1,5 +1,7 @@
 package klammapi
 
+import "github.com/twmb/franz-go/pkg/kmsg"
+
 // Call is one of klamm's own requests in a broker, with its client and the client's rights.
 type Call struct {
 	Path string
@@ -12,8 +14,10 @@ type Call struct {
 	// SeesChange reports whether the client may see a change of the audit.
 	SeesChange func(*Change) bool
 	Alters     func() bool // reports whether it may ALTER the cluster
-	Principal  string
-	Client     string // address
-	ClientID   string
-	Forwarded  bool // another broker has sent it for its client, so it is not forwarded again
+	// Allows checks any other permission. It is nil at the HTTP listener.
+	Allows    func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool
+	Principal string
+	Client    string // address
+	ClientID  string
+	Forwarded bool // another broker has sent it for its client, so it is not forwarded again
 }

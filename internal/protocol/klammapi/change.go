@@ -22,6 +22,10 @@ type Change struct {
 	Topic string `json:"topic,omitempty"`
 	// Undo is the command that reverses the change; empty if there is none.
 	Undo string `json:"undo,omitempty" col:"BACK,wide,command"`
+	// UndoID is the id of the change in `klamm undo list`, if it has an entry.
+	UndoID string `json:"undoId,omitempty"`
+	// Routine marks a change that a full audit log drops before others.
+	Routine bool `json:"routine,omitempty"`
 	// Refused is the reason why the change was not made; empty if it was made.
 	Refused string `json:"refused,omitempty" col:"REFUSED"`
 	// More is the number of refusals before this one that were not recorded.

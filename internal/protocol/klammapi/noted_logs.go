@@ -9,6 +9,8 @@ type NotedLogs struct {
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
 	// Blocked are the partitions whose retention waits for a timestamp in the future.
 	Blocked NotedDirs `json:"blocked,omitzero"`
+	// Unread are the changes that have hidden records from groups. Only the controller's broker reports them.
+	Unread []UndoEntry `json:"unread,omitempty"`
 	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.
 	OlderStore string `json:"olderStore,omitempty"`
 	// OnlyCopy is set if some of the cut records belong to a partition without another replica.

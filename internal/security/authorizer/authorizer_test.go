@@ -104,7 +104,7 @@ func TestAChangeCountsHereAtOnceAndElsewhereAfterItsNotification(t *testing.T) {
 		if !may(two) {
 			t.Error("not allowed on another broker")
 		}
-		if got := two.Delete(ctx, []acl.Filter{everything(acl.AnyResource), everything(acl.Topic)}); len(got[0]) != 1 || len(got[1]) != 1 || got[0][0].Err != nil {
+		if got := two.Delete(ctx, []acl.Filter{everything(acl.AnyResource), everything(acl.Topic)}, nil); len(got[0]) != 1 || len(got[1]) != 1 || got[0][0].Err != nil {
 			t.Errorf("deleted %v", got)
 		}
 		synctest.Wait()

@@ -49,23 +49,35 @@ type Deleted struct {
 }
 
 // Delete removes the rules that the filters match. The result has a list for each filter. A rule that several filters
-// match is in each of their lists.
-func (a *Authorizer) Delete(ctx context.Context, filters []acl.Filter) [][]Deleted {
+// match is in each of their lists. before, if set, gets all of them first, and its error keeps them.
+func (a *Authorizer) Delete(ctx context.Context, filters []acl.Filter,
+	before func(context.Context, []acl.Binding) error) [][]Deleted {
 	rules := a.rules.Load()
 	matched := make([][]acl.Binding, len(filters))
 	going := map[acl.Pattern][]acl.Entry{}
 	var patterns []acl.Pattern
+	var all []acl.Binding
+	seen := map[acl.Binding]bool{}
 	for i, f := range filters {
 		matched[i] = rules.Find(f)
 		for _, b := range matched[i] {
 			if going[b.Pattern] == nil {
 				patterns = append(patterns, b.Pattern)
 			}
-			going[b.Pattern] = append(going[b.Pattern], b.Entry)
+			if !seen[b] {
+				seen[b], all, going[b.Pattern] = true, append(all, b), append(going[b.Pattern], b.Entry)
+			}
 		}
 	}
 	errs := map[acl.Pattern]error{}
+	var refused error
+	if before != nil {
+		refused = before(ctx, all)
+	}
 	for _, p := range patterns {
+		if errs[p] = refused; refused != nil {
+			continue
+		}
 		errs[p] = a.change(ctx, p, func(now []acl.Entry) []acl.Entry {
 			return slices.DeleteFunc(slices.Clone(now), func(e acl.Entry) bool { return slices.Contains(going[p], e) })
 		})

@@ -46,6 +46,9 @@ func (c *Client) AskBroker(ctx context.Context, broker int32, path string, into 
 // errNotKlamm is the cause of the error if a broker does not support klamm's own requests.
 var errNotKlamm = errors.New("the broker does not support klamm's own requests")
 
+// errFinal is the cause of a refusal that the same request would get again.
+var errFinal = errors.New("the broker refuses the request")
+
 // If the controller has just died, the client looks for the new one.
 const (
 	helloTimeout    = 2 * time.Second
@@ -157,6 +160,9 @@ func decodeOwn(answer kmsg.Response, who string, into any) error {
 	}
 	if json.Unmarshal(r.Body, &refusal) != nil || refusal.Error == "" {
 		refusal.Error = fmt.Sprintf("%s answered with status %d", strings.TrimSuffix(who, ","), r.Status)
+	}
+	if r.Status == http.StatusUnprocessableEntity {
+		return &Error{Kind: Failed, Text: refusal.Error, Cause: errFinal}
 	}
 	kinds := map[int16]Kind{http.StatusNotFound: NotFound, http.StatusForbidden: Denied, http.StatusConflict: TimedOut}
 	return &Error{Kind: kinds[r.Status], Text: refusal.Error}

@@ -13,6 +13,7 @@ import (
 
 	"klamm/internal/base/quota"
 	"klamm/internal/broker/settings"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/security/acl"
@@ -53,7 +54,9 @@ func RulesDeleted(*Broker, *wire.Request) func(wire.Response) []Item {
 			for _, a := range result.MatchingACLs {
 				rule := klammapi.RuleOf(kadm.DescribedACL{Principal: a.Principal, Host: a.Host, Type: a.ResourceType, Name: a.ResourceName, Pattern: a.ResourcePatternType,
 					Operation: a.Operation, Permission: a.PermissionType})
-				out = append(out, ruleChange("remove", rule, rule.AddCommand(), a.ErrorCode))
+				item := ruleChange("remove", rule, rule.AddCommand(), a.ErrorCode)
+				item.Target = &undo.Target{}
+				out = append(out, item)
 			}
 		}
 		return out

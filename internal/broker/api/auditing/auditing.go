@@ -9,6 +9,7 @@ import (
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/settings"
+	"klamm/internal/broker/undo"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
@@ -25,6 +26,10 @@ type Item struct {
 	Refused           string // the reason, if no code stands for it
 	Shows             klammapi.Shown
 	Group             string // for ShowsOffsets
+	Routine           bool
+	// Target is where the undo entry of the change is, if it can have one.
+	Target  *undo.Target
+	Outcome undo.Outcome
 }
 
 // Describe is called before a request is handled, so that it can read the former state. It returns a function that

@@ -8,6 +8,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/broker/group"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -24,7 +25,8 @@ func OffsetsDeleted(_ *Broker, r *wire.Request) func(wire.Response) []Item {
 		}
 		for _, t := range resp.Topics {
 			if len(t.Partitions) > 0 {
-				out = append(out, Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Code: t.Partitions[0].ErrorCode, Shows: klammapi.ShowsOffsets, Group: name})
+				out = append(out, Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Code: t.Partitions[0].ErrorCode, Shows: klammapi.ShowsOffsets, Group: name,
+					Target: &undo.Target{Group: name}})
 			}
 		}
 		return out
@@ -35,7 +37,7 @@ func OffsetsDeleted(_ *Broker, r *wire.Request) func(wire.Response) []Item {
 func GroupsDeleted(*Broker, *wire.Request) func(wire.Response) []Item {
 	return func(answer wire.Response) (out []Item) {
 		for _, g := range answer.(*kmsg.DeleteGroupsResponse).Groups {
-			out = append(out, Item{What: "delete group " + g.Group, Code: g.ErrorCode})
+			out = append(out, Item{What: "delete group " + g.Group, Code: g.ErrorCode, Target: &undo.Target{Group: g.Group}})
 		}
 		return out
 	}
@@ -57,7 +59,7 @@ func OffsetsMoved(b *Broker, r *wire.Request) func(wire.Response) []Item {
 			}
 			reported[t.Topic] = true // its undo has the offsets of all its entries
 			item := Item{What: fmt.Sprintf("move the offsets of group %s in topic %s", req.Group, t.Topic), Topic: t.Topic, Code: t.Partitions[0].ErrorCode,
-				Shows: klammapi.ShowsOffsets, Group: req.Group}
+				Shows: klammapi.ShowsOffsets, Group: req.Group, Target: &undo.Target{Group: req.Group}}
 			if was != nil {
 				offsets := klammapi.Offsets{t.Topic: (*was)[t.Topic]}
 				item.Undo = klammapi.SeekCommand(req.Group, offsets.String())

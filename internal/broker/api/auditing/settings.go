@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/loglevel"
 	"klamm/internal/base/shell"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/config"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
@@ -144,6 +145,9 @@ func (b *Broker) settingChanges(former formerSettings, kind kmsg.ConfigResourceT
 	}
 	for _, c := range changes {
 		item := Item{What: fmt.Sprintf("remove %s of %s", c.key, thing), Topic: topic, Shows: klammapi.ShowsSettings}
+		if item.Routine = config.IsThrottleKey(c.key); config.IsRetentionKey(c.key) {
+			item.Target = &undo.Target{Topic: topic}
+		}
 		switch {
 		case c.value == nil:
 		case c.op == kmsg.IncrementalAlterConfigOpAppend:

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/loglevel"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
@@ -20,7 +21,8 @@ func ShareOffsetsMoved(_ *Broker, r *wire.Request) func(wire.Response) []Item {
 			return []Item{{What: what, Code: resp.ErrorCode}}
 		}
 		for _, t := range resp.Topics {
-			item := Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Shows: klammapi.ShowsOffsets, Group: name}
+			item := Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Shows: klammapi.ShowsOffsets, Group: name,
+				Target: &undo.Target{Group: name}}
 			moved := false
 			for _, p := range t.Partitions {
 				item.Code, moved = cmp.Or(item.Code, p.ErrorCode), moved || p.ErrorCode == 0
@@ -44,7 +46,8 @@ func ShareOffsetsDeleted(_ *Broker, r *wire.Request) func(wire.Response) []Item 
 			return []Item{{What: what, Code: resp.ErrorCode}}
 		}
 		for _, t := range resp.Topics {
-			out = append(out, Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Code: t.ErrorCode, Shows: klammapi.ShowsOffsets, Group: name})
+			out = append(out, Item{What: what + " in topic " + t.Topic, Topic: t.Topic, Code: t.ErrorCode, Shows: klammapi.ShowsOffsets, Group: name,
+				Target: &undo.Target{Group: name}})
 		}
 		return out
 	}

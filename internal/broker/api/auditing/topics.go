@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/broker/undo"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/wire"
 )
@@ -102,6 +103,9 @@ func RecordsDeleted(*Broker, *wire.Request) func(wire.Response) []Item {
 			out = append(out, byOutcome(t.Topic, len(t.Partitions), func(i int) int16 { return t.Partitions[i].ErrorCode }, func(n int) string {
 				return fmt.Sprintf("delete records of topic %s in %d partitions", t.Topic, n)
 			})...)
+		}
+		for i := range out {
+			out[i].Target = &undo.Target{Topic: out[i].Topic}
 		}
 		return out
 	}

@@ -1,0 +1,196 @@
+package undo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"klamm/internal/broker/settings"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/commitlog"
+)
+
+// The Service is the commitlog.Keeper of its broker.
+
+// stuckFor is how long a failed write lets a full disk do without the store.
+const stuckFor = 5 * time.Second
+
+func partitionOf(l *commitlog.Log) partition {
+	return partition{l.TopicID(), l.TopicPartition().Partition}
+}
+
+// Graces implements commitlog.Keeper.
+func (s *Service) Graces(ctx context.Context) (func(*commitlog.Log) commitlog.Grace, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	var v view
+	var err error
+	if s.o.Versions().Stored.Version >= coord.VersionKafka4 { // before that there are no entries
+		v, err = s.readWithSettings(ctx)
+	}
+	s.mu.Lock()
+	if s.stuck != nil && time.Since(s.stuckAt) < stuckFor && s.o.Logs.IsShort() {
+		err = s.stuck
+	}
+	s.mu.Unlock()
+	return func(l *commitlog.Log) (g commitlog.Grace) {
+		t := v.topic(l.TopicID())
+		if t.unknown && l.Volume().Status().Short { // no purge can end a damaged entry
+			t = topicState{}
+		}
+		if !cluster.IsInternalTopic(l.TopicPartition().Topic) {
+			g = t.grace(partitionOf(l), l.Config())
+		}
+		g.Leads = s.o.Replicas.Leads(l.TopicPartition())
+		return g
+	}, err
+}
+
+func (s *Service) noteWrite(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !errors.Is(err, errOvertaken) && !errors.Is(err, context.Canceled) {
+		s.stuck, s.stuckAt = err, time.Now()
+	}
+	return err
+}
+
+// readWithSettings reads the entries, and then the settings that they have changed. An applied entry no longer keeps
+// records from the wrong retention, and the notification of the right one may be late.
+func (s *Service) readWithSettings(ctx context.Context) (view, error) {
+	v, err := s.journal.read(ctx)
+	s.mu.Lock()
+	last := s.reloaded
+	s.mu.Unlock()
+	if err != nil {
+		return v, err
+	}
+	var changed []*subject
+	for name, now := range v.subjects {
+		if before := last.subjects[name]; before == nil || !bytes.Equal(before.data, now.data) {
+			changed = append(changed, now)
+		}
+	}
+	if err := s.reloadSettings(ctx, changed...); err != nil {
+		return v, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reloaded = v
+	return v, nil
+}
+
+func (s *Service) reloadSettings(ctx context.Context, subjects ...*subject) error {
+	var entities []settings.Entity
+	for _, of := range subjects {
+		at := slices.IndexFunc(of.Entries, func(e coord.UndoEntry) bool { return e.Kind == coord.UndoSettings })
+		if at >= 0 {
+			entities = append(entities, s.entityOf(entry{of.Entries[at], of}))
+		}
+	}
+	return s.o.Settings.Reload(ctx, entities)
+}
+
+// topicOf returns the present name of an entry's topic, or its former one if it is deleted.
+func (s *Service) topicOf(e entry) (name string, exists bool) {
+	if name, exists = s.o.Topics.Image().TopicName(e.of.topicID()); !exists || e.of.TopicID == "" {
+		return e.Topic, false
+	}
+	return name, true
+}
+
+func (s *Service) entityOf(e entry) settings.Entity {
+	if e.of.Broker != "" {
+		return settings.Broker(e.of.Broker)
+	}
+	name, _ := s.topicOf(e)
+	return settings.Topic(name)
+}
+
+// Hide implements commitlog.Keeper.
+func (s *Service) Hide(ctx context.Context, expired []commitlog.Expired) error {
+	const together = 1000 // partitions, whose starts fit into one part
+	for some := range slices.Chunk(expired, together) {
+		if err := s.noteWrite(s.hide(ctx, some)); err != nil && !errors.Is(err, errOvertaken) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) hide(ctx context.Context, expired []commitlog.Expired) error {
+	s.starts.RLock()
+	defer s.starts.RUnlock()
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	ids := map[string]cluster.TopicID{}
+	for _, x := range expired {
+		ids[x.Log.TopicPartition().Topic] = x.Log.TopicID()
+	}
+	own, ownErr := s.ownSettings(ctx, ids)
+	v, err := s.readWithSettings(ctx)
+	if err := cmp.Or(ownErr, err); err != nil {
+		return err
+	}
+	expired = slices.DeleteFunc(expired, func(x commitlog.Expired) bool { return v.topic(x.Log.TopicID()).unknown })
+	starts := map[*subject]map[string][]coord.UndoItem{} // by entry
+	for _, x := range expired {
+		topic := x.Log.TopicPartition().Topic
+		isFinal := own[topic][topicRetentionKey] == "0" && s.keptFor(topic, own[topic]) == 0
+		for _, e := range v.topic(x.Log.TopicID()).entries {
+			if e.Kind != coord.UndoSettings || !e.IsPending() {
+				continue
+			}
+			if _, isCause := e.former(x.Log.Config()); e.of.Broker != "" && (isFinal || !isCause) {
+				continue
+			}
+			if starts[e.of] == nil {
+				starts[e.of] = map[string][]coord.UndoItem{}
+			}
+			starts[e.of][e.ID] = append(starts[e.of][e.ID], startOf(x.Log))
+		}
+	}
+	if err := s.saveStarts(ctx, starts); err != nil {
+		return err
+	}
+	logs := make([]*commitlog.Log, len(expired))
+	for i, x := range expired {
+		x.Hide()
+		logs[i] = x.Log
+		s.o.Replicas.StartMoved(x.Log.TopicPartition())
+	}
+	return s.o.Logs.SaveLogStarts(logs) // the former retention may be back before the next checkpoint
+}
+
+// saveStarts writes one part for each subject at a time.
+func (s *Service) saveStarts(ctx context.Context, starts map[*subject]map[string][]coord.UndoItem) error {
+	for len(starts) > 0 {
+		subjects := slices.SortedFunc(maps.Keys(starts), func(a, b *subject) int { return cmp.Compare(a.name, b.name) })
+		ids := make([]string, len(subjects))
+		for i, of := range subjects {
+			ids[i] = of.Entries[slices.IndexFunc(of.Entries, func(e coord.UndoEntry) bool { return starts[of][e.ID] != nil })].ID
+		}
+		edit := func(i int, d *draft) error { return d.attachTo(ids[i], starts[subjects[i]][ids[i]]) }
+		for i, r := range s.journal.update(ctx, subjects, edit) {
+			if r.err != nil {
+				return r.err
+			}
+			if delete(starts[subjects[i]], ids[i]); len(starts[subjects[i]]) == 0 {
+				delete(starts, subjects[i])
+			}
+		}
+	}
+	return nil
+}
+
+// Sacrificed implements commitlog.Keeper. The topic's entries are purged when the store answers.
+func (s *Service) Sacrificed(topic string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sacrificed[topic] = time.Now().UnixMilli()
+}

@@ -1,0 +1,170 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/base/wait"
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/security/acl"
+	"klamm/internal/storage/logfile"
+)
+
+// Purge makes a change final, or all changes of a topic's records. For records, the client then calls Free at all
+// brokers with the id in the result.
+func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (r klammapi.UndoResult, err error) {
+	var v view
+	var e entry
+	if q.Topic != "" {
+		e, err = s.entryForAll(ctx, c, q.Topic)
+	} else if v, e, err = s.find(ctx, c, q.ID); err == nil {
+		err = checkLasts(e.UndoEntry)
+	}
+	if err != nil {
+		return r, err
+	}
+	r.UndoEntry = s.describe(c, e)
+	if err := cmp.Or(s.authorize(c, e), s.mayPurge(ctx, v, e)); err != nil {
+		return r, err
+	}
+	if name, exists := s.topicOf(e); !exists && e.of.TopicID != "" {
+		r.Notes = append(r.Notes, fmt.Sprintf("The files of %s stay in the trash with the topic. Remove them: %s", name,
+			shell.Command("klamm undo purge", e.of.TopicID)))
+	}
+	defaults, err := s.readDefaults(ctx)
+	if err != nil {
+		return r, err
+	}
+	for _, d := range defaults.topic(e.of.topicID()).entries {
+		if d.IsPending() && d.AtMs <= e.LastMs {
+			r.Notes = append(r.Notes, "For this topic, the change "+d.ID+" of the brokers' defaults becomes final, too.")
+		}
+	}
+	edit := func(d *draft) error {
+		if q.Topic != "" { // one such entry is enough
+			d.Entries = append(slices.DeleteFunc(d.Entries, coord.UndoEntry.HasEnded), e.UndoEntry)
+		}
+		at := d.index(e.ID)
+		if at < 0 || d.Entries[at].State == coord.UndoApplied {
+			return refusal("%s was undone, so there is nothing to purge", e.ID)
+		}
+		r.Also = nil
+		for i, x := range d.entries()[:at+1] {
+			if x.State == coord.UndoApplying {
+				return refusal("the undo of %s is not finished. Finish it first: %s", x.ID, Command(x.ID))
+			}
+			if i < at && x.IsPending() && x.Kind.OfRecords() {
+				if err := s.authorize(c, x); err != nil {
+					return err
+				}
+				r.Also = append(r.Also, s.describe(c, x))
+			}
+		}
+		d.purge(at, time.Now().UnixMilli())
+		return nil
+	}
+	if q.DryRun {
+		err = edit(e.of.draft())
+	} else {
+		err = s.journal.updateOne(ctx, e.of, edit)
+	}
+	return r, err
+}
+
+// entryForAll returns a new entry whose purge ends all others of a topic.
+func (s *Service) entryForAll(ctx context.Context, c Caller, topic string) (entry, error) {
+	id := s.o.Topics.Image().TopicID(topic)
+	if reason := s.whyOff(); reason != "" {
+		return entry{}, refusal("%s", reason)
+	}
+	if id.IsZero() || !c(acl.Describe, acl.Topic, topic) {
+		return entry{}, notFound("there is no topic %q", topic)
+	}
+	found, err := s.journal.load(ctx, topicSubject(id))
+	if err != nil {
+		return entry{}, err
+	}
+	kind := coord.UndoRecords
+	if !c(acl.Delete, acl.Topic, topic) {
+		kind = coord.UndoSettings
+	}
+	e := newEntry(ctx, kind, "delete records of topic "+topic, 0)
+	e.Topic = topic
+	return entry{e, found[0]}, nil
+}
+
+func (s *Service) mayPurge(ctx context.Context, v view, e entry) error {
+	if s.o.Locked {
+		return forbidden("log.trash.locked is on, so nobody can make a change final before its time")
+	}
+	topics := s.topicsOf(v, e)
+	if e.of.Broker != "" { // also those that have hidden nothing yet
+		for t := range s.o.Topics.Image().Topics() {
+			if _, keeps := e.former(s.o.Config.LogConfig(t.Name)); keeps && !cluster.IsInternalTopic(t.Name) {
+				topics[t.Name] = t.ID
+			}
+		}
+	}
+	own, err := s.ownSettings(ctx, topics)
+	for topic, settings := range own {
+		if s.isProtected(topic, settings) {
+			return forbidden("topic %s is protected, so its hidden records cannot be purged. End that first: %s --for 10m",
+				topic, shell.Command("klamm topic unprotect", topic))
+		}
+	}
+	return err
+}
+
+// freeTimeout limits the wait for the removal of files.
+const freeTimeout = 3 * time.Second
+
+// Free removes the records that this broker no longer keeps after a purge, and reports what remains.
+func (s *Service) Free(ctx context.Context, c Caller, q klammapi.UndoRequest) (left klammapi.UndoRemains, _ error) {
+	_, e, err := s.find(ctx, c, q.ID)
+	if err != nil || !e.Kind.OfRecords() {
+		return left, err
+	}
+	logs := s.logsOf(e)
+	if err := cmp.Or(s.authorize(c, e), s.reloadSettings(ctx, e.of)); err != nil {
+		return left, err
+	}
+	if err := s.o.Logs.Free(ctx, logs); err != nil {
+		return left, err
+	}
+	for _, l := range logs {
+		tp := l.TopicPartition()
+		s.o.Replicas.StartMoved(tp)
+		if base := l.FirstStoredOffset(); base < l.LogStartOffset() && c(acl.Describe, acl.Topic, tp.Topic) {
+			file := path.Join(tp.String(), logfile.Name(base, logfile.LogSuffix))
+			if c(acl.Describe, acl.Cluster, acl.ClusterName) {
+				file = path.Join(l.Dir(), file)
+			}
+			left.Segments = append(left.Segments, file)
+		}
+	}
+	brokers, id := map[int32]bool{}, e.of.topicID()
+	for t := range s.o.Topics.Image().Topics() {
+		if e.of.Broker == "" && t.ID != id {
+			continue
+		}
+		for _, p := range t.Partitions {
+			for _, b := range p.Replicas {
+				brokers[int32(b)] = true
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, freeTimeout)
+	defer cancel()
+	for s.o.Logs.IsFreeing() && wait.Sleep(ctx, 10*time.Millisecond) {
+	}
+	left.Brokers, left.Removing = slices.Sorted(maps.Keys(brokers)), s.o.Logs.IsFreeing()
+	return left, nil
+}

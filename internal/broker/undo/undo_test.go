@@ -1,0 +1,138 @@
+package undo
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/security/acl"
+)
+
+// withHidden runs a test after the deletion of two of three records.
+func withHidden(t *testing.T, test func(w *world, b *broker, q klammapi.UndoRequest)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		for range 3 {
+			w.produce()
+		}
+		w.deleteRecords(2)
+		w.replicate()
+		test(w, w.leader, klammapi.UndoRequest{ID: w.leader.pending()[0].ID})
+	})
+}
+
+func (w *world) wantError(err error, text string) {
+	w.Helper()
+	w.want(err != nil && strings.Contains(err.Error(), text), "got %v, want an error with %q", err, text)
+}
+
+func TestAnUndoNeedsTheACLsOfAllItsChanges(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		b.set("retention.ms", "1")
+		for lacks, text := range map[acl.Operation]string{acl.Describe: "no undo entry", acl.Delete: "allows Delete",
+			acl.Read: "allows Read", acl.AlterConfigs: "allows AlterConfigs"} {
+			_, err := b.Apply(w.Context(), func(op acl.Operation, _ acl.ResourceType, _ string) bool { return op != lacks }, q)
+			w.wantError(err, text)
+		}
+		_, err := b.Show(w.Context(), anybody, q)
+		w.wantError(err, "has not begun")
+		b.o.Locked = true
+		_, err = b.Purge(w.Context(), anybody, q)
+		w.wantError(err, "log.trash.locked")
+		w.undoAll()
+	})
+}
+
+func TestThereAreNoEntriesBesideKafkaOrOlderReleases(t *testing.T) {
+	for _, v := range []coord.Versions{
+		{Stored: coord.ClusterVersion{Version: coord.VersionStored}},
+		{Stored: coord.ClusterVersion{Version: coord.VersionKafka4}, Kafka: map[cluster.BrokerID]coord.Support{9: {Running: true}}},
+	} {
+		withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+			b.o.Versions = func() coord.Versions { return v }
+			<-time.After(sharedFor)
+			w.deleteRecords(3)
+			b.set("retention.ms", "1")
+			w.want(len(b.pending()) == 1 && b.log.LogStartOffset() == 3 && !b.Keeps(), "the entries are %v", b.pending())
+			w.wantError(b.undo(q.ID), "An undo needs")
+		})
+	}
+}
+
+func TestNothingIsDeletedWithoutTheStore(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, _ klammapi.UndoRequest) {
+		b.start()
+		store := b.o.Store.(faultyStore).Store.(*memstore.Client)
+		store.Disconnect()
+		b.retain()
+		w.deleteRecords(3)
+		w.want(b.log.LogStartOffset() == 2, "the start is %d", b.log.LogStartOffset())
+		store.Reconnect()
+		w.undoAll()
+	})
+}
+
+func TestADamagedEntryKeepsItsRecords(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, _ klammapi.UndoRequest) {
+		_, err := b.o.Store.Multi(w.Context(), coord.Set(topicSubject(simID).path(), []byte("{"), coord.AnyVersion))
+		w.must(err)
+		b.start()
+		b.retain()
+		w.want(b.log.Floor() == 0, "the floor is %d", b.log.Floor())
+		_, err = b.upkeep(w.Context())
+		w.wantError(err, topicSubject(simID).path())
+	})
+}
+
+func TestAReplicaThatMissedAnUndoKeepsItsRecordsBeyondTheEntry(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		away := w.brokers[1]
+		away.inSync = false
+		w.must(b.undo(q.ID))
+		<-time.After(2 * rememberedFor)
+		_, err := b.upkeep(w.Context())
+		left, listErr := coord.List(w.Context(), b.o.Store, coord.UndoPath)
+		w.want(err == nil && listErr == nil && len(left) == 0, "the store still has %v: %v, %v", left, err, listErr)
+		away.start()
+		w.undoAll()
+	})
+}
+
+func TestRecordsThatAFullDiskHasRemovedAreNotOffered(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		b.Sacrificed("t")
+		w.must(b.purgeSacrificed(w.Context(), b.journal.known(), maps.Clone(b.sacrificed)))
+		w.wantError(b.undo(q.ID), "was purged")
+	})
+}
+
+func TestAFloodOfChangesKeepsTheFirstOne(t *testing.T) {
+	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+		for i := range entriesPerSubject {
+			w.produce()
+			w.deleteRecords(int64(len(w.twin)))
+			b.set("retention.bytes", fmt.Sprint(1000-i))
+		}
+		w.want(len(b.pending()) == entriesPerSubject, "there are %d entries", len(b.pending()))
+		w.must(b.undo(q.ID))
+		w.want(len(b.pending()) == 0 && b.log.Config().RetentionBytes == -1, "later changes are left")
+		w.undoAll()
+	})
+}
+
+func TestTheUserWithMostEntriesLosesTheOldest(t *testing.T) {
+	entries := []coord.UndoEntry{{ID: "a", By: "ann"}, {ID: "b", By: "bot", Bytes: 5}, {ID: "c", By: "bot"},
+		{ID: "d", By: "bot"}, {ID: "e", State: coord.UndoPurged, Bytes: 100}}
+	for limits, want := range map[[2]int]string{{5, 5}: "", {4, 5}: "e", {2, 5}: "ebc", {5, 4}: "b"} {
+		if got := strings.Join(surplus(entries, limits[0], limits[1]), ""); got != want {
+			t.Errorf("with the limits %v, %q give way, want %q", limits, got, want)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package node
+
+import (
+	"time"
+
+	"klamm/internal/broker/trash"
+	"klamm/internal/broker/undo"
+)
+
+// newUndo creates the keeper of undo entries, whose hidden records share the space of the trash.
+func (b *service) newUndo() *undo.Service {
+	s := undo.New(undo.Options{
+		Log: b.log, Broker: b.cfg.ID, Store: b.clientStore, Config: b.dynamic, Settings: b.settings, Topics: b.cache,
+		Logs: b.logs, Replicas: b.replicas, Groups: b.lagReader(), ACLs: b.access.rules, Versions: b.version.Now,
+		Retention: func() time.Duration { return trash.Retention(b.cfg, b.dynamic.Broker()) }, Locked: b.cfg.TrashLocked,
+		IsController: b.driver.IsActive, Audit: b.audit.Note,
+	})
+	for _, topic := range b.rescuedTopics {
+		s.Sacrificed(topic)
+	}
+	b.trash.Share(s.Occupants)
+	return s
+}

@@ -1,0 +1,139 @@
+package node
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+func (s *site) commit(admin *kadm.Client, topic string, at int64) {
+	s.Helper()
+	s.check(admin.CommitAllOffsets(s.Context(), "g", kadm.Offsets{topic: {0: {Topic: topic, At: at, LeaderEpoch: -1, Metadata: "m"}}}))
+}
+
+func (s *site) wantCommitted(topic string, want int64) {
+	s.Helper()
+	got, err := s.admin().FetchOffsets(s.Context(), "g")
+	if o := got[topic][0]; err != nil || o.At != want || o.Metadata != "m" {
+		s.Fatalf("the group has %+v in %s, want %d: %v", o, topic, want, err)
+	}
+}
+
+func TestOffsetsReturn(t *testing.T) {
+	s := newUndoSite(t, 1)
+	admin := s.admin()
+	for _, topic := range []string{"a", "b"} {
+		s.create(topic, []int32{1})
+		s.commit(admin, topic, 2)
+	}
+	member := s.first().client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("a"), kgo.DisableAutoCommit())
+	s.check(member.PollFetches(t.Context()).Err())
+	s.wantOf("consumer-groups --delete --group g", "not empty")
+	_, err := admin.DeleteOffsets(t.Context(), "g", kadm.TopicsSet{"a": {0: {}}, "b": {0: {}}})
+	s.check(err)
+	id := s.awaitEntries("delete offsets of group g: 1 offset")[0]
+	s.refusesUndo(id, "has members")
+	member.Close()
+	s.undo(id)
+	s.wantCommitted("b", 2)
+
+	s.wantOf("consumer-groups --delete --group g", "successful")
+	s.delete("b")
+	s.purge("b")
+	s.create("b", []int32{1})
+	if r := s.undo(s.awaitEntries("delete group g: 2 offsets")[0]); r.Count != 1 || len(r.Notes) != 1 {
+		t.Errorf("another topic with the name must get no offset: %+v", r)
+	}
+	s.wantCommitted("a", 2)
+}
+
+func TestAResetIsUndoneAndSoIsItsUndo(t *testing.T) {
+	const reset = "reset offsets of group g: 1 offset"
+	s := newUndoSite(t, 1)
+	s.create("t", []int32{1})
+	consumer := s.admin()
+	for at := range int64(100) { // as with assign(): only the first change might be a reset
+		s.commit(consumer, "t", at)
+	}
+	s.commit(s.admin(), "t", 500)
+	id := s.awaitEntries(reset, reset)[0]
+	s.undo(id)
+	s.wantCommitted("t", 99)
+	s.undo(s.awaitEntries(reset, reset)[0])
+	s.undo(id) // changes nothing
+	s.wantCommitted("t", 500)
+}
+
+func TestTheOffsetsOfAShareGroupReturn(t *testing.T) {
+	s := newUndoSite(t, 1)
+	s.create("t", []int32{1})
+	const tool = "share-groups --group g "
+	has := func(start string) bool {
+		return regexp.MustCompile(`g +t +0 +` + start).MatchString(s.tool(tool + "--describe --offsets"))
+	}
+	s.await("the group has an offset", func() bool {
+		s.tool(tool + "--reset-offsets --topic t --to-latest --execute")
+		return has("3")
+	})
+	for _, c := range [][2]string{{"--delete", "delete"}, {"--delete-offsets --topic t", "delete offsets of"},
+		{"--reset-offsets --topic t --to-earliest --execute", "reset offsets of"}} {
+		if out := s.tool(tool + c[0]); has("3") {
+			t.Fatalf("%s has no effect: %s", c[0], out)
+		}
+		if s.undo(s.awaitEntries(c[1] + " group g: 1 offset")[0]); !has("3") {
+			t.Fatalf("%s is not undone", c[0])
+		}
+	}
+}
+
+func TestAGroupThatMissesHiddenRecordsIsAFinding(t *testing.T) {
+	s := newUndoSite(t, 1)
+	s.create("t", []int32{1})
+	s.commit(s.admin(), "t", 1)
+	s.deleteRecords("t", 3)
+	id := s.awaitEntries("delete records of topic t: 3 records")[0]
+	s.awaitFinding("unread-records-hidden", true)
+	s.commit(s.admin(), "t", 3)
+	if r := s.undo(id); len(r.Seeks) != 1 || r.Seeks[0] != klammapi.SeekCommand("g", klammapi.Offsets{"t": {0: 1}}.String()) {
+		t.Errorf("the way back for the group is %q", r.Seeks)
+	}
+	s.awaitFinding("unread-records-hidden", false)
+}
+
+func TestThousandsOfACLsReturn(t *testing.T) {
+	s := newUndoSite(t, 1)
+	var topics, users []string
+	for i := range 50 {
+		topics, users = append(topics, fmt.Sprint("topic-", i)), append(users, fmt.Sprint("User:", i))
+	}
+	admin := s.admin()
+	_, err := admin.CreateACLs(t.Context(), kadm.NewACLs().Topics(topics...).Allow(users[1:]...).Deny(users[0]).
+		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed))
+	s.check(err)
+	lines := func() []string {
+		return slices.Sorted(strings.Lines(strings.ReplaceAll(s.tool("acls --list"), " ", "")))
+	}
+	before := lines()
+	s.create("t", []int32{1})
+	all := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}}}
+	_, err = all.RequestWith(t.Context(), s.first().client(t))
+	s.check(err)
+	list, err := s.tools().Undoable(t.Context())
+	if s.check(err); len(list.Entries) != 1 || list.Entries[0].Count != 2500 || len(lines()) > 0 {
+		t.Fatalf("the entries are %v", list.Entries)
+	}
+	if s.undo(list.Entries[0].ID); !slices.Equal(lines(), before) {
+		t.Error("the ACLs differ")
+	}
+	if s.lastChangeOf("t").What == "" {
+		t.Error("the deletion has pushed the topic out of the audit log")
+	}
+}
