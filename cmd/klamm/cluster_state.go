@@ -213,6 +213,8 @@ func (c *stateCommand) restore(ctx context.Context) (err error) {
 		return fmt.Errorf("%s: %w (%d nodes were written; when the cause is removed, run the same command again to continue)", to.Name, err, written)
 	}
 	fmt.Fprintf(c.stdout, "%d nodes written to %s and verified.\n", written, to.Name)
+	fmt.Fprintln(c.stdout, "The backup has the undo entries of its time. Later deletions of records, offsets and ACLs "+
+		"have none, so hidden records go at the next retention check.")
 	if len(c.config.Etcd.Cluster) > 1 {
 		fmt.Fprintln(c.stdout, "This is the first member of a new etcd cluster. Start this broker with only itself in etcd.cluster. Then add the others: docs/guide/recovery.md")
 	} else {

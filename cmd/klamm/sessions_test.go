@@ -100,7 +100,8 @@ func adjustedCluster(t testing.TB, settings map[string]string, adjust func(int, 
 // The user of this session is no super user, so that rules can take permissions away.
 func TestASessionWithFewRights(t *testing.T) {
 	t.Parallel()
-	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true"})
+	cluster := devCluster(t, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		"log.trash.retention.ms": "0"})
 	testscript.Run(t, testscript.Params{
 		Files: []string{filepath.Join("testdata", "few_rights.txtar")},
 		Setup: func(e *testscript.Env) error {

@@ -2,12 +2,15 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/spelling"
+	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -19,7 +22,8 @@ func configCommands() []Command {
 			Example: "klamm config show broker/2 --changed", Run: showConfig,
 			Flags: func(f *pflag.FlagSet) { f.Bool("changed", false, "only settings that are not the default") }},
 		{Path: "config set", Args: "THING KEY=VALUE...", Min: 2, Max: -1, Short: "Change settings", Long: thingHelp, Complete: configurables,
-			Example: "klamm config set topic/orders retention.ms=7d", Changes: true, Run: func(in *input) (*result, error) {
+			Example: "klamm config set topic/orders retention.ms=7d", Changes: true, Flags: purgeFlag,
+			Run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
 					return nil, err
@@ -27,7 +31,8 @@ func configCommands() []Command {
 				return changeConfig(in, set, nil)
 			}},
 		{Path: "config unset", Args: "THING KEY...", Min: 2, Max: -1, Short: "Remove settings, so that the default applies", Long: thingHelp, Complete: configurables,
-			Example: "klamm config unset brokers log.retention.ms", Changes: true, Run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
+			Example: "klamm config unset brokers log.retention.ms", Changes: true, Flags: purgeFlag,
+			Run: func(in *input) (*result, error) { return changeConfig(in, nil, in.args[1:]) }},
 		{Path: "config diff", Args: "THING THING", Min: 2, Max: 2, Short: "Show the different settings of two topics or two brokers", Long: thingHelp,
 			Complete: func(in *input) []string { in.args = nil; return configurables(in) },
 			Example:  "klamm config diff topic/orders topic/orders-eu", Run: diffConfig},
@@ -90,6 +95,15 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 	if t.Topic != "" {
 		name, noun = t.Topic, "topic"
 	}
+	var outlook ops.Outlook
+	if slices.ContainsFunc(slices.AppendSeq(slices.Clone(unset), maps.Keys(set)), config.IsRetentionKey) {
+		if outlook, err = in.outlook(t.Topic); err != nil {
+			return nil, err
+		}
+	}
+	if _, sets := set["trash.retention.ms"]; loss != "" && outlook.Kept > 0 && !sets {
+		loss += " " + outlook.ForRecords()
+	}
 	if loss != "" {
 		in.note("%s", loss)
 	}
@@ -103,7 +117,15 @@ func changeSettings(in *input, t ops.Configurable, set map[string]string, unset 
 			return nil, err
 		}
 	}
-	return changed(in, changes, noun, name), nil
+	var e *ops.UndoEntry
+	if !in.dryRun {
+		e = in.client.EntrySince(in, outlook, "settings", "")
+	}
+	r := changed(in, changes, noun, name, e != nil)
+	if e != nil && in.on("purge") {
+		return in.purged(r, klammapi.UndoRequest{ID: e.ID})
+	}
+	return in.withUndo(r, e), nil
 }
 
 // configurables completes the THING of a command, and after it the keys of its settings.

@@ -250,5 +250,9 @@ func deleteGroup(in *input, topics []string) (*result, error) {
 	if err := in.confirmLoss("Delete "+what+"?", name); err != nil {
 		return nil, err
 	}
-	return done(said(name, "Deleted %s.", what), in.client.DeleteGroup(in, name, topics...))
+	outlook := in.client.Outlook(in, "")
+	if err := in.client.DeleteGroup(in, name, topics...); err != nil {
+		return nil, err
+	}
+	return in.withUndo(said(name, "Deleted %s.", what), in.client.EntrySince(in, outlook, "offsets", name)), nil
 }

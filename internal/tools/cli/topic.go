@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/spelling"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -37,7 +38,8 @@ func topicCommands() []Command {
 				f.IntP("copies", "r", 0, "number of copies of each partition (default: default.replication.factor of the brokers)")
 			}},
 		{Path: "topic set", Args: "TOPIC KEY=VALUE...", Min: 2, Max: -1, Short: "Change settings of a topic",
-			Example: "klamm topic set orders retention.ms=14d", Changes: true, Complete: topicThenKeys, Run: func(in *input) (*result, error) {
+			Example: "klamm topic set orders retention.ms=14d", Changes: true, Complete: topicThenKeys,
+			Flags: purgeFlag, Run: func(in *input) (*result, error) {
 				set, err := keyValues(in.args[1:])
 				if err != nil {
 					return nil, err
@@ -45,7 +47,8 @@ func topicCommands() []Command {
 				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, set, nil)
 			}},
 		{Path: "topic unset", Args: "TOPIC KEY...", Min: 2, Max: -1, Short: "Remove settings of a topic, so that the brokers' settings apply",
-			Example: "klamm topic unset orders retention.ms", Changes: true, Complete: topicThenKeys, Run: func(in *input) (*result, error) {
+			Example: "klamm topic unset orders retention.ms", Changes: true, Complete: topicThenKeys,
+			Flags: purgeFlag, Run: func(in *input) (*result, error) {
 				return changeSettings(in, ops.Configurable{Topic: in.args[0]}, nil, in.args[1:])
 			}},
 		{Path: "topic grow", Args: "TOPIC PARTITIONS", Min: 2, Max: 2, Short: "Increase the number of partitions of a topic",
@@ -56,6 +59,7 @@ func topicCommands() []Command {
 			Example: "klamm topic truncate orders --before 7d", Changes: true, Complete: topicNames, Run: truncateTopic,
 			Flags: func(f *pflag.FlagSet) {
 				f.String("before", "", "delete records older than this time or age (default: all records)")
+				purgeFlag(f)
 			}},
 		{Path: "topic protect", Args: "TOPIC", Min: 1, Max: 1, Short: "Protect a topic against deletion",
 			Long:    "No client and no tool can delete a protected topic, whatever its permissions. The brokers' setting deletion.protection.topics protects topics by patterns.",
@@ -286,7 +290,7 @@ func nearestSetting(key string, keys []string) string {
 }
 
 // changed reports changed settings, with the commands that undo them.
-func changed(in *input, changes []ops.Change, noun, thing string) *result {
+func changed(in *input, changes []ops.Change, noun, thing string, hides bool) *result {
 	r := &result{data: changes, rows: []struct{}{}}
 	for _, c := range changes {
 		was := ops.Readable(c.Key, c.Was)
@@ -302,7 +306,7 @@ func changed(in *input, changes []ops.Change, noun, thing string) *result {
 		switch {
 		case in.dryRun:
 			line += ". Nothing has changed."
-		case c.Was == ops.HiddenValue:
+		case c.Was == ops.HiddenValue, hides && config.IsRetentionKey(c.Key):
 		case c.WasOwn:
 			line += ". Undo: " + shell.Command("klamm", noun, "set", thing, c.Key+"="+ops.Typed(c.Key, c.Was))
 		case c.Value != "":
@@ -360,20 +364,29 @@ func truncateTopic(in *input) (*result, error) {
 		}
 		records += max(at-int64(p.First), 0)
 	}
-	if records == 0 {
+	outlook, err := in.outlook(name)
+	if err != nil {
+		return nil, err
+	}
+	purges := in.on("purge") && outlook.On
+	if records == 0 && !purges {
 		return said(0, "%s has no such records. Nothing has changed.", name), nil
 	}
 	what := fmt.Sprintf("%s of %s", ops.Plural(int(records), "record"), name)
 	if in.dryRun {
-		return said(records, "Would delete %s. Nothing has changed.", what), nil
+		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForRecords()), nil
 	}
-	if err := in.confirmLoss(fmt.Sprintf("Delete %s? They cannot be restored.", what), name); err != nil {
+	if err := in.confirmLoss(fmt.Sprintf("Delete %s? %s", what, outlook.ForRecords()), name); err != nil {
 		return nil, err
 	}
 	if _, err := in.client.TruncateTopic(in, name, before); err != nil {
 		return nil, err
 	}
-	return said(records, "Deleted %s.", what), nil
+	r := said(records, "Deleted %s.", what)
+	if purges {
+		return in.purged(r, klammapi.UndoRequest{Topic: name})
+	}
+	return in.withUndo(r, in.client.EntrySince(in, outlook, "records", "")), nil
 }
 
 // duration returns the value of a flag, or 0 if it is not given.

@@ -12,7 +12,7 @@ import (
 func trashCommands() []Command {
 	return []Command{
 		{Path: "trash list", Short: "List deleted topics that can be restored", Example: "klamm trash list",
-			Long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 0.", Run: listDeleted},
+			Long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 10 minutes.", Run: listDeleted},
 		{Path: "trash restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1, Short: "Restore a deleted topic with its records and settings",
 			Long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restoration. " +
 				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
@@ -62,6 +62,10 @@ func restoreTopic(in *input) (*result, error) {
 			return nil, err
 		}
 	}
+	return restoreDeleted(in, restore)
+}
+
+func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
 	if err != nil {
 		return nil, err

@@ -24,6 +24,8 @@ var actions = map[string]action{
 	"/topics/{topic}/delete":    deleteTopic,
 	"/trash/{id}/restore":       restoreTopic,
 	"/trash/{id}/purge":         purgeTopic,
+	applyUndoPath:               applyUndo,
+	purgeUndoPath:               purgeUndo,
 	"/settings":                 changeSetting,
 	"/selected/protect":         protectSelected,
 	"/selected/delete":          deleteSelected,

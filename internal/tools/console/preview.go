@@ -72,6 +72,9 @@ func previewSetting(r *request) (any, error) {
 	}
 	if loss != "" {
 		p.Lead, p.Loss, p.Confirm = "This change deletes records.", loss, c.Key
+		if outlook := r.client.Outlook(r, t.Topic); outlook.Kept > 0 {
+			p.Warnings = append(p.Warnings, outlook.ForRecords())
+		}
 	}
 	return p, nil
 }
@@ -91,10 +94,16 @@ func changeSetting(r *request, form url.Values) (string, string, error) {
 	if loss != "" && form.Get("confirm") != c.Key {
 		return "", "/settings?" + form.Encode(), nil
 	}
+	var outlook ops.Outlook
+	if loss != "" {
+		outlook = r.client.Outlook(r, t.Topic)
+	}
 	if _, err := r.client.ChangeSettings(r, t, set, unset, false); err != nil {
 		return "", "", err
 	}
-	if c.Was != ops.HiddenValue {
+	if e := r.client.EntrySince(r, outlook, "settings", ""); e != nil {
+		r.undo = note{Preview: entryAddress(e.ID, "apply")}
+	} else if c.Was != ops.HiddenValue {
 		r.undo = note{Undo: "/settings", Fields: map[string]string{"of": t.String(), "key": c.Key}}
 		if c.WasOwn {
 			r.undo.Fields["value"] = c.Was

@@ -31,6 +31,8 @@ func undoAddress(command string) string {
 	switch w[1] + " " + w[2] {
 	case "topic delete":
 		return deletionAddress(arg(0))
+	case "undo apply":
+		return entryAddress(arg(0), "apply")
 	case "trash restore":
 		return "/trash/" + url.PathEscape(arg(0))
 	case "config set", "config unset":

@@ -14,7 +14,7 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-// The changes of groups, partitions and users that cannot be undone. Each address has a preview and an action.
+// The changes of groups, partitions and users that need a confirmation. Each address has a preview and an action.
 const (
 	deleteGroupPath = "/groups/{group}/delete"
 	growPath        = "/topics/{topic}/grow"
@@ -36,6 +36,9 @@ func previewDeleteGroup(r *request) (any, error) {
 	}
 	p.Lead, p.Action, p.Confirm = "This cannot be undone. No record is deleted.", groupAddress(name)+"/delete", strings.TrimSpace(name)
 	if len(g.Offsets) > 0 {
+		if kept := r.client.Outlook(r, "").Kept; kept > 0 {
+			p.Lead = "This can be undone for " + ops.Duration(kept) + ". No record is deleted."
+		}
 		topics := map[string]bool{}
 		for _, o := range g.Offsets {
 			topics[o.Topic] = true

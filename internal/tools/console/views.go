@@ -32,6 +32,8 @@ var views = map[string]view{
 	"/groups/{group}/seek":   {"seek", "groups", whole(seekPreview)},
 	"/deletions":             {"deletions", "deletions", deletions},
 	"/trash/{id}":            {"trash", "deletions", whole(trash)},
+	applyUndoPath:            {"preview", "deletions", whole(previewUndo)},
+	purgeUndoPath:            {"preview", "deletions", whole(previewPurgeUndo)},
 	"/controller":            {"controller", "controller", controllerPage},
 	"/moves":                 {"moves", "moves", moves},
 	"/moves/plan":            {"plan", "moves", whole(planMoves)},
@@ -66,6 +68,7 @@ type deletionsPage struct {
 	Running   int // deletions that are not in Deletions
 	Kept      []ops.DeletedTopic
 	KeptCount int
+	Undo      klammapi.UndoList
 	KeptBytes ops.Bytes
 	Lead      string
 	Problem   string // the reason why some of it is unknown
@@ -150,10 +153,14 @@ func deletions(r *request) builder {
 	refused := optional(r, "refused", func() []klammapi.Change { return refusedDeletions(r) })
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
+	undo := begin(r, "undo", func() (klammapi.UndoList, error) { return r.client.UndoEntries(r.part, klammapi.UndoRequest{}) })
 	brokers, _ := r.beginBrokers() // the page is useful without them
 	return func() (any, error) {
 		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(), New: added.value(),
 			Refused: refused.value(), OwnRules: own.value()}
+		if p.Undo = undo.value(); undo.failure() != nil {
+			p.Undo.Off = "They are not known now."
+		}
 		if groups.failure() == nil {
 			p.Groups = groups.value()
 		}
@@ -274,6 +281,9 @@ func (p *deletionsPage) sentence(waiting int, now time.Time) string {
 		out = ops.Plural(n, "topic") + " being deleted."
 	default:
 		out = "Nothing is being deleted."
+	}
+	if n := len(p.Undo.Entries); n > 0 {
+		out += " " + ops.Plural(n, "change") + " can be undone."
 	}
 	if len(p.Kept) == 0 {
 		return out + " The trash is empty."

@@ -116,6 +116,13 @@ func (r *treeReader) child(parent, name string, data []byte) error {
 		if t, err := coord.DecodeTrashedTopic(data); err == nil && t.RestoredAs == "" && !t.Purging {
 			r.notes.add("Kafka has no trash. These deleted topics cannot be restored any more, and their files are set aside", "%s", t.Topic)
 		}
+	case coord.UndoPath:
+		s, _ := coord.DecodeUndoSubject(data) // a damaged node undoes nothing
+		for _, e := range s.Entries {
+			if e.IsPending() {
+				r.notes.add("Kafka has no undo. These changes become final", "%s (%s)", e.What, e.ID)
+			}
+		}
 	case coord.OwnTopicConfigsPath:
 		if s, err := coord.DecodeTopicSettings(data); err == nil && r.image.Topics[name] != nil {
 			for key := range s.For(r.image.Topics[name].ID) {

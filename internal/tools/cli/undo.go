@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"klamm/internal/base/shell"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+func undoCommands() []Command {
+	return []Command{
+		{Path: "undo list", Short: "List the changes that can be undone, the newest first", Example: "klamm undo list",
+			Long: "These are deleted topics, records, groups, offsets and ACLs, offset resets, and shorter retentions or other " +
+				"cleanup policies, from any client. They stay for log.trash.retention.ms.", Run: listUndoable},
+		{Path: "undo apply", Args: "ID", Min: 1, Max: 1, Short: "Undo a change", Example: "klamm undo apply uq4mzk2x7a",
+			Long: "It needs the ACLs of the change, and READ for records. Later changes of the topic's records are undone " +
+				"with it. A group must have no members. If the command is interrupted, repeat it.",
+			Changes: true, Complete: undoIDs, Run: applyUndo},
+		{Path: "undo purge", Args: "ID", Min: 1, Max: 1, Short: "Make a change final, and free its disk space",
+			Long: "Earlier changes of the topic's records become final with it. The brokers refuse this for a protected " +
+				"topic, and with log.trash.locked.",
+			Example: "klamm undo purge uq4mzk2x7a", Changes: true, Complete: undoIDs, Run: purgeUndo},
+	}
+}
+
+func undoIDs(in *input) []string {
+	if in.client == nil {
+		return nil
+	}
+	list, _ := in.client.Undoable(in) // no completion without a cluster
+	return names(list.Entries)
+}
+
+func listUndoable(in *input) (*result, error) {
+	list, err := in.client.Undoable(in)
+	if err != nil {
+		return nil, err
+	}
+	r := &result{data: list.Entries}
+	if len(list.Entries) == 0 {
+		r.head = []string{"No change can be undone."}
+	}
+	switch {
+	case list.Off != "":
+		r.tail = []string{"Only deleted topics are kept now. " + list.Off}
+	case list.KeptMs == 0:
+		r.tail = []string{"Changes are final here. To keep later ones: klamm config set brokers log.trash.retention.ms=1d"}
+	}
+	return r, nil
+}
+
+// effectsShown limits the lines of a preview. -o json has all.
+const effectsShown = 10
+
+// undoLines describes an undo or a purge below its first line.
+func undoLines(r *ops.UndoResult, first, also string) []string {
+	lines := []string{first}
+	for _, effect := range r.Effects[:min(len(r.Effects), effectsShown)] {
+		lines = append(lines, "  "+effect)
+	}
+	if more := len(r.Effects) - effectsShown; more > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more", more))
+	}
+	for _, e := range r.Also {
+		lines = append(lines, fmt.Sprintf("%s: %s (%s).", also, e.What, e.ID))
+	}
+	return append(lines, r.Notes...)
+}
+
+// preview shows what a command would do. It returns the result of a dry run, and otherwise asks.
+func (in *input) preview(r *ops.UndoResult, lines []string, confirm func() error) (*result, error) {
+	if in.dryRun {
+		return &result{data: r, head: append(lines, "Nothing has changed.")}, nil
+	}
+	for _, line := range lines {
+		in.note("%s", line)
+	}
+	return nil, confirm()
+}
+
+func applyUndo(in *input) (*result, error) {
+	const also = "With it, a later change"
+	id := in.args[0]
+	if ops.IsTopicID(id) {
+		return restoreDeleted(in, ops.Restore{Topic: id})
+	}
+	if in.dryRun || !in.yes {
+		r, err := in.client.Undo(in, id, true)
+		if err != nil {
+			return nil, err
+		}
+		first := fmt.Sprintf("Would undo %q, and bring back %s.", r.What, r.Returns)
+		if r.State == "applied" {
+			first = id + " was undone already."
+		}
+		out, err := in.preview(r, undoLines(r, first, also), func() error { return in.confirm("Undo it?") })
+		if out != nil || err != nil {
+			return out, err
+		}
+	}
+	r, err := in.client.Undo(in, id, false)
+	if err != nil {
+		return nil, err
+	}
+	first := fmt.Sprintf("Undid %q, and brought back %s.", r.What, r.Returns)
+	if r.State == "applied" {
+		first = id + " was undone already."
+	}
+	out := &result{data: r, head: undoLines(r, first, also)}
+	if r.State = "applied"; len(r.Seeks) > 0 {
+		out.tail = append([]string{"Groups may have skipped these records. To read them, stop the consumers and run:"}, r.Seeks...)
+	}
+	return out, nil
+}
+
+const alsoFinal = "With it, an earlier change"
+
+func purgeUndo(in *input) (*result, error) {
+	id := in.args[0]
+	if ops.IsTopicID(id) {
+		return purgeTopic(in)
+	}
+	if in.dryRun || !in.yes {
+		r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id, DryRun: true})
+		if err != nil {
+			return nil, err
+		}
+		lines := undoLines(r, fmt.Sprintf("Would make %q final, and give up %s.", r.What, r.Returns), alsoFinal)
+		out, err := in.preview(r, lines, func() error { return in.confirmName("This cannot be undone.", cmp.Or(r.Topic, id)) })
+		if out != nil || err != nil {
+			return out, err
+		}
+	}
+	r, err := in.client.PurgeUndo(in, klammapi.UndoRequest{ID: id})
+	if err != nil {
+		return nil, err
+	}
+	r.State = "purged"
+	return &result{data: r, head: undoLines(r, fmt.Sprintf("Made %q final.", r.What), alsoFinal)}, nil
+}
+
+// purgeFlag defines the option of commands that hide records.
+func purgeFlag(f *pflag.FlagSet) {
+	f.Bool("purge", false, "free the space of deleted records now; this and earlier deletions in the topic cannot be undone")
+}
+
+// outlook asks what becomes of the records that a command hides. It fails if the brokers would refuse --purge.
+func (in *input) outlook(topic string) (o ops.Outlook, err error) {
+	if o = in.client.Outlook(in, topic); !in.on("purge") {
+		return o, nil
+	}
+	if o.Kept = 0; o.On && topic != "" {
+		_, err = in.client.PurgeUndo(in, klammapi.UndoRequest{Topic: topic, DryRun: true})
+	}
+	return o, err
+}
+
+// purged purges after a change, and adds what is still on a disk to its result.
+func (in *input) purged(r *result, q klammapi.UndoRequest) (*result, error) {
+	left, err := in.client.PurgeUndo(in, q)
+	if err != nil {
+		return nil, ops.InPart(err, "the change is made, but its records are not purged")
+	}
+	r.tail = append(r.tail, left.Notes...)
+	return r, nil
+}
+
+// withUndo adds the way back to a result, if the change has an entry.
+func (in *input) withUndo(r *result, e *ops.UndoEntry) *result {
+	if e == nil {
+		return r
+	}
+	left := ops.Duration(max(e.Until.Sub(in.Now()).Round(time.Minute), time.Minute))
+	r.tail = append(r.tail, fmt.Sprintf("Undo within %s: %s", left, shell.Command("klamm undo apply", e.ID)))
+	if e.OfRecords() {
+		r.tail = append(r.tail, "The space of deleted records returns then, or when a disk needs it. Free it now: "+
+			shell.Command("klamm undo purge", e.ID))
+	}
+	return r
+}
