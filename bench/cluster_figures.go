@@ -54,6 +54,7 @@ var clusterFigures = []figure{
 	{createThreeFigure, "ms", false}, {deleteThreeFigure, "ms", false}, {deleteGoneThreeFigure, "ms", false},
 	{bigThree.response, "ms", false}, {bigThree.usable, "ms", false}, {bigThree.held, "ms", false}, {bigThree.gone, "ms", false},
 	{manyThree.response, "ms", false}, {manyThree.usable, "ms", false}, {manyThree.held, "ms", false}, {manyThree.gone, "ms", false},
+	{undoFigure, "ms", false},
 	{rssThousandsFigure, "MiB", false}, {shutdownFigures.moved, "ms", false}, {shutdownFigures.exit, "ms", false},
 	{brokerFigures.sinceKill, "ms", false}, {brokerFigures.leaders, "ms", false}, {brokerFigures.records, "ms", false}, {brokerFigures.writes, "ms", false},
 	{controllerFigures.sinceKill, "ms", false}, {controllerFigures.leaders, "ms", false}, {controllerFigures.records, "ms", false}, {controllerFigures.writes, "ms", false},

@@ -26,6 +26,7 @@ var clusterSteps = []clusterStep{
 	{"cluster-topics", topicsOfThree},
 	{"cluster-big", bigOfThree},
 	{"cluster-thousand", thousandOfThree},
+	{"cluster-undo", undoOfThree},
 	{"cluster-moves", moves},
 	{"cluster-10k", tenThousand},
 	{"cluster-large", largeOfThree},

@@ -60,6 +60,7 @@ var klammFaults = []func(*chaos) string{
 	(*chaos).cutPower, (*chaos).cutPower,
 	(*chaos).fillDisk,
 	(*chaos).hangDisk,
+	(*chaos).undoAcrossFault,
 }
 
 func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {

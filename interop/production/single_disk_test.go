@@ -316,3 +316,23 @@ func TestASingleBrokerOutlastsADiskThatHangs(t *testing.T) {
 		})
 	}
 }
+
+func TestHiddenRecordsAndDeletedTopicsGiveWayInOneOrder(t *testing.T) {
+	onEachDisk(t, func(s *single) {
+		for _, line := range []string{"truncate first", "delete second", "truncate third"} {
+			s.write(strings.Fields(line)[1], singleBytes/8)
+			s.run("topic " + line + " --yes")
+		}
+		s.run("topic create new")
+		list := s.run("undo list")
+		for ; strings.Contains(list, "first"); list = s.run("undo list") {
+			flood(s.t, s.client(), "new", 2*mib, nil)
+		}
+		if !strings.Contains(list, "third") {
+			s.t.Fatalf("the newest change has gone with the oldest:\n%s", list)
+		}
+		if out := s.run("audit"); !strings.Contains(out, "because a disk is full") {
+			s.t.Errorf("the audit log does not say why:\n%s", out)
+		}
+	})
+}
