@@ -70,6 +70,7 @@ func (f *faultSwitch) inject(op vfs.Op) error {
 
 // brokerOptions shape a testBroker; the zero value is broker 1 with one log dir.
 type brokerOptions struct {
+	undoes     bool
 	id         cluster.BrokerID
 	epoch      cluster.BrokerEpoch
 	epochNow   func() cluster.BrokerEpoch // instead of epoch
@@ -107,7 +108,8 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	}
 	b.config.Store(lc)
 	logs, err := commitlog.Open(context.Background(), commitlog.Options{
-		Dirs: dirs, BrokerID: b.id, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return b.config.Load() },
+		Hides: o.undoes,
+		Dirs:  dirs, BrokerID: b.id, ClusterID: "test", LogConfig: func(string) *config.LogConfig { return b.config.Load() },
 		OnDirFailure: func(dir string, err error) { b.OnLogDirFailure(dir, err) },
 	})
 	if err != nil {
@@ -130,7 +132,8 @@ func newTestBroker(t testing.TB, o brokerOptions) *testBroker {
 	cfg.ReplicaSelector = o.selector
 	b.Manager, err = New(Options{
 		Config: cfg, Logs: logs, Metadata: b.cache, BrokerEpoch: o.epochNow, Registered: o.registered, Controller: o.controller,
-		Dial: o.dial, Log: slog.New(slog.DiscardHandler), LogDirMoveRate: o.moveRate, Hooks: Hooks{
+		Undoes: func() bool { return o.undoes },
+		Dial:   o.dial, Log: slog.New(slog.DiscardHandler), LogDirMoveRate: o.moveRate, Hooks: Hooks{
 			LogDirFailed: func(dir string) { b.dirs = append(b.dirs, dir) },
 		},
 	})

@@ -211,7 +211,10 @@ func (p *Partition) lowWatermarkLocked() int64 {
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	for i := range p.followers.list {
-		if f := &p.followers.list[i]; f.startOffset < low && image.HasBroker(f.id) {
+		f := &p.followers.list[i]
+		// A new replica that still copies hidden records shows none, and may take hours.
+		copiesHidden := f.startOffset > 0 && f.startOffset == f.endOffset && !p.mu.isr.inMaximal(f.id) && p.env.undoes()
+		if f.startOffset < low && image.HasBroker(f.id) && !copiesHidden {
 			low = f.startOffset
 		}
 	}
