@@ -54,6 +54,13 @@ func (x *chaos) undoAcrossFault() string {
 
 func TestAnUndoSurvivesChaos(t *testing.T) {
 	testsize.SkipUnlessLong(t, "the chaos on etcd has this fault among others")
-	c := newTrio(t, chaosProperties...)
-	(&chaos{trio: c, faults: []func(*chaos) string{(*chaos).undoAcrossFault}, state: &etcdState{c}}).run()
+	faults := []func(*chaos) string{(*chaos).undoAcrossFault}
+	t.Run("etcd", func(t *testing.T) {
+		c := newTrio(t, chaosProperties...)
+		(&chaos{trio: c, faults: faults, state: &etcdState{c}}).run()
+	})
+	t.Run("ZooKeeper", func(t *testing.T) {
+		z := testcluster.StartZooKeeper(t)
+		(&chaos{trio: newTrioOn(t, z.Addr, chaosProperties...), faults: faults, state: zooKeeperBackups{z, t}}).run()
+	})
 }

@@ -16,7 +16,8 @@ import (
 
 func (s *site) commit(admin *kadm.Client, topic string, at int64) {
 	s.Helper()
-	s.check(admin.CommitAllOffsets(s.Context(), "g", kadm.Offsets{topic: {0: {Topic: topic, At: at, LeaderEpoch: -1, Metadata: "m"}}}))
+	s.check(admin.CommitAllOffsets(s.Context(), "g",
+		kadm.Offsets{topic: {0: {Topic: topic, At: at, LeaderEpoch: -1, Metadata: "m"}}}))
 }
 
 func (s *site) wantCommitted(topic string, want int64) {
@@ -123,7 +124,8 @@ func TestThousandsOfACLsReturn(t *testing.T) {
 	}
 	before := lines()
 	s.create("t", []int32{1})
-	all := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}}}
+	all := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, ResourcePatternType: 1,
+		Operation: 1, PermissionType: 1}}}
 	_, err = all.RequestWith(t.Context(), s.first().client(t))
 	s.check(err)
 	list, err := s.tools().Undoable(t.Context())

@@ -220,7 +220,8 @@ func TestClientsSeeNoHiddenRecords(t *testing.T) {
 // writeOld creates a topic with ten segments of old records, which have some keys.
 func (s *site) writeOld(topic, settings string, keys int) {
 	s.Helper()
-	s.wantOf("topics --create --topic "+topic+" --config segment.ms=1000 --config min.cleanable.dirty.ratio=0 "+settings, "Created")
+	s.wantOf("topics --create --topic "+topic+" --config segment.ms=1000 --config min.cleanable.dirty.ratio=0 "+settings,
+		"Created")
 	cl := s.first().client(s)
 	for i, value := range strings.Fields("0 1 2 3 4 5 6 7 8 end") {
 		s.check(cl.ProduceSync(s.Context(), &kgo.Record{Topic: topic, Key: fmt.Append(nil, i%keys), Value: []byte(value),
@@ -231,7 +232,8 @@ func (s *site) writeOld(topic, settings string, keys int) {
 func TestAPolicyThatAToolHasResetIsUndone(t *testing.T) {
 	s := newUndoSite(t, 1)
 	s.writeOld("t", "--config cleanup.policy=compact", 10)
-	_, err := s.admin().AlterTopicConfigsState(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: kadm.StringPtr("2000000")}}, "t")
+	_, err := s.admin().AlterTopicConfigsState(t.Context(),
+		[]kadm.AlterConfig{{Name: "max.message.bytes", Value: kadm.StringPtr("2000000")}}, "t")
 	s.check(err)
 	id := s.awaitEntries("remove cleanup.policy of topic t: 10 records")[0]
 	s.undo(id)
@@ -250,7 +252,8 @@ func TestCompactionWaitsForItsEntry(t *testing.T) {
 		s.writeOld(topic, "--config retention.ms=-1", 1)
 		s.set(topic, "cleanup.policy=compact")
 	}
-	ids := s.awaitEntries("set cleanup.policy=compact of topic purged: the settings", "set cleanup.policy=compact of topic kept: the settings")
+	ids := s.awaitEntries("set cleanup.policy=compact of topic purged: the settings",
+		"set cleanup.policy=compact of topic kept: the settings")
 	_, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{ID: ids[0]})
 	s.check(err)
 	s.await("the compaction", func() bool { return len(s.committedRecords("purged")) == 2 })
@@ -282,7 +285,8 @@ func TestAPurgeSaysWhatIsStillOnADisk(t *testing.T) {
 	s.stop(2)
 	r, err := s.tools().PurgeUndo(t.Context(), klammapi.UndoRequest{Topic: "t"})
 	s.check(err)
-	if len(r.Notes) != 2 || !strings.Contains(r.Notes[0], s.dirs(1, "t-0/*.log")[0]) || !strings.Contains(r.Notes[1], "broker 2") {
+	if len(r.Notes) != 2 || !strings.Contains(r.Notes[0], s.dirs(1, "t-0/*.log")[0]) ||
+		!strings.Contains(r.Notes[1], "broker 2") {
 		t.Errorf("the notes are %q", r.Notes)
 	}
 	s.deleteRecords("t", 3)
@@ -300,8 +304,9 @@ func TestRoutineRequestsMakeNoEntriesAndLeaveTheAuditLog(t *testing.T) {
 	admin := s.admin()
 	for i := range 501 {
 		rate := kadm.StringPtr(fmt.Sprint(1000 + i))
-		_, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: rate},
-			{Name: "follower.replication.throttled.rate", Value: rate}}, 1)
+		_, err := admin.AlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: rate},
+				{Name: "follower.replication.throttled.rate", Value: rate}}, 1)
 		s.check(err)
 	}
 	s.awaitEntries()

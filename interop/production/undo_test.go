@@ -10,7 +10,8 @@ import (
 
 func TestAWrongRetentionIsUndoneUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, append([]string{"log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0"}, fewPartitions...)...)
+	c := startCluster(t, append([]string{"log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0"},
+		fewPartitions...)...)
 	f := c.newFeed("shop.orders", []*writer{c.franzWriter()})
 	f.write(20)
 	f.flush()

@@ -48,7 +48,8 @@ func (s *Service) applyACLs(ctx context.Context, e entry, dry bool, r *klammapi.
 				Permission: acl.Permission(a.Permission)},
 		}
 		acls = append(acls, b)
-		r.Effects = append(r.Effects, fmt.Sprintf("%v %s to %v %v from %s", b.Permission, b.Principal, b.Operation, b.Pattern, b.Host))
+		r.Effects = append(r.Effects, fmt.Sprintf("%v %s to %v %v from %s", b.Permission, b.Principal, b.Operation,
+			b.Pattern, b.Host))
 	}
 	if dry {
 		return nil

@@ -104,13 +104,7 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 	for _, change := range back.Changes {
 		r.Effects = append(r.Effects, describe(change))
 	}
-	if e.Former != nil && keepsLess(after, *e.Former) {
-		r.Notes = append(r.Notes, "The brokers' default retention is shorter than it was, and still applies to these records.")
-	}
-	if cfg := s.o.Config.LogConfig(r.Topic); e.Former != nil && cfg.Retention().CompactsMore(*e.Former) &&
-		cfg.MaxCompactionLag.Milliseconds() < e.UntilMs {
-		r.Notes = append(r.Notes, "Compaction has not waited for records older than max.compaction.lag.ms. Those do not return.")
-	}
+	r.Notes = s.limitsOf(v, e, after)
 	for _, later := range entries[1:] {
 		r.Also = append(r.Also, s.describe(c, later))
 	}
@@ -141,6 +135,26 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 		}
 		return nil
 	})
+}
+
+// limitsOf says which records an undo that leads to some settings does not bring back.
+func (s *Service) limitsOf(v view, e entry, after map[string]string) (notes []string) {
+	entity := s.entityOf(e)
+	if e.Former != nil && s.keepsLess(entity, after, *e.Former) {
+		notes = append(notes, "The brokers' default retention is shorter than it was, and still applies to these records.")
+	}
+	cfg := s.o.Config.LogConfig(entity.Name)
+	if e.Former != nil && cfg.Retention().CompactsMore(*e.Former) &&
+		cfg.MaxCompactionLag.Milliseconds() < e.UntilMs {
+		notes = append(notes, "Compaction has not waited for records older than max.compaction.lag.ms. Those do not return.")
+	}
+	for p := range v.targets(e) {
+		if _, exists := s.o.Topics.Image().TopicName(p.topic); !exists {
+			notes = append(notes, "Some of its topics were deleted since. If you restore them, repeat this undo.")
+			break
+		}
+	}
+	return notes
 }
 
 // begin marks entries as applying, and gives them their time once more.

@@ -37,7 +37,8 @@ func (s *Service) ask(ctx context.Context, client string, requests ...group.Requ
 }
 
 // offsetsOf reads all offsets of a group of any kind.
-func (s *Service) offsetsOf(ctx context.Context, name string) (items []coord.UndoItem, isShare bool, code cluster.ErrorCode) {
+func (s *Service) offsetsOf(ctx context.Context, name string) (items []coord.UndoItem, isShare bool,
+	code cluster.ErrorCode) {
 	results := s.ask(ctx, "", group.FetchOffsets{Group: name, All: true},
 		share.DescribeOffsets{Asked: share.Asked{Group: name}, All: true})
 	committed, shared := results[0].(group.FetchOffsetsResult), results[1].(share.OffsetsResult)
@@ -160,7 +161,9 @@ func (s *Service) ChangeOffsets(ctx context.Context, client string, requests ...
 		}
 		changes[i] = s.offsetsChange(ctx, r, isShare, only(items, destroyed(r, nil)))
 	}
-	s.save(ctx, slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c == nil })...)
+	saving, cancel := context.WithTimeout(ctx, 5*storeTimeout) // a request can have thousands of groups
+	defer cancel()
+	s.save(saving, slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c == nil })...)
 	var asked []group.Request
 	var at []int
 	var err error

@@ -210,7 +210,8 @@ func startOf(l *commitlog.Log) coord.UndoItem {
 
 // DeleteRecords writes the entries for a request, and then calls proceed with a code for each partition. That must
 // move the starts of those without an error before it returns. An offset of -1 in parts is replaced.
-func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecordsPartition, proceed func([]cluster.ErrorCode)) {
+func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecordsPartition,
+	proceed func([]cluster.ErrorCode)) {
 	codes := make([]cluster.ErrorCode, len(parts))
 	if s == nil {
 		proceed(codes)

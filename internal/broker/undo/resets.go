@@ -21,6 +21,10 @@ const (
 	rewindsMax    = 10               // until then, so many commits count that move back
 	committersMax = 50_000
 	resetsQueued  = 1000
+	// A job that connects for each commit must not flood the store. These limits hold for the time quietFor, and for
+	// each direction by itself.
+	resetsPerGroup  = 20
+	resetsPerBroker = 1000
 )
 
 type committer struct {
@@ -46,6 +50,9 @@ type resets struct {
 	mu    sync.Mutex
 	seen  map[committer]commits
 	swept time.Time
+
+	since time.Time // the beginning of used
+	used  map[allowance]int
 }
 
 // counts reports whether a commit that has changed offsets is a reset.
@@ -64,10 +71,28 @@ func (r *resets) counts(c committer, rewinds bool, now time.Time) bool {
 		x.rewinds++
 	}
 	if !known && len(r.seen) >= committersMax {
-		return rewinds
+		return rewinds && r.allowsLocked(c.group, rewinds, now)
 	}
 	r.seen[c] = x
-	return !known || rewinds && x.rewinds <= rewindsMax
+	return (!known || rewinds && x.rewinds <= rewindsMax) && r.allowsLocked(c.group, rewinds, now)
+}
+
+type allowance struct {
+	group             string
+	ofBroker, rewinds bool
+}
+
+func (r *resets) allowsLocked(group string, rewinds bool, now time.Time) bool {
+	if now.Sub(r.since) >= quietFor {
+		r.since, r.used = now, map[allowance]int{}
+	}
+	own, all := allowance{group: group, rewinds: rewinds}, allowance{ofBroker: true, rewinds: rewinds}
+	if r.used[own] >= resetsPerGroup || r.used[all] >= resetsPerBroker {
+		return false
+	}
+	r.used[own]++
+	r.used[all]++
+	return true
 }
 
 // forget makes the next commit of each connection count, since the same tool may repeat its mistake.

@@ -98,8 +98,9 @@ func (d *draft) admit(e coord.UndoEntry) *coord.UndoEntry {
 				return merge(&d.Entries[i], e)
 			}
 		}
-		if at < 0 && !e.Kind.OfRecords() {
-			at = d.index(surplus(d.Entries, entriesPerSubject-1, math.MaxInt)[0])
+		same := slices.DeleteFunc(slices.Clone(d.Entries), func(o coord.UndoEntry) bool { return o.Kind != e.Kind })
+		if at < 0 && !e.Kind.OfRecords() && len(same) >= entriesPerSubject/2 {
+			at = d.index(surplus(same, len(same)-1, math.MaxInt)[0])
 		}
 		if at >= 0 {
 			d.Entries = slices.Delete(d.Entries, at, at+1)
@@ -333,7 +334,8 @@ func (e entry) hiddenRange(p partition, start int64) (from, to int64) {
 
 // restored returns the stored settings after an undo of entries, the oldest first. A setting that has changed since
 // stays, unless keepsLess says that the records would be hidden again.
-func restored(present map[string]string, entries []entry, keepsLess func(map[string]string, config.Retention) bool) map[string]string {
+func restored(present map[string]string, entries []entry,
+	keepsLess func(map[string]string, config.Retention) bool) map[string]string {
 	out := overlay(present, nil)
 	putBack := func(e entry, selected func(key string) bool) {
 		for key, before := range e.Before {

@@ -103,7 +103,9 @@ func (s *Service) reportFinal(e entry, reason string) {
 	if !e.IsPending() {
 		return
 	}
-	s.o.Log.Warn("a change can no longer be undone", "id", e.ID, "change", e.What, "reason", reason)
+	if e.Kind.OfRecords() { // a test suite can delete thousands of groups
+		s.o.Log.Warn("a change can no longer be undone", "id", e.ID, "change", e.What, "reason", reason)
+	}
 	s.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", s.o.Broker), Topic: e.Topic,
 		What: fmt.Sprintf("purge undo entry %s, because %s", e.ID, reason), Routine: !e.Kind.OfRecords()})
 }

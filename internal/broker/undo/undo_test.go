@@ -53,7 +53,8 @@ func TestAnUndoNeedsTheACLsOfAllItsChanges(t *testing.T) {
 func TestThereAreNoEntriesBesideKafkaOrOlderReleases(t *testing.T) {
 	for _, v := range []coord.Versions{
 		{Stored: coord.ClusterVersion{Version: coord.VersionStored}},
-		{Stored: coord.ClusterVersion{Version: coord.VersionKafka4}, Kafka: map[cluster.BrokerID]coord.Support{9: {Running: true}}},
+		{Stored: coord.ClusterVersion{Version: coord.VersionKafka4},
+			Kafka: map[cluster.BrokerID]coord.Support{9: {Running: true}}},
 	} {
 		withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
 			b.o.Versions = func() coord.Versions { return v }
@@ -134,5 +135,22 @@ func TestTheUserWithMostEntriesLosesTheOldest(t *testing.T) {
 		if got := strings.Join(surplus(entries, limits[0], limits[1]), ""); got != want {
 			t.Errorf("with the limits %v, %q give way, want %q", limits, got, want)
 		}
+	}
+}
+
+func TestAJobThatConnectsForEachCommitMakesFewEntries(t *testing.T) {
+	var r resets
+	now, counted := time.Now(), 0
+	for conn := range uint64(1000) {
+		if r.counts(committer{conn, "job", "t"}, false, now) {
+			counted++
+		}
+	}
+	if counted != resetsPerGroup {
+		t.Errorf("%d commits count as resets", counted)
+	}
+	if !r.counts(committer{1, "job", "t"}, true, now) || !r.counts(committer{1, "other", "t"}, false, now) ||
+		!r.counts(committer{2, "job", "t"}, false, now.Add(quietFor)) {
+		t.Error("a rewind, another group's reset or a later one does not count")
 	}
 }

@@ -51,7 +51,8 @@ type noted struct {
 }
 
 func (l *Log) noteForRetention() noted {
-	return noted{copied: l.hidden.copied.Load(), lowerings: l.hidden.lowerings.Load(), start: l.start.Load(), cfg: l.cfg.Load()}
+	return noted{copied: l.hidden.copied.Load(), lowerings: l.hidden.lowerings.Load(), start: l.start.Load(),
+		cfg: l.cfg.Load()}
 }
 
 // isAsNoted reports whether the check may still act. The caller holds mu.

@@ -113,7 +113,8 @@ func applyUndo(in *input) (*result, error) {
 	}
 	out := &result{data: r, head: undoLines(r, first, also)}
 	if r.State = "applied"; len(r.Seeks) > 0 {
-		out.tail = append([]string{"Groups may have skipped these records. To read them, stop the consumers and run:"}, r.Seeks...)
+		out.tail = append([]string{"Groups may have skipped these records. To read them, stop the consumers and run:"},
+			r.Seeks...)
 	}
 	return out, nil
 }

@@ -67,6 +67,8 @@ func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list 
 	}
 	sums := map[string]UndoEntry{}
 	if slices.ContainsFunc(list.Entries, UndoEntry.OfRecords) {
+		ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+		defer cancel()
 		answers, _ := askAllUndo[klammapi.UndoList](ctx, c, "/undo", q)
 		for _, some := range answers {
 			for _, e := range some.Entries {
@@ -94,6 +96,8 @@ func returns(e UndoEntry) string {
 		return Plural(n, "ACL")
 	case e.Kind == "settings" && n == 0:
 		return "the settings"
+	case n == 0: // the topic may be in the trash, or without leaders
+		return "what it hides"
 	default:
 		return Plural(n, "record")
 	}
@@ -178,7 +182,8 @@ func (c *Client) Undo(ctx context.Context, id string, dry bool) (*UndoResult, er
 			return nil, refused("find the coordinator of", "group "+e.Group, found.Err, "")
 		}
 	}
-	if err := c.ownRequest(ctx, broker, undoRequest("/undo/apply", klammapi.UndoRequest{ID: id, DryRun: dry}), r); err != nil {
+	if err := c.ownRequest(ctx, broker, undoRequest("/undo/apply", klammapi.UndoRequest{ID: id, DryRun: dry}),
+		r); err != nil {
 		return nil, err
 	}
 	if r.Returns = returns(r.UndoEntry); !e.OfRecords() {
@@ -204,7 +209,7 @@ func (c *Client) showRecords(ctx context.Context, id string) (map[int32]klammapi
 	for {
 		progress, errs := askAllUndo[klammapi.UndoProgress](ctx, c, "/undo/show", klammapi.UndoRequest{ID: id})
 		for _, err := range errs {
-			if errors.Is(err, errFinal) || len(progress) == 0 && (NotFound.Is(err) || Denied.Is(err)) {
+			if len(progress) == 0 && (IsRefusal(err) || NotFound.Is(err) || Denied.Is(err)) { // one alone may have old metadata
 				return nil, err
 			}
 		}
@@ -259,7 +264,8 @@ func (c *Client) PurgeUndo(ctx context.Context, q klammapi.UndoRequest) (r *Undo
 	}
 	remains, errs := askAllUndo[klammapi.UndoRemains](ctx, c, "/undo/free", klammapi.UndoRequest{ID: r.ID})
 	if len(remains) == 0 {
-		return nil, InPart(cmp.Or(slices.Collect(maps.Values(errs))...), "the change is final, but its files stay until the next retention check")
+		return nil, InPart(cmp.Or(slices.Collect(maps.Values(errs))...),
+			"the change is final, but its files stay until the next retention check")
 	}
 	if r.Notes = append(r.Notes, describeRemains(remains)...); len(r.Notes) == 0 {
 		r.Notes = []string{"No log has a file with deleted records any more."}
