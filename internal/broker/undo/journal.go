@@ -201,6 +201,9 @@ type written struct {
 // updateTries is high because all leaders of a topic write at the same time.
 const updateTries = 100
 
+// updatedTogether keeps the time between a read and its write short. Each conflict costs a transaction.
+const updatedTogether = 64
+
 // update changes different subjects, each by itself. It calls edit again if another broker was faster.
 func (j *journal) update(ctx context.Context, subjects []*subject, edit func(i int, d *draft) error) []written {
 	results, left := make([]written, len(subjects)), make([]int, len(subjects))
@@ -208,7 +211,9 @@ func (j *journal) update(ctx context.Context, subjects []*subject, edit func(i i
 		left[i] = i
 	}
 	for try := 0; len(left) > 0 && try < updateTries; try++ {
-		j.tryUpdate(ctx, subjects, left, edit, results)
+		for some := range slices.Chunk(left, updatedTogether) {
+			j.tryUpdate(ctx, subjects, some, edit, results)
+		}
 		left = slices.DeleteFunc(left, func(i int) bool { return !coord.IsConflict(results[i].err) })
 	}
 	return results

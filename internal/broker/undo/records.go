@@ -244,7 +244,7 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 
 // saveDeletions returns the topics that need an entry and have none.
 func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commitlog.Log) map[string]bool {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout*time.Duration(1+len(losing)/500))
 	defer cancel()
 	ids, failed := map[string]cluster.TopicID{}, map[string]bool{}
 	for topic, logs := range losing {
