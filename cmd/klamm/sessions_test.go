@@ -110,3 +110,8 @@ func TestASessionWithFewRights(t *testing.T) {
 		},
 	})
 }
+
+func TestTheBrokersOfKlammDevShareTheLimitOfOpenFiles(t *testing.T) {
+	t.Parallel()
+	testscript.Run(t, testscript.Params{Files: []string{filepath.Join("testdata", "dev_files.txtar")}})
+}

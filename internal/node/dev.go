@@ -86,6 +86,7 @@ type devRun struct {
 func (d *devRun) run(ctx context.Context, i int, c *config.Broker) error {
 	err := Run(ctx, Options{
 		Config: c, LogLevels: loglevel.New(d.log.With("self", c.ID).Handler(), d.o.LogLevel), Version: d.o.Version, Together: d.o.Brokers,
+		InProcess: d.o.Brokers,
 		Coordination: func(ctx context.Context) (*stores.Connection, error) {
 			s, err := d.engine.Connect(ctx)
 			if err != nil {

@@ -75,6 +75,8 @@ type Options struct {
 	// Together is the number of brokers, including this one, that must know each other before this one is ready. 0
 	// means any number.
 	Together int
+	// InProcess is the number of brokers that share this process and its limit of open files. 0 means 1.
+	InProcess int
 	// SharedDir is the directory for files that outlive a kill, but need not outlive the machine; "" for /dev/shm.
 	SharedDir string
 	Seed      Seed
@@ -308,7 +310,7 @@ func (b *member) openLogs(ctx context.Context) error {
 	logs, err := commitlog.Open(ctx, commitlog.Options{
 		Deleted: deleted,
 		Dirs:    b.dirs, BrokerID: c.ID, ClusterID: b.clusterID, BootID: boot, Shared: b.sharedMemory(boot), Log: b.log,
-		MaxOpenFiles: maxLogFiles(openFilesLimit()),
+		MaxOpenFiles: maxLogFiles(openFilesLimit() / max(b.opts.InProcess, 1)),
 		HoldDeleted:  true,
 		Hides:        true,
 		Failures:     b.failures,
