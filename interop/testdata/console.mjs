@@ -66,14 +66,25 @@ try {
   await type('[name=name]', 'zebra');
   await press('button', 'Create');
   await said('Created zebra');
-  await page.goto(web + '/topics/zebra?tab=settings&key=retention.ms');
-  await type('[name=value]', '3d');
+  const changeAndUndo = async days => {
+    await page.goto(web + '/topics/zebra?tab=settings&key=retention.ms');
+    await type('[name=value]', days + 'd');
+    await press('button', 'Change');
+    await said(`retention.ms is ${days} days now`);
+    await page.goto(web + '/audit');
+    await press('td a', 'Undo');
+  };
+  await changeAndUndo(3); // a shorter retention has an undo entry
+  await press('button.main-act', 'Undo');
+  await said('Brought back the settings');
+  await changeAndUndo(9);
   await press('button', 'Change');
-  await said('retention.ms is 3 days now');
-  await page.goto(web + '/audit');
-  await press('td a', 'Undo');
-  await press('button', 'Change');
-  await said('it was 3 days');
+  await said('it was 9 days');
+  await page.goto(web + '/deletions');
+  await press('a[title="Make final"]', '');
+  await type('[name=confirm]', 'purge');
+  await said('The change is final');
+  await page.goto(web + '/topics/zebra?tab=settings');
   // Sort a table, put a topic on top, select it, and delete it.
   await press('th', 'Setting');
   await press('th', 'Setting');
