@@ -61,7 +61,7 @@ func TestAPartitionThatCannotBeCompactedIsAFinding(t *testing.T) {
 	c.must(err)
 	_, err = segment.WriteAt([]byte("bit rot"), 70)
 	c.must(errors.Join(err, segment.Close()))
-	c.run("topic set shop.customers cleanup.policy=compact -y")
+	c.run("topic set shop.customers cleanup.policy=compact --purge -y")
 
 	const finding = "On broker 2, the compaction has failed for shop.customers-0: "
 	awaitMetric(m, "kafka_log_logcleanermanager_uncleanable_partitions_count 1")
