@@ -54,8 +54,8 @@ func (s *Service) applyACLs(ctx context.Context, e entry, dry bool, r *klammapi.
 	if dry {
 		return nil
 	}
-	// DENY comes first, so that an undo that stops halfway allows no more than before the deletion. The cluster has one
-	// pattern, whose ACLs return in one write: a DENY alone could lock out the brokers.
+	// Create DENY ACLs first, so that a partial undo grants no extra access. Create all cluster ACLs in that step, too,
+	// because a DENY without its ALLOW ACLs could lock out the brokers.
 	for _, first := range []bool{true, false} {
 		some := slices.DeleteFunc(slices.Clone(acls), func(b acl.Binding) bool {
 			return first != (b.Permission == acl.Deny || b.Type == acl.Cluster)

@@ -42,6 +42,12 @@ func (c *Client) askHistories(ctx context.Context, brokers []int32) map[int32]Br
 func (c *Client) askEach(ctx context.Context, brokers []int32, req klammapi.Request, then func(broker int32, answer func(into any) error)) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
+	c.askConcurrently(ctx, brokers, req, then)
+}
+
+// askConcurrently is askEach without its timeout.
+func (c *Client) askConcurrently(ctx context.Context, brokers []int32, req klammapi.Request,
+	then func(broker int32, answer func(into any) error)) {
 	var all sync.WaitGroup
 	for _, id := range brokers {
 		own := req // sending sets the version

@@ -41,21 +41,17 @@ func askAllUndo[T any](ctx context.Context, c *Client, path string, q klammapi.U
 	ctx, cancel := context.WithTimeout(ctx, undoStepTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, id := range now.Brokers {
-		all.Go(func() {
-			var one T
-			err := c.ownRequest(ctx, id, undoRequest(path, q), &one)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				errs[id] = err
-			} else {
-				answers[id] = one
-			}
-		})
-	}
-	all.Wait()
+	c.askConcurrently(ctx, now.Brokers, *undoRequest(path, q), func(id int32, answer func(any) error) {
+		var one T
+		err := answer(&one)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			errs[id] = err
+		} else {
+			answers[id] = one
+		}
+	})
 	return answers, errs
 }
 
