@@ -29,6 +29,8 @@ const (
 	VersionStored = 4
 	// VersionKafka4 has what Kafka 4 has added: stopped members, forwarding, dead letter topics, and more settings.
 	VersionKafka4 = 5
+	// VersionMerge has restores that merge an auto-created topic, and names reserved in the store.
+	VersionMerge = 6
 )
 
 // ReleaseOf returns the number of the first release that supports a version.
@@ -42,6 +44,8 @@ func ReleaseOf(version int32) string {
 		return "0.3.0"
 	case version == VersionKafka4:
 		return "0.4.0"
+	case version == VersionMerge:
+		return "0.5.0"
 	}
 	return "a later release"
 }
