@@ -205,8 +205,12 @@ func (l *Log) checkProducers(b []byte, o *AppendOptions) (dup *batchMeta, err er
 			continue
 		}
 		if o.Origin == Client {
-			if m, found := l.producers.duplicate(&batch.BatchHeader); found {
-				return &m, nil
+			m, found, err := l.duplicate(batch, o.LeaderEpoch)
+			if err != nil {
+				return nil, err
+			}
+			if found {
+				return new(m), nil
 			}
 		}
 		if err := l.producers.checkGuard(l.tp, &batch.BatchHeader, o.Guard); err != nil {

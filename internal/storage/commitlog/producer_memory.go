@@ -7,7 +7,7 @@ import (
 )
 
 // ProducerBytes is the approximate memory of a producer in one log.
-const ProducerBytes = 280
+const ProducerBytes = 312
 
 // guardBytes is the same for the guard of a transaction, without its transactional id.
 const guardBytes = 120

@@ -20,6 +20,12 @@ type batchMeta struct {
 	offsetDelta  int32 // last offset - first offset
 	lastOffset   int64
 	timestamp    int64
+	leaderEpoch  cluster.LeaderEpoch // NoLeaderEpoch if the batch was deleted before the log was loaded
+}
+
+func metaOf(h *record.BatchHeader) batchMeta {
+	epoch := cluster.LeaderEpoch(h.PartitionLeaderEpoch)
+	return batchMeta{h.LastSequence(), h.LastOffsetDelta, h.LastOffset(), h.MaxTimestamp, epoch}
 }
 
 func (m batchMeta) firstOffset() int64 { return m.lastOffset - int64(m.offsetDelta) }
@@ -77,12 +83,13 @@ func (e *producerEntry) addBatch(m batchMeta) {
 	e.lastTimestamp = m.timestamp
 }
 
-// duplicateOf returns the earlier batch with the same sequence numbers, if there is one.
+// duplicateOf returns the last batch with the same sequence numbers, if there is one. After a restore a producer may
+// use its numbers again, so the batch that is due next is always new.
 func (e *producerEntry) duplicateOf(h *record.BatchHeader) (batchMeta, bool) {
-	if h.ProducerEpoch != e.epoch {
+	if h.ProducerEpoch != e.epoch || h.BaseSequence == e.lastSequence()+1 {
 		return batchMeta{}, false
 	}
-	for _, m := range e.batches[:e.n] {
+	for _, m := range slices.Backward(e.batches[:e.n]) {
 		if m.firstSequence() == h.BaseSequence && m.lastSequence == h.LastSequence() {
 			return m, true
 		}
@@ -177,7 +184,7 @@ func (p *producerState) check(tp cluster.TopicPartition, b record.Batch, origin 
 		}
 	}
 	e.setEpoch(b.ProducerEpoch)
-	e.addBatch(batchMeta{b.LastSequence(), b.LastOffsetDelta, b.LastOffset(), b.MaxTimestamp})
+	e.addBatch(metaOf(&b.BatchHeader))
 	switch {
 	case e.txnFirst >= 0 && !b.IsTransactional():
 		if origin != replication {
@@ -203,9 +210,6 @@ func (e *preparedProducer) checkEpoch(tp cluster.TopicPartition, epoch int16, of
 func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.BatchHeader) error {
 	first := h.BaseSequence
 	if e.resumed {
-		if first <= e.lastSequence() {
-			e.n = 0 // the client has reset its sequence, so its next batches do not repeat old ones
-		}
 		return nil
 	}
 	if h.ProducerEpoch != e.epoch {
@@ -223,22 +227,6 @@ func (e *preparedProducer) checkSequence(tp cluster.TopicPartition, h *record.Ba
 	}
 	return refuse(cluster.OutOfOrderSequenceNumber, "Out of order sequence number for producer %d at offset %d in partition %s: %d (incoming seq. number), %d (current end sequence number)",
 		e.id, h.BaseOffset, tp, first, last)
-}
-
-// allowJump lets the first batch of a producer after a restoration have any sequence number, like that of an unknown
-// producer. Clients count by the name of a topic, which another topic may have had meanwhile. Repeated batches are
-// recognized before. The caller holds mu.
-func (l *Log) allowJump(producerID int64, now cluster.LeaderEpoch) {
-	if now < cluster.RestorationRise {
-		return
-	}
-	e := l.producers.prepare(producerID)
-	last := e.markerOffset
-	if e.n > 0 {
-		last = e.batches[e.n-1].lastOffset
-	}
-	then, known := l.epochs.forOffset(max(last, l.Floor()))
-	e.resumed = known && now-then >= cluster.RestorationRise
 }
 
 func (p *producerState) checkMarker(tp cluster.TopicPartition, e *preparedProducer, b record.Batch, origin record.Origin) error {
@@ -293,15 +281,6 @@ func (p *producerState) checkStamp(tp cluster.TopicPartition, producerID int64, 
 	}
 	e.stamp = o.Stamp
 	return nil
-}
-
-// duplicate returns the earlier append of the batch, if there was one.
-func (p *producerState) duplicate(h *record.BatchHeader) (batchMeta, bool) {
-	e, ok := p.entries[h.ProducerID]
-	if !ok {
-		return batchMeta{}, false
-	}
-	return e.duplicateOf(h)
 }
 
 // commit adopts the prepared state after the bytes were written or read.

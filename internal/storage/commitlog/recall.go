@@ -116,5 +116,5 @@ func (r *recall) add(h *record.BatchHeader) {
 	if !ok || e.epoch != h.ProducerEpoch || h.LastOffset() >= e.batches[0].lastOffset {
 		return
 	}
-	r.found[h.ProducerID] = append(r.found[h.ProducerID], batchMeta{h.LastSequence(), h.LastOffsetDelta, h.LastOffset(), h.MaxTimestamp})
+	r.found[h.ProducerID] = append(r.found[h.ProducerID], metaOf(h))
 }

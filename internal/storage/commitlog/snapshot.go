@@ -212,6 +212,7 @@ func (l *Log) adoptSnapshot(entries []producerEntry, offset int64) {
 		if e.isAhead(now, expiry) {
 			e.seenMs = l.m.Millis()
 		}
+		e.batches[0].leaderEpoch, _ = l.epochs.forOffset(e.batches[0].lastOffset) // a snapshot does not have it
 		p.entries[e.id] = &e
 		if e.txnFirst >= 0 {
 			e.txnSinceMs = began(e.lastTimestamp, now)
