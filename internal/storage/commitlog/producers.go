@@ -43,13 +43,13 @@ func (m batchMeta) firstSequence() int32 {
 type producerEntry struct {
 	id               int64
 	epoch            int16  // -1: unknown
+	n                int16  // number of batches in use
 	coordinatorEpoch int32  // of the last transaction marker; -1 if there was none
 	lastTimestamp    int64  // producer's timestamp of its last batch, in ms
 	seenMs           int64  // when that batch was written or read here, by Manager.Millis; 0 if the snapshot has no time
 	txnFirst         int64  // first offset of the ongoing transaction; -1 if there is none
 	txnSinceMs       int64  // when that transaction began, by clock.Millis; by the wall clock until commit
 	txnID            string // transactional id of that transaction; see OpenTxn
-	n                int    // number of batches in use
 	batches          [duplicateWindow]batchMeta
 	stamp            cluster.MarkerStamp // of the last marker that had one; it is in no file
 	markerOffset     int64               // of the last marker, or 0 if it is unknown; it is in no file

@@ -65,7 +65,7 @@ func (r *recall) done() bool { return len(r.want) == 0 || r.left <= 0 || r.compl
 func (r *recall) complete() bool {
 	for id, e := range r.want {
 		found := r.found[id]
-		if len(found)+e.n >= duplicateWindow || len(found) > 0 && found[len(found)-1].firstSequence() == 0 {
+		if len(found)+int(e.n) >= duplicateWindow || len(found) > 0 && found[len(found)-1].firstSequence() == 0 {
 			continue
 		}
 		return false
