@@ -197,8 +197,13 @@ func (m *migration) compare(ctx context.Context, from, to *stores.Connection) er
 		return fmt.Errorf("%s: %w", to.Name, err)
 	}
 	m.describe(to.Name, target)
-	if err := migrate.Same(source, target); err != nil {
+	converted, err := migrate.Verify(source, target)
+	if err != nil {
 		return fmt.Errorf("the two sides differ: %w", err)
+	}
+	if !converted {
+		fmt.Fprintln(m.stderr, "The trash or the deletion markers are not converted for the target, as in a copy by a "+
+			"release before 0.4.0. To convert them, run this command without --verify before a broker starts.")
 	}
 	if source.Checksum() != target.Checksum() {
 		fmt.Fprintln(m.stdout, "The checksums differ because the trash or the deletion markers were converted for the target.")

@@ -24,14 +24,14 @@ func (e *ConflictError) Error() string {
 const conflictsNamed = 3
 
 // Missing returns the nodes that a copy would add to the target. It returns a *ConflictError if the target contains
-// anything that the copy would not. So an interrupted copy can continue.
+// anything that the copy would not. So an interrupted copy can continue, also one of a release before 0.4.0, which
+// converted no nodes.
 func Missing(source, target Tree) ([]coord.Node, error) {
 	has := contentsOf(target.Nodes)
 	result := Convert(source, Options{}).result(has)
-	want, conflict := contentsOf(result), &ConflictError{}
+	want, original, conflict := contentsOf(result), contentsOf(source.Nodes), &ConflictError{}
 	for _, n := range target.Nodes {
-		w, ok := want[n.Path]
-		if !ok || !bytes.Equal(w.Data, n.Data) || n.Path == coord.BrokerSequencePath && n.Stat.Version > w.Stat.Version {
+		if !want.explains(n) && !original.explains(n) {
 			if conflict.Count++; conflict.Count <= conflictsNamed {
 				conflict.Paths = append(conflict.Paths, n.Path)
 			}
@@ -41,6 +41,12 @@ func Missing(source, target Tree) ([]coord.Node, error) {
 		return nil, conflict
 	}
 	return slices.DeleteFunc(result, func(n coord.Node) bool { _, ok := has[n.Path]; return ok }), nil
+}
+
+// explains reports whether a node of a target can be the copy of one in c.
+func (c contents) explains(n coord.Node) bool {
+	w, ok := c[n.Path]
+	return ok && bytes.Equal(w.Data, n.Data) && (n.Path != coord.BrokerSequencePath || n.Stat.Version <= w.Stat.Version)
 }
 
 // Copy writes the tree of a stopped cluster to a target that is empty or has a part of it, and then compares them. It
@@ -81,4 +87,14 @@ func Same(source, target Tree) error {
 		}
 	}
 	return nil
+}
+
+// Verify is Same for the copy of any release. Those before 0.4.0 copied each node as it was; converted is false if Copy
+// would still change such a target.
+func Verify(source, target Tree) (converted bool, err error) {
+	err = Same(source, target)
+	if err != nil && source.Checksum() == target.Checksum() {
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -351,3 +351,26 @@ func TestAStoreThatWasLeftOnlyServesAsABackup(t *testing.T) {
 		t.Errorf("cluster %q has %v", id, m.tree(m.target))
 	}
 }
+
+// Releases before 0.4.0 copied the trash as it was.
+func TestTheCopyOfAnEarlierReleaseIsVerifiedAndConverted(t *testing.T) {
+	renumbersTheTrash(t, func(m stores) {
+		read := func(s coord.Store) migrate.Tree {
+			tree, err := migrate.Read(t.Context(), s, nil)
+			m.must(err)
+			return tree
+		}
+		source := read(m.source)
+		for _, n := range source.Nodes {
+			if _, err := migrate.Verify(source, read(m.target)); err == nil {
+				t.Fatalf("a copy without %s is verified", n.Path)
+			}
+			m.put(m.target, n.Path, n.Data)
+		}
+		if converted, err := migrate.Verify(source, read(m.target)); converted || err != nil {
+			t.Fatalf("converted is %t: %v", converted, err)
+		}
+		_, err := migrate.Copy(t.Context(), source, m.target, nil)
+		m.must(err)
+	})
+}
