@@ -34,12 +34,14 @@ import (
 var (
 	routes = []string{"/healthz", "/readyz", "/metrics", "/api/v1/", "/api/v1/broker", "/api/v1/controller", "/api/v1/findings", "/api/v1/topics",
 		"/api/v1/topics/orders", "/api/v1/deletions", "/api/v1/leftovers", "/api/v1/trash", "/api/v1/transactions/open",
-		"/insyncz", "/api/v1/version"}
+		"/insyncz", "/api/v1/version", "/api/v1/bucket"}
 	jsonCommands = []string{"topic list", "topic show orders", "group list", "group show billing", "broker list", "broker show 1", "cluster show",
 		"controller show", "config show topic/orders", "acl list", "user list", "quota list", "trash list", "txn list", "audit", "doctor",
 		"context list", "consume orders --last 1", "topic delete payments --dry-run", "trash restore deleted --dry-run", "reassign plan",
 		"cluster version", "cluster health", "cluster balance --dry-run", "broker can-stop 1", "engine status",
-		"partition list", "txn show payer", "group show shipping", "group show workers", "config show group/workers"}
+		"partition list", "txn show payer", "group show shipping", "group show workers", "config show group/workers",
+		"undo list", "bucket status", "bucket restore orders --as back --dry-run", "bucket prune --dry-run",
+		"topic export orders offered.jsonl", "topic import orders offered.jsonl --dry-run"}
 
 	// listedCommand matches a command in the lists of the help, and usedCommand one in the lines of usage.
 	listedCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z.-]+) +[A-Z]`)
@@ -98,6 +100,9 @@ func (b *broker) addSourceInterface(lines map[string]bool) {
 // answers returns the part of the interface that a running broker shows.
 func (b *broker) answers() map[string]bool {
 	lines := map[string]bool{}
+	_, admin := b.client()
+	_, err := admin.ListTopics(b.Context(), "nosuch") // the metrics of errors only exist after the first one
+	b.must(err)
 	for _, route := range routes {
 		status, body := b.Get(route)
 		if status != http.StatusOK {
@@ -115,7 +120,6 @@ func (b *broker) answers() map[string]bool {
 		out, _ := b.run(command + " -o json") // the first release has none of them
 		addFields(lines, "field "+command+" ", out)
 	}
-	_, admin := b.client()
 	ofBroker, err := admin.DescribeBrokerConfigs(b.Context(), 1)
 	b.must(err)
 	ofTopic, err := admin.DescribeTopicConfigs(b.Context(), "orders")
@@ -161,6 +165,7 @@ func addFields(lines map[string]bool, prefix, text string) {
 
 func TestWhatEachReleaseHasOfferedIsStillOffered(t *testing.T) {
 	b := newBroker(t, testcluster.Klamm, 1)
+	b.useBucket()
 	b.Start()
 	b.fill("")
 	b.mustRun("context add prod --careful -b " + b.Addr)

@@ -39,9 +39,13 @@ func TestRecord(t *testing.T) {
 	folder, err := filepath.Abs(filepath.Join("testdata", *recordedRelease))
 	b := newBroker(t, testcluster.Program(*recordedBinary), 1)
 	b.must(errors.Join(err, os.MkdirAll(folder, 0o755)))
+	stored := []string{"data"}
+	if hasWaysBack(*recordedRelease) {
+		b.useBucket()
+		stored = append(stored, bucketDir, exportFile)
+	}
 	b.Start()
 	b.fill(*recordedRelease)
-	stored := []string{"data"}
 	if *recordedRelease != first {
 		b.mustRun("context add prod --careful -b " + b.Addr)
 		b.mustRun("cluster backup backup --config server.properties")
@@ -103,6 +107,9 @@ func (b *broker) fill(release string) {
 		offsets, err := admin.FetchOffsets(ctx, "billing")
 		return err == nil && len(offsets["deleted"]) == 0 && strings.Contains(b.mustRun("trash list"), "deleted")
 	})
+	if hasWaysBack(release) {
+		b.fillWaysBack()
+	}
 }
 
 // releases returns the numbers of the recorded releases.
@@ -193,6 +200,10 @@ func (b *broker) wantAll(release string) {
 	if hasNewGroups(release) {
 		b.wantNewGroups()
 		b.read("events", events)
+	}
+	if hasWaysBack(release) {
+		b.wantUndoEntries()
+		b.wantExport()
 	}
 	b.wantIn("acl list", "mira", "orders")
 	b.wantIn("user list", "mira")

@@ -51,7 +51,7 @@ func (c *cluster) leaveAndReturn(release kind) {
 	c.wantSays(1, "", move...)
 	c.swap(0, klamm)
 	c.awaitISR("load")
-	c.wantSays(0, "has version 4", "cluster", "version")
+	c.wantSays(0, fmt.Sprint("has version ", coord.KlammVersion), "cluster", "version")
 	c.step("all brokers run klamm")
 
 	if out, exit := c.klamm("", "cluster", "backup", c.dir+"/state.backup", "--config", c.brokers[0].Config()); exit != 0 {
