@@ -290,7 +290,7 @@ func TestEveryAdvertisedVersionAnswers(t *testing.T) {
 	if versions.ErrorCode != 0 || len(versions.ApiKeys) < 20 {
 		t.Fatalf("ApiVersions v0: error %d, %d keys", versions.ErrorCode, len(versions.ApiKeys))
 	}
-	newer := at(kmsg.NewPtrApiVersionsRequest(), 5)
+	newer := at(kmsg.NewPtrApiVersionsRequest(), 6)
 	newer.ClientSoftwareName, newer.ClientSoftwareVersion = "interop", "1"
 	p.correlation++
 	if _, err := p.conn.Write(p.formatter.AppendRequest(nil, newer, p.correlation)); err != nil {

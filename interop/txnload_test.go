@@ -260,7 +260,8 @@ func (z *zombie) wake(l *txnLoad) {
 		offsets.TransactionalID, offsets.Group, offsets.ProducerID, offsets.ProducerEpoch = z.id, copyGroup, z.producer, z.epoch
 		offsets.MemberID, offsets.Generation = z.member, z.generation
 		topic := kmsg.NewTxnOffsetCommitRequestTopic()
-		topic.Topic = l.source
+		topics, _ := kadm.NewClient(l.admin).ListTopics(ctx, l.source) // during a fault the commit fails, too
+		topic.Topic, topic.TopicID = l.source, topics[l.source].ID
 		for p := range int32(trioPartitions) {
 			partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 			partition.Partition, partition.Offset = p, 0

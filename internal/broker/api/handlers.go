@@ -218,6 +218,9 @@ func New(d Deps) *Handlers {
 		h.add(a)
 		d.serve(a)
 	}
+	if !d.LikeKafka39 {
+		d.Table.Identify(d.ClusterID, d.BrokerID)
+	}
 	if d.Own != nil {
 		h.addOwn()
 	}

@@ -15,13 +15,17 @@ var kafka39 = map[kmsg.Key]int16{
 // brokers are klamm's.
 var transactions2 = map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.TxnOffsetCommit: 5, kmsg.EndTxn: 5, kmsg.WriteTxnMarkers: 2}
 
+// offsetsByID has the first versions that name the topics of offsets by their ids.
+var offsetsByID = map[kmsg.Key]int16{kmsg.OffsetCommit: 10, kmsg.OffsetFetch: 10, kmsg.TxnOffsetCommit: 6}
+
 // serve enters a request in the table of served versions.
 func (d *Deps) serve(a servedAPI) {
 	d.Table.OfferWith(a.key.Int16(), a.needs())
+	if first, ok := offsetsByID[a.key]; ok && !d.Config.Broker().InterBrokerProtocol.TopicIDs() {
+		a.max = first - 1 // later versions would hide the offsets of topics without ids
+	}
 	top, newer := kafka39[a.key]
 	switch more, ok := transactions2[a.key]; {
-	case (a.key == kmsg.OffsetCommit || a.key == kmsg.OffsetFetch) && !d.Config.Broker().InterBrokerProtocol.TopicIDs():
-		d.Table.Serve(a.key.Int16(), a.min, top, a.scope()) // later versions would hide the offsets of topics without ids
 	case !newer || !d.LikeKafka39:
 		d.Table.Serve(a.key.Int16(), a.min, a.max, a.scope())
 	case ok:

@@ -109,7 +109,7 @@ func (h *Handlers) apis() []servedAPI {
 		{kmsg.DescribeTopicPartitions, 0, 0, hasNone, 0, h.handleDescribeTopicPartitions, nil},
 		{kmsg.AddPartitionsToTxn, 0, 5, hasEffect, 0, h.handleAddPartitionsToTxn, nil},
 		{kmsg.AddOffsetsToTxn, 0, 4, hasEffect, 0, h.handleAddOffsetsToTxn, nil},
-		{kmsg.TxnOffsetCommit, 0, 5, hasEffect, 0, h.handleTxnOffsetCommit, nil},
+		{kmsg.TxnOffsetCommit, 0, 6, hasEffect, 0, h.handleTxnOffsetCommit, nil},
 		{kmsg.EndTxn, 0, 5, hasEffect, 0, h.handleEndTxn, nil},
 		{kmsg.DescribeTransactions, 0, 0, hasNone, 0, h.handleDescribeTransactions, nil},
 		{kmsg.ListTransactions, 0, 2, hasNone, surveys, h.handleListTransactions, nil},

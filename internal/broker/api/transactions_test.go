@@ -211,7 +211,8 @@ func (b *testBroker) txnCommit(version int16, id, member string) cluster.ErrorCo
 	}
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Offset = 5
-	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", TopicID: b.cache.Image().TopicID("t"),
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	return cluster.ErrorCode(b.do(version, req).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
@@ -243,6 +244,26 @@ func TestOffsetsOfATransactionCountWhenItsMarkerIsAnswered(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTransactionalOffsetsNameTheirTopicByID(t *testing.T) {
+	inTxnBubbleOf(t, nil, func(b *testBroker, _ *testVerifier) {
+		b.wantCode("a member of an unknown group", int16(b.txnCommit(6, "g", "nobody")), cluster.GroupIDNotFound)
+		req := &kmsg.TxnOffsetCommitRequest{TransactionalID: "tx", Group: "g", ProducerID: testPID, ProducerEpoch: 1,
+			Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{
+				{TopicID: b.cache.Image().TopicID("t"), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 5}}},
+				{TopicID: cluster.TopicID{9, 9}, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 9}}},
+			}}
+		resp := b.do(6, req).(*kmsg.TxnOffsetCommitResponse)
+		for i, want := range []cluster.ErrorCode{cluster.None, cluster.UnknownTopicID} {
+			same(t, req.Topics[i].TopicID, resp.Topics[i].TopicID)
+			b.wantCode("commit", resp.Topics[i].Partitions[0].ErrorCode, want)
+		}
+		b.endTxn(true, 0, cluster.TopicPartition{Topic: cluster.GroupOffsetsTopic, Partition: b.groups.PartitionFor("g")})
+		if offset, code := b.committedOffset("g", true); offset != 5 || code != cluster.None {
+			t.Errorf("offset %d, %v after the commit", offset, code)
+		}
+	})
 }
 
 func TestTransactionalOffsetsAreRefused(t *testing.T) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +15,7 @@ import (
 	"klamm/internal/storage/commitlog"
 )
 
-// TxnOffsetCommit, key 28, versions 0-5. It stores offsets that become valid when the producer's transaction commits.
+// TxnOffsetCommit, key 28, versions 0-6. It stores offsets that become valid when the producer's transaction commits.
 // It needs WRITE on the transactional id and READ on the group and each topic. The group coordinator first asks the
 // transaction coordinator whether its partition of __consumer_offsets belongs to the transaction, as partition leaders
 // do.
@@ -24,6 +25,7 @@ import (
 //	v3     the member that commits, which must be in the group (KIP-447); flexible
 //	v4     TRANSACTION_ABORTABLE
 //	v5     the group's coordinator adds its partition to the transaction; before, clients do it with AddOffsetsToTxn
+//	v6     topic ids instead of names; GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319)
 func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 	req := r.Msg.(*kmsg.TxnOffsetCommitRequest)
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
@@ -31,7 +33,8 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 	if req.Version < 5 {
 		txn.Conn = r.Conn.ID()
 	}
-	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation, Txn: txn}, h: h, r: r}
+	c := &offsetCommit{Commit: group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: text(req.InstanceID), Generation: req.Generation,
+		Txn: txn, ReportsUnknownGroup: req.Version >= 6}, h: h, r: r}
 	if !h.allowed(r, acl.Write, acl.TransactionalID, req.TransactionalID) {
 		c.refused = cluster.TransactionalIDAuthorizationFailed
 	}
@@ -39,12 +42,20 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
-		out.Topic, out.Partitions = t.Topic, make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		refused := c.checkTopic(t.Topic)
+		refused, isKnown := cmp.Or(c.refused, cluster.UnknownTopicID), true
+		if req.Version >= 6 {
+			t.Topic, isKnown = h.d.Cache.Image().TopicName(t.TopicID)
+		}
+		if isKnown {
+			refused = c.checkTopic(t.Topic)
+		}
+		out.Topic, out.TopicID = t.Topic, t.TopicID
+		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
 			c.add(group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
-				Metadata: text(p.Metadata), CommitTimestamp: -1, ExpireTimestamp: -1}, refused, &out.Partitions[j].ErrorCode)
+				Metadata: text(p.Metadata), CommitTimestamp: -1, ExpireTimestamp: -1, TopicID: t.TopicID},
+				refused, &out.Partitions[j].ErrorCode)
 		}
 	}
 	if !c.proceeds(resp) {

@@ -90,7 +90,8 @@ type (
 		Generation int32 // or the member epoch; negative for commits that are not part of the group's protocol
 		// BeforeEpochs marks a request whose version is too old for members of the consumer protocol.
 		BeforeEpochs bool
-		// ReportsUnknownGroup is set if the client knows GROUP_ID_NOT_FOUND as the error of a commit.
+		// ReportsUnknownGroup is set if the client knows GROUP_ID_NOT_FOUND as the error of a commit. A producer then
+		// knows STALE_MEMBER_EPOCH, too.
 		ReportsUnknownGroup bool
 		Offsets             []CommitOffset
 		// Txn is the producer of a transactional commit. The offsets become valid when its transaction commits; see

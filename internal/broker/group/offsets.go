@@ -176,7 +176,7 @@ func (c *Core) handleCommit(e Commit) {
 	}
 	g := c.groups[e.Group]
 	if g == nil {
-		if e.Generation >= 0 && e.Txn == nil {
+		if e.Generation >= 0 && (e.Txn == nil || e.ReportsUnknownGroup) {
 			code := cluster.IllegalGeneration
 			if e.ReportsUnknownGroup {
 				code = cluster.GroupIDNotFound

@@ -134,6 +134,7 @@ const (
 	InvalidShareSessionEpoch           ErrorCode = 123
 	FencedStateEpoch                   ErrorCode = 124
 	InvalidRegularExpression           ErrorCode = 128
+	RebootstrapRequired                ErrorCode = 129
 	ShareSessionLimitReached           ErrorCode = 133
 )
 
@@ -265,6 +266,7 @@ var errorNames = map[ErrorCode]string{
 	InvalidShareSessionEpoch:           "INVALID_SHARE_SESSION_EPOCH",
 	FencedStateEpoch:                   "FENCED_STATE_EPOCH",
 	InvalidRegularExpression:           "INVALID_REGULAR_EXPRESSION",
+	RebootstrapRequired:                "REBOOTSTRAP_REQUIRED",
 	ShareSessionLimitReached:           "SHARE_SESSION_LIMIT_REACHED",
 }
 

@@ -23,7 +23,7 @@ const (
 	keyControlledShutdown = 7
 	keyAPIVersions        = 18
 
-	apiVersionsMax = 4
+	apiVersionsMax = 4 // without APITable.Identify
 )
 
 // Scope determines the listeners on which an API is available.
@@ -77,6 +77,9 @@ type APITable struct {
 	needs   [KeyCount]Offers
 	own     bool // klamm's own requests are supported
 	sealed  atomic.Bool
+
+	clusterID string // see Identify
+	brokerID  cluster.BrokerID
 }
 
 // NewAPITable returns a table with ApiVersions, SaslHandshake and SaslAuthenticate, which the server itself handles.
@@ -105,6 +108,27 @@ func (t *APITable) Serve(key, minVersion, maxVersion int16, scope Scope) {
 	t.served[key] = true
 	t.apis[key] = API{Key: key, Min: minVersion, Max: maxVersion, Scope: scope}
 	t.offered[key] = maxVersion
+}
+
+// Identify adds version 5 of ApiVersions, in which a client names the cluster and the broker that it expects at an
+// address (KIP-1242).
+func (t *APITable) Identify(clusterID string, broker cluster.BrokerID) {
+	t.clusterID, t.brokerID = clusterID, broker
+	t.apis[keyAPIVersions].Max, t.offered[keyAPIVersions] = 5, 5
+}
+
+// checkIdentity returns the error for a client that expects another broker, or None.
+func (t *APITable) checkIdentity(req *kmsg.ApiVersionsRequest) cluster.ErrorCode {
+	switch {
+	case req.ClusterID == nil:
+		// Kafka refuses a node id without a cluster id, but that is what a program sends that leaves both fields zero.
+		return cluster.None
+	case req.NodeID == -1:
+		return cluster.InvalidRequest
+	case *req.ClusterID != t.clusterID, cluster.BrokerID(req.NodeID) != t.brokerID:
+		return cluster.RebootstrapRequired
+	}
+	return cluster.None
 }
 
 // Withhold excludes the versions of a key above the given one from ApiVersions responses, unless the present features
@@ -157,6 +181,10 @@ func (t *APITable) apiVersions(req *kmsg.ApiVersionsRequest, interBroker bool, f
 	resp.Version = req.Version
 	if req.Version >= 3 && (!validSoftware(req.ClientSoftwareName) || !validSoftware(req.ClientSoftwareVersion)) {
 		resp.ErrorCode = int16(cluster.InvalidRequest)
+		return resp
+	}
+	if code := t.checkIdentity(req); code != cluster.None {
+		resp.ErrorCode = int16(code)
 		return resp
 	}
 	for _, a := range t.Offered(interBroker, features) {

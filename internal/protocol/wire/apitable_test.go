@@ -150,3 +150,29 @@ func TestServePanicsOnAnInvalidAPITable(t *testing.T) {
 		})
 	}
 }
+
+func TestAClientThatExpectsAnotherBrokerMustBootstrapAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, answerNow, func(cfg *ServerConfig, _ *wiretest.Net) { cfg.API.Identify("ours", 2) })
+		for name, c := range map[string]struct {
+			cluster *string
+			broker  int32
+			want    int16
+		}{
+			"a bootstrap":                  {nil, -1, 0},
+			"the zero value":               {nil, 0, 0},
+			"this broker":                  {new("ours"), 2, 0},
+			"another broker":               {new("ours"), 3, 129},
+			"another cluster":              {new("theirs"), 2, 129},
+			"a cluster without its broker": {new("ours"), -1, 42},
+		} {
+			req := &kmsg.ApiVersionsRequest{Version: 5, ClientSoftwareName: "a", ClientSoftwareVersion: "1",
+				ClusterID: c.cluster, NodeID: c.broker}
+			resp := askVersions(t, h.dial(), AppendRequest(nil, req, 77, nil), 5)
+			if resp.ErrorCode != c.want || (len(resp.ApiKeys) > 0) != (c.want == 0) {
+				t.Errorf("%s: error %d with %d keys, want error %d", name, resp.ErrorCode, len(resp.ApiKeys), c.want)
+			}
+		}
+		h.end()
+	})
+}

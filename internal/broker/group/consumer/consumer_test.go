@@ -206,6 +206,10 @@ func TestAStaticMemberReturnsToItsPartitions(t *testing.T) {
 func TestOffsetsAreFencedByPartition(t *testing.T) {
 	s := newStory(t)
 	s.pair()
+	inVersion6 := func(e group.Commit) group.Commit {
+		e.ReportsUnknownGroup = true
+		return e
+	}
 	inTxn := func(e group.Commit) group.Commit {
 		e.Txn = &group.Producer{ID: 1}
 		return e
@@ -223,6 +227,7 @@ func TestOffsetsAreFencedByPartition(t *testing.T) {
 		"operator":                         {commit("", -1, 1), cluster.UnknownMemberID},
 		"transaction, kept partition":      {inTxn(commit("a", 1, 1)), cluster.None},
 		"transaction, lost partition":      {inTxn(commit("a", 1, 2)), cluster.IllegalGeneration},
+		"the same in version 6":            {inVersion6(inTxn(commit("a", 1, 2))), cluster.StaleMemberEpoch},
 		"transaction that names no member": {inTxn(commit("", -1, 0)), cluster.None},
 	} {
 		if got := result[group.CommitResult](s, c.commit).Errs[0]; got != c.want {

@@ -24,7 +24,7 @@ func (g *Group) CheckCommit(e *group.Commit) cluster.ErrorCode {
 		return cluster.UnsupportedVersion
 	case e.Generation >= 0 && (e.Generation == m.epoch || e.Generation < m.epoch && !slices.ContainsFunc(e.Offsets, isStale)):
 		return cluster.None
-	case m.isClassic() || e.Txn != nil: // these clients do not know STALE_MEMBER_EPOCH
+	case m.isClassic() || e.Txn != nil && !e.ReportsUnknownGroup: // these clients do not know STALE_MEMBER_EPOCH
 		return cluster.IllegalGeneration
 	}
 	return cluster.StaleMemberEpoch
