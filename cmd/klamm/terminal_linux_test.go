@@ -194,8 +194,14 @@ func exits(ts *testscript.TestScript, columns int, args []string) {
 			ts.Fatalf("a line is wider than %d columns:\n%s", columns, line)
 		}
 	}
+	if columns > 0 {
+		out = targetLine.ReplaceAll(out, nil)
+	}
 	fmt.Fprintln(ts.Stdout(), strings.Join(strings.Fields(string(out)), " "))
 }
+
+// targetLine is the first line of a change, which a pipe does not get. TestAChangeNamesItsCluster checks it.
+var targetLine = regexp.MustCompile(`^In (context|the cluster at) .*:\r?\n`)
 
 // questionEnds finds the places where a terminal with echo would show an answer and begin a new line.
 var questionEnds = regexp.MustCompile("((?:\\[y/N\\]|confirm:|orders-eu\\?)(?:\x1b\\[0m)?) ")

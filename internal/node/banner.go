@@ -36,10 +36,7 @@ func (b *state) printBanner(w io.Writer) {
 	} {
 		fmt.Fprintf(w, "  %-13s %s\n", row[0], row[1])
 	}
-	var at shell.Flag
-	if e := b.endpoint(); e.Bootstrap != "127.0.0.1:9092" {
-		at = shell.Option("-b", e.Bootstrap)
-	}
+	at := shell.Option("-b", b.endpoint().Bootstrap) // the current context may be another cluster
 	fmt.Fprintf(w, "  %-13s %s\n  %-13s Ctrl-C\n", "try", shell.Command("klamm topic create orders", at), "stop")
 }
 

@@ -93,7 +93,7 @@ func TestTheCompletePageFollowsALateOne(t *testing.T) {
 	if !testcluster.Poll(t, func() bool {
 		r = besideFrozenBroker(t)
 		body, _ := io.ReadAll(navigate(t, r.web+"/brokers")) // a part fails the checks
-		early, page, _ = strings.Cut(string(body), "<title>Brokers - klamm</title>")
+		early, page, _ = strings.Cut(string(body), "<title>Brokers - ")
 		return strings.Contains(early, "Waiting for broker 2.") && strings.Contains(mainPart(page), "does not answer")
 	}) {
 		t.Fatalf("no version names the broker, or the page does not follow: %s%s", early, page)

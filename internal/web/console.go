@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -27,6 +28,7 @@ type Console struct {
 	Off       bool      // web.console=off
 	Open      bool      // web.console=open: visitors need not reach its listener
 	Changes   bool      // people may change topics and groups
+	Cluster   string    // web.cluster.name
 	URL       string    // web.url
 	Registry  string    // web.schema.registry.url
 	Masks     []string  // the entries of web.mask
@@ -70,6 +72,7 @@ func (s *Server) newConsole() (*console.Server, error) {
 	return console.New(console.Options{
 		Connect: l.logIn, Memory: s.o.Memory, NeedsLogin: l.SASL, Changes: c.Changes, URL: c.URL, Masks: c.Masks, Registry: c.Registry, Provider: c.Provider, Audit: c.Audit,
 		Engine: s.o.Admin.Coordination.Name, Version: s.o.Admin.Broker.Version, Log: s.o.Log, Now: time.Now, Outside: c.Outside,
+		Cluster: cmp.Or(c.Cluster, s.o.Admin.Broker.ClusterID),
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 // WebSite is how browsers reach the web address.
 type WebSite struct {
 	Console  string `key:"web.console" default:"auto" oneof:"auto,open,off" is:"own" doc:"Who gets the console: with auto, visitors who also reach its Kafka listener; with open, all who reach web.listen; with off, nobody. Metrics, probes and the API stay."`
+	Name     string `key:"web.cluster.name" default:"" is:"own" doc:"Name of the cluster in the console's frame and titles, such as prod. Empty: the cluster id."`
 	URL      string `key:"web.url" default:"" is:"own" doc:"Address of the console in browsers if it is behind a proxy, such as https://ops.example.net/kafka. Empty: the address in the request."`
 	CertFile string `key:"web.tls.cert" default:"" is:"own" doc:"PEM file with the certificate chain of web.listen, which then also serves HTTPS. Other machines get the console only that way."`
 	KeyFile  string `key:"web.tls.key" default:"" is:"own" doc:"PEM file with the key of web.tls.cert."`

@@ -366,12 +366,16 @@ func addContext(in *input) (*result, error) {
 	name := in.args[0]
 	at.Careful = in.on("careful") || all.Contexts[name].Careful && !in.flags.Changed("careful")
 	all.Contexts[name] = at
-	if len(all.Contexts) == 1 {
+	becomesCurrent := len(all.Contexts) == 1 && all.Current != name
+	if becomesCurrent {
 		all.Current = name
 	}
 	r := said(name, "Context %s reaches %s of cluster %s.", name, ops.Plural(len(info.Brokers), "broker"), info.ID)
 	if all.Current != name {
 		r.head[0] += " Use it with: " + shell.Command("klamm context use", name)
+	}
+	if becomesCurrent && in.Terminal {
+		r.tail = []string{"It is now the current context: commands without -b or -c act on this cluster."}
 	}
 	return done(r, in.writeContexts(all))
 }

@@ -16,7 +16,7 @@ import (
 // await returns the answer that read gets from a person, or an error after Ctrl-C. The time for the answer does not
 // count for --timeout.
 func (in *input) await(question string, read func() []byte) (string, error) {
-	question = strings.Join(fold(shell.Clean(question), in.Width), "\n")
+	question = strings.Join(fold(shell.Clean(in.withTarget(question)), in.Width), "\n")
 	if at, _ := in.cluster(); at.Careful && in.Colour {
 		question = red + question + plain
 	}

@@ -35,6 +35,9 @@ func (in *input) execute(c Command) error {
 		defer disconnect()
 		in.client = client
 	}
+	if c.Changes {
+		in.announceTarget()
+	}
 	if c.Repeats {
 		_, err := c.Run(in)
 		return err

@@ -53,6 +53,7 @@ type Options struct {
 	// Memory counts sessions, lists, records and pages; nil for no limit.
 	Memory  *budget.Budget
 	Engine  func() string // the coordination engine that is in use, in readable form; it may be nil
+	Cluster string        // its name, or its id
 	Version string
 	Log     *slog.Logger
 	Now     func() time.Time
@@ -254,25 +255,26 @@ func (r *request) brokerID() (int32, error) {
 
 // frame has the data around the page.
 type frame struct {
-	Page      any
-	Nav       string
-	Title     string
-	Cluster   ops.Cluster
-	Engine    string
-	Version   string
-	User      string
-	CanChange bool
-	Waiting   int                  // deletions that wait
-	counts    *ops.PartitionCounts // nil if unknown
-	lists     *ops.Hold            // the answers of brokers that Page refers to
-	Now       time.Time
-	Note      *note
-	Stamp     string
-	Live      string // the address of this page for updates
-	Failed    *failed
-	Typed     url.Values  // to fill a form again
-	Begun     bool        // an early version was sent
-	Silent    ops.Brokers // the page lacks their answers
+	Page        any
+	Nav         string
+	Title       string
+	Cluster     ops.Cluster
+	ClusterName string
+	Engine      string
+	Version     string
+	User        string
+	CanChange   bool
+	Waiting     int                  // deletions that wait
+	counts      *ops.PartitionCounts // nil if unknown
+	lists       *ops.Hold            // the answers of brokers that Page refers to
+	Now         time.Time
+	Note        *note
+	Stamp       string
+	Live        string // the address of this page for updates
+	Failed      *failed
+	Typed       url.Values  // to fill a form again
+	Begun       bool        // an early version was sent
+	Silent      ops.Brokers // the page lacks their answers
 
 	// These fields are for the early versions of a late page.
 	Awaits string          // names the brokers that have not answered; "" in the complete page
@@ -413,7 +415,7 @@ func (s *Server) newFrame(v view, asked request) *frame {
 		engine = s.o.Engine()
 	}
 	return &frame{Nav: v.nav, Engine: engine, Version: s.o.Version, User: asked.session.user, CanChange: s.o.Changes, Now: s.o.Now(), Stamp: s.stamp,
-		Live: asked.url.RequestURI(), Typed: asked.url.Query()}
+		ClusterName: s.o.Cluster, Live: asked.url.RequestURI(), Typed: asked.url.Query()}
 }
 
 // fill collects the data of a page and its frame. asked has the session, the visitor, the address, the stars and empty

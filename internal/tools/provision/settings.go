@@ -12,11 +12,15 @@ import (
 	"strconv"
 	"strings"
 
+	"klamm/internal/base/lazy"
 	"klamm/internal/base/textfile"
 )
 
 //go:embed server.properties
 var serverTemplate string
+
+// notPlain matches the characters of a folder's name that a properties file may read as something else.
+var notPlain = lazy.Regexp(`[^\w.-]`)
 
 // serverProperties returns the first configuration of a broker.
 func (s *state) serverProperties(host string) []byte {
@@ -30,7 +34,7 @@ func (s *state) serverProperties(host string) []byte {
 	}
 	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
 	return []byte(strings.NewReplacer(
-		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host),
+		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
 		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
 		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
 		"@MEMBERS@", strings.Join(voters, ","), "@REPLICAS@", strconv.Itoa(replicas), "@MIN_ISR@", strconv.Itoa(minISR),
