@@ -16,7 +16,7 @@ import (
 // await returns the answer that read gets from a person, or an error after Ctrl-C. The time for the answer does not
 // count for --timeout.
 func (in *input) await(question string, read func() []byte) (string, error) {
-	question = strings.Join(fold(shell.Clean(in.withTarget(question)), in.Width), "\n")
+	question = strings.Join(fold(shell.Clean(question), in.Width), "\n")
 	if at, _ := in.cluster(); at.Careful && in.Colour {
 		question = red + question + plain
 	}
@@ -53,7 +53,7 @@ func (in *input) confirm(question string) error {
 	if !in.Interactive {
 		return usageNext("Add --yes to confirm, or --dry-run to see the effect.", "this needs a confirmation, and the input is not a terminal")
 	}
-	answer, err := in.ask(question + " [y/N]")
+	answer, err := in.ask(in.withTarget(question) + " [y/N]")
 	if err != nil || strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes") {
 		return err
 	}
@@ -78,7 +78,7 @@ func (in *input) confirmName(loss, name string) error {
 	if in.yes || !in.Interactive {
 		return in.confirm("")
 	}
-	answer, err := in.ask(fmt.Sprintf("%s Type %s to confirm:", loss, name))
+	answer, err := in.ask(fmt.Sprintf("%s Type %s to confirm:", in.withTarget(loss), name))
 	if err != nil || answer == name {
 		return err
 	}
