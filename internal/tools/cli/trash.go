@@ -65,6 +65,37 @@ func restoreTopic(in *input) (*result, error) {
 	return restoreDeleted(in, restore)
 }
 
+// offerRestore is restoreDeleted with a preview and a question in any case.
+func offerRestore(in *input, restore ops.Restore) (*result, error) {
+	if in.dryRun || in.yes {
+		return restoreDeleted(in, restore)
+	}
+	t, err := in.client.RestoreTopic(in, restore, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range restoreNotes(t, true) {
+		in.note("%s", line)
+	}
+	if err := in.confirm("Restore " + t.Name + " from the trash?"); err != nil {
+		return nil, err
+	}
+	in.yes = true // one question is enough
+	return restoreDeleted(in, restore)
+}
+
+// restoreNotes returns the sentences below the preview or the result of a restore.
+func restoreNotes(t *ops.Restored, dry bool) []string {
+	if t.Expiry == "" {
+		return t.Warnings()
+	}
+	keep := "To keep them, run this now: " + shell.Command("klamm topic alter", t.Name, "retention.ms=forever")
+	if dry {
+		keep = "To keep them, add a longer retention to `klamm trash restore`: retention.ms=forever"
+	}
+	return append(t.Warnings(), t.Expiry, keep)
+}
+
 func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
 	if err != nil {
@@ -72,17 +103,13 @@ func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
 	}
 	r := said(t, "Restored %s with %s. See it: %s", t.Name, ops.Plural(t.Partitions, "partition"),
 		shell.Command("klamm topic describe", t.Name))
-	keep := "To keep them, run this now: " + shell.Command("klamm topic alter", t.Name, "retention.ms=forever")
 	if in.dryRun {
-		r, keep = said(t, "Would restore %s. Nothing has changed.", t.Name), "To keep them, add a longer retention to this command: retention.ms=forever"
+		r = said(t, "Would restore %s. Nothing has changed.", t.Name)
 	}
 	if len(t.Swapped) == 1 {
 		r.head = append(r.head, "The topic that had the name is in the trash, with id "+t.Swapped[0]+".")
 	}
-	r.head = append(r.head, t.Warnings()...)
-	if t.Expiry != "" {
-		r.head = append(r.head, t.Expiry, keep)
-	}
+	r.head = append(r.head, restoreNotes(t, in.dryRun)...)
 	return r, nil
 }
 

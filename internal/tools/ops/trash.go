@@ -19,6 +19,7 @@ import (
 	"klamm/internal/base/shell"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 )
 
 // restoreKey is the setting of CreateTopics that restores a topic, and swapKey validates that as if the name were free.
@@ -87,7 +88,11 @@ func findDeleted(all []DeletedTopic, topic string) *DeletedTopic {
 
 func noDeleted(topic string) error {
 	return &Error{Kind: NotFound, Text: fmt.Sprintf("no deleted topic %q can be restored", topic),
-		Next: "See those that can: klamm trash list. If it was purged, or removed from a full disk, klamm audit says so"}
+		Next: "If it was purged, or removed from a full disk, klamm audit says so. " + lookElsewhere(topic)}
+}
+
+func lookElsewhere(topic string) string {
+	return "Look in the undo entries and the backup: " + klammapi.UndoCommand(topic)
 }
 
 // Restore is a request to restore a deleted topic.
@@ -185,9 +190,14 @@ func (c *Client) RestoreTopic(ctx context.Context, r Restore, dry bool) (*Restor
 			Next: "An administrator can grant them: klamm acl allow --help", Cause: err}
 	}
 	var e *Error
+	if d == nil && errors.As(err, &e) && e.Kind != Denied && e.Kind != TimedOut {
+		e.Text, e.Next = fmt.Sprintf("the trash has no topic %q that you may see", r.Topic), lookElsewhere(r.Topic)
+		return nil, e
+	}
 	if !r.Swap && errors.As(err, &e) && errors.Is(err, kerr.TopicAlreadyExists) {
-		e.Next = fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: --swap",
-			shell.Command("klamm trash restore", r.Topic, shell.Option("--as", name+"-restored")))
+		e.Next = fmt.Sprintf("Restore the deleted one under another name: %s. Or swap the two: %s",
+			shell.Command("klamm trash restore", r.Topic, shell.Option("--as", name+"-restored")),
+			shell.Command("klamm trash restore", r.Topic, shell.Option("--swap")))
 	}
 	return t, err
 }
