@@ -146,6 +146,7 @@ func (l *Log) deleteOldest(n int) error {
 	}
 	list := *l.segments.Load()
 	first := list[n].base
+	l.noteRemovedMarkers(list[:n], first)
 	l.raiseStart(first, "retention")
 	l.raiseFloor(first)
 	l.setSegments(slices.Clone(list[n:]))

@@ -121,6 +121,11 @@ func (l *Log) restartLocked(offset int64) error {
 		return err
 	}
 	l.touch(time.Now().UnixMilli())
+	if offset < old[0].base {
+		if err := l.forgetRemovedMarkers(); err != nil {
+			return err
+		}
+	}
 	if err := l.discardDurably(old); err != nil {
 		return err
 	}
