@@ -145,7 +145,9 @@ func (s *Server) groupTrends(r *request) (any, error) {
 	if err := json.Unmarshal(r.Body, &q); err != nil {
 		return nil, &klammapi.Refusal{Status: http.StatusBadRequest, Text: "want an object with the field groups"}
 	}
-	return s.Trends.Trends(q, r.SeesGroup, r.Sees), nil
+	trends := s.Trends.Trends(q, r.SeesGroup, r.Sees)
+	s.Trends.AddCommits(r, trends, r.SeesGroup)
+	return trends, nil
 }
 
 func (s *Server) history(r *request) (any, error) {

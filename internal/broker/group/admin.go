@@ -32,7 +32,8 @@ func (c *Core) list(states []string) ListResult {
 	}
 	for _, id := range sortedKeys(c.groups) {
 		if s := c.groups[id].Status(); wanted[s.State] {
-			r.Groups = append(r.Groups, Overview{id, s.ProtocolType, s.State.String(), s.Type, s.Epoch, s.Members})
+			r.Groups = append(r.Groups, Overview{id, s.ProtocolType, s.State.String(), s.Type, s.Epoch, s.Members,
+				c.groups[id].sinceOwnCommit(c.now, s.Members)})
 		}
 	}
 	return r

@@ -171,6 +171,7 @@ type (
 		Type                       Type
 		Generation                 int32
 		Members                    int
+		SinceCommit                Time // 0 unless the last commit was without membership
 	}
 
 	// DeleteOffsetsResult is the result of DeleteOffsets. Errs is parallel to the partitions of the request.

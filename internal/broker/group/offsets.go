@@ -43,6 +43,8 @@ type committed struct {
 	// txn holds the offsets of open transactions per producer id.
 	txn map[int64]map[cluster.TopicPartition][]staged
 
+	last lastCommit
+
 	bytes int // the memory of offsets and txn
 	most  int // entries that the maps have had
 }
@@ -83,7 +85,7 @@ func (o *committed) put(tp cluster.TopicPartition, v offset) {
 		if ok {
 			o.bytes -= offsetMemory(tp, old)
 		}
-		o.offsets[tp] = v
+		o.offsets[tp], o.last.at = v, v.committed
 		o.bytes += offsetMemory(tp, v)
 	}
 }
@@ -235,6 +237,7 @@ func (c *Core) handleCommit(e Commit) {
 		g.MaybeForget()
 		return
 	}
+	g.last.isNoSign = e.Generation >= 0 || e.Restored
 	c.appendTxn(e.Txn, records, func(code cluster.ErrorCode) {
 		c.touch(g)
 		for _, i := range accepted {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"klamm/internal/base/wait"
+	"klamm/internal/broker/group"
 	"klamm/internal/protocol/klammapi"
 )
 
@@ -24,6 +25,7 @@ const missesMax = 4
 // for concurrent use.
 type History struct {
 	read func(context.Context) (groups []Group, complete bool)
+	list func(context.Context) group.ListResult
 	mu   struct {
 		sync.Mutex
 		groups map[string]*progress
@@ -32,7 +34,8 @@ type History struct {
 
 // NewHistory returns an empty History.
 func NewHistory(r Reader) *History {
-	return &History{read: func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }}
+	read := func(ctx context.Context) ([]Group, bool) { return r.read(ctx, groupsKept, offsetsRead) }
+	return &History{read: read, list: r.list}
 }
 
 // Run takes samples until ctx ends.
@@ -85,6 +88,20 @@ func (h *History) Trends(q klammapi.TrendQuery, seesGroup, seesTopic func(string
 	return out
 }
 
+// AddCommits adds the groups that run without members to a result of Trends. It asks the coordinator, because a
+// consumer may have started since the last sample.
+func (h *History) AddCommits(ctx context.Context, trends map[string]klammapi.GroupTrend, seesGroup func(string) bool) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for _, g := range h.list(ctx).Groups {
+		if age := committedOf(g); age > 0 && seesGroup(g.Group) {
+			t := trends[g.Group]
+			t.Committed = age
+			trends[g.Group] = t
+		}
+	}
+}
+
 // Behind returns the groups that had unread records in the last sample, the furthest behind first. It needs the same
 // permissions as Trends.
 func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi.Group) {
@@ -95,7 +112,8 @@ func (h *History) Behind(seesGroup, seesTopic func(string) bool) (out []klammapi
 			continue
 		}
 		g := klammapi.Group{Name: name, Members: p.members, Topics: p.topics, Behind: klammapi.Count(p.last.behind)}
-		if g.Members > 0 {
+		g.Committed = p.committed
+		if g.IsRunning() {
 			g.Falling = p.falling
 		}
 		out = append(out, g)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/finding"
 	"klamm/internal/protocol/klammapi"
@@ -132,6 +133,34 @@ func TestTheLastSampleYieldsTheFindingsAboutGroups(t *testing.T) {
 		}
 		if !cmp.Equal(got, want) {
 			t.Errorf("without %q: %q", hidden, got)
+		}
+	}
+}
+
+func TestAGroupWithoutMembersIsJudgedAtItsCommits(t *testing.T) {
+	for name, c := range map[string]struct {
+		every, reads int // samples between its commits, and records of the 3000 in each sample
+		want         []string
+	}{
+		"it commits every three minutes": {6, 3000, nil},
+		"it commits every ten minutes":   {20, 3000, nil},
+		"it is slow":                     {20, 2000, []string{"group-falls-behind"}},
+		"it repeats its offset":          {1, 0, []string{"group-falls-behind"}},
+		"it has stopped":                 {1000, 3000, []string{"group-without-members"}},
+	} {
+		h := &History{}
+		for i := range 80 {
+			since := i % c.every
+			committed := committedOf(group.Overview{SinceCommit: group.Time(since*30_000 + 1)})
+			h.add([]Group{{Name: "g", Committed: committed, Offsets: []Offset{at("t", 0, c.reads*(i-since), 3000*i)}}}, true)
+			state := finding.State{Brokers: []klammapi.Broker{{Controller: true}}, Groups: h.Behind(all, all)}
+			var got []string
+			for _, f := range state.Findings() {
+				got = append(got, f.Code)
+			}
+			if (i >= 40 || c.want == nil) && !cmp.Equal(got, c.want) {
+				t.Fatalf("%s: sample %d has the findings %q, want %q", name, i, got, c.want)
+			}
 		}
 	}
 }

@@ -14,6 +14,7 @@ const (
 	fallsAfter  = int(5 * time.Minute / klammapi.TrendEvery)
 	commitsLate = int(2 * time.Minute / klammapi.TrendEvery) // consumers that keep up may commit this much later
 	unstableFor = int(10 * time.Minute / klammapi.TrendEvery)
+	runningFor  = int(klammapi.RunningFor / klammapi.TrendEvery)
 	outlineStep = 4 // between the values of a small chart
 )
 
@@ -22,12 +23,13 @@ const keepsUp = 0.9
 
 // progress is the last hour of one group.
 type progress struct {
-	topics  []string // that it has read in this time, sorted
-	samples []sample // oldest first
-	last    totals
-	members int
-	missed  int               // samples since last
-	falling *klammapi.Falling // nil if it keeps up
+	topics    []string // that it has read in this time, sorted
+	samples   []sample // oldest first
+	last      totals
+	members   int
+	committed klammapi.Age      // see klammapi.Group
+	missed    int               // samples since last
+	falling   *klammapi.Falling // nil if it keeps up
 }
 
 // totals are sums over the partitions whose end is known.
@@ -67,6 +69,7 @@ func (p *progress) add(g Group) {
 		p.samples = append(lastOf(p.samples, samplesKept-1), s)
 	}
 	p.topics, p.last, p.members, p.missed = slices.Clone(topics), now, g.Members, 0
+	p.committed = g.Committed
 	p.falling = p.judge()
 }
 
@@ -81,20 +84,36 @@ func sums(samples []sample) (read, arrive float64) {
 
 // judge returns nil unless the group has read too little for five minutes, and is more than two minutes behind.
 func (p *progress) judge() *klammapi.Falling {
-	if len(p.samples) <= fallsAfter {
+	samples, window := p.judged()
+	if len(samples) <= window {
 		return nil
 	}
-	read, arrive := sums(lastOf(p.samples, fallsAfter))
-	_, recent := sums(lastOf(p.samples, commitsLate))
+	read, arrive := sums(lastOf(samples, window))
+	_, recent := sums(lastOf(samples, commitsLate))
 	markers := float64(p.last.partitions) // a consumer does not commit the marker behind the last transaction
-	if read >= keepsUp*arrive || float64(p.last.behind) <= recent+markers {
+	if read >= keepsUp*arrive || float64(samples[len(samples)-1].behind) <= recent+markers {
 		return nil
 	}
-	seconds := float64(fallsAfter) * klammapi.TrendEvery.Seconds()
+	seconds := float64(window) * klammapi.TrendEvery.Seconds()
 	return &klammapi.Falling{
 		Read: read / seconds, Arrive: arrive / seconds, For: klammapi.Age((time.Duration(p.risingFor()) * klammapi.TrendEvery).Milliseconds()),
 		Rebalances: int(max(p.samples[len(p.samples)-1].generation-lastOf(p.samples, unstableFor+1)[0].generation, 0)),
 	}
+}
+
+// judged returns the samples that show the group's pace, and how many of the last ones count. Consumers without
+// membership may commit rarely, so their time begins and ends with a commit.
+func (p *progress) judged() (samples []sample, window int) {
+	if p.committed == 0 {
+		return p.samples, fallsAfter
+	}
+	samples = p.samples[:max(len(p.samples)-int(p.committed.Duration()/klammapi.TrendEvery), 0)]
+	for n := fallsAfter; n <= runningFor && n < len(samples); n++ {
+		if samples[len(samples)-1-n].read > 0 {
+			return samples, n
+		}
+	}
+	return samples, fallsAfter
 }
 
 // risingFor returns the number of samples since the lag was last near its lowest value.

@@ -13,6 +13,7 @@ import (
 	"klamm/internal/broker/group/share"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
@@ -40,6 +41,7 @@ type Group struct {
 	Name       string
 	Generation int32
 	Members    int
+	Committed  klammapi.Age // see klammapi.Group
 	Offsets    []Offset
 }
 
@@ -87,9 +89,7 @@ func (r Reader) ReadStarts(ctx context.Context, wanted func(topic string) bool) 
 
 // offsets reads the offsets of groups. undone is parallel to groups; see offsetsIn.
 func (r Reader) offsets(ctx context.Context, groupsMax, offsetsMax int) (groups []Group, undone [][]int64, complete bool) {
-	all := make(chan group.ListResult, 1)
-	r.Groups.List(nil, func(v group.ListResult) { all <- v })
-	list := await(ctx, all)
+	list := r.list(ctx)
 	listed := list.Groups[:min(len(list.Groups), groupsMax)]
 	// All groups are asked at once, because each request waits for those of clients.
 	answers := make([]chan any, len(listed))
@@ -99,11 +99,26 @@ func (r Reader) offsets(ctx context.Context, groupsMax, offsetsMax int) (groups 
 	}
 	for i, g := range listed {
 		if offsets, lags := offsetsIn(await(ctx, answers[i])); len(offsets) > 0 && len(offsets) <= offsetsMax {
-			groups, undone = append(groups, Group{g.Group, g.Generation, g.Members, offsets}), append(undone, lags)
+			groups = append(groups, Group{g.Group, g.Generation, g.Members, committedOf(g), offsets})
+			undone = append(undone, lags)
 			offsetsMax -= len(offsets)
 		}
 	}
 	return groups, undone, ctx.Err() == nil && list.Err == cluster.None
+}
+
+func (r Reader) list(ctx context.Context) group.ListResult {
+	all := make(chan group.ListResult, 1)
+	r.Groups.List(nil, func(v group.ListResult) { all <- v })
+	return await(ctx, all)
+}
+
+// committedOf returns the value for klammapi.Group.Committed.
+func committedOf(g group.Overview) klammapi.Age {
+	if int64(g.SinceCommit) > klammapi.RunningFor.Milliseconds() {
+		return 0
+	}
+	return klammapi.Age(g.SinceCommit)
 }
 
 func offsetsRequest(g group.Overview) group.Request {

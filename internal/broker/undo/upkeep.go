@@ -7,21 +7,18 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"klamm/internal/base/background"
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
-	"klamm/internal/protocol/cluster"
 )
 
 const (
 	upkeepEvery = 30 * time.Second
 	// upkeepPause lets a change take effect after its entry, and combines those that come together.
 	upkeepPause = 100 * time.Millisecond
-	unreadMax   = 20 // groups that an entry names
 )
 
 var upkeepTask = background.Task{Name: "upkeep of the undo entries",
@@ -131,71 +128,4 @@ func (s *Service) endEntries(ctx context.Context, v view) (err error) {
 		}
 	}
 	return err
-}
-
-// noteUnread saves the offsets of this broker's groups that lie below hidden records. A running consumer soon jumps
-// over these, and commits.
-func (s *Service) noteUnread(ctx context.Context, v view) (err error) {
-	hiding := map[cluster.TopicID][]entry{}
-	for e := range v.all {
-		for p := range e.of.starts[e.ID] {
-			if _, known := hiding[p.topic]; !known && e.State == coord.UndoOpen {
-				hiding[p.topic] = v.topic(p.topic).entries
-			}
-		}
-	}
-	if len(hiding) == 0 {
-		return nil
-	}
-	image := s.o.Topics.Image()
-	for _, g := range s.o.Groups.ReadStarts(ctx, func(topic string) bool { return hiding[image.TopicID(topic)] != nil }) {
-		missed, subjects := map[string][]coord.UndoItem{}, map[string]*subject{}
-		for _, o := range g.Offsets {
-			p := partition{image.TopicID(o.Topic), o.Partition}
-			for _, e := range hiding[p.topic] {
-				if o.Next >= o.End || !notes(e.UndoEntry, g.Name) {
-					continue
-				}
-				if from, to := e.hiddenRange(p, o.End); max(from, o.Next) < to {
-					subjects[e.ID] = e.of
-					missed[e.ID] = append(missed[e.ID], coord.UndoItem{TopicID: p.topic.String(), Partition: p.index,
-						Offset: max(from, o.Next), Commit: &coord.UndoCommit{Topic: o.Topic, Group: g.Name}})
-				}
-			}
-		}
-		for id, items := range missed {
-			err = cmp.Or(err, s.saveUnread(ctx, subjects[id], id, g.Name, items))
-		}
-	}
-	return err
-}
-
-// notes reports whether an entry has room for the offsets of a group.
-func notes(e coord.UndoEntry, group string) bool {
-	const namesMax = 1000 // bytes
-	fits := len(e.Unread) < unreadMax && len(strings.Join(e.Unread, ""))+len(group) <= namesMax
-	return e.State == coord.UndoOpen && (fits || slices.Contains(e.Unread, group))
-}
-
-// saveUnread keeps the first offset of each partition. Leaders hide at different times.
-func (s *Service) saveUnread(ctx context.Context, of *subject, id, group string, items []coord.UndoItem) error {
-	saved, err := s.journal.items(ctx, of.entries()[of.index(id)])
-	known := map[partition]bool{}
-	for _, x := range saved {
-		if x.Commit != nil && x.Commit.Group == group {
-			known[partition{parseID(x.TopicID), x.Partition}] = true
-		}
-	}
-	items = slices.DeleteFunc(items, func(x coord.UndoItem) bool { return known[partition{parseID(x.TopicID), x.Partition}] })
-	if err != nil || len(items) == 0 {
-		return err
-	}
-	return s.journal.updateOne(ctx, of, func(d *draft) error {
-		if at := d.index(id); at >= 0 && notes(d.Entries[at], group) {
-			e := &d.Entries[at]
-			e.Unread = slices.Compact(slices.Sorted(slices.Values(append(slices.Clip(e.Unread), group))))
-			d.attach(e, split(items)[0]) // the next upkeep saves the rest
-		}
-		return nil
-	})
 }

@@ -13,7 +13,7 @@ const manyBehind = 10_000
 func (s State) groupFindings() (out []Finding) {
 	for _, g := range s.Groups {
 		out = append(out, rangeFindings(g)...)
-		if g.Members == 0 && g.Behind > manyBehind {
+		if !g.IsRunning() && g.Behind > manyBehind {
 			out = append(out, Finding{Code: "group-without-members", Severity: Warning, Subject: "group " + g.Name, What: fmt.Sprintf("Group %s has no members.", g.Name),
 				Means: fmt.Sprintf("%s records wait in %s.", g.Behind, g.SomeTopics()), Ends: "It ends when the group's consumers run again, or the group is deleted.",
 				Next: shell.Command("klamm group describe", g.Name)})

@@ -19,18 +19,28 @@ type Group struct {
 	// Next and End are the committed and the end offsets, summed over the partitions with a commit.
 	Next Count `json:"next"`
 	End  Count `json:"end"`
-	// Falling is nil unless the group has members that fall behind.
+	// Falling is nil unless the group is running and falls behind.
 	Falling *Falling `json:"falling,omitempty"`
+	// Committed is the age of the last commit of a group without members, up to RunningFor. Otherwise it is 0.
+	Committed Age `json:"committedMs,omitempty"`
 	OutOfRange
 }
+
+// RunningFor is how long a group counts as running after a commit without membership. Flink only commits at its
+// checkpoints, which can be ten minutes apart.
+const RunningFor = 15 * time.Minute
+
+// IsRunning reports whether the group has consumers. Those that use assign() are no members.
+func (g Group) IsRunning() bool { return g.Members > 0 || g.Committed > 0 }
 
 // OutOfRange sums the distances by which the offsets of a group are outside of their logs.
 type OutOfRange struct {
 	Beyond Count `json:"beyondEnd,omitempty"`
-	Missed Count `json:"missed,omitempty"` // offsets that were removed before the group had read them
+	Missed Count `json:"missed,omitempty"` // at most so many records were removed before the group had read them
 }
 
-// Add counts an offset in a log. Unknown values are negative.
+// Add counts an offset in a log. Unknown values are negative. Missed then includes transaction markers, which only
+// RecordCounts can tell from records.
 func (o *OutOfRange) Add(offset, start, end int64) {
 	switch {
 	case offset < 0:
@@ -70,6 +80,8 @@ type GroupTrend struct {
 	Read    []float64 `json:"read,omitempty"`   // records a second, like Arrive
 	Arrive  []float64 `json:"arrive,omitempty"`
 	Falling *Falling  `json:"falling,omitempty"` // nil if it keeps up
+	// Committed is as in Group.
+	Committed Age `json:"committedMs,omitempty"`
 }
 
 // Falling describes a group that has read less than was written for some minutes.
@@ -80,9 +92,11 @@ type Falling struct {
 	Rebalances int     `json:"rebalances"` // in the last ten minutes
 }
 
-// Why returns the likely reason, for a group with members.
+// Why returns the likely reason, for a running group.
 func (f *Falling) Why(members int) string {
 	switch {
+	case members == 0:
+		return fmt.Sprintf("Its consumers read %s records a second; %s arrive.", Decimal(f.Read), Decimal(f.Arrive))
 	case f.Rebalances > manyRebalances:
 		return fmt.Sprintf("It has rebalanced %d times in ten minutes. Its members may restart, or take longer than max.poll.interval.ms for their records.", f.Rebalances)
 	case f.Read == 0:

@@ -351,28 +351,31 @@ func truncateTopic(in *input) (*result, error) {
 			before[p.Partition] = int64(p.Next)
 		}
 	}
-	var records int64
+	var ranges []klammapi.OffsetRange
 	for _, p := range t.Partitions {
 		at, answered := before[p.Partition]
 		if !answered || at < 0 || p.First < 0 {
 			return nil, &ops.Error{Text: fmt.Sprintf("nothing was deleted, because no leader reports the offsets of partition %d of %s", p.Partition, name),
 				Next: "Try again when it has a leader, or choose the other partitions with klamm kafka-delete-records."}
 		}
-		records += max(at-int64(p.First), 0)
+		if at > int64(p.First) {
+			ranges = append(ranges, klammapi.OffsetRange{Topic: name, Partition: p.Partition, From: int64(p.First), To: at})
+		}
 	}
 	outlook, err := in.outlook(name)
 	if err != nil {
 		return nil, err
 	}
 	purges := in.on("purge") && outlook.On
-	if records == 0 && !purges {
+	if len(ranges) == 0 && !purges {
 		return said(0, "%s has no such records. Nothing has changed.", name), nil
 	}
+	records := int64(in.client.CountRecords(in, ranges).Records)
 	what := fmt.Sprintf("%s of %s", ops.Plural(int(records), "record"), name)
 	if in.dryRun {
-		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForRecords()), nil
+		return said(records, "Would delete %s. Nothing has changed. %s", what, outlook.ForTruncation()), nil
 	}
-	if err := in.confirmLoss(fmt.Sprintf("Delete %s? %s", what, outlook.ForRecords()), name); err != nil {
+	if err := in.confirmLoss(fmt.Sprintf("Delete %s? %s", what, outlook.ForTruncation()), name); err != nil {
 		return nil, err
 	}
 	if _, err := in.client.TruncateTopic(in, name, before); err != nil {

@@ -115,7 +115,7 @@ func (in *input) deletionPreview(topics []ops.Topic) (lines []string) {
 			others = append(others, t)
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, ops.Plural(t.Partitions, "partition"), ops.Plural(int(use.Records()), "record"), t.Bytes),
+		lines = append(lines, fmt.Sprintf("%s: %s, %s, %s", t.Name, ops.Plural(t.Partitions, "partition"), use.Stored, t.Bytes),
 			"  last write  "+shell.Clean(use.Written(in.Now())), "  read by     "+shell.Clean(use.ReadBy()))
 		if use.Rules > 0 {
 			lines = append(lines, fmt.Sprintf("  ACLs        %d for this topic only; they stay", use.Rules))

@@ -125,7 +125,7 @@ func groupsSentence(all []ops.Group) string {
 	for _, g := range all {
 		if g.Falling != nil {
 			falling++
-		} else if g.Behind > 0 && g.Members == 0 {
+		} else if g.Behind > 0 && !g.IsRunning() {
 			idle++
 		}
 	}

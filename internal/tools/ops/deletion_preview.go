@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,11 +10,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"klamm/internal/protocol/klammapi"
 )
 
 // TopicUse shows whether a topic is still needed. People see it before they delete the topic.
 type TopicUse struct {
 	*TopicReport
+	Stored    klammapi.RecordCount
 	LastWrite time.Time // zero if there is no record, or if it is not known
 	Rules     int       // access rules that name only this topic
 	Silent    Brokers   // the report lacks their records, writers and groups
@@ -51,11 +55,38 @@ func (c *Client) TopicUse(ctx context.Context, name string) (*TopicUse, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.countUse(ctx, u)
 	u.Silent = c.Silent(began)
 	if len(u.Writers) > 0 { // clients choose the timestamps of records
 		u.LastWrite = u.Writers[0].At
 	}
 	return u, nil
+}
+
+// countUse counts the records of a topic, and takes the transaction markers out of the lags of its groups.
+func (c *Client) countUse(ctx context.Context, u *TopicUse) {
+	var stored []klammapi.OffsetRange
+	for _, p := range u.Partitions {
+		stored = append(stored,
+			klammapi.OffsetRange{Topic: u.Name, Partition: p.Partition, From: int64(max(p.First, 0)), To: int64(p.Next)})
+	}
+	unread := make([][]klammapi.OffsetRange, min(len(u.Readers), rangesCounted/max(len(stored), 1)))
+	for i := range unread {
+		unread[i] = slices.Clone(stored)
+		for j, all := range stored {
+			next, _ := committedIn(u.Readers[i].commits, all.Partition)
+			unread[i][j].From = max(next, all.From)
+		}
+	}
+	counts := c.countEach(ctx, append(slices.Concat(unread...), stored...))
+	u.Stored = counts.Sum(stored...)
+	if !u.counted() {
+		return
+	}
+	for i, ranges := range unread {
+		u.Readers[i].Behind = min(u.Readers[i].Behind, counts.Sum(ranges...).Records)
+	}
+	slices.SortStableFunc(u.Readers, func(a, b Reader) int { return cmp.Compare(b.Behind, a.Behind) })
 }
 
 // counted reports whether Records includes all partitions.
@@ -111,4 +142,12 @@ func (u *TopicUse) Gap() string {
 		return "Some groups cannot be read now. There may be more consumers."
 	}
 	return ""
+}
+
+// ForTruncation is ForRecords for DeleteRecords, which ends the earlier entries if it is final.
+func (o Outlook) ForTruncation() string {
+	if o.On && o.Kept == 0 && len(o.before) > 0 {
+		return o.ForRecords() + " The topic's earlier changes become final, too."
+	}
+	return o.ForRecords()
 }

@@ -20,12 +20,16 @@ func (c *Client) Trends(ctx context.Context, groups []Group, rates bool) map[str
 	return c.askTrends(ctx, groups, q)
 }
 
-// addFalling marks the groups whose members fall behind.
+// addFalling marks the groups that fall behind, and those with a lag that run without members.
 func (c *Client) addFalling(ctx context.Context, groups []Group) {
-	cannotFall := func(g Group) bool { return g.Members == 0 || g.Behind <= 0 }
+	cannotFall := func(g Group) bool { return g.Behind <= 0 }
 	trends := c.askTrends(ctx, slices.DeleteFunc(slices.Clone(groups), cannotFall), TrendQuery{})
 	for i, g := range groups {
-		if !cannotFall(g) {
+		if cannotFall(g) {
+			continue
+		}
+		groups[i].Committed = trends[g.Name].Committed
+		if groups[i].IsRunning() {
 			groups[i].Falling = trends[g.Name].Falling
 		}
 	}

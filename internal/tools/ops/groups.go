@@ -167,16 +167,20 @@ func (c *Client) Group(ctx context.Context, name string) (*GroupReport, error) {
 	r := &GroupReport{Name: name, Type: string(l.Type), State: strings.ToLower(l.State), Protocol: l.Assignor, Coordinator: l.Coordinator.NodeID, Members: len(l.Members),
 		Offsets: []GroupOffset{}, Consumers: membersOf(l), Behind: totalBehind(l.lag)}
 	ages, owners := c.agesOf(ctx, unread(l.lag)), ownersOf(l.Members)
+	var removed []klammapi.OffsetRange
 	for _, p := range l.lag.Sorted() {
 		o := GroupOffset{Topic: p.Topic, Partition: p.Partition, Next: Count(p.Commit.At), End: -1, Behind: Count(p.Lag), Age: ages[nextOf(p)]}
 		if p.End.Err == nil {
 			o.End = Count(p.End.Offset)
 		}
 		r.Add(p.Commit.At, knownOffset(p.Start), int64(o.End))
+		committed := Position{Topic: p.Topic, Partition: p.Partition, Offset: p.Commit.At}
+		removed = appendRemoved(removed, committed, knownOffset(p.Start))
 		o.Member = owners[Position{Topic: p.Topic, Partition: p.Partition}]
 		r.Age = max(r.Age, o.Age)
 		r.Offsets = append(r.Offsets, o)
 	}
+	r.Missed = c.CountRecords(ctx, removed).Records
 	r.Trend = c.Trends(ctx, []Group{{Name: name, Broker: r.Coordinator}}, true)[name]
 	return r, nil
 }
@@ -224,8 +228,10 @@ func (g *GroupReport) Why() string {
 		return fmt.Sprintf("It has missed up to %s, which the retention or a client has removed.", Plural(int(g.Missed), "record"))
 	case g.Behind <= 0:
 		return ""
-	case g.Members == 0:
+	case g.Members == 0 && g.Trend.Committed == 0:
 		return "It has no members. Start its consumers."
+	case g.Members == 0 && g.Trend.Falling == nil:
+		return fmt.Sprintf("It has no members. A consumer with assign() or an offset reset committed %s ago.", g.Trend.Committed)
 	case (strings.Contains(g.State, "rebalance") || g.State == "assigning" || g.State == "reconciling") && g.Trend.Falling == nil:
 		return "Its members are being assigned new partitions. They continue in a moment."
 	case len(g.Offsets) > 2 && most.Behind*2 > g.Behind && most.Behind > 1000:

@@ -33,6 +33,7 @@ type reading struct {
 	next, end int64 // summed over the commits
 	isPartial bool  // the lag of a partition is not known
 	unread    []Position
+	removed   []klammapi.OffsetRange // the offsets in Missed, until countMissed
 	klammapi.OutOfRange
 }
 
@@ -97,7 +98,9 @@ func (r *reading) measure(e *extent, positions int) {
 		case c.code != 0:
 			r.behind, r.isPartial = r.behind-e.recordsOf(c.partition), true
 		case c.offset >= 0:
-			r.Add(c.offset, knownOffset(e.starts[c.partition]), end.Offset)
+			start := knownOffset(e.starts[c.partition])
+			r.Add(c.offset, start, end.Offset)
+			r.removed = appendRemoved(r.removed, Position{Topic: r.topic, Partition: c.partition, Offset: c.offset}, start)
 			lag := max(end.Offset-c.offset, 0)
 			r.behind += lag - e.recordsOf(c.partition)
 			r.next, r.end, valid = r.next+c.offset, r.end+end.Offset, append(valid, c)
@@ -164,10 +167,11 @@ func (c *Client) askLags(ctx context.Context) ([]listedGroup, error) {
 	if err != nil {
 		return nil, err
 	}
+	measureAll(groups, b)
+	c.countMissed(ctx, groups)
 	if errors.Is(ctx.Err(), context.Canceled) { // others would miss the brokers that have not answered yet
 		return nil, ctx.Err()
 	}
-	measureAll(groups, b)
 	return groups, nil
 }
 
