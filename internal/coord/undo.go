@@ -63,6 +63,8 @@ type UndoEntry struct {
 	Topic   string    `json:"topic,omitempty"` // the name at that time
 	Share   bool      `json:"share,omitempty"` // the group is a share group
 	Whole   bool      `json:"whole,omitempty"` // the group itself was deleted
+	// Routine is set if a reset has turned out to be the first commits of consumers. Lists leave it out.
+	Routine bool `json:"routine,omitempty"`
 	// Before and After have the stored values of the settings that an undo puts back; null for none. The undo then
 	// removes them. Former is the retention that was in force.
 	Before map[string]*string `json:"before,omitempty"`

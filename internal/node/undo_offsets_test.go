@@ -61,14 +61,18 @@ func TestAResetIsUndoneAndSoIsItsUndo(t *testing.T) {
 	s := newUndoSite(t, 1)
 	s.create("t", []int32{1})
 	consumer := s.admin()
-	for at := range int64(100) { // as with assign(): only the first change might be a reset
+	for at := range int64(100) { // as with assign()
 		s.commit(consumer, "t", at)
 	}
 	s.commit(s.admin(), "t", 500)
-	id := s.awaitEntries(reset, reset)[0]
+	s.await("both commits are in the audit log", func() bool { // the consumer's entry is in the list for a moment
+		changes, _ := s.tools().SelectChanges(t.Context(), klammapi.ChangeQuery{Last: 1000})
+		return len(slices.DeleteFunc(changes, func(c klammapi.Change) bool { return c.UndoID == "" })) == 2
+	})
+	id := s.awaitEntries(reset)[0]
 	s.undo(id)
 	s.wantCommitted("t", 99)
-	s.undo(s.awaitEntries(reset, reset)[0])
+	s.undo(s.awaitEntries(reset)[0])
 	s.undo(id) // changes nothing
 	s.wantCommitted("t", 500)
 }

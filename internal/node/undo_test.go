@@ -297,8 +297,8 @@ func TestAPurgeSaysWhatIsStillOnADisk(t *testing.T) {
 func TestRoutineRequestsMakeNoEntriesAndLeaveTheAuditLog(t *testing.T) {
 	s := newUndoSite(t, 1)
 	s.create("t", []int32{1})
-	s.create("app-counts-repartition", []int32{1})
-	s.deleteRecords("app-counts-repartition", 3)
+	s.create("app-join-subscription-response-topic", []int32{1})
+	s.deleteAsStreams("app-join-subscription-response-topic", 3)
 	s.deleteRecords("t", 0)
 	s.set("t", "retention.ms=-1")
 	admin := s.admin()

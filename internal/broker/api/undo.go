@@ -44,7 +44,7 @@ func changeGroup[R any](ctx context.Context, h *Handlers, r *wire.Request, reque
 
 // respond sends the response, and reports a commit that may be an offset reset.
 func (c *offsetCommit) respond(ctx context.Context, result group.CommitResult, resp wire.Response) {
-	if len(result.Replaced) == 0 || c.h.d.Undo == nil {
+	if c.Generation >= 0 || c.Txn != nil || c.h.d.Undo == nil {
 		c.r.Respond(resp, 0)
 		return
 	}

@@ -94,7 +94,8 @@ func checkLasts(e coord.UndoEntry) error {
 	return nil
 }
 
-// List returns the pending entries: all, those of a topic, or the one with an id, which may also be applied.
+// List returns the pending entries: all, those of a topic, or the one with an id, which may also be applied or
+// routine.
 func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (klammapi.UndoList, error) {
 	list := klammapi.UndoList{Entries: []klammapi.UndoEntry{}, Off: s.whyOff(), KeptMs: s.keptFor("", nil).Milliseconds()}
 	var entries []entry
@@ -123,7 +124,7 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 		entries, list.KeptMs = found[0].entries(), s.keptFor(q.Topic, own[q.Topic]).Milliseconds()
 	}
 	for _, e := range slices.Backward(entries) {
-		if e.IsPending() && checkLasts(e.UndoEntry) == nil && s.sees(c, e) {
+		if e.IsPending() && !e.Routine && checkLasts(e.UndoEntry) == nil && s.sees(c, e) {
 			list.Entries = append(list.Entries, s.describe(c, e))
 		}
 	}

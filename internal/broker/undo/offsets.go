@@ -252,7 +252,7 @@ func (s *Service) applyOffsets(ctx context.Context, c Caller, e entry, dry bool,
 	}
 	switch code := cmp.Or(codes...); code {
 	case cluster.None:
-		s.resets.forget(name)
+		s.committers.forget(name)
 		return nil
 	case cluster.UnknownMemberID, cluster.NonEmptyGroup, cluster.RebalanceInProgress:
 		return refusal("group %s has members. Stop its consumers, and repeat the command", name)

@@ -101,6 +101,55 @@ func (s *Service) entryForAll(ctx context.Context, c Caller, topic string) (entr
 	return entry{e, found[0]}, nil
 }
 
+// purgeEarlier ends the entries of topics before a final deletion, whose records their undo would show, too. It returns
+// the errors by topic. unknown is the error if the settings of the topics could not be read.
+func (s *Service) purgeEarlier(ctx context.Context, topics map[string]cluster.TopicID, unknown error) map[string]error {
+	if len(topics) == 0 {
+		return nil
+	}
+	v, err := s.journal.read(ctx)
+	if err != nil {
+		v, unknown = s.journal.known(), err // a cluster without undo deletes records without the store
+	}
+	failed := map[string]error{}
+	for topic, id := range topics {
+		earlier := v.topic(id).entries
+		if len(earlier) == 0 {
+			continue
+		}
+		if unknown != nil {
+			failed[topic] = unknown
+		} else if err := s.purgeTopic(ctx, topic, id, earlier); err != nil {
+			failed[topic] = err
+		}
+	}
+	return failed
+}
+
+// purgeTopic ends all entries of a topic, unless an undo is still bringing records back.
+func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.TopicID, known []entry) error {
+	last := newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, 0)
+	last.Topic = topic
+	isApplying := func(e entry) bool { return e.State == coord.UndoApplying }
+	var ended []entry
+	err := s.journal.updateOne(ctx, topicSubject(id), func(d *draft) error {
+		ended = nil
+		if !slices.ContainsFunc(append(d.entries(), known...), isApplying) {
+			ended = d.entries()
+			d.Entries = append(d.Entries, last)
+			d.purge(len(d.Entries)-1, last.AtMs)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, e := range ended {
+		s.reportFinal(e, "a later deletion of records is final")
+	}
+	return nil
+}
+
 func (s *Service) mayPurge(ctx context.Context, v view, e entry) error {
 	if s.o.Locked {
 		return forbidden("log.trash.locked is on, so nobody can make a change final before its time")

@@ -242,7 +242,7 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 	proceed(codes)
 }
 
-// saveDeletions returns the topics that need an entry and have none.
+// saveDeletions returns the topics whose entries could not be written.
 func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commitlog.Log) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout*time.Duration(1+len(losing)/500))
 	defer cancel()
@@ -254,13 +254,20 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 	}
 	own, err := s.ownSettings(ctx, ids)
 	var changes []*change
+	final := map[string]cluster.TopicID{}
 	for topic, logs := range losing {
-		if strings.HasSuffix(topic, "-repartition") && own[topic][topicRetentionKey] == "" {
-			continue // Kafka Streams deletes what it has processed
+		if isStreamsCleanup(RequestOf(ctx).Client, topic, logs[0].Config()) && own[topic][topicRetentionKey] == "" {
+			continue
 		}
 		RequestOf(ctx).note(Target{Topic: topic}, Outcome{})
 		kept := s.keptFor(topic, own[topic])
-		if kept <= 0 || ids[topic].IsZero() {
+		if ids[topic].IsZero() {
+			continue
+		}
+		if kept <= 0 {
+			if !s.o.Locked && !s.isProtected(topic, own[topic]) {
+				final[topic] = ids[topic]
+			}
 			continue
 		}
 		if failed[topic] = true; err != nil {
@@ -273,6 +280,9 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 			c.items = append(c.items, startOf(l))
 		}
 		changes = append(changes, c)
+	}
+	for topic, cause := range s.purgeEarlier(ctx, final, err) {
+		failed[topic], err = true, cause
 	}
 	s.save(ctx, changes...)
 	for _, c := range changes {

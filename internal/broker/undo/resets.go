@@ -1,11 +1,8 @@
 package undo
 
 import (
-	"cmp"
 	"context"
-	"maps"
-	"slices"
-	"sync"
+	"errors"
 	"time"
 
 	"klamm/internal/broker/group"
@@ -13,115 +10,21 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// Kafka's protocol has no request for an offset reset. Tools send a commit without membership, as Flink and consumers
-// with assign() do all the time. Those move forward again and again on one connection.
+// The entries for offset resets, which are written after their commits.
 
-const (
-	quietFor      = 10 * time.Minute // after this time without one, a connection's commit counts as a reset
-	rewindsMax    = 10               // until then, so many commits count that move back
-	committersMax = 50_000
-	resetsQueued  = 1000
-	// A job that connects for each commit must not flood the store. These limits hold for the time quietFor, and for
-	// each direction by itself.
-	resetsPerGroup  = 20
-	resetsPerBroker = 1000
-)
-
-type committer struct {
-	conn         uint64
-	group, topic string
-}
-
-type commits struct {
-	last    time.Time
-	rewinds int
-}
-
-type reset struct {
-	request  *Request
-	commit   group.Commit
-	replaced []group.FetchedOffset
-	rewinds  bool
-	saved    func() // nil if nobody waits
-}
-
-type resets struct {
-	queue chan reset
-	mu    sync.Mutex
-	seen  map[committer]commits
-	swept time.Time
-
-	since time.Time // the beginning of used
-	used  map[allowance]int
-}
-
-// counts reports whether a commit that has changed offsets is a reset.
-func (r *resets) counts(c committer, rewinds bool, now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.seen == nil {
-		r.seen = map[committer]commits{}
-	}
-	if now.Sub(r.swept) >= time.Minute {
-		r.swept = now
-		maps.DeleteFunc(r.seen, func(_ committer, x commits) bool { return now.Sub(x.last) >= quietFor })
-	}
-	x, known := r.seen[c]
-	if x.last = now; rewinds {
-		x.rewinds++
-	}
-	if !known && len(r.seen) >= committersMax {
-		return rewinds && r.allowsLocked(c.group, rewinds, now)
-	}
-	r.seen[c] = x
-	return (!known || rewinds && x.rewinds <= rewindsMax) && r.allowsLocked(c.group, rewinds, now)
-}
-
-type allowance struct {
-	group             string
-	ofBroker, rewinds bool
-}
-
-func (r *resets) allowsLocked(group string, rewinds bool, now time.Time) bool {
-	if now.Sub(r.since) >= quietFor {
-		r.since, r.used = now, map[allowance]int{}
-	}
-	own, all := allowance{group: group, rewinds: rewinds}, allowance{ofBroker: true, rewinds: rewinds}
-	if r.used[own] >= resetsPerGroup || r.used[all] >= resetsPerBroker {
-		return false
-	}
-	r.used[own]++
-	r.used[all]++
-	return true
-}
-
-// forget makes the next commit of each connection count, since the same tool may repeat its mistake.
-func (r *resets) forget(group string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.seen, func(c committer, _ commits) bool { return c.group == group })
-}
-
-// Committed looks at a commit without membership that has replaced offsets. It does not block. It calls respond at
-// once, unless the commit is from one of klamm's tools, which wait for their entry.
+// Committed looks at a commit without membership. It does not block. It calls respond at once, unless the commit is
+// from one of klamm's tools, which wait for their entry.
 func (s *Service) Committed(r *Request, c group.Commit, result group.CommitResult, isTool bool, respond func()) {
-	x := reset{request: r, commit: c, replaced: result.Replaced, rewinds: result.Rewinds}
-	if isTool {
-		x.saved = respond
-	} else {
-		respond()
-		first := slices.MinFunc(x.replaced, func(a, b group.FetchedOffset) int { return cmp.Compare(a.Topic, b.Topic) })
-		if !s.resets.counts(committer{r.Conn, c.Group, first.Topic}, x.rewinds, time.Now()) {
+	if !isTool {
+		s.committers.note(r, c, result, time.Now())
+	} else if len(result.Replaced) > 0 {
+		select {
+		case s.committers.changed <- &reset{request: r, group: c.Group, unsaved: result.Replaced, saved: respond}:
 			return
+		default: // the store is down or slow, which saveResets logs
 		}
 	}
-	select {
-	case s.resets.queue <- x:
-	default: // the store is down or slow, which saveResets logs
-		if isTool {
-			respond()
-		}
-	}
+	respond()
 }
 
 func (s *Service) saveResets(ctx context.Context) {
@@ -129,33 +32,70 @@ func (s *Service) saveResets(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case x := <-s.resets.queue:
+		case x := <-s.committers.changed:
 			s.saveReset(ctx, x)
 		}
 	}
 }
 
-func (s *Service) saveReset(ctx context.Context, x reset) {
+func (s *Service) saveReset(ctx context.Context, x *reset) {
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, x.request), storeTimeout)
 	defer cancel()
-	items, former := make([]coord.UndoItem, len(x.replaced)), klammapi.Offsets{}
-	for i, o := range x.replaced {
+	replaced, rewinds, isRoutine := s.committers.take(x)
+	items, former := make([]coord.UndoItem, len(replaced)), klammapi.Offsets{}
+	for i, o := range replaced {
 		items[i] = s.itemOf(o)
 		former.Add(o.Topic, o.Partition, o.Offset)
 	}
-	name := x.commit.Group
+	err := s.writeReset(ctx, x, items, isRoutine)
+	if len(items) == 0 { // after an error, a consumer's entry stays in the list
+		return
+	}
 	line := klammapi.Change{At: time.Now(), By: x.request.By, From: x.request.From, Client: x.request.Client,
-		What: "reset offsets of group " + name, Undo: klammapi.SeekCommand(name, former.String()), Routine: !x.rewinds}
-	if c := s.offsetsChange(ctx, x.commit, false, items); c != nil {
-		if s.save(ctx, c); c.err != nil {
-			s.o.Log.Warn("an offset reset has no undo entry; the audit log has the former offsets", "group", name, "err", c.err)
-		} else {
-			line.UndoID, line.Undo = c.entry.ID, Command(c.entry.ID)
-		}
+		What: "reset offsets of group " + x.group, Undo: klammapi.SeekCommand(x.group, former.String()), Routine: !rewinds}
+	if err != nil {
+		s.o.Log.Warn("an offset reset has no undo entry; the audit log has the former offsets", "group", x.group, "err", err)
+	} else if x.id != "" {
+		line.UndoID, line.Undo = x.id, Command(x.id)
 	}
 	if x.saved != nil { // its response makes the line in the audit log
 		x.saved()
 		return
 	}
 	s.o.Audit(line)
+}
+
+// writeReset adds items to the entry of a reset. It makes a new entry if that is no longer pending.
+func (s *Service) writeReset(ctx context.Context, x *reset, items []coord.UndoItem, isRoutine bool) error {
+	if x.id != "" && s.Keeps() {
+		if err := s.extendReset(ctx, x, items, isRoutine); !errors.Is(err, errOvertaken) {
+			return err
+		}
+	}
+	x.id = ""
+	c := s.offsetsChange(ctx, group.Commit{Group: x.group}, false, items)
+	if c == nil {
+		return nil
+	}
+	c.entry.Routine = isRoutine
+	s.save(ctx, c)
+	if c.err == nil {
+		x.id = c.entry.ID
+	}
+	return c.err
+}
+
+func (s *Service) extendReset(ctx context.Context, x *reset, items []coord.UndoItem, isRoutine bool) error {
+	of, parts := groupSubject(x.group), split(items)
+	err := s.journal.updateOne(ctx, of, func(d *draft) error {
+		if err := d.attachTo(x.id, parts[0]); err != nil {
+			return err
+		}
+		d.Entries[d.index(x.id)].Routine = isRoutine
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.journal.attach(ctx, of, x.id, parts[1:])
 }

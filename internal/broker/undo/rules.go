@@ -92,7 +92,7 @@ func (d *draft) admit(e coord.UndoEntry) *coord.UndoEntry {
 		return merge(&d.Entries[n-1], e)
 	}
 	if len(d.Entries) >= entriesPerSubject {
-		at := slices.IndexFunc(d.Entries, func(o coord.UndoEntry) bool { return !o.IsPending() })
+		at := slices.IndexFunc(d.Entries, func(o coord.UndoEntry) bool { return !o.IsPending() || o.Routine })
 		for i, o := range slices.Backward(d.Entries) { // a flood must not make an earlier loss of records final
 			if at < 0 && e.Kind.OfRecords() && o.Kind == e.Kind && o.State == coord.UndoOpen {
 				return merge(&d.Entries[i], e)
@@ -178,19 +178,27 @@ func (d *draft) expire(nowMs, oldestDefaultMs int64) {
 	})
 }
 
-// surplus returns the ids of the entries that give way to limits: first those that have ended, and then the oldest of
-// the user who has most.
+// surplus returns the ids of the entries that give way to limits: first those that have ended, then routine ones, and
+// then the oldest of the user who has most.
 func surplus(entries []coord.UndoEntry, count, bytes int) (ids []string) {
 	entries = slices.Clone(entries)
 	slices.SortStableFunc(entries, func(a, b coord.UndoEntry) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	count -= len(entries)
+	var routine []coord.UndoEntry
 	byUser := map[string][]coord.UndoEntry{}
 	for _, e := range entries {
 		switch {
+		case !e.HasEnded() && e.Routine:
+			routine, bytes = append(routine, e), bytes-e.Bytes
 		case !e.HasEnded():
 			byUser[e.By], bytes = append(byUser[e.By], e), bytes-e.Bytes
 		case count < 0:
 			ids, count = append(ids, e.ID), count+1
+		}
+	}
+	for _, e := range routine {
+		if count < 0 || bytes < 0 {
+			ids, count, bytes = append(ids, e.ID), count+1, bytes+e.Bytes
 		}
 	}
 	for users := slices.Sorted(maps.Keys(byUser)); count < 0 || bytes < 0; {

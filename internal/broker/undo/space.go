@@ -100,7 +100,7 @@ func (s *Service) purgeForSpace(ctx context.Context, e entry) error {
 }
 
 func (s *Service) reportFinal(e entry, reason string) {
-	if !e.IsPending() {
+	if !e.IsPending() || e.Routine {
 		return
 	}
 	if e.Kind.OfRecords() { // a test suite can delete thousands of groups

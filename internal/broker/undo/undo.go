@@ -59,9 +59,9 @@ type Options struct {
 
 // Service makes, applies and ends undo entries. It is safe for concurrent use.
 type Service struct {
-	o       Options
-	journal journal
-	resets  resets
+	o          Options
+	journal    journal
+	committers *committers
 	// starts is held for reading from the note of a log's start until that has risen, and for writing while an undo
 	// lowers starts. Otherwise an entry could note a start that has fallen since.
 	starts sync.RWMutex
@@ -75,8 +75,7 @@ type Service struct {
 
 // New returns a Service, which becomes the Keeper of the logs.
 func New(o Options) *Service {
-	s := &Service{o: o, journal: journal{store: o.Store}, sacrificed: map[string]int64{}}
-	s.resets.queue = make(chan reset, resetsQueued)
+	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(), sacrificed: map[string]int64{}}
 	o.Logs.SetKeeper(s)
 	return s
 }

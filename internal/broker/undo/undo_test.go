@@ -3,6 +3,7 @@ package undo
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -138,19 +139,26 @@ func TestTheUserWithMostEntriesLosesTheOldest(t *testing.T) {
 	}
 }
 
-func TestAJobThatConnectsForEachCommitMakesFewEntries(t *testing.T) {
-	var r resets
-	now, counted := time.Now(), 0
-	for conn := range uint64(1000) {
-		if r.counts(committer{conn, "job", "t"}, false, now) {
-			counted++
-		}
+func TestRoutineEntriesGiveWayToResets(t *testing.T) {
+	d := groupSubject("g").draft()
+	for i := range 2 * entriesPerSubject {
+		d.admit(coord.UndoEntry{ID: fmt.Sprint(i), Kind: coord.UndoReset, State: coord.UndoOpen, Routine: i > 0})
 	}
-	if counted != resetsPerGroup {
-		t.Errorf("%d commits count as resets", counted)
+	if d.index("0") < 0 || slices.Contains(surplus(d.Entries, 1, 0), "0") {
+		t.Error("the reset is gone")
 	}
-	if !r.counts(committer{1, "job", "t"}, true, now) || !r.counts(committer{1, "other", "t"}, false, now) ||
-		!r.counts(committer{2, "job", "t"}, false, now.Add(quietFor)) {
-		t.Error("a rewind, another group's reset or a later one does not count")
+}
+
+func TestAFinalDeletionLeavesLockedEntriesAndUnfinishedUndos(t *testing.T) {
+	for _, isLocked := range []bool{true, false} {
+		withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
+			if !isLocked {
+				_, err := b.Apply(w.Context(), anybody, q)
+				w.must(err)
+			}
+			b.o.Locked, b.o.Retention = isLocked, func() time.Duration { return 0 }
+			w.deleteRecords(3)
+			w.want(len(b.pending()) == 1 && b.log.LogStartOffset() == 3, "the entries are %v", b.pending())
+		})
 	}
 }
