@@ -542,10 +542,10 @@ func TestListsGatherAllPartitions(t *testing.T) {
 			r := <-ch
 			return fmt.Sprint(r.Err, r.Groups)
 		}
-		if got, want := list(), "NONE [{a  Empty classic 0 0} {b  Empty classic 0 0} {c  Empty classic 0 0} {d  Empty classic 0 0} {m consumer Stable classic 1 1}]"; got != want {
+		if got, want := list(), "NONE [{a  Empty classic 0 0 100} {b  Empty classic 0 0 100} {c  Empty classic 0 0 100} {d  Empty classic 0 0 100} {m consumer Stable classic 1 1 0}]"; got != want {
 			t.Errorf("all: %s", got)
 		}
-		if got, want := list("stable"), "NONE [{m consumer Stable classic 1 1}]"; got != want {
+		if got, want := list("stable"), "NONE [{m consumer Stable classic 1 1 0}]"; got != want {
 			t.Errorf("stable: %s", got)
 		}
 		m := b.Metrics(b.ctx)
