@@ -33,6 +33,17 @@ func bucketCopy(b *bucket.Service, r *request, _ struct{}) (any, error) {
 	return b.CopyOf(r, r.args["topic"], r.Sees)
 }
 
+// deletedInBucket also answers without a backup. So status 404 means that the broker is of an earlier release.
+func (s *Server) deletedInBucket(r *request) (any, error) { return s.Bucket.DeletedTopics(r, r.Sees) }
+
+// recordsInBucket reads many restore points, so it is only for those who may restore one.
+func recordsInBucket(b *bucket.Service, r *request, q klammapi.BucketStarts) (any, error) {
+	if !r.Alters() || !r.Sees(q.Topic) {
+		return nil, forbidden("this needs ACLs that allow ALTER on the cluster and DESCRIBE on the topic")
+	}
+	return b.DeletedRecords(r, q)
+}
+
 // planBucketRestore needs the permission of the change, but leaves no line in the audit log.
 func planBucketRestore(b *bucket.Service, r *request, q klammapi.BucketRestore) (any, error) {
 	if !r.Alters() {

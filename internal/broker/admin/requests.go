@@ -78,6 +78,8 @@ var requests = []row{
 
 	{both, "/bucket", describesCluster, bucketHandler(bucketStatus), "the backup and its newest restore point"},
 	{kafka, "/bucket/topics/{topic}", anyClient, bucketHandler(bucketCopy), "how long the bucket has a topic"},
+	{kafka, "/bucket/deleted-topics", anyClient, (*Server).deletedInBucket, "deleted topics that the bucket has"},
+	{kafka, "/bucket/deleted-records", describesCluster, bucketHandler(recordsInBucket), "a point with deleted records"},
 	{kafka, "/bucket/plan", describesCluster, bucketHandler(planBucketRestore), "a topic that the bucket can restore"},
 	{kafka, "/bucket/restore/{topic}", altersCluster, bucketHandler(restoreFromBucket), "restore topic {topic} from the bucket"},
 	{kafka, "/bucket/adopt", altersCluster, bucketHandler(adoptBucket), "adopt the bucket"},

@@ -63,6 +63,8 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	return b
 }
 
+var errNoPoint = notFound("the backup has no restore point yet; see `klamm bucket status`")
+
 // head returns the cluster's newest point.
 func (s *Service) head(ctx context.Context) (*archive.Point, error) {
 	node, err := coord.ReadBucket(ctx, s.Store)
@@ -70,7 +72,7 @@ func (s *Service) head(ctx context.Context) (*archive.Point, error) {
 		return nil, err
 	}
 	if node.Point == "" {
-		return nil, notFound("the backup has no restore point yet; see `klamm bucket status`")
+		return nil, errNoPoint
 	}
 	return s.writer.Load(ctx, archive.Key(node.Point))
 }

@@ -91,7 +91,7 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	}
 	if r := s.Config.Broker().LogConfig(settings).Retention(); r.Delete && r.Ms >= 0 && q.Settings["retention.ms"] == "" {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("Its retention deletes records that are older than %s. To keep "+
-			"them, add retention.ms=forever to the command.", klammapi.Age(max(r.Ms, 1))))
+			"them, restore it with retention.ms=forever.", klammapi.Age(max(r.Ms, 1))))
 	}
 	plan.record = coord.TrashedTopic{Topic: plan.Name, Marker: 1, Config: settings,
 		Partitions: map[int32]cluster.DeletedPartition{},
@@ -109,6 +109,9 @@ func notesOn(p *archive.Point, name string, settings map[string]string) (notes [
 	}
 	if isSkipped(name, settings) {
 		notes = append(notes, "It had bucket.copy=false, so the bucket has none of its records.")
+	} else if t := p.Topics[name]; t.Bytes() == 0 && slices.ContainsFunc(t.Partitions, hadRecords) {
+		notes = append(notes, "Its records were deleted before this restore point. Choose an earlier one with --at, or "+
+			"look for them: "+klammapi.UndoCommand(name))
 	}
 	if id, earlier := p.FindGone(name); id != "" {
 		notes = append(notes, fmt.Sprintf("Another topic had this name until %s. For that one, use its id: %s.",
@@ -116,6 +119,8 @@ func notesOn(p *archive.Point, name string, settings map[string]string) (notes [
 	}
 	return notes
 }
+
+func hadRecords(p archive.Partition) bool { return p.End > 0 }
 
 // isConsistent reports whether a point is as good as a whole one for a topic.
 func isConsistent(p *archive.Point, topic string) bool {

@@ -80,3 +80,26 @@ type BucketCopy struct {
 type BucketPrune struct {
 	Topics []string `json:"topics,omitempty"` // to copy again
 }
+
+// BucketDeleted lists the topics that the backup has and the cluster lacks.
+type BucketDeleted struct {
+	Point     time.Time        `json:"point,omitzero"` // the newest restore point; zero without a backup
+	Topics    []BucketFound    `json:"topics,omitempty"`
+	Downloads []BucketDownload `json:"downloads,omitempty"`
+}
+
+// BucketFound is a topic in the last restore point before it, or some of its records, were deleted.
+type BucketFound struct {
+	Topic     string    `json:"topic"`
+	TopicID   string    `json:"topicId"`
+	Point     time.Time `json:"point"`
+	Until     time.Time `json:"until"`
+	Empty     bool      `json:"empty,omitempty"`
+	NameTaken bool      `json:"nameTaken,omitempty"`
+}
+
+// BucketStarts asks for the records of a topic that are before its log start offsets.
+type BucketStarts struct {
+	Topic  string          `json:"topic"`
+	Starts map[int32]int64 `json:"starts"` // by partition
+}
