@@ -49,13 +49,13 @@ var elsewhere = map[string]string{
 	"move":           "klamm reassign plan",
 	"purge":          "klamm topic truncate",
 	"recommission":   "klamm broker decommission --cancel",
-	"recover":        "klamm trash restore",
+	"recover":        "klamm undo NAME",
 	"reset":          "klamm group reset-offsets",
 	"reset-offsets":  "klamm group reset-offsets",
-	"restore":        "klamm trash restore",
+	"restore":        "klamm undo NAME",
 	"security":       "klamm acl or klamm user",
 	"trim-prefix":    "klamm topic truncate",
-	"undelete":       "klamm trash restore",
+	"undelete":       "klamm undo NAME",
 	"watch":          "klamm deletion list --watch",
 }
 

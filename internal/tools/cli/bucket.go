@@ -111,6 +111,10 @@ func restoreFromBucket(in *input) (_ *result, err error) {
 	if q.Settings, err = rawSettings(in.args[1:]); err != nil {
 		return nil, err
 	}
+	return restoreCopy(in, q, in.on("wait"))
+}
+
+func restoreCopy(in *input, q klammapi.BucketRestore, wait bool) (*result, error) {
 	t, err := in.client.PlanBucketRestore(in, q)
 	if err != nil {
 		return nil, err
@@ -129,7 +133,7 @@ func restoreFromBucket(in *input) (_ *result, err error) {
 	if err := in.client.BeginBucketRestore(in, q, t); err != nil {
 		return nil, err
 	}
-	if !in.on("wait") {
+	if !wait {
 		return said(t, "Restoring %s. Progress: klamm bucket status --watch", what), nil
 	}
 	shown := in.Now()

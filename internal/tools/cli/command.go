@@ -85,6 +85,9 @@ func (c Command) build(env Env, g *globals) *cobra.Command {
 	}
 	complete := c.firstAsOption(cmd.Flags())
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && c.Min > 0 && cmd.HasSubCommands() && !g.yes {
+			return pflag.ErrHelp // as for other nouns
+		}
 		return cmp.Or(c.checkArgs(complete(args)), checkValues(cmd.CommandPath(), cmd.Flags(), c.MayBeZero))
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {

@@ -141,6 +141,7 @@ func consume(in *input) (*result, error) {
 			in.note("No record of %s matches, of %s.", in.args[0], ops.Plural(looked, "record"))
 		} else {
 			in.note("%s has no such records. Wait for new ones with --follow.", in.args[0])
+			in.noteHiddenRecords(read.Topic)
 		}
 	}
 	return nil, err

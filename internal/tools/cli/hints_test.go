@@ -21,6 +21,8 @@ func TestPrintedCommandsActOnTheClusterThatWasNamed(t *testing.T) {
 		klammapi.SeekCommand("-dash", "oldest"):              aimed + "group reset-offsets --to oldest -- -dash",
 		"klamm context add prod -b HOST:PORT creates it":     "klamm context add prod -b HOST:PORT creates it",
 		"See: klamm group show 'a: klamm topic list'":        "See: " + aimed + "group describe 'a: klamm topic list'",
+		klammapi.UndoCommand("orders"):                       aimed + "undo orders",
+		klammapi.UndoCommand("ls2"):                          aimed + "undo -- ls2",
 		"only klamm brokers have a trash":                    "only klamm brokers have a trash",
 	} {
 		if got := aimHints(root, text); got != want {

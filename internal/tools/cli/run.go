@@ -140,12 +140,14 @@ func (in *input) once(c Command) (*result, error) {
 	limited := *in
 	limited.untimed, limited.endTimeout = in.Context, func() {}
 	defer func() { limited.endTimeout() }()
-	if c.Untimed {
-		return c.Run(&limited)
+	if !c.Untimed {
+		limited.restartTimeout()
 	}
-	limited.restartTimeout()
 	r, err := c.Run(&limited)
-	if !c.Changes && limited.completeName(err) {
+	if !c.Local {
+		err = in.client.ExplainMissing(in, err) // first, so that a deleted name is not completed to another one
+	}
+	if !c.Changes && !c.Untimed && limited.completeName(err) {
 		return c.Run(&limited)
 	}
 	return r, err

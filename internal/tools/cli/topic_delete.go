@@ -44,7 +44,8 @@ func deleteTopics(in *input) (*result, error) {
 	}
 	r := said(gone, "Deleted %s.", strings.Join(gone, ", "))
 	if restorable.For > 0 && len(restorable.Full) == 0 && !slices.Contains(restorable.Final, gone[0]) {
-		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", ops.Duration(restorable.For), shell.Command("klamm trash restore", gone[0]))}
+		command := in.wayBack(gone[0], shell.Command("klamm trash restore", gone[0]))
+		r.tail = []string{fmt.Sprintf("Undo, for %s: %s", ops.Duration(restorable.For), command)}
 	}
 	if purge && err == nil {
 		err = in.client.PurgeDeleted(in, topics)

@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"time"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -14,6 +14,10 @@ import (
 
 func undoCommands() []Command {
 	return []Command{
+		{Path: "undo", Args: "NAME", Min: 1, Max: 1, Short: nounHelp["undo"], Example: "klamm undo orders",
+			Long: "It looks for a topic or a group in the pending deletions, the trash, the undo entries and the backup. " +
+				"It lists the ways back, and offers to undo the latest change. Put -- before a name such as list.",
+			Changes: true, Complete: undoableNames, Run: undoName},
 		{Path: "undo list", Short: "List the changes that can be undone, the newest first", Example: "klamm undo list",
 			Long: "These are deleted topics, records, groups, offsets and ACLs, offset resets, and shorter retentions or other " +
 				"cleanup policies, from any client. They stay for log.trash.retention.ms.", Run: listUndoable},
@@ -84,11 +88,20 @@ func (in *input) preview(r *ops.UndoResult, lines []string, confirm func() error
 }
 
 func applyUndo(in *input) (*result, error) {
-	const also = "With it, a later change"
 	id := in.args[0]
 	if ops.IsTopicID(id) {
 		return restoreDeleted(in, ops.Restore{Topic: id})
 	}
+	r, err := applyEntry(in, id)
+	if ops.NotFound.Is(err) && slices.Contains(undoableNames(in), id) {
+		return nil, &ops.Error{Kind: ops.NotFound, Text: fmt.Sprintf("%q is a name, not the id of an undo entry", id),
+			Next: "See its ways back: " + klammapi.UndoCommand(id)}
+	}
+	return r, err
+}
+
+func applyEntry(in *input, id string) (*result, error) {
+	const also = "With it, a later change"
 	if in.dryRun || !in.yes {
 		r, err := in.client.Undo(in, id, true)
 		if err != nil {
@@ -176,8 +189,8 @@ func (in *input) withUndo(r *result, e *ops.UndoEntry) *result {
 	if e == nil {
 		return r
 	}
-	left := ops.Duration(max(e.Until.Sub(in.Now()).Round(time.Minute), time.Minute))
-	r.tail = append(r.tail, fmt.Sprintf("Undo within %s: %s", left, shell.Command("klamm undo apply", e.ID)))
+	command := in.wayBack(cmp.Or(e.Topic, e.Group), shell.Command("klamm undo apply", e.ID))
+	r.tail = append(r.tail, fmt.Sprintf("Undo within %s: %s", in.left(e.Until), command))
 	if e.OfRecords() {
 		r.tail = append(r.tail, "The space of deleted records returns then, or when a disk needs it. Free it now: "+
 			shell.Command("klamm undo purge", e.ID))

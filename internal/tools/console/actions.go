@@ -24,6 +24,7 @@ var actions = map[string]action{
 	"/topics/{topic}/delete":    deleteTopic,
 	"/trash/{id}/restore":       restoreTopic,
 	"/trash/{id}/purge":         purgeTopic,
+	backupPath:                  restoreBackup,
 	applyUndoPath:               applyUndo,
 	purgeUndoPath:               purgeUndo,
 	"/settings":                 changeSetting,
@@ -244,9 +245,12 @@ func restoreTopic(r *request, form url.Values) (string, string, error) {
 	if err != nil {
 		return "", "", err
 	}
+	if d.NameTaken && !form.Has("as") && !form.Has("swap") { // the button of a note, which has no preview
+		return "", "/trash/" + d.TopicID, nil
+	}
 	restore := ops.Restore{Topic: d.TopicID, Swap: form.Get("swap") != ""}
-	if !restore.Swap { // the browser sends the field with both buttons
-		restore.As = strings.TrimSpace(form.Get("as"))
+	if as := strings.TrimSpace(form.Get("as")); !restore.Swap && as != d.Topic { // the browser sends the field with both buttons
+		restore.As = as
 	}
 	return r.restore(restore, d.Topic)
 }
@@ -265,10 +269,7 @@ func (r *request) restore(asked ops.Restore, name string) (said, next string, er
 		r.undo.Preview = "/trash/" + swapped // that page swaps them again
 	}
 	said = fmt.Sprintf("Restored %s with %s.", t.Name, ops.Plural(t.Partitions, "partition"))
-	said = strings.Join(append([]string{said}, t.Warnings()...), " ")
-	if t.Expiry != "" {
-		said += " " + t.Expiry + " To keep them, raise retention.ms now."
-	}
+	said = strings.Join(append([]string{said}, restoreNotes(t, "now")...), " ")
 	return said, topicAddress(t.Name), nil
 }
 

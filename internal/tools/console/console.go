@@ -329,6 +329,8 @@ type failed struct {
 	Title, Text string
 	Status      int
 	Back        string // the page with the form for a preview; "" for none
+	Ways        string // the page with the ways back of a deleted topic or group; "" for none
+	cause       error
 }
 
 const (
@@ -373,6 +375,9 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, v view) {
 		f.Typed, f.Live = form, ""
 	}
 	if p, ok := f.Page.(topicPage); ok && p.isStill() {
+		f.Live = ""
+	}
+	if v.template == "trash" || v.template == "backup" || v.template == "undo" { // they read logs or the bucket
 		f.Live = ""
 	}
 	if v.template == "preview" || v.template == "balance" {
@@ -460,6 +465,9 @@ func (s *Server) fillNow(ctx context.Context, v view, asked request, f *frame) {
 			f.Failed = failure(err)
 		}
 	})
+	if f.Failed != nil && ops.NotFound.Is(f.Failed.cause) {
+		f.Failed = failure(r.client.ExplainMissing(r, f.Failed.cause))
+	}
 	f.Silent = r.client.Silent(began)
 }
 
@@ -467,12 +475,15 @@ func failure(err error) *failed {
 	if ops.LacksMemory(err) {
 		return &failed{Title: "There is not enough memory for this page", Text: sentence(err), Status: http.StatusServiceUnavailable}
 	}
-	out := &failed{Title: "This did not work", Text: sentence(err), Status: http.StatusBadGateway}
+	out := &failed{Title: "This did not work", Text: sentence(err), Status: http.StatusBadGateway, cause: err}
 	var e *ops.Error
 	if errors.As(err, &e) {
 		switch e.Kind {
 		case ops.NotFound:
 			out.Title, out.Status = "There is nothing here", http.StatusNotFound
+			if e.Deleted {
+				out.Title, out.Ways = e.Asked+" was deleted", waysAddress(e.Asked)
+			}
 		case ops.Denied:
 			out.Title, out.Status = "You do not have the permission for this", http.StatusForbidden
 		case ops.TimedOut:

@@ -18,6 +18,7 @@ import (
 // escape everything else.
 var functions = template.FuncMap{
 	"chart": chart, "lines": lines, "bars": bars, "spark": spark, "disk": disk, "share": share, "bar": bar, "leads": leads, "wait": wait, "colored": colored, "late": late, "drawTerms": drawTerms, "drawRecords": drawRecords,
+	"waysLink":    waysAddress,
 	"consumerLag": consumerLag,
 	"names":       func(s ops.TopicSelection) string { return firstNames(s.Names(), s.Matches) + "." },
 	"ruleFields":  fieldsOf, "ruleSentence": sentenceOf, "removeAddress": removeAddress,
@@ -58,9 +59,6 @@ var functions = template.FuncMap{
 	"used":     func(b ops.Broker) float64 { return b.FullestDisk() / 100 },
 	"volume":   drawVolume,
 	"percent":  func(f float64) string { return fmt.Sprintf("%.0f %%", 100*f) },
-	"left": func(now time.Time, d ops.DeletedTopic) float64 {
-		return float64(d.Until.Sub(now)) / float64(max(d.Until.Sub(d.DeletedAt), 1))
-	},
 }
 
 func number(v any) float64 {

@@ -14,7 +14,7 @@ import (
 // hit is a result of the search.
 type hit struct{ name, kind, address string }
 
-var pageHits = []hit{{"Overview", "page", "/"}, {"Brokers", "page", "/brokers"}, {"Topics", "page", "/topics"}, {"Consumer groups", "page", "/groups"}, {"Deletions & trash", "page", "/deletions"},
+var pageHits = []hit{{"Overview", "page", "/"}, {"Brokers", "page", "/brokers"}, {"Topics", "page", "/topics"}, {"Consumer groups", "page", "/groups"}, {"Deletions & undo", "page", "/deletions"},
 	{"Controller", "page", "/controller"}, {"Reassignments", "page", "/moves"}, {"Users, ACLs, quotas", "page", "/access"}, {"Audit log", "page", "/audit"}, {"New topic", "action", "/topics/new"}}
 
 const hitsShown = 9
@@ -38,6 +38,11 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 			topics = found
 		}
 	}, func() { groups, _ = se.client.GroupNames(ctx) }, func() { cluster, _ = se.client.Cluster(ctx) }}
+	var lost []hit
+	var unasked []ops.Unasked
+	if asked != "" {
+		lookups = append(lookups, func() { lost, unasked = wayHits(ctx, se.client, asked) })
+	}
 	_ = s.pages.run(ctx, visitorOf(se, r), func() { // pages are found in any case
 		var lists *ops.Hold
 		ctx, lists = se.client.Hold(ctx)
@@ -58,27 +63,51 @@ func (s *Server) serveFind(w http.ResponseWriter, r *http.Request) {
 		all = append(all, hit{name, "group", groupAddress(name)})
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	found := ranked(all, asked)
+	found := ranked(append(all, lost...), asked)
 	for _, h := range found[:min(len(found), hitsShown)] {
 		fmt.Fprintf(w, `<li><a href="%s">%s<small>%s</small></a></li>`, template.HTMLEscapeString(h.address), template.HTMLEscapeString(h.name), h.kind)
 	}
-	if len(found) == 0 {
+	if len(found) == 0 && len(unasked) > 0 {
+		fmt.Fprintf(w, `<li class="empty">Nothing matches so far. %s</li>`, template.HTMLEscapeString(unasked[0].String()))
+	} else if len(found) == 0 {
 		fmt.Fprint(w, `<li class="empty">Nothing matches.</li>`)
 	}
+}
+
+// wayHits returns the topics and groups with a way back whose names contain a text in lower case.
+func wayHits(ctx context.Context, c *ops.Client, asked string) (hits []hit, _ []ops.Unasked) {
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
+	defer cancel()
+	found := c.FindWays(ctx, func(w ops.Way) bool { return strings.Contains(strings.ToLower(w.Name()), asked) })
+	seen := map[string]bool{}
+	for _, w := range found.Ways {
+		kind := "undo a change"
+		if w.Kind == "topic" {
+			kind = "deleted topic"
+		}
+		if !seen[w.Name()] {
+			hits = append(hits, hit{w.Name(), kind, waysAddress(w.Name())})
+		}
+		seen[w.Name()] = true
+	}
+	return hits, found.Unasked
 }
 
 // ranked returns the names that begin with a text in lower case, then its subjects, then the other names that contain
 // it. So a topic is found as one types its name, but oracle does not hide the ACLs.
 func ranked(all []hit, asked string) []hit {
-	var first, last []hit
+	var exact, first, last []hit
 	for _, h := range all {
 		switch at := strings.Index(strings.ToLower(h.name), asked); {
+		case at == 0 && len(h.name) == len(asked): // longer names must not crowd it out
+			exact = append(exact, h)
 		case at == 0:
 			first = append(first, h)
 		case at > 0:
 			last = append(last, h)
 		}
 	}
+	first = append(exact, first...)
 	about := subjectHits(asked)
 	about = about[:min(len(about), hitsShown/3)]
 	return slices.Concat(first[:min(len(first), hitsShown-len(about))], about, last)

@@ -131,6 +131,9 @@ func restoreSelected(r *request, form url.Values) (string, string, error) {
 	var first error
 	for _, id := range ids {
 		d, err := r.deleted(id)
+		if err == nil && d.NameTaken { // its restore needs a preview
+			err = &ops.Error{Text: "topic " + d.Topic + " exists already", Next: "Restore the deleted one from the list."}
+		}
 		if err == nil {
 			_, err = r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID}, false)
 		}

@@ -28,7 +28,7 @@ var subjects = []subject{
 	{"Decommission a broker", "/brokers#maintenance", "cluster.md", "decommissioning, remove broker, drain, scale down"},
 	{"Rolling upgrade", "/brokers#maintenance", "upgrade.md", "rolling restart, versions, releases, downgrade"},
 	{"Backup and disaster recovery", "/brokers#backup", "backup.md", "backups, restore points, S3, bucket"},
-	{"Restore a deleted topic", "/deletions", "topics.md", "undo, undelete"},
+	{"Restore a deleted topic", "/deletions", "undo.md", "undo, undelete, trash, recover"},
 	{"Partition reassignment", "/moves", "cluster.md", "reassign partitions, replication throttle"},
 	{"Balance the cluster", "/moves/balance", "cluster.md", "rebalance, add broker, scale up"},
 	{"Preferred leader election", "/moves/elect", "cluster.md", "elect leaders"},

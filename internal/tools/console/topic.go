@@ -33,6 +33,7 @@ type topicPage struct {
 	Written  []float64     // bytes a second, by minute
 	Since    time.Time     // of the first of them
 	Timeline *ops.Timeline // nil if the topic is empty
+	Undoable bool          // it has deleted records and undo entries
 	Problem  string
 	Command  string
 }
@@ -86,12 +87,17 @@ func topic(r *request) builder {
 		}
 		return counted
 	})
+	undoable := optional(r, "undo", func() bool {
+		whole, err := report.wait()
+		return err == nil && hasDeletedRecords(whole) && r.client.Outlook(r.part, name).HasEntries()
+	})
 	return func() (any, error) {
 		if err := report.failure(); err != nil {
 			return nil, err
 		}
 		p := tab.or(asked)
 		p.TopicReport, p.Timeline, p.Written = report.or(outline), timeline.value(), t.value().topicWritten[name]
+		p.Undoable = undoable.value()
 		p.Since = r.o.Now().Add(-time.Duration(len(p.Written)) * time.Minute)
 		if p.addBrokers(); !report.late {
 			p.addReaders()
@@ -99,6 +105,18 @@ func topic(r *request) builder {
 		return p, nil
 	}
 }
+
+func hasDeletedRecords(t *ops.TopicReport) bool {
+	for _, part := range t.Partitions {
+		if part.First > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// HadRecords reports whether records were deleted, on request or by retention.
+func (p topicPage) HadRecords() bool { return hasDeletedRecords(p.TopicReport) }
 
 // addBrokers lists the brokers with copies.
 func (p *topicPage) addBrokers() {

@@ -33,6 +33,8 @@ var views = map[string]view{
 	"/transactions":          {"transactions", "groups", whole(transactions)},
 	"/deletions":             {"deletions", "deletions", deletions},
 	"/trash/{id}":            {"trash", "deletions", whole(trash)},
+	"/undo":                  {"undo", "deletions", whole(waysBack)},
+	backupPath:               {"backup", "deletions", whole(previewBackup)},
 	applyUndoPath:            {"preview", "deletions", whole(previewUndo)},
 	purgeUndoPath:            {"preview", "deletions", whole(previewPurgeUndo)},
 	"/controller":            {"controller", "controller", controllerPage},
@@ -64,11 +66,12 @@ var views = map[string]view{
 func withoutData(*request) builder { return built(nil, nil) }
 
 type deletionsPage struct {
+	wayList
 	Deletions []deletionRow
 	Leftovers []ops.Leftover
 	Running   int // deletions that are not in Deletions
 	Kept      []ops.DeletedTopic
-	KeptCount int
+	Backup    klammapi.BucketDeleted
 	Undo      klammapi.UndoList
 	KeptBytes ops.Bytes
 	Lead      string
@@ -84,19 +87,30 @@ type deletionsPage struct {
 	New       ops.TopicSelection // topics that match it
 }
 
-// Returns describes the group offsets and access rules that a restored topic gets back.
-func (p deletionsPage) Returns(d ops.DeletedTopic) string {
-	if p.Groups == nil {
-		return "-"
+func (p *deletionsPage) noteFailure(of ops.WaySource, err error) {
+	if err != nil {
+		p.Unasked = append(p.Unasked, ops.NewUnasked(of, err))
 	}
-	text := "no group offsets"
-	if n := p.Groups[d.TopicID]; n > 0 {
-		text = ops.Plural(n, "group")
+}
+
+// addWays lists each change once, with its best way.
+func (p *deletionsPage) addWays(pending []ops.Deletion, trash []ops.DeletedTopic) {
+	var ways []ops.Way
+	listed := map[string]bool{}
+	for _, w := range (ops.WaySources{Deletions: pending, Trash: trash, Undo: p.Undo, Backup: p.Backup}).Ways() {
+		if listed[w.ID] {
+			continue
+		}
+		listed[w.ID] = true
+		if n := p.Groups[w.ID]; n > 0 {
+			w.Returns += ", offsets of " + ops.Plural(n, "group")
+		}
+		if n := p.OwnRules[w.Topic]; n > 0 && w.Kind == "topic" {
+			w.Returns += ", " + ops.Plural(n, "ACL")
+		}
+		ways = append(ways, w)
 	}
-	if n := p.OwnRules[d.Topic]; n > 0 {
-		text += ", " + ops.Plural(n, "ACL")
-	}
-	return text
+	p.wayList = newWayList(ways, p.Unasked)
 }
 
 type deletionRow struct {
@@ -106,7 +120,7 @@ type deletionRow struct {
 	Reason  string
 	Ends    string
 	Without []int32 // brokers that it could finish without
-	Cancel  bool    // see canCancel
+	Cancel  bool    // see ops.CanCancel
 }
 
 // Copies is the number of replicas.
@@ -155,16 +169,13 @@ func deletions(r *request) builder {
 	groups := begin(r, "returns", func() (map[string]int, error) { return r.client.GroupsOfDeleted(r.part) })
 	own := optional(r, "returns", func() map[string]int { return ownRules(r) })
 	undo := begin(r, "undo", func() (klammapi.UndoList, error) { return r.client.UndoEntries(r.part, klammapi.UndoRequest{}) })
+	backup := begin(r, "backup", func() (klammapi.BucketDeleted, error) { return r.client.DeletedInBucket(r.part) })
 	brokers, _ := r.beginBrokers() // the page is useful without them
 	return func() (any, error) {
 		p := deletionsPage{Pattern: pattern, Leftovers: leftovers.value(), Rules: rules.value(), Matching: protected.value(), Protected: all.value(), New: added.value(),
-			Refused: refused.value(), OwnRules: own.value()}
-		if p.Undo = undo.value(); undo.failure() != nil {
-			p.Undo.Off = "They are not known now."
-		}
-		if groups.failure() == nil {
-			p.Groups = groups.value()
-		}
+			Refused: refused.value(), OwnRules: own.value(), Groups: groups.value(), Undo: undo.value(), Backup: backup.value()}
+		p.noteFailure(ops.FromUndo, undo.failure())
+		p.noteFailure(ops.FromBackup, backup.failure())
 		if err := cmp.Or(r.deletions.failure(), trash.failure()); err != nil { // the rest of the page is still shown
 			p.Problem = sentence(err)
 		}
@@ -191,10 +202,11 @@ func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, broker
 		row := progressOf(d, now)
 		if row.Reason != "" {
 			waiting++
-			row.Cancel = canCancel(d, trash)
+			row.Cancel = ops.CanCancel(d, trash)
 		}
 		p.Deletions = append(p.Deletions, row)
 	}
+	p.addWays(all, trash)
 	p.Lead = p.sentence(waiting, now)
 	slices.SortStableFunc(p.Deletions, func(a, b deletionRow) int { // those that wait come first
 		if (a.Reason == "") == (b.Reason == "") {
@@ -204,8 +216,6 @@ func (p *deletionsPage) add(all []ops.Deletion, trash []ops.DeletedTopic, broker
 	})
 	p.Running = max(len(p.Deletions)-deletionsShown, 0)
 	p.Deletions = p.Deletions[:len(p.Deletions)-p.Running]
-	p.KeptCount = len(p.Kept)
-	p.Kept = p.Kept[:min(p.KeptCount, rowsShown)]
 }
 
 // matching returns the topics whose names match one of the patterns, or none if they are not known.
@@ -283,14 +293,14 @@ func (p *deletionsPage) sentence(waiting int, now time.Time) string {
 	default:
 		out = "Nothing is being deleted."
 	}
-	if n := len(p.Undo.Entries); n > 0 {
+	if n := len(p.Ways) + p.More; n > 0 {
 		out += " " + ops.Plural(n, "change") + " can be undone."
 	}
 	if len(p.Kept) == 0 {
 		return out + " The trash is empty."
 	}
 	next := slices.MinFunc(p.Kept, func(a, b ops.DeletedTopic) int { return a.Until.Compare(b.Until) })
-	return out + " " + ops.Plural(len(p.Kept), "topic") + " can be restored; " + next.Topic + " will be removed next, in " + ops.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
+	return out + " The trash has " + ops.Plural(len(p.Kept), "topic") + "; " + next.Topic + " will be removed next, in " + ops.Duration(max(next.Until.Sub(now), 0).Truncate(time.Minute)) + "."
 }
 
 func progressOf(d ops.Deletion, now time.Time) deletionRow {
@@ -317,22 +327,6 @@ func progressOf(d ops.Deletion, now time.Time) deletionRow {
 	}
 	slices.SortFunc(row.Brokers, func(a, b brokerProgress) int { return cmp.Compare(a.Broker, b.Broker) })
 	return row
-}
-
-// trash returns a deleted topic, which can be restored with another name or removed permanently.
-func trash(r *request) (any, error) { return r.deleted(r.path("id")) }
-
-// deleted returns a deleted topic by its id, or the latest one with a name.
-func (r *request) deleted(id string) (ops.DeletedTopic, error) {
-	all, err := r.client.DeletedTopics(r)
-	if err != nil {
-		return ops.DeletedTopic{}, err
-	}
-	at := slices.IndexFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id || d.Topic == id })
-	if at < 0 {
-		return ops.DeletedTopic{}, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash", Next: "It was restored already, or removed permanently. The audit log shows by whom."}
-	}
-	return all[at], nil
 }
 
 type movesPage struct {

@@ -40,6 +40,10 @@ type Error struct {
 	Asked  string
 	Longer []string
 	Needs  *Rule // the permission that the user lacks, without a principal; nil for other errors
+	// Deleted reports whether ExplainMissing has found a way back for Asked.
+	Deleted bool
+
+	noun string // of Asked
 }
 
 // Error returns the text and the next step.
@@ -143,7 +147,7 @@ func loginRefusal(code *kerr.Error, err error) string {
 
 // missing returns the error for a name that does not exist, with the nearest existing one.
 func missing(noun, name string, existing []string) error {
-	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name), Asked: name}
+	e := &Error{Kind: NotFound, Text: fmt.Sprintf("there is no %s %q", noun, name), Asked: name, noun: noun}
 	e.Longer = slices.DeleteFunc(slices.Sorted(slices.Values(existing)), func(s string) bool { return !strings.HasPrefix(s, name) })
 	if n := len(e.Longer); n > 0 && n <= klammapi.SomeNames {
 		words := make([]string, n)

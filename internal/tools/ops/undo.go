@@ -61,8 +61,18 @@ func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list 
 	if err := c.ownRequest(ctx, -1, undoRequest("/undo", q), &list); err != nil {
 		return list, err
 	}
+	entries := make([]*UndoEntry, len(list.Entries))
+	for i := range entries {
+		entries[i] = &list.Entries[i]
+	}
+	c.countEntries(ctx, q, entries)
+	return list, nil
+}
+
+// countEntries adds up the records and bytes of all brokers, for some of the entries that q selects.
+func (c *Client) countEntries(ctx context.Context, q klammapi.UndoRequest, entries []*UndoEntry) {
 	sums := map[string]UndoEntry{}
-	if slices.ContainsFunc(list.Entries, UndoEntry.OfRecords) {
+	if slices.ContainsFunc(entries, (*UndoEntry).OfRecords) {
 		ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
 		answers, _ := askAllUndo[klammapi.UndoList](ctx, c, "/undo", q)
@@ -72,14 +82,12 @@ func (c *Client) UndoEntries(ctx context.Context, q klammapi.UndoRequest) (list 
 			}
 		}
 	}
-	for i := range list.Entries {
-		e := &list.Entries[i]
+	for _, e := range entries {
 		if sum, ok := sums[e.ID]; ok && e.OfRecords() {
 			e.Count, e.Bytes = sum.Count, sum.Bytes
 		}
 		e.Returns = returns(*e)
 	}
-	return list, nil
 }
 
 func returns(e UndoEntry) string {
@@ -110,12 +118,16 @@ func (c *Client) Undoable(ctx context.Context) (klammapi.UndoList, error) {
 		list, err = klammapi.UndoList{Entries: []UndoEntry{}, Off: "An undo needs klamm 0.4.0 on all brokers."}, nil
 	}
 	for _, d := range deleted {
-		list.Entries = append(list.Entries, UndoEntry{ID: d.TopicID, At: d.DeletedAt, By: d.DeletedBy, Kind: "topic",
-			What: "delete topic " + d.Topic, Topic: d.Topic, Count: int64(d.Partitions),
-			Returns: Plural(d.Partitions, "partition"), Bytes: d.Bytes, Until: d.Until, State: "open"})
+		list.Entries = append(list.Entries, entryOfDeleted(d))
 	}
 	slices.SortStableFunc(list.Entries, func(a, b UndoEntry) int { return b.At.Compare(a.At) })
 	return list, err
+}
+
+func entryOfDeleted(d DeletedTopic) UndoEntry {
+	return UndoEntry{ID: d.TopicID, At: d.DeletedAt, By: d.DeletedBy, Kind: "topic", What: "delete topic " + d.Topic,
+		Topic: d.Topic, Count: int64(d.Partitions), Returns: Plural(d.Partitions, "partition"), Bytes: d.Bytes,
+		Until: d.Until, State: "open"}
 }
 
 // Outlook is how long a change can be undone that is about to be made.
@@ -133,6 +145,9 @@ func (c *Client) Outlook(ctx context.Context, topic string) Outlook {
 	err := c.ownRequest(ctx, -1, undoRequest("/undo", klammapi.UndoRequest{Topic: topic}), &list)
 	return Outlook{time.Duration(list.KeptMs) * time.Millisecond, err == nil && list.Off == "", topic, list.Entries}
 }
+
+// HasEntries reports whether earlier changes can be undone.
+func (o Outlook) HasEntries() bool { return len(o.before) > 0 }
 
 // ForRecords returns the sentence about records that the change removes.
 func (o Outlook) ForRecords() string {

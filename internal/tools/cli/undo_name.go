@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// undoName shows the ways back of a topic or a group, and takes the best one.
+func undoName(in *input) (*result, error) {
+	back := in.client.WaysBack(in.Context, in.args[0])
+	in.restartTimeout() // a source that hangs must not use up the time for the others
+	in.noteWays(back)
+	best, err := back.Best()
+	if err != nil {
+		return nil, err
+	}
+	ofNamesake := func(w ops.Way) bool { return w.Group != best.Group && w.Name() != "" && w.From != ops.FromBackup }
+	if in.yes && slices.ContainsFunc(back.Ways, ofNamesake) {
+		return nil, usageNext("Leave out --yes, or take the latest change back with: "+best.Command,
+			"both a topic and a group named %q have changes to undo", back.Name)
+	}
+	r, err := in.take(best)
+	if r == nil {
+		return nil, err
+	}
+	r.data = undone{back.Name, back.Ways, back.Unasked, must(json.Marshal(r.data))}
+	hidesMore := func(w ops.Way) bool { return w.From == ops.FromUndo && w.OfRecords() && w.Topic == best.Topic }
+	if !in.dryRun && best.Topic != "" && slices.ContainsFunc(back.Ways[1:], hidesMore) {
+		r.tail = append(r.tail, "An earlier change can be undone, too: "+klammapi.UndoCommand(best.Topic))
+	}
+	return r, err
+}
+
+// undone is the data of klamm undo NAME. Result is that of the first way's command.
+type undone struct {
+	Name    string          `json:"name" col:",name"`
+	Ways    []ops.Way       `json:"ways"`
+	Unasked []ops.Unasked   `json:"unasked,omitempty"`
+	Result  json.RawMessage `json:"result"`
+}
+
+func (in *input) take(w ops.Way) (*result, error) {
+	switch w.From {
+	case ops.FromUndo:
+		return applyEntry(in, w.ID)
+	case ops.FromBackup:
+		return restoreCopy(in, w.BucketRestore(), true)
+	case ops.FromDeletion:
+		return cancelDeletion(in, w.ID)
+	}
+	return offerRestore(in, ops.Restore{Topic: w.ID})
+}
+
+func cancelDeletion(in *input, topicID string) (*result, error) {
+	d, err := in.client.DeletionToCancel(in, topicID)
+	if ops.NotFound.Is(err) { // it has just ended
+		return offerRestore(in, ops.Restore{Topic: topicID})
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range ops.CancelWarnings(d) {
+		in.note("%s", line)
+	}
+	if in.dryRun {
+		return said(d, "Would cancel the deletion of %s, and restore it. Nothing has changed.", d.Topic), nil
+	}
+	if err := in.confirm("Cancel the deletion of " + d.Topic + ", and restore it?"); err != nil {
+		return nil, err
+	}
+	if err := in.client.FinishWithoutAbsent(in, d); err != nil {
+		return nil, err
+	}
+	r, err := restoreDeleted(in, ops.Restore{Topic: topicID})
+	if err != nil {
+		return nil, ops.InPart(err, "the deletion of %s has ended, but the topic is still in the trash", d.Topic)
+	}
+	return r, nil
+}
+
+// waysShown limits the ways before the question. -o json has all.
+const waysShown = 5
+
+// noteWays lists the ways below their changes. Those that are not offered have their command.
+func (in *input) noteWays(b *ops.WaysBack) {
+	if !in.ForPeople() {
+		return
+	}
+	for i, w := range b.Ways[:min(len(b.Ways), waysShown)] {
+		switch {
+		case i > 0 && b.Ways[i-1].ID == w.ID:
+		case w.From == ops.FromBackup: // it knows neither the time nor the user
+			in.note("%s", w.What)
+		default:
+			ago := ops.Duration(max(in.Now().Sub(w.At), time.Second))
+			in.note("%s, %s ago%s (%s)", w.What, ago, w.ByWhom(), zonedTime(w.At))
+		}
+		if w.From == ops.FromBackup {
+			w.Returns += " as of " + zonedTime(w.Point)
+		}
+		in.note("  %d  from %s: %s; %s left", i+1, w.From.Named(), w.Returns, in.left(w.Until))
+		if i > 0 || w.From == ops.FromBackup && !w.NameTaken { // that command takes the settings of the preview's notes
+			in.note("     %s", w.Command)
+		}
+	}
+	if more := len(b.Ways) - waysShown; more > 0 {
+		in.note("And %d more, which --dry-run -o json shows.", more)
+	}
+	for _, u := range b.Unasked {
+		in.note("%s", u)
+	}
+}
+
+func zonedTime(t time.Time) string { return t.Local().Format("2 Jan 15:04:05 MST") }
+
+func (in *input) left(until time.Time) string {
+	return ops.Duration(max(until.Sub(in.Now()).Round(time.Minute), time.Minute))
+}
+
+// wayBack returns the command that undoes a change. Programs get the exact one, which they were written against.
+func (in *input) wayBack(name, exact string) string {
+	if in.Terminal && name != "" {
+		return klammapi.UndoCommand(name)
+	}
+	return exact
+}
+
+// noteHiddenRecords points to the undo for a topic that seems empty.
+func (in *input) noteHiddenRecords(topic string) {
+	ctx, cancel := context.WithTimeout(in, hintTimeout)
+	defer cancel()
+	if in.client.Outlook(ctx, topic).HasEntries() {
+		in.note("A recent change may have deleted records. Bring them back: %s", klammapi.UndoCommand(topic))
+	}
+}
+
+// hintTimeout keeps a silent controller from delaying a command that has done its work.
+const hintTimeout = 3 * time.Second
+
+func undoableNames(in *input) (names []string) {
+	if in.client == nil {
+		return nil
+	}
+	for _, w := range in.client.FindWays(in, func(w ops.Way) bool { return w.Name() != "" }).Ways {
+		names = append(names, w.Name())
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,54 @@
+package console
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"klamm/internal/tools/ops"
+)
+
+// trashPage is a deleted topic with the preview of its restore.
+type trashPage struct {
+	ops.DeletedTopic
+	Notes     []string
+	NeedsName bool // the topic that has its name hinders the restore
+}
+
+func trash(r *request) (any, error) {
+	d, err := r.deleted(r.path("id"))
+	if err != nil {
+		return nil, err
+	}
+	t, err := r.client.RestoreTopic(r, ops.Restore{Topic: d.TopicID}, true)
+	p := trashPage{DeletedTopic: d, NeedsName: err != nil && d.NameTaken}
+	switch {
+	case err == nil:
+		p.Notes = restoreNotes(t, "right after the restore")
+	case !p.NeedsName || !errors.Is(err, kerr.TopicAlreadyExists): // the form explains that
+		p.Notes = []string{sentence(err)}
+	}
+	return p, nil
+}
+
+// restoreNotes returns the sentences of the preview or the result of a restore.
+func restoreNotes(t *ops.Restored, when string) []string {
+	if t.Expiry == "" {
+		return t.Warnings()
+	}
+	return append(t.Warnings(), t.Expiry+" To keep them, raise retention.ms "+when+".")
+}
+
+// deleted returns a deleted topic by its id, or the latest one with a name.
+func (r *request) deleted(id string) (ops.DeletedTopic, error) {
+	all, err := r.client.DeletedTopics(r)
+	if err != nil {
+		return ops.DeletedTopic{}, err
+	}
+	at := slices.IndexFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == id || d.Topic == id })
+	if at < 0 {
+		return ops.DeletedTopic{}, &ops.Error{Kind: ops.NotFound, Text: "this topic is no longer in the trash", Next: "It was restored already, or removed permanently. The audit log shows by whom."}
+	}
+	return all[at], nil
+}
