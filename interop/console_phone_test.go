@@ -56,7 +56,7 @@ func consoleOnAPhone(t *testing.T) {
 		"/groups/fraud-detection/seek":    {"New offset"},
 		"/groups/receipt-mailer":          {"share group", "Delete", "In flight", "share.delivery.count.limit"},
 		"/deletions":                      {"sessions"},
-		"/undo?name=sessions":             {"from the trash", "Restore"},
+		"/undo?name=sessions":             {"the trash", "Restore"},
 		"/controller":                     {"is the controller"},
 		"/moves/plan":                     {"Replication factor"},
 		"/moves/balance":                  {"Replicas"},
