@@ -48,6 +48,8 @@ func (m *Manager) checkCollisions(name string, existing []string) cluster.APIErr
 	var colliding []string
 	for _, other := range existing {
 		switch {
+		case other == name: // it was created after its own node was read
+			return topicExists(name)
 		case cluster.TopicMetricName(other) == cluster.TopicMetricName(name):
 			colliding = append(colliding, other)
 		case m.IgnoresCase && strings.EqualFold(other, name):

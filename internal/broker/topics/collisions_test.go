@@ -9,6 +9,7 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/growth"
 )
 
@@ -48,5 +49,12 @@ func TestNamesThatDifferInCaseCollideWhereFileNamesIgnoreIt(t *testing.T) {
 				t.Errorf("%s, with IgnoresCase %v: %v, %v", name, ignores, e, err)
 			}
 		}
+	}
+}
+
+// Two brokers auto-create a topic at once. Producers take INVALID_TOPIC_EXCEPTION for final, and fail their records.
+func TestATopicThatAppearsBetweenTwoReadsDoesNotCollideWithItself(t *testing.T) {
+	if e := New(Options{}).checkCollisions("shop.orders", []string{"shop.orders"}); e.Code != cluster.TopicAlreadyExists {
+		t.Errorf("got %v", e)
 	}
 }
