@@ -59,6 +59,8 @@ type state struct {
 	Hosts    []string `json:"hosts"`    // by broker id, from 1. Former ones stay, so that no id is used again
 	Founders int      `json:"founders"` // the number of hosts in the first run
 	Admin    string   `json:"admin"`    // the SCRAM credential of the first password
+	// NoAutoCreation is not set in the clusters of releases before 0.5.0. Their new hosts must be like the others.
+	NoAutoCreation bool `json:"no_auto_creation,omitempty"`
 }
 
 func (s *state) id(host string) int { return slices.Index(s.Hosts, host) + 1 }
@@ -132,7 +134,7 @@ func (p *Plan) readState(hosts int) error {
 			return fmt.Errorf("%s has no %s: name the folder that klamm cluster init has written", p.o.Dir, stateFile)
 		}
 		dir, err := filepath.Abs(p.o.Dir)
-		p.state = state{Version: 1, Name: filepath.Base(dir), Founders: hosts}
+		p.state = state{Version: 1, Name: filepath.Base(dir), Founders: hosts, NoAutoCreation: true}
 		return cmp.Or(err, checkEmpty(p.o.Dir))
 	}
 	if err != nil {

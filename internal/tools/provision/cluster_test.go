@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -186,5 +187,26 @@ func TestClientSettingsDoNotReplaceThoseOfAnotherUser(t *testing.T) {
 	must(t, Client{User: c.User}.CheckDir(dir))
 	if (Client{User: "bü"}).CheckDir(dir) == nil {
 		t.Error("another user may replace the files")
+	}
+}
+
+func TestOnlyNewClustersTurnAutoCreationOff(t *testing.T) {
+	autoCreates := func(b Broker) bool {
+		c, _, err := config.Load(filepath.Join(b.Folder, "server.properties"), nil, nil)
+		must(t, err)
+		return c.AutoCreateTopicsEnable
+	}
+	dir := t.TempDir()
+	run(t, options(dir, "a,b,c"))
+	p := run(t, options(dir, "a,b,c,d"))
+	if slices.ContainsFunc(p.Brokers, autoCreates) {
+		t.Error("a broker of a new cluster auto-creates topics")
+	}
+	p.state.NoAutoCreation = false
+	released, err := json.Marshal(p.state)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "cluster.json"), released, 0o600))
+	if !autoCreates(run(t, options(dir, "a,b,c,d,e")).Brokers[4]) {
+		t.Error("a new host differs from those of an earlier release")
 	}
 }

@@ -33,12 +33,16 @@ func (s *state) serverProperties(host string) []byte {
 		voters[i] = fmt.Sprint(i+1, "@", addr)
 	}
 	inAddress := func(host string) string { return strings.TrimSuffix(net.JoinHostPort(host, ""), ":") }
+	template := serverTemplate
+	if s.NoAutoCreation {
+		template += "auto.create.topics.enable=false\n"
+	}
 	return []byte(strings.NewReplacer(
 		"@ID@", strconv.Itoa(s.id(host)), "@HOST@", inAddress(host), "@NAME@", notPlain().ReplaceAllString(s.Name, "-"),
 		// A name may lead to loopback on its own machine, and an address may be that of a NAT.
 		"@BIND@", inAddress(cmp.Or(loopbackOf(host), "0.0.0.0")),
 		"@MEMBERS@", strings.Join(voters, ","), "@REPLICAS@", strconv.Itoa(replicas), "@MIN_ISR@", strconv.Itoa(minISR),
-	).Replace(serverTemplate))
+	).Replace(template))
 }
 
 const prometheusTemplate = `# klamm cluster init writes this file again. Copy the job into the configuration of your Prometheus,
