@@ -184,6 +184,9 @@ func (v Versions) AllowsNewGroups() bool {
 // of an earlier release could become the controller, and the limits of ZooKeeper mode apply.
 func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && len(v.Kafka) == 0 }
 
+// HasMerges reports whether all brokers take part in a restore that replaces another topic.
+func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
+
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
 	for id, b := range v.Kafka {

@@ -22,6 +22,7 @@ import (
 //	/klamm/config/topics/T         settings of a topic that only klamm knows, see TopicSettings
 //	/klamm/trash/<topic id>        a deleted topic that can be restored, see TrashedTopic; below it the reports of
 //	                               brokers, the offsets of groups and the markers of transactions
+//	/klamm/reserved/T              a name that waits for a restore, see Reservation
 //	/klamm/retired/N               see RetiredPath
 //	/klamm/watched/N               see WatchedPath
 //	/klamm/secret                  see SecretPath

@@ -60,7 +60,7 @@ func raiseTrash(ctx context.Context, s Store, atMs int64, known InLogs, lost []c
 		}
 	})
 	if err == nil && raised {
-		_, err = s.Multi(ctx, Set(TrashPath, nil, AnyVersion)) // brokers have the records in their TrashCache
+		_, err = s.Multi(ctx, AnnounceTrash()) // brokers have the records in their TrashCache
 	}
 	if err != nil {
 		return fmt.Errorf("raise the leader epochs of deleted topics: %w", err)

@@ -13,6 +13,13 @@ type TopicSettings struct {
 	// to the next topic of the same name. It is zero if topics had no ids when the node was written.
 	TopicID cluster.TopicID
 	Config  map[string]string
+	// AutoCreated is set if nobody has created the topic on purpose. It needs VersionMerge.
+	AutoCreated bool
+}
+
+// IsAutoCreated reports whether the topic with the given id was auto-created.
+func (s TopicSettings) IsAutoCreated(id cluster.TopicID) bool {
+	return s.AutoCreated && !id.IsZero() && s.TopicID == id
 }
 
 // TopicSettingsPath returns the path of a topic's TopicSettings.
@@ -38,6 +45,9 @@ func (s TopicSettings) IsKept(id cluster.TopicID, byDefault, locked bool) bool {
 // EncodeTopicSettings returns the data of the node.
 func EncodeTopicSettings(s TopicSettings) []byte {
 	b := appendString([]byte(`{"version":1,"topic_id":`), s.TopicID.String())
+	if s.AutoCreated {
+		b = append(b, `,"auto_created":true`...)
+	}
 	b = append(b, `,"config":{`...)
 	for _, k := range sortedKeys(s.Config) {
 		b = appendString(appendKey(b, k), s.Config[k])
@@ -48,9 +58,10 @@ func EncodeTopicSettings(s TopicSettings) []byte {
 // DecodeTopicSettings decodes the node.
 func DecodeTopicSettings(data []byte) (TopicSettings, error) {
 	var j struct {
-		Version int32             `json:"version"`
-		TopicID string            `json:"topic_id"`
-		Config  map[string]string `json:"config"`
+		Version     int32             `json:"version"`
+		TopicID     string            `json:"topic_id"`
+		Config      map[string]string `json:"config"`
+		AutoCreated bool              `json:"auto_created"`
 	}
 	if err := decodeJSON("topic settings", data, &j); err != nil {
 		return TopicSettings{}, err
@@ -59,5 +70,5 @@ func DecodeTopicSettings(data []byte) (TopicSettings, error) {
 	if err != nil || j.Version != 1 {
 		return TopicSettings{}, fmt.Errorf("decode topic settings: want version 1 and a topic_id in %q", data)
 	}
-	return TopicSettings{TopicID: id, Config: j.Config}, nil
+	return TopicSettings{TopicID: id, Config: j.Config, AutoCreated: j.AutoCreated}, nil
 }

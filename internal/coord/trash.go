@@ -1,15 +1,12 @@
 package coord
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"klamm/internal/protocol/cluster"
 )
@@ -44,6 +41,10 @@ type TrashedTopic struct {
 	Partitions map[int32]cluster.DeletedPartition
 	// Source is set if the topic was not deleted, but comes from the bucket. Brokers report once they have downloaded it.
 	Source *BucketSource
+	// AutoCreated is that of the topic's TopicSettings.
+	AutoCreated bool
+	// Merged is set if the topic was a stand-in, and its records were appended to the restored topic.
+	Merged *Merged
 }
 
 type trashedTopicJSON struct {
@@ -59,6 +60,9 @@ type trashedTopicJSON struct {
 	Config     map[string]string          `json:"config"`
 	Partitions map[int32]trashedStateJSON `json:"partitions"`
 	Source     *BucketSource              `json:"source,omitempty"`
+
+	AutoCreated bool    `json:"auto_created,omitempty"`
+	Merged      *Merged `json:"merged,omitempty"`
 }
 
 type trashedStateJSON struct {
@@ -75,7 +79,7 @@ type trashedStateJSON struct {
 func EncodeTrashedTopic(t TrashedTopic) []byte {
 	j := trashedTopicJSON{Version: 1, Topic: t.Topic, TopicID: t.TopicID.String(), DeletedBy: t.DeletedBy, Deleted: looseInt(t.DeletedMs),
 		Until: looseInt(t.UntilMs), Marker: looseInt(t.Marker), RestoredAs: t.RestoredAs, Purging: t.Purging, Config: t.Config, Partitions: map[int32]trashedStateJSON{},
-		Source: t.Source}
+		Source: t.Source, AutoCreated: t.AutoCreated, Merged: t.Merged}
 	for n, p := range t.Partitions {
 		j.Partitions[n] = trashedStateJSON(p)
 	}
@@ -93,86 +97,12 @@ func DecodeTrashedTopic(data []byte) (TrashedTopic, error) {
 		return TrashedTopic{}, fmt.Errorf("decode deleted topic: want version 1, topic and topic_id in %q", data)
 	}
 	t := TrashedTopic{Topic: j.Topic, TopicID: id, DeletedBy: j.DeletedBy, DeletedMs: int64(j.Deleted), UntilMs: int64(j.Until), Marker: int64(j.Marker),
-		RestoredAs: j.RestoredAs, Purging: j.Purging, Config: j.Config, Partitions: map[int32]cluster.DeletedPartition{}, Source: j.Source}
+		RestoredAs: j.RestoredAs, Purging: j.Purging, Config: j.Config, Partitions: map[int32]cluster.DeletedPartition{}, Source: j.Source,
+		AutoCreated: j.AutoCreated, Merged: j.Merged}
 	for n, p := range j.Partitions {
 		t.Partitions[n] = cluster.DeletedPartition(p)
 	}
 	return t, nil
-}
-
-// trashOffsetsPrefix is the prefix of the nodes with the group offsets of a deleted topic, below the topic's node. The
-// partition of __consumer_offsets and a growing number follow it.
-const trashOffsetsPrefix = "offsets-"
-
-// TrashOffsetsPrefix returns the path of a node with TrashedOffsets, without the number that the store appends.
-func TrashOffsetsPrefix(id cluster.TopicID, partition int32) string {
-	return TrashedTopicPath(id) + "/" + trashOffsetsPrefix + strconv.Itoa(int(partition)) + "-"
-}
-
-// ParseTrashOffsetsName returns the partition of __consumer_offsets in the name of a node with TrashedOffsets.
-func ParseTrashOffsetsName(name string) (partition int32, ok bool) {
-	rest, ok := strings.CutPrefix(name, trashOffsetsPrefix)
-	number, _, found := strings.Cut(rest, "-")
-	p, err := strconv.ParseInt(number, 10, 32)
-	return int32(p), ok && found && err == nil
-}
-
-// TrashedOffset is an offset that a group had committed for a partition of a deleted topic.
-type TrashedOffset struct {
-	Group       string `json:"group"`
-	Partition   int32  `json:"partition"`
-	Offset      int64  `json:"offset"`
-	LeaderEpoch int32  `json:"leader_epoch"`
-	Metadata    string `json:"metadata,omitempty"`
-	CommittedMs int64  `json:"committed"`
-	ExpiresMs   int64  `json:"expires"`
-}
-
-// MaxBytes returns an upper bound of the offset's size in a node.
-func (o TrashedOffset) MaxBytes() int {
-	const keysAndNumbers, perByte = 220, 8 // a byte can become an escape of six, and be repeated in base64
-	return keysAndNumbers + perByte*(len(o.Group)+len(o.Metadata))
-}
-
-// trashedOffsetJSON repeats the texts that are not UTF-8, because JSON changes them.
-type trashedOffsetJSON struct {
-	TrashedOffset
-	RawGroup    []byte `json:"raw_group,omitempty"`
-	RawMetadata []byte `json:"raw_metadata,omitempty"`
-}
-
-type trashedOffsetsJSON struct {
-	Version int32               `json:"version"`
-	Offsets []trashedOffsetJSON `json:"offsets"`
-}
-
-// EncodeTrashedOffsets returns the data of a node with offsets.
-func EncodeTrashedOffsets(offsets []TrashedOffset) []byte {
-	raw := func(text string) []byte {
-		if utf8.ValidString(text) {
-			return nil
-		}
-		return []byte(text)
-	}
-	j := trashedOffsetsJSON{Version: 1}
-	for _, o := range offsets {
-		j.Offsets = append(j.Offsets, trashedOffsetJSON{o, raw(o.Group), raw(o.Metadata)})
-	}
-	return mustJSON(j)
-}
-
-// DecodeTrashedOffsets decodes a node with offsets.
-func DecodeTrashedOffsets(data []byte) (offsets []TrashedOffset, err error) {
-	var j trashedOffsetsJSON
-	if err := decodeJSON("offsets of a deleted topic", data, &j); err != nil {
-		return nil, err
-	}
-	offsets = slices.Grow(offsets, len(j.Offsets))
-	for _, o := range j.Offsets {
-		o.Group, o.Metadata = cmp.Or(string(o.RawGroup), o.Group), cmp.Or(string(o.RawMetadata), o.Metadata)
-		offsets = append(offsets, o.TrashedOffset)
-	}
-	return offsets, nil
 }
 
 func mustJSON(v any) []byte {
@@ -237,6 +167,9 @@ type TrashCache struct {
 	topics  map[string]TrashNode // by name of the node
 }
 
+// Version returns the version that TrashPath had before the last Read.
+func (c *TrashCache) Version() int32 { return c.version }
+
 // Read returns all topics in the trash, including restored ones. damaged contains the paths of the nodes that cannot be
 // read.
 func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, damaged []string, err error) {
@@ -282,8 +215,12 @@ func (c *TrashCache) Read(ctx context.Context, s Store) (topics []TrashNode, dam
 }
 
 // PurgeTrash removes a deleted topic permanently, and reports whether it did. If the node has changed since it was
-// read, the topic stays.
+// read, or a merge needs the topic, it stays. The beginning of a merge changes the node.
 func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err error) {
+	reservation, err := ReadReservation(ctx, s, t.Topic)
+	if err != nil || reservation.Value.Needs(t.TopicID) {
+		return false, err
+	}
 	path := TrashedTopicPath(t.TopicID)
 	// A deleted topic has a node for each group that read it and each transaction that was open in it.
 	purgedAtOnce := s.MultiOpsMax() - 2
@@ -297,7 +234,7 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 		if len(ops) > purgedAtOnce {
 			// The write to TrashPath notifies the controller's broker, which finishes the removal if this one stops.
 			t.Purging = true
-			part := append(ops[len(ops)-purgedAtOnce:], Set(path, EncodeTrashedTopic(t.TrashedTopic), t.Version), Set(TrashPath, nil, AnyVersion))
+			part := append(ops[len(ops)-purgedAtOnce:], Set(path, EncodeTrashedTopic(t.TrashedTopic), t.Version), AnnounceTrash())
 			if _, err = s.Multi(ctx, part...); err == nil {
 				t.Version, begun = t.Version+1, true
 				continue

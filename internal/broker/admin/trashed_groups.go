@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,9 +12,6 @@ import (
 // trashedGroupsLife is how long a number of groups is used again. Brokers write the offsets within moments of a
 // deletion.
 const trashedGroupsLife = 30 * time.Second
-
-// offsetNodesAtOnce limits the nodes with offsets that are in memory while groups are counted.
-const offsetNodesAtOnce = 16
 
 // trashedGroups remembers how many groups have offsets in deleted topics.
 type trashedGroups struct {
@@ -58,27 +54,8 @@ func (s *Server) groupsInTrash(r *request) (any, error) {
 }
 
 func countTrashedGroups(ctx context.Context, s coord.Store, id cluster.TopicID) (int, error) {
-	names, err := coord.List(ctx, s, coord.TrashedTopicPath(id))
-	if err != nil {
-		return 0, err
-	}
 	groups := map[string]bool{}
-	for some := range slices.Chunk(names, offsetNodesAtOnce) {
-		var reads coord.Reads
-		var found []*coord.Found[[]coord.TrashedOffset]
-		for _, name := range some {
-			if _, ok := coord.ParseTrashOffsetsName(name); ok {
-				found = append(found, coord.Read(&reads, coord.TrashedTopicPath(id)+"/"+name, coord.DecodeTrashedOffsets))
-			}
-		}
-		if err := reads.Do(ctx, s); err != nil {
-			return 0, err
-		}
-		for _, f := range found {
-			for _, o := range f.Value { // empty if the node is damaged or was just removed
-				groups[o.Group] = true
-			}
-		}
-	}
-	return len(groups), nil
+	all := func(int32) bool { return true }
+	err := coord.ScanTrashedOffsets(ctx, s, id, all, func(o coord.TrashedOffset) { groups[o.Group] = true })
+	return len(groups), err
 }

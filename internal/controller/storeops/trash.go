@@ -32,6 +32,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 	for i, t := range topics {
 		there := found[i].record
 		record := o.trashedTopic(t)
+		record.AutoCreated = found[i].own.Value.IsAutoCreated(t.ID)
 		var err error
 		if record.Config, err = coord.SettingsOf(t.ID, found[i].kafkas, found[i].own); err != nil {
 			items[i] = controller.ItemResult{Status: controller.ItemFailed, Err: err.Error()}
@@ -51,7 +52,7 @@ func (o *storeOp) recordDeletedTopics(ctx context.Context, topics []controller.D
 	}
 	written, err := writeSome(items, at, func() (controller.StoreValue, error) { return o.batch(ctx, "record deleted topics", ops) })
 	if err == nil && cached { // also if the record is up to date, because its writer may have failed before this step
-		_, err = o.batch(ctx, "announce the records of deleted topics", []coord.Op{coord.Set(coord.TrashPath, nil, coord.AnyVersion)})
+		_, err = o.batch(ctx, "announce the records of deleted topics", []coord.Op{coord.AnnounceTrash()})
 	}
 	if err != nil {
 		return nil, err
