@@ -91,6 +91,9 @@ func appendBytes(dst, v []byte) []byte {
 // Len returns the number of records so far.
 func (b *Builder) Len() int { return int(b.count) }
 
+// SetLastSequence sets BaseSequence so that the last record so far has a sequence number.
+func (b *Builder) SetLastSequence(last int32) { b.o.BaseSequence = last - b.lastDelta }
+
 // Build returns the batch. The Builder must not be used afterwards.
 func (b *Builder) Build() ([]byte, error) {
 	raw, err := Compress(make([]byte, HeaderSize, HeaderSize+len(b.records)), b.records, b.o.Compression)

@@ -40,7 +40,7 @@ func (m *Manager) noteHeld(logs []*Log) {
 		m.removal.mu.Lock()
 		for _, x := range m.removal.held[l.TopicID()][l.tp.Partition] {
 			if x.name == *l.name.Load() {
-				x.held.report = &report
+				x.held.report, x.held.unacked = &report, l.unacked.Load()
 			}
 		}
 		m.removal.mu.Unlock()
@@ -50,28 +50,42 @@ func (m *Manager) noteHeld(logs []*Log) {
 // Examine describes the log in a held directory, as a replica does for an election. The first call after a start loads
 // the log, because the directory may have lost records since it got its name.
 func (m *Manager) Examine(h HeldLog) (cluster.ReplicaLog, error) {
-	x, held := h.of, h.held
+	held := h.held
 	held.loading.Lock()
 	defer held.loading.Unlock()
 	m.removal.mu.Lock()
-	known, isHeld := held.report, x.held != nil && !held.taken
+	known := held.report
 	m.removal.mu.Unlock()
 	if known != nil {
 		return *known, nil
 	}
-	if !isHeld {
-		return cluster.ReplicaLog{}, fmt.Errorf("%s was restored or removed", x.name)
-	}
-	l, err := m.openHeld(x, cluster.TopicPartition{Topic: held.topic, Partition: held.partition})
-	defer l.abandon()
+	l, err := m.loadToRead(h)
 	if err != nil {
-		return cluster.ReplicaLog{}, fmt.Errorf("load %s: %w", x.name, err)
+		return cluster.ReplicaLog{}, err
 	}
+	defer l.abandon()
 	report := l.Report()
 	m.removal.mu.Lock()
 	held.report = &report
 	m.removal.mu.Unlock()
 	return report, nil
+}
+
+// loadToRead loads the log in a directory that stays held. The caller holds loading, and must abandon the log.
+func (m *Manager) loadToRead(h HeldLog) (*Log, error) {
+	x := h.of
+	m.removal.mu.Lock()
+	isHeld := x.held != nil && !h.held.taken
+	m.removal.mu.Unlock()
+	if !isHeld {
+		return nil, fmt.Errorf("%s was restored or removed", x.name)
+	}
+	l, err := m.openHeld(x, h.held, cluster.TopicPartition{Topic: h.Topic, Partition: h.Partition})
+	if err != nil {
+		l.abandon()
+		return nil, fmt.Errorf("load %s: %w", x.name, err)
+	}
+	return l, nil
 }
 
 // abandon closes a log that was loaded and is not used. Its files stay.

@@ -64,6 +64,7 @@ type Log struct {
 	compacting     atomic.Int64 // see CompactedBelow
 	uncleanable    atomic.Bool  // compaction failed
 	retentionBlock atomic.Pointer[RetentionBlock]
+	unacked        atomic.Pointer[Unacked] // see NoteUnacked
 	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.
 	found atomic.Pointer[integrity.Facts]
 	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline

@@ -27,6 +27,7 @@ type heldName struct {
 	bytes     int64 // size of the files; 0 until HeldBytes has counted them
 
 	report  *cluster.ReplicaLog // nil until the log's end is known, see Examine
+	unacked *Unacked            // see NoteUnacked
 	taken   bool                // the directory has left the queue
 	loading *sync.Mutex         // held while the log is loaded
 }
@@ -66,6 +67,8 @@ type HeldLog struct {
 	Partition int32
 	// HighWatermark is the high watermark of the log when it was deleted.
 	HighWatermark int64
+	Start         int64    // its log start offset
+	Unacked       *Unacked // nil if there is none, or if it is not known
 	// Missing tells which acknowledged records it may lack, as far as that is known without loading it.
 	Missing cluster.MissingRecords
 	Dir     string // path of the log dir
@@ -130,6 +133,7 @@ func (m *Manager) Held(only ...cluster.TopicID) []HeldLog {
 			for _, x := range dirs {
 				if x.dir.online() {
 					out = append(out, HeldLog{Topic: x.held.topic, TopicID: id, Partition: x.held.partition, HighWatermark: x.held.at.highWatermark,
+						Start: x.held.at.start, Unacked: x.held.unacked,
 						Missing: integrity.Judge(x.held.facts).Missing, SinceMs: x.held.sinceMs, Dir: x.dir.path, of: x, held: x.held})
 				}
 			}
@@ -287,16 +291,16 @@ func (m *Manager) takeBack(tp cluster.TopicPartition, id cluster.TopicID) error 
 }
 
 // openHeld loads the log in a held directory. The caller must use or abandon the log, also after an error.
-func (m *Manager) openHeld(x *removal, tp cluster.TopicPartition) (*Log, error) {
-	l := newLog(m, x.dir, tp, x.held.id, m.o.LogConfig(tp.Topic))
+func (m *Manager) openHeld(x *removal, held *heldName, tp cluster.TopicPartition) (*Log, error) {
+	l := newLog(m, x.dir, tp, held.id, m.o.LogConfig(tp.Topic))
 	l.name.Store(&x.name)
-	l.learn(func(f *integrity.Facts) { *f = x.held.facts })
-	return l, l.load(x.held.at)
+	l.learn(func(f *integrity.Facts) { *f = held.facts })
+	return l, l.load(held.at)
 }
 
 // loadHeld makes a held directory the log of a partition.
 func (m *Manager) loadHeld(x *removal, tp cluster.TopicPartition) error {
-	l, err := m.openHeld(x, tp)
+	l, err := m.openHeld(x, x.held, tp)
 	if err == nil {
 		err = l.Release()
 	}
