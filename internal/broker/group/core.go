@@ -139,6 +139,8 @@ func (c *Core) handle(ev Event) {
 		c.removePartitions(e)
 	case TopicsReplaced:
 		c.removeReplaced(e)
+	case Rejoin:
+		c.handleRejoin(e)
 	case OffsetsSaved:
 		c.handleSaved(e.TopicID)
 	case ExpireOffsets:

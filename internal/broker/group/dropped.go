@@ -45,6 +45,24 @@ func (c *Core) dropFound() {
 
 func compareIDs(a, b cluster.TopicID) int { return slices.Compare(a[:], b[:]) }
 
+// IsSaving reports whether offsets of a deleted topic are on their way to the coordination store.
+func (c *Core) IsSaving(id cluster.TopicID) bool { return c.unsaved[id] > 0 }
+
+// hasOrphan reports whether an open transaction has an offset for a partition that was deleted and restored.
+func (c *Core) hasOrphan(group string, tp cluster.TopicPartition) bool {
+	for _, orphans := range c.orphans {
+		for _, o := range orphans {
+			if o.group != group || o.tp.Partition != tp.Partition {
+				continue
+			}
+			if topic, exists := c.topics.ByName(tp.Topic); exists && topic.ID == o.topicID {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (c *Core) handleSaved(id cluster.TopicID) {
 	if c.unsaved[id] > 0 {
 		c.unsaved[id]--

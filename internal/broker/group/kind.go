@@ -39,6 +39,9 @@ type Membership interface {
 	CheckCommit(*Commit) cluster.ErrorCode
 	// CheckFetch decides whether the sender may read the offsets.
 	CheckFetch(*FetchOffsets) cluster.ErrorCode
+	// Rejoin makes sure that the group skips no record of the restored topic, and reports whether it has removed
+	// members. It calls stored once, when that is durable.
+	Rejoin(e Rejoin, stored func(cluster.ErrorCode)) (removed bool)
 	// Loaded is called once after a load, to start the timers.
 	Loaded()
 	// Timer processes a timer of the group. It may be late, repeated, or one of an earlier membership.

@@ -411,10 +411,9 @@ func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 	for _, tp := range parts {
 		f := FetchedOffset{TopicPartition: tp, Offset: -1, LeaderEpoch: -1}
 		switch {
-		case g == nil:
-		case e.RequireStable && g.undecided(tp):
+		case e.RequireStable && (g != nil && g.undecided(tp) || c.hasOrphan(e.Group, tp)):
 			f.Err = cluster.UnstableOffsetCommit
-		default:
+		case g != nil:
 			if o, ok := g.offsets[tp]; ok {
 				f.Offset, f.LeaderEpoch, f.Metadata = o.offset, o.leaderEpoch, o.metadata
 			}

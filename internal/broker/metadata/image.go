@@ -209,3 +209,6 @@ func (im *Image) Partition(tp cluster.TopicPartition) (*Partition, bool) {
 	}
 	return t.Partition(tp.Partition)
 }
+
+// MayBeRestored is false for a topic that has never returned from the trash.
+func (t *Topic) MayBeRestored() bool { return t.Partitions[0].LeaderEpoch >= cluster.RestorationRise }

@@ -13,10 +13,7 @@ type Downloads func(topic coord.TrashedTopic, held int) (done bool)
 func (t *Trash) SetDownloads(d Downloads) { t.downloads = d }
 
 // Downloaded makes the broker report a download that has ended.
-func (t *Trash) Downloaded() {
-	t.checksAll.Store(true)
-	t.dropped.wake.Set()
-}
+func (t *Trash) Downloaded() { t.checkAll() }
 
 func (t *Trash) awaitsDownload(topic coord.TrashNode, held int) bool {
 	return topic.Source != nil && !isRestored(topic) && (t.downloads == nil || !t.downloads(topic.TrashedTopic, held))

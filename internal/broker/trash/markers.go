@@ -210,7 +210,7 @@ func (t *Trash) removePartitions(ctx context.Context, m savedMarker, done map[in
 		return nil
 	}
 	// The second write notifies all brokers. If another one was faster, this one repeats its markers, which does no harm.
-	_, err := t.o.Store.Multi(ctx, op, coord.Set(coord.TrashPath, nil, coord.AnyVersion))
+	_, err := t.o.Store.Multi(ctx, op, coord.AnnounceTrash())
 	if errors.Is(err, coord.ErrBadVersion) || errors.Is(err, coord.ErrNoNode) {
 		return nil
 	}

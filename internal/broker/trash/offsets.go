@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 		}
 		unrecorded = append(unrecorded, droppedList{list.partition, others, list.saved})
 		for id, offsets := range byTopic {
+			t.view.noteSaved(id, list.partition)
 			ops = append(ops, OffsetWrites(id, list.partition, offsets)...)
 		}
 	}
@@ -120,8 +122,7 @@ func (t *Trash) keepOffsets(ctx context.Context, dropped []droppedList, topics [
 		}
 	}
 	if len(ops) > 0 && slices.ContainsFunc(topics, isRestored) { // a later restoration causes a check by itself
-		t.checksAll.Store(true)
-		t.dropped.wake.Set()
+		t.checkAll()
 	}
 	return t.awaitRecords(ctx, unrecorded)
 }
@@ -214,10 +215,10 @@ func (t *Trash) restoreOffsets(ctx context.Context, restored []*restoredTopic) e
 	for _, topic := range restored {
 		for _, name := range slices.Backward(topic.children) { // after two deletions, the later offsets win
 			partition, ok := coord.ParseTrashOffsetsName(name)
-			if !ok || topic.name == "" {
+			if !ok || topic.name == "" || topic.awaitsRejoin(partition) {
 				continue
 			}
-			if err := t.restoreOffsetsFrom(ctx, coord.TrashedTopicPath(topic.id)+"/"+name, partition, topic); err != nil {
+			if err := t.restoreOffsetsFrom(ctx, topic.path(name), partition, topic); err != nil {
 				errs = append(errs, fmt.Errorf("restore the group offsets of topic %s: %w", topic.name, err))
 			}
 		}
@@ -244,18 +245,28 @@ func (t *Trash) coordinates(partition int32) bool {
 	return ok && p.Leader == t.o.Broker
 }
 
+// leaveToOthers reports whether another broker coordinates a partition of __consumer_offsets that has work left. The
+// next check then begins as soon as this broker takes over.
+func (t *Trash) leaveToOthers(partition int32) bool {
+	if t.coordinates(partition) {
+		return false
+	}
+	if !slices.Contains(t.elsewhere, partition) {
+		t.elsewhere = append(t.elsewhere, partition)
+	}
+	return true
+}
+
 func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition int32, topic *restoredTopic) error {
-	if !t.coordinates(partition) {
-		if !slices.Contains(t.elsewhere, partition) {
-			t.elsewhere = append(t.elsewhere, partition)
-		}
-		return nil // another broker restores them
+	if t.leaveToOthers(partition) {
+		return nil
 	}
 	if has, err := t.hasName(ctx, topic); !has {
 		return err
 	}
 	node, err := t.o.Store.Get(ctx, path)
 	if errors.Is(err, coord.ErrNoNode) {
+		t.checkAll()
 		return nil
 	}
 	if err != nil {
@@ -263,27 +274,39 @@ func (t *Trash) restoreOffsetsFrom(ctx context.Context, path string, partition i
 	}
 	kept, err := coord.DecodeTrashedOffsets(node.Data)
 	if err != nil {
-		return err
+		if !t.damagedOffsets[path] {
+			t.damagedOffsets[path] = true
+			t.checkAll()
+		}
+		return fmt.Errorf("read %s: %w", path, err)
 	}
 	offsets := make([]group.DroppedOffset, len(kept))
 	for i, o := range kept {
 		offsets[i] = group.DroppedOffset{Group: o.Group, CommitOffset: group.CommitOffset{TopicPartition: cluster.TopicPartition{Topic: topic.name, Partition: o.Partition},
 			TopicID: topic.id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTimestamp: o.CommittedMs, ExpireTimestamp: o.ExpiresMs}}
 	}
-	safe := make(chan bool, 1)
-	t.writeOffsets(partition, offsets, func(ok bool) { safe <- ok })
+	stored, err := await(ctx, func(done func(bool)) { t.writeOffsets(partition, offsets, done) })
+	if !stored {
+		return cmp.Or(err, errOffsetsWait)
+	}
+	_, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion))
+	if err != nil && !errors.Is(err, coord.ErrNoNode) {
+		return errors.Join(errOffsetsWait, err)
+	}
+	t.checkAll() // the groups wait until a check has found no offsets
+	return nil
+}
+
+// await returns the result of a request to another part of this broker.
+func await[T any](ctx context.Context, ask func(done func(T))) (result T, _ error) {
+	results := make(chan T, 1)
+	ask(func(r T) { results <- r })
 	ctx, cancel := context.WithTimeout(ctx, restoreOffsetsTimeout)
 	defer cancel()
 	select {
 	case <-ctx.Done():
-		return ctx.Err()
-	case ok := <-safe:
-		if !ok {
-			return errOffsetsWait
-		}
+		return result, fmt.Errorf("%w: %w", errOffsetsWait, ctx.Err())
+	case result = <-results:
+		return result, nil
 	}
-	if _, err = t.o.Store.Multi(ctx, coord.Delete(path, coord.AnyVersion)); errors.Is(err, coord.ErrNoNode) {
-		return nil
-	}
-	return err
 }

@@ -44,7 +44,7 @@ func (t *Trash) purgeTopic(ctx context.Context, r Purge, topic coord.TrashNode) 
 	}
 	purged, err := coord.PurgeTrash(ctx, t.o.Store, topic)
 	if err == nil && !purged {
-		err = &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("topic %s was restored or removed at the same time", topic.Topic)}
+		err = &klammapi.Refusal{Status: http.StatusConflict, Text: fmt.Sprintf("topic %s is part of a running restore, or was just restored or removed", topic.Topic)}
 	}
 	if err == nil {
 		t.o.Log.Warn("removed the data of a deleted topic on request; it can no longer be restored", "topic", topic.Topic, "id", topic.TopicID, "by", r.Principal, "client", r.Client)

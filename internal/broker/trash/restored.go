@@ -18,6 +18,13 @@ type restoredTopic struct {
 	children []string      // of its record, sorted
 	markers  []savedMarker // empty if err is set, because markers must be written in order
 	err      error         // some markers cannot be read
+
+	rejoins []*coord.Found[coord.Rejoin]
+}
+
+// path returns the path of a child of the topic's record.
+func (topic *restoredTopic) path(child string) string {
+	return coord.TrashedTopicPath(topic.id) + "/" + child
 }
 
 // readRestored reads the state of the restored topics. damaged are the paths of unreadable records, whose topics may be
@@ -45,6 +52,9 @@ func (t *Trash) readRestored(ctx context.Context, topics []coord.TrashNode, dama
 		}
 		topic.children = slices.Sorted(slices.Values(children))
 		for _, name := range topic.children {
+			if coord.IsRejoin(name) {
+				topic.rejoins = append(topic.rejoins, reads.Rejoin(topic.path(name)))
+			}
 			if coord.IsTrashedMarker(name) {
 				topic.markers = append(topic.markers, savedMarker{reads.TrashedMarker(topic.id, name), topic.id})
 			}
@@ -54,6 +64,7 @@ func (t *Trash) readRestored(ctx context.Context, topics []coord.TrashNode, dama
 		return nil, fmt.Errorf("read the transaction markers of restored topics: %w", err)
 	}
 	for _, topic := range restored {
+		topic.rejoins = slices.DeleteFunc(topic.rejoins, func(r *coord.Found[coord.Rejoin]) bool { return !r.Exists() })
 		topic.markers = slices.DeleteFunc(topic.markers, func(m savedMarker) bool { return !m.Exists() })
 		if i := slices.IndexFunc(topic.markers, func(m savedMarker) bool { return m.Err != nil }); i >= 0 {
 			topic.err = fmt.Errorf("read %s: %w", topic.markers[i].Path, topic.markers[i].Err)

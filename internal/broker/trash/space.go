@@ -110,11 +110,11 @@ func (t *Trash) bytesOn(v *volume.Volume, held []commitlog.HeldLog) map[cluster.
 	return bytes
 }
 
-// occupants returns those with bytes on a volume, the oldest first. It skips restored topics, which need their files.
+// occupants returns those with bytes on a volume, the oldest first. It skips topics that a restore needs.
 func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.TrashNode,
 	bytes map[cluster.TopicID]int64) (here []Occupant, _ error) {
 	for _, topic := range topics {
-		if topic.RestoredAs == "" && bytes[topic.TopicID] > 0 {
+		if topic.RestoredAs == "" && bytes[topic.TopicID] > 0 && !t.Reservations()[topic.Topic].Needs(topic.TopicID) {
 			purge := func(ctx context.Context) error { return t.purgeForSpace(ctx, topic, v.Name()) }
 			here = append(here, Occupant{topic.Topic, topic.DeletedMs, bytes[topic.TopicID], purge})
 		}

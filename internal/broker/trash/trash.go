@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/clock"
 	"klamm/internal/base/cowmap"
 	"klamm/internal/base/volume"
 	"klamm/internal/base/wait"
@@ -78,12 +79,16 @@ type Trash struct {
 	unwritten  bool                                          // the last check found saved markers of restored topics
 	unreadable map[cluster.TopicID]bool                      // restored topics whose markers the last check could not read
 	elsewhere  []int32                                       // partitions of __consumer_offsets whose saved offsets the last check left to other brokers
+
+	view            view
+	hasReservations wait.Signal
+	damagedOffsets  map[string]bool // paths of nodes whose offsets will not return, so that no group waits for them
 }
 
 // New returns a Trash.
 func New(o Options) *Trash {
 	return &Trash{o: o, dropped: droppedOffsets{wake: wait.NewSignal()}, reported: map[cluster.TopicID]reported{},
-		warned: map[*volume.Volume]bool{}}
+		warned: map[*volume.Volume]bool{}, hasReservations: wait.NewSignal(), damagedOffsets: map[string]bool{}}
 }
 
 // Partitions returns the number of partitions that the deleted topics of the cluster had at the last check. It counts
@@ -126,6 +131,7 @@ func (t *Trash) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
+		t.confirm(ctx)
 		if t.lookAtChanges(ctx, w, failing) {
 			continue
 		}
@@ -149,13 +155,19 @@ func (t *Trash) Run(ctx context.Context) error {
 var checkTask = background.Task{Name: "check of the trash",
 	Effect: "Deleted topics keep their disk space, and restored ones may wait for their committed offsets."}
 
+// checkAll causes a check of all topics.
+func (t *Trash) checkAll() {
+	t.checksAll.Store(true)
+	t.dropped.wake.Set()
+}
+
 func (t *Trash) pause(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
 	t.awaitWork(ctx, changed, due)
 	wait.Sleep(ctx, checkPause)
 }
 
 // awaitWork returns when the next check is due or ctx ends. One reason for a check is that this broker has become the
-// coordinator of saved offsets: consumers that start before these return lose their position.
+// coordinator of saved offsets, for which consumers wait.
 func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan time.Time) {
 	for !slices.ContainsFunc(t.elsewhere, t.coordinates) {
 		var poll <-chan time.Time
@@ -180,6 +192,7 @@ func (t *Trash) awaitWork(ctx context.Context, changed wait.Signal, due <-chan t
 
 // look removes the data that no restoration can need, and reports the rest.
 func (t *Trash) look(ctx context.Context) error {
+	began := clock.Nanos()
 	t.elsewhere = nil
 	companions := t.beginVisits()
 	held := t.o.Logs.Held() // read before the records, since a topic is recorded before any of its replicas is deleted
@@ -188,18 +201,26 @@ func (t *Trash) look(ctx context.Context) error {
 	if err == nil {
 		restored, err = t.readRestored(ctx, topics, damaged)
 	}
+	var reserved map[string]coord.Reservation
+	if err == nil {
+		reserved, err = coord.ReadReservations(ctx, t.o.Store)
+	}
 	var store storeState
 	if err == nil && len(held)+len(topics) > 0 {
 		store, err = t.readStoreState(ctx)
 	}
 	if err != nil {
-		// This error lasts until an operator acts, and must not stop the transactions of all topics for that long.
+		// This error lasts until an operator acts, and must not stop all transactions and groups for that long.
 		if errors.Is(err, coord.ErrNoPermission) && t.awaiting.Load() == nil {
 			t.awaitMarkers(nil, held)
+		}
+		if errors.Is(err, coord.ErrNoPermission) {
+			t.publish(began, nil, nil, t.Reservations())
 		}
 		companions.postpone()
 		return err
 	}
+	t.publish(began, topics, restored, reserved)
 	recorded, partitions := map[cluster.TopicID]bool{}, 0
 	t.sizes = make(map[cluster.TopicID]int, len(topics))
 	for _, topic := range topics {

@@ -48,9 +48,7 @@ func (c *kind) memberTimer(g *Group, id string) {
 
 // drop removes a member, and continues the rebalance of the others (Kafka: removeMemberAndUpdateGroup).
 func (c *kind) drop(g *Group, m *member, reason string) {
-	c.answerJoin(g, m, joinError(cluster.UnknownMemberID, ""))
-	c.answerSync(m, group.SyncResult{Err: cluster.UnknownMemberID})
-	g.remove(m)
+	c.dismiss(g, m)
 	switch g.state {
 	case group.Stable, group.CompletingRebalance:
 		c.maybeRebalance(g, reason)
@@ -108,4 +106,29 @@ func (c *kind) leave(g *Group, who group.MemberIdentity) cluster.ErrorCode {
 	}
 	c.drop(g, m, because("member "+m.id+" left", who.Reason))
 	return cluster.None
+}
+
+// dismiss removes a member, and answers its waiting requests.
+func (c *kind) dismiss(g *Group, m *member) {
+	c.answerJoin(g, m, joinError(cluster.UnknownMemberID, ""))
+	c.answerSync(m, group.SyncResult{Err: cluster.UnknownMemberID})
+	g.remove(m)
+}
+
+// Rejoin implements group.Membership.
+func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
+	c := g.kind
+	removes := g.protocolType == group.ConsumerProtocol && len(g.members) > 0 && g.Reads(e.Topic.Name)
+	if removes {
+		for _, m := range g.inOrder() {
+			c.dismiss(g, m)
+		}
+		c.maybeRebalance(g, e.Reason())
+		c.completeJoin(g)
+		if c.find(g.id) == g { // completeJoin does not retry, and the next coordinator must not load the members
+			g.home.Write(groupRecord(g, nil, c.Shift()))
+		}
+	}
+	c.WhenStored(g.id, stored)
+	return removes
 }

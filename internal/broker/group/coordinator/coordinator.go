@@ -24,7 +24,7 @@ import (
 	"klamm/internal/protocol/config"
 )
 
-// Options configure a Coordinator. All fields except Memory, State, KeepOffsets and SawNewGroup are required.
+// Options configure a Coordinator. All fields except Memory, State, Restores and the functions are required.
 type Options struct {
 	Log        *slog.Logger
 	Config     *config.Dynamic
@@ -38,6 +38,7 @@ type Options struct {
 	// __consumer_offsets. It must not block. It calls saved, on any goroutine, when the log no longer needs to have
 	// them.
 	KeepOffsets func(partition int32, offsets []group.DroppedOffset, saved func())
+	Restores    Restores
 	// SawNewGroup is called for each record of a consumer group or a share group that is loaded or written. It must not
 	// block.
 	SawNewGroup func()

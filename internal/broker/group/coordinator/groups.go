@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/broker/group"
 	"klamm/internal/broker/group/classic"
 	"klamm/internal/broker/group/consumer"
@@ -30,11 +31,15 @@ type groups struct {
 
 	loaded bool
 	ended  []group.TxnEnded // markers that were appended during the load
+
+	held                 []heldRequest // in the order of their arrival
+	heldCommits          map[committer]bool
+	loadedAt, releasedAt int64 // by clock.Nanos
 }
 
 func (c *Coordinator) newGroups(s *shard.Shard) *groups {
 	g := &groups{Shard: s, c: c, core: group.New(c.coreConfig(), consumer.New(c.consumerConfig()), c.shareKind(), classic.New(c.classicConfig())),
-		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec)}
+		codec: record.Codec(c.o.Config.Broker().OffsetsTopicCompressionCodec), heldCommits: map[committer]bool{}}
 	g.core.SetRoom(g.hasRoom)
 	g.timers = shard.NewTimers(func(t group.Timer) bool { return g.core.Needs(t) })
 	return g
@@ -57,13 +62,21 @@ func (c *Coordinator) classicConfig() classic.Config {
 // ask queues a request. It refuses the request at once if the shard has ended or the inbox is full.
 func (s *groups) ask(client string, r group.Request, done func(any)) {
 	s.Ask(client, func() {
-		if _, isJoin := r.(group.Join); isJoin {
-			s.core.SetSizeLimit(s.sizeLimit())
+		request := heldRequest{r, client, clock.Nanos(), done}
+		if !s.hold(request) {
+			s.serve(request)
 		}
-		s.client = client
-		s.step(r.WithToken(s.requests.Add(done)))
-		s.client = ""
 	}, func(code cluster.ErrorCode) { done(group.Refusal(r, code)) })
+}
+
+// serve passes a request to the core.
+func (s *groups) serve(r heldRequest) {
+	if _, isJoin := r.Request.(group.Join); isJoin {
+		s.core.SetSizeLimit(s.sizeLimit())
+	}
+	s.client = r.client
+	s.step(r.WithToken(s.requests.Add(r.done)))
+	s.client = ""
 }
 
 // appended processes the result of an append.
@@ -87,7 +100,12 @@ func (s *groups) endTxn(e group.TxnEnded) {
 
 // RunTimers implements shard.Machine.
 func (s *groups) RunTimers() time.Duration {
-	return s.timers.Run(s.NowMs, func(t group.Timer) { s.step(group.TimerFired{Timer: t}) })
+	s.releaseHeld()
+	next := s.timers.Run(s.NowMs, func(t group.Timer) { s.step(group.TimerFired{Timer: t}) })
+	if len(s.held) > 0 {
+		return min(next, holdPoll)
+	}
+	return next
 }
 
 // Tick implements shard.Machine.
@@ -101,6 +119,9 @@ func (s *groups) Reelected(cluster.LeaderEpoch) {}
 // End implements shard.Machine.
 func (s *groups) End() {
 	s.step(group.Unload{})
+	for _, r := range s.held {
+		r.refuse(cluster.NotCoordinator)
+	}
 }
 
 // step passes an event to the core and carries out the effects, in order.

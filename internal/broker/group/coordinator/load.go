@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/broker/group"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -31,7 +32,10 @@ func (s *groups) FinishLoad(ctx context.Context, run func(func()) error) error {
 		for _, e := range s.ended {
 			s.step(e)
 		}
-		s.loaded, s.ended = true, nil
+		s.loaded, s.ended, s.loadedAt = true, nil, clock.Nanos()
+		if s.c.o.Restores != nil {
+			s.c.o.Restores.NoteLoad()
+		}
 		s.step(group.PartitionsDeleted{Partitions: gone})
 		s.step(group.Loaded{})
 		if len(ids)+len(replaced) > 0 {

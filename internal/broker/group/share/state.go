@@ -168,6 +168,32 @@ func (g *Group) meet(topics []group.Topic) {
 	g.write(g.stateRecord())
 }
 
+// Rejoin implements group.Membership. Members have no positions, and the state of a topic stays while it is in the
+// trash. But a group that only knows the stand-in would begin the restored topic by share.auto.offset.reset, after the
+// records that it has yet to read. It begins at the first record instead.
+func (g *Group) Rejoin(e group.Rejoin, stored func(cluster.ErrorCode)) bool {
+	restored := []group.Topic{e.Topic}
+	if g.topics[e.StandIn] == nil || g.topics[e.Topic.ID] != nil || !g.stateFits(g.id, g, restored) {
+		stored(cluster.None)
+		return false
+	}
+	starts := make([]state.Start, e.Topic.Partitions)
+	for n := range starts {
+		starts[n].Partition = state.Partition{TopicID: e.Topic.ID, Partition: int32(n)}
+	}
+	g.initializeState(starts, func(errs []cluster.ErrorCode) {
+		for _, code := range errs {
+			if code != cluster.None && code != cluster.FencedStateEpoch { // the latter has state
+				stored(code)
+				return
+			}
+		}
+		g.meet(restored)
+		g.WhenStored(g.id, stored)
+	})
+	return false
+}
+
 // deletingOf returns those of the topics whose state is partly deleted. That must be completed before they are used.
 func (g *Group) deletingOf(topics []group.Topic) (out []*topic) {
 	for _, of := range topics {
