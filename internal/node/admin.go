@@ -45,6 +45,7 @@ func (b *service) adminOptions() admin.Options {
 		Volumes:     b.volumes,
 		Replicas:    b.replicas,
 		Trash:       b.trash,
+		Merges:      b.merges,
 		Bucket:      b.backup,
 		Undo:        b.undo,
 		Controller:  b.driver,

@@ -45,6 +45,12 @@ func (c *cycles) createOwnTopic(ctx context.Context, t topics.NewTopic) error {
 	return c.handlers.CreateOwnTopic(ctx, t)
 }
 
+// Merges and handlers: the handlers pass the requests of a merge on, and restore its topic.
+
+func (c *cycles) createTopic(ctx context.Context, t *topics.Creation, validateOnly bool) {
+	c.handlers.CreateTopic(ctx, t, validateOnly)
+}
+
 // Trash and audit: the audit writes to a topic, and the trash notes its own removals there.
 func (c *cycles) noteChange(change klammapi.Change) { c.audit.Note(change) }
 

@@ -31,6 +31,7 @@ import (
 	"klamm/internal/broker/group/coordinator"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/merge"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/settings"
@@ -197,6 +198,7 @@ type service struct {
 	admin    *admin.Server
 	audit    *audit.Audit
 	undo     *undo.Service
+	merges   *merge.Service
 	history  *admin.History
 	trends   *lag.History
 	table    *wire.APITable
@@ -430,7 +432,7 @@ func newCoordinators(from *storage) *coordinators {
 	b.newShareParts(known)
 	b.groups = coordinator.New(coordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, Memory: b.memory, State: b.stateMemory,
 		ShareState: b.shareState, Topics: known, KeepOffsets: b.trash.KeepOffsets,
-		SawNewGroup: b.version.SawNewGroup})
+		Restores: b.trash, SawNewGroup: b.version.SawNewGroup})
 	b.producerIDs = producerid.New(producerid.Options{Log: b.log, BrokerID: c.ID, BrokerEpoch: b.registration.Epoch, Controller: b.channel, Store: b.clientStore,
 		InterBrokerProtocol: c.InterBrokerProtocol})
 	b.txns = txncoordinator.New(txncoordinator.Options{Log: b.log, Config: b.dynamic, Cache: b.cache, Replicas: b.replicas, State: b.stateMemory,
@@ -444,7 +446,7 @@ func newCoordinators(from *storage) *coordinators {
 	}
 	b.txns.SetVersion(b.transactionVersion().Level)
 	b.verifier = verifier.New(verifier.Options{Log: b.log, Cache: b.cache, Timeout: min(c.RequestTimeout, verificationTimeout), Dial: b.dialBroker})
-	b.trash.Register(b.trash.Offsets(b.groups.RestoreOffsets), b.trash.Markers)
+	b.trash.Register(b.trash.Rejoins(b.groups.Rejoin), b.trash.Offsets(b.groups.RestoreOffsets), b.trash.Markers)
 	return b
 }
 
@@ -479,6 +481,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		CreateTopic: b.later.createOwnTopic,
 	})
 	b.undo = b.newUndo()
+	b.merges = b.newMerges()
 	b.history = admin.NewHistory(b.replicas, func() *wire.Stats { return b.server.Stats() })
 	b.trends = lag.NewHistory(b.lagReader())
 	b.table = wire.NewAPITable()
@@ -490,6 +493,7 @@ func newService(storage *storage, coordinators *coordinators, control *control) 
 		Memory: b.memory, State: b.stateMemory, Quotas: b.quotas.clients, Settings: b.settings, Partitions: topics.PartitionLimit{Default: maxPartitions(), Trashed: b.trash.Partitions},
 		LogLevels: b.opts.LogLevels, Authorizer: b.access.rules, Tokens: b.access.tokens, Own: b.admin.Answer, Audit: b.audit.Note,
 		Undo: b.undo, Backup: b.backup.Answer, Shares: b.shares, ShareState: b.shareCoordinator,
+		Merge: b.merges.Answer, HasMerges: b.hasMerges,
 		LikeKafka4: b.isLikeKafka4, NewLink: b.newControllerLink, DerivedFeatures: b.derivedFeatures,
 		EtcdMembers: b.admin.Coordination.Members, IgnoresCase: b.logs.IgnoresCase(),
 	})
@@ -531,6 +535,7 @@ func (b *storage) replicaOptions() replica.Options {
 		LogDirMoveRate: func() int64 { return b.dynamic.Broker().ReplicaAlterLogDirsIOMaxBytesPerSecond },
 		Dial:           func(ctx context.Context, id cluster.BrokerID) (replica.Conn, error) { return b.dialBroker(ctx, id) },
 		AwaitsMarkers:  func(id cluster.TopicID, p int32) bool { return b.trash.AwaitsMarkers(id, p) },
+		AwaitsMerge:    func(topic string, id cluster.TopicID) bool { return b.trash.AwaitsMerge(topic, id) },
 		Undoes:         b.isLikeKafka4,
 		Hooks: replica.Hooks{
 			LogDirFailed: b.dirFailures.Report,
@@ -592,6 +597,7 @@ func (b *service) serve(context.Context) error {
 	b.parts.start("hung disks", b.withdrawal.Run)
 	b.parts.start("leftovers", b.leftovers.Run)
 	b.parts.start("deleted topics", b.trash.Run)
+	b.parts.start("merges", b.merges.Run)
 	if b.backup != nil {
 		b.parts.start("backup", b.backup.Run)
 	}

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/broker/bucket"
 	"klamm/internal/broker/lag"
 	"klamm/internal/broker/lifecycle"
+	"klamm/internal/broker/merge"
 	"klamm/internal/broker/metadata"
 	"klamm/internal/broker/replica"
 	"klamm/internal/broker/trash"
@@ -39,6 +40,7 @@ type Options struct {
 	Volumes      *volume.Set
 	Replicas     *replica.Manager
 	Trash        *trash.Trash
+	Merges       *merge.Service
 	Undo         *undo.Service
 	Bucket       *bucket.Service // may be nil
 	Controller   *driver.Driver

@@ -117,8 +117,14 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	if in.throttle && s.Controller.IsActive() {
 		state.LeftThrottle = s.leftThrottle(ctx, slices.Clone(state.Brokers))
 	}
-	if finding.TrashThreatened(state.Rules, own) { // only then, because it reads the store
+	// The trash is only read if it can cause a finding.
+	if finding.TrashThreatened(state.Rules, own) || in.whole && s.Trash.HasNamesake() {
 		state.Trash, _ = s.inTrash(ctx, in.topic)
+	}
+	for i := range state.Trash {
+		if !in.whole { // the controller reports it
+			state.Trash[i].StandInID = ""
+		}
 	}
 	if in.whole {
 		addAbsent(&state)

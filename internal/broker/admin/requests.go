@@ -69,6 +69,9 @@ var requests = []row{
 	{kafka, "/trash/groups", anyClient, (*Server).groupsInTrash, "the groups that get offsets back with a deleted topic"},
 	{kafka, "/trash/purge", deletesTopic, (*Server).purge, "remove a deleted topic for good"},
 
+	{kafka, "/trash/keys/{id}", deletesTopic, (*Server).keyPlacement, "the partitioner of a deleted topic"},
+	{kafka, "/trash/merge/{topic}", describesTopic, (*Server).runningMerge, "the progress of a restore that copies records"},
+	{kafka, "/trash/stop-merge/{topic}", deletesTopic, (*Server).stopMerge, "finish such a restore without them"},
 	{kafka, "/undo", anyClient, undoHandler((*undo.Service).List), "changes that can be undone"},
 	{kafka, "/undo/apply", madeChange, auditedUndoHandler("apply", (*undo.Service).Apply), "undo a change"},
 	{kafka, "/undo/show", madeChange, undoHandler((*undo.Service).Show), "show hidden records on this broker"},
@@ -119,7 +122,7 @@ const (
 	anyClient        permission = iota + 1
 	describesCluster            // DESCRIBE on the cluster
 	describesTopic              // DESCRIBE on the topic in the path
-	deletesTopic                // DELETE on the topic in the body, which only the handler can look up
+	deletesTopic                // DELETE on the topic, which the handler looks up
 	madeChange                  // the ACLs of the change in an undo entry, which only the handler can look up
 	altersCluster               // ALTER on the cluster; the audit gets the change or its refusal
 )

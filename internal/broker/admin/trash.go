@@ -39,6 +39,9 @@ func (s *Server) inTrash(ctx context.Context, sees func(topic string) bool) ([]k
 		}
 		return err
 	})
+	if err == nil {
+		err = s.addStandIns(ctx, out)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -52,6 +55,7 @@ type reports map[cluster.BrokerID]coord.TrashReport
 func (s *Server) deletedTopic(t coord.TrashNode, of reports) klammapi.DeletedTopic {
 	out := klammapi.DeletedTopic{Topic: t.Topic, TopicID: t.TopicID.String(), Partitions: len(t.Partitions), DeletedBy: t.DeletedBy,
 		DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), On: map[int32]klammapi.Bytes{}, Absent: map[int32][]int32{}}
+	out.AutoCreated, out.Merged = t.AutoCreated, (*klammapi.Merged)(t.Merged)
 	image := s.Topics.Image()
 	_, out.NameTaken = image.Topic(t.Topic)
 	for _, id := range t.Brokers() {

@@ -50,7 +50,8 @@ func (h *Handlers) handleCreateTopics(ctx context.Context, r *wire.Request) {
 	may := func(op acl.Operation) func(string) bool {
 		return func(topic string) bool { return h.allowed(r, op, acl.Topic, topic) }
 	}
-	rights := topics.Rights{Read: may(acl.Read), Write: may(acl.Write), Delete: may(acl.Delete), AlterConfigs: may(acl.AlterConfigs)}
+	rights := topics.Rights{Read: may(acl.Read), Write: may(acl.Write), Delete: may(acl.Delete), AlterConfigs: may(acl.AlterConfigs),
+		Principal: r.Conn.Principal()}
 	c := &createTopics{mutations: h.mutationQuota(r, 6)}
 	c.Timeout, c.ValidateOnly, c.Began, c.Charge = requestTimeout(req.TimeoutMillis), req.ValidateOnly, time.Now(), charging(c.mutations)
 	for _, t := range req.Topics {

@@ -104,6 +104,10 @@ type Deps struct {
 	Own OwnResources
 	// Backup answers those below klammapi.RoundPrefix.
 	Backup OwnResources
+	// Merge answers those below klammapi.MergePrefix.
+	Merge OwnResources
+	// HasMerges is optional, see coord.Versions.HasMerges.
+	HasMerges func() bool
 	// Audit is optional. It is called with the changes of clients, also refused ones. It must not block.
 	Audit func(klammapi.Change)
 	// Undo keeps what requests destroy. It may be nil.
@@ -138,6 +142,7 @@ type FinalizedFeatures interface {
 const (
 	adminWorkers   = 8 // for requests that use the store; more would not make the store faster
 	controlWorkers = 2 // for the controller's requests; at a failover the old and the new controller have a connection each
+	mergeWorkers   = 4
 	backupWorkers  = 6 // for the uploads of a round, and the cut of the next controller
 	storeTimeout   = 30 * time.Second
 )
@@ -151,6 +156,7 @@ type Handlers struct {
 	deferral    *deferral // of requests on adminLanes
 	controlLane *lanes
 	backupLanes *lanes
+	mergeLanes  *lanes
 	autoTopics  *topics.AutoCreation
 	settings    *settings.Manager
 	sessions    *replica.FetchSessionCache
@@ -187,10 +193,11 @@ func New(d Deps) *Handlers {
 	h := &Handlers{
 		rejections: newRejections(), d: d,
 		topics: topics.New(topics.Options{Log: d.Log, Config: d.Config, Cache: d.Cache, Store: d.Store, Controller: d.Controller,
-			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, IgnoresCase: d.IgnoresCase}),
+			Limit: d.Partitions, LikeKafka4: d.LikeKafka4, Merges: d.HasMerges, IgnoresCase: d.IgnoresCase}),
 		adminLanes:  newLanes(d.Log, adminWorkers-2),
 		controlLane: newLanes(d.Log, controlWorkers),
 		backupLanes: newLanes(d.Log, backupWorkers),
+		mergeLanes:  newLanes(d.Log, mergeWorkers),
 		settings:    &settings.Manager{Log: d.Log, Config: d.Config, Store: d.Store, Before: d.Undo.BeforeSettings},
 		denials:     denialLog{log: d.LogLevels.Logger(loglevel.Authorizer), lines: newRefusalLimiter()},
 		surveys:     wait.NewTurns(surveysMax),
@@ -256,6 +263,7 @@ func (h *Handlers) Run(ctx context.Context) error {
 	all.Go(func() { h.deferral.run(ctx) })
 	all.Go(func() { h.controlLane.run(ctx, controlWorkers) })
 	all.Go(func() { h.backupLanes.run(ctx, backupWorkers) })
+	all.Go(func() { h.mergeLanes.run(ctx, mergeWorkers) })
 	all.Go(func() { h.senders.Run(ctx) })
 	all.Wait()
 	return nil

@@ -38,13 +38,8 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
-		refused, isKnown := cmp.Or(c.refused, cluster.UnknownTopicID), true
-		if req.Version >= 10 {
-			t.Topic, isKnown = h.d.Cache.Image().TopicName(t.TopicID)
-		}
-		if isKnown {
-			refused = c.checkTopic(t.Topic)
-		}
+		var refused cluster.ErrorCode
+		t.Topic, refused = c.checkTopic(t.Topic, t.TopicID, req.Version >= 10)
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		if known, ok := h.d.Cache.Image().Topic(t.Topic); ok && refused == cluster.None {
@@ -85,18 +80,31 @@ func (c *offsetCommit) checkGroup() {
 	}
 }
 
-// checkTopic returns the error of all partitions of a topic, or None.
-func (c *offsetCommit) checkTopic(name string) cluster.ErrorCode {
-	if c.refused == cluster.None && !c.h.allowed(c.r, acl.Read, acl.Topic, name) {
-		return cluster.TopicAuthorizationFailed
+// checkTopic returns the name of a topic, and the error of all its partitions or None.
+func (c *offsetCommit) checkTopic(name string, id cluster.TopicID, byID bool) (string, cluster.ErrorCode) {
+	isKnown := true
+	if byID {
+		name, isKnown = c.h.d.Cache.Image().TopicName(id)
 	}
-	return c.refused
+	switch {
+	case c.refused != cluster.None:
+		return name, c.refused
+	case !isKnown:
+		return name, cluster.UnknownTopicID
+	case !c.h.allowed(c.r, acl.Read, acl.Topic, name):
+		return name, cluster.TopicAuthorizationFailed
+	}
+	return name, cluster.None
 }
 
 // add adds an offset to the commit, or sets the error of its partition in the response.
 func (c *offsetCommit) add(o group.CommitOffset, refused cluster.ErrorCode, code *int16) {
 	if refused = c.h.checkExists(o.TopicPartition, refused); refused != cluster.None {
 		*code = int16(refused)
+		return
+	}
+	if c.Generation < 0 && isStalePosition(c.r.Conn, c.h.d.Cache.Image(), &o) {
+		*code = int16(cluster.IllegalGeneration)
 		return
 	}
 	if o.TopicID.IsZero() {

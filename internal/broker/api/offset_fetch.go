@@ -150,6 +150,7 @@ func (h *Handlers) askedOffsets(r *wire.Request, g *groupFetch, requireStable bo
 	if len(e.Partitions) > 1 {
 		e.Partitions = once(e.Partitions)
 	}
+	notePositionsFetched(r.Conn, &e)
 	return e
 }
 

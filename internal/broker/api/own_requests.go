@@ -45,11 +45,11 @@ func (h *Handlers) handleOwn(ctx context.Context, r *wire.Request) {
 	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
 }
 
-// handleRound serves the requests of a backup. They have their own workers, because they may wait for the bucket.
-func (h *Handlers) handleRound(ctx context.Context, r *wire.Request) {
+// answerBroker serves a request of a backup or a merge. Both have their own workers, because they may wait for long.
+func answerBroker(ctx context.Context, r *wire.Request, resources OwnResources) {
 	req := r.Msg.(*klammapi.Request)
-	status, json := h.d.Backup(ctx, klammapi.Call{Path: req.Path, Body: req.Body})
-	r.Respond(&klammapi.Response{Status: int16(status), Body: json}, 0)
+	status, body := resources(ctx, klammapi.Call{Path: req.Path, Body: req.Body})
+	r.Respond(&klammapi.Response{Status: int16(status), Body: body}, 0)
 }
 
 // seesChange reports whether a client may see a change of the audit: with DESCRIBE on the cluster all changes, and

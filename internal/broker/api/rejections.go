@@ -64,7 +64,8 @@ func (h *Handlers) noteRejection(r *wire.Request, t *kmsg.ProduceResponseTopic, 
 	h.rejections.mu.Lock()
 	h.rejections.counts[about.reason]++
 	h.rejections.mu.Unlock()
-	if about.reason == cluster.NotLeaderOrFollower || about.reason == cluster.ConcurrentTransactions {
+	switch about.reason {
+	case cluster.NotLeaderOrFollower, cluster.LeaderNotAvailable, cluster.ConcurrentTransactions:
 		return // part of normal operation, and all producers retry
 	}
 

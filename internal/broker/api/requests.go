@@ -172,7 +172,9 @@ func (h *Handlers) addOwn() {
 		case path == actForPath:
 			h.handleActFor(r)
 		case strings.HasPrefix(path, klammapi.RoundPrefix) && r.Conn.FromBroker():
-			h.backupLanes.submit(r, func(ctx context.Context) { h.handleRound(ctx, r) })
+			h.backupLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Backup) })
+		case strings.HasPrefix(path, klammapi.MergePrefix) && r.Conn.FromBroker():
+			h.mergeLanes.submit(r, func(ctx context.Context) { answerBroker(ctx, r, h.d.Merge) })
 		default:
 			onWorker(ctx, r)
 		}

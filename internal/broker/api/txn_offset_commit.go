@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,13 +41,8 @@ func (h *Handlers) handleTxnOffsetCommit(_ context.Context, r *wire.Request) {
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
-		refused, isKnown := cmp.Or(c.refused, cluster.UnknownTopicID), true
-		if req.Version >= 6 {
-			t.Topic, isKnown = h.d.Cache.Image().TopicName(t.TopicID)
-		}
-		if isKnown {
-			refused = c.checkTopic(t.Topic)
-		}
+		var refused cluster.ErrorCode
+		t.Topic, refused = c.checkTopic(t.Topic, t.TopicID, req.Version >= 6)
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {

@@ -21,6 +21,9 @@ type AppendRequest struct {
 	InternalTopicsAllowed bool
 	// FromTrash is set for the saved markers of a restored topic. Options.AwaitsMarkers does not apply to them.
 	FromTrash bool
+	// Merged is set for the records of a stand-in. Options.AwaitsMerge does not apply to them, and their sequence numbers
+	// may have gaps. See also commitlog.AppendOptions.Accepted.
+	Merged bool
 	// Pace, if set, is called while a large batch is checked, without locks held. It may block.
 	Pace func()
 	// AdmitProducer, if set, is called before a log creates the state of a producer, without locks held.
@@ -221,7 +224,8 @@ func (m *Manager) appendError(p *Partition, code cluster.ErrorCode, err error) A
 		r.ErrMessage = refused.Message
 	}
 	switch code {
-	case cluster.NotLeaderOrFollower, cluster.MessageTooLarge, cluster.RecordListTooLarge, cluster.CorruptMessage, cluster.KafkaStorageError:
+	case cluster.NotLeaderOrFollower, cluster.LeaderNotAvailable, cluster.MessageTooLarge, cluster.RecordListTooLarge,
+		cluster.CorruptMessage, cluster.KafkaStorageError:
 		return r
 	}
 	m.counters.failedProduce.Add(1)
@@ -274,6 +278,11 @@ func (p *Partition) appendAsLeader(req *AppendRequest, part *AppendPartition) (i
 	if code != cluster.None {
 		return info, note, code, nil
 	}
+	if req.Merged {
+		o.Origin, o.Accepted = record.Coordinator, true
+	} else if req.Origin == record.Client && p.awaitsMerge(log, part.Records) {
+		return info, note, errAwaitsMerge.Code, errAwaitsMerge
+	}
 	if err := p.admit(log.Volume(), req.Origin, len(part.Records)); err != nil {
 		return info, note, commitlog.Code(err), err
 	}
@@ -324,6 +333,8 @@ func (p *Partition) acked(end int64, ledSince cluster.LeaderEpoch) (code cluster
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	switch {
+	case p.mu.ledSince == ledSince && end <= p.mu.ackedAtClose:
+		return cluster.None, true
 	case !p.servesClientsLocked(), p.mu.ledSince != ledSince:
 		return cluster.NotLeaderOrFollower, true
 	case p.mu.log.HighWatermark() < end:
@@ -377,15 +388,14 @@ func (op *produceOp) checkOne(ack *openAck) {
 		return
 	}
 	// Look the partition up in the map, which determines the error for clients of a stopped partition.
-	p, code := op.m.lookup(ack.p.tp)
-	switch {
-	case code != cluster.None:
-	case p != ack.p:
-		code = cluster.NotLeaderOrFollower // the partition was deleted and created again
-	default:
-		var reached bool
-		if code, reached = p.acked(ack.end, ack.ledSince); !reached {
-			return
+	_, code := op.m.lookup(ack.p.tp)
+	if code != cluster.KafkaStorageError && !op.m.hasWithdrawnFrom(ack.p.tp) { // a bad disk can hold the partition's lock
+		own, reached := ack.p.acked(ack.end, ack.ledSince)
+		if !reached {
+			return // if the partition has left the map, it is closed next
+		}
+		if own == cluster.None || code == cluster.None {
+			code = own
 		}
 	}
 	ack.settled = true

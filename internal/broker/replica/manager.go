@@ -62,6 +62,8 @@ type Options struct {
 	// AwaitsMarkers reports whether a partition must refuse transactional batches, because it lacks the markers of
 	// transactions that ended while its topic was deleted. It may be nil.
 	AwaitsMarkers func(id cluster.TopicID, partition int32) bool
+	// AwaitsMerge reports whether a restored topic must refuse producers, see merge_gate.go. It may be nil.
+	AwaitsMerge func(topic string, id cluster.TopicID) bool
 	// Undoes reports whether all brokers replicate hidden records. It may be nil, and must not block.
 	Undoes func() bool
 }
@@ -167,6 +169,7 @@ func New(o Options) (*Manager, error) {
 		self: o.Config.ID, lagMax: o.Config.ReplicaLagTimeMax, logs: o.Logs, metadata: o.Metadata, isr: m.isr, counters: &m.counters, throttle: o.LeaderThrottle,
 		changes:            m.changes,
 		rackAware:          o.Config.RackAwareReads(),
+		awaitsMerge:        o.AwaitsMerge,
 		undoes:             func() bool { return o.Undoes != nil && o.Undoes() },
 		highWatermarkMoved: m.wakeAll,
 	}

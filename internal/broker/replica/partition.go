@@ -37,7 +37,12 @@ type Partition struct {
 		outOfSync       bool // this broker was not in the ISR when it began to follow the leader
 		closed          bool
 		resignAfter     time.Time // see resignPause
+		// ackedAtClose is the offset before which a closed leader still acknowledges batches. After an error, producers would
+		// send them to the next topic of the name, and a merge of the two would have them twice.
+		ackedAtClose int64
 	}
+	mergeGate mergeGate
+
 	// stoppedIn is the registration in which a StopReplica request has ended the fetcher; nil once it follows
 	// again. Guarded by Manager.control.
 	stoppedIn *cluster.BrokerEpoch
@@ -75,6 +80,8 @@ type environment struct {
 	// rackAware is set if consumers are sent to the replicas in their racks.
 	rackAware bool
 	undoes    func() bool // see Options.Undoes
+	// awaitsMerge is Options.AwaitsMerge.
+	awaitsMerge func(topic string, id cluster.TopicID) bool
 	// highWatermarkMoved is called without locks when a high watermark has advanced outside an append.
 	highWatermarkMoved func(cluster.TopicPartition)
 }
@@ -164,11 +171,26 @@ func (p *Partition) logForReadLocked(e cluster.LeaderEpoch, leaderOnly, client b
 func (p *Partition) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.servesClientsLocked() {
+		p.noteLastAcksLocked()
+	}
 	p.mu.closed = true
 	p.mu.log = nil
 	p.mu.leader, p.mu.epochStart = cluster.NoBroker, -1
 	p.mu.isr = isrState{}
 	p.setFollowersLocked(nil)
+}
+
+// noteLastAcksLocked divides the log of a leader that is closed into the batches that are acknowledged, and those that
+// never will be. An earlier leader may have acknowledged all before the start of this leadership.
+func (p *Partition) noteLastAcksLocked() {
+	log := p.mu.log
+	if p.mu.isr.maximalSize() >= p.minISRLocked() {
+		p.mu.ackedAtClose = log.HighWatermark()
+	}
+	if from := max(log.HighWatermark(), p.mu.epochStart); from < log.LogEndOffset() {
+		log.NoteUnacked(commitlog.Unacked{From: from, LeaderEpoch: p.mu.leaderEpoch})
+	}
 }
 
 // minISRLocked returns min.insync.replicas, but at most the number of replicas, because a larger value can never be

@@ -117,7 +117,8 @@ func (a *AutoCreation) begin(names []string, codes map[string]cluster.ErrorCode)
 			codes[name] = cluster.UnknownTopicOrPartition
 		default:
 			a.inFlight[name] = true
-			items = append(items, &Creation{NewTopic: a.newTopic(name)})
+			topic := a.newTopic(name)
+			items = append(items, &Creation{NewTopic: topic, autoCreated: !topic.Essential && a.topics.merges()})
 		}
 	}
 	return items

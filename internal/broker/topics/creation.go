@@ -36,6 +36,8 @@ type Creation struct {
 	NewTopic
 	// Rights are those of the client. Only a restoration needs them.
 	Rights Rights
+	// ForMerge marks the restoration that a merge makes itself. The rights were checked when the merge began.
+	ForMerge bool
 
 	Err      cluster.APIError
 	ID       cluster.TopicID
@@ -43,9 +45,10 @@ type Creation struct {
 	Own      map[string]string            // the topic's own settings
 	Note     string                       // names the partitions that a restoration returns incomplete
 
-	marked  bool // Err reports that the name is marked for deletion
-	charged bool // an earlier attempt has called chargeAssignment
-	decided bool // Err is final, see CreateRequest
+	autoCreated bool // see coord.TopicSettings
+	marked      bool // Err reports that the name is marked for deletion
+	charged     bool // an earlier attempt has called chargeAssignment
+	decided     bool // Err is final, see CreateRequest
 }
 
 // Create validates the topics in Kafka's order and writes those that pass. Items that already have an error are
@@ -89,7 +92,7 @@ func (m *Manager) Create(ctx context.Context, items []*Creation, validateOnly bo
 		if wanted, ok := c.restores(); ok {
 			ops = m.restore(ctx, &v, c, wanted)
 		} else if c.Err = v.validate(ctx, c); !c.Err.Failed() {
-			c.Err = m.swapping.check(c.Name)
+			c.Err = found[c.Name].checkReservation(c.Name, cluster.TopicID{})
 			for key := range c.Own {
 				if !c.Err.Failed() {
 					c.Err = RequireSetting(ctx, &gate, key)
@@ -153,9 +156,10 @@ func (c *Creation) writesWith(assignments map[int32]cluster.ReplicaAssignment, o
 	if old.config.WasRead() { // an earlier topic of this name left it
 		settings = coord.Set(path, data, coord.AnyVersion)
 	}
+	ownSettings := coord.TopicSettings{TopicID: c.ID, Config: own, AutoCreated: c.autoCreated && !c.ID.IsZero()}
 	topic := coord.Topic{ID: c.ID, Partitions: assignments}
 	ops := []coord.Op{settings, coord.Create(coord.TopicPath(c.Name), coord.EncodeTopic(topic))}
-	return append(ops, OwnSettingsWrites(c.Name, c.ID, own, old.own)...)
+	return append(ops, settingsWrites(c.Name, ownSettings, old.own)...)
 }
 
 // topicIDs reports whether new topics get ids (inter.broker.protocol.version 2.8-IV0; Kafka: KafkaConfig.usesTopicId).
@@ -171,7 +175,6 @@ func (m *Manager) settleCreations(ctx context.Context, items []*Creation, groups
 		err := groups[i].Err
 		m.releaseAfterWrite(c.Name, len(c.Replicas), len(c.Replicas), err)
 		if err == nil {
-			m.swapping.release(c.Name)
 			continue
 		}
 		if e, failed := c.restoreFailed(err); failed {

@@ -100,7 +100,7 @@ func (m *Manager) readForDeletion(ctx context.Context, items []*Deletion) (uncha
 }
 
 // readExisting is like Read, but may leave out topics that do not exist. With more names than topics, one list is
-// cheaper than four nodes for each name.
+// cheaper than five nodes for each name.
 func (m *Manager) readExisting(ctx context.Context, names []string) (map[string]*Stored, error) {
 	if len(names) <= max(coord.NamesPerRead, m.Cache.Image().TopicCount()) {
 		return Read(ctx, m.Store, names)
@@ -146,6 +146,8 @@ func (m *Manager) deletable(d *Deletion, t *Stored) cluster.APIError {
 		return cluster.APIError{Code: cluster.UnknownTopicID}
 	case !t.Exists, t.Marked && !cached:
 		return cluster.APIError{Code: cluster.UnknownTopicOrPartition}
+	case !t.Marked && t.reservation.Value.Needs(t.Topic.ID):
+		return beingMerged(cluster.PolicyViolation, d.Name)
 	}
 	d.current = t.Topic.ID
 	return cluster.APIError{}

@@ -28,6 +28,8 @@ type Options struct {
 	Limit      PartitionLimit // optional
 	// LikeKafka4 is optional, see coord.Versions.IsLikeKafka4.
 	LikeKafka4 func() bool
+	// Merges is optional, see coord.Versions.HasMerges.
+	Merges func() bool
 	// IgnoresCase is set if two topics whose names differ only in case would share their directories.
 	IgnoresCase bool
 }
@@ -60,7 +62,6 @@ type Manager struct {
 	Intn     func(n int) int
 	waiting  openWaits
 	reserved reservations
-	swapping swapNames
 }
 
 // New returns a Manager. It has no goroutine of its own.

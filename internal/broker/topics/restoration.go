@@ -24,17 +24,21 @@ import (
 // has all states in one node, and the controller creates the state nodes from it.
 //
 // With trash.restore.swap=true, a request that only validates is checked as if the name were free. The value "begin"
-// also reserves the name for the restoration.
+// also reserves the name for the restoration. With trash.restore.merge=true, the topic takes the place of an
+// auto-created one, and gets its records. See replacement.go.
 const (
 	restoreKey    = "trash.restore"
 	restoreLatest = "latest"
 	swapKey       = "trash.restore.swap"
 	swapBegins    = "begin"
+	mergeKey      = "trash.restore.merge"
 )
 
 // Rights report whether a client may do an operation on a topic.
 type Rights struct {
 	Read, Write, Delete, AlterConfigs func(topic string) bool
+
+	Principal string
 }
 
 // Restoration returns the creation that takes a topic out of the trash under the name that it has there.
@@ -57,18 +61,25 @@ func (c *Creation) restores() (value string, wanted bool) {
 }
 
 // swaps reports whether the client asks about a swap, or begins one.
-func (c *Creation) swaps() bool { return c.hasSwap("true") || c.hasSwap(swapBegins) }
+func (c *Creation) swaps() bool { return c.has(swapKey, "true") || c.has(swapKey, swapBegins) }
 
-func (c *Creation) hasSwap(value string) bool {
-	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == swapKey && s.Value != nil && *s.Value == value })
+func (c *Creation) has(key, value string) bool {
+	return slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == key && s.Value != nil && *s.Value == value })
+}
+
+// merges reports whether the client asks for a merge with the topic that has the name. present may be nil.
+func (c *Creation) merges(present *Stored) bool {
+	return c.has(mergeKey, "true") && !c.swaps() && present != nil && present.Exists && !present.Marked
 }
 
 // otherSettings returns the settings that are not about the restoration itself.
 func (c *Creation) otherSettings() []Setting {
-	return slices.DeleteFunc(slices.Clone(c.Settings), func(s Setting) bool { return s.Name == restoreKey || s.Name == swapKey })
+	return slices.DeleteFunc(slices.Clone(c.Settings), func(s Setting) bool {
+		return s.Name == restoreKey || s.Name == swapKey || s.Name == mergeKey
+	})
 }
 
-// checkRestoredName checks that the name is free, or that the client may free it for a swap.
+// checkRestoredName checks that the name is free, or that the client may free it for a swap or a merge.
 func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
 	_, cached := v.image.Topic(c.Name)
 	switch {
@@ -78,6 +89,8 @@ func (v *creationValidator) checkRestoredName(c *Creation) cluster.APIError {
 		return cluster.Errorf(cluster.TopicAuthorizationFailed, "To swap topic '%s' with a deleted one, you need the right to delete it.", c.Name)
 	case c.swaps() && v.found[c.Name] != nil && v.found[c.Name].Exists:
 		return cluster.APIError{}
+	case c.merges(v.found[c.Name]):
+		return v.manager.checkMerge(c, v.found[c.Name])
 	case cached:
 		return topicExists(c.Name)
 	}
@@ -94,6 +107,12 @@ type restoration struct {
 	leftovers  []string // nodes that ask absent brokers to remove their replicas
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
+	// followsOther is set if the last deleted topic with the new name is another one.
+	followsOther bool
+	// awaitsLeaders refuses an election without the report of the last leader, if that is live.
+	awaitsLeaders bool
+	// holder has the leaders of the partitions with records.
+	holder map[int32]cluster.BrokerID
 }
 
 // restore validates the restoration of a topic and returns the writes for it. It marks an item if its error may pass by
@@ -103,7 +122,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		return nil
 	}
 	switch {
-	case len(c.otherSettings()) > 0 && !c.Rights.AlterConfigs(c.Name):
+	case len(c.otherSettings()) > 0 && !c.ForMerge && !c.Rights.AlterConfigs(c.Name):
 		c.Err = cluster.Errorf(cluster.TopicAuthorizationFailed, "To restore topic '%s' with other settings, you need the right to change its settings.", c.Name)
 	case len(c.Assignment) > 0 || c.Partitions != -1 || c.ReplicationFactor != -1:
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "A restored topic has the partitions and replicas that it had: ask for -1 partitions and replication factor -1.")
@@ -128,13 +147,21 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
 		return nil
 	}
+	present := v.found[c.Name]
+	if c.merges(present) && (r.topic.Topic != c.Name || r.topic.Merged != nil) {
+		c.Err = topicExists(c.Name)
+		return nil
+	}
+	if c.Err = m.checkUnreserved(ctx, c, r.topic, present); c.Err.Failed() {
+		return nil
+	}
 	if c.Err = v.checkRestoredSize(c, len(r.topic.Partitions)); c.Err.Failed() {
 		return nil
 	}
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
 		return nil
 	}
-	if c.Err, c.marked = m.findReplicas(ctx, v, r, c.Name); c.Err.Failed() {
+	if c.Err, c.marked = r.findReplicas(ctx, m.Log, m.Store, v.image, c.Name); c.Err.Failed() {
 		return nil
 	}
 	if len(r.states) > coord.StatesAtOnce {
@@ -149,13 +176,19 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	for n, a := range r.assignments {
 		c.Replicas[n] = a.Replicas[:len(a.Replicas)-len(a.Removing)] // the target is first
 	}
-	if c.hasSwap(swapBegins) {
-		m.swapping.reserve(c.Name)
+	if c.has(swapKey, swapBegins) {
+		c.Err = m.beginSwap(ctx, c, present)
 	}
-	if len(r.incomplete) > 0 && !v.validateOnly {
+	switch {
+	case v.validateOnly:
+		return nil
+	case c.merges(present):
+		return m.beginMerge(ctx, c, r.topic, present)
+	case len(r.incomplete) > 0:
 		m.Log.Warn("restoring a deleted topic from the best replicas that are left; some partitions may lack records", "topic", c.Name, "partitions", len(r.incomplete), "first", r.incomplete[0])
 	}
-	return r.writes(c, v.found[c.Name])
+	c.autoCreated = r.topic.AutoCreated && r.topic.Topic == c.Name && r.topic.Merged == nil
+	return append(r.writes(c, present), m.replacementWrites(v, r, present)...)
 }
 
 // checkRestoredSize limits the work of a request. Its first topic may have any number of partitions.
@@ -195,9 +228,9 @@ type restorable struct {
 func newRestorable(items []*Creation) *restorable {
 	r := &restorable{map[string]*coord.TrashNode{}, map[cluster.TopicID]*coord.TrashNode{}}
 	for _, c := range items {
-		if wanted, _ := c.restores(); wanted == restoreLatest {
-			r.latest[c.Name] = nil
-		} else if id, err := cluster.ParseTopicID(wanted); err == nil {
+		r.latest[c.Name] = nil
+		wanted, _ := c.restores()
+		if id, err := cluster.ParseTopicID(wanted); err == nil {
 			r.byID[id] = nil
 		}
 	}
@@ -212,7 +245,7 @@ func (r *restorable) add(topics []coord.TrashNode) error {
 		if _, asked := r.byID[t.TopicID]; asked {
 			r.byID[t.TopicID] = &t
 		}
-		if last, asked := r.latest[t.Topic]; asked && t.RestoredAs == "" && (last == nil || t.DeletedMs > last.DeletedMs) {
+		if last, asked := r.latest[t.Topic]; asked && t.RestoredAs == "" && t.Merged == nil && (last == nil || t.DeletedMs > last.DeletedMs) {
 			r.latest[t.Topic] = &t
 		}
 	}
@@ -251,7 +284,8 @@ func (v *creationValidator) findDeleted(name, wanted string) (*restoration, clus
 		return nil, cluster.Errorf(cluster.InvalidConfig, "No deleted topic with the %s can be restored: its time is over, it was purged, "+
 			"a disk was fuller than log.trash.disk.percent allows, or log.trash.retention.ms was 0 when it was deleted.", what)
 	}
-	return &restoration{topic: *t}, cluster.APIError{}
+	last := all.latest[name]
+	return &restoration{topic: *t, followsOther: last != nil && last.TopicID != t.TopicID}, cluster.APIError{}
 }
 
 // onlyKlamm reports whether all running brokers run klamm. The controller of a Kafka broker would initialise partitions
@@ -290,7 +324,7 @@ func (r *restoration) writes(c *Creation, old *Stored) []coord.Op {
 	for _, path := range r.leftovers {
 		ops = append(ops, coord.Delete(path, coord.AnyVersion))
 	}
-	return append(ops, coord.Set(coord.TrashPath, nil, coord.AnyVersion)) // notifies the brokers that have offsets to restore
+	return append(ops, coord.AnnounceTrash()) // notifies the brokers that have offsets to restore
 }
 
 // restoreFailed returns the answer if the creation is a restoration whose writes were not applied.

@@ -2,10 +2,13 @@ package topics
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
+	"klamm/internal/broker/metadata"
 	"klamm/internal/controller"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
@@ -27,9 +30,29 @@ func (h holder) replica(n int32) cluster.HeldReplica {
 	return h.report.Replica(n, h.registration)
 }
 
+// Holders tells where the records of a deleted topic are.
+type Holders struct {
+	// Holder has the broker with the most complete replica, for each partition that has records.
+	Holder     map[int32]cluster.BrokerID
+	Incomplete []int32 // the partitions that may lack records, ascending
+}
+
+// leaderGrace is the time after a deletion for which FindHolders waits for the reports of live leaders.
+const leaderGrace = 30 * time.Second
+
+// FindHolders returns the replicas that would lead if a deleted topic were restored. Right after the deletion, a
+// follower may have reported first. But only the leader has all records with acks=1, and knows its high watermark.
+func FindHolders(ctx context.Context, store coord.Store, image *metadata.Image, t coord.TrashNode,
+	nowMs int64) (Holders, cluster.APIError) {
+	r := restoration{topic: t, awaitsLeaders: nowMs-t.DeletedMs < leaderGrace.Milliseconds()}
+	e, _ := r.findReplicas(ctx, slog.New(slog.DiscardHandler), store, image, t.Topic)
+	return Holders{r.holder, r.incomplete}, e
+}
+
 // findReplicas reads the brokers' reports about the replicas that they kept, and decides the first state of each
 // partition. again reports whether the error may pass by itself.
-func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *restoration, name string) (e cluster.APIError, again bool) {
+func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store coord.Store, image *metadata.Image,
+	name string) (e cluster.APIError, again bool) {
 	ids := r.topic.Brokers()
 	var reads coord.Reads
 	old := reads.Topic(r.topic.Topic)
@@ -39,8 +62,8 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
 		registered[i] = reads.Broker(id)
 	}
-	if err := reads.Do(ctx, m.Store); err != nil {
-		m.Log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
+	if err := reads.Do(ctx, store); err != nil {
+		log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
 		return coord.APIError(err), false
 	}
 	if old.Err == nil && old.Value.ID == r.topic.TopicID {
@@ -49,7 +72,7 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 	holders := map[cluster.BrokerID]holder{}
 	for i, id := range ids {
 		h := holder{registration: cluster.NoBrokerEpoch, isKafka: registered[i].Err == nil && registered[i].Value.Klamm == nil}
-		if registered[i].Err == nil && v.image.HasBroker(id) {
+		if registered[i].Err == nil && image.HasBroker(id) {
 			h.registration = cluster.BrokerEpoch(registered[i].Stat.Czxid)
 		}
 		if kept[i].Err == nil && kept[i].Value.Marker == r.topic.Marker {
@@ -61,13 +84,13 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 			r.leftovers = append(r.leftovers, leftovers[i].Path)
 		}
 	}
-	retired, err := coord.ReadRetired(ctx, m.Store)
+	retired, err := coord.ReadRetired(ctx, store)
 	if err != nil {
-		m.Log.Error("cannot assign the replicas of a deleted topic", "topic", r.topic.Topic, "err", err)
+		log.Error("cannot assign the replicas of a deleted topic", "topic", r.topic.Topic, "err", err)
 		return coord.APIError(err), false
 	}
 	var open []cluster.BrokerRack
-	for _, b := range v.image.Brokers() {
+	for _, b := range image.Brokers() {
 		if !slices.Contains(retired, b.ID) {
 			open = append(open, cluster.BrokerRack{ID: b.ID, Rack: b.Rack})
 		}
@@ -79,7 +102,8 @@ func (m *Manager) findReplicas(ctx context.Context, v *creationValidator, r *res
 func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.BrokerRack, retired []cluster.BrokerID) (e cluster.APIError, again bool) {
 	r.states, r.assignments = map[int32]cluster.LeaderAndISR{}, map[int32]cluster.ReplicaAssignment{}
 	minISR, _ := strconv.Atoi(r.topic.Config["min.insync.replicas"]) // the brokers' setting may have changed since
-	hasRecords, hadRecords, twice := false, false, slices.Concat(open, open)
+	r.holder = map[int32]cluster.BrokerID{}
+	hadRecords, twice := false, slices.Concat(open, open)
 	ids := make([]cluster.BrokerID, len(twice))
 	for i, b := range twice {
 		ids[i] = b.ID
@@ -88,6 +112,9 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 		first := int(n) % max(len(open), 1)
 		p, spare := r.topic.Partitions[n], ids[first:][:len(open)]
 		s := controller.RestorePartition(p, func(id cluster.BrokerID) cluster.HeldReplica { return holders[id].replica(n) }, minISR, spare)
+		if last := holders[p.Leader].replica(n); r.awaitsLeaders && p.Leader != cluster.NoBroker && last.Live && last.Log == nil {
+			s.Silent = []cluster.BrokerID{p.Leader}
+		}
 		switch {
 		case len(s.Silent) > 0:
 			return cluster.Errorf(cluster.ReplicaNotAvailable, "Brokers %s have not yet reported whether they have records of partition %d of the deleted topic '%s'. Try again soon. If one of their log dirs is offline, repair it.",
@@ -98,7 +125,9 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 		case len(s.State.ISR) > 0:
 			r.states[n] = s.State
 			leader := holders[s.State.Leader].replica(n).Log
-			hasRecords = hasRecords || leader != nil && leader.End > 0
+			if leader != nil && leader.End > 0 {
+				r.holder[n] = s.State.Leader
+			}
 		}
 		r.assignments[n] = s.Assignment(p, twice[first:][:len(open)], retired)
 		if s.Incomplete {
@@ -106,7 +135,7 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 			hadRecords = hadRecords || slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return holders[id].had(n) })
 		}
 	}
-	if hadRecords && !hasRecords {
+	if hadRecords && len(r.holder) == 0 {
 		return cluster.Errorf(cluster.InvalidConfig, "No broker has the records of the deleted topic '%s' any more: its data was removed from the disks.", r.topic.Topic), false
 	}
 	return cluster.APIError{}, false

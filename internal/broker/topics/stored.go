@@ -18,13 +18,17 @@ type Stored struct {
 	stat   coord.Stat // of the topic's node
 	config *coord.Found[map[string]string]
 	own    *coord.Found[coord.TopicSettings] // settings that only klamm knows
+
+	reservation *coord.Found[coord.Reservation]
 }
 
 // absent is the result for all names without any node.
-var absent = &Stored{config: &coord.Found[map[string]string]{Err: coord.ErrNoNode}, own: &coord.Found[coord.TopicSettings]{Err: coord.ErrNoNode}}
+var absent = &Stored{config: &coord.Found[map[string]string]{Err: coord.ErrNoNode}, own: &coord.Found[coord.TopicSettings]{Err: coord.ErrNoNode},
+	reservation: &coord.Found[coord.Reservation]{Err: coord.ErrNoNode}}
 
-// Read reads the node, the deletion marker and both config nodes of each topic. The result has an entry for every legal
-// name, which the caller must not change. Illegal names are left out, because they must not become paths.
+// Read reads the node, the deletion marker, both config nodes and the reservation of each topic. The result has an
+// entry for every legal name, which the caller must not change. Illegal names are left out, because they must not
+// become paths.
 func Read(ctx context.Context, store coord.Store, names []string) (map[string]*Stored, error) {
 	found := map[string]*Stored{}
 	for some := range slices.Chunk(names, coord.NamesPerRead) {
@@ -48,7 +52,8 @@ func readInto(ctx context.Context, store coord.Store, names []string, found map[
 			continue
 		}
 		of[name] = nodes{reads.Topic(name), reads.DeletionMarker(name)}
-		found[name] = &Stored{config: reads.Config(coord.TopicConfigs, name), own: reads.TopicSettings(name)}
+		found[name] = &Stored{config: reads.Config(coord.TopicConfigs, name), own: reads.TopicSettings(name),
+			reservation: reads.Reservation(name)} // after the topic, because it is written before the topic is deleted
 	}
 	if err := reads.Do(ctx, store); err != nil {
 		return err
@@ -60,7 +65,7 @@ func readInto(ctx context.Context, store coord.Store, names []string, found map[
 		}
 		t.Marked, t.marker = n.marker.Err == nil, n.marker.Stat.Czxid
 		t.Exists, t.stat, t.Topic = n.topic.Err == nil, n.topic.Stat, n.topic.Value
-		if !n.topic.Exists() && !n.marker.Exists() && !t.config.Exists() && !t.own.Exists() {
+		if !n.topic.Exists() && !n.marker.Exists() && !t.config.Exists() && !t.own.Exists() && !t.reservation.Exists() {
 			found[name] = absent
 		}
 	}
@@ -73,20 +78,27 @@ func (t *Stored) Settings() (map[string]string, error) {
 }
 
 // OwnSettingsWrites returns the writes that replace the settings which only klamm knows. old is their node as it was
-// read. A topic without such settings has no such node.
+// read. A topic without such settings has no such node, unless it was auto-created.
 func OwnSettingsWrites(topic string, id cluster.TopicID, own map[string]string, old *coord.Found[coord.TopicSettings]) []coord.Op {
-	path := coord.TopicSettingsPath(topic)
-	data := coord.EncodeTopicSettings(coord.TopicSettings{TopicID: id, Config: own})
+	return settingsWrites(topic, coord.TopicSettings{TopicID: id, Config: own, AutoCreated: old.Value.IsAutoCreated(id)}, old)
+}
+
+func settingsWrites(topic string, s coord.TopicSettings, old *coord.Found[coord.TopicSettings]) []coord.Op {
+	path, data := coord.TopicSettingsPath(topic), coord.EncodeTopicSettings(s)
+	isEmpty := len(s.Config) == 0 && !s.AutoCreated
 	var write coord.Op
 	switch {
-	case len(own) == 0 && !old.WasRead(), old.Err == nil && bytes.Equal(data, old.Data):
+	case isEmpty && !old.WasRead(), old.Err == nil && bytes.Equal(data, old.Data):
 		return nil
-	case len(own) == 0:
+	case isEmpty:
 		write = coord.Delete(path, old.Stat.Version)
 	case old.WasRead():
 		write = coord.Set(path, data, old.Stat.Version)
 	default:
 		write = coord.Create(path, data)
+	}
+	if len(s.Config) == 0 && !old.WasRead() {
+		return []coord.Op{write} // no setting changes, so running deletions need not begin again
 	}
 	return []coord.Op{write, coord.Set(coord.OwnTopicConfigsPath, nil, coord.AnyVersion)}
 }

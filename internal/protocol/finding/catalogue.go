@@ -97,6 +97,8 @@ func catalogue() []kind {
 		{"limit-near", from{brokers: {Warning}}, "a broker uses 80 % of a [limit](../guide/limits.md)"},
 		{"limit-reached", from{brokers: {Warning}}, "clients wait or are refused because of such a limit"},
 		{"trash-gives-way", from{brokers: {Warning}}, "a disk is almost so full that [deleted topics](../guide/topics.md) are removed from it"},
+		{"auto-created-after-deletion", from{brokers: {Warning}},
+			"a client has [auto-created a topic](../guide/topics.md#while-applications-run) in place of one that is in the trash with records"},
 		{"settings-unknown", from{brokers: {Warning}}, "topics whose settings cannot be read. Brokers neither delete nor compact their records"},
 		{"retention-in-doubt", from{brokers: {Warning}},
 			"topics whose retention in the store is an earlier one than before, as in a restored backup. Brokers neither delete nor compact their records until you set it again"},

@@ -18,6 +18,12 @@ type DeletedTopic struct {
 	// without it.
 	Absent  map[int32][]int32 `json:"absent,omitempty"`
 	TopicID string            `json:"topicId" col:"ID"`
+	// AutoCreated is set if nobody had created this topic on purpose.
+	AutoCreated bool `json:"autoCreated,omitempty"`
+	// StandInID is set if clients have auto-created the topic that has the name now. A restore keeps its records.
+	StandInID string `json:"standInId,omitempty"`
+	// Merged is set if this topic was such a stand-in. The restored one has its records.
+	Merged *Merged `json:"merged,omitempty"`
 }
 
 // TrashRules are the brokers' settings about deletions.

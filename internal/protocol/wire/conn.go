@@ -27,6 +27,9 @@ const unknownSoftware = "unknown"
 // The queue holds the requests that were read and whose responses were not taken for writing, in the order of reading.
 // Only the reader appends to it. The writer removes ready requests from the front, and so does sendFirst.
 type Conn struct {
+	// Values has what the Handler remembers of the connection.
+	Values sync.Map
+
 	id       uint64
 	srv      *Server
 	listener *Listener

@@ -16,7 +16,7 @@ const KeyOwn int16 = kmsg.MaxKey + 1
 // KeyCount is the length of tables that are indexed by Request.Key.
 const KeyCount = int(KeyOwn) + 1
 
-// ownRequestMax bounds the bytes of one of klamm's own requests.
+// ownRequestMax bounds the bytes of one of klamm's own requests from a client.
 const ownRequestMax = 64 << 10
 
 // ServeOwn enables klamm's own requests. The server's Handler receives them with the key KeyOwn.
@@ -39,7 +39,7 @@ func (c *Conn) dispatchOwn(h header, frame *buffer, received time.Time) error {
 	case err != nil:
 	case h.version != 0:
 		err = fmt.Errorf("version %d is not served", h.version)
-	case len(body) > ownRequestMax:
+	case len(body) > ownRequestMax && !c.FromBroker(): // those of a merge carry records
 		err = fmt.Errorf("%w: %d bytes, more than %d", ErrMalformed, len(body), ownRequestMax)
 	default:
 		err = msg.ReadFrom(append([]byte(nil), body...))
