@@ -31,6 +31,7 @@ type site struct {
 	dir      string
 	engine   *memstore.Engine
 	brokers  map[int32]*running
+	stores   []*memstore.Client // of all starts
 }
 
 func newSite(t *testing.T, ids ...int32) *site {
@@ -63,7 +64,9 @@ func (s *site) start(ids ...int32) {
 			"log.segment.delete.delay.ms": "0", "log.initial.task.delay.ms": "1", "controlled.shutdown.enable": "false",
 			"replica.fetch.backoff.ms": "20"}
 		maps.Copy(settings, s.settings)
-		s.brokers[id] = startOn(s.T, configure(s.T, s.home(id), settings), s.engine.Client())
+		store := s.engine.Client()
+		s.stores = append(s.stores, store)
+		s.brokers[id] = startOn(s.T, configure(s.T, s.home(id), settings), store)
 	}
 	s.awaitBrokers()
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
 
@@ -14,7 +15,8 @@ func trashCommands() []Command {
 		{Path: "trash list", Short: "List deleted topics that can be restored", Example: "klamm trash list",
 			Long: "Deleted topics are kept for log.trash.retention.ms, a setting of the brokers. The default is a day; klamm dev has 10 minutes.", Run: listDeleted},
 		{Path: "trash restore", Args: "TOPIC|ID [KEY=VALUE...]", Min: 1, Max: -1, Short: "Restore a deleted topic with its records and settings",
-			Long: "A name selects the last topic with this name. Groups continue at their old offsets; start their consumers after the restore. " +
+			Long: "A name selects the last topic with this name. Applications can keep running, and groups continue at their old offsets. " +
+				"If clients have auto-created the name meanwhile, their records are appended after a question. " +
 				"Settings replace those that the topic had. Records age in the trash, so a longer retention.ms keeps the oldest ones.",
 			Example: "klamm trash restore orders",
 			Changes: true, Complete: deletedNames, Run: restoreTopic,
@@ -34,6 +36,11 @@ func listDeleted(in *input) (*result, error) {
 		return nil, err
 	}
 	r := &result{data: topics}
+	for _, d := range topics {
+		if d.Merged != nil {
+			r.tail = append(r.tail, fmt.Sprintf("The records of %s were appended to the restored %s.", d.TopicID, d.Topic))
+		}
+	}
 	if len(topics) > 0 {
 		return r, nil
 	}
@@ -74,14 +81,22 @@ func offerRestore(in *input, restore ops.Restore) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, line := range restoreNotes(t, true) {
-		in.note("%s", line)
-	}
-	if err := in.confirm("Restore " + t.Name + " from the trash?"); err != nil {
+	if err := in.confirmRestore(t); err != nil {
 		return nil, err
 	}
 	in.yes = true // one question is enough
 	return restoreDeleted(in, restore)
+}
+
+// confirmRestore shows a preview, and asks. With --yes, the result has the same notes.
+func (in *input) confirmRestore(t *ops.Restored) error {
+	if in.yes {
+		return nil
+	}
+	for _, line := range restoreNotes(t, true) {
+		in.note("%s", line)
+	}
+	return in.confirm("Restore " + t.Name + " from the trash?")
 }
 
 // restoreNotes returns the sentences below the preview or the result of a restore.
@@ -97,7 +112,17 @@ func restoreNotes(t *ops.Restored, dry bool) []string {
 }
 
 func restoreDeleted(in *input, restore ops.Restore) (*result, error) {
+	progress, copied := newRecordProgress(in.Env), int64(0)
+	restore.Confirm = in.confirmRestore
+	restore.Progress = func(m klammapi.RunningMerge) {
+		if m.Records > copied { // only a merge that stands still times out
+			copied = m.Records
+			in.restartTimeout()
+			progress.show("Appended", int(copied), 0, 0)
+		}
+	}
 	t, err := in.client.RestoreTopic(in, restore, in.dryRun)
+	progress.clear()
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,9 @@ func (c *Client) Undoable(ctx context.Context) (klammapi.UndoList, error) {
 		list, err = klammapi.UndoList{Entries: []UndoEntry{}, Off: "An undo needs klamm 0.4.0 on all brokers."}, nil
 	}
 	for _, d := range deleted {
-		list.Entries = append(list.Entries, entryOfDeleted(d))
+		if d.Merged == nil {
+			list.Entries = append(list.Entries, entryOfDeleted(d))
+		}
 	}
 	slices.SortStableFunc(list.Entries, func(a, b UndoEntry) int { return b.At.Compare(a.At) })
 	return list, err

@@ -106,6 +106,7 @@ func (s WaySources) Ways() []Way {
 		}
 		ways = append(ways, w)
 	}
+	ways = slices.DeleteFunc(ways, func(w Way) bool { return trashed[w.ID].Merged != nil }) // its records are back
 	slices.SortStableFunc(ways, func(a, b Way) int { return b.At.Compare(a.At) })
 	return ways
 }

@@ -1,0 +1,389 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"klamm/internal/broker/topics"
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/protocol/record"
+	"klamm/internal/testkit/testcluster"
+	"klamm/internal/testkit/testsize"
+	"klamm/internal/tools/ops"
+)
+
+// accident is a cluster whose topic t has three partitions with 30 records, and is about to be deleted.
+type accident struct {
+	*site
+	id      cluster.TopicID
+	written map[int32][]string // the values that t must have in the end
+	next    int
+}
+
+func newAccident(t *testing.T, ids ...int32) *accident {
+	a := &accident{site: newSite(t), written: map[int32][]string{}}
+	replicas := fmt.Sprint(len(ids))
+	a.settings = map[string]string{"default.replication.factor": replicas, "offsets.topic.replication.factor": replicas,
+		"transaction.state.log.replication.factor": replicas, "transaction.state.log.min.isr": "1",
+		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.replication.factor": replicas,
+		"share.coordinator.state.topic.min.isr": "1", "share.coordinator.state.topic.num.partitions": "1"}
+	a.start(ids...)
+	made, err := a.admin().CreateTopic(t.Context(), 3, -1, map[string]*string{"max.message.bytes": new("5000")}, "t")
+	a.check(err)
+	a.id = cluster.TopicID(made.ID)
+	a.write(a.producer(), 30)
+	return a
+}
+
+var sarama = kgo.StickyKeyPartitioner(kgo.SaramaCompatHasher(func(key []byte) uint32 {
+	h := fnv.New32a()
+	h.Write(key)
+	return h.Sum32()
+}))
+
+func (a *accident) producer(options ...kgo.Opt) *kgo.Client {
+	return a.first().client(a, append(options, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),
+		kgo.RecordPartitioner(sarama), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+}
+
+// record returns a new record, which t must have in the end.
+func (a *accident) record() *kgo.Record {
+	a.next++
+	r := kgo.KeyStringRecord(fmt.Sprint("key ", a.next%20), fmt.Sprint(a.next))
+	partition := int32(sarama.ForTopic("t").Partition(r, 3))
+	a.written[partition] = append(a.written[partition], string(r.Value))
+	return r
+}
+
+func (a *accident) write(producer *kgo.Client, n int) {
+	a.Helper()
+	records := make([]*kgo.Record, n)
+	for i := range records {
+		records[i] = a.record()
+	}
+	a.check(producer.ProduceSync(a.Context(), records...).FirstErr())
+}
+
+// begin returns a producer with an open transaction.
+func (a *accident) begin(id string, r *kgo.Record) *kgo.Client {
+	a.Helper()
+	producer := a.producer(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+	a.check(producer.BeginTransaction())
+	a.check(producer.ProduceSync(a.Context(), r).FirstErr())
+	return producer
+}
+
+func (a *accident) bringBack(r ops.Restore) *ops.Restored {
+	a.Helper()
+	ctx, cancel := context.WithTimeout(a.Context(), testcluster.Patience)
+	defer cancel()
+	r.Topic = "t"
+	restored, err := a.tools().RestoreTopic(ctx, r, false)
+	a.check(err)
+	return restored
+}
+
+// beginMerge is a restore whose client does not wait.
+func (a *accident) beginMerge() {
+	a.Helper()
+	adm := a.admin()
+	adm.SetTimeoutMillis(0)
+	err := createWith(a.T, adm, "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	if !errors.Is(err, kerr.RequestTimedOut) {
+		a.Fatal(err)
+	}
+}
+
+func (a *accident) awaitWaiting(reason string) {
+	a.Helper()
+	tools := a.tools()
+	a.await("the merge waits because "+reason, func() bool {
+		var running klammapi.RunningMerge
+		return tools.Ask(a.Context(), "/trash/merge/t", &running) == nil && strings.Contains(running.Waits, reason)
+	})
+}
+
+// wantWhole writes to all partitions, and compares all records up to these with read_uncommitted.
+func (a *accident) wantWhole() {
+	a.Helper()
+	a.write(a.producer(), 20)
+	got := map[int32][]string{}
+	for _, line := range readValues(a.T, a.first(), "t", a.next) {
+		var partition, offset int32
+		var value string
+		_, err := fmt.Sscanf(line, "%d-%d %s", &partition, &offset, &value)
+		a.check(err)
+		got[partition] = append(got[partition], value)
+	}
+	if !reflect.DeepEqual(got, a.written) {
+		a.Errorf("the topic has %v, want %v", got, a.written)
+	}
+}
+
+// failStores makes some calls of all running brokers fail, until the result is called.
+func (s *site) failStores(selected func(memstore.Call) bool) (end func()) {
+	var ended atomic.Bool
+	for _, store := range s.stores {
+		store.SetHook(func(c memstore.Call) (f memstore.Fault) {
+			if !ended.Load() && selected(c) {
+				f.Err = coord.ErrUnavailable
+			}
+			return f
+		})
+	}
+	return func() { ended.Store(true) }
+}
+
+// writes selects the calls with a write to a path.
+func writes(kind coord.OpKind, prefix string) func(memstore.Call) bool {
+	return func(c memstore.Call) bool {
+		return slices.ContainsFunc(c.Ops, func(op coord.Op) bool { return op.Kind == kind && strings.HasPrefix(op.Path, prefix) })
+	}
+}
+
+func TestARestoreAppendsTheRecordsOfTheAutoCreatedTopic(t *testing.T) {
+	a := newAccident(t, 1, 2, 3)
+	a.delete("t")
+	a.write(a.producer(), 50)
+	a.check(a.begin("aborts", kgo.StringRecord("aborted")).EndTransaction(t.Context(), kgo.TryAbort))
+	large := a.record() // for max.message.bytes of the deleted topic
+	large.Headers = []kgo.RecordHeader{{Key: "padding", Value: make([]byte, 700_000)}}
+	a.check(a.begin("commits", large).EndTransaction(t.Context(), kgo.TryCommit))
+	// Neither setting may cost the records.
+	_, err := a.tools().ChangeTopicSettings(t.Context(), "t", map[string]string{"trash.retention.ms": "0"}, nil, false)
+	a.check(err)
+	_, err = a.tools().ChangeBrokerSettings(t.Context(), -1, map[string]string{"deletion.protection.topics": "t"}, nil, false)
+	a.check(err)
+	a.awaitFinding("auto-created-after-deletion", true)
+
+	preview, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, true)
+	a.check(err)
+	for _, want := range []string{"52 records", "sarama", "twice"} {
+		if text := strings.Join(preview.Warnings(), " "); !strings.Contains(text, want) {
+			t.Errorf("the preview lacks %q: %s", want, text)
+		}
+	}
+	restored := a.bringBack(ops.Restore{Settings: map[string]string{"retention.ms": "-1"}})
+	if restored.ID != a.id.String() || restored.Partitions != 3 || restored.Merge.Result.Records != 51 {
+		t.Errorf("restored %+v with %+v", restored, restored.Merge.Result)
+	}
+	a.wantWhole()
+	a.awaitFinding("auto-created-after-deletion", false)
+	stored, err := topics.Read(t.Context(), a.engine.Client(), []string{"t"})
+	a.check(err)
+	if got, _ := stored["t"].Settings(); !maps.Equal(got, map[string]string{"max.message.bytes": "5000", "retention.ms": "-1"}) {
+		t.Errorf("the topic has the settings %v", got)
+	}
+	if ways := a.tools().WaysBack(t.Context(), "t").Ways; len(ways) > 0 {
+		t.Errorf("a second undo would take %+v", ways)
+	}
+}
+
+func TestATopicThatWasCreatedOnPurposeIsNotMerged(t *testing.T) {
+	a := newAccident(t, 1)
+	a.delete("t")
+	a.create("t", []int32{1})
+	_, err := a.tools().RestoreTopic(t.Context(), ops.Restore{Topic: "t"}, false)
+	direct := createWith(t, a.admin(), "t", map[string]*string{"trash.restore": new("latest"), "trash.restore.merge": new("true")})
+	if !errors.Is(err, kerr.TopicAlreadyExists) || !errors.Is(direct, kerr.TopicAlreadyExists) {
+		t.Errorf("the command gets %v, and another client %v", err, direct)
+	}
+	a.awaitFinding("auto-created-after-deletion", false)
+}
+
+// People delete the auto-created topic to free the name, and clients create the next one.
+func TestTwoRestoresBringBackATopicWithTwoStandIns(t *testing.T) {
+	a := newAccident(t, 1)
+	for range 2 {
+		a.delete("t")
+		a.write(a.producer(), 10)
+	}
+	if first := a.bringBack(ops.Restore{}); !strings.Contains(strings.Join(first.Warnings(), " "), "earlier topic") {
+		t.Errorf("nothing leads to the second restore: %q", first.Warnings())
+	}
+	a.bringBack(ops.Restore{})
+	a.wantWhole()
+}
+
+func TestTheNextControllerFinishesAMergeAfterEachStep(t *testing.T) {
+	t.Parallel()
+	for step, fails := range map[string]func(memstore.Call) bool{
+		"plan":    writes(coord.OpSet, coord.ReservationPath("t")),
+		"restore": writes(coord.OpCreate, coord.TopicPath("t")),
+		"finish":  writes(coord.OpDelete, coord.ReservationPath("t")),
+	} {
+		t.Run(step, func(t *testing.T) {
+			a := newAccident(t, 1, 2)
+			a.delete("t")
+			a.write(a.producer(), 50)
+			var failed atomic.Bool
+			a.failStores(func(c memstore.Call) bool {
+				failed.CompareAndSwap(false, fails(c))
+				return fails(c)
+			})
+			a.beginMerge()
+			a.await("the step fails", failed.Load)
+
+			deleted, err := a.tools().DeletedTopics(t.Context())
+			a.check(err)
+			for _, d := range deleted {
+				_, err := a.tools().PurgeTopic(t.Context(), d.TopicID, false)
+				if err == nil || createWith(t, a.admin(), "other", restoreWith(d.TopicID)) == nil {
+					t.Fatalf("topic %s was taken from the merge", d.TopicID)
+				}
+			}
+			a.stop(1, 2)
+			a.start(2, 1)
+			a.wantWhole()
+		})
+	}
+}
+
+func TestAMergeWaitsForOpenTransactionsAndKeepsProducersOut(t *testing.T) {
+	a := newAccident(t, 1)
+	a.delete("t")
+	a.write(a.producer(), 10)
+	commits, aborts := a.begin("commits", a.record()), a.begin("aborts", kgo.StringRecord("aborted"))
+	a.write(a.producer(), 10)
+	allowRestore := a.failStores(writes(coord.OpCreate, coord.TopicPath("t")))
+	a.beginMerge()
+	a.awaitWaiting("coordination store")
+	a.check(commits.EndTransaction(t.Context(), kgo.TryCommit))
+	allowRestore()
+	a.awaitWaiting("still open")
+
+	impatient := a.producer(kgo.DisableIdempotentWrite(), kgo.RecordRetries(1))
+	if err := impatient.ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(); err == nil {
+		t.Error("a new record overtakes those of the stand-in")
+	}
+	_, err := a.admin().DeleteTopic(t.Context(), "t")
+	grown, _ := a.admin().CreatePartitions(t.Context(), 1, "t")
+	if !errors.Is(err, kerr.PolicyViolation) || !errors.Is(grown.Error(), kerr.PolicyViolation) {
+		t.Errorf("a deletion gets %v, and more partitions %v", err, grown.Error())
+	}
+	var ended sync.Once
+	a.bringBack(ops.Restore{Progress: func(klammapi.RunningMerge) { // the command finds the running merge
+		ended.Do(func() { a.check(aborts.EndTransaction(t.Context(), kgo.TryAbort)) })
+	}})
+	a.wantWhole()
+}
+
+func TestASwapEndsAMergeThatWaits(t *testing.T) {
+	a := newAccident(t, 1)
+	a.delete("t")
+	a.begin("hangs", kgo.StringRecord("open"))
+	a.beginMerge()
+	a.awaitWaiting("still open")
+	restored := a.bringBack(ops.Restore{Swap: true})
+	a.wantWhole()
+	a.restore(ops.Restore{Topic: restored.Swapped[0], As: "newer"})
+	a.wantEnds("newer", 1)
+}
+
+func TestASwapDeletesOneTopicWhileAllBrokersAreAskedToCreateIt(t *testing.T) {
+	a := newAccident(t, 1, 2, 3)
+	a.delete("t")
+	a.check(a.producer().ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr())
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	for _, b := range a.brokers {
+		seed := b.client(t).SeedBrokers()[0]
+		clients.Go(func() {
+			for ctx.Err() == nil {
+				req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+				_, _ = req.RequestWith(ctx, seed)
+			}
+		})
+	}
+	restored := a.bringBack(ops.Restore{Swap: true})
+	deleted, err := a.tools().DeletedTopics(t.Context())
+	a.check(err)
+	if len(deleted) != 1 || !slices.Equal(restored.Swapped, []string{deleted[0].TopicID}) || restored.Replaced.Records != 2 {
+		t.Errorf("the swap reports %v with %v, and the trash has %+v", restored.Swapped, restored.Replaced, deleted)
+	}
+	cancel()
+	a.wantWhole()
+}
+
+// Both deletions fail requests whose batches are in the leader's log already.
+func TestBatchesThatWaitForFollowersAtADeletionAreThereOnce(t *testing.T) {
+	a := newAccident(t, 1, 2, 3)
+	var acked atomic.Int64
+	var stopped atomic.Bool
+	var producers sync.WaitGroup
+	defer producers.Wait()
+	defer stopped.Store(true)
+	byName := kversion.Stable()
+	byName.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
+	for id := range int64(8) {
+		cl := a.first().client(t, kgo.MaxVersions(byName))
+		producers.Go(func() {
+			for sequence := int32(0); !stopped.Load(); sequence++ {
+				a.sendUntilAcked(cl, record.BuilderOptions{Idempotent: true, ProducerID: 1e9 + id, BaseSequence: sequence})
+				acked.Add(1)
+			}
+		})
+	}
+	awaitAcks := func() {
+		before := acked.Load()
+		a.await("the producers continue", func() bool { return acked.Load() > before+100 })
+	}
+	for range testsize.Pick(2, 5) {
+		awaitAcks()
+		a.delete("t")
+		awaitAcks()
+		a.bringBack(ops.Restore{})
+	}
+	stopped.Store(true)
+	producers.Wait()
+	ends, err := a.admin().ListEndOffsets(t.Context(), "t")
+	a.check(errors.Join(err, ends.Error()))
+	stored, distinct := ends["t"][0].Offset+ends["t"][1].Offset+ends["t"][2].Offset, map[string]bool{}
+	for _, line := range readValues(t, a.first(), "t", int(stored)) {
+		distinct[strings.Fields(line)[1]] = true
+	}
+	if want := acked.Load() + int64(a.next); stored != want || int64(len(distinct)) != want {
+		t.Errorf("%d records were acknowledged, and the topic has %d with %d values", want, stored, len(distinct))
+	}
+}
+
+// sendUntilAcked sends one batch to t-0, whichever topic has the name.
+func (a *accident) sendUntilAcked(cl *kgo.Client, o record.BuilderOptions) {
+	b := record.NewBuilder(o)
+	b.Append(time.Now().UnixMilli(), nil, fmt.Append(nil, o.ProducerID, "/", o.BaseSequence))
+	batch, _ := b.Build() // without a codec it cannot fail
+	isAcked := testcluster.Poll(a.T, func() bool {
+		find := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+		found, err := find.RequestWith(a.Context(), cl)
+		if err != nil || len(found.Topics[0].Partitions) == 0 {
+			return false
+		}
+		req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000,
+			Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
+		resp, err := req.RequestWith(a.Context(), cl.Broker(int(found.Topics[0].Partitions[0].Leader)))
+		return err == nil && resp.Topics[0].Partitions[0].ErrorCode == 0
+	})
+	if !isAcked {
+		a.Errorf("batch %d of producer %d is never acknowledged", o.BaseSequence, o.ProducerID)
+	}
+}
