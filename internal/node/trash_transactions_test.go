@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 )
 
@@ -88,4 +89,25 @@ func TestATransactionInAReplacedTopicDoesNotCommit(t *testing.T) {
 	if err := p.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the transaction has committed")
 	}
+}
+
+// The loss of a follower raises the leader epoch of the coordinator's partition. The coordinator did not learn of that,
+// and so passed for a replaced one when it saved the marker.
+func TestATransactionEndsInADeletedTopicAfterItsCoordinatorHasLostAFollower(t *testing.T) {
+	a := newAccident(t, 1, 2)
+	producer := a.begin("open", a.record())
+	for range 2 { // the first stop may move the coordinator
+		a.stop(2)
+		a.start(2)
+		a.await("the follower is in the ISR", func() bool {
+			m, err := a.admin().Metadata(t.Context(), cluster.TransactionStateTopic)
+			return err == nil && len(m.Topics[cluster.TransactionStateTopic].Partitions[0].ISR) == 2
+		})
+	}
+	a.delete("t")
+	a.check(producer.EndTransaction(t.Context(), kgo.TryAbort))
+	a.await("the marker is saved", func() bool {
+		children, err := coord.List(t.Context(), a.engine.Client(), coord.TrashedTopicPath(a.id))
+		return err == nil && slices.ContainsFunc(children, coord.IsTrashedMarker)
+	})
 }

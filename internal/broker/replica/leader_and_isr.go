@@ -330,7 +330,7 @@ func (m *Manager) finishStepsLocked(steps []step, codes []cluster.ErrorCode) con
 		case s.leader == m.cfg.ID:
 			change.leaders++
 			change.wake = append(change.wake, s.tp) // waiting requests may name an older epoch
-			if s.out.changed && cluster.IsInternalTopic(s.tp.Topic) {
+			if (s.out.changed || s.out.newEpoch) && cluster.IsInternalTopic(s.tp.Topic) {
 				elected = append(elected, PartitionEpoch{s.tp, s.leaderEpoch})
 			}
 		case s.out.changed:

@@ -30,6 +30,8 @@ type outcome struct {
 	// changed is set for a broker that was not the leader before, and for a follower whose leader epoch has grown, so
 	// that its fetcher has to restart. Without a live leader, it is set if the broker has led or followed until now.
 	changed bool
+	// newEpoch is set for a leader whose epoch has grown, also if it has led before.
+	newEpoch bool
 }
 
 // isOutdatedLocked reports whether a transition is older than the known state, whose partition epoch an AlterPartition
@@ -73,7 +75,7 @@ func (p *Partition) makeLeader(t *transition, log *commitlog.Log, now time.Time)
 	p.noteAbsentLocked()
 	p.doubtful.Store(false)           // the controller has just confirmed the leadership
 	p.advanceHighWatermarkLocked(now) // the caller wakes waiting requests
-	return outcome{changed: newLeader}, nil
+	return outcome{changed: newLeader, newEpoch: newEpoch}, nil
 }
 
 func (p *Partition) resetFollowersLocked(now time.Time, newLeader bool) {
