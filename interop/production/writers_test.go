@@ -3,12 +3,10 @@
 package production
 
 import (
-	"bufio"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"os/exec"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,13 +32,9 @@ type writer struct {
 
 // allWriters returns Kafka's Java client, librdkafka and franz-go.
 func (c *cluster) allWriters() []*writer {
-	java := append(testcluster.JavaOptions(testcluster.Jars(c, testcluster.Kafka4)),
-		"-Dsun.net.inetaddr.ttl=0", "testdata/Writer.java", c.ClientConfig(app)) // the name server caches already
 	return []*writer{
-		c.foreignWriter("java", exec.Command("java", java...)),
-		c.foreignWriter("librdkafka", exec.Command(testcluster.Installed(c, "INTEROP_PYTHON"), "testdata/writer.py",
-			"bootstrap.servers="+strings.Join(c.Addrs(), ","), "security.protocol=SASL_SSL", "ssl.ca.location="+c.CA.CertFile,
-			"sasl.mechanism=SCRAM-SHA-512", "sasl.username="+app, "sasl.password="+testcluster.Password)),
+		c.foreignWriter("java", c.java("testdata/Writer.java")),
+		c.foreignWriter("librdkafka", c.librdkafka("testdata/writer.py")),
 		c.franzWriter(),
 	}
 }
@@ -72,35 +66,20 @@ func (c *cluster) franzWriter() *writer {
 // foreignWriter starts a program that reads a line for each record: the codec, the topic, the partition, the key, the
 // two headers, and the value in base64 unless it is a tombstone. For each it prints a line with "ok" or the error.
 func (c *cluster) foreignWriter(name string, cmd *exec.Cmd) *writer {
-	var log strings.Builder
-	cmd.Env, cmd.Stderr = testcluster.Env(), &log
 	in, err := cmd.StdinPipe()
 	c.must(err)
-	out, err := cmd.StdoutPipe()
-	c.must(err)
-	c.must(cmd.Start())
-
 	w := &writer{name: name}
 	w.send = func(codec string, r *kgo.Record) {
 		// If the program has ended, the record stays pending.
 		_, _ = fmt.Fprintf(in, "%s %s %d %s %s %s %s\n", codec, r.Topic, r.Partition, r.Key,
 			r.Headers[0].Value, r.Headers[1].Value, base64.StdEncoding.EncodeToString(r.Value))
 	}
-	var results sync.WaitGroup
-	results.Go(func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); w.pending.Add(-1) {
-			if lines.Text() != "ok" {
-				c.Errorf("%s: %s", name, lines.Text())
-			}
+	w.close = c.startProgram(name, cmd, func(line string) {
+		if line != "ok" {
+			c.Errorf("%s: %s", name, line)
 		}
+		w.pending.Add(-1)
 	})
-	w.close = sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		results.Wait()
-		_ = cmd.Wait()
-		testcluster.KeepLog(c, name, log.String())
-	})
-	c.Cleanup(w.close)
 	return w
 }
 
