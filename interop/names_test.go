@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 const withEscapes = "pay\x1b[2J\a\rments"
@@ -26,9 +28,12 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
 	commandInput(t, numbers(0, 11_000), testcluster.Binary(), "produce", "orders", "-b", b.Addr).ok(t) // enough lag for a finding
-	admin := kadm.NewClient(client(t, b))
-	var oldest kadm.Offsets
-	oldest.AddOffset("orders", 0, 0, -1)
+	// A group with a recent commit counts as running. Only version 1 of the request has the time of the commit.
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 1)
+	committer := client(t, b, kgo.MaxVersions(versions))
+	oldest := []kmsg.OffsetCommitRequestTopic{{Topic: "orders",
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Timestamp: time.Now().Add(-time.Hour).UnixMilli()}}}}
 	// paste returns the groups that the commands in a text show.
 	paste := func(text, pattern string, unescape func(string) string) (shown []string) {
 		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
@@ -42,8 +47,10 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 		return slices.Sorted(slices.Values(shown))
 	}
 	for _, group := range groups {
-		if err := admin.CommitAllOffsets(t.Context(), group, oldest); err != nil {
-			t.Fatal(err)
+		commit := kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: oldest}
+		resp, err := commit.RequestWith(t.Context(), committer)
+		if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			t.Fatalf("commit: %+v, %v", resp, err)
 		}
 		var page string
 		testcluster.Await(t, "the group has a page", func() (bool, string) {
