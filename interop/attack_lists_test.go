@@ -167,9 +167,10 @@ func (x *target) commitInGroups(groups, partitions int, suffix, metadata string)
 	x.t.Helper()
 	topic := kmsg.OffsetCommitRequestTopic{Topic: "mallory-wide"}
 	for p := range int32(partitions) {
-		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Metadata: &metadata})
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Metadata: &metadata,
+			Timestamp: time.Now().Add(-time.Hour).UnixMilli()})
 	}
-	cl := x.client("mallory", "m", testcluster.OffsetsByName())
+	cl := x.client("mallory", "m", datedCommits())
 	for i := range groups {
 		req := &kmsg.OffsetCommitRequest{Group: fmt.Sprint("mallory-", i), Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
 		if i > 0 {

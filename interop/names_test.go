@@ -28,10 +28,7 @@ func TestPastedCommandsShowTheGroupThatTheyName(t *testing.T) {
 	b := startGroupBroker(t)
 	b.topics("--create", "--topic", "orders", "--partitions", "1").ok(t)
 	commandInput(t, numbers(0, 11_000), testcluster.Binary(), "produce", "orders", "-b", b.Addr).ok(t) // enough lag for a finding
-	// A group with a recent commit counts as running. Only version 1 of the request has the time of the commit.
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 1)
-	committer := client(t, b, kgo.MaxVersions(versions))
+	committer := client(t, b, datedCommits())
 	oldest := []kmsg.OffsetCommitRequestTopic{{Topic: "orders",
 		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Timestamp: time.Now().Add(-time.Hour).UnixMilli()}}}}
 	// paste returns the groups that the commands in a text show.
@@ -95,4 +92,12 @@ func TestCommandsPassNoEscapeCodesOfNamesToTheTerminal(t *testing.T) {
 			t.Errorf("klamm %s does not print the name without its escape codes: %q", line, out)
 		}
 	}
+}
+
+// datedCommits makes a client send version 1 of OffsetCommit, which alone has the time of the commit. A group with a
+// recent commit counts as running, and gets no finding.
+func datedCommits() kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 1)
+	return kgo.MaxVersions(versions)
 }
