@@ -5,7 +5,9 @@ package production
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -51,8 +53,10 @@ func TestADeletedTopicComesBackWholeWhileItsApplicationsRun(t *testing.T) {
 }
 
 // wantOnceAndInOrder reads a topic until it has the acknowledged values. The placed ones must be in the partitions of
-// their keys. The order is that of the acknowledgements, because Java's producer holds back the records for partitions
-// that the stand-in lacks.
+// their keys.
+//
+// No record may follow one that was both sent and acknowledged later. The two orders only differ for the records that
+// Java's producer holds back because the stand-in lacks their partition. The log may have them already, or not.
 func (c *cluster) wantOnceAndInOrder(topic string, acked, placed []string) {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), testcluster.Patience)
@@ -63,7 +67,8 @@ func (c *cluster) wantOnceAndInOrder(topic string, acked, placed []string) {
 	for i, value := range acked {
 		rank[value] = i
 	}
-	found, last := map[string]*kgo.Record{}, map[string]int{}
+	type order struct{ sent, acked int }
+	found, before := map[string]*kgo.Record{}, map[string][]order{}
 	for missing := slices.Clone(acked); len(missing) > 0; {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			value, key := string(r.Value), fmt.Sprintf("%s in partition %d", r.Key, r.Partition)
@@ -71,11 +76,13 @@ func (c *cluster) wantOnceAndInOrder(topic string, acked, placed []string) {
 				c.Errorf("%s is at %d/%d and at %d/%d", value, first.Partition, first.Offset, r.Partition, r.Offset)
 			}
 			found[value] = r
+			sent, err := strconv.Atoi(path.Base(value))
+			c.must(err)
 			if n, isAcked := rank[value]; isAcked {
-				if n < last[key] {
-					c.Errorf("%s follows %s with key %s", value, acked[last[key]], key)
+				if slices.ContainsFunc(before[key], func(o order) bool { return o.sent > sent && o.acked > n }) {
+					c.Errorf("%s follows a later record with key %s", value, key)
 				}
-				last[key] = n
+				before[key] = append(before[key], order{sent, n})
 			}
 		})
 		missing = slices.DeleteFunc(missing, func(v string) bool { return found[v] != nil })
