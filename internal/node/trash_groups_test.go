@@ -221,3 +221,21 @@ func TestShareGroupsSkipNoRecordOfAMerge(t *testing.T) {
 		})
 	}
 }
+
+// Java's consumer throws the error of this request from poll, which ends most applications.
+func TestAMemberThatARestoreHasRemovedStillGetsTheOffsets(t *testing.T) {
+	a := newAccident(t, 1)
+	cl := a.consumer()
+	member, epoch := joins["consumer"](a, cl)
+	a.check(a.commit(cl, member, epoch, 4))
+	a.delete("t")
+	a.write(a.producer(), 10)
+	a.bringBack(ops.Restore{})
+	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", MemberID: &member, MemberEpoch: epoch,
+		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}}}}
+	resp, err := req.RequestWith(t.Context(), cl)
+	a.check(err)
+	if g := resp.Groups[0]; g.ErrorCode != 0 || g.Topics[0].Partitions[0].Offset != 4 {
+		t.Errorf("the member gets %+v", g)
+	}
+}

@@ -46,6 +46,8 @@ type Core struct {
 	unusedBytes int
 
 	senders senders
+	// rejoiningUntil is the time until which members that a Rejoin has removed may not know that yet.
+	rejoiningUntil Time
 
 	size    Size
 	touched []*Group // in this step

@@ -395,7 +395,7 @@ func (c *Core) endTxn(e TxnEnded) {
 
 func (c *Core) fetchOffsets(e FetchOffsets) FetchOffsetsResult {
 	g := c.groups[e.Group]
-	if m := g.Members(); m != nil {
+	if m := g.Members(); m != nil && c.now >= c.rejoiningUntil {
 		if code := m.CheckFetch(&e); code != cluster.None {
 			return FetchOffsetsResult{Err: code}
 		}

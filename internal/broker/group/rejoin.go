@@ -43,6 +43,11 @@ func (e Rejoin) Reason() string {
 	return "topic " + e.Topic.Name + " was restored in place of another one, so the members must join again"
 }
 
+// rejoiningMs is the time after a Rejoin in which FetchOffsets does not check the member. A removed member finds out
+// with its next heartbeat, and may fetch offsets before. Java's consumer would throw UNKNOWN_MEMBER_ID from poll. The
+// offsets do no harm, because the member cannot commit.
+const rejoiningMs = 60_000
+
 func (c *Core) handleRejoin(e Rejoin) {
 	c.removeReplaced(TopicsReplaced{IDs: map[string]cluster.TopicID{e.Topic.Name: e.Topic.ID}})
 	if c.IsSaving(e.Topic.ID) || !e.StandIn.IsZero() && c.IsSaving(e.StandIn) {
@@ -66,6 +71,7 @@ func (c *Core) handleRejoin(e Rejoin) {
 		waiting++
 		if members.Rejoin(e, done) {
 			result.Groups = append(result.Groups, id)
+			c.rejoiningUntil = c.now + rejoiningMs
 		}
 	}
 	done(cluster.None)
