@@ -15,6 +15,7 @@ import (
 // java returns a program with Kafka's client. Its last argument is the file with the settings of app.
 func (c *cluster) java(program ...string) *exec.Cmd {
 	options := append(testcluster.JavaOptions(testcluster.Jars(c, testcluster.Kafka4)),
+		"-XX:-UsePerfData",         // its file is named by the process id, which repeats across the tests' namespaces
 		"-Dsun.net.inetaddr.ttl=0") // the name server caches already
 	return exec.Command("java", slices.Concat(options, program, []string{c.ClientConfig(app)})...)
 }
