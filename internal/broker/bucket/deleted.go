@@ -52,7 +52,7 @@ func (s *Service) found(name string, id cluster.TopicID, in archive.Key) klammap
 }
 
 // DeletedRecords returns the last restore point before a topic's log start offsets rose to their present values. It
-// returns nil if that point has none of the deleted records.
+// returns nil if that restore point does not contain any deleted record.
 func (s *Service) DeletedRecords(ctx context.Context, q klammapi.BucketStarts) (*klammapi.BucketFound, error) {
 	keys, err := archive.List(ctx, s.bucket, archive.Points, 0)
 	if err != nil {

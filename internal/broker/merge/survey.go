@@ -44,7 +44,7 @@ func (s *Service) answerSurvey(_ context.Context, q surveyRequest, _ []byte) (su
 		if h.Start > 0 {
 			found.Starts[h.Partition] = h.Start
 		}
-		// A leader that was replaced without its knowledge cannot tell what its successor has acknowledged.
+		// Ignore a report from a stale leader epoch: a later leader may have acknowledged more records.
 		if h.Unacked != nil && h.Unacked.LeaderEpoch >= epoch {
 			found.Unacked[h.Partition] = h.Unacked.From
 		}

@@ -27,7 +27,7 @@ func TestNoBatchOvertakesOneThatAMergeHasRefused(t *testing.T) {
 			{why: "after the retry", producer: 1, sequence: 11},
 			{why: "the first was given up", after: refusalLife, producer: 2, sequence: 11},
 		} {
-			time.Sleep(step.after) // in the bubble
+			time.Sleep(step.after) // advances synctest's clock
 			b := record.NewBuilder(record.BuilderOptions{Idempotent: true, ProducerID: step.producer, BaseSequence: step.sequence})
 			b.Append(0, nil, nil)
 			batch, err := b.Build()

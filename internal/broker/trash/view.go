@@ -32,7 +32,7 @@ type view struct {
 	restored map[cluster.TopicID]*arrival
 	reserved map[string]coord.Reservation
 
-	// withoutDeleted is metadata that has none of the deleted topics. It spares requests a search of the trash.
+	// withoutDeleted caches a metadata image that contains no deleted topic, so requests need not search the trash.
 	withoutDeleted atomic.Pointer[metadata.Image]
 	doubted        atomic.Bool // a request waits for a later confirmedAt
 }
