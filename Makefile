@@ -5,7 +5,7 @@ NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 # CI puts gotestsum here, to learn which tests are slow.
 GOTEST ?= go test
 
-.PHONY: build install dist image test race check docs vulncheck sim sim-transactions mutants disasters fuzz bench promises soak stress
+.PHONY: build install dist image test race check docs vulncheck sim sim-transactions mutants disasters fuzz bench promises soak stress whole
 .PHONY: upgrade kubernetes record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
@@ -57,6 +57,14 @@ docs:
 # Known vulnerabilities in code that klamm calls, with the installed release of Go. VULNDB can be a file:// copy of the database.
 vulncheck:
 	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(if $(VULNDB),-db $(VULNDB)) ./cmd/klamm
+
+# Whole clusters in simulated time: new seeds for TIME, or else SEEDS (such as 1-20) and the scripted tests that match
+# SCRIPTS. REPEAT runs each that often, and FLAGS go to the test.
+TIME = 5m
+given = $(if $(filter command line,$(origin $2)),$1 '$(value $2)')
+whole:
+	go run ./internal/testkit/simtime/run $(or $(strip $(call given,-seeds,SEEDS) $(call given,-scripts,SCRIPTS)),-time $(TIME)) \
+		$(call given,-repeat,REPEAT) -- $(FLAGS)
 
 # The control plane simulated for long: random schedules of SEEDS seeds from FIRST on, and every scenario with every crash,
 # every pair of crashes and every store fault. SCENARIOS=0 leaves the scenarios out (they take most of an hour). A failing seed
