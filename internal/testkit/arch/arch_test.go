@@ -57,6 +57,8 @@ var allowedImports = map[string][]string{
 	"testkit/testproc":           {},
 	"testkit/testcluster":        {"base/vfs", "base/panics", "testkit/testport", "testkit/testproc"},
 	"testkit/testsize":           {},
+	"testkit/simtime":            {},
+	"testkit/simtime/run":        {"base/shell"},
 	"testkit/fuzz":               {},
 	"protocol/config":            {"base/objurl", "base/volume", "base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling"},
 	"protocol/config/configtest": {"protocol/config"},

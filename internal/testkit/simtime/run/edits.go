@@ -1,0 +1,77 @@
+package main
+
+import _ "embed"
+
+// knownRelease is the release of Go for which the edits were written.
+const knownRelease = "go1.26"
+
+var (
+	//go:embed runtime.go.txt
+	runtimeSource string
+	//go:embed maps.go.txt
+	mapsSource string
+)
+
+// additions are new files in Go's source.
+var additions = map[string]string{
+	"runtime/zsimtime.go":               runtimeSource,
+	"internal/runtime/maps/zsimtime.go": mapsSource,
+}
+
+// An edit replaces a text that occurs count times in a file of Go's source.
+type edit struct {
+	file     string
+	count    int
+	old, new string
+}
+
+func replace(file, old, new string) edit { return edit{file, 1, old, new} }
+func before(file, old, code string) edit { return replace(file, old, code+"; "+old) }
+func after(file, old, code string) edit  { return replace(file, old, old+"; "+code) }
+
+func hasher(file string, count int) edit {
+	return edit{"internal/runtime/maps/" + file, count, "typ.Hasher(", "hashOf(typ,"}
+}
+
+// edits keep all line numbers, and leave alone what other packages can inline. So the export data stays the same, and
+// only packages that import an edited one directly are compiled again.
+var edits = []edit{
+	// Time advances while goroutines wait for mutexes, and a mutex measures starvation by that time.
+	replace("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
+		"var isIdleInSynctest = [len(waitReasonStrings)]bool{"+
+			"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
+	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", "if simulated(getg()) { return simClock() }"),
+
+	// Goroutines take turns.
+	before("runtime/proc.go", "if procresize(procs) != nil {", "procs, sched.customGOMAXPROCS = 1, true"),
+	before("runtime/synctest.go", "pc := sys.GetCallerPC()", "simBegin(gp)"),
+	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "if simHold(gp) { return }"),
+	before("runtime/proc.go", "if bubble != nil {\n\t\tbubble.decActive()\n\t}\n\n\tschedule()", "simParked(gp)"),
+	after("runtime/proc.go", "func goexit0(gp *g) {", "simPass(gp)"),
+	after("runtime/proc.go", "func gosched_m(gp *g) {", "simPass(gp)"),
+	replace("runtime/proc.go", "if preempted && sched.gcwaiting.Load() {",
+		"if simHold(gp) {} else if preempted && sched.gcwaiting.Load() {"),
+	before("runtime/coro.go", "gogo(&gnext.sched)", "simSwitch(gnext)"),
+
+	// The bubble does not notice collections.
+	after("runtime/mgc.go", "func GC() {", "defer simStepIn(simStepOut())"),
+	replace("runtime/mgc.go", "if poolcleanup != nil {", "if poolcleanup != nil && sim.bubble == nil {"),
+
+	// Chance comes from the seed.
+	replace("runtime/select.go", "cheaprandn(uint32(norder + 1))", "simOrder() % uint32(norder+1)"),
+	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = simOrder()"),
+	after("runtime/rand.go", "func rand() uint64 {", "if gp := getg(); gp == gp.m.curg { return simRand() }"),
+	after("runtime/rand.go", "func maps_rand() uint64 {", "return simMapRand()"),
+	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
+
+	// Hashes depend neither on the process, nor on the processor, nor on addresses.
+	after("runtime/alg.go", "func alginit() {", "for i := range hashkey { hashkey[i] = uintptr(sim.outside.next()) }; return"),
+	replace("runtime/alg.go", "if t.TFlag&abi.TFlagRegularMemory != 0 {",
+		"if simIsPointer(t) { return simHashPointer(p, h) }; if t.TFlag&abi.TFlagRegularMemory != 0 && !t.Pointers() {"),
+	replace("runtime/mheap.go", "case _KindSpecialBubble:", "case _KindSpecialBubble, simKindIdentity:"),
+	hasher("map.go", 5),
+	hasher("table.go", 4),
+	hasher("runtime.go", 3),
+	hasher("runtime_fast32.go", 4),
+	hasher("runtime_fast64.go", 4),
+}
