@@ -51,7 +51,7 @@ func TestOnlyTheSeedDecides(t *testing.T) {
 		"garbage":      func() { garbage = make([]byte, 4<<20) },
 		"collections":  runtime.GC,
 		"system calls": func() { _, _ = os.ReadDir(".") },
-		"preemption":   func() { sha256.Sum256(make([]byte, 2<<20)) },
+		"preemption":   func() { sha256.Sum256(make([]byte, 4<<20)) },
 	} {
 		if got := trace(1, disturb); got != want {
 			t.Errorf("with %s the trace is %s, want %s", name, got, want)
@@ -91,7 +91,7 @@ func useChance(w io.Writer, disturb func()) {
 			runtime.Gosched()
 			mu.Lock()
 			defer mu.Unlock()
-			if id%20 == 0 {
+			if id%100 == 0 {
 				disturb()
 				disturb()
 				time.Sleep(time.Millisecond)

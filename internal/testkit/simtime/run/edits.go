@@ -1,6 +1,10 @@
 package main
 
-import _ "embed"
+import (
+	_ "embed"
+	"regexp"
+	"strings"
+)
 
 // knownRelease is the release of Go for which the edits were written.
 const knownRelease = "go1.26"
@@ -14,8 +18,21 @@ var (
 
 // additions are new files in Go's source.
 var additions = map[string]string{
-	"runtime/zsimtime.go":               runtimeSource,
-	"internal/runtime/maps/zsimtime.go": mapsSource,
+	"runtime/zsimtime.go":               linkByName(runtimeSource),
+	"internal/runtime/maps/zsimtime.go": linkByName(mapsSource),
+}
+
+var declaration = regexp.MustCompile(`(?m)^(?:func|var) (\w+)`)
+
+// linkByName gives each function and variable a linkname. Otherwise the compiler numbers them, which shifts the numbers
+// of others in the package's export data. So would a new named type or a closure.
+func linkByName(source string) string {
+	for _, m := range declaration.FindAllStringSubmatch(source, -1) {
+		if directive := "//go:linkname " + m[1]; !strings.Contains(source, directive+" ") {
+			source += directive + "\n"
+		}
+	}
+	return source
 }
 
 // An edit replaces a text that occurs count times in a file of Go's source.
@@ -48,13 +65,15 @@ var edits = []edit{
 	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "if simHold(gp) { return }"),
 	before("runtime/proc.go", "if bubble != nil {\n\t\tbubble.decActive()\n\t}\n\n\tschedule()", "simParked(gp)"),
 	after("runtime/proc.go", "func goexit0(gp *g) {", "simPass(gp)"),
-	after("runtime/proc.go", "func gosched_m(gp *g) {", "simPass(gp)"),
+	after("runtime/proc.go", "func goschedguarded_m(gp *g) {", "if canPreemptM(gp.m) { gopreempt_m(gp) }"),
+	after("runtime/proc.go", "func goschedImpl(gp *g, preempted bool) {", "if !preempted { simPass(gp) }"),
 	replace("runtime/proc.go", "if preempted && sched.gcwaiting.Load() {",
 		"if simHold(gp) {} else if preempted && sched.gcwaiting.Load() {"),
 	before("runtime/coro.go", "gogo(&gnext.sched)", "simSwitch(gnext)"),
 
 	// The bubble does not notice collections.
-	after("runtime/mgc.go", "func GC() {", "defer simStepIn(simStepOut())"),
+	after("runtime/mgc.go", "func GC() {", "bubble := getg().bubble; getg().bubble = nil"),
+	after("runtime/mgc.go", "mProf_PostSweep()\n\t}", "getg().bubble = bubble"),
 	replace("runtime/mgc.go", "if poolcleanup != nil {", "if poolcleanup != nil && sim.bubble == nil {"),
 
 	// Chance comes from the seed.
@@ -65,7 +84,7 @@ var edits = []edit{
 	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
 
 	// Hashes depend neither on the process, nor on the processor, nor on addresses.
-	after("runtime/alg.go", "func alginit() {", "for i := range hashkey { hashkey[i] = uintptr(sim.outside.next()) }; return"),
+	after("runtime/alg.go", "func alginit() {", "for i := range hashkey { hashkey[i] = uintptr(simNext(&sim.outside)) }; return"),
 	replace("runtime/alg.go", "if t.TFlag&abi.TFlagRegularMemory != 0 {",
 		"if simIsPointer(t) { return simHashPointer(p, h) }; if t.TFlag&abi.TFlagRegularMemory != 0 && !t.Pointers() {"),
 	replace("runtime/mheap.go", "case _KindSpecialBubble:", "case _KindSpecialBubble, simKindIdentity:"),
