@@ -60,8 +60,8 @@ func applyEdits(src string, edits []edit) (map[string]string, error) {
 	return files, nil
 }
 
-// writeOverlay writes the changed files into dir, and returns the file for `go build -overlay`. That includes the overlay
-// in the file further, if one is given. The build cache goes by content, so dir may be a new one each time.
+// writeOverlay writes the changed files into dir, and returns the file for `go build -overlay`. That includes the
+// overlay in the file further, if one is given. The build cache goes by content, so dir may be a new one each time.
 func writeOverlay(tc toolchain, dir, further string) (string, error) {
 	var overlay struct{ Replace map[string]string }
 	if further != "" {

@@ -1,5 +1,5 @@
-// Command run is `make whole`. It builds the test of whole clusters with an overlay of Go's runtime, and runs each seed
-// and each script in a process of its own. See docs/internals/simulated-time.md.
+// Package main is `make whole`. It builds the test of whole clusters with an overlay of Go's runtime, and runs each
+// seed and each script in a process of its own. See docs/internals/simulated-time.md.
 package main
 
 import (

@@ -35,8 +35,8 @@ const (
 	maxLines  = 250
 )
 
-// shorten cuts the output of a failed process. Of many stacks it keeps the first, which has panicked, and those that are
-// most likely to stop the simulated clock.
+// shorten cuts the output of a failed process. Of many stacks it keeps the first, which has panicked, and those that
+// are most likely to stop the simulated clock.
 func shorten(output string) string {
 	const separator = "\n\ngoroutine "
 	parts := strings.Split(strings.TrimSpace(output), separator)
