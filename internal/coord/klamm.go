@@ -120,6 +120,14 @@ type Leftover struct {
 	TimestampMs int64 // end of the deletion
 }
 
+// Unassigned returns the leftover without the partitions that are assigned to the broker.
+func (l Leftover) Unassigned(id cluster.BrokerID, assignments map[int32]cluster.ReplicaAssignment) Leftover {
+	l.Partitions = slices.DeleteFunc(slices.Clone(l.Partitions), func(p int32) bool {
+		return slices.Contains(assignments[p].Replicas, id)
+	})
+	return l
+}
+
 // EncodeLeftover returns the data of a leftover.
 func EncodeLeftover(l Leftover) []byte {
 	b := appendString([]byte(`{"version":1,"topic":`), l.Topic)

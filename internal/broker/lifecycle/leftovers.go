@@ -138,17 +138,20 @@ func (l *Leftovers) remove(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		partitions := r.Partitions
 		if there {
-			partitions = l.notKept(r.Topic, partitions)
+			r.Partitions = l.notKept(r.Topic, r.Partitions)
 		} else {
+			// The id proves that all its logs are meant. The record may lack those that a reassignment had moved away.
+			r.Partitions = slices.Concat(r.Partitions, byID[r.TopicID][r.Topic])
+			slices.Sort(r.Partitions)
+			r.Partitions = slices.Compact(r.Partitions)
 			before = nil
 			if err := l.release(r, doubted); err != nil {
 				errs = append(errs, err)
 				continue
 			}
 		}
-		n, err := l.replicas.RemoveLeftovers(r.Topic, r.TopicID, partitions, before)
+		n, err := l.replicas.RemoveLeftovers(r.Topic, r.TopicID, r.Partitions, before)
 		if n > 0 {
 			l.b.Log.Info("removed replicas of a topic that was deleted while this broker was away", "topic", r.Topic, "id", r.TopicID, "replicas", n)
 		}

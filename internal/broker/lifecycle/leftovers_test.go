@@ -116,3 +116,18 @@ func TestOnlyTheLogOfAnUnknownTopicIsKept(t *testing.T) {
 		t.Errorf("logs of partitions %v are there, those of %v are kept", there, kept)
 	}
 }
+
+func TestAllLogsOfADeletedTopicGoWithItsLeftover(t *testing.T) {
+	id, later, store := cluster.TopicID{1}, cluster.TopicID{2}, memstore.New().Client()
+	logs := writtenLogs(t, id, id, later)
+	data := coord.EncodeLeftover(coord.Leftover{Topic: "t", TopicID: id, Partitions: []int32{1}, TimestampMs: 1})
+	if err := coord.EnsurePath(t.Context(), store, coord.LeftoverPath(1, id), data); err != nil {
+		t.Fatal(err)
+	}
+	if err := leftoversOf(t, store, logs).remove(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if left := logs.Logs(); len(left) != 1 || left[0].TopicID() != later {
+		t.Errorf("these logs are left: %v, want only that of the later topic", groupByID(left))
+	}
+}

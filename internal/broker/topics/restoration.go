@@ -104,7 +104,7 @@ type restoration struct {
 	assignments map[int32]cluster.ReplicaAssignment
 	// incomplete are the partitions that may lack records, ascending.
 	incomplete []int32
-	leftovers  []string // nodes that ask absent brokers to remove their replicas
+	leftovers  map[cluster.BrokerID]coord.Leftover // they ask absent brokers to remove their replicas
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
 	// followsOther is set if the last deleted topic with the new name is another one.
@@ -321,10 +321,21 @@ func (r *restoration) writes(c *Creation, old *Stored) []coord.Op {
 		tp := cluster.TopicPartition{Topic: c.Name, Partition: n}
 		ops = append(ops, coord.Create(coord.PartitionPath(tp), nil), coord.Create(coord.PartitionStatePath(tp), coord.EncodePartitionState(separate[n])))
 	}
-	for _, path := range r.leftovers {
-		ops = append(ops, coord.Delete(path, coord.AnyVersion))
-	}
+	ops = append(ops, r.leftoverWrites()...)
 	return append(ops, coord.AnnounceTrash()) // notifies the brokers that have offsets to restore
+}
+
+// leftoverWrites takes the restored replicas out of the leftovers. Those that a reassignment has moved away stay.
+func (r *restoration) leftoverWrites() (ops []coord.Op) {
+	for _, id := range slices.Sorted(maps.Keys(r.leftovers)) {
+		path, rest := coord.LeftoverPath(id, r.topic.TopicID), r.leftovers[id].Unassigned(id, r.assignments)
+		if len(rest.Partitions) == 0 {
+			ops = append(ops, coord.Delete(path, coord.AnyVersion))
+		} else {
+			ops = append(ops, coord.Set(path, coord.EncodeLeftover(rest), coord.AnyVersion))
+		}
+	}
+	return ops
 }
 
 // restoreFailed returns the answer if the creation is a restoration whose writes were not applied.

@@ -56,11 +56,11 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 	ids := r.topic.Brokers()
 	var reads coord.Reads
 	old := reads.Topic(r.topic.Topic)
-	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[struct{}], len(ids))
+	kept, leftovers := make([]*coord.Found[coord.TrashReport], len(ids)), make([]*coord.Found[coord.Leftover], len(ids))
 	registered := make([]*coord.Found[coord.BrokerNode], len(ids))
 	for i, id := range ids {
-		kept[i], leftovers[i] = reads.TrashReport(r.topic.TopicID, id), reads.Presence(coord.LeftoverPath(id, r.topic.TopicID))
-		registered[i] = reads.Broker(id)
+		kept[i], registered[i] = reads.TrashReport(r.topic.TopicID, id), reads.Broker(id)
+		leftovers[i] = coord.Read(&reads, coord.LeftoverPath(id, r.topic.TopicID), coord.DecodeLeftover)
 	}
 	if err := reads.Do(ctx, store); err != nil {
 		log.Error("cannot read from the coordination store which brokers have records of a deleted topic", "topic", r.topic.Topic, "err", err)
@@ -70,6 +70,7 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 		return cluster.Errorf(cluster.TopicAlreadyExists, "Topic '%s' is still being deleted.", r.topic.Topic), true
 	}
 	holders := map[cluster.BrokerID]holder{}
+	r.leftovers = map[cluster.BrokerID]coord.Leftover{}
 	for i, id := range ids {
 		h := holder{registration: cluster.NoBrokerEpoch, isKafka: registered[i].Err == nil && registered[i].Value.Klamm == nil}
 		if registered[i].Err == nil && image.HasBroker(id) {
@@ -81,7 +82,7 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 		holders[id] = h
 		// Under another name the leftover stays: the broker must remove its old replica before it can restore it.
 		if leftovers[i].Err == nil && r.topic.Topic == name {
-			r.leftovers = append(r.leftovers, leftovers[i].Path)
+			r.leftovers[id] = leftovers[i].Value
 		}
 	}
 	retired, err := coord.ReadRetired(ctx, store)

@@ -33,7 +33,7 @@ var coreTests = map[string][]string{
 	"broker/settings":       {"broker/settings"},
 	"broker/share":          {"broker/share"},
 	"broker/share/state":    {"broker/share/state", "broker/share"},
-	"broker/topics":         {"broker/api"},
+	"broker/topics":         {"broker/topics", "broker/api"},
 	"broker/trash":          {"broker/trash"},
 	"broker/txn":            {"broker/txn"},
 	"controller":            {"controller", "testkit/sim"},

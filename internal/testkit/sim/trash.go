@@ -235,8 +235,16 @@ func (w *World) RestoreTopic(id cluster.TopicID, name string) bool {
 		w.store.putState(cluster.TopicPartition{Topic: name, Partition: p}, states[p])
 	}
 	for _, n := range w.sorted {
-		if _, left := w.store.leftovers[n.id][id]; left && name == t.Name {
+		l, left := w.store.leftovers[n.id][id]
+		if !left || name != t.Name {
+			continue
+		}
+		stored := coord.Leftover{Topic: l.Name, TopicID: id, Partitions: l.Partitions, TimestampMs: int64(l.At)}
+		rest := stored.Unassigned(n.id, partitions)
+		if len(rest.Partitions) == 0 {
 			w.store.remove(coord.LeftoverPath(n.id, id))
+		} else {
+			w.store.put(coord.LeftoverPath(n.id, id), coord.EncodeLeftover(rest))
 		}
 	}
 	w.checks.created(name, node)

@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 
+	"klamm/internal/controller"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testsize"
 )
@@ -354,5 +356,30 @@ func TestATopicIsRecordedIfTheStoreIsPutBackBeforeItsDeletion(t *testing.T) {
 	}
 	for _, f := range finish(w) {
 		t.Error(f)
+	}
+}
+
+func TestAPurgeRemovesAReplicaThatWasMovedAwayBeforeARestore(t *testing.T) {
+	w := withRecords(Options{})
+	id := w.TopicID("a")
+	w.Kill(2)
+	w.ExpireDead()
+	w.Settle()
+	w.RequestReassignment(controller.ReassignmentTarget{TopicPartition: partition("a", 0), Replicas: brokers(1)})
+	w.Settle()
+	w.DeleteTopic("a")
+	w.Settle()
+	if !w.RestoreTopic(id, "a") {
+		t.Fatal("the topic cannot be restored")
+	}
+	w.Settle()
+	if left := w.store.leftovers[2][id].Partitions; !slices.Equal(left, []int32{0}) {
+		t.Errorf("broker 2 has to remove partitions %v, want 0", left)
+	}
+	w.DeleteTopic("a")
+	w.Settle()
+	w.Purge(id)
+	if f := finish(w); len(f) > 0 {
+		t.Fatal(f[0])
 	}
 }
