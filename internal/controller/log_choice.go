@@ -191,8 +191,8 @@ func choose(r replicaView, unclean bool) logChoice {
 	return logChoice{Leader: r.ID, ISR: []cluster.BrokerID{r.ID}, Chosen: true, Unclean: unclean}
 }
 
-// mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR, then the
-// first.
+// mostComplete returns the replica with the longest log. Among equal ones it prefers a member of the ISR, then a
+// member that still has records, which an undo may need, and then the first.
 func mostComplete(rs []replicaView) replicaView {
 	best := rs[0]
 	for _, r := range rs[1:] {
@@ -201,6 +201,8 @@ func mostComplete(rs []replicaView) replicaView {
 		case best.Log == nil || !best.Log.Has(*r.Log):
 			best = r
 		case r.Log.Has(*best.Log) && r.InSync && !best.InSync:
+			best = r
+		case r.Log.Has(*best.Log) && r.InSync && best.Log.Epoch == cluster.NoLeaderEpoch && r.Log.Epoch > best.Log.Epoch:
 			best = r
 		}
 	}

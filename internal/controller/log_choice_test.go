@@ -147,3 +147,14 @@ func TestATermEndsWhenAWriteFindsThatTheStoreWasRestored(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberWithItsHiddenRecordsLeadsAfterAPowerCutOfAll(t *testing.T) {
+	member := func(id cluster.BrokerID, epoch cluster.LeaderEpoch) replicaView {
+		return replicaView{ID: id, InSync: true, Online: true, Answered: true,
+			Log: &cluster.ReplicaLog{Missing: cluster.EndMissing, Epoch: epoch, End: 10}}
+	}
+	v := logView{Replicas: []replicaView{member(1, cluster.NoLeaderEpoch), member(2, 0), member(3, cluster.NoLeaderEpoch)}}
+	if choice := chooseByLogs(v); choice.Leader != 2 {
+		t.Errorf("the choice is %+v, want broker 2", choice)
+	}
+}

@@ -34,6 +34,7 @@ type testCluster struct {
 	minISR   int
 	// rackAware: the brokers are in the racks r1, r2 and so on, and send consumers to the replica in theirs.
 	rackAware bool
+	undoes    bool // the brokers hide deleted records, and replicate them
 
 	mu         sync.Mutex
 	brokers    map[cluster.BrokerID]*clusterBroker
@@ -95,6 +96,7 @@ func (c *testCluster) boot(id cluster.BrokerID) {
 	b.logs, err = commitlog.Open(context.Background(), commitlog.Options{
 		Dirs: []commitlog.DirSpec{{Path: fmt.Sprintf("/disk%d", id), FS: noLockFS{b.disk}}}, BrokerID: id, ClusterID: "test",
 		LogConfig: func(string) *config.LogConfig { return lc }, OnDirFailure: func(_ string, err error) { c.t.Error(err) },
+		Hides: c.undoes,
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -107,7 +109,7 @@ func (c *testCluster) boot(id cluster.BrokerID) {
 	b.m, err = New(Options{
 		Config: cfg, Versions: c.versions, Logs: b.logs, Metadata: b.cache,
 		BrokerEpoch: func() cluster.BrokerEpoch { return epoch }, Registered: func() bool { return true }, Controller: clusterController{c, id}, Log: quiet,
-		LeaderThrottle: b.leaderThrottle, FollowerThrottle: b.followerThrottle,
+		LeaderThrottle: b.leaderThrottle, FollowerThrottle: b.followerThrottle, Undoes: func() bool { return c.undoes },
 		Dial: func(_ context.Context, to cluster.BrokerID) (Conn, error) { return c.dial(id, to) },
 	})
 	if err != nil {

@@ -330,6 +330,15 @@ func (f *fetcher) noteNoProgress() {
 	defer f.mu.Unlock()
 	for _, part := range f.mu.parts {
 		part.p.noteProgress(false)
+		part.p.doubtStart()
+	}
+}
+
+// doubtStart notes that a follower may miss an undo. If the entry then ends, its retention check would remove records
+// that the leader shows again.
+func (p *Partition) doubtStart() {
+	if log := p.Log(); log != nil && p.env.undoes() {
+		log.DoubtStart()
 	}
 }
 
@@ -339,6 +348,9 @@ func (f *fetcher) delay(part *followed, d time.Duration, fenced bool) {
 	defer f.mu.Unlock()
 	if f.mu.parts[part.tp] == part {
 		part.notBefore, part.fenced = time.Now().Add(d), fenced
+		if fenced {
+			part.p.doubtStart()
+		}
 	}
 }
 

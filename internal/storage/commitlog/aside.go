@@ -93,9 +93,12 @@ func (l *Log) setAside(c cutOff) error {
 
 // newAside creates an empty directory for the records from an offset on.
 func (l *Log) newAside(prefix string, offset int64) (*SetAside, error) {
-	now := time.Now()
-	a := &SetAside{log: l, name: logfile.NoteDirName(prefix, now), Since: now, Offset: offset}
-	return a, l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm)
+	for now := time.Now(); ; now = now.Add(time.Nanosecond) { // the clock may not have moved since the last one
+		a := &SetAside{log: l, name: logfile.NoteDirName(prefix, now), Since: now, Offset: offset}
+		if err := l.dir.fs.Mkdir(l.path(a.name), vfs.DirPerm); !errors.Is(err, fs.ErrExist) {
+			return a, err
+		}
+	}
 }
 
 // finish writes logfile.About, makes the directory durable, and adds it to the log dir's list.

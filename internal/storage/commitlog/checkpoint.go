@@ -118,6 +118,9 @@ func (m *Manager) checkpointLogStarts(d *logDir, logs []*Log) error {
 		if next := l.emptied.Load(); next != noOffset {
 			return next, true
 		}
+		if l.HiddenGapEnd() > 0 {
+			return l.LogStartOffset(), true // it shows that the lost records were deleted ones
+		}
 		if lost := l.lostEntries(); len(lost) > 0 && lost[0].Base < (*l.segments.Load())[0].base {
 			return 0, false // the next start would take the lost records for deleted ones
 		}

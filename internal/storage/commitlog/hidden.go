@@ -10,9 +10,10 @@ import "sync/atomic"
 // hiddenState is the part of a Log that concerns hidden records.
 type hiddenState struct {
 	lowerings atomic.Int64 // counts the times that the start has fallen
-	// copied is set once the start comes from a leader. A replica that was away may have missed an undo.
+	// copied is set while the start comes from a leader. A replica that was away may have missed an undo.
 	copied atomic.Bool
 	spared atomic.Int64 // see SparedBytes
+	gapEnd atomic.Int64 // see HiddenGapEnd
 }
 
 // Floor returns the first offset that followers may read.
@@ -87,6 +88,9 @@ func (l *Log) CopyStart(offset int64, mayFall bool) (err error) {
 	}
 	return err
 }
+
+// DoubtStart keeps a follower's hidden records until the next CopyStart, because it no longer hears from its leader.
+func (l *Log) DoubtStart() { l.hidden.copied.Store(false) }
 
 // raiseFloor gives up the records below an offset that is not above the start. The caller holds mu.
 func (l *Log) raiseFloor(offset int64) {

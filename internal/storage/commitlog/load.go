@@ -38,7 +38,15 @@ type loader struct {
 	lastEpoch     cluster.LeaderEpoch // of the last batch after a clean shutdown, or NoLeaderEpoch
 	staleIndexes  []*segment          // segments with an unusable index that recovery does not rebuild
 	staleAborted  []*segment          // the same for the transaction index
-	beforeGaps    []*segment          // recovered segments that may have lost their last batches
+	beforeGaps    []beforeGap         // recovered segments that may have lost their last batches
+	// skipped stands for the records between the end and the start of a log. It is nil if there are none.
+	skipped *logfile.ListedSegment
+}
+
+// beforeGap is a segment whose records end before the next one begins.
+type beforeGap struct {
+	*segment
+	end int64
 }
 
 // load opens the log from its files. After a clean shutdown it only reads the ends of the indexes and of the active
@@ -79,10 +87,7 @@ func (l *Log) load(at loadState) error {
 		l.loadStart((*l.segments.Load())[0].base)
 	} else if end < at.start {
 		// A client had deleted the records before the start, and a power cut has removed the end of the log.
-		if err := l.setAside(cutOff{why: "the log ended before its start", offset: end, rest: *l.segments.Load()}); err != nil {
-			return err
-		}
-		if err := l.restartLocked(at.start); err != nil {
+		if err := ld.skipToStart(end); err != nil {
 			return err
 		}
 		end = at.start
@@ -300,7 +305,11 @@ func (ld *loader) openSegments() error {
 	}
 	l.savedStart = ld.at.start
 	if len(list) == 0 {
-		list = []*segment{l.newSegment(ld.at.start)}
+		base := ld.at.start
+		if l.m.o.Hides && !ld.stopped {
+			base = 0 // the crash may have taken hidden records with their files
+		}
+		list = []*segment{l.newSegment(base)}
 		// The checkpoint of log starts only has offsets that differ from the first segment's name, so that name must be
 		// durable.
 		if err := l.makeSegmentFile(list[0]); err != nil {

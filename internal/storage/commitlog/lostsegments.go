@@ -58,16 +58,16 @@ func (ld *loader) checkSegments() error {
 	}
 	lost, outdated := ld.matchSegments(entries)
 	for _, s := range ld.beforeGaps {
-		if !slices.ContainsFunc(entries, func(e logfile.ListedSegment) bool { return e.Base == s.base }) {
+		explains := func(e logfile.ListedSegment) bool { return e.Base == s.base || e.Lost && e.Base == s.end }
+		if !slices.ContainsFunc(entries, explains) {
 			lost = append(lost, logfile.ListedSegment{Base: s.base, Size: s.size.Load() + 1, Lost: true})
 		}
 	}
-	if len(lost) > 0 {
-		slices.SortFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
-		l.lostSegments.Store(&lost)
-		l.learn(isShort)
-		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
-			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(lost), "file", logfile.Name(lost[0].Base, logfile.LogSuffix))
+	if ld.skipped != nil {
+		lost = append(lost, *ld.skipped)
+	}
+	if err := ld.noteLost(lost); err != nil {
+		return err
 	}
 	if len(entries) < l.Segments()-1 {
 		l.m.later(l)
@@ -77,12 +77,38 @@ func (ld *loader) checkSegments() error {
 	if outdated {
 		return l.replaceSegmentList()
 	}
-	if len(lost) == 0 {
+	if !l.HasLostSegments() {
 		return nil
 	}
 	// If the disk is full, the former list stays.
 	l.segmentListStale = l.writeSegmentList() != nil
 	return l.dir.fs.SyncDir(*l.name.Load())
+}
+
+// noteLost gives the log its lost segments.
+func (ld *loader) noteLost(lost []logfile.ListedSegment) error {
+	if len(lost) == 0 {
+		return nil
+	}
+	l := ld.l
+	slices.SortStableFunc(lost, func(a, b logfile.ListedSegment) int { return cmp.Compare(a.Base, b.Base) })
+	lost = slices.CompactFunc(lost, func(a, b logfile.ListedSegment) bool { return a.Base == b.Base })
+	l.lostSegments.Store(&lost)
+	l.hidden.gapEnd.Store(ld.hiddenGapEnd(lost))
+	if !l.m.o.Hides {
+		if err := l.giveUpHiddenGapLocked(); err != nil || !l.HasLostSegments() {
+			return err
+		}
+	}
+	l.learn(isShort)
+	if visible := l.lostVisibleEntries(); len(visible) > 0 {
+		l.m.log.Error("segments of a log are missing or too short. The replica copies their records from a leader, if it has one. Check the disk",
+			"partition", l.tp.String(), "dir", l.dir.path, "segments", len(visible), "file", logfile.Name(visible[0].Base, logfile.LogSuffix))
+	} else {
+		l.m.log.Warn("a log has lost deleted records. The replica copies them again if a leader keeps them for an undo",
+			"partition", l.tp.String(), "dir", l.dir.path, "from", lost[0].Base, "to", l.HiddenGapEnd())
+	}
+	return nil
 }
 
 // matchSegments notes which segments are listed, and returns the entries of lost ones. outdated is set if an entry has
@@ -100,9 +126,6 @@ func (ld *loader) matchSegments(entries []logfile.ListedSegment) (lost []logfile
 			outdated = true
 		case size == e.Size, size > e.Size && e.Lost:
 			list[i].listing = listed
-		case i+1 < len(list) && list[i+1].base <= ld.at.start: // a client had deleted its records
-			ld.l.floor.Store(max(ld.l.floor.Load(), list[i+1].base)) // an undo must not show a gap
-			outdated = true
 		default:
 			lost = append(lost, logfile.ListedSegment{Base: e.Base, Size: max(e.Size, size+1), Lost: true})
 		}
@@ -152,6 +175,9 @@ func (l *Log) hasSpaceForCopy(segments []*segment, lost []logfile.ListedSegment)
 // GiveUpLostSegments continues without the records of lost segments. Readers skip them. It does nothing if no segment
 // is lost.
 func (l *Log) GiveUpLostSegments() error {
+	if err := l.GiveUpHiddenGap(); err != nil {
+		return err
+	}
 	return l.resolveLostSegments(func(lost []logfile.ListedSegment) error {
 		list := *l.segments.Load()
 		for _, e := range lost {
@@ -218,9 +244,18 @@ func (l *Log) resolveLostSegments(resolve func(lost []logfile.ListedSegment) err
 	if err := resolve(l.lostEntries()); err != nil {
 		return l.ioError(err)
 	}
+	return l.ioError(l.keepLost(nil))
+}
+
+// keepLost durably forgets the lost segments, except for some that are not hidden. The caller holds mu.
+func (l *Log) keepLost(lost []logfile.ListedSegment) error {
 	l.saving.Lock()
-	l.lostSegments.Store(nil)
-	err := l.replaceSegmentList()
-	l.saving.Unlock()
-	return l.ioError(err)
+	defer l.saving.Unlock()
+	if len(lost) == 0 {
+		l.lostSegments.Store(nil)
+	} else {
+		l.lostSegments.Store(&lost)
+	}
+	defer l.hidden.gapEnd.Store(0) // the start stays in its checkpoint as long as the list has the gap
+	return l.replaceSegmentList()
 }

@@ -37,10 +37,8 @@ func (ld *loader) recover() (int64, error) {
 		}
 		if i > first {
 			// Compaction only works below the recovery point. So the gap is a loss, or was copied from a leader.
-			if s.base > max(end, ld.at.recoveryPoint, ld.at.start) {
-				ld.beforeGaps = append(ld.beforeGaps, list[i-1])
-			} else if s.base > max(end, ld.at.recoveryPoint) {
-				l.floor.Store(max(l.floor.Load(), s.base)) // an undo must not show a gap
+			if s.base > max(end, ld.at.recoveryPoint) {
+				ld.beforeGaps = append(ld.beforeGaps, beforeGap{list[i-1], end})
 			}
 			l.producers.mapEnd = s.base
 			if err := l.takeSnapshot(); err != nil {

@@ -145,8 +145,14 @@ func (l *Log) deleteOldest(n int) error {
 		}
 	}
 	list := *l.segments.Load()
+	l.noteRemovedMarkers(list[:n], list[n].base)
+	return l.dropOldest(n)
+}
+
+// dropOldest removes n segments, but not the active one.
+func (l *Log) dropOldest(n int) error {
+	list := *l.segments.Load()
 	first := list[n].base
-	l.noteRemovedMarkers(list[:n], first)
 	l.raiseStart(first, "retention")
 	l.raiseFloor(first)
 	l.setSegments(slices.Clone(list[n:]))

@@ -48,9 +48,9 @@ func isInDoubt(f *integrity.Facts) { f.Noted = max(f.Noted, cluster.EndMissing) 
 
 func (l *Log) facts() integrity.Facts {
 	f := l.foundFacts()
-	lost := l.lostEntries()
+	lost := l.lostVisibleEntries()
 	f.Hole = len(lost) > 0 && lost[0].Base < l.active().base // otherwise only the end is missing
-	f.HasRecords = l.LogEndOffset() > l.Floor()
+	f.HasRecords = l.LogEndOffset() > l.intactFloor()
 	return f
 }
 
@@ -85,7 +85,7 @@ func (m *Manager) SetComplete(logs []*Log) error {
 // no record.
 func (l *Log) LastRecord() (cluster.LeaderEpoch, int64) {
 	end := l.LogEndOffset()
-	if end == l.Floor() {
+	if end == l.intactFloor() {
 		return cluster.NoLeaderEpoch, end
 	}
 	epoch, _ := l.epochs.forOffset(end - 1)
