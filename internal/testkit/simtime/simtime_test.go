@@ -107,7 +107,7 @@ func useChance(w io.Writer, disturb func()) {
 		next, stop := iter.Pull(ids)
 		for id, ok := next(); ok; id, ok = next() {
 			fmt.Fprintln(w, id)
-			time.Sleep(1)
+			time.Sleep(time.Millisecond)
 		}
 		stop()
 	}
