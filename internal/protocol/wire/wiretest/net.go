@@ -1,5 +1,5 @@
 // Package wiretest supports tests of the protocol and of packages that use it. It generates random messages of every
-// key and version. It has an in-memory network whose connections have buffers and deadlines. The network works inside
+// key and version. It has an in-memory network with buffers, deadlines, delays and cut links. That works inside
 // testing/synctest bubbles, where real sockets would stop the fake clock.
 package wiretest
 
@@ -7,7 +7,9 @@ import (
 	"context"
 	"io"
 	"net"
+	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -22,9 +24,14 @@ const (
 // Net is an in-memory network. Create it, its listeners and connections inside the bubble that uses them. It is safe
 // for concurrent use.
 type Net struct {
+	// Delay returns the time that a packet takes. It may be nil, and must be set before the first connection.
+	Delay func() time.Duration
+
 	mu struct {
 		sync.Mutex
-		listeners map[string]*listener
+		listeners map[addr]*listener
+		conns     []*conn // the open ends
+		cuts      map[link]int
 		nextPort  int
 	}
 }
@@ -32,34 +39,50 @@ type Net struct {
 // NewNet returns a network without listeners.
 func NewNet() *Net {
 	n := &Net{}
-	n.mu.listeners = map[string]*listener{}
-	n.mu.nextPort = 30000
+	n.mu.listeners, n.mu.cuts = map[addr]*listener{}, map[link]int{}
 	return n
 }
 
-// addr is a host and port.
-type addr string
+// freePort needs mu.
+func (n *Net) freePort() string {
+	n.mu.nextPort++
+	return strconv.Itoa(30000 + n.mu.nextPort%35000)
+}
+
+type addr struct{ host, port string }
+
+func parseAddr(address string) (a addr, err error) {
+	a.host, a.port, err = net.SplitHostPort(address)
+	return a, err
+}
 
 func (addr) Network() string  { return "tcp" }
-func (a addr) String() string { return string(a) }
+func (a addr) String() string { return net.JoinHostPort(a.host, a.port) }
+
+// ofSocket returns a *net.TCPAddr as a real socket does, unless the host is a name.
+func (a addr) ofSocket() net.Addr {
+	if ip, err := netip.ParseAddrPort(a.String()); err == nil {
+		return net.TCPAddrFromAddrPort(ip)
+	}
+	return a
+}
 
 // Listen listens on host:port. Port 0 selects a free port.
 func (n *Net) Listen(address string) (net.Listener, error) {
-	host, port, err := net.SplitHostPort(address)
+	at, err := parseAddr(address)
 	if err != nil {
 		return nil, err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if port == "0" {
-		n.mu.nextPort++
-		address = net.JoinHostPort(host, strconv.Itoa(n.mu.nextPort))
+	if at.port == "0" {
+		at.port = n.freePort()
 	}
-	if n.mu.listeners[address] != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: addr(address), Err: syscall.EADDRINUSE}
+	if n.mu.listeners[at] != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: at, Err: syscall.EADDRINUSE}
 	}
-	l := &listener{net: n, addr: addr(address), conns: make(chan net.Conn, backlog), closed: make(chan struct{})}
-	n.mu.listeners[address] = l
+	l := &listener{net: n, addr: at, conns: make(chan net.Conn, backlog), closed: make(chan struct{})}
+	n.mu.listeners[at] = l
 	return l, nil
 }
 
@@ -70,16 +93,18 @@ func (n *Net) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // DialFrom connects from the given host.
 func (n *Net) DialFrom(ctx context.Context, fromHost, address string) (net.Conn, error) {
-	n.mu.Lock()
-	l := n.mu.listeners[address]
-	n.mu.nextPort++
-	from := addr(net.JoinHostPort(fromHost, strconv.Itoa(n.mu.nextPort)))
-	n.mu.Unlock()
-	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: addr(address), Err: syscall.ECONNREFUSED}
+	to, err := parseAddr(address)
+	if err != nil {
+		return nil, err
+	}
+	client, server, l, err := n.connect(ctx, fromHost, to)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: to, Err: err}
+	}
+	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: to, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	if l == nil {
 		return nil, refused
 	}
-	client, server := pipe(from, l.addr)
 	select {
 	case l.conns <- server:
 		return client, nil
@@ -112,7 +137,7 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.once.Do(func() {
 		l.net.mu.Lock()
-		delete(l.net.mu.listeners, string(l.addr))
+		delete(l.net.mu.listeners, l.addr)
 		l.net.mu.Unlock()
 		close(l.closed)
 		for {
@@ -128,16 +153,18 @@ func (l *listener) Close() error {
 }
 
 // Addr returns the address of the listener.
-func (l *listener) Addr() net.Addr { return l.addr }
+func (l *listener) Addr() net.Addr { return l.addr.ofSocket() }
 
 // pipe returns the two ends of a connection.
-func pipe(client, server addr) (net.Conn, net.Conn) {
-	up, down := newStream(), newStream()
-	return &conn{in: down, out: up, local: client, remote: server}, &conn{in: up, out: down, local: server, remote: client}
+func (n *Net) pipe(client, server addr) (*conn, *conn) {
+	up, down := &stream{delay: n.Delay}, &stream{delay: n.Delay}
+	return &conn{net: n, in: down, out: up, local: client, remote: server},
+		&conn{net: n, in: up, out: down, local: server, remote: client}
 }
 
 // conn is one end: it reads one stream and writes the other.
 type conn struct {
+	net           *Net
 	in, out       *stream
 	local, remote addr
 }
@@ -149,11 +176,14 @@ func (c *conn) Write(p []byte) (int, error) { return c.out.write(p) }
 func (c *conn) Close() error {
 	c.in.change(func(s *stream) { s.readerGone, s.buf = true, nil })
 	c.out.change(func(s *stream) { s.writerGone = true })
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	c.net.mu.conns = slices.DeleteFunc(c.net.mu.conns, func(open *conn) bool { return open == c })
 	return nil
 }
 
-func (c *conn) LocalAddr() net.Addr  { return c.local }
-func (c *conn) RemoteAddr() net.Addr { return c.remote }
+func (c *conn) LocalAddr() net.Addr  { return c.local.ofSocket() }
+func (c *conn) RemoteAddr() net.Addr { return c.remote.ofSocket() }
 
 func (c *conn) SetDeadline(t time.Time) error {
 	_ = c.SetReadDeadline(t)
@@ -172,46 +202,48 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 
 // stream is one direction of a connection.
 type stream struct {
+	delay func() time.Duration // may be nil
+
 	mu            sync.Mutex // guards everything below
 	buf           []byte
+	packets       []packet // the end of buf
+	cut           bool
 	writerGone    bool
 	readerGone    bool
 	readDeadline  time.Time
 	writeDeadline time.Time
-	changed       chan struct{} // closed and replaced after every change
+	changed       chan struct{} // closed by the next change; nil if nobody waits
 }
-
-func newStream() *stream { return &stream{changed: make(chan struct{})} }
 
 // change modifies the stream and wakes its waiters.
 func (s *stream) change(f func(*stream)) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	f(s)
-	changed := s.changed
-	s.changed = make(chan struct{})
-	s.mu.Unlock()
-	close(changed)
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 }
 
-// await calls try after every change until it returns done, or until the returned deadline has passed.
-func (s *stream) await(try func(*stream) (done bool, deadline time.Time)) error {
+// await calls try until it returns done: after every change, and at the time that it has returned, if any.
+func (s *stream) await(try func(*stream) (done bool, again time.Time)) {
 	for {
 		s.mu.Lock()
-		done, deadline := try(s)
+		done, again := try(s)
+		if !done && s.changed == nil {
+			s.changed = make(chan struct{})
+		}
 		changed := s.changed
 		s.mu.Unlock()
 		if done {
-			return nil
+			return
 		}
-		if deadline.IsZero() {
+		if again.IsZero() {
 			<-changed
 			continue
 		}
-		wait := time.Until(deadline)
-		if wait <= 0 {
-			return os.ErrDeadlineExceeded
-		}
-		timer := time.NewTimer(wait)
+		timer := time.NewTimer(time.Until(again))
 		select {
 		case <-changed:
 		case <-timer.C:
@@ -223,25 +255,24 @@ func (s *stream) await(try func(*stream) (done bool, deadline time.Time)) error 
 func expired(deadline time.Time) bool { return !deadline.IsZero() && time.Until(deadline) <= 0 }
 
 func (s *stream) read(p []byte) (n int, err error) {
-	timeout := s.await(func(s *stream) (bool, time.Time) {
-		switch {
+	s.await(func(s *stream) (bool, time.Time) {
+		switch arrived, next := s.arrived(); {
 		case s.readerGone:
 			err = net.ErrClosed
 		case expired(s.readDeadline):
 			err = os.ErrDeadlineExceeded
-		case len(s.buf) > 0:
-			n = copy(p, s.buf)
+		case arrived > 0:
+			n = copy(p, s.buf[:arrived])
 			s.buf = s.buf[n:]
-		case s.writerGone:
+		case !next.IsZero() && (s.readDeadline.IsZero() || next.Before(s.readDeadline)):
+			return len(p) == 0, next
+		case s.writerGone && len(s.buf) == 0 && !s.cut:
 			err = io.EOF
 		default:
 			return len(p) == 0, s.readDeadline
 		}
 		return true, time.Time{}
 	})
-	if timeout != nil {
-		err = timeout
-	}
 	if n > 0 {
 		s.change(func(*stream) {}) // a writer may be waiting for room
 	}
@@ -251,25 +282,25 @@ func (s *stream) read(p []byte) (n int, err error) {
 func (s *stream) write(p []byte) (n int, err error) {
 	for err == nil && n < len(p) {
 		wrote := 0
-		timeout := s.await(func(s *stream) (bool, time.Time) {
+		s.await(func(s *stream) (bool, time.Time) {
 			switch room := bufferBytes - len(s.buf); {
 			case s.writerGone:
 				err = net.ErrClosed
-			case s.readerGone:
+			case s.readerGone && !s.cut:
 				err = syscall.EPIPE
 			case expired(s.writeDeadline):
 				err = os.ErrDeadlineExceeded
 			case room > 0:
 				wrote = min(room, len(p)-n)
 				s.buf = append(s.buf, p[n:n+wrote]...)
+				if s.delay != nil {
+					s.packets = append(s.packets, packet{wrote, time.Now().Add(s.delay())})
+				}
 			default:
 				return false, s.writeDeadline
 			}
 			return true, time.Time{}
 		})
-		if timeout != nil {
-			err = timeout
-		}
 		if n += wrote; wrote > 0 {
 			s.change(func(*stream) {})
 		}
