@@ -20,7 +20,7 @@ func TestBrokersGiveUpConnectionsAsConfigured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &entrance{base: &base{cfg: cfg}}
+	b := &entrance{base: &base{cfg: cfg, opts: Options{Machine: Options{}.realMachine()}}}
 	b.access = &access{listeners: map[string]*listenerSecurity{"PLAINTEXT": {}}}
 	addr := fullPort(t)
 	began := time.Now()

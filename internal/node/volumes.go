@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +45,10 @@ type disks struct {
 func (b *base) openVolumes(ctx context.Context) error {
 	b.disks = disks{diskConfig: new(atomic.Pointer[config.Dynamic]), removedTrash: map[cluster.TopicID]string{}}
 	b.diskConfig.Store(config.NewDynamic(b.cfg))
-	b.volumes = volume.NewSet(func() volume.Settings { return b.diskConfig.Load().Broker().VolumeSettings() }, b.log)
+	settings := func() volume.Settings { return b.diskConfig.Load().Broker().VolumeSettings() }
+	b.volumes = volume.NewSet(b.opts.Machine.Disks, settings, b.log)
 	for i, d := range b.dirs {
-		dir, ok := d.FS.(*vfs.OS)
+		dir, ok := d.FS.(vfs.Dir)
 		if !ok {
 			continue
 		}
@@ -156,7 +156,7 @@ func (b *base) dispensable(ctx context.Context) (*lifecycle.Dispensable, error) 
 	if !stores.HoldsEtcd(c.EtcdDataDir) {
 		return nil, fmt.Errorf("etcd.data.dir=%s has no data", c.EtcdDataDir)
 	}
-	for _, place := range []string{os.TempDir(), cmp.Or(b.opts.SharedDir, "/dev/shm")} {
+	for _, place := range []string{os.TempDir(), b.opts.sharedDir()} {
 		dir, err := os.MkdirTemp(place, "klamm-etcd-")
 		if err != nil {
 			continue

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"klamm/internal/base/httpclient"
-	"klamm/internal/base/tcpport"
 	"klamm/internal/broker/admin"
 	"klamm/internal/broker/lag"
 	"klamm/internal/protocol/klammapi"
@@ -26,7 +25,7 @@ func (b *entrance) bindWeb(ctx context.Context) error {
 	if b.cfg.WebListen == "" {
 		return nil
 	}
-	l, err := tcpport.Listen(ctx, "tcp", b.cfg.WebListen)
+	l, err := b.opts.Machine.Listen(ctx, "tcp", b.cfg.WebListen)
 	if err != nil {
 		return fmt.Errorf("web.listen=%s: %w; stop what uses the port, choose another, or leave web.listen empty", b.cfg.WebListen, err)
 	}

@@ -13,7 +13,7 @@ type Guard interface {
 	Wrote()
 }
 
-// SetGuard gives the directory a guard. It must be called before the directory is used.
+// SetGuard implements Dir.
 func (o *OS) SetGuard(g Guard) { o.guard = g }
 
 // IsFull reports whether an error means that a volume or a quota has no space or no inodes left.

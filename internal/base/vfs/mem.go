@@ -435,8 +435,13 @@ func (n *memNode) syncAll() {
 
 // sync makes one node durable.
 func (n *memNode) sync() {
-	n.durable, n.writes = slices.Clone(n.data), nil
-	n.durableEntries, n.changes = maps.Clone(n.entries), nil
+	for _, e := range n.writes {
+		n.durable = e.applyTo(n.durable)
+	}
+	for _, ch := range n.changes {
+		ch.applyTo(n.durableEntries)
+	}
+	n.writes, n.changes = nil, nil
 }
 
 // Lock takes a lock that only this Mem knows.

@@ -174,6 +174,9 @@ func (f lockedFile) Close() error {
 	return f.File.Close()
 }
 
+// Identity is like the function of that name.
+func (o *OS) Identity(name string) string { return identityBeneath(o.conn, name) }
+
 // Usage returns the size of the volume and its free space.
 func (o *OS) Usage() (Usage, error) { return UsageOf(o.path) }
 
@@ -195,9 +198,6 @@ type osFile struct {
 	*os.File
 	guard Guard // may be nil
 }
-
-// FileOf returns an open file of the operating system as a File.
-func FileOf(f *os.File) File { return osFile{File: f} }
 
 // Size returns the size of the file.
 func (f osFile) Size() (int64, error) {

@@ -131,3 +131,20 @@ func (m *MemShared) Remove(name string) error {
 	delete(m.arrays, name)
 	return nil
 }
+
+// Clone returns the arrays after the process was killed: its later stores do not reach the clone.
+func (m *MemShared) Clone() *MemShared {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := &MemShared{arrays: map[string][][]atomic.Int64{}}
+	for name, pages := range m.arrays {
+		for _, page := range pages {
+			copied := make([]atomic.Int64, len(page))
+			for i := range page {
+				copied[i].Store(page[i].Load())
+			}
+			c.arrays[name] = append(c.arrays[name], copied)
+		}
+	}
+	return c
+}

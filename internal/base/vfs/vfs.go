@@ -76,8 +76,8 @@ func SyncData(f File) error {
 // Identity returns a word that differs between a file and its copies, and stays the same while the file exists. It
 // returns "" if the system has none.
 func Identity(fsys FS, name string) string {
-	if o, ok := fsys.(*OS); ok {
-		return identityBeneath(o.conn, name)
+	if o, ok := fsys.(interface{ Identity(name string) string }); ok {
+		return o.Identity(name)
 	}
 	return ""
 }

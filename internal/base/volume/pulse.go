@@ -48,7 +48,7 @@ func (v *Volume) probe() {
 	}
 	if f, err := v.reserve.open(os.O_CREATE); err == nil {
 		_, err = f.WriteAt(make([]byte, block), 0)
-		_ = errors.Join(err, vfs.SyncData(vfs.FileOf(f)), f.Close())
+		_ = errors.Join(err, vfs.SyncData(f), f.Close())
 	}
 }
 

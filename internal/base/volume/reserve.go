@@ -5,7 +5,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -22,6 +21,7 @@ const (
 
 // reserve is a file that holds space for the time when another program has taken the last byte.
 type reserve struct {
+	disks   vfs.Disks
 	path    string // "" for none
 	size    atomic.Int64
 	refused atomic.Bool  // see Facts.Refused
@@ -33,15 +33,11 @@ type reserve struct {
 }
 
 // open opens the file. Nothing keeps it open, so that a failed disk can be unmounted.
-func (r *reserve) open(flag int) (*os.File, error) {
-	return os.OpenFile(r.path, flag|os.O_WRONLY|syscall.O_NOFOLLOW, vfs.FilePerm)
-}
+func (r *reserve) open(flag int) (vfs.Reserve, error) { return r.disks.OpenReserve(r.path, flag) }
 
 // measure reads the size, because a person may have removed the file, or copied it without its blocks.
-func (r *reserve) measure() (size int64) {
-	if info, err := os.Lstat(r.path); err == nil && info.Mode().IsRegular() {
-		size = min(info.Size(), info.Sys().(*syscall.Stat_t).Blocks*512)
-	}
+func (r *reserve) measure() int64 {
+	size := r.disks.Allocated(r.path)
 	r.size.Store(size)
 	return size
 }
@@ -61,7 +57,7 @@ func (r *reserve) complete(u vfs.Usage) {
 	f, err := r.open(os.O_CREATE)
 	if err == nil {
 		r.size.Store(want)
-		if err = vfs.Allocate(f, want); err == nil {
+		if err = f.Allocate(want); err == nil {
 			size = want
 		}
 		_ = errors.Join(f.Truncate(size), f.Close()) // measure shows the result

@@ -3,17 +3,16 @@ package volume
 import (
 	"context"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 
 	"klamm/internal/base/vfs"
 )
 
 // Set has the volumes of a broker. It is safe for concurrent use.
 type Set struct {
+	disks    vfs.Disks
 	settings func() Settings
 	log      *slog.Logger
 
@@ -29,8 +28,8 @@ type member struct {
 }
 
 // NewSet returns an empty set.
-func NewSet(settings func() Settings, log *slog.Logger) *Set {
-	return &Set{settings: settings, log: log}
+func NewSet(disks vfs.Disks, settings func() Settings, log *slog.Logger) *Set {
+	return &Set{disks: disks, settings: settings, log: log}
 }
 
 // AddLogDir returns the owner of a log dir's volume. The first directory on a volume has the reserve, in a file of the
@@ -50,32 +49,25 @@ func (s *Set) Add(dir, reserveName string) (*Volume, error) {
 }
 
 func (s *Set) open(dir, reserveName string, settings func() Settings) (*Volume, error) {
-	device, err := deviceOf(dir)
+	device, err := s.disks.Device(dir)
 	if err != nil {
 		return nil, err
 	}
 	m := &member{stop: func() {}}
-	m.Volume = New(dir, func() (vfs.Usage, error) { return vfs.UsageOf(dir) }, settings)
-	m.device, m.log, m.reserve.path = device, s.log, filepath.Join(dir, reserveName)
+	m.Volume = New(dir, func() (vfs.Usage, error) { return s.disks.Usage(dir) }, settings)
+	m.device, m.log = device, s.log
+	m.reserve.disks, m.reserve.path = s.disks, filepath.Join(dir, reserveName)
 	m.reserve.measure()
 	v := s.add(m)
 	v.Refresh()
 	return v, nil
 }
 
-func deviceOf(dir string) (uint64, error) {
-	info, err := os.Stat(dir)
-	if err != nil {
-		return 0, err
-	}
-	return uint64(info.Sys().(*syscall.Stat_t).Dev), nil
-}
-
-// Same reports whether two directories are on one file system, or will be when they are created.
+// Same reports whether two real directories are on one file system, or will be when they are created.
 func Same(a, b string) bool { return nearestDevice(a) == nearestDevice(b) }
 
 func nearestDevice(dir string) uint64 {
-	device, err := deviceOf(dir)
+	device, err := vfs.OSDisks{}.Device(dir)
 	if parent := filepath.Dir(dir); err != nil && parent != dir {
 		return nearestDevice(parent)
 	}
@@ -84,7 +76,7 @@ func nearestDevice(dir string) uint64 {
 
 // Holds reports whether a directory is on a volume of a Set.
 func (v *Volume) Holds(dir string) bool {
-	device, err := deviceOf(dir)
+	device, err := v.reserve.disks.Device(dir)
 	return err == nil && device == v.device
 }
 

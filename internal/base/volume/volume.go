@@ -64,6 +64,7 @@ func New(dir string, usage func() (vfs.Usage, error), settings func() Settings) 
 		settings = func() Settings { return Settings{Floor: -1, TrashPercent: 100} }
 	}
 	v := &Volume{usage: usage, settings: settings, log: slog.New(slog.DiscardHandler), wake: wait.NewSignal()}
+	v.reserve.disks = vfs.OSDisks{}
 	v.dirs.Store(&[]string{dir})
 	v.contents.Store(&Contents{})
 	v.reading.Store(&reading{Status: Status{Facts: Facts{Usage: unknown}, Verdict: Judge(Facts{}, Settings{})}})

@@ -34,7 +34,7 @@ func TestAdmitCountsInsteadOfReading(t *testing.T) {
 }
 
 func TestDirectoriesOnOneFileSystemShareTheirOwner(t *testing.T) {
-	s := NewSet(func() Settings { return defaults }, slog.New(slog.DiscardHandler))
+	s := NewSet(vfs.OSDisks{}, func() Settings { return defaults }, slog.New(slog.DiscardHandler))
 	dirs := []string{t.TempDir(), t.TempDir()}
 	for _, dir := range dirs {
 		if _, err := s.AddLogDir(dir, "reserve"); err != nil {
@@ -107,7 +107,7 @@ func TestASlowDiskDoesNotFlap(t *testing.T) {
 }
 
 func TestASparseCopyOfTheReserveDoesNotCount(t *testing.T) {
-	r := reserve{path: filepath.Join(t.TempDir(), "reserve")}
+	r := reserve{disks: vfs.OSDisks{}, path: filepath.Join(t.TempDir(), "reserve")}
 	if err := errors.Join(os.WriteFile(r.path, nil, 0o600), os.Truncate(r.path, 32*mib)); err != nil {
 		t.Fatal(err)
 	}

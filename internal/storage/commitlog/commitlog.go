@@ -38,8 +38,6 @@ package commitlog
 import (
 	"log/slog"
 	"math"
-	"os"
-	"path/filepath"
 	"time"
 
 	"klamm/internal/base/background"
@@ -60,27 +58,13 @@ type DirSpec struct {
 
 // OpenDirs opens the directories, and creates missing ones. It returns a dir that cannot be opened with its error. The
 // broker starts without it if another one works.
-func OpenDirs(paths []string) []DirSpec {
+func OpenDirs(disks vfs.Disks, paths []string) []DirSpec {
 	out := make([]DirSpec, 0, len(paths))
 	for _, p := range paths {
-		d := DirSpec{Path: p}
-		if d.Err = makeDir(p); d.Err == nil {
-			var fsys *vfs.OS
-			if fsys, d.Err = vfs.OpenOS(p); d.Err == nil {
-				d.FS = fsys
-			}
-		}
-		out = append(out, d)
+		dir, err := disks.OpenDir(p)
+		out = append(out, DirSpec{Path: p, FS: dir, Err: err})
 	}
 	return out
-}
-
-// makeDir creates a directory that only the broker's user can access. Missing parents get the usual permissions.
-func makeDir(path string) error {
-	if err := os.MkdirAll(filepath.Dir(filepath.Clean(path)), 0o755); err != nil {
-		return err
-	}
-	return os.MkdirAll(path, vfs.DirPerm)
 }
 
 // Options configure a Manager. Zero durations stand for Kafka's defaults.

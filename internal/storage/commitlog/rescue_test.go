@@ -32,7 +32,7 @@ func TestWhatARescueRemoves(t *testing.T) {
 		"damaged-0" + segment: damaged, "unknown-0" + segment: old, "kept-0" + segment: old, "kept-0/keep": nil,
 		trashed(2) + segment: old, kept + segment: old, kept + "/keep": nil, trashed(4) + segment: old[:100],
 	}
-	dirs := OpenDirs([]string{t.TempDir()})
+	dirs := OpenDirs(vfs.OSDisks{}, []string{t.TempDir()})
 	dir := dirs[0].FS
 	defer func() { _ = dir.Close() }()
 	for _, files := range []map[string][]byte{goes, stays} {

@@ -78,7 +78,7 @@ func TestAStartRefusesAPartitionThatIsASymbolicLink(t *testing.T) {
 		if err := os.Symlink(t.TempDir(), filepath.Join(dir, link)); err != nil {
 			t.Fatal(err)
 		}
-		o.Dirs = OpenDirs([]string{dir})
+		o.Dirs = OpenDirs(vfs.OSDisks{}, []string{dir})
 		m, err := Open(t.Context(), o)
 		if err != nil {
 			return err
