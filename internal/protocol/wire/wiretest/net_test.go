@@ -81,7 +81,7 @@ func TestAddressesAreRealEnough(t *testing.T) {
 		n := NewNet()
 		client, server := connect(t, n)
 		host, _, err := net.SplitHostPort(server.RemoteAddr().String())
-		if err != nil || host != "192.0.2.1" || client.RemoteAddr() != server.LocalAddr() {
+		if err != nil || host != "192.0.2.1" || client.RemoteAddr().String() != server.LocalAddr().String() {
 			t.Errorf("addresses are %v and %v", server.RemoteAddr(), client.RemoteAddr())
 		}
 		l, _ := n.Listen("a:1")
