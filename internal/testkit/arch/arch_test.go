@@ -59,6 +59,7 @@ var allowedImports = map[string][]string{
 	"testkit/testsize":           {},
 	"testkit/simtime":            {},
 	"testkit/simtime/run":        {"base/shell"},
+	"testkit/whole":              {},
 	"testkit/fuzz":               {},
 	"protocol/config":            {"base/objurl", "base/volume", "base/javatime", "base/textfile", "protocol/cluster", "protocol/record", "base/spelling"},
 	"protocol/config/configtest": {"protocol/config"},

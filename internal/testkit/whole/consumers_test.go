@@ -1,0 +1,118 @@
+package whole
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/base/wait"
+)
+
+// groupType is the protocol of a group. Each topic has a group of each type.
+type groupType int
+
+const (
+	classicGroup groupType = iota
+	consumerGroup
+	shareGroup
+	groupTypes
+)
+
+func (t *topic) group(g groupType) string {
+	return t.name + "-" + [...]string{"classic", "consumer", "share"}[g]
+}
+
+func (t *topic) startApplications() {
+	t.startProducers()
+	t.startConsumers()
+}
+
+func (t *topic) startConsumers() {
+	for g := range groupTypes {
+		for range cmp.Or(t.w.plan.members, 1) {
+			t.consumers = append(t.consumers, t.w.launch(t.group(g), func(ctx context.Context) error { return t.consume(ctx, g) }))
+		}
+	}
+}
+
+// withoutConsumers runs a step that puts another topic under the name. As with Kafka, running consumers would use
+// their old positions in it.
+func (t *topic) withoutConsumers(step func()) {
+	var ran bool
+	t.w.once(func() { ran = t.consumers.stop() })
+	step()
+	if ran {
+		t.startConsumers()
+	}
+}
+
+// consume is a member that is restarted now and then, so that it depends on the committed offsets. It commits without
+// leader epochs, as applications do that commit by hand.
+func (t *topic) consume(ctx context.Context, g groupType) error {
+	opts := []kgo.Opt{kgo.ShareGroup(t.group(g))}
+	if g != shareGroup {
+		opts = []kgo.Opt{kgo.ConsumerGroup(t.group(g)), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(),
+			kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(12 * time.Second), kgo.RebalanceTimeout(20 * time.Second),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}
+	}
+	if g == consumerGroup {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	client := t.w.client(append(opts, kgo.ConsumeTopics(t.name), kgo.MetadataMaxAge(30*time.Second))...)
+	defer client.CloseAllowingRebalance()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second+rand.N(time.Minute))
+	defer cancel()
+	for wait.Sleep(ctx, rand.N(3*time.Second)) {
+		fetches := client.PollFetches(ctx)
+		records := fetches.Records()
+		var read []string
+		for _, r := range records {
+			if broken := t.ledger.deliver(g, r); broken != nil {
+				t.w.fail(broken.kind, "group %s: %s", t.group(g), broken.text)
+			}
+			read = append(read, fmt.Sprintf("%d:%v", numberOf(r), position{r.Partition, r.Offset}))
+			r.LeaderEpoch = -1
+		}
+		err := fetches.Err()
+		if g != shareGroup && len(records) > 0 { // the next poll of a share group acknowledges its records
+			err = client.CommitRecords(ctx, records...)
+		}
+		client.AllowRebalance()
+		t.w.detail("%s has read %v: %v", t.group(g), read, err)
+	}
+	return nil
+}
+
+// awaitGroups waits until each group has got all records so far.
+func (t *topic) awaitGroups() {
+	now := time.Now()
+	for g := range groupTypes {
+		t.w.await(skipped, "group "+t.group(g), func(context.Context) error { return t.ledger.unread(g, now) })
+	}
+}
+
+// configureShareGroup lets the share group read what the other groups read.
+func (t *topic) configureShareGroup() {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: t.group(shareGroup),
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
+			{Name: "share.isolation.level", Value: new("read_committed")},
+		},
+	}
+	t.w.request("configure "+resource.ResourceName, func(ctx context.Context, client *kgo.Client) error {
+		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	})
+	t.w.sleep(2 * time.Second) // the other brokers learn it after the response
+}

@@ -1,0 +1,255 @@
+package whole
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// unsyncedFor is the time whose writes a power cut of all machines may lose, by the manual.
+const unsyncedFor = 35 * time.Second
+
+// cause runs a fault, and waits until the cluster has recovered. The promises are for one fault at a time.
+func (w *world) cause(name string, fault func(*world)) {
+	w.calmly(func() {
+		w.note("fault: %s", name)
+		w.faults.Add(1)
+		fault(w)
+		w.awaitRecovery()
+	})
+}
+
+// outage is the time of a fault. The longest outlast each timeout of the brokers.
+func (w *world) outage() {
+	w.sleep(aWhile(cmp.Or(w.plan.longestOutage, 12*time.Second)))
+	w.note("  the outage ends")
+}
+
+func (w *world) anyBroker() *machine { return oneOf(w.brokers()) }
+
+func (w *world) anyDisk() (*machine, int) {
+	m, i := w.anyBroker(), rand.N(len(logDirs))
+	w.note("  it hits %s of broker %d", logDirs[i], m.id)
+	return m, i
+}
+
+// inTurn runs steps in a random order, with pauses.
+func (w *world) inTurn(steps []func()) {
+	for _, i := range rand.Perm(len(steps)) {
+		steps[i]()
+		w.sleep(aWhile(2 * time.Second))
+	}
+}
+
+func (w *world) restartOne() {
+	m := w.anyBroker()
+	m.shutDown()
+	w.outage()
+	m.start()
+}
+
+func (w *world) killOne() {
+	m := w.anyBroker()
+	m.kill()
+	w.outage()
+	m.start()
+}
+
+func (w *world) killDuringStart() {
+	m := w.anyBroker()
+	for range 2 {
+		m.kill()
+		m.start()
+		w.sleep(aWhile(2 * time.Second))
+	}
+}
+
+// stopSeveral kills or shuts down two or more brokers, in any order.
+func (w *world) stopSeveral() {
+	var stops, starts []func()
+	all := w.shuffledBrokers()
+	for _, m := range all[:2+rand.N(len(all)-1)] {
+		stops, starts = append(stops, oneOf([]func(){m.kill, m.shutDown})), append(starts, m.start)
+	}
+	w.inTurn(stops)
+	w.outage()
+	w.inTurn(starts)
+}
+
+// killAllBut kills the other brokers at once, and returns their starts.
+func (w *world) killAllBut(spared *machine) (starts []func()) {
+	w.eachBroker(func(m *machine) {
+		if m != spared {
+			m.kill()
+			starts = append(starts, m.start)
+		}
+	})
+	return starts
+}
+
+func (w *world) killAll() {
+	starts := w.killAllBut(nil)
+	w.outage()
+	w.inTurn(starts)
+}
+
+// bringBack ends the outage of a broker that has lost records. Sometimes the others are killed, too, so that no leader
+// knows more.
+func (w *world) bringBack(m *machine, start func()) {
+	starts := []func(){start}
+	if rand.N(3) == 0 {
+		starts = append(starts, w.killAllBut(m)...)
+	}
+	w.outage()
+	w.inTurn(starts)
+}
+
+func (w *world) cutPowerOfOne() {
+	m := w.anyBroker()
+	w.bringBack(m, m.cutPower())
+}
+
+func (w *world) cutPowerOfAll() { w.blackOut(func() {}) }
+
+// blackOut cuts the power of all machines. A script can change their disks while they are off.
+func (w *world) blackOut(meanwhile func()) {
+	var boots []func()
+	w.eachBroker(func(m *machine) { boots = append(boots, m.cutPower()) })
+	if !w.plan.syncsEachBatch() {
+		w.noteBlackout()
+	}
+	meanwhile()
+	w.outage()
+	w.inTurn(boots)
+}
+
+func (w *world) noteBlackout() {
+	now := time.Now()
+	w.lastBlackout.set(now)
+	for _, t := range w.allTopics() {
+		t.ledger.eachSince(now.Add(-unsyncedFor), func(e *entry) {
+			if e.fate != doubtful {
+				e.become(unsynced)
+			}
+		})
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.blackouts = append(w.blackouts, now)
+}
+
+// mayHaveLost reports whether all machines have lost power soon after a write.
+func (w *world) mayHaveLost(written time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.blackouts, func(at time.Time) bool { return at.After(written) && at.Sub(written) < unsyncedFor })
+}
+
+// trashLacksReplica reports whether a topic has lost a disk while it was in the trash. Nothing replicates it there, so
+// the cluster has not recovered from that fault.
+func (w *world) trashLacksReplica() bool {
+	return slices.ContainsFunc(w.allTopics(), func(t *topic) bool {
+		since := t.trashedAt.Load()
+		return since != nil && w.lastDiskLoss.after(*since)
+	})
+}
+
+// restartWith kills a broker, and gives it another disk if the cluster can bear that.
+func (w *world) restartWith(m *machine, i int, d *disk) {
+	m.kill()
+	if w.trashLacksReplica() {
+		m.start()
+		return
+	}
+	m.replaceDisk(i, d)
+	w.bringBack(m, m.start)
+	w.awaitRecovery()
+	w.lastDiskLoss.set(time.Now())
+}
+
+func (w *world) loseDisk() {
+	m, i := w.anyDisk()
+	w.restartWith(m, i, newDisk())
+}
+
+// rollBackDisk starts a broker with an older copy of a log dir.
+func (w *world) rollBackDisk() {
+	m, i := w.anyDisk()
+	older := newDisk().withFiles(m.allDisks()[i].files.Clone())
+	w.sleep(aWhile(20 * time.Second))
+	w.restartWith(m, i, older)
+}
+
+func (w *world) failDisk() {
+	m, i := w.anyDisk()
+	m.allDisks()[i].set(diskFails)
+	w.outage()
+	oneOf([]func(){m.kill, m.shutDown})()
+	m.allDisks()[i].set(diskWorks)
+	m.start()
+}
+
+func (w *world) hangDisk() {
+	m, i := w.anyDisk()
+	m.allDisks()[i].set(oneOf([]diskState{diskHangsSyncs, diskHangsWrites}))
+	w.outage()
+	m.allDisks()[i].set(diskWorks)
+}
+
+// fillDisks lets another program fill the disks of some brokers: beyond the limit of the trash, below the floor, or to
+// the last byte.
+func (w *world) fillDisks() {
+	all, leave := w.shuffledBrokers(), oneOf([]int64{diskBytes / 10, 1 << 20, 0})
+	w.lastFullDisk.set(time.Now().Add(time.Hour))
+	for _, m := range all[:1+rand.N(len(all))] {
+		w.note("  the disks of broker %d have %d bytes left", m.id, leave)
+		for _, d := range m.allDisks() {
+			d.fill(leave)
+			defer d.foreign.Store(0)
+		}
+	}
+	w.outage()
+	w.lastFullDisk.set(time.Now().Add(time.Second)) // brokers read the free space twice a second
+}
+
+// isolate cuts a broker off from the others and from the store. Clients still reach it.
+func (w *world) isolate() {
+	m := w.anyBroker()
+	w.note("  it hits broker %d", m.id)
+	defer m.cutLinks(m.peers()...)()
+	w.cutStoreOff(m)
+}
+
+// cutLink stops the packets from one broker to another, and sometimes those back.
+func (w *world) cutLink() {
+	pair, bothWays := w.shuffledBrokers(), rand.N(2) == 0
+	w.note("  from broker %d to %d, both ways: %v", pair[0].id, pair[1].id, bothWays)
+	defer w.net.Cut(pair[0].host(), pair[1].host())()
+	if bothWays {
+		defer w.net.Cut(pair[1].host(), pair[0].host())()
+	}
+	w.outage()
+}
+
+func (w *world) cutStoreOff(from ...*machine) {
+	for _, m := range from {
+		m.process.Load().store.Disconnect()
+	}
+	w.outage()
+	for _, m := range from {
+		m.process.Load().store.Reconnect()
+	}
+}
+
+func (w *world) stopStore()          { w.cutStoreOff(w.brokers()...) }
+func (w *world) loseStoreResponses() { w.raise(&w.store.lossy) }
+func (w *world) slowDownStore()      { w.raise(&w.store.slow) }
+func (w *world) stopBucket()         { w.raise(&w.bucket.down) }
+
+func (w *world) raise(fault *atomic.Bool) {
+	fault.Store(true)
+	w.outage()
+	fault.Store(false)
+}

@@ -1,0 +1,126 @@
+package whole
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// view is what read_committed returns from one replica of each partition.
+type view struct {
+	began      time.Time // it reaches beyond all records that were confirmed before
+	brokers    []int32   // by partition
+	partitions [][]*kgo.Record
+}
+
+func (l *ledger) violation(kind violationKind, e *entry, format string, args ...any) *violation {
+	return &violation{kind, l.describe(e) + " " + fmt.Sprintf(format, args...)}
+}
+
+// mayBeCompacted needs mu.
+func (l *ledger) mayBeCompacted(e *entry) bool {
+	return l.compacted && (e.successor != 0 || e.isTombstone)
+}
+
+// see notes that a reader has got a record. So its whole transaction is committed. It needs mu.
+func (l *ledger) see(r *kgo.Record) *violation {
+	e, at := l.entries[numberOf(r)], position{r.Partition, r.Offset}
+	switch {
+	case e.outcome == notCommitted:
+		return l.violation(uncommitted, e, "was read at %v", at)
+	case e.isTombstone != (r.Value == nil), r.Value != nil && !bytes.Equal(r.Value, valueOf(e.number)):
+		return l.violation(lost, e, "has the value %q at %v", r.Value, at)
+	}
+	e.confirm()
+	for _, number := range e.transaction {
+		l.entries[number].confirm()
+	}
+	return nil
+}
+
+// deliver notes that a group has got a record.
+func (l *ledger) deliver(group groupType, r *kgo.Record) *violation {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entries[numberOf(r)].readBy[group] = true
+	return l.see(r)
+}
+
+// judge compares a view with the ledger. A record in doubt that the view has must stay from then on.
+func (l *ledger) judge(v view) *violation {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	found := map[int]position{}
+	for _, records := range v.partitions {
+		if broken := l.judgePartition(records, found); broken != nil {
+			return broken
+		}
+	}
+	isDue := func(e *entry) bool { return e.fate == kept && e.confirmedBefore(v.began) }
+	for _, e := range l.entries {
+		at, isThere := found[e.number]
+		next := l.entries[e.successor]
+		_, hasNext := found[e.successor]
+		switch {
+		case !isThere && isDue(e) && !l.mayBeCompacted(e):
+			return l.violation(lost, e, "is missing")
+		case !isThere:
+		case l.compacted && next.isTombstone && !hasNext && isDue(next) && !next.mayHaveMoved &&
+			next.at.partition == at.partition:
+			return l.violation(revivedKey, e, "is at %v without its tombstone, %s", at, l.describe(next))
+		case e.fate != kept && e.fateAt.Before(v.began):
+			e.become(kept)
+		}
+	}
+	return nil
+}
+
+// judgePartition checks the records that are there, and adds them to found. It needs mu.
+func (l *ledger) judgePartition(records []*kgo.Record, found map[int]position) *violation {
+	last := map[int]int{} // by producer
+	for _, r := range records {
+		if broken := l.see(r); broken != nil {
+			return broken
+		}
+		e, at := l.entries[numberOf(r)], position{r.Partition, r.Offset}
+		first, isTwice := found[e.number]
+		found[e.number] = at
+		switch {
+		case isTwice:
+			return l.violation(doubled, e, "is at %v and at %v", first, at)
+		case e.fate == deleted:
+			return l.violation(revived, e, "is at %v", at)
+		case e.mayHaveMoved || e.at == nowhere:
+		case e.at != at:
+			return l.violation(misplaced, e, "is at %v", at)
+		case e.number < last[e.producer]:
+			return l.violation(misplaced, e, "follows record %d of its producer", last[e.producer])
+		default:
+			last[e.producer] = e.number
+		}
+	}
+	return nil
+}
+
+// unread returns an error if a group has not got a record that was confirmed before a time.
+func (l *ledger) unread(group groupType, before time.Time) (err error) {
+	l.each(func(e *entry) {
+		isDue := e.fate == kept && e.confirmedBefore(before) && !e.wasHidden && !l.mayBeCompacted(e)
+		if err == nil && isDue && !e.readBy[group] {
+			err = fmt.Errorf("it lacks %s", l.describe(e))
+		}
+	})
+	return err
+}
+
+// lostInBlackout describes a confirmed record that no view has had since a power cut, or returns "".
+func (l *ledger) lostInBlackout() (text string) {
+	l.each(func(e *entry) {
+		if e.fate == unsynced && e.outcome == confirmed && !l.mayBeCompacted(e) {
+			text = l.describe(e)
+		}
+	})
+	return text
+}

@@ -1,0 +1,48 @@
+package whole
+
+import (
+	"flag"
+	"slices"
+)
+
+var strictFlag = flag.Bool("whole.strict", false, "let the known bugs fail the test")
+
+// bug describes a fault of klamm that is not fixed yet.
+type bug string
+
+const (
+	missedTombstone     bug = "a replica that was away during a compaction serves deleted keys"
+	orphanedTransaction bug = "after a power cut of all brokers, a transaction hangs or its records become committed"
+	groupBeyondEnd      bug = "after a power cut of all brokers, a group skips later records"
+	silentLoss          bug = "after a power cut of all brokers, the doctor reports no loss"
+	unsyncedOffsets     bug = "a power cut of all brokers after a restore loses old committed offsets"
+)
+
+// knownBugs must be empty for a release. A seed that meets one of them ends there, and does not fail. Each has a
+// script that fails when the bug is gone, so that its row goes with it.
+var knownBugs = []struct {
+	bug   bug
+	kinds []violationKind
+	when  func(*world) bool
+}{
+	{missedTombstone, []violationKind{revivedKey}, func(w *world) bool { return w.faults.Load() > 0 }},
+	{orphanedTransaction, []violationKind{unreadable, uncommitted}, afterBlackout},
+	{groupBeyondEnd, []violationKind{skipped}, afterBlackout},
+	{silentLoss, []violationKind{unreported}, afterBlackout},
+	{unsyncedOffsets, []violationKind{wrongOffset}, afterBlackout},
+}
+
+func afterBlackout(w *world) bool { return w.lastBlackout.isSet() }
+
+// knownBug returns the bug that explains the violation of a run, or "".
+func (w *world) knownBug() bug {
+	if w.violation == nil || *strictFlag {
+		return ""
+	}
+	for _, known := range knownBugs {
+		if slices.Contains(known.kinds, w.violation.kind) && known.when(w) {
+			return known.bug
+		}
+	}
+	return ""
+}

@@ -1,0 +1,28 @@
+package whole
+
+import (
+	"testing"
+
+	"klamm/internal/testkit/simtime"
+)
+
+// This is the only script that also runs with an unchanged Go. It then takes real time.
+func TestADeletedTopicComesBackWhileItsApplicationsRun(t *testing.T) {
+	play := simulate
+	if !simtime.Available {
+		play = run
+	}
+	play(t, with("auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.startApplications()
+		orders.produce(50)
+		orders.commit()
+		orders.delete()
+		orders.produce(80) // to the stand-in
+		orders.restore()
+		orders.checkReplicas()
+		orders.consumers.stop() // franz-go needs a restart if it has seen the stand-in first
+		orders.startConsumers()
+		orders.awaitGroups()
+	})
+}

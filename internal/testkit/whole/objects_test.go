@@ -1,0 +1,86 @@
+package whole
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"klamm/internal/base/objstore"
+)
+
+const bucketURL = "s3://simulated/backup?endpoint=http://127.0.3.1"
+
+// objects is the bucket.
+type objects struct {
+	down atomic.Bool
+
+	mu    sync.Mutex
+	byKey map[string][]byte
+}
+
+func newObjects() *objects { return &objects{byKey: map[string][]byte{}} }
+
+// bucketClient is the objstore.Store of a process.
+type bucketClient struct {
+	*objects
+	dead *atomic.Bool
+}
+
+// call can fail before or after its effect.
+func (c bucketClient) call(ctx context.Context, effect func()) error {
+	if err := c.travel(ctx); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	effect()
+	c.mu.Unlock()
+	return c.travel(ctx)
+}
+
+func (c bucketClient) travel(ctx context.Context) error {
+	lag(15 * time.Millisecond)
+	if c.dead.Load() || c.down.Load() {
+		return syscall.ECONNRESET
+	}
+	return ctx.Err()
+}
+
+func (c bucketClient) Put(ctx context.Context, key string, data []byte) error {
+	return c.call(ctx, func() { c.byKey[key] = append([]byte{}, data...) })
+}
+
+func (c bucketClient) Delete(ctx context.Context, key string) error {
+	return c.call(ctx, func() { delete(c.byKey, key) })
+}
+
+func (c bucketClient) Get(ctx context.Context, key string) (data []byte, _ error) {
+	if err := c.call(ctx, func() { data = slices.Clone(c.byKey[key]) }); err != nil {
+		return nil, err
+	}
+	if data == nil {
+		return nil, fmt.Errorf("%s: %w", key, objstore.ErrNotFound)
+	}
+	return data, nil
+}
+
+func (c bucketClient) ReadAt(ctx context.Context, key string, dst []byte, position int64) error {
+	data, err := c.Get(ctx, key)
+	if err == nil && copy(dst, data[min(int(position), len(data)):]) < len(dst) {
+		err = fmt.Errorf("%s: %w", key, objstore.ErrShort)
+	}
+	return err
+}
+
+func (c bucketClient) List(ctx context.Context, folder, after string) (keys []string, _ error) {
+	if err := c.call(ctx, func() { keys = slices.Sorted(maps.Keys(c.byKey)) }); err != nil {
+		return nil, err
+	}
+	prefix := strings.TrimSuffix(folder, "/") + "/"
+	return slices.DeleteFunc(keys, func(key string) bool { return !strings.HasPrefix(key, prefix) || key <= after }), nil
+}

@@ -1,0 +1,172 @@
+package whole
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/broker/bucket"
+	"klamm/internal/broker/bucket/round"
+	"klamm/internal/coord"
+	"klamm/internal/coord/migrate"
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/archive"
+	"klamm/internal/tools/ops"
+)
+
+// awaitPoint waits for a whole restore point that began after the returned time.
+func (w *world) awaitPoint() time.Time {
+	now := time.Now()
+	w.command("wait for a restore point", func(ctx context.Context, tools *ops.Client) error {
+		status, err := tools.Bucket(ctx)
+		if err == nil && !status.Point.After(now) {
+			err = fmt.Errorf("there is none; error %q, behind %q", status.Error, status.FirstBehind)
+		}
+		return err
+	})
+	return now
+}
+
+// download restores a topic from the bucket under this name. It returns false if a full disk has ended that.
+func (t *topic) download(source cluster.TopicID) (ok bool) {
+	began, request := time.Now(), klammapi.BucketRestore{Topic: source.String(), As: t.name}
+	t.trashedAt.Store(&began)
+	var plan *klammapi.BucketTopic
+	t.w.calmly(func() { // replicas only go to running brokers, and the promises need three
+		t.w.command("begin to download "+t.name, func(ctx context.Context, tools *ops.Client) (err error) {
+			plan, err = tools.PlanBucketRestore(ctx, request)
+			if err != nil {
+				return err
+			}
+			return tools.BeginBucketRestore(ctx, request, plan)
+		})
+	})
+	t.w.command("download "+t.name, func(ctx context.Context, tools *ops.Client) error {
+		err := tools.AwaitBucketRestore(ctx, plan, func(klammapi.BucketDownload) {})
+		ok = err == nil
+		switch {
+		case ok:
+			return t.adopt(ctx)
+		case t.gaveWay(ctx, tools, began):
+			return nil
+		}
+		return err
+	})
+	return ok
+}
+
+// purgeAndDownload brings a purged topic back from the bucket.
+func (t *topic) purgeAndDownload() {
+	if t.w.plan.autoCreates() { // producers would take the name
+		defer t.startProducers()
+		t.w.once(func() { t.producers.stop() })
+	}
+	point := t.w.awaitPoint()
+	t.withoutConsumers(func() {
+		t.delete()
+		t.purge()
+		if !t.download(t.id) {
+			t.createAgain()
+			return
+		}
+		t.checkParkedOffset()
+		t.awaitWrites()
+		t.trashedAt.Store(nil)
+		t.ledger.doubtSince(point)
+	})
+}
+
+// downloadCopy restores the topic beside itself.
+func (t *topic) downloadCopy() {
+	point := t.w.awaitPoint()
+	second := &topic{w: t.w, name: fmt.Sprint(t.name, "-copy", t.ledger.newProducer())}
+	if !second.download(t.id) {
+		return
+	}
+	second.ledger = t.ledger.clone()
+	second.ledger.doubtSince(point)
+	t.w.calmly(second.checkReplicas) // faults do not know its ledger
+	second.delete()
+	second.purge()
+}
+
+// rebuild loses all disks and the coordination store while the applications run, and restores the cluster from the
+// bucket.
+func (w *world) rebuild() {
+	began := time.Now()
+	point := w.awaitPoint()
+	w.sleep(aWhile(20 * time.Second))
+	w.calmly(func() {
+		w.eachBroker((*machine).kill)
+		for _, t := range w.allTopics() {
+			t.producers.stop()
+			t.consumers.stop()
+			t.ledger.doubtSince(point)
+		}
+		w.eachBroker((*machine).replaceDisks)
+		w.store = newStore()
+		w.await(stuck, "restore the cluster", w.restoreMetadata)
+		w.eachBroker((*machine).start)
+		w.sleep(aWhile(4 * time.Second))
+		interrupted := oneOf(w.brokers())
+		interrupted.kill()
+		interrupted.start()
+		w.awaitRecovery()
+		w.command("adopt the bucket", func(ctx context.Context, tools *ops.Client) error { return tools.AdoptBucket(ctx) })
+		for _, t := range w.allTopics() {
+			t.checkReplicas()
+			t.checkParkedOffset()
+			if !w.lastBlackout.after(began) {
+				t.checkTransactionsAreWhole(began)
+			}
+			t.startApplications()
+		}
+	})
+}
+
+// restoreMetadata takes the steps of `klamm cluster restore URL`.
+func (w *world) restoreMetadata(ctx context.Context) error {
+	source := bucketClient{w.bucket, new(atomic.Bool)}
+	_, key, err := archive.Newest(ctx, source, time.Time{})
+	if err != nil {
+		return err
+	}
+	point, err := archive.Load(ctx, source, key)
+	if err != nil {
+		return err
+	}
+	backup, err := bucket.ReadState(ctx, source, point)
+	if err != nil {
+		return err
+	}
+	about := round.Describe(point, bucketURL, nil)
+	about.Rebuild = &coord.Rebuild{}
+	backup.Tree.Add(coord.Node{Path: coord.BucketPath, Data: coord.EncodeBucket(about)})
+	tree, err := backup.Restorable()
+	if err != nil {
+		return err
+	}
+	var brokers []cluster.BrokerID
+	w.eachBroker(func(m *machine) { brokers = append(brokers, cluster.BrokerID(m.id)) })
+	tree, err = bucket.RebuiltState(tree, point, brokers)
+	if err != nil {
+		return err
+	}
+	_, err = migrate.Copy(ctx, tree, w.store.connect(), nil)
+	return err
+}
+
+// checkTransactionsAreWhole looks at the transactions that began after a time. A check must have come before, which
+// ends the doubt about the records that are there.
+func (t *topic) checkTransactionsAreWhole(since time.Time) {
+	l := t.ledger
+	l.each(func(e *entry) {
+		for _, number := range e.transaction {
+			if other := l.entries[number]; e.sentAt.After(since) && e.fate == kept && other.fate != kept {
+				t.w.fail(torn, "%s has %s without %s", t.name, l.describe(e), l.describe(other))
+			}
+		}
+	})
+}

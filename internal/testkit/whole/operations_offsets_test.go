@@ -1,0 +1,72 @@
+package whole
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/tools/ops"
+)
+
+// parkedOffset is the committed offset in partition 0 of a group that does not run. So the test knows it exactly.
+type parkedOffset struct {
+	offset    int64 // -1 for none
+	writtenAt time.Time
+}
+
+func (t *topic) parkedGroup() string { return t.name + "-parked" }
+
+// commit moves the parked group to the end.
+func (t *topic) commit() {
+	records := t.check().partitions[0]
+	t.parked = parkedOffset{records[len(records)-1].Offset + 1, time.Now()}
+	t.w.once(func() {
+		t.w.request(fmt.Sprint("commit ", t.parked.offset, " for ", t.parkedGroup()), func(ctx context.Context, client *kgo.Client) error {
+			var offsets kadm.Offsets
+			offsets.AddOffset(t.name, 0, t.parked.offset, -1)
+			return kadm.NewClient(client).CommitAllOffsets(ctx, t.parkedGroup(), offsets)
+		})
+	})
+}
+
+// checkParkedOffset accepts errors, but no wrong offset, not even for a moment.
+func (t *topic) checkParkedOffset() {
+	var got int64
+	t.w.request("fetch the offset of "+t.parkedGroup(), func(ctx context.Context, client *kgo.Client) error {
+		req := kmsg.OffsetFetchRequest{Group: t.parkedGroup(),
+			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: t.name, Partitions: []int32{0}}}}
+		resp, err := req.RequestWith(ctx, client)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return err
+		}
+		got = resp.Topics[0].Partitions[0].Offset
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	if got != t.parked.offset && !t.w.mayHaveLost(t.parked.writtenAt) {
+		t.w.fail(wrongOffset, "%s has offset %d, want %d", t.parkedGroup(), got, t.parked.offset)
+	}
+}
+
+func (t *topic) deleteGroupAndUndo() {
+	t.commit()
+	began := time.Now()
+	t.w.once(func() {
+		t.w.request("delete "+t.parkedGroup(), func(ctx context.Context, client *kgo.Client) error {
+			resp, err := kadm.NewClient(client).DeleteGroup(ctx, t.parkedGroup())
+			return except(cmp.Or(err, resp.Err), kerr.GroupIDNotFound)
+		})
+	})
+	t.w.sleep(aWhile(20 * time.Second))
+	t.w.undo("the deletion of "+t.parkedGroup(), began, func(e ops.UndoEntry) bool {
+		return e.Kind == "offsets" && e.Group == t.parkedGroup()
+	})
+}

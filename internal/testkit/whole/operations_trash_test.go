@@ -1,0 +1,157 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/tools/ops"
+)
+
+// delete names the topic by its id, so that a second attempt cannot hit a stand-in.
+func (t *topic) delete() {
+	t.trashedAt.Store(new(time.Now()))
+	t.formerIDs = append(t.formerIDs, t.id)
+	attempts := 0
+	t.w.once(func() {
+		t.w.request("delete "+t.name, func(ctx context.Context, client *kgo.Client) error {
+			attempts++
+			req := kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.id}}, TimeoutMillis: 2000}
+			resp, err := req.RequestWith(ctx, client)
+			if err != nil {
+				return err
+			}
+			err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+			if attempts > 1 {
+				return except(err, kerr.UnknownTopicID)
+			}
+			return err
+		})
+	})
+}
+
+func (t *topic) isInTrash(ctx context.Context, tools *ops.Client) (bool, error) {
+	all, err := tools.DeletedTopics(ctx)
+	return slices.ContainsFunc(all, func(d ops.DeletedTopic) bool { return d.TopicID == t.id.String() }), err
+}
+
+// restore brings the deleted topic back, with the records of its stand-in if there is one.
+func (t *topic) restore() { t.restoreWith(ops.Restore{}) }
+
+func (t *topic) restoreWith(how ops.Restore) {
+	deletedAt, isFinal := *t.trashedAt.Load(), false
+	how.Topic = t.id.String()
+	t.w.once(func() {
+		t.w.command("restore "+t.name, func(ctx context.Context, tools *ops.Client) error {
+			inTrash, err := t.isInTrash(ctx, tools)
+			if inTrash {
+				_, err = tools.RestoreTopic(ctx, how, false)
+			}
+			if inTrash || err != nil {
+				return err
+			}
+			if id, _ := tools.TopicID(ctx, t.name); id == how.Topic {
+				return nil
+			}
+			isFinal = t.gaveWay(ctx, tools, deletedAt)
+			if !isFinal {
+				return errors.New("the topic is neither in the trash nor back")
+			}
+			return nil
+		})
+		if !isFinal {
+			t.checkParkedOffset() // at once, as a waiting consumer would
+		}
+	})
+	if isFinal {
+		t.startOver()
+		return
+	}
+	t.awaitWrites()
+	t.trashedAt.Store(nil)
+	if !t.w.plan.autoCreates() {
+		return
+	}
+	t.ledger.eachSince(deletedAt, func(e *entry) {
+		e.mayHaveMoved, e.confirmedAt = true, time.Now() // the copy is a new write, which is not synced yet
+		if how.Swap || t.w.lastBlackout.after(deletedAt) {
+			e.become(doubtful)
+		}
+	})
+}
+
+// startOver follows a deletion that has become final while consumers ran. They may have committed their old positions
+// for a stand-in, so that goes, too.
+func (t *topic) startOver() {
+	t.withoutConsumers(func() {
+		t.createAgain()
+		t.purgeAndCreate()
+	})
+}
+
+// createAgain gives the name of a topic that is gone for good to a new one.
+func (t *topic) createAgain() {
+	deletedAt := *t.trashedAt.Load()
+	t.create()
+	t.awaitWrites()
+	t.ledger.each(func(e *entry) {
+		if e.confirmedBefore(deletedAt) {
+			e.become(deleted)
+		} else {
+			e.become(doubtful)
+		}
+	})
+	t.parked = parkedOffset{offset: -1}
+}
+
+func (t *topic) purge() {
+	t.w.command("purge "+t.name, func(ctx context.Context, tools *ops.Client) error {
+		inTrash, err := t.isInTrash(ctx, tools)
+		if inTrash {
+			_, err = tools.PurgeTopic(ctx, t.id.String(), false)
+		}
+		return err
+	})
+}
+
+func (t *topic) deleteAndRestore() {
+	t.delete()
+	t.w.sleep(aWhile(40 * time.Second))
+	t.restore()
+}
+
+// deleteAndSwap leaves the records of a stand-in in the trash.
+func (t *topic) deleteAndSwap() {
+	t.delete()
+	t.w.sleep(aWhile(40 * time.Second))
+	t.restoreWith(ops.Restore{Swap: true})
+}
+
+func (t *topic) purgeAndCreate() {
+	t.withoutConsumers(func() {
+		t.delete()
+		t.w.sleep(aWhile(10 * time.Second))
+		t.purge()
+		t.createAgain()
+	})
+}
+
+func (t *topic) expireAndCreate() {
+	t.alter("trash.retention.ms=10000")
+	t.withoutConsumers(func() {
+		t.delete()
+		t.w.command("see "+t.name+" expire", func(ctx context.Context, tools *ops.Client) error {
+			inTrash, err := t.isInTrash(ctx, tools)
+			if inTrash {
+				return errors.New("it is in the trash")
+			}
+			return err
+		})
+		t.createAgain()
+	})
+}

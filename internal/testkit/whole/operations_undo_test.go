@@ -1,0 +1,127 @@
+package whole
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+// truncate deletes a random part of each partition with DeleteRecords, and returns those records.
+func (t *topic) truncate() (gone []*kgo.Record) {
+	starts := map[int32]int64{}
+	for p, records := range t.check().partitions {
+		n := 1 + rand.N(len(records))
+		starts[int32(p)], gone = records[n-1].Offset+1, append(gone, records[:n]...)
+	}
+	t.truncateAt(starts, gone)
+	return gone
+}
+
+func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
+	began := time.Now()
+	t.w.once(func() {
+		t.w.command(fmt.Sprint("truncate ", t.name, " ", starts), func(ctx context.Context, tools *ops.Client) error {
+			_, err := tools.TruncateTopic(ctx, t.name, starts)
+			return err
+		})
+	})
+	t.ledger.change(func(e *entry) { e.fate, e.wasHidden = deleted, true }, gone...)
+	if t.w.lastBlackout.after(began) { // other records may have got the offsets
+		t.ledger.doubtSince(began)
+	}
+}
+
+// undo takes back the open changes since a time that match. It returns false if there were none.
+func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) bool) (found bool) {
+	w.once(func() {
+		w.command("undo "+what, func(ctx context.Context, tools *ops.Client) error {
+			list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
+			for _, e := range list.Entries { // the newest first
+				isOpen := e.State == "open" || e.State == "applying"
+				if err == nil && isOpen && !e.At.Before(since.Truncate(time.Millisecond)) && matches(e) {
+					found = true
+					_, err = tools.Undo(ctx, e.ID, false)
+				}
+			}
+			return err
+		})
+	})
+	return found
+}
+
+// undoRecords takes back the changes of the topic. It returns false if a full disk has made them final.
+func (t *topic) undoRecords(since time.Time) (undone bool) {
+	t.w.undo("the changes of "+t.name, since, func(e ops.UndoEntry) bool { return e.OfRecords() && e.Topic == t.name })
+	undone = true
+	if t.w.lastFullDisk.after(since) {
+		t.w.calmly(func() {
+			t.w.command("read the audit log", func(ctx context.Context, tools *ops.Client) error {
+				undone = !t.gaveWay(ctx, tools, since)
+				return nil
+			})
+		})
+	}
+	return undone
+}
+
+// meanwhile does something else with a topic that has hidden records. It returns false if the topic has not survived.
+func (t *topic) meanwhile() bool {
+	id := t.id
+	t.w.sleep(aWhile(time.Minute))
+	oneOf([]func(){func() {}, t.reassign, t.moveToLogDir, t.deleteAndRestore})()
+	return t.id == id
+}
+
+// unhide tells the ledger that an undo has brought records back.
+func (t *topic) unhide(records []*kgo.Record) {
+	t.ledger.change(func(e *entry) {
+		e.fate = kept
+		if t.w.lastBlackout.after(e.confirmedAt) {
+			e.become(doubtful)
+		}
+	}, records...)
+}
+
+func (t *topic) truncateAndUndo() {
+	began := time.Now()
+	gone := t.truncate()
+	t.check()
+	if t.meanwhile() && t.undoRecords(began) {
+		t.unhide(gone)
+	} else {
+		t.purgeAndCreate()
+	}
+}
+
+func (t *topic) truncateAndPurge() {
+	t.truncate()
+	t.w.once(func() {
+		t.w.command("purge the records of "+t.name, func(ctx context.Context, tools *ops.Client) error {
+			_, err := tools.PurgeUndo(ctx, klammapi.UndoRequest{Topic: t.name})
+			if ops.NotFound.Is(err) {
+				return nil
+			}
+			return err
+		})
+	})
+}
+
+// misconfigureAndUndo changes a setting so that records are removed.
+func (t *topic) misconfigureAndUndo() {
+	began, mistakes := time.Now(), []string{"retention.ms=1", "retention.bytes=1"}
+	if !t.ledger.compacted {
+		mistakes = append(mistakes, "cleanup.policy=compact")
+	}
+	t.alter(oneOf(mistakes))
+	if t.meanwhile() && t.undoRecords(began) {
+		t.ledger.each(func(e *entry) { e.wasHidden = true })
+	} else {
+		t.purgeAndCreate()
+	}
+}

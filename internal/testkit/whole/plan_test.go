@@ -1,0 +1,159 @@
+package whole
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// baseSettings are those of the manual's promises, with few partitions and with timers that fit into a run.
+const baseSettings = `
+	default.replication.factor=3 min.insync.replicas=2 auto.create.topics.enable=false web.listen=
+	etcd.data.dir=/simulated/etcd bucket.url=` + bucketURL + ` bucket.interval.ms=15000 bucket.history.ms=600000
+	offsets.topic.num.partitions=2 transaction.state.log.num.partitions=2 share.coordinator.state.topic.num.partitions=2
+	log.initial.task.delay.ms=2000 log.retention.check.interval.ms=5000 log.segment.delete.delay.ms=5000
+	log.cleaner.backoff.ms=5000 log.cleaner.dedupe.buffer.size=1048576
+	group.initial.rebalance.delay.ms=0 group.share.delivery.count.limit=10 group.share.record.lock.duration.ms=15000
+	group.consumer.min.session.timeout.ms=12000 group.consumer.session.timeout.ms=12000
+	group.share.min.session.timeout.ms=12000 group.share.session.timeout.ms=12000`
+
+const (
+	baseTopicSettings  = "segment.ms=10000 min.cleanable.dirty.ratio=0.01 delete.retention.ms=10000"
+	tombstoneRetention = 10 * time.Second
+)
+
+// choices is the list from which each seed draws.
+var choices = []choice{
+	{name: "restore", operation: (*topic).deleteAndRestore},
+	{name: "swap", operation: (*topic).deleteAndSwap},
+	{name: "purge", operation: (*topic).purgeAndCreate},
+	{name: "expire", operation: (*topic).expireAndCreate},
+	{name: "undo-truncation", operation: (*topic).truncateAndUndo},
+	{name: "purge-records", operation: (*topic).truncateAndPurge},
+	{name: "undo-setting", operation: (*topic).misconfigureAndUndo},
+	{name: "commit", operation: (*topic).commit},
+	{name: "undo-group", operation: (*topic).deleteGroupAndUndo},
+	{name: "reassign", operation: (*topic).reassign},
+	{name: "cancel-reassignment", operation: (*topic).reassignAndCancel},
+	{name: "elect", operation: (*topic).elect},
+	{name: "move-controller", operation: (*topic).moveController},
+	{name: "move-to-log-dir", operation: (*topic).moveToLogDir},
+	{name: "grow", operation: (*topic).grow},
+	{name: "decommission", operation: (*topic).replaceBroker},
+	{name: "download", operation: (*topic).purgeAndDownload},
+	{name: "download-copy", operation: (*topic).downloadCopy},
+	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
+
+	{name: "restart", fault: (*world).restartOne},
+	{name: "kill", fault: (*world).killOne},
+	{name: "kill-during-start", fault: (*world).killDuringStart},
+	{name: "stop-several", fault: (*world).stopSeveral},
+	{name: "kill-all", fault: (*world).killAll},
+	{name: "power-cut", fault: (*world).cutPowerOfOne},
+	{name: "blackout", fault: (*world).cutPowerOfAll},
+	{name: "lost-disk", fault: (*world).loseDisk},
+	{name: "older-disk", fault: (*world).rollBackDisk},
+	{name: "failed-disk", fault: (*world).failDisk},
+	{name: "hung-disk", fault: (*world).hangDisk},
+	{name: "full-disks", fault: (*world).fillDisks},
+	{name: "isolation", fault: (*world).isolate},
+	{name: "cut-link", fault: (*world).cutLink},
+	{name: "store-down", fault: (*world).stopStore},
+	{name: "store-lossy", fault: (*world).loseStoreResponses},
+	{name: "store-slow", fault: (*world).slowDownStore},
+	{name: "bucket-down", fault: (*world).stopBucket},
+
+	{name: "auto-create", setting: ofBrokers("auto.create.topics.enable=true")},
+	{name: "sync-each-batch", setting: ofBrokers("log.flush.interval.messages=1")},
+	{name: "strict-trash", setting: ofBrokers("log.trash.disk.percent=85")},
+	{name: "short-timeouts", setting: ofBrokers("replica.lag.time.max.ms=5000 log.disk.hang.timeout.ms=3000 " +
+		"leader.imbalance.check.interval.seconds=10")},
+	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
+	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
+	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }},
+	{name: "two-topics", setting: func(p *plan) { p.topics = 2 }},
+	{name: "two-members", setting: func(p *plan) { p.members = 2 }},
+	{name: "long-outages", setting: func(p *plan) { p.longestOutage = time.Minute }},
+}
+
+// choice is an operation, a fault or a setting.
+type choice struct {
+	name        string
+	operation   func(*topic)
+	isExclusive bool // no other operation may run beside it
+	fault       func(*world)
+	setting     func(*plan)
+}
+
+func ofBrokers(settings string) func(*plan) {
+	return func(p *plan) { p.brokerSettings += " " + settings }
+}
+
+// plan describes a run. The zero value is three brokers with the base settings.
+type plan struct {
+	names              []string // of its choices
+	operations, faults []choice
+	isRandom           bool
+	shows              bug // which a script must meet
+
+	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
+	brokers, topics, members      int
+	longestOutage                 time.Duration
+}
+
+// with returns the plan that has the named choices.
+func with(names ...string) plan {
+	p := plan{names: names}
+	for _, name := range names {
+		i := slices.IndexFunc(choices, func(c choice) bool { return c.name == name })
+		switch {
+		case i < 0:
+			panic(fmt.Sprintf("there is no choice %q; plan_test.go lists them", name))
+		case choices[i].operation != nil:
+			p.operations = append(p.operations, choices[i])
+		case choices[i].fault != nil:
+			p.faults = append(p.faults, choices[i])
+		default:
+			choices[i].setting(&p)
+		}
+	}
+	return p
+}
+
+// draw returns the names of a seed's choices. They are few, so that the same ones meet many times.
+func draw(seed uint64) (names []string) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	operations, faults := 2+rng.IntN(3), 1+rng.IntN(3)
+	for _, i := range rng.Perm(len(choices)) {
+		switch c := choices[i]; {
+		case c.operation != nil && operations > 0:
+			operations--
+		case c.fault != nil && faults > 0:
+			faults--
+		case c.setting != nil && rng.IntN(3) == 0:
+		default:
+			continue
+		}
+		names = append(names, choices[i].name)
+	}
+	return names
+}
+
+func (p plan) autoCreates() bool {
+	return pairs(p.brokerSettings)["auto.create.topics.enable"] == "true"
+}
+func (p plan) syncsEachBatch() bool {
+	return pairs(p.brokerSettings)["log.flush.interval.messages"] == "1"
+}
+
+// pairs parses settings. A later one replaces an earlier one.
+func pairs(texts ...string) map[string]string {
+	all := map[string]string{}
+	for pair := range strings.FieldsSeq(strings.Join(texts, " ")) {
+		key, value, _ := strings.Cut(pair, "=")
+		all[key] = value
+	}
+	return all
+}

@@ -1,0 +1,102 @@
+package whole
+
+import (
+	"errors"
+	"os"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"klamm/internal/base/vfs"
+)
+
+// prepareBlackout returns a power cut of all machines that loses the writes to one topic from now on, and no others.
+func (w *world) prepareBlackout(topic string) func(*world) {
+	sizes := map[string]int64{}
+	w.eachSegment(topic, func(key string, f vfs.File) { sizes[key] = must(f.Size()) })
+	return func(w *world) {
+		w.eachBroker((*machine).syncDisks)
+		w.blackOut(func() {
+			w.eachSegment(topic, func(key string, f vfs.File) { must(0, f.Truncate(sizes[key])) })
+		})
+	}
+}
+
+func (w *world) eachSegment(topic string, do func(key string, f vfs.File)) {
+	for _, m := range w.brokers() {
+		for _, d := range m.allDisks() {
+			for _, dir := range must(d.files.ReadDir(".")) {
+				if !strings.HasPrefix(dir.Name(), topic+"-") {
+					continue
+				}
+				for _, file := range must(d.files.ReadDir(dir.Name())) {
+					if name := path.Join(dir.Name(), file.Name()); path.Ext(name) == ".log" {
+						do(m.host()+"/"+name, must(d.files.OpenFile(name, os.O_RDWR, 0)))
+					}
+				}
+			}
+		}
+	}
+}
+
+// oneSegment keeps a roll from syncing the records of a script.
+const oneSegment = "segment.ms=86400000"
+
+func TestABlackoutCommitsNoOpenTransaction(t *testing.T) {
+	simulate(t, plan{shows: orphanedTransaction}, func(w *world) {
+		orders := w.newTopic("orders")
+		shop := orders.transactionalProducer(w.ctx)
+		must(0, errors.Join(shop.begin(w.ctx), shop.end(w.ctx, kgo.TryCommit)))
+		orders.check()
+		blackout := w.prepareBlackout("__transaction_state")
+		must(0, shop.begin(w.ctx))
+		w.cause("blackout", blackout)
+		orders.startProducers()
+		w.finish()
+	})
+}
+
+func TestAGroupSkipsNothingAfterABlackout(t *testing.T) {
+	simulate(t, plan{shows: groupBeyondEnd, topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.startConsumers()
+		orders.produce(100)
+		blackout := w.prepareBlackout("orders")
+		orders.produce(50)
+		orders.awaitGroups()
+		orders.consumers.stop()
+		w.cause("blackout", blackout)
+		orders.produce(80)
+		orders.startConsumers()
+		orders.awaitGroups()
+	})
+}
+
+func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
+	simulate(t, plan{shows: silentLoss, topicSettings: oneSegment}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(100)
+		blackout := w.prepareBlackout("orders")
+		orders.produce(50)
+		w.sleep(10 * time.Second) // the checkpoint of the high watermarks proves the loss
+		w.cause("blackout", blackout)
+		w.finish()
+	})
+}
+
+func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
+	simulate(t, plan{shows: unsyncedOffsets}, func(w *world) {
+		orders := w.newTopic("orders")
+		orders.commit()
+		orders.delete()
+		w.sleep(unsyncedFor)
+		blackout := w.prepareBlackout("__consumer_offsets")
+		orders.restore()
+		w.sleep(8 * time.Second)
+		w.cause("blackout", blackout)
+		orders.checkParkedOffset()
+	})
+}

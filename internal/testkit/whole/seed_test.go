@@ -1,0 +1,70 @@
+package whole
+
+import (
+	"cmp"
+	"flag"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	timeFlag = flag.Duration("whole.time", 2*time.Minute, "the simulated time in which a seed begins operations and faults")
+	withFlag = flag.String("whole.with", "", "the choices of each seed, with commas, instead of those that it draws")
+)
+
+// TestSeed runs random operations and faults on a cluster whose applications never stop.
+func TestSeed(t *testing.T) {
+	p := with(draw(*seedFlag)...)
+	if *withFlag != "" {
+		p = with(strings.Split(*withFlag, ",")...)
+	}
+	p.isRandom = true
+	simulate(t, p, func(w *world) {
+		w.note("drawn: %s", strings.Join(p.names, ","))
+		var end time.Time
+		actors := []func(){func() { w.causeFaults(end) }}
+		for _, name := range []string{"orders", "payments"}[:cmp.Or(p.topics, 1)] {
+			topic := w.newTopic(name)
+			topic.startApplications()
+			topic.commit()
+			actors = append(actors, func() { topic.operate(end) })
+		}
+		end = time.Now().Add(*timeFlag)
+		w.together(actors...)
+		w.finish()
+	})
+}
+
+func (w *world) causeFaults(end time.Time) {
+	for len(w.plan.faults) > 0 && time.Now().Before(end) {
+		w.sleep(aWhile(10 * time.Second))
+		c := oneOf(w.plan.faults)
+		w.cause(c.name, c.fault)
+	}
+}
+
+func (t *topic) operate(end time.Time) {
+	for len(t.w.plan.operations) > 0 && time.Now().Before(end) {
+		t.w.sleep(aWhile(10 * time.Second))
+		t.perform(oneOf(t.w.plan.operations))
+	}
+}
+
+// perform runs an operation. A check does not always follow, so that the next operation can meet its late effects.
+func (t *topic) perform(c choice) {
+	lock := t.w.operating.RLocker()
+	if c.isExclusive {
+		lock = &t.w.operating
+	}
+	lock.Lock()
+	defer lock.Unlock()
+	t.w.note("operation: %s of %s", c.name, t.name)
+	t.w.operations.Add(1)
+	c.operation(t)
+	if rand.N(2) == 0 {
+		t.checkViews(rand.N(2) == 0)
+		t.checkParkedOffset()
+	}
+}

@@ -1,0 +1,69 @@
+package whole
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/coord/memstore"
+)
+
+// store is the coordination store. It runs outside the brokers, like ZooKeeper or an external etcd.
+type store struct {
+	engine *memstore.Engine
+	lossy  atomic.Bool // some responses to writes are lost, as during an election of etcd
+	slow   atomic.Bool
+}
+
+func newStore() *store { return &store{engine: memstore.New()} }
+
+func (s *store) connect() *storeClient {
+	c := &storeClient{s.engine.Client(), s.engine}
+	c.SetHook(func(memstore.Call) memstore.Fault {
+		lag(2 * time.Millisecond)
+		if s.slow.Load() {
+			time.Sleep(rand.N(200 * time.Millisecond)) // simulated time
+		}
+		return memstore.Fault{LoseAnswer: s.lossy.Load() && rand.N(4) == 0}
+	})
+	return c
+}
+
+// storeClient adds what etcd has and memstore lacks.
+type storeClient struct {
+	*memstore.Client
+	engine *memstore.Engine
+}
+
+func (c *storeClient) Snapshot(ctx context.Context) ([]coord.Node, error) {
+	if _, err := c.Get(ctx, "/"); err != nil {
+		return nil, err
+	}
+	return c.engine.Dump(), nil
+}
+
+func (c *storeClient) EndSession(ctx context.Context, id int64, _ []byte) error {
+	if _, err := c.Get(ctx, "/"); err != nil {
+		return err
+	}
+	c.engine.ExpireSession(id)
+	return nil
+}
+
+func (c *storeClient) OpenSession(ctx context.Context, ttl time.Duration) (coord.Session, error) {
+	opened, err := c.Client.OpenSession(ctx, ttl)
+	if err != nil {
+		return nil, err
+	}
+	return storeSession{opened, c}, nil
+}
+
+// storeSession cannot be closed without a connection.
+type storeSession struct {
+	coord.Session
+	client *storeClient
+}
+
+func (s storeSession) Close(ctx context.Context) error { return s.client.EndSession(ctx, s.ID(), nil) }

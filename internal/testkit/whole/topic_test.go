@@ -1,0 +1,116 @@
+package whole
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
+)
+
+const replicationFactor = 3
+
+// topic is a name with its applications and their model. One goroutine runs its operations, one after the other, and
+// repeats each step until it has certainly happened. So the model needs no search through possible orders.
+type topic struct {
+	w      *world
+	name   string
+	ledger *ledger
+
+	id                   cluster.TopicID
+	formerIDs            []cluster.TopicID
+	partitions           int32
+	producers, consumers applications
+	parked               parkedOffset
+	// trashedAt is the time of the deletion while the topic is in the trash, and otherwise nil.
+	trashedAt atomic.Pointer[time.Time]
+}
+
+// newTopic creates a topic with two partitions. Its applications do not run yet.
+func (w *world) newTopic(name string) *topic {
+	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}}
+	t.ledger.compacted = strings.Contains(t.settings()["cleanup.policy"], "compact")
+	w.addTopic(t)
+	t.create()
+	t.configureShareGroup()
+	return t
+}
+
+func (w *world) addTopic(t *topic) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.topics = append(w.topics, t)
+}
+
+func (t *topic) settings() map[string]string { return pairs(baseTopicSettings, t.w.plan.topicSettings) }
+
+// create ends when a new topic has the name. Producers may be quicker.
+func (t *topic) create() {
+	t.w.once(func() {
+		t.w.command("create "+t.name, func(ctx context.Context, tools *ops.Client) error {
+			wanted := ops.NewTopic{Name: t.name, Partitions: 2, Copies: replicationFactor, Settings: t.settings()}
+			_, refusal := tools.CreateTopic(ctx, wanted, false)
+			if err := t.adopt(ctx); err != nil {
+				return errors.Join(refusal, err)
+			}
+			if refusal == nil {
+				return nil
+			}
+			_, err := tools.ChangeTopicSettings(ctx, t.name, t.settings(), nil, false)
+			return err
+		})
+	})
+	t.trashedAt.Store(nil)
+}
+
+// adopt takes the id and the size of the topic that has the name now, if that is no deleted one.
+func (t *topic) adopt(ctx context.Context) error {
+	client := t.w.client()
+	defer client.Close()
+	listed, err := t.describe(ctx, client)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(t.formerIDs, listed.TopicID) {
+		return errors.New("a broker still lists a deleted topic")
+	}
+	t.id, t.partitions = listed.TopicID, int32(len(listed.Partitions))
+	return nil
+}
+
+func (t *topic) describe(ctx context.Context, client *kgo.Client) (kmsg.MetadataResponseTopic, error) {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &t.name}}}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return kmsg.MetadataResponseTopic{}, err
+	}
+	return resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+// alter changes settings, which are given as KEY=VALUE.
+func (t *topic) alter(settings string) {
+	t.w.once(func() {
+		t.w.command("alter "+t.name+" "+settings, func(ctx context.Context, tools *ops.Client) error {
+			_, err := tools.ChangeTopicSettings(ctx, t.name, pairs(settings), nil, false)
+			return err
+		})
+	})
+}
+
+// gaveWay reports whether a full disk has made a change of the topic final since a time. The audit log must say so.
+func (t *topic) gaveWay(ctx context.Context, tools *ops.Client, since time.Time) bool {
+	if !t.w.lastFullDisk.after(since) {
+		return false
+	}
+	changes, _ := tools.SelectChanges(ctx, klammapi.ChangeQuery{Last: 100, Text: "a disk is full"}) // callers try again
+	return slices.ContainsFunc(changes, func(c klammapi.Change) bool { return c.Topic == t.name && c.At.After(since) })
+}
