@@ -2,11 +2,8 @@
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
-# CI puts gotestsum here, to learn which tests are slow.
-GOTEST ?= go test
-
-.PHONY: build install dist image test race check docs vulncheck sim sim-transactions mutants disasters fuzz bench promises soak stress whole
-.PHONY: upgrade kubernetes record-release workloads interop interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed
+.PHONY: build install dist image check docs vulncheck record-release bench
+.PHONY: release-check interop whole stress mutants soak sim sim-transactions disasters fuzz chaos attack authorization
 
 # Without this, go test tries only a sample of the seeds and cases (internal/testkit/testsize).
 export KLAMM_TESTS = full
@@ -32,11 +29,9 @@ CONTAINER ?= docker
 image:
 	BUILDAH_FORMAT=docker $(CONTAINER) build -t klamm .
 
-test:
-	go test -count=1 ./...
-
-race:
-	KLAMM_TESTS= GORACE=atexit_sleep_ms=0 $(GOTEST) -race -timeout 20m ./...
+# All tests, or the named SUITES. SUITES=list lists them. Some need root.
+release-check:
+	@bash .ci/release-check $(SUITES)
 
 # The tests of PACKAGES that match RUN, COUNT times, beside a busy loop on each core. TAGS=interop is for those in interop/.
 PACKAGES = ./...
@@ -97,42 +92,19 @@ FUZZ = .
 fuzz:
 	bash internal/testkit/fuzz/run.sh $(FUZZTIME) '$(FUZZ)'
 
-# Real clients, Kafka's own tools and jars; installs what is missing through apt, pip, npm and Maven. RUN selects tests by name.
+# The tests with other software that match RUN. It installs what is missing through apt, pip, npm, Maven and micromamba.
 # The tests of each package fill the cores (testcluster.Budget), so the packages run one at a time.
 SETUP = env=$$(bash interop/setup.sh) && eval "$$env"
-INTEROP = $(SETUP) && $(GOTEST) -tags interop
-RUN = .
-# Chromium needs the cores for itself: beside JVMs it cannot draw a page in the time for which that is shown.
-BROWSER_TESTS = ^TestTheConsole(InABrowser|DuringFaults|WhileItWaitsForABroker|WithoutPermissions|WithLongNames)$$
+INTEROP = $(SETUP) && go test -tags interop
+interop: PACKAGES = ./interop/... ./internal/coord/zkstore
 interop:
-ifeq ($(RUN),.)
-	$(INTEROP) -count=1 -parallel 2 -run '$(BROWSER_TESTS)' ./interop
-endif
-	$(INTEROP) -p 1 -count=1 -timeout 40m $(if $(filter .,$(RUN)),-skip '$(BROWSER_TESTS)',-run '$(RUN)') \
-		./interop/... ./internal/coord/zkstore
+	$(if $(RUN),,$(error name a test, as in "make interop RUN=Kcat". "make release-check" runs whole suites))
+	$(INTEROP) -p 1 -count=1 -timeout 0 -run '$(value RUN)' $(PACKAGES)
 
 # The production profile under load for SOAK, with short timers. Nothing may be lost, refused or keep growing.
 SOAK = 30m
 soak:
 	$(INTEROP) -count=1 -timeout 0 -v -run TestSoak ./interop/production -soak $(SOAK)
-
-# The same with the tests that call testsize.SkipUnlessLong. The targets below run some of those at a larger size.
-upgrade kubernetes workloads interop-long authorization attack recorded-tools mixed cluster chaos chaos-mixed: KLAMM_TESTS = long
-interop-long:
-	$(INTEROP) -p 1 -count=1 -timeout 0 -run '$(RUN)' ./interop/... ./internal/coord/zkstore
-
-# Ordinary workloads with default limits, in 512 MiB and 1 GiB, on klamm and on Kafka. RUN selects them, such as klamm/terraform.
-workloads:
-	$(INTEROP) -count=1 -timeout 0 -v -run 'TestWorkloads/$(RUN)' ./interop/workloads
-
-# A rolling upgrade from each earlier release, and back, under load. It builds the releases from the history of this clone.
-upgrade:
-	go test -tags interop -count=1 -timeout 30m -v -run TestARollingUpgrade ./interop/releases
-
-# The Helm chart in a real API server: a rolling restart, a lost volume and scaling under load. The tests have no network.
-kubernetes:
-	go mod download
-	$(INTEROP) -count=1 -timeout 30m -v -run TestTheChart ./interop/containers
 
 # Records the data and the interface of a release, with which CI checks all later ones. RELEASE is its number.
 record-release: build
@@ -147,38 +119,13 @@ authorization:
 attack:
 	KLAMM_ATTACK=long go test -tags interop -count=1 -timeout 120m -v -run 'TestNoRequestTakesABrokerDown|TestACrowdDoesNotCostTheOthers|TestSlowSenders|TestLastingStateIsLimited|DoNotTakeABrokerDown' ./interop
 
-# klamm's copies of Kafka's tools must print the recorded output of the originals.
-recorded-tools:
-	$(INTEROP) -count=1 -timeout 30m -v -run TestKlammsToolsPrintWhatKafkasPrinted ./interop/zookeeper
-
-# Clusters of Kafka's and klamm's brokers, with every release and protocol between which klamm's requests differ.
-RELEASES = 2.4.1@2.4 2.8.2@2.8 3.4.1@3.4 3.9.1@2.6 3.9.1@2.8 3.9.1@3.0 3.9.1@3.4 3.9.1@3.9
-mixed: export INTEROP_MIXED = $(RELEASES)
-mixed: export INTEROP_TXN = $(RELEASES)
-mixed:
-	$(INTEROP) -count=1 -timeout 60m -v -run 'TestMixedCluster|TestTransactionsBesideKafka' ./interop/zookeeper
-
-# The long form of interop's random faults, cut links and restorations on three broker processes: SEEDS runs of ROUNDS each.
-# Like promises, it needs an idle machine.
-cluster chaos chaos-mixed: ROUNDS = 100
-cluster chaos chaos-mixed: SEEDS = 3
-cluster chaos chaos-mixed: export KLAMM_INTEROP_ROUNDS = $(ROUNDS)
-cluster:
-	KLAMM_TIMED=1 go test -tags interop -parallel 1 -count=$(SEEDS) -timeout 120m -v -run 'TestThreeBrokersSurvive(RandomFaults|CutLinks|KillsWhileTopicsAreRestored)' ./interop
-
-# Processes, log dirs and the cluster's state fail at random under load, on etcd and on ZooKeeper. Each run prints its seed; KLAMM_INTEROP_SEED repeats it.
+# The tests of random faults of real processes that match RUN, COUNT times with ROUNDS faults each. Each run prints its
+# seed, and KLAMM_INTEROP_SEED repeats it. On an idle machine, KLAMM_TIMED=1 checks the promised times, too.
+ROUNDS = 100
+chaos: COUNT = 3
+chaos: RUN = TestThreeBrokersSurvive|TestChaosBesideKafka
 chaos:
-	$(INTEROP) -count=$(SEEDS) -timeout 0 -v -run TestThreeBrokersSurviveChaos ./interop
-
-# The same load in clusters of klamm and Kafka 3.9.1, with the faults that Kafka survives.
-chaos-mixed:
-	$(INTEROP) -count=$(SEEDS) -timeout 0 -v -run 'TestChaosBesideKafka|TestAClusterIsSwapped' ./interop
-
-# The times that klamm promises (testcluster.Promise), by one test at a time. It needs an idle machine.
-promises: export KLAMM_TIMED = 1
-promises:
-	$(INTEROP) -p 1 -parallel 1 -count=1 -timeout 0 -v -run '$(RUN)' \
-		$$(grep -rl --include='*_test.go' 'testcluster\.Promise' ./internal ./interop | xargs -n 1 dirname | sort -u)
+	export KLAMM_INTEROP_ROUNDS=$(ROUNDS) && $(INTEROP) -parallel 1 -count=$(COUNT) -timeout 0 -v -run '$(value RUN)' ./interop
 
 # Measures klamm beside Apache Kafka, and writes the tables of docs/reference/benchmarks.md. It needs root and an idle machine.
 bench:

@@ -22,7 +22,6 @@ import (
 	"klamm/internal/protocol/record"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
-	"klamm/internal/testkit/testsize"
 )
 
 // crowd is an attack with many connections at the same time.
@@ -247,7 +246,6 @@ func quantile(latencies []time.Duration, part float64) time.Duration {
 // Many connections of one client send the most expensive requests at the same time. Another client is still served. The
 // broker stays below its memory limit and frees the memory afterwards.
 func TestACrowdDoesNotCostTheOthers(t *testing.T) {
-	testsize.SkipUnlessLong(t, "measures each crowd for seconds")
 	// Transactional ids keep their memory until they expire, which takes a week by default.
 	x := startTarget(t, "transactional.id.expiration.ms=10000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")
@@ -286,7 +284,6 @@ func (x *target) withstand(crowds []*crowd) {
 // On every port, the broker closes connections that send nothing or only a byte now and then. The other client
 // continues.
 func TestSlowSendersDoNotKeepTheirConnections(t *testing.T) {
-	testsize.SkipUnlessLong(t, "waits for the timeouts of three ports")
 	etcd := testport.Address(t)
 	x := startTarget(t, securedMember(t, etcd)...)
 	goroutines, files := x.metric("go_goroutines"), x.metric("process_open_fds")

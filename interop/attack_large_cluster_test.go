@@ -21,13 +21,11 @@ import (
 
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // Like TestACrowdDoesNotCostTheOthers, for requests that are only expensive if the cluster has many partitions, groups
 // or deleted topics, and for requests that create such state.
 func TestACrowdDoesNotCostTheOthersInALargeCluster(t *testing.T) {
-	testsize.SkipUnlessLong(t, "measures each crowd for seconds")
 	x := startTarget(t)
 	x.createWideTopic(2000)
 	x.commitInGroups(500, 20, "", "")

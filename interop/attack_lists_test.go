@@ -20,7 +20,6 @@ import (
 
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // listedPages are the addresses whose cost depends on the state of clients.
@@ -37,7 +36,6 @@ var listedResources = []string{"/audit", "/storage", "/sizes", "/history", "/tra
 // A client creates state that is small, but whose lists are large. Then it asks for each list on many connections, and
 // reads only the beginning of the answers. The broker stays within its memory.
 func TestListsDoNotTakeABrokerDown(t *testing.T) {
-	testsize.SkipUnlessLong(t, "creates thousands of groups")
 	partitions, connections, pages := 2000, 8, []string{"/", "/groups", "/topics/mallory-wide?tab=groups", "/metrics"}
 	states := map[string]func(*target, *kadm.Client){
 		"groups on a wide topic": func(x *target, _ *kadm.Client) { x.commitInGroups(2000, 1, "", "") },

@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // cutPower ends a broker like a power failure: a random part of the unsynced records of each file is lost. The other
@@ -195,7 +194,6 @@ func (x *chaos) leadAgain() {
 
 // The same load as in the other tests, with only these faults.
 func TestThreeBrokersSurviveChaosOfFullAndHungDisks(t *testing.T) {
-	testsize.SkipUnlessLong(t, "the other tests have these faults, too")
 	(&chaos{trio: newTrio(t, chaosProperties...), faults: []func(*chaos) string{(*chaos).fillDisk, (*chaos).hangDisk}}).run()
 }
 

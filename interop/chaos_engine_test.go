@@ -10,13 +10,11 @@ import (
 	"time"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestThreeBrokersSurviveChaosWhileTheStateMoves moves the state between ZooKeeper and the brokers' etcd, with faults
 // during the moves and between them. The files name ZooKeeper all the time.
 func TestThreeBrokersSurviveChaosWhileTheStateMoves(t *testing.T) {
-	testsize.SkipUnlessLong(t, "repeats the faults of the other chaos tests")
 	m := &stateMoves{zooKeeper: testcluster.StartZooKeeper(t), took: 2 * time.Second}
 	c := newTrioOn(t, m.zooKeeper.Addr, append(chaosProperties, fmt.Sprint("broker.session.timeout.ms=", trioSession.Milliseconds()))...)
 	faults := []func(*chaos) string{(*chaos).breakProcesses, (*chaos).freezeProcesses, (*chaos).emptyLogDir, (*chaos).putOldLogDirBack}

@@ -19,11 +19,10 @@ import (
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestChaosBesideKafka is like TestThreeBrokersSurviveChaosOnZooKeeper, in a cluster of klamm and Kafka 3.9.1. Both
-// kinds are the controller, and both coordinate groups and transactions. make chaos-mixed runs it.
+// kinds are the controller, and both coordinate groups and transactions.
 func TestChaosBesideKafka(t *testing.T) {
 	c, faults := newMixedTrio(t)
 	c.brokers[1].become(testcluster.Kafka3)
@@ -67,7 +66,6 @@ func (x *chaos) restartConsumer(g *watchedGroup) {
 }
 
 func newMixedTrio(t *testing.T) (*trio, mixedFaults) {
-	testsize.SkipUnlessLong(t, "restarts Kafka brokers many times")
 	z := testcluster.StartZooKeeper(t)
 	c := newTrioOn(t, z.Addr, append([]string{
 		"inter.broker.protocol.version=3.9", "auto.create.topics.enable=false", "log.cleaner.dedupe.buffer.size=8388608",

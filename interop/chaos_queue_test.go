@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // queueLoad is a share group that works off a topic of the load. Its members release some records once, and accept the
@@ -51,11 +50,11 @@ var queueProperties = []string{"share.coordinator.state.topic.num.partitions=3",
 	"group.share.min.record.lock.duration.ms=1000", "group.share.record.lock.duration.ms=5000", fmt.Sprint("group.share.delivery.count.limit=", queueLimit),
 	"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500"}
 
-// startQueue returns nil, whose methods do nothing, in short runs and in clusters with brokers of Kafka.
+// startQueue returns nil, whose methods do nothing, in clusters with brokers of Kafka.
 func (x *chaos) startQueue(topic string) *queueLoad {
 	c := x.trio
 	c.t.Helper()
-	if x.state == nil || !testsize.IsLong() {
+	if x.state == nil {
 		return nil
 	}
 	q := &queueLoad{c: c, topic: topic, admin: c.client(), jobs: map[job]*jobHistory{}}

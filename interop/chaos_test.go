@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // chaos makes processes, disks and the cluster's state fail in random order while clients work. Every fault leaves at
@@ -70,7 +69,6 @@ func TestThreeBrokersSurviveChaosOnEtcd(t *testing.T) {
 }
 
 func TestThreeBrokersSurviveChaosOnZooKeeper(t *testing.T) {
-	testsize.SkipUnlessLong(t, "repeats the test on etcd")
 	z := testcluster.StartZooKeeper(t)
 	c := newTrioOn(t, z.Addr, chaosProperties...)
 	(&chaos{trio: c, faults: klammFaults, state: zooKeeperBackups{z, t}}).run()

@@ -21,7 +21,6 @@ import (
 
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 	"klamm/internal/testkit/upset"
 	"klamm/internal/tools/ops"
 )
@@ -94,7 +93,6 @@ var topicUpsets = map[upset.Kind]func(*topicChaos){
 
 // KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it longer.
 func TestTopicsSurviveUpsetsInAnyOrder(t *testing.T) {
-	testsize.SkipUnlessLong(t, "restarts three brokers many times")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	c := startTrio(t, "log.trash.retention.ms=3600000", "log.trash.disk.percent=100", "log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=1", "auto.create.topics.enable=false")

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // undoAcrossFault purges some records of a new topic and hides others. After a fault it undoes that, and after another
@@ -53,7 +52,6 @@ func (x *chaos) undoAcrossFault() string {
 }
 
 func TestAnUndoSurvivesChaos(t *testing.T) {
-	testsize.SkipUnlessLong(t, "the chaos on etcd has this fault among others")
 	faults := []func(*chaos) string{(*chaos).undoAcrossFault}
 	t.Run("etcd", func(t *testing.T) {
 		c := newTrio(t, chaosProperties...)

@@ -20,7 +20,6 @@ import (
 	"klamm/internal/broker/group/consumer"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // quickConsumerGroups are settings with which members of the consumer protocol soon learn of changes.
@@ -248,10 +247,10 @@ NONE
 	}
 }
 
-// startMixedGroup lets members of Java and librdkafka with both protocols read the load, in long runs without Kafka's
+// startMixedGroup lets members of Java and librdkafka with both protocols read the load, in clusters without Kafka's
 // brokers. The result checks that they have read all that another group has, and share the partitions again.
 func (x *chaos) startMixedGroup(other *watchedGroup) (finish func()) {
-	if !testsize.IsLong() || x.state == nil {
+	if x.state == nil {
 		return func() {}
 	}
 	f := startForeignMembers(x.t, strings.Join(x.addresses(), ","))

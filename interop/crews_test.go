@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // watchedGroup is a group whose members report their partitions, reads and commits. A watcher checks its committed
@@ -254,7 +253,6 @@ func (g *watchedGroup) coordinator() int {
 // read only by the member that owns its partition, and committed offsets never decrease. KLAMM_INTEROP_SEED repeats a
 // run.
 func TestAGroupSurvivesTheDeathsOfMembersAndBrokers(t *testing.T) {
-	testsize.SkipUnlessLong(t, "waits for sessions to end in each round")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

@@ -16,7 +16,7 @@ fetch() { # FOLDER DEPENDENCIES: fetches jars once and prints their folder
 $2
 </dependencies></project>
 POM
-    (cd "$dir" && mvn -q -B dependency:copy-dependencies -DoutputDirectory="$dir/lib") >&2
+    (cd "$dir" && mvn -q -B dependency:copy-dependencies -DoutputDirectory="$dir/lib") >&2 || return # $(...) ignores set -e
     touch "$dir/ok"
   fi
   echo "$dir/lib"

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // linkFault drops all packets between a broker and others until its session has expired. Clients still reach all
@@ -103,9 +102,8 @@ func (c *trio) etcdLeader() int {
 // Links between brokers are cut while clients reach all brokers. The test cuts the links of a broker to both others, in
 // both directions and in one, its cable, and the link of two brokers that both reach the third. Each happens to the
 // controller, a leader, a follower and the etcd leader, with a fault of a process for each as well, in random order.
-// KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it longer; make cluster runs the long form.
+// KLAMM_INTEROP_SEED repeats a run, and KLAMM_INTEROP_ROUNDS makes it longer.
 func TestThreeBrokersSurviveCutLinks(t *testing.T) {
-	testsize.SkipUnlessLong(t, "waits for sessions to end in each round")
 	seed := setting("KLAMM_INTEROP_SEED", rand.Uint64())
 	t.Logf("KLAMM_INTEROP_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // Quotas are tested with Kafka's own tool and a producer that supports KIP-219.
@@ -129,7 +128,6 @@ func startDev(t *testing.T, options ...string) (bootstrap string) {
 
 // KIP-73: 8 MB are moved at no more than 1 MB/s, and the tool removes the throttle after the move.
 func TestKafkaReassignToolThrottlesTheMove(t *testing.T) {
-	testsize.SkipUnlessLong(t, "waits for a throttled move")
 	const records, size, rate = 16, 500_000, 1_000_000
 	bootstrap := startDev(t)
 	k := newKafkaTools(t, testcluster.Installed(t, "KAFKA_JARS_3_9_1"), &broker{t: t, Broker: &testcluster.Broker{Addr: bootstrap}}, false)

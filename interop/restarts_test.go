@@ -21,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // restartProducers is the number of producers in each program of this test.
@@ -113,7 +112,6 @@ func (p *foreignProducers) finish(cl *kgo.Client) {
 // brokers stop at the same time. A starting broker must not return metadata without brokers and topics, because
 // librdkafka then drops messages.
 func TestIdempotentProducersLiveThroughRestartsInTurnAndOfAllBrokers(t *testing.T) {
-	testsize.SkipUnlessLong(t, "restarts brokers many times")
 	c := startTrio(t)
 	c.createTopic("franz")
 	l := c.startLoad("franz")

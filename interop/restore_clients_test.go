@@ -21,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/ops"
 )
 
@@ -126,7 +125,6 @@ func (c *counters) runFranz(t *testing.T, b *broker, plain, transactional string
 // Clients keep running while their topics are deleted, created again by the producers, swapped and restored. Idempotent
 // producers of librdkafka ended with OUT_OF_ORDER_SEQUENCE_NUMBER after the swap.
 func TestClientsLiveThroughASwapAndARestoration(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs the clients of three libraries through four changes")
 	b := startBroker(t, "log.trash.disk.percent=100", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1", "transaction.state.log.num.partitions=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "log.trash.retention.ms=3600000")
 	ctx, adm := t.Context(), kadm.NewClient(client(t, b))

@@ -1,29 +1,34 @@
 #!/usr/bin/env bash
-# Installs the software for the interop tests with the usual package clients, into a cache that later runs use again:
-# kcat, iproute2, Prometheus and a Kerberos KDC (Debian), a Python environment with confluent-kafka, kafka-python and aiokafka, Node modules with kafkajs and
-# @platformatic/kafka (which needs Node.js 20.19 or later) and playwright-core, Chromium (Debian), Kafka's and ZooKeeper's jars (Maven),
-# and SeaweedFS, helm, etcd and the servers of Kubernetes (conda-forge, which needs micromamba).
-# Prints the environment variables for the tests. Needs root for apt-get if a package is missing, and for the network namespaces of the tests.
-# With KLAMM_TESTS=long, it adds what only the long tests need: more releases of Kafka, MirrorMaker and jq.
+# setup.sh [clients] installs the software for the interop tests with the usual package clients, into a cache that later
+# runs use again, and prints the environment variables for the tests. It needs root if a Debian package is missing,
+# Node.js 20.19 or later, Maven and micromamba. With "clients" it installs only what .ci/run needs, without micromamba.
 set -euo pipefail
 cd "$(dirname "$0")"
+case ${1:-} in
+  '' | clients) ;;
+  *) echo "usage: setup.sh [clients]" >&2 && exit 2 ;;
+esac
 source ./jars.sh
 mkdir -p "$cache"
 
-if ! command -v kcat >/dev/null; then
-  apt-get update -qq >&2
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq kcat >&2
-fi
+debian() { # FILE:PACKAGE...: installs the packages whose command or file is missing
+  local pair missing=()
+  for pair; do
+    command -v "${pair%:*}" >/dev/null || compgen -G "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
+  done
+  if [ ${#missing[@]} -gt 0 ]; then
+    apt-get update -qq >&2
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2
+  fi
+}
 
-if ! command -v ip >/dev/null; then
-  apt-get update -qq >&2
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq iproute2 >&2
-fi
+provide() { # VARIABLE COMMAND...: prints the variable with the folder that the command prints
+  local folder
+  folder=$("${@:2}")
+  echo "export $1=$folder"
+}
 
-if [ ! -x /usr/sbin/krb5kdc ] || [ ! -x /usr/sbin/kadmin.local ] || ! command -v kinit >/dev/null || ! ls /usr/lib/*/sasl2/libgssapiv2.so >/dev/null 2>&1; then
-  apt-get update -qq >&2
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit >&2
-fi
+debian kcat:kcat ip:iproute2 npm:npm chromium:chromium
 
 venv=$cache/interop-venv
 if [ ! -f "$venv/ok-5" ]; then
@@ -32,16 +37,7 @@ if [ ! -f "$venv/ok-5" ]; then
     ruff==0.17.8 mypy==2.5.0 >&2
   touch "$venv/ok-5"
 fi
-
-if ! command -v npm >/dev/null; then
-  apt-get update -qq >&2
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq nodejs npm >&2
-fi
-
-if ! command -v chromium >/dev/null; then
-  apt-get update -qq >&2
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium >&2
-fi
+echo "export INTEROP_PYTHON=$venv/bin/python"
 
 npm=$cache/interop-npm
 if [ ! -f "$npm/ok-2" ]; then
@@ -50,6 +46,15 @@ if [ ! -f "$npm/ok-2" ]; then
   (cd "$npm" && npm install --silent --no-audit --no-fund --save-exact kafkajs@2.2.4 @platformatic/kafka@1.35.0 playwright-core@1.66.1) >&2
   touch "$npm/ok-2"
 fi
+echo "export INTEROP_NODE_MODULES=$npm"
+
+provide KAFKA_JARS_3_9_1 jars 3.9.1
+provide KAFKA_JARS_4_4_0 jars 4.4.0
+
+[ "${1:-}" != clients ] || exit 0
+
+debian jq:jq /usr/sbin/krb5kdc:krb5-kdc /usr/sbin/kadmin.local:krb5-admin-server kinit:krb5-user \
+  '/usr/lib/*/sasl2/libgssapiv2.so:libsasl2-modules-gssapi-mit'
 
 kubernetes=$cache/interop-kubernetes
 if [ ! -f "$kubernetes/ok-1" ]; then
@@ -58,6 +63,7 @@ if [ ! -f "$kubernetes/ok-1" ]; then
   micromamba create -y -q -p "$kubernetes" --override-channels -c conda-forge --no-deps kubernetes-helm=4.2.0 kubernetes-server=1.34.3 etcd=3.4.16 >&2
   touch "$kubernetes/ok-1"
 fi
+echo "export INTEROP_KUBERNETES=$kubernetes/bin"
 
 seaweedfs=$cache/interop-seaweedfs
 if [ ! -f "$seaweedfs/ok-1" ]; then
@@ -65,6 +71,7 @@ if [ ! -f "$seaweedfs/ok-1" ]; then
   micromamba create -y -q -p "$seaweedfs" --override-channels -c conda-forge seaweedfs=4.18 >&2
   touch "$seaweedfs/ok-1"
 fi
+echo "export INTEROP_SEAWEEDFS=$seaweedfs/bin"
 
 prometheus=$cache/interop-prometheus
 if [ ! -f "$prometheus/ok-1" ]; then
@@ -76,6 +83,7 @@ if [ ! -f "$prometheus/ok-1" ]; then
   (cd "$prometheus" && apt-get download -qq "${packages[@]}" && for deb in *.deb; do dpkg-deb -x "$deb" .; done) >&2
   touch "$prometheus/ok-1"
 fi
+echo "export INTEROP_PROMETHEUS=$prometheus/usr/bin"
 
 classes() { # VERSION: keeps the classes that a broker and its ZooKeeper load, so that their JVMs start in half the time (testcluster.JavaOptions)
   local dir=$cache/kafka-$1
@@ -90,42 +98,15 @@ clients() { # VERSION: the Java client alone
   fetch "kafka-clients-$1" "$(dep org.apache.kafka kafka-clients "$1")"
 }
 
-# These are assigned before they are printed, so that a failure ends the script.
-jars24=$(jars 2.4.1)
-jars39=$(jars 3.9.1)
-jars41=$(jars 4.1.0)
-jars44=$(jars 4.4.0)
-zookeeper39=$(fetch zookeeper-3.9.5 "$(dep org.apache.zookeeper zookeeper 3.9.5)$(dep io.dropwizard.metrics metrics-core 4.1.12.1)$(dep org.xerial.snappy snappy-java 1.1.10.5)")
-clients010=$(clients 0.10.2.2)
-clients11=$(clients 1.1.1)
-clients24=$(clients 2.4.1)
-classes 2.4.1
-classes 3.9.1
-if [ "${KLAMM_TESTS:-}" = long ]; then
-  for release in 2.8.2 3.4.1; do
-    folder=$(jars $release)
-    classes $release
-    echo "export KAFKA_JARS_${release//./_}=$folder"
-  done
-  folder=$(fetch kafka-4.3.2-mirror "$(dep org.apache.kafka connect-mirror 4.3.2)")
-  echo "export MIRRORMAKER_JARS=$folder"
-  if ! command -v jq >/dev/null; then
-    apt-get update -qq >&2
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq jq >&2
-  fi
-fi
-cat <<ENV
-export INTEROP_PYTHON=$venv/bin/python
-export INTEROP_NODE_MODULES=$npm
-export INTEROP_KUBERNETES=$kubernetes/bin
-export INTEROP_PROMETHEUS=$prometheus/usr/bin
-export INTEROP_SEAWEEDFS=$seaweedfs/bin
-export KAFKA_JARS_2_4_1=$jars24
-export KAFKA_JARS_3_9_1=$jars39
-export KAFKA_JARS_4_1_0=$jars41
-export KAFKA_JARS_4_4_0=$jars44
-export ZOOKEEPER_JARS_3_9_5=$zookeeper39
-export KAFKA_CLIENTS_0_10=$clients010
-export KAFKA_CLIENTS_1_1=$clients11
-export KAFKA_CLIENTS_2_4=$clients24
-ENV
+for release in 2.4.1 2.8.2 3.4.1 4.1.0; do
+  provide "KAFKA_JARS_${release//./_}" jars $release
+done
+for release in 2.4.1 2.8.2 3.4.1 3.9.1; do
+  classes $release
+done
+provide KAFKA_CLIENTS_0_10 clients 0.10.2.2
+provide KAFKA_CLIENTS_1_1 clients 1.1.1
+provide KAFKA_CLIENTS_2_4 clients 2.4.1
+provide MIRRORMAKER_JARS fetch kafka-4.3.2-mirror "$(dep org.apache.kafka connect-mirror 4.3.2)"
+provide ZOOKEEPER_JARS_3_9_5 fetch zookeeper-3.9.5 \
+  "$(dep org.apache.zookeeper zookeeper 3.9.5)$(dep io.dropwizard.metrics metrics-core 4.1.12.1)$(dep org.xerial.snappy snappy-java 1.1.10.5)"

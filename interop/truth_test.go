@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // loss is a way to lose a broker. undo is nil if the broker has to be started again.
@@ -81,7 +80,6 @@ func (c *trio) loseEach(losses []loss, check func(what string, victims []int, ho
 // For each way to lose a broker, and each pair of them, every broker that answers names the cause. Afterwards it names
 // none.
 func TestEverySurvivingBrokerNamesTheCause(t *testing.T) {
-	testsize.SkipUnlessLong(t, "two dozen faults wait for sessions to end")
 	t.Run("etcd", func(t *testing.T) {
 		n := newNetwork(t)
 		c := startTrioIn(t, n)

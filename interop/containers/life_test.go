@@ -25,7 +25,6 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 const partitions = 8
@@ -151,7 +150,6 @@ func (l *kubelet) signInToConsole(trust *tls.Config, user, password string) {
 }
 
 func TestTheChartRunsOneOpenBroker(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it starts an API server and its controllers")
 	k := startKubernetes(t)
 	k.startControllers()
 	l := k.startKubelet()
@@ -169,7 +167,6 @@ func TestTheChartRunsOneOpenBroker(t *testing.T) {
 
 // A producer outside Kubernetes writes all the time. At the end, each record is read once and in order from inside.
 func TestTheChartSurvivesRestartsALostVolumeAndScaling(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it takes minutes")
 	k := startKubernetes(t)
 	k.startControllers()
 	l := k.startKubelet()

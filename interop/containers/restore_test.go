@@ -11,11 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 func TestTheChartRestoresAClusterWithoutItsVolumes(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it installs two clusters")
 	k := startKubernetes(t)
 	k.startControllers()
 	l := k.startKubelet()

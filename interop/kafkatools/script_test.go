@@ -15,7 +15,6 @@ import (
 
 	"klamm/internal/base/textfile"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 	"klamm/interop/jvm"
 )
 
@@ -34,10 +33,8 @@ import (
 //	offline            gets no --bootstrap-server
 //
 // "set KEY=VALUE" configures the brokers, "brokers N" sets their number, and "client ..." is a step of a Go client.
-// A script with the line "short" also runs without KLAMM_TESTS=long.
 // In arguments and files, $ADDR is the first broker, $DATA the folder of the cluster, and $FILES that of the files.
 type script struct {
-	short    bool
 	brokers  string
 	settings []string
 	steps    []step
@@ -80,8 +77,6 @@ func readScript(t *testing.T, file string) script {
 		}
 		switch words[0] {
 		case "#":
-		case "short":
-			sc.short = true
 		case "brokers":
 			sc.brokers = words[1]
 		case "set":
@@ -118,9 +113,6 @@ func TestToolsHaveTheOutputAndEffectOfKafkas(t *testing.T) {
 	for _, file := range scripts(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
 			sc := readScript(t, file)
-			if !sc.short {
-				testsize.SkipUnlessLong(t, "it runs many command lines with Kafka's tools")
-			}
 			c := comparison{t, file, java, startCluster(t, sc), startCluster(t, sc)}
 			for i, s := range sc.steps {
 				switch {

@@ -21,7 +21,6 @@ import (
 	"klamm/internal/coord/zkstore"
 	"klamm/internal/protocol/kraft"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 	"klamm/internal/tools/convert"
 	"klamm/interop/etcdserver"
 )
@@ -76,7 +75,6 @@ func TestToKRaftFencesAnExternalStoreUntilAllNodesAreUndone(t *testing.T) {
 
 // The copies of the state differ, because the nodes stop one after the other. Kafka's last stop is a crash.
 func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it starts three JVMs")
 	c := newCluster(t, 3)
 	u := newUsers(c)
 	c.configureKlamm(etcdOn(c.brokers))
@@ -102,7 +100,6 @@ func TestThreeNodesGoToKafka4AndBack(t *testing.T) {
 // A cluster that Kafka has formatted has its latest features: a dynamic quorum, and eligible leader replicas, with
 // which the ISRs are empty after a stop.
 func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it starts six JVMs")
 	c := newCluster(t, 2)
 	u, first := newUsers(c), c.brokers[0]
 	c.controllers = c.brokers[:1]
@@ -130,7 +127,6 @@ func TestKlammTakesOverAClusterThatKafkaHasFormatted(t *testing.T) {
 
 // A cluster of Kafka 2.8 leaves ZooKeeper by klamm, goes on to Kafka 4 with a separate controller, and returns.
 func TestTheWholeWayFromKafka2ToKafka4AndBack(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it starts six JVMs")
 	c := newCluster(t, 2)
 	u, zk := newUsers(c), testcluster.StartZooKeeper(t).Addr
 	c.configureKlamm("inter.broker.protocol.version=2.8\nzookeeper.connect=" + zk)

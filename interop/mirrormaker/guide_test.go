@@ -17,13 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 func TestMain(m *testing.M) { testcluster.Main(m) }
 
 func TestTheMirrorMakerGuide(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs Kafka and MirrorMaker")
 	o := newOperator(t)
 	old, klamm := o.startKafka(), o.startKlamm()
 	old.allowMirror(kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs))

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // This is klamm's main job. The producers auto-create the deleted topic, with one partition, and the consumers read
@@ -100,7 +99,6 @@ func (c *cluster) wantOnceAndInOrder(topic string, acked, placed []string) {
 
 // An open transaction in the second partition of the stand-in holds the merge half way.
 func TestAMergeContinuesAfterEachBrokerWasKilled(t *testing.T) {
-	testsize.SkipUnlessLong(t, "kills and restarts three brokers")
 	t.Parallel()
 	c := startCluster(t, "auto.create.topics.enable=true", fmt.Sprint("num.partitions=", partitions))
 	orders := c.newFeed("shop.orders", []*writer{c.franzWriter()})

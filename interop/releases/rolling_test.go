@@ -19,7 +19,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
-	"klamm/internal/testkit/testsize"
 )
 
 // sources has the commit of each release, and the version of its clusters.
@@ -39,7 +38,6 @@ func build(t *testing.T, commit string) string {
 
 // The steps are those of docs/guide/upgrade.md. A producer writes all the time, and each record is read once, in order.
 func TestARollingUpgradeAndDowngradeLosesNothing(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it builds the earlier releases")
 	for release, source := range sources {
 		t.Run(release, func(t *testing.T) {
 			old := testcluster.Program(build(t, source.commit))

@@ -1,8 +1,7 @@
 //go:build interop
 
 // Package workloads runs ordinary applications against a broker with default limits and little memory. All of them are
-// one client, with one principal and one address. The long form also runs them against Kafka, to show that they are
-// ordinary.
+// one client, with one principal and one address. They also run against Kafka, to show that they are ordinary.
 package workloads
 
 import (
@@ -22,7 +21,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/protocol/record"
-	"klamm/internal/testkit/testsize"
 )
 
 type workload struct {
@@ -30,7 +28,6 @@ type workload struct {
 	run      func(*server)
 	settings []string
 	tls      bool
-	long     bool // left out in CI
 }
 
 var (
@@ -50,18 +47,15 @@ var workloads = []workload{
 	{name: "large-fetches-with-tls", run: largeFetches, tls: true},
 	{name: "mirror-maker", run: mirrorMaker},
 	{name: "a-large-assignment", run: largeAssignment, settings: largeRecords},
-	{name: "a-large-streams-group", run: largeGroup, settings: append([]string{"group.initial.rebalance.delay.ms=3000"}, largeRecords...), long: true},
+	{name: "a-large-streams-group", run: largeGroup, settings: append([]string{"group.initial.rebalance.delay.ms=3000"}, largeRecords...)},
 	{name: "a-fleet-that-reconnects", run: reconnectingFleet},
-	{name: "terraform", run: terraform, settings: withRules, long: true},
+	{name: "terraform", run: terraform, settings: withRules},
 }
 
 func TestWorkloads(t *testing.T) {
 	for _, w := range workloads {
 		for _, memory := range []int{512, 1024} {
 			for _, kind := range []string{"klamm", "kafka"} {
-				if !testsize.IsLong() && (w.long || memory != 512 || kind != "klamm") {
-					continue
-				}
 				t.Run(fmt.Sprintf("%s/%s/%dMiB", kind, w.name, memory), func(t *testing.T) {
 					s := startServer(t, kind == "kafka", memory, w)
 					w.run(s)

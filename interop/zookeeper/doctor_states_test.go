@@ -17,13 +17,11 @@ import (
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestDoctorNamesTheCauseOfEachStuckState brings three Kafka brokers, with broker 2 as the controller, into states that
 // their controller cannot leave. klamm doctor must find exactly these states. Then another controller takes over.
 func TestDoctorNamesTheCauseOfEachStuckState(t *testing.T) {
-	testsize.SkipUnlessLong(t, "waits for the sessions of three Kafka brokers")
 	c := newClusterOf(t, setup{brokers: []kind{kafka, kafka, kafka}, session: 12 * time.Second}) // one of them is frozen for a short time
 	c.start(0, 1, 2)
 	c.step("three Kafka brokers serve")

@@ -7,14 +7,12 @@ import (
 	"time"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestAnEnsembleLosesItsServers runs klamm's brokers with three ZooKeeper servers. The leader is lost, all servers
 // restart one by one, the majority is lost, and the controller dies, while records are produced with acks=all. Sessions
 // survive everything that the sessions of ZooKeeper's own clients survive: registrations and the controller stay.
 func TestAnEnsembleLosesItsServers(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs three ZooKeeper servers")
 	c := newClusterOf(t, setup{zooKeepers: 3, session: 9 * time.Second, brokers: []kind{klamm, klamm, klamm}})
 	c.awaitLeader()
 	c.start(0, 1, 2)

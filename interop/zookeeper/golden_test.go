@@ -16,7 +16,6 @@ import (
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // znode is a recorded node in testdata, with the parts that must be equal everywhere.
@@ -199,7 +198,6 @@ var goldenSteps = []goldenStep{
 
 // TestTreesOfBothKindsAreEqual runs the same steps on two brokers of each kind.
 func TestTreesOfBothKindsAreEqual(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs a cluster of each kind")
 	clusters := map[kind]*cluster{}
 	for _, k := range []kind{kafka, klamm} {
 		// A klamm cluster would complete the deletion without the dead broker, and not wait for its session.

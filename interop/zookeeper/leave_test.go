@@ -16,13 +16,11 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestTheGuideForLeavingZooKeeper takes the steps of docs/guide/leave-zookeeper.md and their way back, under load. In
 // between, Kafka's brokers start on the ZooKeeper that was left. Each release has its own ZooKeeper, from 3.5 on.
 func TestTheGuideForLeavingZooKeeper(t *testing.T) {
-	testsize.SkipUnlessLong(t, "starts Kafka five times")
 	for _, p := range []peer{{release: kafka241, protocol: "2.4"}, {release: kafka282, protocol: "2.8"}, {release: kafka, protocol: "3.9"}} {
 		t.Run(p.String(), func(t *testing.T) {
 			c := newClusterOf(t, setup{properties: "inter.broker.protocol.version=" + p.protocol + "\nbroker.session.timeout.ms=18000", session: 10 * time.Second,

@@ -3,13 +3,9 @@
 package zookeeper
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,24 +17,15 @@ import (
 )
 
 // TestMixedCluster tests two Kafka brokers with one klamm broker, and then one with two, during the usual events of a
-// cluster, while records are produced with acks=all and read. The releases and protocols are in mixed, or in
-// INTEROP_MIXED: "2.4.1@2.4 3.9.1@3.0".
+// cluster, while records are produced with acks=all and read.
 func TestMixedCluster(t *testing.T) {
 	t.Parallel()
-	wanted := strings.Fields(cmp.Or(os.Getenv("INTEROP_MIXED"), mixed))
 	for _, p := range peers {
-		if slices.Contains(wanted, p.String()) {
-			t.Run(p.String(), func(t *testing.T) {
-				p.skipUnlessNewest(t)
-				mix(t, p)
-			})
-		}
+		t.Run(p.String(), func(t *testing.T) {
+			mix(t, p)
+		})
 	}
 }
-
-// mixed are the oldest and the newest release. Each cluster takes about 100 s, so make mixed has the releases between
-// them, and the older protocols of 3.9 for which klamm's requests differ.
-const mixed = "2.4.1@2.4 3.9.1@3.9"
 
 func mix(t *testing.T, p peer) {
 	kafka := p.release

@@ -19,13 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestKlammsToolsPrintWhatKafkasPrinted runs the steps in testdata/recorded with klamm's copies of Kafka's tools. Text
 // and exit codes must be those that the originals had against Kafka's brokers.
 func TestKlammsToolsPrintWhatKafkasPrinted(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs 200 commands against a cluster of each kind")
 	t.Run("Kafka's brokers", func(t *testing.T) {
 		s := startShell(t, kafka)
 		s.replay("3.9")

@@ -4,7 +4,6 @@ package zookeeper
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,60 +14,37 @@ import (
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // peer is a release of Kafka, its ZooKeeper, and the inter-broker protocol that it uses with klamm.
 type peer struct {
 	release  kind
 	protocol string
-	always   bool
 }
 
-// peers are the supported releases. To save time, TestKafkaOfManyReleasesAndProtocols does not run some of them, and
-// TestMixedCluster runs others. INTEROP_PEERS=all runs all of them; it can also have names: "3.9.1@3.0 3.9.1@2.6".
+// peers are the supported releases, and the older protocols of 3.9 for which klamm's requests differ.
 var peers = []peer{
-	{kafka241, "2.4", true},
-	{kafka282, "2.8", false},
-	{kafka341, "3.4", true},
-	{kafka, "2.6", false},
-	{kafka, "2.8", false},
-	{kafka, "3.0", false},
-	{kafka, "3.4", false},
-	{kafka, "3.9", false},
+	{kafka241, "2.4"}, {kafka282, "2.8"}, {kafka341, "3.4"},
+	{kafka, "2.6"}, {kafka, "2.8"}, {kafka, "3.0"}, {kafka, "3.4"}, {kafka, "3.9"},
 }
 
 func (p peer) String() string { return string(p.release) + "@" + p.protocol }
-
-// skipUnlessNewest leaves the slow tests beside older releases to the long run.
-func (p peer) skipUnlessNewest(t *testing.T) {
-	if p.release != kafka {
-		testsize.SkipUnlessLong(t, "repeats the test beside an older release")
-	}
-}
 
 // below28 reports whether topics have no ids.
 func (p peer) below28() bool { return slices.Contains([]string{"2.4", "2.6"}, p.protocol) }
 
 // TestKafkaOfManyReleasesAndProtocols tests a Kafka broker and a klamm broker that lead, follow and control each other,
 // while records are produced with acks=all. Topics are created, extended and deleted with either controller, replicas
-// are moved by either, and either broker is killed and stopped (Kafka's only if INTEROP_PEERS is set). Below 2.7,
-// leaders write their ISR themselves.
+// are moved by either, and either broker is killed and stopped. Below 2.7, leaders write their ISR themselves.
 func TestKafkaOfManyReleasesAndProtocols(t *testing.T) {
 	t.Parallel()
-	wanted := os.Getenv("INTEROP_PEERS")
 	for _, p := range peers {
-		if wanted == "" && p.always || wanted == "all" || slices.Contains(strings.Fields(wanted), p.String()) {
-			t.Run(p.String(), func(t *testing.T) {
-				if p.release != kafka241 {
-					testsize.SkipUnlessLong(t, "repeats the test beside the oldest release")
-				}
-				c := newClusterOf(t, setup{
-					properties: "inter.broker.protocol.version=" + p.protocol, lag: 3 * time.Second, offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm},
-				})
-				c.liveTogether(!p.below28())
+		t.Run(p.String(), func(t *testing.T) {
+			c := newClusterOf(t, setup{
+				properties: "inter.broker.protocol.version=" + p.protocol, lag: 3 * time.Second, offsetsReplicas: 2, zooKeeper: p.release, brokers: []kind{p.release, klamm},
 			})
-		}
+			c.liveTogether(!p.below28())
+		})
 	}
 }
 
@@ -102,12 +78,10 @@ func (c *cluster) liveTogether(topicIDs bool) {
 		c.step("topic created, grown and deleted, replicas moved; the controller is %s", c.brokers[controller].Program)
 	}
 	for _, id := range []int32{1, 0} {
-		if id == 1 || os.Getenv("INTEROP_PEERS") != "" { // Kafka needs much time for this
-			c.stop(id)
-			c.progress(l)
-			c.start(id)
-			c.awaitISR("load")
-		}
+		c.stop(id)
+		c.progress(l)
+		c.start(id)
+		c.awaitISR("load")
 		c.kill(id)
 		c.progress(l)
 		c.start(id)

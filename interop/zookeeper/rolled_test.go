@@ -10,14 +10,12 @@ import (
 	"klamm/internal/coord"
 	core "klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestTheProtocolIsRolledOver27 upgrades inter.broker.protocol.version from 2.6 to 2.8, broker by broker, while records
 // are produced with acks=all. Leaders at 2.6 write their ISRs into the state nodes and report this seconds later. If
 // they die before that, klamm as the controller, at 2.8, must use the written ISRs.
 func TestTheProtocolIsRolledOver27(t *testing.T) {
-	testsize.SkipUnlessLong(t, "restarts Kafka brokers many times")
 	c := newClusterOf(t, setup{
 		properties: "inter.broker.protocol.version=2.6", session: 8 * time.Second, lag: 2 * time.Second, offsetsReplicas: 3, brokers: []kind{kafka, kafka, klamm},
 	})

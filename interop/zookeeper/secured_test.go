@@ -17,7 +17,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
 	"klamm/internal/testkit/testport"
-	"klamm/internal/testkit/testsize"
 )
 
 // secured is a kind of login at ZooKeeper, for both kinds of broker with the same server.properties.
@@ -66,7 +65,6 @@ zookeeper.ssl.truststore.type=JKS
 // TestNodesBelongToTheirCreatorAsWithKafka runs a broker of each kind with zookeeper.set.acl. Both log in at ZooKeeper
 // with the same server.properties. Their nodes have the same ACLs, and each can use the nodes of the other.
 func TestNodesBelongToTheirCreatorAsWithKafka(t *testing.T) {
-	testsize.SkipUnlessLong(t, "runs brokers of each kind")
 	for _, way := range securedWays {
 		t.Run(way.name, func(t *testing.T) {
 			dir := t.TempDir()

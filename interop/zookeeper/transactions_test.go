@@ -3,12 +3,9 @@
 package zookeeper
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,19 +21,14 @@ import (
 
 // TestTransactionsBesideKafka copies records in transactions with Kafka's own TransactionalMessageCopier, with offsets.
 // Either kind of broker coordinates the transactions, and both lead partitions and coordinate groups. klamm is killed
-// meanwhile. Every record must arrive once, and those of aborted transactions must stay invisible. INTEROP_TXN has the
-// releases; make mixed runs all.
+// meanwhile. Every record must arrive once, and those of aborted transactions must stay invisible.
 func TestTransactionsBesideKafka(t *testing.T) {
 	t.Parallel()
-	wanted := strings.Fields(cmp.Or(os.Getenv("INTEROP_TXN"), "2.4.1@2.4 3.9.1@3.9"))
 	for _, p := range peers {
-		if slices.Contains(wanted, p.String()) {
-			for i, by := range []kind{p.release, klamm} {
-				t.Run(p.String()+" coordinated by "+string(by), func(t *testing.T) {
-					p.skipUnlessNewest(t)
-					transactionsBeside(t, p, int32(i))
-				})
-			}
+		for i, by := range []kind{p.release, klamm} {
+			t.Run(p.String()+" coordinated by "+string(by), func(t *testing.T) {
+				transactionsBeside(t, p, int32(i))
+			})
 		}
 	}
 }

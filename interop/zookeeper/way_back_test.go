@@ -19,7 +19,6 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 func (c *cluster) check(err error) {
@@ -88,7 +87,6 @@ func TestNoClientClosesTheWayBackToAnOldKafka(t *testing.T) {
 }
 
 func TestKafka35SkipsTheRecordsOfNewGroups(t *testing.T) {
-	testsize.SkipUnlessLong(t, "it needs another release of Kafka")
 	c, _ := startOneWithARecord(t, "inter.broker.protocol.version=3.5")
 	if !c.joinWithNewProtocol("billing") {
 		t.Error("the consumer protocol is not offered")

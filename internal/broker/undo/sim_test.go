@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -28,6 +29,8 @@ import (
 	"klamm/internal/storage/commitlog"
 	"klamm/internal/testkit/testsize"
 )
+
+var seedsFlag = flag.Uint64("undo.seeds", testsize.Pick[uint64](30, 300), "how many random schedules to play")
 
 // world has three replicas of one partition, with the shipped logs, settings and Service. The simulation replicates,
 // elects and delivers notifications. Any call of the store may fail, or be overtaken by other steps.
@@ -382,11 +385,7 @@ func (w *world) step() {
 }
 
 func TestNoOrderOfChangesFaultsAndUndosLosesARecord(t *testing.T) {
-	seeds := testsize.Pick(30, 300)
-	if testsize.IsLong() {
-		seeds = 5000
-	}
-	for seed := range uint64(seeds) {
+	for seed := range *seedsFlag {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, seed)

@@ -10,6 +10,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/testkit/testport"
+	"klamm/internal/testkit/testsize"
 )
 
 func (g *group) loseVolume(i int) {
@@ -75,6 +76,7 @@ func TestAMemberOnANewVolumeReplacesItselfOnlyWhileAMajorityRuns(t *testing.T) {
 }
 
 func TestOneMemberOfThreeIsNoMajorityForAReplacement(t *testing.T) {
+	testsize.SkipInSample(t, "it waits for timeouts of etcd, twice as long as any other test")
 	t.Parallel()
 	g := newGroup(t, 3)
 	g.replace = true

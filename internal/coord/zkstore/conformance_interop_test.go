@@ -14,7 +14,6 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/coord/coordtest"
 	"klamm/internal/testkit/testcluster"
-	"klamm/internal/testkit/testsize"
 )
 
 // TestConformance runs the tests of all engines against real servers: the newest of each minor release from 3.5 to 3.9,
@@ -25,15 +24,11 @@ func TestConformance(t *testing.T) {
 	for release, server := range map[string]struct {
 		jars  string
 		small bool
-		old   bool
 	}{
-		"3.5.9": {jars: "KAFKA_JARS_2_8_2", old: true}, "3.6.4": {jars: "KAFKA_JARS_3_4_1", small: true, old: true},
+		"3.5.9": {jars: "KAFKA_JARS_2_8_2"}, "3.6.4": {jars: "KAFKA_JARS_3_4_1", small: true},
 		"3.8.4": {jars: "KAFKA_JARS_3_9_1", small: true}, "3.9.5": {jars: "ZOOKEEPER_JARS_3_9_5"},
 	} {
 		t.Run(release, func(t *testing.T) {
-			if server.old {
-				testsize.SkipUnlessLong(t, "repeats the test with an older server")
-			}
 			conform(t, startServerOf(t, testcluster.Installed(t, server.jars), ""), server.small)
 		})
 	}

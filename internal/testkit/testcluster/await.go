@@ -53,7 +53,7 @@ func deadline(t testing.TB) time.Time {
 	return end
 }
 
-// Timed reports whether this is the run of "make promises", in which each test has an idle machine to itself.
+// Timed reports whether this is the suite "promises", in which each test has an idle machine to itself.
 func Timed() bool { return os.Getenv("KLAMM_TIMED") != "" }
 
 // Promise compares a duration with the one that klamm promises. It does nothing unless the run is Timed, because

@@ -1,6 +1,7 @@
 package round
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,8 @@ import (
 	"klamm/internal/storage/archive"
 	"klamm/internal/testkit/testsize"
 )
+
+var seedsFlag = flag.Uint64("round.seeds", testsize.Pick[uint64](10, 40), "how many random schedules to play")
 
 // sim runs writers in a world, and checks each point against the world's history.
 type sim struct {
@@ -236,11 +239,7 @@ func TestEachFaultAtEachEffect(t *testing.T) {
 
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
-	seeds := testsize.Pick(uint64(10), 40)
-	if testsize.IsLong() {
-		seeds = 3000
-	}
-	for seed := range seeds {
+	for seed := range *seedsFlag {
 		s := newSim(t, seed)
 		s.faultAt = func(int) fault {
 			if s.rand.IntN(25) > 0 {

@@ -2,6 +2,7 @@ package share
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/testkit/testsize"
 )
+
+var seedsFlag = flag.Uint64("share.seeds", testsize.Pick[uint64](40, 150), "how many random schedules to play")
 
 // client follows the rules of KIP-932 for a member.
 type client struct {
@@ -38,11 +41,7 @@ const runGroup = "g"
 var runTopics = []string{"a", "b", "c"}
 
 func TestRandomShareGroups(t *testing.T) {
-	seeds := testsize.Pick[uint64](40, 150)
-	if testsize.IsLong() {
-		seeds = 1500
-	}
-	for seed := range seeds {
+	for seed := range *seedsFlag {
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			x := &run{world: newWorld(t), r: rand.New(rand.NewPCG(seed, 932)), faults: true}
 			if seed%3 == 0 {

@@ -336,10 +336,7 @@ func TestAFaultAtEachWriteOfAMove(t *testing.T) {
 			return f
 		}},
 	}
-	every := testsize.Pick(11, 3)
-	if testsize.IsLong() {
-		every = 1
-	}
+	every := testsize.Pick(11, 1)
 	for i := 0; i < 2*len(faults)*writesOfAMove; i += every {
 		fault, isBack, write := faults[i/writesOfAMove%len(faults)], i >= len(faults)*writesOfAMove, int32(i%writesOfAMove+1)
 		simulate(t, fmt.Sprintf("%s at write %d, back %t", fault.name, write, isBack), func(w *world) {
