@@ -1,0 +1,35 @@
+package whole
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestAPurgeRemovesAReplicaThatWasMovedAwayBeforeARestore(t *testing.T) {
+	simulate(t, plan{}, func(w *world) {
+		orders, absent := w.newTopic("orders"), w.broker(2)
+		orders.produce(100)
+		absent.shutDown()
+		orders.assign(map[int32][]int32{0: {1, 3}})
+		w.request("await the reassignment", func(ctx context.Context, client *kgo.Client) error {
+			listed, err := orders.describe(ctx, client)
+			for _, p := range listed.Partitions {
+				if p.Partition == 0 && len(p.Replicas) > 2 {
+					return fmt.Errorf("partition 0 has the replicas %v", p.Replicas)
+				}
+			}
+			return err
+		})
+		orders.delete()
+		orders.restore()
+		orders.delete()
+		orders.purge()
+		absent.start()
+		w.awaitRecovery()
+		w.awaitEmptyDisks()
+		w.awaitSilentDoctor()
+	})
+}
