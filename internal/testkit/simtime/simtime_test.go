@@ -83,10 +83,16 @@ func useChance(w io.Writer, disturb func()) {
 			ctx, stop := context.WithCancel(parent)
 			defer stop()
 			chosen := 0
+			one := time.After(time.Second)
+			if id%100 == 0 {
+				disturb() // may change the order of the channels' addresses
+			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(time.Second):
+			case <-one:
 				chosen = 1
+			case <-time.After(time.Second):
+				chosen = 2
 			}
 			runtime.Gosched()
 			mu.Lock()

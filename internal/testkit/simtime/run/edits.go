@@ -83,6 +83,11 @@ var edits = []edit{
 	after("runtime/rand.go", "func maps_rand() uint64 {", "return simMapRand()"),
 	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
 
+	// A select starts its timers in the order in which it polls, instead of that of the channels' addresses.
+	replace("runtime/select.go", "\tblockTimerChan(c)", ""),
+	before("runtime/select.go", "nextp = &gp.waiting",
+		"for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }"),
+
 	// Hashes depend neither on the process, nor on the processor, nor on addresses.
 	after("runtime/alg.go", "func alginit() {", "for i := range hashkey { hashkey[i] = uintptr(simNext(&sim.outside)) }; return"),
 	replace("runtime/alg.go", "if t.TFlag&abi.TFlagRegularMemory != 0 {",
