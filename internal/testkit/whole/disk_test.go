@@ -17,6 +17,8 @@ import (
 // logDirs are those of each broker. Each is on a disk of its own.
 var logDirs = [...]string{"/simulated/a", "/simulated/b"}
 
+type disks [len(logDirs)]*disk
+
 const (
 	diskBytes = 1 << 30
 	// writeBackInterval is the longest time for which the page cache keeps a write.

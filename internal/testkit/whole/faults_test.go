@@ -156,14 +156,14 @@ func (w *world) trashLacksReplica() bool {
 	})
 }
 
-// restartWith kills a broker, and gives it another disk if the cluster can bear that.
-func (w *world) restartWith(m *machine, i int, d *disk) {
+// restartWith kills a broker, and gives it other disks if the cluster can bear that.
+func (w *world) restartWith(m *machine, others disks) {
 	m.kill()
 	if w.trashLacksReplica() {
 		m.start()
 		return
 	}
-	m.replaceDisk(i, d)
+	m.setDisks(others)
 	w.bringBack(m, m.start)
 	w.awaitRecovery()
 	w.lastDiskLoss.set(time.Now())
@@ -171,15 +171,26 @@ func (w *world) restartWith(m *machine, i int, d *disk) {
 
 func (w *world) loseDisk() {
 	m, i := w.anyDisk()
-	w.restartWith(m, i, newDisk())
+	others := m.allDisks()
+	others[i] = newDisk()
+	w.restartWith(m, others)
 }
 
-// rollBackDisk starts a broker with an older copy of a log dir.
-func (w *world) rollBackDisk() {
-	m, i := w.anyDisk()
-	older := newDisk().withFiles(m.allDisks()[i].files.Clone())
+// rollBackDisks starts a broker with a snapshot or an older copy of its log dirs. If only one of them went back, a
+// replica could be in both, which a person has to resolve.
+func (w *world) rollBackDisks() {
+	m, isCopy := w.anyBroker(), rand.N(2) == 0
+	w.note("  the disks of broker %d are saved, as a copy: %v", m.id, isCopy)
+	older := m.allDisks()
+	for i, d := range older {
+		older[i] = d.withFiles(d.files.Clone())
+		if isCopy {
+			older[i].serial++
+		}
+	}
 	w.sleep(aWhile(20 * time.Second))
-	w.restartWith(m, i, older)
+	w.hadRollback.Store(true)
+	w.restartWith(m, older)
 }
 
 func (w *world) failDisk() {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"klamm/internal/protocol/finding"
 	"klamm/internal/tools/ops"
 )
 
@@ -69,14 +71,14 @@ func (w *world) finish() {
 	for _, t := range w.allTopics() {
 		loss = cmp.Or(loss, t.ledger.lostInBlackout())
 	}
-	reportsLoss := w.awaitSilentDoctor()
+	findings := w.awaitSilentDoctor()
 	for _, t := range w.allTopics() {
 		t.consumers.stop()
 		t.delete()
 	}
 	w.emptyTrash()
 	w.awaitEmptyDisks()
-	if loss != "" && !reportsLoss {
+	if loss != "" && !slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Code == "records-lost" }) {
 		w.fail(unreported, "such as %s", loss)
 	}
 }
@@ -93,32 +95,41 @@ func (w *world) emptyTrash() {
 	})
 }
 
-// awaitSilentDoctor waits until the doctor has no warning. It may only report lost records after a fault that can lose
-// some.
-func (w *world) awaitSilentDoctor() (reportsLoss bool) {
+// awaitSilentDoctor waits until the doctor has no warning but those that the faults justify, and returns these.
+func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
+	isJustified := map[string]bool{
+		"records-lost":      w.lastBlackout.isSet(),
+		"records-set-aside": w.lastBlackout.isSet(),
+		"kept-logs":         w.hadRollback.Load(), // an older disk may bring back logs that the store has forgotten
+	}
 	w.await(falseFinding, "the doctor", w.withTools(func(ctx context.Context, tools *ops.Client) error {
 		state, err := tools.Examine(ctx)
 		if err != nil {
 			return err
 		}
-		for _, f := range state.Findings() {
-			switch {
-			case f.Code == "records-lost" && w.lastBlackout.isSet():
-				reportsLoss = true
-			case f.Code == "records-set-aside" && w.lastBlackout.isSet():
-			default:
+		findings = state.Findings()
+		for _, f := range findings {
+			if !isJustified[f.Code] {
 				return fmt.Errorf("%s of %s: %s %v", f.Code, f.Subject, f.What, f.Evidence)
 			}
 		}
 		return nil
 	}))
-	return reportsLoss
+	return findings
+}
+
+// keepsLogs reports whether the doctor asks a person to decide about logs of a broker.
+func (w *world) keepsLogs(m *machine) bool {
+	return w.hadRollback.Load() && slices.ContainsFunc(w.awaitSilentDoctor(), func(f finding.Finding) bool {
+		return f.Code == "kept-logs" && f.Subject == fmt.Sprint("broker ", m.id)
+	})
 }
 
 // awaitEmptyDisks waits until only internal topics have directories.
 func (w *world) awaitEmptyDisks() {
+	brokers := slices.DeleteFunc(w.brokers(), w.keepsLogs)
 	w.await(leftBehind, "the removal of all directories", func(context.Context) error {
-		for _, m := range w.brokers() {
+		for _, m := range brokers {
 			for i, d := range m.allDisks() {
 				for _, e := range must(d.files.ReadDir(".")) {
 					if e.IsDir() && !strings.HasPrefix(e.Name(), "__") {

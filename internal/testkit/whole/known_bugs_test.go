@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"bytes"
 	"flag"
 	"slices"
 )
@@ -27,6 +28,9 @@ var knownBugs = []struct {
 }{
 	{missedTombstone, []violationKind{revivedKey}, func(w *world) bool { return w.faults.Load() > 0 }},
 	{orphanedTransaction, []violationKind{unreadable, uncommitted}, afterBlackout},
+	{orphanedTransaction, []violationKind{stuck, falseFinding}, func(w *world) bool { // such as the backup
+		return afterBlackout(w) && bytes.Contains(w.log.Bytes(), []byte("leader refuses the marker"))
+	}},
 	{groupBeyondEnd, []violationKind{skipped}, afterBlackout},
 	{silentLoss, []violationKind{unreported}, afterBlackout},
 	{unsyncedOffsets, []violationKind{wrongOffset}, afterBlackout},

@@ -59,7 +59,7 @@ type entry struct {
 }
 
 func (e *entry) confirmedBefore(t time.Time) bool {
-	return e.outcome == confirmed && e.confirmedAt.Before(t)
+	return e.outcome == confirmed && !e.confirmedAt.After(t)
 }
 
 func (e *entry) confirm() {

@@ -3,6 +3,7 @@ package whole
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,8 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 			return t.adopt(ctx)
 		case t.gaveWay(ctx, tools, began):
 			return nil
+		case t.w.lastFullDisk.after(began) && strings.Contains(err.Error(), "has no space"):
+			_, err = tools.PurgeTopic(ctx, plan.TopicID, false) // as the message says
 		}
 		return err
 	})

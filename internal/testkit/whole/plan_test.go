@@ -54,7 +54,7 @@ var choices = []choice{
 	{name: "power-cut", fault: (*world).cutPowerOfOne},
 	{name: "blackout", fault: (*world).cutPowerOfAll},
 	{name: "lost-disk", fault: (*world).loseDisk},
-	{name: "older-disk", fault: (*world).rollBackDisk},
+	{name: "older-disks", fault: (*world).rollBackDisks},
 	{name: "failed-disk", fault: (*world).failDisk},
 	{name: "hung-disk", fault: (*world).hangDisk},
 	{name: "full-disks", fault: (*world).fillDisks},
