@@ -130,6 +130,9 @@ func (m *mount) Lock(name string) (io.Closer, error) {
 
 // before runs before each operation.
 func (m *mount) before(op vfs.Op) error {
+	if (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove) && !strings.HasSuffix(op.Name, ".tmp") {
+		defer m.p.m.takesStep()
+	}
 	try := func() error {
 		err := m.reach(op.Kind)
 		if err == nil && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpMkdir) {

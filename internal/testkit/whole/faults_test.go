@@ -27,7 +27,13 @@ func (w *world) outage() {
 	w.note("  the outage ends")
 }
 
-func (w *world) anyBroker() *machine { return oneOf(w.brokers()) }
+// anyBroker prefers the target.
+func (w *world) anyBroker() *machine {
+	if slices.Contains(w.brokers(), w.target) && rand.N(3) > 0 {
+		return w.target
+	}
+	return oneOf(w.brokers())
+}
 
 func (w *world) anyDisk() (*machine, int) {
 	m, i := w.anyBroker(), rand.N(len(logDirs))
@@ -222,6 +228,10 @@ func (w *world) fillDisks() {
 		}
 	}
 	w.outage()
+	if rand.N(4) == 0 {
+		w.killOne()
+		w.outage()
+	}
 	w.lastFullDisk.set(time.Now().Add(time.Second)) // brokers read the free space twice a second
 }
 
@@ -244,6 +254,13 @@ func (w *world) cutLink() {
 	w.outage()
 }
 
+// loseResponses lets the clients' requests reach a broker, and ends their connections before the responses arrive.
+func (w *world) loseResponses() {
+	defer w.net.Cut(w.anyBroker().host(), clientHost)()
+	w.outage()
+	w.net.Reset(clientHost)
+}
+
 func (w *world) cutStoreOff(from ...*machine) {
 	for _, m := range from {
 		m.process.Load().store.Disconnect()
@@ -256,7 +273,6 @@ func (w *world) cutStoreOff(from ...*machine) {
 
 func (w *world) stopStore()          { w.cutStoreOff(w.brokers()...) }
 func (w *world) loseStoreResponses() { w.raise(&w.store.lossy) }
-func (w *world) slowDownStore()      { w.raise(&w.store.slow) }
 func (w *world) stopBucket()         { w.raise(&w.bucket.down) }
 
 func (w *world) raise(fault *atomic.Bool) {

@@ -157,7 +157,7 @@ func (w *world) restoreMetadata(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = migrate.Copy(ctx, tree, w.store.connect(), nil)
+	_, err = migrate.Copy(ctx, tree, w.store.connect(func() {}), nil)
 	return err
 }
 

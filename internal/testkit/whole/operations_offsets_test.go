@@ -70,3 +70,19 @@ func (t *topic) deleteGroupAndUndo() {
 		return e.Kind == "offsets" && e.Group == t.parkedGroup()
 	})
 }
+
+func (t *topic) resetGroupAndUndo() {
+	t.commit()
+	t.w.sleep(time.Second) // the commit may get an entry itself
+	began := time.Now()
+	t.w.once(func() {
+		t.w.command("reset "+t.parkedGroup(), func(ctx context.Context, tools *ops.Client) error {
+			return tools.Seek(ctx, t.parkedGroup(), []ops.SeekStep{{Topic: t.name, Was: ops.Count(t.parked.offset), Next: 0}})
+		})
+	})
+	t.w.sleep(aWhile(20 * time.Second))
+	reset := time.Now() // an undo makes an entry, too
+	t.w.undo("the reset of "+t.parkedGroup(), began, func(e ops.UndoEntry) bool {
+		return e.Kind == "reset" && e.Group == t.parkedGroup() && e.At.Before(reset) && e.Client == "klamm"
+	})
+}

@@ -28,7 +28,7 @@ func (t *topic) reassign() {
 	defer t.w.resizing.Unlock()
 	replicas := map[int32][]int32{}
 	for p := range t.partitions {
-		for _, m := range t.w.shuffledBrokers()[:replicationFactor] {
+		for _, m := range t.w.shuffledBrokers()[:t.w.plan.replicationFactor()] {
 			replicas[p] = append(replicas[p], m.id)
 		}
 	}

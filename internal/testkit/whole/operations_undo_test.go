@@ -37,22 +37,20 @@ func (t *topic) truncateAt(starts map[int32]int64, gone []*kgo.Record) {
 	}
 }
 
-// undo takes back the open changes since a time that match. It returns false if there were none.
-func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) bool) (found bool) {
+// undo takes back the open changes since a time that match.
+func (w *world) undo(what string, since time.Time, matches func(ops.UndoEntry) bool) {
 	w.once(func() {
 		w.command("undo "+what, func(ctx context.Context, tools *ops.Client) error {
 			list, err := tools.UndoEntries(ctx, klammapi.UndoRequest{})
 			for _, e := range list.Entries { // the newest first
 				isOpen := e.State == "open" || e.State == "applying"
 				if err == nil && isOpen && !e.At.Before(since.Truncate(time.Millisecond)) && matches(e) {
-					found = true
 					_, err = tools.Undo(ctx, e.ID, false)
 				}
 			}
 			return err
 		})
 	})
-	return found
 }
 
 // undoRecords takes back the changes of the topic. It returns false if a full disk has made them final.

@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,6 +20,11 @@ const baseSettings = `
 	group.consumer.min.session.timeout.ms=12000 group.consumer.session.timeout.ms=12000
 	group.share.min.session.timeout.ms=12000 group.share.session.timeout.ms=12000`
 
+const singleSettings = `
+	default.replication.factor=1 min.insync.replicas=1 offsets.topic.replication.factor=1
+	transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1
+	share.coordinator.state.topic.replication.factor=1 share.coordinator.state.topic.min.isr=1`
+
 const (
 	baseTopicSettings  = "segment.ms=10000 min.cleanable.dirty.ratio=0.01 delete.retention.ms=10000"
 	tombstoneRetention = 10 * time.Second
@@ -35,13 +41,14 @@ var choices = []choice{
 	{name: "undo-setting", operation: (*topic).misconfigureAndUndo},
 	{name: "commit", operation: (*topic).commit},
 	{name: "undo-group", operation: (*topic).deleteGroupAndUndo},
-	{name: "reassign", operation: (*topic).reassign},
-	{name: "cancel-reassignment", operation: (*topic).reassignAndCancel},
-	{name: "elect", operation: (*topic).elect},
+	{name: "undo-reset", operation: (*topic).resetGroupAndUndo},
+	{name: "reassign", operation: (*topic).reassign, needsPeers: true},
+	{name: "cancel-reassignment", operation: (*topic).reassignAndCancel, needsPeers: true},
+	{name: "elect", operation: (*topic).elect, needsPeers: true},
 	{name: "move-controller", operation: (*topic).moveController},
 	{name: "move-to-log-dir", operation: (*topic).moveToLogDir},
 	{name: "grow", operation: (*topic).grow},
-	{name: "decommission", operation: (*topic).replaceBroker},
+	{name: "decommission", operation: (*topic).replaceBroker, needsPeers: true},
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},
 	{name: "rebuild", operation: func(t *topic) { t.w.rebuild() }, isExclusive: true},
@@ -49,20 +56,20 @@ var choices = []choice{
 	{name: "restart", fault: (*world).restartOne},
 	{name: "kill", fault: (*world).killOne},
 	{name: "kill-during-start", fault: (*world).killDuringStart},
-	{name: "stop-several", fault: (*world).stopSeveral},
+	{name: "stop-several", fault: (*world).stopSeveral, needsPeers: true},
 	{name: "kill-all", fault: (*world).killAll},
-	{name: "power-cut", fault: (*world).cutPowerOfOne},
+	{name: "power-cut", fault: (*world).cutPowerOfOne, needsPeers: true},
 	{name: "blackout", fault: (*world).cutPowerOfAll},
-	{name: "lost-disk", fault: (*world).loseDisk},
-	{name: "older-disks", fault: (*world).rollBackDisks},
+	{name: "lost-disk", fault: (*world).loseDisk, needsPeers: true},
+	{name: "older-disks", fault: (*world).rollBackDisks, needsPeers: true},
 	{name: "failed-disk", fault: (*world).failDisk},
 	{name: "hung-disk", fault: (*world).hangDisk},
 	{name: "full-disks", fault: (*world).fillDisks},
-	{name: "isolation", fault: (*world).isolate},
-	{name: "cut-link", fault: (*world).cutLink},
+	{name: "isolation", fault: (*world).isolate, needsPeers: true},
+	{name: "cut-link", fault: (*world).cutLink, needsPeers: true},
+	{name: "lost-responses", fault: (*world).loseResponses},
 	{name: "store-down", fault: (*world).stopStore},
 	{name: "store-lossy", fault: (*world).loseStoreResponses},
-	{name: "store-slow", fault: (*world).slowDownStore},
 	{name: "bucket-down", fault: (*world).stopBucket},
 
 	{name: "auto-create", setting: ofBrokers("auto.create.topics.enable=true")},
@@ -72,7 +79,9 @@ var choices = []choice{
 		"leader.imbalance.check.interval.seconds=10")},
 	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
 	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
-	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }},
+	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
+	{name: "one-broker", setting: func(p *plan) { p.brokers, p.brokerSettings = 1, p.brokerSettings+singleSettings }},
+	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }, needsPeers: true},
 	{name: "two-topics", setting: func(p *plan) { p.topics = 2 }},
 	{name: "two-members", setting: func(p *plan) { p.members = 2 }},
 	{name: "long-outages", setting: func(p *plan) { p.longestOutage = time.Minute }},
@@ -85,6 +94,7 @@ type choice struct {
 	isExclusive bool // no other operation may run beside it
 	fault       func(*world)
 	setting     func(*plan)
+	needsPeers  bool // it is not for a single broker
 }
 
 func ofBrokers(settings string) func(*plan) {
@@ -100,6 +110,7 @@ type plan struct {
 
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
 	brokers, topics, members      int
+	hasSlowStore                  bool
 	longestOutage                 time.Duration
 }
 
@@ -126,8 +137,12 @@ func with(names ...string) plan {
 func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	operations, faults := 2+rng.IntN(3), 1+rng.IntN(3)
+	isSingle := rng.IntN(6) == 0
 	for _, i := range rng.Perm(len(choices)) {
 		switch c := choices[i]; {
+		case c.name == "one-broker" && isSingle:
+		case c.name == "one-broker", c.needsPeers && isSingle:
+			continue
 		case c.operation != nil && operations > 0:
 			operations--
 		case c.fault != nil && faults > 0:
@@ -140,6 +155,8 @@ func draw(seed uint64) (names []string) {
 	}
 	return names
 }
+
+func (p plan) replicationFactor() int { return min(cmp.Or(p.brokers, 3), 3) }
 
 func (p plan) autoCreates() bool {
 	return pairs(p.brokerSettings)["auto.create.topics.enable"] == "true"

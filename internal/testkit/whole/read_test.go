@@ -94,7 +94,7 @@ func (t *topic) read(ctx context.Context, withFollowers bool) ([]view, error) {
 	}
 	views := make([]view, 1)
 	if withFollowers {
-		views = make([]view, replicationFactor)
+		views = make([]view, t.w.plan.replicationFactor())
 	}
 	for i := range views {
 		v := view{began, make([]int32, len(marks)), make([][]*kgo.Record, len(marks))}

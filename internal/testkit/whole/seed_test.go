@@ -40,9 +40,32 @@ func TestSeed(t *testing.T) {
 func (w *world) causeFaults(end time.Time) {
 	for len(w.plan.faults) > 0 && time.Now().Before(end) {
 		w.sleep(aWhile(10 * time.Second))
+		w.target = w.awaitSteps(rand.N(6))
 		c := oneOf(w.plan.faults)
 		w.cause(c.name, c.fault)
 	}
+}
+
+// takesStep is called when a broker writes to the store, or renames or removes a file. Operations consist of such steps,
+// and are over in milliseconds. A fault at a random time would hardly ever fall between two of them.
+func (m *machine) takesStep() {
+	select {
+	case m.w.steps <- m:
+	default:
+	}
+}
+
+// awaitSteps returns the broker that has taken the last of n steps, or nil if the cluster is idle.
+func (w *world) awaitSteps(n int) (last *machine) {
+	idle := time.After(3 * time.Second)
+	for range n {
+		select {
+		case last = <-w.steps:
+		case <-idle:
+			return nil
+		}
+	}
+	return last
 }
 
 func (t *topic) operate(end time.Time) {

@@ -19,12 +19,16 @@ type store struct {
 
 func newStore() *store { return &store{engine: memstore.New()} }
 
-func (s *store) connect() *storeClient {
+// connect returns a client that calls beforeWrite just before each of its writes.
+func (s *store) connect(beforeWrite func()) *storeClient {
 	c := &storeClient{s.engine.Client(), s.engine}
-	c.SetHook(func(memstore.Call) memstore.Fault {
+	c.SetHook(func(call memstore.Call) memstore.Fault {
 		lag(2 * time.Millisecond)
 		if s.slow.Load() {
 			time.Sleep(rand.N(200 * time.Millisecond)) // simulated time
+		}
+		if len(call.Ops) > 0 {
+			beforeWrite()
 		}
 		return memstore.Fault{LoseAnswer: s.lossy.Load() && rand.N(4) == 0}
 	})

@@ -17,8 +17,6 @@ import (
 	"klamm/internal/tools/ops"
 )
 
-const replicationFactor = 3
-
 // topic is a name with its applications and their model. One goroutine runs its operations, one after the other, and
 // repeats each step until it has certainly happened. So the model needs no search through possible orders.
 type topic struct {
@@ -57,7 +55,7 @@ func (t *topic) settings() map[string]string { return pairs(baseTopicSettings, t
 func (t *topic) create() {
 	t.w.once(func() {
 		t.w.command("create "+t.name, func(ctx context.Context, tools *ops.Client) error {
-			wanted := ops.NewTopic{Name: t.name, Partitions: 2, Copies: replicationFactor, Settings: t.settings()}
+			wanted := ops.NewTopic{Name: t.name, Partitions: 2, Copies: t.w.plan.replicationFactor(), Settings: t.settings()}
 			_, refusal := tools.CreateTopic(ctx, wanted, false)
 			if err := t.adopt(ctx); err != nil {
 				return errors.Join(refusal, err)
