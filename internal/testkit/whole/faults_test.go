@@ -16,6 +16,7 @@ func (w *world) cause(name string, fault func(*world)) {
 	w.calmly(func() {
 		w.note("fault: %s", name)
 		w.faults.Add(1)
+		defer time.AfterFunc(tombstoneRetention, func() { w.hadLongFault.Store(true) }).Stop()
 		fault(w)
 		w.awaitRecovery()
 	})

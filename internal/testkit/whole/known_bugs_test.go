@@ -12,7 +12,7 @@ var strictFlag = flag.Bool("whole.strict", false, "let the known bugs fail the t
 type bug string
 
 const (
-	missedTombstone     bug = "a replica that was away during a compaction serves deleted keys"
+	missedTombstone     bug = "a replica that was away during a compaction misses tombstones and transaction markers"
 	orphanedTransaction bug = "after a power cut of all brokers, a transaction hangs or its records become committed"
 	groupBeyondEnd      bug = "after a power cut of all brokers, a group skips later records"
 	silentLoss          bug = "after a power cut of all brokers, the doctor reports no loss"
@@ -26,7 +26,9 @@ var knownBugs = []struct {
 	kinds []violationKind
 	when  func(*world) bool
 }{
-	{missedTombstone, []violationKind{revivedKey}, func(w *world) bool { return w.faults.Load() > 0 }},
+	{missedTombstone, []violationKind{revivedKey, uncommitted, unreadable, lost}, func(w *world) bool {
+		return w.plan.compacts() && w.hadLongFault.Load()
+	}},
 	{orphanedTransaction, []violationKind{unreadable, uncommitted}, afterBlackout},
 	{orphanedTransaction, []violationKind{stuck, falseFinding}, func(w *world) bool { // such as the backup
 		return afterBlackout(w) && bytes.Contains(w.log.Bytes(), []byte("leader refuses the marker"))

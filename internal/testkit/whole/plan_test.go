@@ -158,6 +158,8 @@ func draw(seed uint64) (names []string) {
 
 func (p plan) replicationFactor() int { return min(cmp.Or(p.brokers, 3), 3) }
 
+func (p plan) compacts() bool { return strings.Contains(p.topicSettings, "compact") }
+
 func (p plan) autoCreates() bool {
 	return pairs(p.brokerSettings)["auto.create.topics.enable"] == "true"
 }

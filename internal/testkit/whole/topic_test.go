@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +35,7 @@ type topic struct {
 // newTopic creates a topic with two partitions. Its applications do not run yet.
 func (w *world) newTopic(name string) *topic {
 	t := &topic{w: w, name: name, ledger: &ledger{clock: w.clock}, parked: parkedOffset{offset: -1}}
-	t.ledger.compacted = strings.Contains(t.settings()["cleanup.policy"], "compact")
+	t.ledger.compacted = w.plan.compacts()
 	w.addTopic(t)
 	t.create()
 	t.configureShareGroup()
