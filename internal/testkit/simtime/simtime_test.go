@@ -34,6 +34,16 @@ func TestTimeAdvancesWhileAMutexIsAwaited(t *testing.T) {
 	})
 }
 
+var initialized = time.Now()
+
+func TestTheStartOfTheProcessIsFixed(t *testing.T) {
+	Run(t, 1, func(t *testing.T) {
+		if age := time.Since(initialized); age != 24*time.Hour {
+			t.Errorf("the process is %v old, want a day", age)
+		}
+	})
+}
+
 func TestOnlyTheSeedDecides(t *testing.T) {
 	trace := func(seed uint64, disturb func()) string {
 		h := sha256.New()

@@ -59,6 +59,11 @@ var edits = []edit{
 			"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
 	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", "if simulated(getg()) { return simClock() }"),
 
+	// Packages note the time when they are initialized, and measure from there. So outside the bubble the wall clock
+	// stands on the day before it begins. The monotonic clock runs.
+	replace("runtime/time.go", "return sec, nsec, 0\n\t}\n\treturn time_now()",
+		"return sec, nsec, 0\n\t}\n\treturn 1798675200, 0, nanotime()"),
+
 	// Goroutines take turns.
 	before("runtime/proc.go", "if procresize(procs) != nil {", "procs, sched.customGOMAXPROCS = 1, true"),
 	before("runtime/synctest.go", "pc := sys.GetCallerPC()", "simBegin(gp)"),
