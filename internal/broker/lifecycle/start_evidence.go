@@ -7,6 +7,7 @@ import (
 
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -24,19 +25,28 @@ func NewStartEvidence(b Broker, dirs int) *StartEvidence {
 	return &StartEvidence{b: b, dirs: dirs}
 }
 
+// ReadWitness returns the names that the store has for the log dirs of a broker.
+func ReadWitness(ctx context.Context, store coord.Store, id cluster.BrokerID) (commitlog.Witness, error) {
+	var known coord.KlammBroker
+	err := coord.Retry(ctx, func() (err error) {
+		known, err = coord.ReadKlammBroker(ctx, store, id)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the names of the log dirs: %w", err)
+	}
+	return known.LogDirs, nil
+}
+
 // Judge compares the log dirs with the names in the store. Replicas that may lack records do not lead where others
 // have more (see replica.Manager). It runs before the registration, because the controller may ask a registered
 // broker to lead.
 func (e *StartEvidence) Judge(ctx context.Context) error {
-	var known coord.KlammBroker
-	err := coord.Retry(ctx, func() (err error) {
-		known, err = coord.ReadKlammBroker(ctx, e.b.Store, e.b.ID)
-		return err
-	})
+	known, err := ReadWitness(ctx, e.b.Store, e.b.ID)
 	if err != nil {
-		return fmt.Errorf("read the names of the log dirs: %w", err)
+		return err
 	}
-	if e.starts, err = e.b.Logs.JudgeStart(commitlog.Witness(known.LogDirs)); err != nil {
+	if e.starts, err = e.b.Logs.JudgeStart(known); err != nil {
 		e.b.Log.Error("cannot mark replicas that may lack records; their log dir is offline now. Check the disk", "err", err)
 	}
 	return nil

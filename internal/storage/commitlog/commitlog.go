@@ -75,6 +75,8 @@ type Options struct {
 	// BootID identifies the machine's present boot. It is empty if the system does not provide one. A crash of the
 	// process loses no written data as long as the machine has not rebooted.
 	BootID string
+	// Witness lets a dir remember its last start that the witness knows, however many starts are interrupted.
+	Witness Witness
 	// Shared keeps the ends of the logs, so that a start after a kill notices missing records. If it is nil, the same
 	// boot counts as proof that there are none.
 	Shared vfs.Shared

@@ -27,7 +27,8 @@ const replacedPrefix = "replaced:"
 // a start that ends before a controller has named the replicas must leave the evidence to the next one.
 //
 // The broker calls it once, before it registers. A dir is unknown to the witness if the last start ended before its
-// name was stored. It then counts as an older copy. That causes some replication, but loses no record.
+// name was stored. It then counts as an older copy. That causes some replication, but loses no record. It does not
+// count as missing, which would take partitions offline that were created while their only broker was down.
 func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 	var now Witness
 	var errs []error
@@ -46,7 +47,7 @@ func (m *Manager) JudgeStart(known Witness) (Witness, error) {
 		} else if m.o.Shared != nil {
 			d.startEnds()
 		}
-		gone = slices.DeleteFunc(gone, func(name string) bool { return strings.TrimPrefix(name, replacedPrefix) == d.history.Before })
+		gone = slices.DeleteFunc(gone, func(name string) bool { return strings.TrimPrefix(name, replacedPrefix) == d.history.Witnessed })
 		now, start.Dir = append(now, d.history.Start), integrity.Worst(start.Dir, d.facts)
 	}
 	for _, name := range gone {

@@ -65,6 +65,9 @@ type DirHistory struct {
 	// Start is a random name of this start. Before is the name of the dir's previous start, or "" if unknown. If a
 	// witness has stored another name than Before for that start, the dir was replaced by an older copy.
 	Start, Before string
+	// Witnessed is the same as Before, unless that start ended before the witness had its name. It is then the earlier
+	// start of this dir that the witness has.
+	Witnessed string
 }
 
 // openRegister reads the dir's register and starts a new one with its entries. isNew is set if the dir has no
@@ -85,10 +88,15 @@ func (d *logDir) openRegister(isNew bool) error {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // crypto/rand.Read never fails
 	r.held, r.sizeFound = held, int64(len(data))
+	witnessed := last.ID
+	if slices.Contains(d.m.o.Witness, last.Before) && !slices.Contains(d.m.o.Witness, last.ID) {
+		witnessed = last.Before
+	}
 	// Keep the previous boot until noteBoot. If this start is killed early, the next one still sees the evidence of a
 	// power cut.
-	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: last.ID, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
-	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
+	r.start = logfile.RegisterStart{ID: hex.EncodeToString(id[:]), Before: witnessed, Boot: last.Boot, Whole: last.Whole || isNew && len(data) == 0}
+	d.history = DirHistory{New: isNew, Start: r.start.ID, Before: last.ID, Witnessed: witnessed,
+		PowerCut: !isNew && (last.Boot == "" || last.Boot != d.boot())}
 	return r.rewrite(d)
 }
 

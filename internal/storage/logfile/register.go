@@ -27,7 +27,7 @@ const noValue = "-"
 
 // RegisterStart is the first line of a register.
 type RegisterStart struct {
-	ID, Before string // random names of this start and the previous one; "" if unknown
+	ID, Before string // random names of this start and the last one that the store has; "" if unknown
 	Boot       string // the machine's boot together with this copy of the dir; "" if unknown
 	// Whole is set if the register lists every replica of the dir. If it was created next to the data of another
 	// program, it does not do so until the controller has named all replicas of this broker.

@@ -2,8 +2,10 @@ package whole
 
 import (
 	"cmp"
+	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -180,6 +182,10 @@ func (w *world) loseDisk() {
 	m, i := w.anyDisk()
 	others := m.allDisks()
 	others[i] = newDisk()
+	isMoving := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-future") }
+	if slices.ContainsFunc(must(others[1-i].files.ReadDir(".")), isMoving) {
+		w.mayKeepLogs.Store(true) // the partial copy may be all that is left
+	}
 	w.restartWith(m, others)
 }
 
@@ -196,7 +202,7 @@ func (w *world) rollBackDisks() {
 		}
 	}
 	w.sleep(aWhile(20 * time.Second))
-	w.hadRollback.Store(true)
+	w.mayKeepLogs.Store(true) // those that the store has forgotten since
 	w.restartWith(m, older)
 }
 

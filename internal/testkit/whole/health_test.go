@@ -100,7 +100,7 @@ func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 	isJustified := map[string]bool{
 		"records-lost":      w.lastBlackout.isSet(),
 		"records-set-aside": w.lastBlackout.isSet(),
-		"kept-logs":         w.hadRollback.Load(), // an older disk may bring back logs that the store has forgotten
+		"kept-logs":         w.mayKeepLogs.Load(),
 	}
 	w.await(falseFinding, "the doctor", w.withTools(func(ctx context.Context, tools *ops.Client) error {
 		state, err := tools.Examine(ctx)
@@ -120,7 +120,7 @@ func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 
 // keepsLogs reports whether the doctor asks a person to decide about logs of a broker.
 func (w *world) keepsLogs(m *machine) bool {
-	return w.hadRollback.Load() && slices.ContainsFunc(w.awaitSilentDoctor(), func(f finding.Finding) bool {
+	return w.mayKeepLogs.Load() && slices.ContainsFunc(w.awaitSilentDoctor(), func(f finding.Finding) bool {
 		return f.Code == "kept-logs" && f.Subject == fmt.Sprint("broker ", m.id)
 	})
 }
