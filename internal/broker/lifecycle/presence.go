@@ -25,6 +25,8 @@ const (
 	announcedWarning = 10 * time.Second
 	// diagnosisInterval is the time between two searches for the cause, and limits each of them.
 	diagnosisInterval = 3 * time.Second
+	// topicsPause is the time until the topics are read again after an error.
+	topicsPause = time.Second
 )
 
 // PresenceOptions configures a Presence. All fields are required.
@@ -101,22 +103,24 @@ func (p *Presence) Run(ctx context.Context) error {
 			return nil
 		}
 		session = p.o.Registration.Session()
-		if err := p.awaitAnnouncedIn(ctx, session); err != nil && ctx.Err() == nil {
-			p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the coordination store does not answer", "err", err)
-			p.gate.Open()
-		}
+		p.awaitAnnouncedIn(ctx, session)
 	}
 }
 
-// awaitAnnouncedIn is AwaitAnnounced, but it returns nil when the session ends.
-func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) error {
+// awaitAnnouncedIn repeats AwaitAnnounced until it succeeds, or the session ends. Clients only wait for the first
+// attempt, but the broker is not ready before the last.
+func (p *Presence) awaitAnnouncedIn(ctx context.Context, session coord.Session) {
 	ctx, cancel := whileAlive(ctx, session)
 	defer cancel()
 	err := p.AwaitAnnounced(ctx, nil)
-	if ctx.Err() != nil {
-		return nil // Run handles the end of the session
+	if err == nil || ctx.Err() != nil {
+		return
 	}
-	return err
+	p.o.Broker.Log.Warn("serving clients without knowing whether topics were deleted while this broker was away: the coordination store does not answer", "err", err)
+	p.gate.Open()
+	for err != nil && wait.Sleep(ctx, topicsPause) {
+		err = p.AwaitAnnounced(ctx, nil)
+	}
 }
 
 // AwaitAnnounced waits until a controller has sent this broker, since its latest registration, metadata of all live
