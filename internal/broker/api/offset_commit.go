@@ -57,11 +57,11 @@ func (h *Handlers) handleOffsetCommit(ctx context.Context, r *wire.Request) {
 	if !c.proceeds(resp) {
 		return
 	}
-	askGroup(h.d.Groups, r.Conn.Client(), c.Commit, func(res group.CommitResult) {
+	c.commit(ctx, func(res group.CommitResult) {
 		for i, code := range res.Errs {
 			*c.codes[i] = int16(code)
 		}
-		c.respond(ctx, res, resp)
+		r.Respond(resp, 0)
 	})
 }
 

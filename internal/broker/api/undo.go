@@ -42,16 +42,20 @@ func changeGroup[R any](ctx context.Context, h *Handlers, r *wire.Request, reque
 	changeGroups(ctx, h, r, []group.Request{request}, func(results []R) { done(results[0]) })
 }
 
-// respond sends the response, and reports a commit that may be an offset reset.
-func (c *offsetCommit) respond(ctx context.Context, result group.CommitResult, resp wire.Response) {
-	if c.Generation >= 0 || c.Txn != nil || c.h.d.Undo == nil {
-		c.r.Respond(resp, 0)
+// commit passes offsets to their coordinator. Without membership, that may be an offset reset. From klamm's tools it is
+// one, so its undo entry comes first. Other clients may be consumers, which must not wait for the coordination store.
+func (c *offsetCommit) commit(ctx context.Context, done func(group.CommitResult)) {
+	h, r := c.h, c.r
+	if c.Generation >= 0 || h.d.Undo == nil {
+		askGroup(h.d.Groups, r.Conn.Client(), c.Commit, done)
 		return
 	}
-	software, _ := c.r.Conn.ClientSoftware()
-	request, isTool := undoRequest(c.r), software == klammapi.Software
-	if isTool {
-		request = undo.RequestOf(ctx)
+	if software, _ := r.Conn.ClientSoftware(); software == klammapi.Software {
+		changeGroup(ctx, h, r, c.Commit, done)
+		return
 	}
-	c.h.d.Undo.Committed(request, c.Commit, result, isTool, func() { c.r.Respond(resp, 0) })
+	askGroup(h.d.Groups, r.Conn.Client(), c.Commit, func(result group.CommitResult) {
+		h.d.Undo.Committed(undoRequest(r), c.Commit, result)
+		done(result)
+	})
 }

@@ -57,7 +57,6 @@ type committer struct {
 type reset struct {
 	request *Request
 	group   string
-	saved   func() // nil if nobody waits
 	id      string // of the entry; only saveResets uses it
 
 	// committers.mu guards the fields below.
@@ -71,7 +70,7 @@ type reset struct {
 	paid       []*int // the counters in committers.used that include it
 }
 
-func (x *reset) isRoutine() bool { return x.doubtful == 0 && !x.rewinds && x.saved == nil }
+func (x *reset) isRoutine() bool { return x.doubtful == 0 && !x.rewinds }
 
 func (x *reset) lacks(offsets []group.FetchedOffset) bool {
 	return !slices.ContainsFunc(offsets, func(o group.FetchedOffset) bool { return x.partitions[o.TopicPartition] })

@@ -10,21 +10,11 @@ import (
 	"klamm/internal/protocol/klammapi"
 )
 
-// The entries for offset resets, which are written after their commits.
+// The entries for the offset resets of other programs, which are written after their commits.
 
-// Committed looks at a commit without membership. It does not block. It calls respond at once, unless the commit is
-// from one of klamm's tools, which wait for their entry.
-func (s *Service) Committed(r *Request, c group.Commit, result group.CommitResult, isTool bool, respond func()) {
-	if !isTool {
-		s.committers.note(r, c, result, time.Now())
-	} else if len(result.Replaced) > 0 {
-		select {
-		case s.committers.changed <- &reset{request: r, group: c.Group, unsaved: result.Replaced, saved: respond}:
-			return
-		default: // the store is down or slow, which saveResets logs
-		}
-	}
-	respond()
+// Committed looks at a commit without membership. It does not block.
+func (s *Service) Committed(r *Request, c group.Commit, result group.CommitResult) {
+	s.committers.note(r, c, result, time.Now())
 }
 
 func (s *Service) saveResets(ctx context.Context) {
@@ -57,10 +47,6 @@ func (s *Service) saveReset(ctx context.Context, x *reset) {
 		s.o.Log.Warn("an offset reset has no undo entry; the audit log has the former offsets", "group", x.group, "err", err)
 	} else if x.id != "" {
 		line.UndoID, line.Undo = x.id, Command(x.id)
-	}
-	if x.saved != nil { // its response makes the line in the audit log
-		x.saved()
-		return
 	}
 	s.o.Audit(line)
 }
