@@ -124,3 +124,9 @@ func (l *ledger) lostInBlackout() (text string) {
 	})
 	return text
 }
+
+// keepsAny reports whether a record from before a time must be there.
+func (l *ledger) keepsAny(before time.Time) (keeps bool) {
+	l.each(func(e *entry) { keeps = keeps || e.fate == kept && e.confirmedBefore(before) })
+	return keeps
+}

@@ -52,6 +52,10 @@ func (t *topic) restoreWith(how ops.Restore) {
 			if inTrash {
 				_, err = tools.RestoreTopic(ctx, how, false)
 			}
+			if errors.Is(err, kerr.InvalidConfig) && t.w.lastBlackout.isSet() && !t.ledger.keepsAny(deletedAt) {
+				isFinal = true // the power cut has taken all its records
+				return nil
+			}
 			if inTrash || err != nil {
 				return err
 			}
@@ -69,6 +73,7 @@ func (t *topic) restoreWith(how ops.Restore) {
 		}
 	})
 	if isFinal {
+		t.purge()
 		t.startOver()
 		return
 	}

@@ -116,6 +116,7 @@ func (t *topic) misconfigureAndUndo() {
 	if !t.ledger.compacted {
 		mistakes = append(mistakes, "cleanup.policy=compact")
 	}
+	t.awaitWrites() // compaction only waits in partitions that have records
 	t.alter(oneOf(mistakes))
 	if t.meanwhile() && t.undoRecords(began) {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })

@@ -22,7 +22,7 @@ func (m *machine) interruptStart() {
 	m.kill()
 }
 
-// The broker never hears of the new topic. If a log dir seemed to be missing, its replicas would count as lost.
+// The broker never learns of the new topic. If a log dir seemed to be missing, its replicas would count as lost.
 func TestInterruptedStartsLoseNoLogDir(t *testing.T) {
 	simulate(t, with("one-broker"), func(w *world) {
 		m := w.broker(1)

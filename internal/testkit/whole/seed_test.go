@@ -46,8 +46,8 @@ func (w *world) causeFaults(end time.Time) {
 	}
 }
 
-// takesStep is called when a broker writes to the store, or renames or removes a file. Operations consist of such steps,
-// and are over in milliseconds. A fault at a random time would hardly ever fall between two of them.
+// takesStep is called when a broker writes to the store, or renames or removes a file. Operations consist of such
+// steps, and are over in milliseconds. A fault at a random time would hardly ever fall between two of them.
 func (m *machine) takesStep() {
 	select {
 	case m.w.steps <- m:
