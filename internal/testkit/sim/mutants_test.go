@@ -67,10 +67,11 @@ var longForms = map[string][]string{
 }
 
 // mutant is one small fault in the source of a core. It is a file mutants/NAME.patch, whose first line describes the
-// effect. The second line names the test that finds it.
+// effect. The next lines name the tests that find it.
 type mutant struct {
 	name, breaks string
 	killedBy     string
+	wholeKillers []wholeKiller
 	pkg, file    string // of internal
 	hunks        []hunk
 }
@@ -86,7 +87,7 @@ func TestEveryMutantApplies(t *testing.T) {
 	}
 	for _, m := range all {
 		m.mutate(t)
-		if m.killedBy == "" {
+		if m.killedBy == "" && m.wholeKillers == nil {
 			t.Errorf("%s.patch names no test that kills it; run make mutants MUTANTS=%[1]s", m.name)
 		}
 	}
@@ -97,11 +98,19 @@ func TestEveryMutantOfTheCoreIsKilled(t *testing.T) {
 	if !*mutantsFlag {
 		return // by default only TestEveryMutantApplies runs
 	}
+	soundDir := t.TempDir()
 	for _, m := range readMutants(t) {
 		t.Run(m.name, func(t *testing.T) {
-			killer := m.killer(t, m.killedBy)
-			fmt.Printf("%s: %s\n  killed by %s\n", m.name, m.breaks, killer)
-			m.noteKiller(t, killer)
+			fmt.Printf("%s: %s\n", m.name, m.breaks)
+			dir := t.TempDir()
+			for _, k := range m.wholeKillers {
+				k.kill(t, buildWhole(t, dir, m.overlay(t)), buildWhole(t, soundDir, ""))
+			}
+			if m.killedBy != "" || m.wholeKillers == nil {
+				killer := m.killer(t, m.killedBy)
+				fmt.Printf("  killed by %s\n", killer)
+				m.noteKiller(t, killer)
+			}
 		})
 	}
 }
@@ -227,6 +236,8 @@ func parseMutant(t *testing.T, name, text string) mutant {
 		switch {
 		case strings.HasPrefix(line, killedBy):
 			m.killedBy = strings.TrimSpace(strings.TrimPrefix(line, killedBy))
+		case strings.HasPrefix(line, killedInWhole):
+			m.wholeKillers = append(m.wholeKillers, parseWholeKiller(t, name, line))
 		case strings.HasPrefix(line, "+++ b/internal/"):
 			name := strings.TrimSpace(strings.TrimPrefix(line, "+++ b/internal/"))
 			m.pkg, m.file = filepath.Dir(name), filepath.Base(name)
@@ -242,7 +253,7 @@ func parseMutant(t *testing.T, name, text string) mutant {
 			}
 		}
 	}
-	if coreTests[m.pkg] == nil || m.file == "" || m.breaks == "" || len(m.hunks) == 0 {
+	if coreTests[m.pkg] == nil && m.wholeKillers == nil || m.file == "" || m.breaks == "" || len(m.hunks) == 0 {
 		t.Fatalf("%s.patch is not a unified diff of a file of a core below a line that says what it breaks", name)
 	}
 	return m
