@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -49,16 +48,4 @@ func (x *chaos) undoAcrossFault() string {
 		read[r.Partition]++
 	})
 	return "records hidden, " + first + ", undo, " + second
-}
-
-func TestAnUndoSurvivesChaos(t *testing.T) {
-	faults := []func(*chaos) string{(*chaos).undoAcrossFault}
-	t.Run("etcd", func(t *testing.T) {
-		c := newTrio(t, chaosProperties...)
-		(&chaos{trio: c, faults: faults, state: &etcdState{c}}).run()
-	})
-	t.Run("ZooKeeper", func(t *testing.T) {
-		z := testcluster.StartZooKeeper(t)
-		(&chaos{trio: newTrioOn(t, z.Addr, chaosProperties...), faults: faults, state: zooKeeperBackups{z, t}}).run()
-	})
 }

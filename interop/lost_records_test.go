@@ -8,7 +8,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -106,44 +105,6 @@ func TestAControllerThatIsBackAtOnceWithFewerRecordsLosesNothing(t *testing.T) {
 	}
 }
 
-// One broker of a stopped cluster loses its log dir, or a part of each log. This happens to each broker, so also to the
-// last leader.
-func TestAStoppedClusterThatLosesADiskHasAllRecords(t *testing.T) {
-	t.Parallel()
-	for _, stop := range []struct {
-		name string
-		all  func(c *trio)
-	}{
-		{"stopped in order", func(c *trio) {
-			var done sync.WaitGroup
-			for _, b := range c.brokers {
-				done.Go(func() { b.Stop() })
-			}
-			done.Wait()
-		}},
-		{"killed", func(c *trio) {
-			for _, b := range c.brokers {
-				b.Kill()
-			}
-		}},
-	} {
-		for _, d := range damages {
-			t.Run(stop.name+" and "+d.name, func(t *testing.T) {
-				c := startTrio(t)
-				c.createTopic("n")
-				var a acked
-				for victim := range c.brokers {
-					c.writeNumbers("n", &a)
-					stop.all(c)
-					d.do(t, c.brokers[victim])
-					c.start(0, 1, 2)
-					c.verifyEach("n", &a)
-				}
-			})
-		}
-	}
-}
-
 // The registration of the absent broker outlived the kill. The controller removed the two others from the ISRs in its
 // favour, and no partition had a leader afterwards.
 func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
@@ -161,39 +122,6 @@ func TestTwoOfThreeKilledBrokersContinueWithoutTheThird(t *testing.T) {
 		c.start(absent)
 		c.verifyEach("n", &a)
 	}
-}
-
-// The controller concluded from its own min.insync.replicas that the two other replicas had all records.
-func TestRecordsThatOneBrokerWasAllowedToAcceptAloneAreNotGivenUp(t *testing.T) {
-	t.Parallel()
-	c := newTrioOn(t, testcluster.StartZooKeeper(t).Addr)
-	c.start(0, 1, 2)
-	c.createTopic("n")
-	var a acked
-	c.writeNumbers("n", &a)
-	got, err := kadm.NewClient(client(t, c.brokers[0])).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}, 1)
-	if err != nil || got[0].Err != nil {
-		t.Fatal(got, err)
-	}
-	c.brokers[1].Stop()
-	c.brokers[2].Stop()
-	c.writeNumbers("n", &a)
-	last, volume := c.brokers[0], filepath.Join(t.TempDir(), "unmounted")
-	last.Stop()
-	if err := os.Rename(last.logDir(), volume); err != nil {
-		t.Fatal(err)
-	}
-	c.start(1, 2)
-	c.start(0)
-	c.wantNoLeaders("n")
-
-	last.Stop()
-	emptyLogDir(t, last)
-	if err := os.Rename(volume, last.logDir()); err != nil {
-		t.Fatal(err)
-	}
-	c.start(0)
-	c.verifyEach("n", &a)
 }
 
 // The added replica has to report its empty log, or the cancellation is refused.

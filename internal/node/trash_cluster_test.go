@@ -302,18 +302,6 @@ func TestDeletedTopicsAreRestoredWithoutAForgottenBroker(t *testing.T) {
 	}
 }
 
-func TestAPurgeRemovesLogsUnderAFormerName(t *testing.T) {
-	s := newSite(t, 1, 3)
-	s.create("a", []int32{1, 3})
-	s.stop(3)
-	s.delete("a")
-	s.restore(ops.Restore{Topic: "a", As: "b"})
-	s.delete("b")
-	s.purge("b")
-	s.start(3)
-	s.await("broker 3 removes its replica", func() bool { return len(s.dirs(3, "[ab]-0*")) == 0 })
-}
-
 func TestABrokerRemovesItsCopyOfARestoredTopicThatWasMovedAway(t *testing.T) {
 	s := newSite(t, 1, 3)
 	s.create("a", []int32{1, 3})

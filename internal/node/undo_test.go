@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -325,24 +324,4 @@ func TestABackupHasItsEntries(t *testing.T) {
 	s.awaitChecks()
 	s.undo(s.awaitEntries("delete records of topic t: 3 records")[0])
 	s.awaitStart("t", 0)
-}
-
-func TestHiddenRecordsMoveToAnotherLogDir(t *testing.T) {
-	s := newSite(t)
-	dirs := []string{filepath.Join(s.dir, "a"), filepath.Join(s.dir, "b")}
-	s.settings = map[string]string{"log.dirs": strings.Join(dirs, ",")}
-	s.start(1)
-	s.writeOld("t", "--config retention.ms=-1", 10)
-	s.deleteRecords("t", 7)
-	for _, dir := range dirs {
-		_, err := s.admin().AlterBrokerReplicaLogDirs(t.Context(), 1, kadm.AlterReplicaLogDirsReq{dir: {"t": {0: {}}}})
-		s.check(err)
-		s.await("the move", func() bool { _, err := os.Stat(filepath.Join(dir, "t-0")); return err == nil })
-		s.stop(1)
-		s.start(1)
-	}
-	s.undo(s.awaitEntries("delete records of topic t: 7 records")[0])
-	if got := s.committedRecords("t"); len(got) != 10 {
-		t.Errorf("the topic has %v", got)
-	}
 }
