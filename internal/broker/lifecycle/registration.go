@@ -85,7 +85,8 @@ func (r *Registration) open(ctx context.Context, o coord.RegisterOptions) (coord
 		return nil, fmt.Errorf("open a coordination session: %w", err)
 	}
 	r.remember(s)
-	if err := coord.EnsurePath(ctx, r.o.Store, coord.KlammBrokerPath(id), nil); err != nil {
+	err = coord.Retry(ctx, func() error { return coord.EnsurePath(ctx, r.o.Store, coord.KlammBrokerPath(id), nil) })
+	if err != nil {
 		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 	}
 	epoch, err := coord.RegisterBroker(ctx, r.o.Store, s, id, r.node, o)
