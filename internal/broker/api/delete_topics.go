@@ -26,8 +26,8 @@ import (
 // answer is then the same as for a new request. Messages (v5+) are null, as in Kafka, except for protected topics: they
 // are answered with POLICY_VIOLATION and a text that names the setting and the way to delete the topic.
 //
-// A topic id is resolved in the controller's context and compared with the topic in the store. So a request by id never
-// deletes a later topic of the same name. Kafka only looks up the name.
+// A topic id is resolved in the controller's context or the metadata, and compared with the topic in the store. So a
+// request by id never deletes a later topic of the same name. Kafka only looks up the name.
 //
 //	v3  TOPIC_DELETION_DISABLED instead of INVALID_REQUEST while delete.topic.enable=false
 //	v5  mutation quota is strict
@@ -179,6 +179,9 @@ func (h *Handlers) resolveDeletion(t kmsg.DeleteTopicsRequestTopic) *topics.Dele
 		return &topics.Deletion{Name: *t.Topic}
 	}
 	name, ok := h.d.Controller.TopicName(id)
+	if !ok { // a new controller is active before it has read the topics
+		name, ok = h.d.Cache.Image().TopicName(id)
+	}
 	if !ok {
 		return &topics.Deletion{Err: cluster.APIError{Code: cluster.UnknownTopicID}}
 	}

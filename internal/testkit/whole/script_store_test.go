@@ -1,10 +1,13 @@
 package whole
 
 import (
+	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 )
@@ -35,5 +38,44 @@ func TestABrokerGetsReadyIfTheStoreFailsAfterItsRegistration(t *testing.T) {
 		})
 		store.Reconnect()
 		w.finish()
+	})
+}
+
+func TestAStartSurvivesALostResponseToEachWrite(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		m := w.broker(1)
+		m.kill()
+		m.start()
+		var written sync.Map
+		m.process.Load().store.SetHook(func(call memstore.Call) (fault memstore.Fault) {
+			if len(call.Ops) > 0 {
+				_, isRepeated := written.LoadOrStore(fmt.Sprint(call.Ops[0].Kind, call.Ops[0].Path), true)
+				fault.LoseAnswer = !isRepeated
+			}
+			return fault
+		})
+		w.finish()
+	})
+}
+
+// Tools take UNKNOWN_TOPIC_ID for a success. A slow store lets the request arrive before the new controller has read
+// the topics.
+func TestADeletionByIDFindsItsTopicDuringAFailover(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		loading, loaded := wait.NewSignal(), make(chan struct{})
+		w.broker(1).process.Load().store.SetHook(func(call memstore.Call) (fault memstore.Fault) {
+			if slices.Contains(call.Paths, coord.TopicsPath) {
+				loading.Set()
+				fault.Wait = loaded
+			}
+			return fault
+		})
+		time.AfterFunc(5*time.Second, func() { close(loaded) })
+		w.together(orders.moveController, func() {
+			loading.Wait(w.ctx, patience)
+			orders.delete()
+		})
+		orders.createAgain()
 	})
 }
