@@ -37,10 +37,17 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 	var plan *klammapi.BucketTopic
 	t.w.calmly(func() { // replicas only go to running brokers, and the promises need three
 		t.w.command("begin to download "+t.name, func(ctx context.Context, tools *ops.Client) (err error) {
-			plan, err = tools.PlanBucketRestore(ctx, request)
+			if plan != nil { // the last attempt may have begun it
+				plan.TopicID, err = t.findDownload(ctx, tools)
+				if !ops.NotFound.Is(err) {
+					return err
+				}
+			}
+			next, err := tools.PlanBucketRestore(ctx, request)
 			if err != nil {
 				return err
 			}
+			plan = next
 			return tools.BeginBucketRestore(ctx, request, plan)
 		})
 	})
@@ -58,6 +65,20 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 		return err
 	})
 	return ok
+}
+
+// findDownload returns the id of a running or completed download.
+func (t *topic) findDownload(ctx context.Context, tools *ops.Client) (string, error) {
+	status, err := tools.Bucket(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, d := range status.Downloads {
+		if d.Topic == t.name {
+			return d.TopicID, nil
+		}
+	}
+	return tools.TopicID(ctx, t.name)
 }
 
 // purgeAndDownload brings a purged topic back from the bucket.

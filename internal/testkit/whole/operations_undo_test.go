@@ -69,10 +69,10 @@ func (t *topic) undoRecords(since time.Time) (undone bool) {
 }
 
 // meanwhile does something else with a topic that has hidden records. It returns false if the topic has not survived.
-func (t *topic) meanwhile() bool {
+func (t *topic) meanwhile(more ...func()) bool {
 	id := t.id
 	t.w.sleep(aWhile(time.Minute))
-	oneOf([]func(){func() {}, t.reassign, t.moveToLogDir, t.deleteAndRestore})()
+	oneOf(append(more, func() {}, t.reassign, t.moveToLogDir, t.deleteAndRestore))()
 	return t.id == id
 }
 
@@ -90,7 +90,7 @@ func (t *topic) truncateAndUndo() {
 	began := time.Now()
 	gone := t.truncate()
 	t.check()
-	if t.meanwhile() && t.undoRecords(began) {
+	if t.meanwhile(t.downloadCopy) && t.undoRecords(began) {
 		t.unhide(gone)
 	} else {
 		t.purgeAndCreate()

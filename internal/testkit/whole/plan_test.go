@@ -80,6 +80,7 @@ var choices = []choice{
 	{name: "compact-internal", setting: ofBrokers("offsets.topic.segment.bytes=4096 transaction.state.log.segment.bytes=4096")},
 	{name: "compact", setting: func(p *plan) { p.topicSettings += " cleanup.policy=compact,delete" }},
 	{name: "store-slow", setting: func(p *plan) { p.hasSlowStore = true }},
+	{name: "store-flaky", setting: func(p *plan) { p.hasFlakyStore = true }},
 	{name: "one-broker", setting: func(p *plan) { p.brokers, p.brokerSettings = 1, p.brokerSettings+singleSettings }},
 	{name: "four-brokers", setting: func(p *plan) { p.brokers = 4 }, needsPeers: true},
 	{name: "two-topics", setting: func(p *plan) { p.topics = 2 }},
@@ -110,7 +111,7 @@ type plan struct {
 
 	brokerSettings, topicSettings string // KEY=VALUE, with spaces between
 	brokers, topics, members      int
-	hasSlowStore                  bool
+	hasSlowStore, hasFlakyStore   bool
 	longestOutage                 time.Duration
 }
 

@@ -14,6 +14,7 @@ import (
 type store struct {
 	engine *memstore.Engine
 	lossy  atomic.Bool // some responses to writes are lost, as during an election of etcd
+	flaky  bool        // a few are lost all the time, so also during other faults
 	slow   atomic.Bool
 }
 
@@ -30,7 +31,7 @@ func (s *store) connect(beforeWrite func()) *storeClient {
 		if len(call.Ops) > 0 {
 			beforeWrite()
 		}
-		return memstore.Fault{LoseAnswer: s.lossy.Load() && rand.N(4) == 0}
+		return memstore.Fault{LoseAnswer: s.lossy.Load() && rand.N(4) == 0 || s.flaky && rand.N(30) == 0}
 	})
 	return c
 }
