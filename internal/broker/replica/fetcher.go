@@ -16,6 +16,7 @@ import (
 	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/record"
 	"klamm/internal/protocol/wire"
 	"klamm/internal/storage/commitlog"
 )
@@ -375,11 +376,14 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 			if !ok {
 				continue
 			}
-			f.processPartition(ctx, &part, &t.Partitions[j])
-			if t.Partitions[j].LogStartOffset == part.LogStartOffset {
+			got := &t.Partitions[j]
+			// A log that begins again at its first batch saves that offset, and then returns to its former start.
+			beginsAgain := part.FetchOffset == part.LogStartOffset && beginsBelow(got.RecordBatches, part.FetchOffset)
+			f.processPartition(ctx, &part, got)
+			if got.LogStartOffset == part.LogStartOffset && !beginsAgain {
 				continue
 			}
-			if log, ok := f.m.logs.Get(part.TP); ok && log.LogStartOffset() != part.LogStartOffset {
+			if log, ok := f.m.logs.Get(part.TP); ok && (beginsAgain || log.LogStartOffset() != part.LogStartOffset) {
 				moved = append(moved, log)
 			}
 		}
@@ -388,6 +392,12 @@ func (f *fetcher) process(ctx context.Context, resp *kmsg.FetchResponse) {
 	if len(f.proven) > 0 {
 		f.completeProven()
 	}
+}
+
+// beginsBelow reports whether the first batch has records below an offset.
+func beginsBelow(batches []byte, offset int64) bool {
+	h, err := record.ParseHeader(batches)
+	return err == nil && h.BaseOffset < offset
 }
 
 // saveStarts writes changed log start offsets to disk before the next fetch reports them to the leader, which then

@@ -144,8 +144,8 @@ func (p *Partition) noteFollowerFetch(f followerFetch) (high int64, lowMoved boo
 	}
 	state := &p.followers.list[i]
 	endBefore, startBefore := state.endOffset, state.startOffset
-	// A follower that has missed an undo would hide the records again as a leader.
-	knowsStart := f.startOffset <= f.leaderStartOffset || !p.env.undoes() ||
+	// As a leader, a follower with an old start would take back an undo or a deletion.
+	knowsStart := f.startOffset == f.leaderStartOffset || !p.env.undoes() ||
 		startBefore >= 0 && state.brokerEpoch == f.brokerEpoch && state.sentStartOffset == f.leaderStartOffset
 	state.sentStartOffset = f.leaderStartOffset
 	state.fetched(f.offset, f.startOffset, f.leaderEndOffset, f.brokerEpoch, f.now)

@@ -35,6 +35,18 @@ func TestAFollowerThatMissedAnUndoJoinsAfterItWasSentTheStart(t *testing.T) {
 	})
 }
 
+func TestAFollowerThatMissedADeletionJoinsWhenItHasTheStart(t *testing.T) {
+	withNewFollower(t, true, func(b *testBroker, fetch func(int64, int64) cluster.ErrorCode) {
+		b.DeleteRecords(time.Minute, false, []DeleteRecordsPartition{{tpT, 2}}, new(answer[DeleteRecordsResult]).set)
+		for _, start := range []int64{0, 2} {
+			fetch(3, start)
+			if joins := b.state(tpT).ISRPending; joins != (start == 2) {
+				t.Errorf("with start %d, it joins: %v", start, joins)
+			}
+		}
+	})
+}
+
 func TestDeleteRecordsDoesNotWaitForACopyOfHiddenRecords(t *testing.T) {
 	for undoes, want := range map[bool]cluster.ErrorCode{true: cluster.None, false: cluster.OffsetOutOfRange} {
 		withNewFollower(t, undoes, func(b *testBroker, fetch func(int64, int64) cluster.ErrorCode) {

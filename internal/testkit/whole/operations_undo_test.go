@@ -99,6 +99,10 @@ func (t *topic) truncateAndUndo() {
 
 func (t *topic) truncateAndPurge() {
 	t.truncate()
+	t.purgeRecords()
+}
+
+func (t *topic) purgeRecords() {
 	t.w.once(func() {
 		t.w.command("purge the records of "+t.name, func(ctx context.Context, tools *ops.Client) error {
 			_, err := tools.PurgeUndo(ctx, klammapi.UndoRequest{Topic: t.name})
