@@ -1,6 +1,8 @@
 package whole
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -12,6 +14,8 @@ import (
 	"time"
 
 	"klamm/internal/base/vfs"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/storage/logfile"
 )
 
 // logDirs are those of each broker. Each is on a disk of its own.
@@ -85,6 +89,24 @@ func (m *machine) syncDisks() {
 	for _, d := range m.allDisks() {
 		if d.is(diskWorks) {
 			_ = d.files.SyncAll() // memory does not fail
+		}
+	}
+}
+
+// mayLoseWrites tells the model that disks are about to lose power or to be replaced.
+func (w *world) mayLoseWrites(all disks) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for t := range w.downloads {
+		w.downloads[t] = true
+	}
+	for _, d := range all {
+		text, _ := vfs.ReadFile(d.files, logfile.Audit) // at most one has it
+		for line := range bytes.Lines(text) {
+			var c klammapi.Change
+			if json.Unmarshal(line, &c) == nil {
+				w.formerAudit = append(w.formerAudit, c)
+			}
 		}
 	}
 }

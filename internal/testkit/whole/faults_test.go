@@ -168,7 +168,7 @@ func (w *world) trashLacksReplica() bool {
 // restartWith kills a broker, and gives it other disks if the cluster can bear that.
 func (w *world) restartWith(m *machine, others disks) {
 	m.kill()
-	if w.trashLacksReplica() {
+	if w.trashLacksReplica() || w.downloadLacksReplica() {
 		m.start()
 		return
 	}

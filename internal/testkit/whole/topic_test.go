@@ -103,11 +103,17 @@ func (t *topic) alter(settings string) {
 	})
 }
 
-// gaveWay reports whether a full disk has made a change of the topic final since a time. The audit log must say so.
+// gaveWay reports whether a full disk has made a change of the topic final since a time. The audit log must say so,
+// or have said so before its disk lost writes.
 func (t *topic) gaveWay(ctx context.Context, tools *ops.Client, since time.Time) bool {
 	if !t.w.lastFullDisk.after(since) {
 		return false
 	}
-	changes, _ := tools.SelectChanges(ctx, klammapi.ChangeQuery{Last: 100, Text: "a disk is full"}) // callers try again
-	return slices.ContainsFunc(changes, func(c klammapi.Change) bool { return c.Topic == t.name && c.At.After(since) })
+	query := klammapi.ChangeQuery{Last: 100, Text: "a disk is full"}
+	changes, _ := tools.SelectChanges(ctx, query) // callers try again
+	t.w.mu.Lock()
+	defer t.w.mu.Unlock()
+	return slices.ContainsFunc(append(changes, t.w.formerAudit...), func(c klammapi.Change) bool {
+		return query.Matches(&c) && c.Topic == t.name && c.At.After(since)
+	})
 }
