@@ -38,8 +38,8 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 			out.Lost.Add(a.Path(), fmt.Sprintf("from offset %d", a.Offset))
 		default:
 			out.Cut.Add(a.Path(), fmt.Sprintf("%s from offset %d", klammapi.Plural(a.Records, "record"), a.Offset))
-			p, _ := image.Partition(tp)
-			out.OnlyCopy = out.OnlyCopy || len(p.Replicas) == 1
+			p, exists := image.Partition(tp)
+			out.OnlyCopy = out.OnlyCopy || exists && len(p.Replicas) == 1
 		}
 	}
 	kept := map[string]bool{}
