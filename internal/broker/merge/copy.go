@@ -48,10 +48,11 @@ func (j *job) copy(ctx context.Context, r coord.Reservation, partitions int) (re
 
 func (j *job) copyPartition(ctx context.Context, standIn deletedTopic, partition int32, to *router) error {
 	to.begin(partition)
-	q := readRequest{Source: source{standIn.TopicID, standIn.Marker, partition}, Commits: map[int64]bool{}}
+	holder := standIn.Holder[partition]
+	q := readRequest{Source: source{standIn.TopicID, standIn.Marker, partition}, End: holder.End, Commits: map[int64]bool{}}
 	for j.o.IsController() {
 		var resp readResponse
-		batches, err := j.peers.ask(ctx, standIn.Holder[partition], readPath, q, nil, &resp)
+		batches, err := j.peers.ask(ctx, holder.Broker, readPath, q, nil, &resp)
 		if err != nil {
 			return err
 		}

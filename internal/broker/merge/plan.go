@@ -88,7 +88,7 @@ func (s *Service) survey(ctx context.Context, peers peers, id cluster.TopicID, s
 	}
 	requests := map[cluster.BrokerID]*surveyRequest{}
 	for _, n := range slices.Sorted(maps.Keys(topic.Holder)) {
-		broker := topic.Holder[n]
+		broker := topic.Holder[n].Broker
 		if requests[broker] == nil {
 			requests[broker] = &surveyRequest{TopicID: id, Partitions: len(topic.Partitions),
 				LeaderEpochs: map[int32]cluster.LeaderEpoch{}}

@@ -3,6 +3,7 @@ package merge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +31,8 @@ type source struct {
 type readRequest struct {
 	Source source
 	Offset int64
+	// End is the log end offset for which the broker was chosen. It may have lost records since, as in a power cut.
+	End int64
 	// Commits has the outcomes of transactions that have ended since the deletion, by producer id.
 	Commits map[int64]bool
 }
@@ -48,6 +51,9 @@ func (s *Service) answerRead(_ context.Context, q readRequest, _ []byte) (resp r
 	r, err := s.readers.getLocked(q.Source)
 	if err != nil {
 		return resp, nil, err
+	}
+	if r.End() < q.End {
+		return resp, nil, fmt.Errorf("its replica of the deleted topic ends at offset %d instead of %d", r.End(), q.End)
 	}
 	batches, err := r.Batches(q.Offset, readBytes)
 	resp = readResponse{Start: r.Start(), Next: q.Offset, AtEnd: len(batches) == 0}

@@ -112,7 +112,7 @@ type restoration struct {
 	// awaitsLeaders refuses an election without the report of the last leader, if that is live.
 	awaitsLeaders bool
 	// holder has the leaders of the partitions with records.
-	holder map[int32]cluster.BrokerID
+	holder map[int32]Holder
 }
 
 // restore validates the restoration of a topic and returns the writes for it. It marks an item if its error may pass by

@@ -32,13 +32,19 @@ func (h holder) replica(n int32) cluster.HeldReplica {
 
 // Holders tells where the records of a deleted topic are.
 type Holders struct {
-	// Holder has the broker with the most complete replica, for each partition that has records.
-	Holder     map[int32]cluster.BrokerID
+	// Holder has the most complete replica of each partition that has records.
+	Holder     map[int32]Holder
 	Incomplete []int32 // the partitions that may lack records, ascending
 }
 
 // leaderGrace is the time after a deletion for which FindHolders waits for the reports of live leaders.
 const leaderGrace = 30 * time.Second
+
+// Holder is a broker with a replica in the trash, and the log end offset that it has reported.
+type Holder struct {
+	Broker cluster.BrokerID
+	End    int64
+}
 
 // FindHolders returns the replicas that would lead if a deleted topic were restored. Right after the deletion, a
 // follower may have reported first. But only the leader has all records with acks=1, and knows its high watermark.
@@ -103,7 +109,7 @@ func (r *restoration) findReplicas(ctx context.Context, log *slog.Logger, store 
 func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.BrokerRack, retired []cluster.BrokerID) (e cluster.APIError, again bool) {
 	r.states, r.assignments = map[int32]cluster.LeaderAndISR{}, map[int32]cluster.ReplicaAssignment{}
 	minISR, _ := strconv.Atoi(r.topic.Config["min.insync.replicas"]) // the brokers' setting may have changed since
-	r.holder = map[int32]cluster.BrokerID{}
+	r.holder = map[int32]Holder{}
 	hadRecords, twice := false, slices.Concat(open, open)
 	ids := make([]cluster.BrokerID, len(twice))
 	for i, b := range twice {
@@ -127,7 +133,7 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 			r.states[n] = s.State
 			leader := holders[s.State.Leader].replica(n).Log
 			if leader != nil && leader.End > 0 {
-				r.holder[n] = s.State.Leader
+				r.holder[n] = Holder{s.State.Leader, leader.End}
 			}
 		}
 		r.assignments[n] = s.Assignment(p, twice[first:][:len(open)], retired)
