@@ -104,20 +104,26 @@ func (w *world) killAll() {
 	w.inTurn(starts)
 }
 
-// bringBack ends the outage of a broker that has lost records. Sometimes the others are killed, too, so that no leader
-// knows more.
-func (w *world) bringBack(m *machine, start func()) {
-	starts := []func(){start}
+// damage lets a broker lose records, if the cluster can bear that. Sometimes the others are killed, too, so that no
+// leader knows more.
+func (w *world) damage(m *machine, hit func() (start func())) {
+	if w.trashLacksReplica() || w.downloadLacksReplica() {
+		w.killOne()
+		return
+	}
+	starts := []func(){hit()}
 	if rand.N(3) == 0 {
 		starts = append(starts, w.killAllBut(m)...)
 	}
 	w.outage()
 	w.inTurn(starts)
+	w.awaitRecovery()
+	w.lastDamage.set(time.Now())
 }
 
 func (w *world) cutPowerOfOne() {
 	m := w.anyBroker()
-	w.bringBack(m, m.cutPower())
+	w.damage(m, m.cutPower)
 }
 
 func (w *world) cutPowerOfAll() { w.blackOut(func() {}) }
@@ -126,6 +132,7 @@ func (w *world) cutPowerOfAll() { w.blackOut(func() {}) }
 func (w *world) blackOut(meanwhile func()) {
 	var boots []func()
 	w.eachBroker(func(m *machine) { boots = append(boots, m.cutPower()) })
+	w.mayCutRecords.Store(true)
 	if !w.plan.syncsEachBatch() {
 		w.noteBlackout()
 	}
@@ -156,26 +163,22 @@ func (w *world) mayHaveLost(written time.Time) bool {
 	return slices.ContainsFunc(w.blackouts, func(at time.Time) bool { return at.After(written) && at.Sub(written) < unsyncedFor })
 }
 
-// trashLacksReplica reports whether a topic has lost a disk while it was in the trash. Nothing replicates it there, so
-// the cluster has not recovered from that fault.
+// trashLacksReplica reports whether a topic was in the trash when a broker lost records. Nothing replicates it there,
+// so the cluster has not recovered from that fault.
 func (w *world) trashLacksReplica() bool {
 	return slices.ContainsFunc(w.allTopics(), func(t *topic) bool {
 		since := t.trashedAt.Load()
-		return since != nil && w.lastDiskLoss.after(*since)
+		return since != nil && w.lastDamage.after(*since)
 	})
 }
 
-// restartWith kills a broker, and gives it other disks if the cluster can bear that.
+// restartWith kills a broker, and gives it other disks.
 func (w *world) restartWith(m *machine, others disks) {
-	m.kill()
-	if w.trashLacksReplica() || w.downloadLacksReplica() {
-		m.start()
-		return
-	}
-	m.setDisks(others)
-	w.bringBack(m, m.start)
-	w.awaitRecovery()
-	w.lastDiskLoss.set(time.Now())
+	w.damage(m, func() func() {
+		m.kill()
+		m.setDisks(others)
+		return m.start
+	})
 }
 
 func (w *world) loseDisk() {

@@ -99,7 +99,7 @@ func (w *world) emptyTrash() {
 func (w *world) awaitSilentDoctor() (findings []finding.Finding) {
 	isJustified := map[string]bool{
 		"records-lost":      w.lastBlackout.isSet(),
-		"records-set-aside": w.lastBlackout.isSet(),
+		"records-set-aside": w.mayCutRecords.Load(),
 		"kept-logs":         w.mayKeepLogs.Load(),
 	}
 	w.await(falseFinding, "the doctor", w.withTools(func(ctx context.Context, tools *ops.Client) error {

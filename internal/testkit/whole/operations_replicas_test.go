@@ -128,7 +128,7 @@ func (t *topic) replaceBroker() {
 			return tools.Forget(ctx, removal)
 		})
 		w.awaitRecovery()
-		w.lastDiskLoss.set(time.Now())
+		w.lastDamage.set(time.Now())
 	})
 }
 

@@ -134,14 +134,16 @@ func with(names ...string) plan {
 	return p
 }
 
-// draw returns the names of a seed's choices. They are few, so that the same ones meet many times.
+// draw returns the names of a seed's choices. They are few, so that the same ones meet many times. Each seed has
+// an undo, which is klamm's main job.
 func draw(seed uint64) (names []string) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	operations, faults := 2+rng.IntN(3), 1+rng.IntN(3)
+	operations, faults := 1+rng.IntN(3), 1<<rng.IntN(4)
+	undo := []string{"restore", "restore", "undo-truncation", "undo-setting"}[rng.IntN(4)]
 	isSingle := rng.IntN(6) == 0
 	for _, i := range rng.Perm(len(choices)) {
 		switch c := choices[i]; {
-		case c.name == "one-broker" && isSingle:
+		case c.name == undo, c.name == "one-broker" && isSingle:
 		case c.name == "one-broker", c.needsPeers && isSingle:
 			continue
 		case c.operation != nil && operations > 0:
