@@ -79,6 +79,10 @@ func (t *topic) restoreWith(how ops.Restore) {
 	}
 	t.awaitWrites()
 	t.trashedAt.Store(nil)
+	lacksReplica := func(p partitionState) bool { return len(p.Replicas) < t.w.plan.replicationFactor() }
+	if t.w.lastDamage.after(deletedAt) && slices.ContainsFunc(t.states(), lacksReplica) {
+		t.reassign() // no broker was running that could replace a forgotten one
+	}
 	if !t.w.plan.autoCreates() {
 		return
 	}

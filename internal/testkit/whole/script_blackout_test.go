@@ -88,7 +88,7 @@ func TestTheDoctorReportsWhatABlackoutHasLost(t *testing.T) {
 }
 
 func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
-	simulate(t, plan{shows: unsyncedOffsets}, func(w *world) {
+	simulate(t, plan{shows: unsyncedRestore}, func(w *world) {
 		orders := w.newTopic("orders")
 		orders.commit()
 		orders.delete()
