@@ -8,6 +8,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"klamm/internal/coord"
+	"klamm/internal/protocol/cluster"
 )
 
 // unsyncedFor is the time whose writes a power cut of all machines may lose, by the manual.
@@ -172,8 +175,19 @@ func (w *world) trashLacksReplica() bool {
 	})
 }
 
-// restartWith kills a broker, and gives it other disks.
+// missesLogDir reports whether the broker still counts each replica that it does not know as lost. That lasts for about
+// a minute after a lost disk.
+func (m *machine) missesLogDir() bool {
+	known, _ := coord.ReadKlammBroker(m.w.ctx, m.w.store.engine.Client(), cluster.BrokerID(m.id)) // fails only at the end
+	return len(known.LogDirs) > len(logDirs)
+}
+
+// restartWith kills a broker, and gives it other disks, unless another broker has not recovered from that yet.
 func (w *world) restartWith(m *machine, others disks) {
+	if slices.ContainsFunc(w.brokers(), func(other *machine) bool { return other != m && other.missesLogDir() }) {
+		w.killOne()
+		return
+	}
 	w.damage(m, func() func() {
 		m.kill()
 		m.setDisks(others)
