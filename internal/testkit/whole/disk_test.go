@@ -27,6 +27,8 @@ const (
 	diskBytes = 1 << 30
 	// writeBackInterval is the longest time for which the page cache keeps a write.
 	writeBackInterval = 20 * time.Second
+	// missesDirFor is the "about a minute" for which a broker must run to get over a lost log dir.
+	missesDirFor = 75 * time.Second
 )
 
 // diskState is the way in which a disk treats calls.
@@ -91,6 +93,13 @@ func (m *machine) syncDisks() {
 			_ = d.files.SyncAll() // memory does not fail
 		}
 	}
+}
+
+// twoOthersMissDirs reports whether two other brokers are not over a lost log dir yet. With a third, no replica of a
+// topic that is created just before a crash could prove that it never had records.
+func (m *machine) twoOthersMissDirs() bool {
+	isOver := func(other *machine) bool { return other == m || !other.missesDirUntil.after(time.Now()) }
+	return len(slices.DeleteFunc(m.w.brokers(), isOver)) >= 2
 }
 
 // mayLoseWrites tells the model that disks are about to lose power or to be replaced.

@@ -197,6 +197,10 @@ func (w *world) restartWith(m *machine, others disks) {
 
 func (w *world) loseDisk() {
 	m, i := w.anyDisk()
+	if m.twoOthersMissDirs() {
+		w.note("  the disk is spared")
+		return
+	}
 	others := m.allDisks()
 	others[i] = newDisk()
 	isMoving := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-future") }
