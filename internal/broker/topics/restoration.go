@@ -105,6 +105,8 @@ type restoration struct {
 	// incomplete are the partitions that may lack records, ascending.
 	incomplete []int32
 	leftovers  map[cluster.BrokerID]coord.Leftover // they ask absent brokers to remove their replicas
+	// forMerge accepts a topic that has lost all records, because producers wait until a running merge has ended.
+	forMerge bool
 	// inPieces leaves the state nodes to the controller.
 	inPieces bool
 	// followsOther is set if the last deleted topic with the new name is another one.
@@ -161,6 +163,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
 		return nil
 	}
+	r.forMerge = c.ForMerge
 	if c.Err, c.marked = r.findReplicas(ctx, m.Log, m.Store, v.image, c.Name); c.Err.Failed() {
 		return nil
 	}

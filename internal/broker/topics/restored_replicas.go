@@ -50,7 +50,7 @@ type Holder struct {
 // follower may have reported first. But only the leader has all records with acks=1, and knows its high watermark.
 func FindHolders(ctx context.Context, store coord.Store, image *metadata.Image, t coord.TrashNode,
 	nowMs int64) (Holders, cluster.APIError) {
-	r := restoration{topic: t, awaitsLeaders: nowMs-t.DeletedMs < leaderGrace.Milliseconds()}
+	r := restoration{topic: t, forMerge: true, awaitsLeaders: nowMs-t.DeletedMs < leaderGrace.Milliseconds()}
 	e, _ := r.findReplicas(ctx, slog.New(slog.DiscardHandler), store, image, t.Topic)
 	return Holders{r.holder, r.incomplete}, e
 }
@@ -142,7 +142,7 @@ func (r *restoration) elect(holders map[cluster.BrokerID]holder, open []cluster.
 			hadRecords = hadRecords || slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return holders[id].had(n) })
 		}
 	}
-	if hadRecords && len(r.holder) == 0 {
+	if hadRecords && len(r.holder) == 0 && !r.forMerge {
 		return cluster.Errorf(cluster.InvalidConfig, "No broker has the records of the deleted topic '%s' any more: its data was removed from the disks.", r.topic.Topic), false
 	}
 	return cluster.APIError{}, false

@@ -100,3 +100,25 @@ func TestRestoredOffsetsSurviveABlackout(t *testing.T) {
 		orders.checkParkedOffset()
 	})
 }
+
+// Producers wait for the merge, so it must not wait for records that cannot return.
+func TestAMergeEndsIfABlackoutHasTakenTheWholeStandIn(t *testing.T) {
+	simulate(t, with("one-broker", "auto-create"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.produce(10)
+		orders.delete()
+		must(0, orders.transactionalProducer(w.ctx).begin(w.ctx)) // it holds the merge
+		w.together(orders.restore, func() {
+			w.sleep(3 * time.Second)
+			w.eachBroker((*machine).syncDisks)
+			w.blackOut(func() {
+				w.eachSegment("orders", func(key string, f vfs.File) {
+					if strings.Contains(key, "-delete/") {
+						must(0, f.Truncate(0))
+					}
+				})
+			})
+		})
+		orders.check()
+	})
+}
