@@ -27,8 +27,6 @@ const (
 	diskBytes = 1 << 30
 	// writeBackInterval is the longest time for which the page cache keeps a write.
 	writeBackInterval = 20 * time.Second
-	// missesDirFor is the "about a minute" for which a broker must run to get over a lost log dir.
-	missesDirFor = 75 * time.Second
 )
 
 // diskState is the way in which a disk treats calls.
@@ -95,20 +93,10 @@ func (m *machine) syncDisks() {
 	}
 }
 
-// twoOthersMissDirs reports whether two other brokers are not over a lost log dir yet. With a third, no replica of a
-// topic that is created just before a crash could prove that it never had records.
-func (m *machine) twoOthersMissDirs() bool {
-	isOver := func(other *machine) bool { return other == m || !other.missesDirUntil.after(time.Now()) }
-	return len(slices.DeleteFunc(m.w.brokers(), isOver)) >= 2
-}
-
 // mayLoseWrites tells the model that disks are about to lose power or to be replaced.
 func (w *world) mayLoseWrites(all disks) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for t := range w.downloads {
-		w.downloads[t] = true
-	}
 	for _, d := range all {
 		text, _ := vfs.ReadFile(d.files, logfile.Audit) // at most one has it
 		for line := range bytes.Lines(text) {

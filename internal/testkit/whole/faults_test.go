@@ -110,7 +110,7 @@ func (w *world) killAll() {
 // damage lets a broker lose records, if the cluster can bear that. Sometimes the others are killed, too, so that no
 // leader knows more.
 func (w *world) damage(m *machine, hit func() (start func())) {
-	if w.trashLacksReplica() || w.downloadLacksReplica() {
+	if w.trashLacksReplica() {
 		w.killOne()
 		return
 	}
@@ -142,6 +142,8 @@ func (w *world) blackOut(meanwhile func()) {
 	meanwhile()
 	w.outage()
 	w.inTurn(boots)
+	w.awaitRecovery()
+	w.lastDamage.set(time.Now())
 }
 
 func (w *world) noteBlackout() {
@@ -197,10 +199,6 @@ func (w *world) restartWith(m *machine, others disks) {
 
 func (w *world) loseDisk() {
 	m, i := w.anyDisk()
-	if m.twoOthersMissDirs() {
-		w.note("  the disk is spared")
-		return
-	}
 	others := m.allDisks()
 	others[i] = newDisk()
 	isMoving := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-future") }

@@ -1,8 +1,8 @@
 package whole
 
 import (
-	"bytes"
 	"flag"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -31,8 +31,8 @@ var knownBugs = []struct {
 		return w.plan.compacts() && w.hadLongFault.Load()
 	}},
 	{orphanedTransaction, []violationKind{unreadable, uncommitted}, afterBlackout},
-	{orphanedTransaction, []violationKind{stuck, falseFinding}, func(w *world) bool { // such as the backup
-		return afterBlackout(w) && bytes.Contains(w.log.Bytes(), []byte("leader refuses the marker"))
+	{orphanedTransaction, []violationKind{stuck, falseFinding}, func(w *world) bool { // the backup, or a merge
+		return afterBlackout(w) && waitsForTransaction.Match(w.log.Bytes())
 	}},
 	{groupBeyondEnd, []violationKind{skipped}, afterBlackout},
 	{silentLoss, []violationKind{unreported}, afterBlackout},
@@ -41,6 +41,8 @@ var knownBugs = []struct {
 		return afterBlackout(w) && strings.Contains(w.violation.text, "in transaction")
 	}},
 }
+
+var waitsForTransaction = regexp.MustCompile("leader refuses the marker|is still open in the auto-created topic")
 
 func afterBlackout(w *world) bool { return w.lastBlackout.isSet() }
 

@@ -3,8 +3,6 @@ package whole
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,26 +67,6 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 	return ok
 }
 
-// noteDownload tells the faults that the topic comes from the bucket. Its caller ends that after a write.
-func (t *topic) noteDownload() (end func()) {
-	t.w.mu.Lock()
-	defer t.w.mu.Unlock()
-	t.w.downloads[t] = false
-	return func() {
-		t.w.mu.Lock()
-		defer t.w.mu.Unlock()
-		delete(t.w.downloads, t)
-	}
-}
-
-// downloadLacksReplica reports whether a machine has lost writes during a download. Its replicas are in doubt until
-// they have followed a leader, so the cluster has not recovered from that fault.
-func (w *world) downloadLacksReplica() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Contains(slices.Collect(maps.Values(w.downloads)), true)
-}
-
 // findDownload returns the id of a running or completed download.
 func (t *topic) findDownload(ctx context.Context, tools *ops.Client) (string, error) {
 	status, err := tools.Bucket(ctx)
@@ -113,7 +91,6 @@ func (t *topic) purgeAndDownload() {
 	t.withoutConsumers(func() {
 		t.delete()
 		t.purge()
-		defer t.noteDownload()()
 		if !t.download(t.id) {
 			t.createAgain()
 			return
@@ -129,7 +106,8 @@ func (t *topic) purgeAndDownload() {
 func (t *topic) downloadCopy() {
 	point := t.w.awaitPoint()
 	second := &topic{w: t.w, name: fmt.Sprint(t.name, "-copy", t.ledger.newProducer())}
-	defer second.noteDownload()()
+	t.trashedAt.Store(new(time.Now())) // faults only know this topic, and a download waits in the trash
+	defer t.trashedAt.Store(nil)
 	if !second.download(t.id) {
 		return
 	}

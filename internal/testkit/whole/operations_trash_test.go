@@ -3,7 +3,9 @@ package whole
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,7 +54,8 @@ func (t *topic) restoreWith(how ops.Restore) {
 			if inTrash {
 				_, err = tools.RestoreTopic(ctx, how, false)
 			}
-			if errors.Is(err, kerr.InvalidConfig) && t.w.lastBlackout.isSet() && !t.ledger.keepsAny(deletedAt) {
+			isEmpty := strings.Contains(fmt.Sprint(err), "No broker has the records")
+			if isEmpty && t.w.lastBlackout.isSet() && !t.ledger.keepsAny(deletedAt) {
 				isFinal = true // the power cut has taken all its records
 				return nil
 			}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/klammapi"
+	"klamm/internal/tools/ops"
 )
 
 // check compares the topic's leaders with the ledger, and returns what they have.
@@ -46,8 +48,19 @@ func (t *topic) checkViews(withFollowers bool) view {
 func (t *topic) awaitWrites() {
 	t.w.await(stuck, "write to "+t.name, func(ctx context.Context) error {
 		_, err := t.writeMarks(ctx, t.markWriter(ctx))
+		if err != nil && t.w.plan.autoCreates() {
+			t.w.attempt("ask whether a merge waits", t.checkNoMergeWaits)
+		}
 		return err
 	})
+}
+
+func (t *topic) checkNoMergeWaits(ctx context.Context, tools *ops.Client) error {
+	var running *klammapi.RunningMerge
+	if err := tools.Ask(ctx, "/trash/merge/"+t.name, &running); err != nil || running == nil {
+		return err
+	}
+	return errors.New(running.Waits)
 }
 
 // markWriter returns a client that ends with ctx. Only that ends the wait for an idempotent batch.

@@ -67,6 +67,9 @@ func (t *topic) create() {
 		})
 	})
 	t.trashedAt.Store(nil)
+	if t.w.plan.autoCreates() {
+		t.purgeRecords() // or a later change would share the undo entry of these settings
+	}
 }
 
 // adopt takes the id and the size of the topic that has the name now, if that is no deleted one.
