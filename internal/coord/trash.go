@@ -224,7 +224,7 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 	path := TrashedTopicPath(t.TopicID)
 	// A deleted topic has a node for each group that read it and each transaction that was open in it.
 	purgedAtOnce := s.MultiOpsMax() - 2
-	for begun := false; ; {
+	for begun, mayBeDone := false, false; ; {
 		reports, err := s.Children(ctx, path)
 		var ops []Op
 		slices.Sort(reports) // those of brokers are first, and are deleted last
@@ -245,8 +245,9 @@ func PurgeTrash(ctx context.Context, s Store, t TrashNode) (purged bool, err err
 		}
 		switch {
 		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrUnknownOutcome):
-			continue // a broker has just written a report
-		case err == nil:
+			mayBeDone = errors.Is(err, ErrUnknownOutcome)
+			continue // a broker has just written a report, or the response was lost
+		case err == nil, mayBeDone && len(reports) == 0 && errors.Is(err, ErrNoNode):
 			return true, nil
 		case errors.Is(err, ErrNoNode), errors.Is(err, ErrBadVersion):
 			return begun, nil

@@ -56,7 +56,8 @@ func (t *topic) download(source cluster.TopicID) (ok bool) {
 		ok = err == nil
 		switch {
 		case ok:
-			return t.adopt(ctx)
+			err = t.adopt(ctx)
+			t.partitions = int32(plan.Partitions) // the metadata lacks a partition until its first leader
 		case t.gaveWay(ctx, tools, began):
 			return nil
 		case t.w.lastFullDisk.after(began) && strings.Contains(err.Error(), "has no space"):

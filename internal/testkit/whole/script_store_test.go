@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
+	"klamm/internal/tools/ops"
 )
 
 func TestAResetWhileTheStoreIsDownCanBeUndone(t *testing.T) {
@@ -77,5 +79,21 @@ func TestADeletionByIDFindsItsTopicDuringAFailover(t *testing.T) {
 			orders.delete()
 		})
 		orders.createAgain()
+	})
+}
+
+func TestAPurgeWhoseResponseIsLostIsReported(t *testing.T) {
+	simulate(t, with("one-broker"), func(w *world) {
+		orders := w.newTopic("orders")
+		orders.delete()
+		w.sleep(5 * time.Second)
+		w.broker(1).process.Load().store.SetHook(func(call memstore.Call) memstore.Fault {
+			isPurge := func(op coord.Op) bool { return op.Path == coord.TrashedTopicPath(orders.id) }
+			return memstore.Fault{LoseAnswer: slices.ContainsFunc(call.Ops, isPurge)}
+		})
+		w.command("purge orders", func(ctx context.Context, tools *ops.Client) error {
+			_, err := tools.PurgeTopic(ctx, "orders", false) // only the first attempt can succeed
+			return err
+		})
 	})
 }
