@@ -187,6 +187,9 @@ func (v Versions) IsLikeKafka4() bool { return v.Usable() >= VersionKafka4 && le
 // HasMerges reports whether all brokers take part in a restore that replaces another topic.
 func (v Versions) HasMerges() bool { return v.Usable() >= VersionMerge && len(v.Kafka) == 0 }
 
+// HasUndoFloors reports whether an undo entry can give up a part of its records.
+func (v Versions) HasUndoFloors() bool { return v.Usable() >= VersionMerge }
+
 // Require returns an error unless the features of a version work. It says what the named feature waits for.
 func (v Versions) Require(version int32, feature string) cluster.APIError {
 	for id, b := range v.Kafka {

@@ -5,6 +5,7 @@ import (
 
 	"klamm/internal/broker/trash"
 	"klamm/internal/broker/undo"
+	"klamm/internal/storage/commitlog"
 )
 
 // newUndo creates the keeper of undo entries, whose hidden records share the space of the trash.
@@ -16,7 +17,7 @@ func (b *service) newUndo() *undo.Service {
 		IsController: b.driver.IsActive, Audit: b.audit.Note,
 	})
 	for _, topic := range b.rescuedTopics {
-		s.Sacrificed(topic)
+		s.GaveWay(commitlog.Loss{Topic: topic})
 	}
 	b.trash.Share(s.Occupants)
 	return s

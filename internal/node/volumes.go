@@ -123,7 +123,7 @@ func (b *base) makeRoom(ctx context.Context, v *volume.Volume) (err error) {
 	if err != nil {
 		b.log.Warn("removing no records from a full disk, because the coordination store cannot confirm it", "err", err)
 	} else {
-		b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Retention)...)
+		b.rescuedTopics = append(b.rescuedTopics, rescue.RemoveExpired(spare.Terms)...)
 		maps.Copy(b.removedTrash, rescue.RemoveTrash(spare.IsDeleted))
 	}
 	if enough() {

@@ -126,20 +126,6 @@ func Judge(f Facts, s Settings) Verdict {
 	return v
 }
 
-// Purges returns the indexes of the deleted topics that give way. sizes has their bytes on the volume, the oldest
-// first. Tiny topics are the last, because they would be lost for nothing.
-func (v Verdict) Purges(sizes []int64) (chosen []int) {
-	excess := v.TrashExcess
-	for _, tiny := range []bool{false, true} {
-		for i, size := range sizes {
-			if excess > 0 && tiny == (size < v.TrashSpared/16) {
-				chosen, excess = append(chosen, i), excess-size
-			}
-		}
-	}
-	return chosen
-}
-
 // Threatens reports whether the trash gives way now, or will after the volume has lost another twentieth of its size
 // or half of its free space, whichever is less.
 func Threatens(f Facts, s Settings) bool {

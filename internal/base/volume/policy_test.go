@@ -74,32 +74,6 @@ func TestAHigherClassNeverHasLessRoom(t *testing.T) {
 	}
 }
 
-func TestWhichDeletedTopicsGiveWay(t *testing.T) {
-	strict := func(percent float64) Settings { return Settings{Floor: -1, TrashPercent: percent, TrashStrict: true} }
-	for name, c := range map[string]struct {
-		free     int64
-		settings Settings
-		sizes    []int64
-		want     []int
-	}{
-		"below the limit":          {16 * gib, defaults, []int64{60 * gib}, nil},
-		"on a laptop":              {12 * gib, defaults, []int64{200, gib}, nil},
-		"with an explicit limit":   {12 * gib, strict(85), []int64{200, gib}, []int{0, 1}},
-		"only as many as needed":   {12 * gib, defaults, []int64{2 * gib, 2 * gib, 2 * gib}, []int{0, 1}},
-		"tiny ones are the last":   {12 * gib, defaults, []int64{200, 20 * gib}, []int{1}},
-		"near the floor":           {600 * mib, strict(100), []int64{5 * mib}, []int{0}},
-		"one record helps no disk": {0, defaults, []int64{200}, nil},
-	} {
-		f := disk(100*gib, c.free, 0, 0)
-		for _, size := range c.sizes {
-			f.Trash += size
-		}
-		if got := Judge(f, c.settings).Purges(c.sizes); !slices.Equal(got, c.want) {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 func TestTheRoomOfTheTrash(t *testing.T) {
 	settings := Settings{Floor: -1, TrashPercent: 75}
 	for name, c := range map[string]struct {

@@ -54,7 +54,7 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 		}
 	}
 	for _, l := range n.Logs.Logs() {
-		if b, ok := l.RetentionBlock(); ok && sees(l.TopicPartition().Topic) {
+		if b, ok := n.Logs.Retainer().Block(l); ok && sees(l.TopicPartition().Topic) {
 			out.Blocked.Add(l.TopicPartition().String(), fmt.Sprintf("a record before offset %d has the time %s",
 				b.End, time.UnixMilli(b.TimestampMs).UTC().Format(time.RFC3339)))
 		}

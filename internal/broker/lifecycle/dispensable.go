@@ -6,21 +6,24 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"time"
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/storage/commitlog"
 )
 
 // Dispensable tells which records a broker may remove if it lacks the space to start. It knows the retention that was
 // last in force here. With Confirm, the store has to agree.
 type Dispensable struct {
-	file    *config.Broker
-	files   Files
-	known   retentionJSON
-	sources []*config.Dynamic          // none if the retention is unknown
-	live    map[cluster.TopicID]string // nil without Confirm
-	names   map[string]bool            // of the live topics whose settings are readable
+	file      *config.Broker
+	files     Files
+	known     retentionJSON
+	sources   []*config.Dynamic          // none if the retention is unknown
+	live      map[cluster.TopicID]string // nil without Confirm
+	protected map[string]bool            // by the store
+	names     map[string]bool            // of the live topics whose settings are readable
 }
 
 // NewDispensable reads the log dirs.
@@ -60,7 +63,9 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 	all := reads.Config(coord.BrokerConfigs, coord.DefaultEntity)
 	own := reads.Config(coord.BrokerConfigs, strconv.Itoa(int(d.file.ID)))
 	topics, markers := map[string]*coord.Found[map[string]string]{}, map[string]*coord.Found[struct{}]{}
+	settings := map[string]*coord.Found[coord.TopicSettings]{}
 	for _, name := range d.live {
+		settings[name] = reads.TopicSettings(name)
 		topics[name], markers[name] = reads.Config(coord.TopicConfigs, name), reads.DeletionMarker(name)
 	}
 	if err := reads.Do(ctx, s); err != nil {
@@ -75,6 +80,10 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 		d.names[name] = found.Err == nil
 		now.ApplyTopic(name, found.Value)
 	}
+	d.protected = map[string]bool{}
+	for id, name := range d.live {
+		d.protected[name] = now.Broker().Protection(name, settings[name].Value.For(id), time.Now()) != ""
+	}
 	if d.sources != nil {
 		d.sources = append(d.sources, now)
 	}
@@ -83,6 +92,12 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 
 // IsDeleted reports whether a topic whose directories are in the trash has not been restored.
 func (d *Dispensable) IsDeleted(id cluster.TopicID) bool { return d.live[id] == "" }
+
+// Terms returns what is known about a topic. Without Confirm, only the broker's file can protect it.
+func (d *Dispensable) Terms(topic string) commitlog.RescueTerms {
+	isProtected := d.protected[topic] || d.file.Protection(topic, nil, time.Now()) != ""
+	return commitlog.RescueTerms{Settings: d.Retention(topic), Protected: isProtected}
+}
 
 // Retention returns the longest retention of a topic that any source has, or nil if it must keep all records.
 func (d *Dispensable) Retention(topic string) (longest *config.LogConfig) {

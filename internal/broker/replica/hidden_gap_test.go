@@ -82,7 +82,7 @@ func TestAFollowerDoesWithoutHiddenRecordsThatItsLeaderLacks(t *testing.T) {
 // retain runs a retention check as after the end of all undo entries.
 func (c *testCluster) retain(id cluster.BrokerID) {
 	logs := c.brokers[id].logs
-	if err := logs.Retain(c.t.Context(), logs.Logs()); err != nil {
+	if err := logs.Retainer().Check(c.t.Context(), logs.Logs()); err != nil {
 		c.t.Error(err)
 	}
 }

@@ -1,7 +1,6 @@
 package trash
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,17 +11,18 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
-// Occupant is data on a volume that is only kept for an undo, such as a deleted topic.
-type Occupant struct {
-	Name           string
-	SinceMs, Bytes int64
-	Purge          func(context.Context) error
+// Occupants are records on a volume that are only kept for an undo.
+type Occupants struct {
+	Candidates []retention.Candidate
+	// GiveUp removes the candidates with some indexes.
+	GiveUp func(ctx context.Context, chosen []int) error
 }
 
 // Tenant lists occupants of a volume that give way in one order with the deleted topics.
-type Tenant func(context.Context, *volume.Volume) ([]Occupant, error)
+type Tenant func(context.Context, *volume.Volume) (Occupants, error)
 
 // Share adds a tenant. It must be called before Run.
 func (t *Trash) Share(with Tenant) { t.tenants = append(t.tenants, with) }
@@ -33,44 +33,46 @@ func (t *Trash) giveWay(ctx context.Context, topics []coord.TrashNode, held []co
 		return err
 	}
 	for _, v := range t.o.Logs.Volumes() {
-		here, err := t.occupants(ctx, v, topics, t.bytesOn(v, held))
+		all, err := t.occupants(ctx, v, topics, t.bytesOn(v, held))
 		if err != nil {
 			return err
 		}
+		here := all.Candidates
 		if len(here) == 0 {
 			delete(t.warned, v)
 			continue
 		}
 		facts := v.Refresh().Facts
 		facts.Trash = 0
-		sizes := make([]int64, len(here))
-		for i, o := range here {
-			sizes[i], facts.Trash = o.Bytes, facts.Trash+o.Bytes
+		for _, c := range here {
+			facts.Trash += c.Bytes
 		}
-		t.warnAhead(v, facts, here[0].Name)
+		t.warnAhead(v, facts, here)
 		if volume.Judge(facts, v.Settings()).TrashExcess == 0 || t.o.Logs.HurryRemovals(v) {
 			continue
 		}
 		facts.Usage = v.Refresh().Usage // a removal may just have ended
-		chosen := volume.Judge(facts, v.Settings()).Purges(sizes)
-		for _, i := range chosen {
-			if err := here[i].Purge(ctx); err != nil {
-				return err
-			}
-		}
-		if len(chosen) > 0 {
-			return nil // held is out of date now
+		if chosen := retention.Choose(here, needOf(volume.Judge(facts, v.Settings()))); len(chosen) > 0 {
+			return all.GiveUp(ctx, chosen) // held is out of date now
 		}
 	}
 	return nil
 }
 
+// needOf returns what a volume needs from its occupants.
+func needOf(v volume.Verdict) retention.Need {
+	return retention.Need{Pressure: commitlog.PressureOf(v), Bytes: v.TrashExcess, Tiny: v.TrashSpared / 16}
+}
+
 // warnAhead logs once that a volume will soon need the space of the trash.
-func (t *Trash) warnAhead(v *volume.Volume, facts volume.Facts, oldest string) {
+func (t *Trash) warnAhead(v *volume.Volume, facts volume.Facts, here []retention.Candidate) {
 	soon := volume.Threatens(facts, v.Settings())
 	if soon && !t.warned[v] {
-		t.o.Log.Warn("a disk is almost full; klamm will soon remove the oldest deleted topics from it. Restore those that "+
-			"you still need", "dir", v.Name(), "used percent", int(facts.UsedPercent()), "first to go", oldest)
+		need := needOf(volume.Judge(facts, v.Settings()))
+		need.Pressure, need.Bytes = retention.Crowded, 1
+		t.o.Log.Warn("a disk is almost full; klamm will soon remove the oldest deleted topics and hidden records from it. "+
+			"Restore those that you still need", "dir", v.Name(), "used percent", int(facts.UsedPercent()),
+			"first to go", here[retention.Choose(here, need)[0]].Topic)
 	}
 	t.warned[v] = soon
 }
@@ -110,22 +112,49 @@ func (t *Trash) bytesOn(v *volume.Volume, held []commitlog.HeldLog) map[cluster.
 	return bytes
 }
 
-// occupants returns those with bytes on a volume, the oldest first. It skips topics that a restore needs.
+// occupants returns those with bytes on a volume. It skips topics that a restore needs.
 func (t *Trash) occupants(ctx context.Context, v *volume.Volume, topics []coord.TrashNode,
-	bytes map[cluster.TopicID]int64) (here []Occupant, _ error) {
+	bytes map[cluster.TopicID]int64) (all Occupants, _ error) {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(topic coord.TrashNode) bool {
+		return topic.RestoredAs != "" || bytes[topic.TopicID] == 0 || t.Reservations()[topic.Topic].Needs(topic.TopicID)
+	})
 	for _, topic := range topics {
-		if topic.RestoredAs == "" && bytes[topic.TopicID] > 0 && !t.Reservations()[topic.Topic].Needs(topic.TopicID) {
-			purge := func(ctx context.Context) error { return t.purgeForSpace(ctx, topic, v.Name()) }
-			here = append(here, Occupant{topic.Topic, topic.DeletedMs, bytes[topic.TopicID], purge})
+		all.Candidates = append(all.Candidates, retention.Candidate{Reason: retention.Trash, Topic: topic.Topic,
+			Rank: retention.Rank{SinceMs: topic.DeletedMs}, Bytes: bytes[topic.TopicID]})
+	}
+	all.GiveUp = func(ctx context.Context, chosen []int) error {
+		for _, i := range chosen {
+			if err := t.purgeForSpace(ctx, topics[i], v.Name()); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
 	for _, tenant := range t.tenants {
 		more, err := tenant(ctx, v)
 		if err != nil {
-			return nil, err
+			return all, err
 		}
-		here = append(here, slices.DeleteFunc(more, func(o Occupant) bool { return o.Bytes == 0 })...)
+		all = all.and(more)
 	}
-	slices.SortStableFunc(here, func(a, b Occupant) int { return cmp.Compare(a.SinceMs, b.SinceMs) })
-	return here, nil
+	return all, nil
+}
+
+// and joins the occupants of two owners.
+func (o Occupants) and(other Occupants) Occupants {
+	giveUp := func(ctx context.Context, chosen []int) error {
+		var own, others []int
+		for _, i := range chosen {
+			if i < len(o.Candidates) {
+				own = append(own, i)
+			} else {
+				others = append(others, i-len(o.Candidates))
+			}
+		}
+		if err := o.GiveUp(ctx, own); err != nil || len(others) == 0 {
+			return err
+		}
+		return other.GiveUp(ctx, others)
+	}
+	return Occupants{slices.Concat(o.Candidates, other.Candidates), giveUp}
 }

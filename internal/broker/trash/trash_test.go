@@ -17,6 +17,7 @@ import (
 	"klamm/internal/coord/memstore"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 func TestOffsetsBelongToTheTopicThatHadTheNameLast(t *testing.T) {
@@ -51,11 +52,16 @@ func TestTheTopicDeletedFirstGivesWayFirst(t *testing.T) {
 	}
 	topics := []coord.TrashNode{topic(1, 30, ""), topic(2, 20, ""), topic(3, 10, "again"), topic(4, 5, "")}
 	var trash Trash
-	trash.Share(func(context.Context, *volume.Volume) ([]Occupant, error) {
-		return []Occupant{{SinceMs: 25, Bytes: 50}, {}}, nil
+	trash.Share(func(context.Context, *volume.Volume) (Occupants, error) {
+		hidden := retention.Candidate{Reason: retention.Undo, Rank: retention.Rank{SinceMs: 25}, Bytes: 50}
+		return Occupants{Candidates: []retention.Candidate{hidden}}, nil
 	})
-	here, err := trash.occupants(t.Context(), nil, topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
-	if err != nil || !slices.EqualFunc(here, []int64{200, 50, 100}, func(o Occupant, bytes int64) bool { return o.Bytes == bytes }) {
+	all, err := trash.occupants(t.Context(), nil, topics, map[cluster.TopicID]int64{id(1): 100, id(2): 200, id(3): 300})
+	var here []int64
+	for _, i := range retention.Choose(all.Candidates, retention.Need{Pressure: retention.Crowded, Bytes: 1000}) {
+		here = append(here, all.Candidates[i].Bytes)
+	}
+	if err != nil || !slices.Equal(here, []int64{200, 50, 100}) {
 		t.Errorf("the order is %v: %v", here, err)
 	}
 }

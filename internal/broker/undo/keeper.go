@@ -13,19 +13,20 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 // The Service is the commitlog.Keeper of its broker.
 
-// stuckFor is how long a failed write lets a full disk do without the store.
-const stuckFor = 5 * time.Second
+// unwritableFor is how long the entries count as unwritable after a failed write.
+const unwritableFor = 5 * time.Second
 
 func partitionOf(l *commitlog.Log) partition {
 	return partition{l.TopicID(), l.TopicPartition().Partition}
 }
 
-// Graces implements commitlog.Keeper.
-func (s *Service) Graces(ctx context.Context) (func(*commitlog.Log) commitlog.Grace, error) {
+// Terms implements commitlog.Keeper.
+func (s *Service) Terms(ctx context.Context) (func(*commitlog.Log) commitlog.Terms, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	var v view
@@ -33,21 +34,34 @@ func (s *Service) Graces(ctx context.Context) (func(*commitlog.Log) commitlog.Gr
 	if s.o.Versions().Stored.Version >= coord.VersionKafka4 { // before that there are no entries
 		v, err = s.readWithSettings(ctx)
 	}
-	s.mu.Lock()
-	if s.stuck != nil && time.Since(s.stuckAt) < stuckFor && s.o.Logs.IsShort() {
-		err = s.stuck
+	if err != nil {
+		v = s.journal.known() // only for the order in which records give way
 	}
+	s.mu.Lock()
+	isUnwritable := s.writeErr != nil && time.Since(s.writtenAt) < unwritableFor
 	s.mu.Unlock()
-	return func(l *commitlog.Log) (g commitlog.Grace) {
-		t := v.topic(l.TopicID())
-		if t.unknown && l.Volume().Status().Short { // no purge can end a damaged entry
-			t = topicState{}
-		}
+	return func(l *commitlog.Log) (terms commitlog.Terms) {
+		var t topicState
 		if !cluster.IsInternalTopic(l.TopicPartition().Topic) {
-			g = t.grace(partitionOf(l), l.Config())
+			t = v.topic(l.TopicID())
 		}
-		g.Leads = s.o.Replicas.Leads(l.TopicPartition())
-		return g
+		terms = t.terms(partitionOf(l), l.Config())
+		if err != nil || t.unknown {
+			h := retention.Hold{Reason: retention.UndoUnreadable}
+			if len(terms.Holds) > 0 {
+				h.Rank = terms.Holds[0].Rank
+			}
+			terms = commitlog.Terms{Holds: []retention.Hold{h}}
+		}
+		for i := range terms.Holds {
+			h := &terms.Holds[i]
+			h.Rank.Protected = s.wasProtected(l)
+			if h.Reason == retention.Undo && isUnwritable {
+				h.Reason = retention.UndoUnwritable
+			}
+		}
+		terms.Leads = s.o.Replicas.Leads(l.TopicPartition())
+		return terms
 	}, err
 }
 
@@ -55,7 +69,7 @@ func (s *Service) noteWrite(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !errors.Is(err, errOvertaken) && !errors.Is(err, context.Canceled) {
-		s.stuck, s.stuckAt = err, time.Now()
+		s.writeErr, s.writtenAt = err, time.Now()
 	}
 	return err
 }
@@ -188,9 +202,9 @@ func (s *Service) saveStarts(ctx context.Context, starts map[*subject]map[string
 	return nil
 }
 
-// Sacrificed implements commitlog.Keeper. The topic's entries are purged when the store answers.
-func (s *Service) Sacrificed(topic string) {
+// GaveWay implements commitlog.Keeper. The entries learn of the loss when the store responds.
+func (s *Service) GaveWay(loss commitlog.Loss) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sacrificed[topic] = time.Now().UnixMilli()
+	s.losses[loss] = time.Now().UnixMilli()
 }

@@ -119,7 +119,7 @@ func (s *Service) purgeEarlier(ctx context.Context, topics map[string]cluster.To
 		}
 		if unknown != nil {
 			failed[topic] = unknown
-		} else if err := s.purgeTopic(ctx, topic, id, earlier); err != nil {
+		} else if err := s.purgeTopic(ctx, topic, id, earlier, "a later deletion of records is final"); err != nil {
 			failed[topic] = err
 		}
 	}
@@ -127,7 +127,7 @@ func (s *Service) purgeEarlier(ctx context.Context, topics map[string]cluster.To
 }
 
 // purgeTopic ends all entries of a topic, unless an undo is still bringing records back.
-func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.TopicID, known []entry) error {
+func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.TopicID, known []entry, reason string) error {
 	last := newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, 0)
 	last.Topic = topic
 	isApplying := func(e entry) bool { return e.State == coord.UndoApplying }
@@ -145,7 +145,7 @@ func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.Topic
 		return err
 	}
 	for _, e := range ended {
-		s.reportFinal(e, "a later deletion of records is final")
+		s.reportFinal(e, reason)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func (s *Service) Free(ctx context.Context, c Caller, q klammapi.UndoRequest) (l
 	if err := cmp.Or(s.authorize(c, e), s.reloadSettings(ctx, e.of)); err != nil {
 		return left, err
 	}
-	if err := s.o.Logs.Free(ctx, logs); err != nil {
+	if err := s.o.Logs.Retainer().Free(ctx, logs); err != nil {
 		return left, err
 	}
 	for _, l := range logs {
@@ -212,8 +212,8 @@ func (s *Service) Free(ctx context.Context, c Caller, q klammapi.UndoRequest) (l
 	}
 	ctx, cancel := context.WithTimeout(ctx, freeTimeout)
 	defer cancel()
-	for s.o.Logs.IsFreeing() && wait.Sleep(ctx, 10*time.Millisecond) {
+	for s.o.Logs.Retainer().IsFreeing() && wait.Sleep(ctx, 10*time.Millisecond) {
 	}
-	left.Brokers, left.Removing = slices.Sorted(maps.Keys(brokers)), s.o.Logs.IsFreeing()
+	left.Brokers, left.Removing = slices.Sorted(maps.Keys(brokers)), s.o.Logs.Retainer().IsFreeing()
 	return left, nil
 }

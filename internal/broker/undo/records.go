@@ -18,6 +18,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 // The entries for changes that remove records.
@@ -233,8 +234,11 @@ func (s *Service) DeleteRecords(ctx context.Context, parts []replica.DeleteRecor
 	}
 	failed := s.saveDeletions(ctx, losing)
 	for i, l := range logs {
+		if l == nil || !failed[parts[i].TP.Topic] {
+			continue
+		}
 		// A full disk may be why the store takes no write, and this request is the way out.
-		if l != nil && failed[parts[i].TP.Topic] && !l.Volume().Status().Short {
+		if !retention.UndoUnwritable.GivesWay(commitlog.PressureOf(l.Volume().Status().Verdict)) {
 			codes[i] = cluster.RequestTimedOut
 			RequestOf(ctx).note(Target{Topic: parts[i].TP.Topic}, Outcome{Silent: true})
 		}

@@ -14,6 +14,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 // The decisions about entries, without IO and without a clock.
@@ -159,7 +160,7 @@ func (d *draft) attach(e *coord.UndoEntry, items []coord.UndoItem) {
 func (d *draft) purge(at int, nowMs int64) {
 	for i := range d.Entries[:at+1] {
 		if e := &d.Entries[i]; !e.HasEnded() && (i == at || e.Kind.OfRecords()) {
-			e.State, e.UntilMs = coord.UndoPurged, nowMs
+			e.State, e.UntilMs, e.Floors = coord.UndoPurged, nowMs, nil
 		}
 	}
 }
@@ -169,7 +170,7 @@ func (d *draft) purge(at int, nowMs int64) {
 func (d *draft) expire(nowMs, oldestDefaultMs int64) {
 	for i := range d.Entries {
 		if e := &d.Entries[i]; !e.HasEnded() && nowMs >= e.UntilMs {
-			e.State = coord.UndoExpired
+			e.State, e.Floors = coord.UndoExpired, nil
 		}
 	}
 	d.Entries = slices.DeleteFunc(d.Entries, func(e coord.UndoEntry) bool {
@@ -222,9 +223,10 @@ type entry struct {
 	of *subject
 }
 
+// start returns the first hidden offset that the entry keeps in a partition.
 func (e entry) start(p partition) (offset int64, ok bool) {
 	offset, ok = e.of.starts[e.ID][p]
-	return offset, ok
+	return max(offset, e.floor(p)), ok
 }
 
 // later returns the entries of the subject after this one.
@@ -284,36 +286,37 @@ func (e entry) former(cfg *config.LogConfig) (r config.Retention, ok bool) {
 	return r, cfg.Retention().KeepsLess(r)
 }
 
-// grace returns what a partition has to keep.
-func (t topicState) grace(p partition, cfg *config.LogConfig) commitlog.Grace {
-	if t.unknown {
-		return commitlog.Grace{Hides: true, Former: &config.Retention{}, CompactedSinceMs: math.MaxInt64}
-	}
-	g := commitlog.Grace{Erases: t.erases}
+// terms returns what a partition has to keep, with one hold for each entry that concerns it.
+func (t topicState) terms(p partition, cfg *config.LogConfig) commitlog.Terms {
+	terms := commitlog.Terms{Erases: t.erases}
 	for _, e := range t.entries {
-		if from, ok := e.start(p); ok && (!g.Hides || from < g.From) {
-			g.Hides, g.From = true, from
+		h := retention.Hold{Reason: retention.Undo, Detail: e.ID, From: math.MaxInt64, Retention: cfg.Retention(),
+			Rank: retention.Rank{SinceMs: e.AtMs}}
+		from, hides := e.start(p)
+		if hides {
+			h.From = from
 		}
-		former, ok := e.former(cfg)
-		if !ok {
-			continue
+		former, keeps := e.former(cfg)
+		if keeps {
+			h.Retention = former
 		}
-		if cfg.Retention().CompactsMore(former) {
-			g.CompactedSinceMs = max(g.CompactedSinceMs, e.LastMs)
+		if e.holdsCompaction(cfg) {
+			h.ChangedMs = e.LastMs
 		}
-		if g.Former != nil {
-			former = former.Union(*g.Former)
+		if hides || keeps {
+			terms.Holds = append(terms.Holds, h)
 		}
-		g.Former = &former
+		terms.Erases = terms.Erases || e.floor(p) > 0
 	}
-	return g
+	return terms
 }
 
 // targets returns the starts to which an undo lowers its partitions. It includes what later entries have hidden.
 func (v view) targets(e entry) map[partition]int64 {
 	out, topics := map[partition]int64{}, map[cluster.TopicID][]entry{}
 	for _, x := range append(e.later(), e) {
-		for p, from := range e.of.starts[x.ID] {
+		for p := range e.of.starts[x.ID] {
+			from, _ := x.start(p)
 			if _, known := topics[p.topic]; !known {
 				topics[p.topic] = v.topic(p.topic).entries
 			}

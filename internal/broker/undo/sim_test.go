@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -172,7 +173,7 @@ func (b *broker) start() {
 	b.Service = New(Options{Log: log, Broker: b.id, Store: store, Config: dynamic, Topics: cache, Logs: logs, Replicas: b,
 		Settings: settings.NewFollower(settings.FollowerOptions{Log: log, BrokerID: b.id, Store: store, Config: dynamic}),
 		Versions: func() coord.Versions {
-			return coord.Versions{Stored: coord.ClusterVersion{Version: coord.VersionKafka4}}
+			return coord.Versions{Stored: coord.ClusterVersion{Version: coord.VersionMerge}}
 		},
 		Retention: func() time.Duration { return time.Hour }, IsController: func() bool { return true },
 		Audit: func(klammapi.Change) {}})
@@ -266,7 +267,7 @@ func (w *world) deleteRecords(offset int64) {
 	}
 }
 
-func (b *broker) retain() { _ = b.o.Logs.Retain(b.w.Context(), []*commitlog.Log{b.log}) }
+func (b *broker) retain() { _ = b.o.Logs.Retainer().Check(b.w.Context(), []*commitlog.Log{b.log}) }
 
 func (b *broker) pending() []klammapi.UndoEntry {
 	list, _ := b.List(b.w.Context(), anybody, klammapi.UndoRequest{})
@@ -315,6 +316,20 @@ func (b *broker) purge() {
 	w.endShortRetention()
 }
 
+// giveWay gives up the oldest segment that only entries keep, as a crowded volume does.
+func (b *broker) giveWay() {
+	w := b.w
+	v, err := b.journal.read(w.Context())
+	if err != nil {
+		return
+	}
+	if candidates, _ := b.candidates(v, b.log); len(candidates) > 0 {
+		c := claim{floor: candidates[0].End, start: b.log.LogStartOffset()}
+		w.safe = max(w.safe, c.floor)
+		_ = b.giveUp(w.Context(), v, map[*commitlog.Log]claim{b.log: c}, math.MaxInt64)
+	}
+}
+
 func (w *world) endShortRetention() {
 	defer func(calm bool) { w.calm = calm }(w.calm)
 	w.calm = true
@@ -338,6 +353,9 @@ func (w *world) undoAll() {
 	}
 	for _, b := range w.brokers {
 		b.fetch()
+		if w.purges == 0 { // after a purge, each replica applies a short retention by itself
+			w.want(b.log.LogStartOffset() == w.leader.log.LogStartOffset(), "broker %d lacks records of the leader", b.id)
+		}
 		for offset := w.safe; offset < int64(len(w.twin)); offset++ {
 			w.want(bytes.Equal(b.read(offset, false), w.twin[offset]), "broker %d differs at offset %d", b.id, offset)
 		}
@@ -367,6 +385,7 @@ func (w *world) step() {
 		}},
 		{"undo all", 1, isAlone, w.undoAll},
 		{"purge", 1, true, b.purge},
+		{"give way", 1, true, b.giveWay},
 		{"elect", 2, isAlone && b.inSync, func() { w.leader = b }},
 		{"kill", 1, isAlone, func() { b.inSync = !isFollower; b.start() }},
 		{"lose the disk", 1, isAlone && isFollower, func() { b.inSync, b.disk = false, vfs.NewMem(); b.start() }},

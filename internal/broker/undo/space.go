@@ -1,102 +1,263 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"klamm/internal/base/volume"
+	"klamm/internal/base/wait"
 	"klamm/internal/broker/trash"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
-// applyingFor is how long an undo is safe from a full disk, while its followers lower their starts.
-const applyingFor = time.Minute
+// A crowded volume takes hidden records segment by segment. Its broker first stores a floor for the partition in the
+// entries that keep them. So the node's version decides between this and an undo, and all replicas lose the same
+// records. A floor only concerns hidden records: a follower's word removes none that the leader still shows.
 
-// Occupants returns the entries whose records take space on a volume. It is a trash.Tenant.
-func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all []trash.Occupant, _ error) {
+const (
+	// applyingFor is how long an undo is safe from a full disk, while its followers lower their starts.
+	applyingFor = time.Minute
+	// hidingWait is how long a follower waits for leaders to hide the records that it has given up, before it gives up
+	// others.
+	hidingWait = 2 * time.Second
+)
+
+// claim is what a volume takes from a log.
+type claim struct {
+	floor      int64
+	start      int64 // of the log before, or 0 if that is unknown
+	compaction bool  // it waits no longer
+}
+
+// Occupants returns the records on a volume that only entries keep. It is a trash.Tenant.
+func (s *Service) Occupants(ctx context.Context, on *volume.Volume) (all trash.Occupants, _ error) {
 	if !on.Status().Crowded {
-		return nil, nil
+		return all, nil
 	}
+	retainer := s.o.Logs.Retainer()
 	logs := slices.DeleteFunc(slices.Clone(s.o.Logs.Logs()), func(l *commitlog.Log) bool {
-		return l.Volume() != on || l.SparedBytes() == 0
+		return l.Volume() != on || retainer.Spare(l).Bytes == 0
 	})
 	if len(logs) == 0 {
-		return nil, nil
+		return all, nil
 	}
 	v, err := s.journal.read(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = s.noteProtected(ctx, logs)
 	}
-	at := map[string]int{}
-	var ended []*commitlog.Log // by another broker
+	if err != nil {
+		return all, err
+	}
+	var owners, released []*commitlog.Log
 	for _, l := range logs {
-		shares := sparedBy(v.topic(l.TopicID()).entries, l)
-		if len(shares) == 0 {
-			ended = append(ended, l)
+		candidates, isReleased := s.candidates(v, l)
+		for _, c := range candidates {
+			all.Candidates, owners = append(all.Candidates, c), append(owners, l)
 		}
-		for _, share := range shares {
-			e := share.entry
-			if e.State != coord.UndoOpen && s.o.Logs.AgeMillis()-e.LastMs < applyingFor.Milliseconds() {
+		if isReleased {
+			released = append(released, l)
+		}
+	}
+	all.GiveUp = func(ctx context.Context, chosen []int) error {
+		claims := map[*commitlog.Log]claim{}
+		for _, i := range chosen {
+			c, end := claims[owners[i]], all.Candidates[i].End
+			claims[owners[i]] = claim{floor: max(c.floor, end), start: owners[i].LogStartOffset(),
+				compaction: c.compaction || end == 0}
+		}
+		return errors.Join(s.giveUp(ctx, v, claims, math.MaxInt64), s.freeGivenUp(ctx, claims))
+	}
+	if len(released) > 0 {
+		err = retainer.Free(ctx, released)
+	}
+	return all, err
+}
+
+// candidates returns the pieces that a log can give up. The one without an end is its compaction. isReleased is set if
+// the log still has some that were given up before.
+func (s *Service) candidates(v view, l *commitlog.Log) (list []retention.Candidate, isReleased bool) {
+	spare, t := s.o.Logs.Retainer().Spare(l), v.topic(l.TopicID())
+	pieces := slices.Clip(spare.Segments)
+	if spare.Uncompacted > 0 {
+		pieces = append(pieces, retention.Candidate{Reason: retention.Undo, Bytes: spare.Uncompacted, NewestMs: math.MaxInt64})
+	}
+	rank, nowMs := retention.Rank{Protected: s.wasProtected(l)}, s.o.Logs.AgeMillis()
+	for _, c := range pieces {
+		keepers := t.keepers(partitionOf(l), l.Config(), claim{floor: c.End, start: l.LogStartOffset(), compaction: c.End == 0})
+		for _, e := range keepers {
+			if e.State != coord.UndoOpen && nowMs-e.LastMs < applyingFor.Milliseconds() {
+				return list, isReleased
+			}
+			rank.SinceMs = max(rank.SinceMs, e.AtMs)
+		}
+		if len(keepers) == 0 {
+			isReleased = true
+			continue
+		}
+		c.Topic, c.Rank = l.TopicPartition().Topic, rank
+		list = append(list, c)
+	}
+	return list, isReleased
+}
+
+// noteProtected reads which topics are protected. The result also serves a short volume while the store is down.
+func (s *Service) noteProtected(ctx context.Context, logs []*commitlog.Log) error {
+	ids := map[string]cluster.TopicID{}
+	for _, l := range logs {
+		ids[l.TopicPartition().Topic] = l.TopicID()
+	}
+	own, err := s.ownSettings(ctx, ids)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for topic, settings := range own {
+		if s.isProtected(topic, settings) {
+			s.protected[ids[topic]] = true
+		} else {
+			delete(s.protected, ids[topic])
+		}
+	}
+	return err
+}
+
+func (s *Service) wasProtected(l *commitlog.Log) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.protected[l.TopicID()] || s.isProtected(l.TopicPartition().Topic, nil)
+}
+
+// giveUp stores claims in the entries that were made until a time.
+func (s *Service) giveUp(ctx context.Context, v view, claims map[*commitlog.Log]claim, untilMs int64) error {
+	// shares has the claims by the topic and the entry that they concern.
+	type share struct {
+		topic, entry string
+	}
+	shares, entries := map[share]map[partition]claim{}, map[string]entry{}
+	for l, c := range claims {
+		for _, e := range v.topic(l.TopicID()).keepers(partitionOf(l), l.Config(), c) {
+			if e.AtMs > untilMs {
 				continue
 			}
-			if _, known := at[e.ID]; !known {
-				purge := func(ctx context.Context) error { return s.purgeForSpace(ctx, e) }
-				at[e.ID], all = len(all), append(all, trash.Occupant{Name: "undo entry " + e.ID, SinceMs: e.AtMs, Purge: purge})
+			key := share{l.TopicPartition().Topic, e.ID}
+			if shares[key] == nil {
+				shares[key], entries[e.ID] = map[partition]claim{}, e
 			}
-			all[at[e.ID]].Bytes += share.bytes
+			shares[key][partitionOf(l)] = claim{floor: c.floor, compaction: c.compaction && e.holdsCompaction(l.Config())}
 		}
 	}
-	return all, s.o.Logs.Free(ctx, ended)
-}
-
-type spared struct {
-	entry entry
-	bytes int64
-}
-
-// sparedBy divides the spared bytes of a log among the entries that keep them. The last one also gets those that are
-// not hidden yet.
-func sparedBy(entries []entry, l *commitlog.Log) (shares []spared) {
-	left := l.SparedBytes()
-	for _, e := range entries {
-		_, hides := e.start(partitionOf(l))
-		if _, keeps := e.former(l.Config()); hides || keeps {
-			from, to := e.hiddenRange(partitionOf(l), l.LogStartOffset())
-			bytes := min(l.SizeBelow(to)-l.SizeBelow(from), left)
-			shares, left = append(shares, spared{e, bytes}), left-bytes
+	oldestFirst := func(a, b share) int {
+		return cmp.Or(cmp.Compare(entries[a.entry].AtMs, entries[b.entry].AtMs), cmp.Compare(a.topic, b.topic))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(shares), oldestFirst) {
+		err := s.noteWrite(s.giveUpOf(ctx, entries[key.entry], key.topic, shares[key]))
+		if err != nil && !errors.Is(err, errOvertaken) {
+			return err
 		}
 	}
-	if len(shares) > 0 {
-		shares[len(shares)-1].bytes += left
-	}
-	return shares
+	return nil
 }
 
-func (s *Service) purgeForSpace(ctx context.Context, e entry) error {
-	writing, cancel := context.WithTimeout(ctx, storeTimeout)
+// giveUpOf stores the claims on one topic in an entry. If floors cannot express them, the change becomes final for
+// that topic.
+func (s *Service) giveUpOf(ctx context.Context, e entry, topic string, claims map[partition]claim) error {
+	const reason = "a disk is full"
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	err := s.noteWrite(s.journal.updateOne(writing, e.of, func(d *draft) error {
+	var id cluster.TopicID
+	for p := range claims {
+		id = p.topic
+	}
+	var hasFloors, isFirst bool
+	err := s.journal.updateOne(ctx, e.of, func(d *draft) error {
 		at := d.index(e.ID)
 		if at < 0 || d.Entries[at].State != e.State {
 			return errOvertaken
 		}
-		d.purge(at, time.Now().UnixMilli())
+		isFirst = d.Entries[at].Floors[id.String()] == nil
+		hasFloors = s.o.Versions().HasUndoFloors() && d.raiseFloors(at, claims)
+		if !hasFloors && d.Broker == "" {
+			d.purge(at, time.Now().UnixMilli())
+		}
 		return nil
-	}))
+	})
 	switch {
-	case err == nil:
-		s.reportFinal(e, "a disk is full")
-	case !errors.Is(err, errOvertaken):
+	case err != nil:
+		return err
+	case !hasFloors && e.of.Broker == "":
+		s.reportFinal(e, reason)
+		return nil
+	case !hasFloors:
+		if err := s.purgeTopic(ctx, topic, id, nil, reason); err != nil {
+			return err
+		}
+	}
+	if e.IsPending() && (isFirst || !hasFloors) {
+		s.o.Log.Warn("an undo will not bring back the oldest records of a topic", "id", e.ID, "change", e.What,
+			"topic", topic, "reason", reason)
+		s.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", s.o.Broker), Topic: topic,
+			What: fmt.Sprintf("remove records of topic %s from undo entry %s, because %s", topic, e.ID, reason)})
+	}
+	return nil
+}
+
+// freeGivenUp removes the segments below the floors, as soon as they are hidden.
+func (s *Service) freeGivenUp(ctx context.Context, claims map[*commitlog.Log]claim) error {
+	logs := slices.Collect(maps.Keys(claims))
+	isShown := func(l *commitlog.Log) bool { return l.LogStartOffset() < claims[l].floor }
+	waiting, cancel := context.WithTimeout(ctx, hidingWait)
+	defer cancel()
+	for slices.ContainsFunc(logs, isShown) && wait.Sleep(waiting, hidingWait/40) {
+	}
+	return s.o.Logs.Retainer().Free(ctx, logs)
+}
+
+// hideGivenUp runs the retention check early for leaders that still show records whose space a follower needs.
+func (s *Service) hideGivenUp(ctx context.Context, v view) error {
+	logs := map[*commitlog.Log]bool{}
+	for e := range v.all {
+		for p, floor := range e.floors {
+			l := s.logOf(p)
+			if l != nil && e.State == coord.UndoOpen && l.LogStartOffset() < floor && s.o.Replicas.Leads(l.TopicPartition()) {
+				logs[l] = true
+			}
+		}
+	}
+	if len(logs) == 0 {
+		return nil
+	}
+	return s.o.Logs.Retainer().Check(ctx, slices.Collect(maps.Keys(logs)))
+}
+
+// storeLosses tells the entries what this broker has removed without them, at some times. Its replicas would otherwise
+// lack records after an undo.
+func (s *Service) storeLosses(ctx context.Context, v view, losses map[commitlog.Loss]int64) error {
+	if len(losses) == 0 {
+		return nil
+	}
+	claims, lastMs := map[*commitlog.Log]claim{}, int64(0)
+	for _, l := range s.o.Logs.Logs() {
+		topic := l.TopicPartition().Topic
+		deletedMs, compactedMs := losses[commitlog.Loss{Topic: topic}], losses[commitlog.Loss{Topic: topic, Compacted: true}]
+		if deletedMs != 0 || compactedMs != 0 {
+			claims[l], lastMs = claim{floor: l.Floor(), compaction: compactedMs != 0}, max(lastMs, deletedMs, compactedMs)
+		}
+	}
+	if err := s.giveUp(ctx, v, claims, lastMs); err != nil {
 		return err
 	}
-	return s.o.Logs.Free(ctx, s.logsOf(e))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.losses, func(loss commitlog.Loss, ms int64) bool { return losses[loss] == ms })
+	return nil
 }
 
 func (s *Service) reportFinal(e entry, reason string) {
@@ -116,27 +277,4 @@ func (s *Service) logsOf(e entry) []*commitlog.Log {
 	return slices.DeleteFunc(slices.Clone(s.o.Logs.Logs()), func(l *commitlog.Log) bool {
 		return e.of.Broker == "" && l.TopicID() != id || cluster.IsInternalTopic(l.TopicPartition().Topic)
 	})
-}
-
-// purgeSacrificed ends the entries whose records this broker has removed without them. Its replicas would otherwise
-// lack records after an undo.
-func (s *Service) purgeSacrificed(ctx context.Context, v view, sacrificed map[string]int64) error {
-	if len(sacrificed) == 0 {
-		return nil
-	}
-	purged := map[string]bool{}
-	for _, l := range s.o.Logs.Logs() {
-		for _, share := range sparedBy(v.topic(l.TopicID()).entries, l) {
-			if e := share.entry; e.AtMs <= sacrificed[l.TopicPartition().Topic] && e.State == coord.UndoOpen && !purged[e.ID] {
-				if err := s.purgeForSpace(ctx, e); err != nil {
-					return err
-				}
-				purged[e.ID] = true
-			}
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.sacrificed, func(topic string, ms int64) bool { return sacrificed[topic] == ms })
-	return nil
 }

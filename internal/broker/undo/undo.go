@@ -66,17 +66,19 @@ type Service struct {
 	// lowers starts. Otherwise an entry could note a start that has fallen since.
 	starts sync.RWMutex
 
-	mu         sync.Mutex       // guards the fields below
-	reloaded   view             // the entries for which the settings were last read again
-	sacrificed map[string]int64 // see Sacrificed: the time by topic
-	stuck      error            // the last failure to hide or to purge
-	stuckAt    time.Time
+	mu        sync.Mutex               // guards the fields below
+	reloaded  view                     // the entries for which the settings were last read again
+	losses    map[commitlog.Loss]int64 // see GaveWay: the time of each
+	protected map[cluster.TopicID]bool // see noteProtected
+	writeErr  error                    // of the last attempt to hide records or to give them up
+	writtenAt time.Time
 }
 
 // New returns a Service, which becomes the Keeper of the logs.
 func New(o Options) *Service {
-	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(), sacrificed: map[string]int64{}}
-	o.Logs.SetKeeper(s)
+	s := &Service{o: o, journal: journal{store: o.Store}, committers: newCommitters(),
+		losses: map[commitlog.Loss]int64{}, protected: map[cluster.TopicID]bool{}}
+	o.Logs.Retainer().SetKeeper(s)
 	return s
 }
 

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/security/acl"
+	"klamm/internal/storage/commitlog"
 )
 
 // withHidden runs a test after the deletion of two of three records.
@@ -108,11 +110,23 @@ func TestAReplicaThatMissedAnUndoKeepsItsRecordsBeyondTheEntry(t *testing.T) {
 }
 
 func TestRecordsThatAFullDiskHasRemovedAreNotOffered(t *testing.T) {
-	withHidden(t, func(w *world, b *broker, q klammapi.UndoRequest) {
-		b.Sacrificed("t")
-		w.must(b.purgeSacrificed(w.Context(), b.journal.known(), maps.Clone(b.sacrificed)))
-		w.wantError(b.undo(q.ID), "was purged")
-	})
+	for _, version := range []int32{coord.VersionKafka4, coord.VersionMerge} {
+		withHidden(t, func(w *world, leader *broker, q klammapi.UndoRequest) {
+			b := w.brokers[1]
+			b.o.Versions = func() coord.Versions { return coord.Versions{Stored: coord.ClusterVersion{Version: version}} }
+			w.must(b.log.TruncateFullyAndStartAt(1))
+			b.GaveWay(commitlog.Loss{Topic: "t"})
+			w.must(b.storeLosses(w.Context(), leader.journal.known(), maps.Clone(b.losses)))
+			r, err := leader.Apply(w.Context(), anybody, q)
+			if version == coord.VersionKafka4 {
+				w.wantError(err, "was purged")
+				return
+			}
+			w.must(errors.Join(err, leader.undo(q.ID)))
+			w.want(strings.Contains(fmt.Sprint(r.Notes), "t-0 below offset 1"), "the notes are %v", r.Notes)
+			w.want(leader.log.LogStartOffset() == 1, "the start is %d", leader.log.LogStartOffset())
+		})
+	}
 }
 
 func TestAFloodOfChangesKeepsTheFirstOne(t *testing.T) {

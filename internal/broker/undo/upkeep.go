@@ -73,13 +73,13 @@ func (s *Service) upkeep(ctx context.Context) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, upkeepEvery)
 	defer cancel()
 	s.mu.Lock()
-	sacrificed := maps.Clone(s.sacrificed)
+	losses := maps.Clone(s.losses)
 	s.mu.Unlock()
 	v, err := s.journal.read(ctx)
 	if err != nil {
 		return v, err
 	}
-	err = errors.Join(s.purgeSacrificed(ctx, v, sacrificed), s.noteUnread(ctx, v))
+	err = errors.Join(s.storeLosses(ctx, v, losses), s.hideGivenUp(ctx, v), s.noteUnread(ctx, v))
 	if s.o.IsController() {
 		err = errors.Join(err, s.endEntries(ctx, v))
 	}

@@ -204,7 +204,7 @@ func (b *Broker) Explicit() map[string]string { return maps.Clone(b.explicit) }
 func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
 	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
 	if b.defaultsHeld {
-		c.Delete, c.Compact = false, false
+		c.Delete, c.Compact, c.defaultsHeld = false, false, true
 	}
 	return c
 }

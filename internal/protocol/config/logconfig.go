@@ -49,6 +49,7 @@ type LogConfig struct {
 	CompressionLevel                     int                  // of CompressionType, as record.Compression counts
 	Overrides                            map[string]string    // the topic's own settings as they were given
 	held                                 bool                 // see Dynamic.HoldTopic
+	defaultsHeld                         bool                 // see Dynamic.HoldDefaults
 }
 
 // Forever is the duration that values in milliseconds beyond Go's range become: about 292 years.

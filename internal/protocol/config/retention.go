@@ -31,6 +31,9 @@ func (c *LogConfig) Retention() Retention {
 	return Retention{c.Delete, c.Compact, ms, c.RetentionBytes, c.MinCompactionLag.Milliseconds()}
 }
 
+// IsRetentionUnknown reports whether the stored settings of the topic or of the brokers cannot be relied on.
+func (c *LogConfig) IsRetentionUnknown() bool { return c.held || c.defaultsHeld }
+
 // RetentionOf returns the retention of a topic with these settings of its own, even while the defaults are held.
 func (b *Broker) RetentionOf(overrides map[string]string) Retention {
 	return buildLogConfig(effectiveTopic(b.topic, overrides), overrides).Retention()

@@ -116,7 +116,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { m.serveLate(ctx); return nil })
 	g.Go(func() error { m.serveSettling(ctx); return nil })
 	g.Go(func() error { m.serveRemovals(ctx); return nil })
-	g.Go(func() error { m.serveCleaner(ctx); return nil })
+	g.Go(func() error { cleaner{m}.serve(ctx); return nil })
 	g.Go(func() error { m.serveAside(ctx); return nil })
 	g.Go(func() error { m.serveSmallSegments(ctx); return nil })
 	g.Go(func() error { m.files.serveIdle(ctx); return nil })
@@ -126,12 +126,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	periodic := func(interval time.Duration, logs func() []*Log, work func(*Log)) {
 		g.Go(func() error { m.every(ctx, interval, logs, work); return nil })
 	}
-	g.Go(func() error {
-		for delay := max(m.o.InitialTaskDelay, time.Millisecond); wait.Sleep(ctx, delay); delay = m.o.RetentionInterval {
-			_ = m.Retain(ctx, m.liveLogs()) // it has noted the failure
-		}
-		return nil
-	})
+	g.Go(func() error { m.retainer.serve(ctx); return nil })
 	periodic(m.o.FlushInterval, m.active.list, func(l *Log) { l.report(timedFlushTask, l.maybeFlushByTime(clock.Millis())) })
 	periodic(m.o.ProducerIDCheckInterval, m.liveLogs, func(l *Log) { l.expireProducers(min(m.steady.Millis(), m.age.Millis()), m.producerExpiry()) })
 	g.Go(func() error {

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,63 +12,94 @@ import (
 	"klamm/internal/base/wait"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
+	"klamm/internal/storage/retention"
 )
 
-// serveCleaner compacts the dirtiest logs one after another, and pauses when none is dirty enough (Kafka: LogCleaner).
-func (m *Manager) serveCleaner(ctx context.Context) {
-	if !m.o.CleanerEnable {
+// cleaner compacts the logs of a broker, as far as retention.Judge allows (Kafka: LogCleaner).
+type cleaner struct{ m *Manager }
+
+// serve compacts logs until none is dirty enough, and then pauses.
+func (c cleaner) serve(ctx context.Context) {
+	if !c.m.o.CleanerEnable {
 		return
 	}
-	for wait.Sleep(ctx, m.o.CleanerBackoff()) {
-		postponed := map[*Log]bool{}
-		for ctx.Err() == nil {
-			l, job := m.dirtiest(postponed)
-			if l == nil {
-				break
-			}
-			graceOf, unknown := m.graces(ctx)
-			if unknown != nil && !l.dir.volume.Status().Short {
-				break
-			}
-			if unknown != nil {
-				m.keeper.Sacrificed(l.tp.Topic)
-			} else if !l.mayCompact(job, graceOf) {
-				m.postponeWaiting(postponed, graceOf)
-				postponed[l] = true
-				continue
-			}
-			began, before := time.Now(), l.Size()
-			err := l.clean(ctx, job, m.o.CleanerDedupeBytes())
-			if errors.Is(err, errNoRoomToClean) {
-				l.report(compactionSpaceTask, err)
-				postponed[l] = true // smaller logs may fit
-				continue
-			}
-			l.report(compactionSpaceTask, nil)
-			if err != nil && !errors.Is(err, errCleanAborted) {
-				l.reportFinal(Compaction, l.ioError(err))
-				l.uncleanable.Store(true) // until the next start, as in Kafka
-				continue
-			}
-			if err == nil {
-				m.log.Info("compacted a log", "partition", l.tp.String(), "offset", l.cleaned.Load(), "from", before, "to", l.Size(), "duration", time.Since(began))
-			}
-			m.reportDir(l.dir, cleanedTask, m.checkpointCleaned(l.dir, m.logsIn(l.dir)))
-			if err != nil {
-				break // deleted or truncated during the compaction: try again after the pause
-			}
+	for wait.Sleep(ctx, c.m.o.CleanerBackoff()) {
+		for c.round(ctx) {
 		}
 	}
 }
 
-// postponeWaiting marks the logs whose compaction waits for an undo, so that one round does not search for each.
-func (m *Manager) postponeWaiting(postponed map[*Log]bool, graceOf func(*Log) Grace) {
-	for _, l := range m.Logs() {
-		if cfg := l.cfg.Load(); cfg.Compact && l.onDisk.Load() && graceOf(l).CompactedSinceMs != 0 {
-			_, overdue, _ := l.cleanable(cfg, m.age.Millis()) // dirtiest reports errors
-			postponed[l] = postponed[l] || !l.mayCompact(cleanJob{overdue: overdue, cfg: cfg}, graceOf)
+// round compacts each log that is due, the dirtiest first. It reports whether it has compacted any.
+func (c cleaner) round(ctx context.Context) (compacted bool) {
+	for i, job := range c.allowed(ctx, c.due(c.m.Logs())) {
+		jobs := []cleanJob{job}
+		if i > 0 { // the earlier compactions took time
+			jobs = c.allowed(ctx, c.due([]*Log{job.log}))
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		if len(jobs) > 0 && c.clean(ctx, jobs[0]) {
+			compacted = true
 		}
 	}
+	return compacted
+}
+
+// allowed returns the jobs that no hold prevents, with their verdicts. The jobs must be older than the call, so that
+// the holds cover all their records.
+func (c cleaner) allowed(ctx context.Context, jobs []cleanJob) (out []cleanJob) {
+	if len(jobs) == 0 {
+		return nil
+	}
+	logs := make([]*Log, len(jobs))
+	for i, job := range jobs {
+		logs[i] = job.log
+	}
+	r := &c.m.retainer
+	checks, _ := r.begin(ctx, logs, r.compactionSources...) // the retention check reports a failure
+	for i, job := range jobs {
+		checks[i].cfg, checks[i].overdue = job.cfg, job.overdue
+		job.log.report(Compaction, checks[i].judge(func(_ retention.Log, v retention.Verdict) error {
+			job.verdict = v.Compaction
+			if v.Compaction.LagMs > job.cfg.MinCompactionLag.Milliseconds() {
+				if err := job.limit(v.Compaction.LagMs); err != nil {
+					return err
+				}
+			}
+			if job.verdict.Allowed && job.isDue() {
+				out = append(out, job)
+			}
+			return nil
+		}))
+	}
+	return out
+}
+
+// clean runs a job, and reports whether it has succeeded.
+func (c cleaner) clean(ctx context.Context, job cleanJob) bool {
+	m, l := c.m, job.log
+	if job.verdict.Yielded {
+		m.retainer.gaveWay(Loss{Topic: l.tp.Topic, Compacted: true})
+	}
+	began, before := time.Now(), l.Size()
+	err := job.run(ctx, m.o.CleanerDedupeBytes())
+	if errors.Is(err, errNoRoomToClean) {
+		l.report(compactionSpaceTask, err)
+		return false
+	}
+	l.report(compactionSpaceTask, nil)
+	if err != nil && !errors.Is(err, errCleanAborted) {
+		l.reportFinal(Compaction, l.ioError(err))
+		l.uncleanable.Store(true) // until the next start, as in Kafka
+		return false
+	}
+	if err == nil {
+		m.log.Info("compacted a log", "partition", l.tp.String(), "offset", l.cleaned.Load(), "from", before,
+			"to", l.Size(), "duration", time.Since(began))
+	}
+	m.reportDir(l.dir, cleanedTask, m.checkpointCleaned(l.dir, m.logsIn(l.dir)))
+	return err == nil
 }
 
 // errCleanAborted ends a compaction whose log has changed or whose broker stops.
@@ -79,51 +111,60 @@ var errNoRoomToClean = errors.New("the disk has no space for the compacted copy 
 // cleanJob is a range to compact. Records from dirty to upper (exclusive) are new. All segments below upper are
 // rewritten.
 type cleanJob struct {
+	log          *Log
+	cfg          *config.LogConfig // the one that was in force
+	nowMs        int64
+	truncations  int64 // of the log until then
 	dirty, upper int64
 	ratio        float64
-	overdue      bool              // by max.compaction.lag.ms
-	cfg          *config.LogConfig // the one that was in force
+	overdue      bool // by max.compaction.lag.ms
+	verdict      retention.Compaction
 }
 
-// dirtiest returns the log with the largest share of dirty bytes, among those that exceed the minimum share or whose
-// records have waited too long.
-func (m *Manager) dirtiest(except map[*Log]bool) (*Log, cleanJob) {
-	var best *Log
-	var job cleanJob
-	now := m.age.Millis()
-	for _, l := range m.Logs() {
+// isDue reports whether the share of dirty bytes exceeds the minimum, or records have waited too long.
+func (job cleanJob) isDue() bool {
+	return job.upper > job.dirty && (job.ratio > job.cfg.MinCleanableDirtyRatio || job.overdue)
+}
+
+// due returns the jobs that are due, the dirtiest first.
+func (c cleaner) due(logs []*Log) (jobs []cleanJob) {
+	nowMs := c.m.AgeMillis()
+	for _, l := range logs {
 		cfg := l.cfg.Load()
-		if !cfg.Compact || except[l] || !l.onDisk.Load() || l.keepsAllRecords() || l.uncleanable.Load() || m.isMoving(l.tp) {
+		if !cfg.Compact || !l.onDisk.Load() || l.uncleanable.Load() || c.m.isMoving(l.tp) {
 			continue
 		}
-		j, overdue, err := l.cleanable(cfg, now)
+		job, err := newCleanJob(l, cfg, nowMs)
 		l.report(Compaction, l.ioError(err))
-		if err != nil {
-			continue
-		}
-		if j.upper <= j.dirty || j.ratio <= cfg.MinCleanableDirtyRatio && !overdue {
-			continue
-		}
-		if best == nil || j.ratio > job.ratio {
-			j.overdue, j.cfg = overdue, cfg
-			best, job = l, j
+		if err == nil && job.isDue() {
+			jobs = append(jobs, job)
 		}
 	}
-	return best, job
+	slices.SortStableFunc(jobs, func(a, b cleanJob) int { return cmp.Compare(b.ratio, a.ratio) })
+	return jobs
 }
 
-// cleanable returns the part of a log that can be compacted now. It excludes the active segment, unstable and
+// newCleanJob returns the part of a log that can be compacted now. It excludes the active segment, unstable and
 // unreplicated records, and records younger than min.compaction.lag.ms (Kafka: LogCleanerManager.cleanableOffsets).
-func (l *Log) cleanable(cfg *config.LogConfig, nowMs int64) (job cleanJob, overdue bool, err error) {
+func newCleanJob(l *Log, cfg *config.LogConfig, nowMs int64) (cleanJob, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := *l.segments.Load()
-	start := l.floor.Load()
-	job.dirty = l.cleaned.Load()
-	if job.dirty < start || job.dirty > list[len(list)-1].base {
-		job.dirty = start
+	job := cleanJob{log: l, cfg: cfg, nowMs: nowMs, truncations: l.truncations.Load(), dirty: l.cleaned.Load()}
+	if l.usable() != nil {
+		return job, nil
 	}
-	job.upper = min(l.LastStableOffset(), list[len(list)-1].base)
+	if job.dirty < l.Floor() || job.dirty > l.active().base {
+		job.dirty = l.Floor()
+	}
+	job.upper = min(l.LastStableOffset(), l.active().base)
+	err := job.limit(cfg.MinCompactionLag.Milliseconds())
+	return job, err
+}
+
+// limit leaves out the records that are younger than a lag, and measures the rest. The caller holds the log's mutex.
+func (job *cleanJob) limit(lagMs int64) error {
+	list := *job.log.segments.Load()
+	job.ratio, job.overdue = 0, false
 	var clean, dirty int64
 	for i, s := range list[:len(list)-1] {
 		if list[i+1].base <= job.dirty {
@@ -135,17 +176,17 @@ func (l *Log) cleanable(cfg *config.LogConfig, nowMs int64) (job cleanJob, overd
 		}
 		largest, err := s.largestTimestamp()
 		if err != nil {
-			return job, false, err
+			return err
 		}
-		if lag := cfg.MinCompactionLag.Milliseconds(); lag > 0 && largest > nowMs-lag {
+		if lagMs > 0 && largest > job.nowMs-lagMs {
 			job.upper = min(job.upper, s.base)
 			break
 		}
 		if err := s.loadFirstTimestamp(); err != nil {
-			return job, false, err
+			return err
 		}
-		if first := s.firstTimestamp; first > 0 && nowMs-first > cfg.MaxCompactionLag.Milliseconds() {
-			overdue = true
+		if first := s.firstTimestamp; first > 0 && job.nowMs-first > job.cfg.MaxCompactionLag.Milliseconds() {
+			job.overdue = true
 		}
 		dirty += s.size.Load()
 	}
@@ -154,12 +195,12 @@ func (l *Log) cleanable(cfg *config.LogConfig, nowMs int64) (job cleanJob, overd
 	if dirty > 0 {
 		job.ratio = float64(dirty) / float64(clean+dirty)
 	}
-	return job, overdue, nil
+	return nil
 }
 
 // newCleanerPace returns a function that the cleaner calls with the bytes that it reads and writes. It waits as long as
 // log.cleaner.io.max.bytes.per.second requires, and returns errCleanAborted if the compaction must end.
-func (l *Log) newCleanerPace(ctx context.Context) func(bytes int) error {
+func newCleanerPace(ctx context.Context, l *Log) func(bytes int) error {
 	const step = 100 * time.Millisecond // after it, a wait notices a new rate or a deleted log
 	owed, paidAt := 0.0, time.Now()
 	return func(bytes int) error {
@@ -176,12 +217,15 @@ func (l *Log) newCleanerPace(ctx context.Context) func(bytes int) error {
 	}
 }
 
-// clean compacts all segments below the job's upper limit.
-func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error {
-	pace := l.newCleanerPace(ctx)
+// run compacts all segments below the job's upper limit.
+func (job cleanJob) run(ctx context.Context, dedupeBytes int64) error {
+	l := job.log
+	pace := newCleanerPace(ctx, l)
 	list := *l.segments.Load()
-	truncations := l.truncations.Load()
-	dirty, err := l.readDirty(list, job, dedupeBytes, pace)
+	if l.truncations.Load() != job.truncations {
+		return errCleanAborted
+	}
+	dirty, err := job.readDirty(list, dedupeBytes, pace)
 	if err != nil {
 		return err
 	}
@@ -193,18 +237,20 @@ func (l *Log) clean(ctx context.Context, job cleanJob, dedupeBytes int64) error 
 		return err
 	}
 	l.compacting.Store(max(l.compacting.Load(), dirty.end))
-	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.age.Millis(), cfg: l.cfg.Load(), pace: pace}
-	c.txns.init(l.abortedFrom(list, list[0].base))
+	c := &compaction{log: l, dirty: dirty, upper: job.upper, nowMs: l.m.AgeMillis(), cfg: l.cfg.Load(), pace: pace,
+		cleanBelow: job.dirty, removesTombstones: job.verdict.RemovesTombstones}
+	c.txns.init(abortedFrom(l, list, list[0].base))
 	limits := *c.cfg // the copy of a group must fit beside it
 	room := min(l.dir.volume.FileMax(), l.dir.volume.Status().Room[volume.Upkeep]/2)
 	limits.SegmentBytes = int(min(int64(limits.SegmentBytes), room))
 	for _, group := range groupSegments(list, dirty.end, &limits) {
-		if err := c.rewrite(group, truncations); err != nil {
+		if err := c.rewrite(group, job.truncations); err != nil {
 			return err
 		}
 		l.m.reclaimIfShort(ctx, l.dir.volume)
 	}
 	l.cleaned.Store(dirty.end)
+	l.retained.tombstones.Store(c.heldTombstones)
 	l.reportFinal(largeBatchTask, c.skipped)
 	return nil
 }
@@ -235,7 +281,8 @@ func groupSegments(list []*segment, end int64, cfg *config.LogConfig) [][]*segme
 // swapIn replaces segments with their compacted output. After a crash at any step, loading finds either the sources or
 // the output, and finishes a ".swap". placed is true if the output has become part of the log, even if an error
 // followed. Its files must then stay.
-func (l *Log) swapIn(cleaned *segment, group []*segment, truncations int64) (placed bool, err error) {
+func swapIn(cleaned *segment, group []*segment, truncations int64) (placed bool, err error) {
+	l := cleaned.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := *l.segments.Load()

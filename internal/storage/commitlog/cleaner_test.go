@@ -107,13 +107,20 @@ func fillTable(t *testing.T, l *Log, rounds int) {
 	l.MaybeIncrementHighWatermark(l.LogEndOffset())
 }
 
+// dirtiest returns the job with which the cleaner would begin.
+func (b *broker) dirtiest() (*Log, cleanJob) {
+	c := cleaner{b.Manager}
+	jobs := append(c.allowed(context.Background(), c.due(b.Logs())), cleanJob{})
+	return jobs[0].log, jobs[0]
+}
+
 func cleanOnce(t *testing.T, b *broker) bool {
 	t.Helper()
-	l, job := b.dirtiest(nil)
+	l, job := b.dirtiest()
 	if l == nil {
 		return false
 	}
-	if err := l.clean(context.Background(), job, 1<<20); err != nil {
+	if err := job.run(context.Background(), 1<<20); err != nil {
 		t.Fatal(err)
 	}
 	return true
@@ -361,12 +368,12 @@ func TestADiskErrorAnywhereInACompactionLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.cfg.SegmentBytes = 1000
-		job, _, err := l.cleanable(b.cfg, nowMs)
+		job, err := newCleanJob(l, b.cfg, nowMs)
 		if err != nil {
 			t.Fatal(err)
 		}
 		on = true
-		err = l.clean(t.Context(), job, 1<<20)
+		err = job.run(t.Context(), 1<<20)
 		on = false
 		if err != nil {
 			failures++

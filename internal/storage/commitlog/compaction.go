@@ -28,11 +28,11 @@ type dirtyPart struct {
 }
 
 // readDirty reads the dirty part of a log until the keys have used up the memory limit.
-func (l *Log) readDirty(list []*segment, job cleanJob, dedupeBytes int64, pace func(int) error) (dirtyPart, error) {
+func (job cleanJob) readDirty(list []*segment, dedupeBytes int64, pace func(int) error) (dirtyPart, error) {
 	d := dirtyPart{latest: map[keyHash]int64{}, producers: map[int64]int64{}, end: job.dirty}
 	room := int(max(dedupeBytes/keyBytes, 1))
 	var txns cleanTxns
-	txns.init(l.abortedFrom(list, job.dirty))
+	txns.init(abortedFrom(job.log, list, job.dirty))
 	full := errors.New("offset map is full")
 	for i := max(floorSegment(list, job.dirty), 0); i < len(list) && list[i].base < job.upper; i++ {
 		s := list[i]
@@ -82,7 +82,7 @@ func (l *Log) readDirty(list []*segment, job cleanJob, dedupeBytes int64, pace f
 
 // abortedFrom lists the aborted transactions that end at or after an offset. The index of a transaction's marker lists
 // it, which may belong to a later segment than its records.
-func (l *Log) abortedFrom(list []*segment, offset int64) (out []abortedEntry) {
+func abortedFrom(l *Log, list []*segment, offset int64) (out []abortedEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range list {
@@ -122,6 +122,11 @@ type compaction struct {
 	txns  cleanTxns
 	last  map[int64]lastOfProducer
 	pace  func(bytes int) error
+	// cleanBelow is the offset up to which earlier rounds have compacted the log.
+	cleanBelow int64
+	// removesTombstones is the verdict. heldTombstones counts the tombstones and markers that stay because of it.
+	removesTombstones bool
+	heldTombstones    int64
 	// skipped is the error of the last batch that was too large to be compacted.
 	skipped error
 }
@@ -134,13 +139,13 @@ type lastOfProducer struct {
 
 // rewrite compacts a group of segments into one and replaces them.
 func (c *compaction) rewrite(group []*segment, truncations int64) error {
-	c.last = c.log.lastOfProducers()
+	c.last = lastOfProducers(c.log)
 	out := newSegment(c.log, group[0].base)
 	out.files.suffix = logfile.CleanedSuffix
 	c.txns.out = &out.aborted
 	err, placed := c.fill(out, group), false
 	if err == nil {
-		placed, err = c.log.swapIn(out, group, truncations)
+		placed, err = swapIn(out, group, truncations)
 	}
 	if err != nil && !placed {
 		return errors.Join(err, removeCleaned(out))
@@ -176,7 +181,7 @@ func (c *compaction) fill(out *segment, group []*segment) error {
 	return errors.Join(out.seal(), out.sync(true))
 }
 
-func (l *Log) lastOfProducers() map[int64]lastOfProducer {
+func lastOfProducers(l *Log) map[int64]lastOfProducer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := make(map[int64]lastOfProducer, len(l.producers.entries))
@@ -205,7 +210,7 @@ func (c *compaction) filter(b record.Batch) ([]byte, error) {
 	discard := discardable
 	if b.IsControl() {
 		// Discard a marker if the records of its transaction are gone and its delete horizon has passed.
-		discard = discardable && c.horizonPassed(&b)
+		discard = discardable && c.letsGo(&b)
 	}
 	var kept batchRewrite
 	tombstones := false
@@ -241,8 +246,18 @@ func (c *compaction) filter(b record.Batch) ([]byte, error) {
 	return kept.build(b, horizon)
 }
 
-func (c *compaction) horizonPassed(b *record.Batch) bool {
-	return b.Attributes.HasDeleteHorizon() && b.BaseTimestamp <= c.nowMs
+// letsGo decides whether a tombstone or a marker in a batch goes.
+//
+// A batch can have its delete horizon from the leader, while this log still has the records that it deletes. They must
+// be gone before this round began. Otherwise a new replica could copy them during the round, and then miss the batch.
+func (c *compaction) letsGo(b *record.Batch) bool {
+	if !b.Attributes.HasDeleteHorizon() || b.BaseTimestamp > c.nowMs || b.NextOffset() > c.cleanBelow {
+		return false
+	}
+	if !c.removesTombstones {
+		c.heldTombstones++
+	}
+	return c.removesTombstones
 }
 
 func (c *compaction) mustStay(b *record.Batch) bool {
@@ -275,7 +290,7 @@ func (c *compaction) keeps(b *record.Batch, r *record.Record) bool {
 	if latest, ok := c.dirty.latest[md5.Sum(r.Key)]; ok && r.Offset < latest {
 		return false
 	}
-	return r.Value != nil || !c.horizonPassed(b)
+	return r.Value != nil || !c.letsGo(b)
 }
 
 // batchRewrite collects the records of a batch that are kept. It copies them, because the memory for decompression is

@@ -122,7 +122,7 @@ func TestReadersMissNothingWhileALogIsCompacted(t *testing.T) {
 	l.MaybeIncrementHighWatermark(60)
 	b.cfg.SegmentBytes = 3000 // groups of many segments
 	for round := range 2 {
-		job, _, err := l.cleanable(b.cfg, nowMs)
+		job, err := newCleanJob(l, b.cfg, nowMs)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestReadersMissNothingWhileALogIsCompacted(t *testing.T) {
 			}
 		}
 		compacting.Store(round == 0)
-		if err := l.clean(t.Context(), job, 1<<20); err != nil {
+		if err := job.run(t.Context(), 1<<20); err != nil {
 			t.Fatal(err)
 		}
 		compacting.Store(false)

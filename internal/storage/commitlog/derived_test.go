@@ -53,11 +53,11 @@ func compactedWithoutFlush(t *testing.T) (*broker, []int64) {
 	if _, err := l.SetHighWatermark(100); err != nil {
 		t.Fatal(err)
 	}
-	job, _, err := l.cleanable(b.cfg, nowMs)
+	job, err := newCleanJob(l, b.cfg, nowMs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := l.clean(t.Context(), job, 1<<20); err != nil {
+	if err := job.run(t.Context(), 1<<20); err != nil {
 		t.Fatal(err)
 	}
 	kept := readAll(t, l, 0)

@@ -269,9 +269,9 @@ func TestOlderFilesInsideALogAreNoticed(t *testing.T) {
 			if test.compact {
 				_, err := l.SetHighWatermark(l.LogEndOffset())
 				w.check(err)
-				job, _, err := l.cleanable(w.cfg, nowMs)
+				job, err := newCleanJob(l, w.cfg, nowMs)
 				w.check(err)
-				w.check(l.clean(t.Context(), job, 1<<20))
+				w.check(job.run(t.Context(), 1<<20))
 			}
 			if test.clean {
 				w.close()

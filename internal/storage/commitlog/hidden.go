@@ -12,7 +12,6 @@ type hiddenState struct {
 	lowerings atomic.Int64 // counts the times that the start has fallen
 	// copied is set while the start comes from a leader. A replica that was away may have missed an undo.
 	copied atomic.Bool
-	spared atomic.Int64 // see SparedBytes
 	gapEnd atomic.Int64 // see HiddenGapEnd
 }
 
@@ -53,10 +52,6 @@ func (l *Log) SizeBelow(offset int64) int64 {
 	return sizeOf(list[:max(floorSegment(list, offset), 0)])
 }
 
-// SparedBytes returns the bytes that the last retention check has kept for an undo. While compaction waits, that is an
-// upper limit.
-func (l *Log) SparedBytes() int64 { return l.hidden.spared.Load() }
-
 // Show lowers the start to an offset, or to the floor. The caller saves it with SaveLogStarts.
 func (l *Log) Show(offset int64) error {
 	l.mu.Lock()
@@ -68,8 +63,8 @@ func (l *Log) Show(offset int64) error {
 	if offset = max(offset, l.floor.Load()); offset < start {
 		l.savedStart = max(l.savedStart, start)
 		l.start.Store(offset)
-		l.hidden.lowerings.Add(1) // after the start, since noteForRetention reads it before
-		l.hidden.spared.Store(0)
+		l.hidden.lowerings.Add(1) // after the start, since newRetentionCheck reads it before
+		l.retained.spare.Store(nil)
 		l.updateUnstable()
 	}
 	return nil

@@ -58,13 +58,13 @@ type Log struct {
 	future atomic.Bool
 	staged bool // see Staged
 	// truncations is the number of truncations. A flush that overlaps with one does not raise the recovery point.
-	truncations    atomic.Int64
-	flushedMs      atomic.Int64
-	cleaned        atomic.Int64 // all records below are compacted
-	compacting     atomic.Int64 // see CompactedBelow
-	uncleanable    atomic.Bool  // compaction failed
-	retentionBlock atomic.Pointer[RetentionBlock]
-	unacked        atomic.Pointer[Unacked] // see NoteUnacked
+	truncations atomic.Int64
+	flushedMs   atomic.Int64
+	cleaned     atomic.Int64 // all records below are compacted
+	compacting  atomic.Int64 // see CompactedBelow
+	uncleanable atomic.Bool  // compaction failed
+	retained    retained
+	unacked     atomic.Pointer[Unacked] // see NoteUnacked
 	// found has the facts that cast doubt on the log (verdict.go), or is nil. The value is immutable.
 	found atomic.Pointer[integrity.Facts]
 	// broken is the reason why the log could not be loaded, or an error of one of its files. The log is then offline

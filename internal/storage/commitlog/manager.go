@@ -24,10 +24,9 @@ import (
 
 // Manager manages all logs of a broker (Kafka: LogManager). Safe for concurrent use.
 type Manager struct {
-	keeper Keeper // nil without Options.Hides
-	o      Options
-	log    *slog.Logger
-	dirs   []*logDir
+	o    Options
+	log  *slog.Logger
+	dirs []*logDir
 
 	mu        sync.RWMutex // guards the fields below and logDir.logs; not held during IO
 	logs      map[cluster.TopicPartition]*Log
@@ -39,14 +38,14 @@ type Manager struct {
 	preferred map[cluster.TopicPartition]string // desired dirs of logs that do not exist yet
 	loaded    []*Log                            // filled by Open, emptied by placeLoaded
 
-	closed          atomic.Bool
-	retentionPaused atomic.Bool
-	named           atomic.Bool    // a controller has named replicas of this broker
-	ahead           sync.WaitGroup // the syncs that SyncAhead has started
+	closed atomic.Bool
+	named  atomic.Bool    // a controller has named replicas of this broker
+	ahead  sync.WaitGroup // the syncs that SyncAhead has started
 	// steady measures the inactivity of producers. With the wall clock, a jump forward would remove their state, and
 	// repeated batches would be written twice.
 	steady   clock.Steady
 	age      *clock.Settled // see AgeMillis
+	retainer Retainer
 	queue    workQueue
 	active   activeLogs
 	removal  removals

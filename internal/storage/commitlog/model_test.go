@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/storage/retention"
 )
 
 // model is a log as plain values: the epoch of every offset from start to end.
@@ -110,8 +111,10 @@ func TestALogBehavesLikeItsModel(t *testing.T) {
 				m.start = max(m.start, to)
 			},
 			"retention": func(rt *rapid.T) {
-				g := Grace{Leads: true, Hides: true, From: m.kept, Erases: rapid.Bool().Draw(rt, "erases")}
-				if _, _, err := l.retain(clock, l.noteForRetention(), g); err != nil || l.Floor() < m.kept {
+				c := newRetentionCheck(l)
+				c.nowMs, c.Leads, c.Erases = clock, true, rapid.Bool().Draw(rt, "erases")
+				c.Holds = []retention.Hold{{Reason: retention.Undo, From: m.kept, Retention: c.cfg.Retention()}}
+				if _, err := c.run(); err != nil || l.Floor() < m.kept {
 					rt.Fatalf("the floor is %d, want %d: %v", l.Floor(), m.kept, err)
 				}
 			},
@@ -205,6 +208,8 @@ func checkModel(rt *rapid.T, l *Log, m *model) {
 
 // applyRetention runs a retention check for which no change can be undone.
 func (l *Log) applyRetention(nowMs int64) (int, error) {
-	n, _, err := l.retain(nowMs, l.noteForRetention(), Grace{Leads: true})
-	return n, err
+	c := newRetentionCheck(l)
+	c.nowMs, c.Leads = nowMs, true
+	v, err := c.run()
+	return v.Segments, err
 }

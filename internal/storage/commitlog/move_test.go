@@ -440,17 +440,17 @@ func TestCompactionWaitsForAMove(t *testing.T) {
 		mustAppend(t, l, batchOf(2, 100, nowMs))
 	}
 	l.MaybeIncrementHighWatermark(20)
-	if dirty, _ := b.dirtiest(nil); dirty != l {
+	if dirty, _ := b.dirtiest(); dirty != l {
 		t.Fatal("nothing to compact")
 	}
 	mv := b.startMove(l)
-	if dirty, _ := b.dirtiest(nil); dirty != nil {
+	if dirty, _ := b.dirtiest(); dirty != nil {
 		t.Error("compacted while it moves")
 	}
 	if err := mv.Finish(); err != nil {
 		t.Fatal(err)
 	}
-	if dirty, _ := b.dirtiest(nil); dirty == nil || dirty.Dir() != "/mem/1" {
+	if dirty, _ := b.dirtiest(); dirty == nil || dirty.Dir() != "/mem/1" {
 		t.Error("not compacted after the move")
 	}
 }

@@ -39,6 +39,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	})
 	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}
 	m.untraced.start.Dirs, m.untraced.deleted = integrity.DirsNotCompared, map[replicaID]cluster.MissingRecords{}
+	m.retainer.m = m
 	m.queue.init()
 	m.removal.init()
 	for _, spec := range o.Dirs {

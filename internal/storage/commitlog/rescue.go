@@ -7,16 +7,11 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
-	"klamm/internal/base/vfs"
 	"klamm/internal/protocol/cluster"
-	"klamm/internal/protocol/config"
-	"klamm/internal/protocol/record"
 	"klamm/internal/storage/logfile"
 )
 
@@ -146,103 +141,3 @@ func (r *Rescue) RemoveTrash(may func(cluster.TopicID) bool) map[cluster.TopicID
 
 // rescueTrashMin is the size below which a deleted topic would be lost for nothing.
 const rescueTrashMin = 16 << 10
-
-// RemoveExpired removes the segments that retention would delete. settings returns nil for a topic that must stay.
-// It returns the topics that have lost segments, which an undo may have needed.
-func (r *Rescue) RemoveExpired(settings func(topic string) *config.LogConfig) (topics []string) {
-	now := min(time.Now().UnixMilli(), lastWrite(r.dirs).Add(24*time.Hour).UnixMilli()) // the clock may be wrong
-	starts := map[string]map[cluster.TopicPartition]int64{}
-	for _, d := range r.dirs {
-		starts[d.Path], _, _ = readOffsets(d.FS, logfile.LogStarts) // without them, fewer segments have expired
-	}
-	r.each(func(d rescueDir) {
-		tp, ok := logfile.ParsePartitionDir(d.name)
-		if !ok || slices.ContainsFunc(d.files, isSwap) || r.enough() {
-			return
-		}
-		if cfg := settings(tp.Topic); cfg != nil && cfg.Delete {
-			r.warn(r.expire(d, cfg, starts[d.Path][tp], now, func() { topics = append(topics, tp.Topic) }))
-		}
-	})
-	return slices.Compact(topics)
-}
-
-// expire removes the oldest segments of one log.
-func (r *Rescue) expire(d rescueDir, cfg *config.LogConfig, start, nowMs int64, removing func()) error {
-	var bases, sizes []int64
-	var size int64
-	for _, f := range d.files {
-		if base, suffix, ok := logfile.ParseName(f.Name()); ok && suffix == logfile.LogSuffix {
-			info, err := f.Info()
-			if err != nil {
-				return err
-			}
-			bases, sizes, size = append(bases, base), append(sizes, info.Size()), size+info.Size()
-		}
-	}
-	for i := 0; i < len(bases) && !r.enough(); i++ {
-		end, newest, err := d.scan(bases[i], sizes[i])
-		if err != nil {
-			return err
-		}
-		isLast := i == len(bases)-1
-		size -= sizes[i]
-		tooOld := cfg.RetentionMs >= 0 && newest >= 0 && nowMs-newest > cfg.RetentionMs.Milliseconds()
-		tooLarge := cfg.RetentionBytes >= 0 && size >= cfg.RetentionBytes
-		if isEmpty := end == bases[i]; isEmpty && isLast || !isEmpty && !tooOld && !tooLarge && end > start {
-			return nil
-		}
-		if isLast { // the name of an empty segment keeps the log's end
-			if err := vfs.WriteFile(d.FS, path.Join(d.name, logfile.Name(end, logfile.LogSuffix)), nil); err != nil {
-				return err
-			}
-		}
-		removing()
-		if err := d.removeSegment(bases[i]); err != nil {
-			return err
-		}
-		r.log.Info("deleted an old segment, because the start needs its space", "partition", d.name, "offset", end)
-	}
-	return nil
-}
-
-// scan returns the offset after a segment's last whole batch, and its largest timestamp. A full disk leaves half a
-// batch at the end. Any other damage is an error.
-func (d rescueDir) scan(base, size int64) (end, newest int64, err error) {
-	f, err := d.FS.OpenFile(path.Join(d.name, logfile.Name(base, logfile.LogSuffix)), os.O_RDONLY, 0)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	end, newest = base, -1
-	whole, err := scanBatches(f, 0, size, true, func(_ int64, b record.Batch) error {
-		end, newest = b.NextOffset(), max(newest, b.MaxTimestamp)
-		return nil
-	})
-	if errors.Is(err, errCorrupt) && size-whole < tornMax {
-		if _, why := (logfile.Segment{File: f, Size: size}).Summary(whole); errors.Is(why, logfile.ErrSegmentEnds) {
-			err = nil
-		}
-	}
-	return end, newest, err
-}
-
-// tornMax is the longest rest of a segment that counts as half a batch, and not as batches behind a damaged length.
-const tornMax = 8 << 20
-
-// removeSegment first removes the segment list, by which the segment would count as lost.
-func (d rescueDir) removeSegment(base int64) (err error) {
-	remove := func(name string) { err = errors.Join(err, removeIfThere(d.FS.Remove(path.Join(d.name, name)))) }
-	for _, f := range d.files {
-		if logfile.IsSegmentList(f.Name()) {
-			remove(f.Name())
-		}
-	}
-	if err := errors.Join(err, d.FS.SyncDir(d.name)); err != nil {
-		return err
-	}
-	for _, kind := range []string{logfile.LogSuffix, logfile.IndexSuffix, logfile.TimeIndexSuffix, logfile.TxnIndexSuffix} {
-		remove(logfile.Name(base, kind))
-	}
-	return errors.Join(err, d.FS.SyncDir(d.name))
-}

@@ -54,8 +54,8 @@ func TestWhatARescueRemoves(t *testing.T) {
 		t.Error("a rescue begins in a locked dir")
 	}
 	r.RemoveDeleted()
-	r.RemoveExpired(func(topic string) *config.LogConfig {
-		return &config.LogConfig{Delete: topic != "unknown", RetentionMs: time.Hour, RetentionBytes: -1}
+	r.RemoveExpired(func(topic string) RescueTerms {
+		return RescueTerms{Settings: &config.LogConfig{Delete: topic != "unknown", RetentionMs: time.Hour, RetentionBytes: -1}}
 	})
 	if removed := r.RemoveTrash(func(id cluster.TopicID) bool { return id[0] != 2 }); len(removed) != 1 {
 		t.Errorf("it reports the topics %v", removed)

@@ -1,171 +1,217 @@
 package commitlog
 
 import (
-	"cmp"
-	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
 
-	"klamm/internal/base/background"
+	"klamm/internal/base/volume"
 	"klamm/internal/protocol/config"
+	"klamm/internal/storage/retention"
 )
 
-// Keeper knows the changes that can still be undone. A change is stored before it takes effect. So a retention check
-// that first notes starts and settings, and then asks the Keeper, knows of every change that it acts on.
-type Keeper interface {
-	// Graces reads the changes. With an error, only Grace.Leads is valid.
-	Graces(ctx context.Context) (func(*Log) Grace, error)
-	// Hide stores the present starts of logs, and then calls Expired.Hide.
-	Hide(ctx context.Context, logs []Expired) error
-	// Sacrificed reports that a full disk has lost records of a topic while the changes were unknown.
-	Sacrificed(topic string)
-}
-
-// Grace is what a log keeps for an undo. The zero value keeps nothing.
-type Grace struct {
-	Leads bool // this broker leads the partition
-	// Hides is set if the floor must not rise above From, other than by retention.
-	Hides bool
-	From  int64
-	// Former is the retention before the changes, or nil. Records that only the present one deletes are hidden.
-	Former *config.Retention
-	// CompactedSinceMs is the time of a change that compacts more, or 0. Logs with older records are not compacted.
-	CompactedSinceMs int64
-	// Erases removes the active segment, too, if all its records are below the floor.
-	Erases bool
-}
-
-// SetKeeper must be called before Run if Options.Hides is set.
-func (m *Manager) SetKeeper(k Keeper) { m.keeper = k }
-
-// PauseRetention keeps records beyond their retention, except on a disk that is nearly full.
-func (m *Manager) PauseRetention(paused bool) { m.retentionPaused.Store(paused) }
-
-func (m *Manager) graces(ctx context.Context) (func(*Log) Grace, error) {
-	if m.keeper == nil {
-		return func(*Log) Grace { return Grace{} }, nil
-	}
-	return m.keeper.Graces(ctx)
-}
-
-// noted is the state of a log before a retention check asks the Keeper.
-type noted struct {
+// retentionCheck takes one log to retention.Judge, and carries out the verdict.
+//
+// A change is stored before it takes effect. So a check first notes the log's start and settings, then collects the
+// holds, and only acts if the log is still as noted. It then knows of every change that it acts on.
+type retentionCheck struct {
+	log              *Log
 	cfg              *config.LogConfig
 	lowerings, start int64
 	copied           bool
+	nowMs            int64
+	overdue          bool // see retention.Log
+	Terms
 }
 
-func (l *Log) noteForRetention() noted {
-	return noted{copied: l.hidden.copied.Load(), lowerings: l.hidden.lowerings.Load(), start: l.start.Load(),
-		cfg: l.cfg.Load()}
+// retained is what the last checks of a log have left in it.
+type retained struct {
+	spare      atomic.Pointer[Spare]
+	block      atomic.Pointer[RetentionBlock]
+	tombstones atomic.Int64 // see Retainer.HeldTombstones
 }
 
-// isAsNoted reports whether the check may still act. The caller holds mu.
-func (l *Log) isAsNoted(n noted) bool {
-	return l.usable() == nil && l.onDisk.Load() && !l.keepsAllRecords() &&
-		l.cfg.Load() == n.cfg && l.hidden.lowerings.Load() == n.lowerings
+func newRetentionCheck(l *Log) *retentionCheck {
+	return &retentionCheck{log: l, copied: l.hidden.copied.Load(), lowerings: l.hidden.lowerings.Load(),
+		start: l.start.Load(), cfg: l.cfg.Load(), nowMs: time.Now().UnixMilli()}
 }
 
-// Expired is a leader's log with visible records that only a former retention keeps.
-type Expired struct {
-	Log   *Log
-	upTo  int64
-	noted noted
+// isValid reports whether the check may still act. The caller holds the log's mutex.
+func (c *retentionCheck) isValid() bool {
+	l := c.log
+	return l.usable() == nil && l.onDisk.Load() && l.cfg.Load() == c.cfg && l.hidden.lowerings.Load() == c.lowerings
 }
 
-// Hide raises the start above these records, unless the change was undone in the meantime.
-func (e Expired) Hide() {
-	l := e.Log
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isAsNoted(e.noted) {
-		l.raiseStart(min(e.upTo, l.HighWatermark()), "retention")
+// PressureOf returns how much a volume needs space.
+func PressureOf(v volume.Verdict) retention.Pressure {
+	switch {
+	case v.Short:
+		return retention.Short
+	case v.Crowded:
+		return retention.Crowded
 	}
+	return retention.Roomy
 }
 
-var undoTask = background.Task{Name: "check of the undo entries",
-	Effect: "Retention and compaction wait for it, except on a full disk."}
-
-// Retain runs a retention check of logs. It returns an error if the Keeper has failed.
-func (m *Manager) Retain(ctx context.Context, logs []*Log) error {
-	notes := make([]noted, len(logs))
-	for i, l := range logs {
-		notes[i] = l.noteForRetention()
+// holds adds the holds that follow from the log itself to those of the Terms.
+func (c *retentionCheck) holds() []retention.Hold {
+	holds := slices.Clip(c.Holds)
+	add := func(applies bool, reason retention.Reason) {
+		if applies {
+			holds = append(holds, retention.Hold{Reason: reason})
+		}
 	}
-	graceOf, unknown := m.graces(ctx)
-	var expired []Expired
-	for i, l := range logs {
-		g := graceOf(l)
-		if ctx.Err() != nil || unknown != nil && !l.dir.volume.Status().Short {
+	add(!c.Leads && !c.copied, retention.StartUnconfirmed)
+	add(c.log.kept.Load(), retention.UnknownLog)
+	add(c.log.HasLostSegments(), retention.LostSegments)
+	add(c.cfg.IsRetentionUnknown(), retention.UnknownSettings)
+	return holds
+}
+
+// numbers describes the log. The caller holds its mutex.
+func (c *retentionCheck) numbers() (retention.Log, error) {
+	l, list := c.log, *c.log.segments.Load()
+	n := retention.Log{
+		Segments: make([]retention.Segment, len(list)),
+		Floor:    l.Floor(), Start: min(c.start, l.start.Load()), HighWatermark: l.HighWatermark(), End: l.LogEndOffset(),
+		Settings: c.cfg.Retention(), NowMs: c.nowMs, Pressure: PressureOf(l.dir.volume.Status().Verdict),
+		Overdue: c.overdue, Erases: c.Erases,
+	}
+	for i, s := range list {
+		newest, err := s.largestTimestamp()
+		if err != nil {
+			return n, err
+		}
+		if s.unchecked {
+			newest = max(newest, s.writtenMs)
+		}
+		n.Segments[i] = retention.Segment{Base: s.base, Bytes: s.size.Load(), NewestMs: newest,
+			Unchecked: s.unchecked && s.writtenMs == 0}
+	}
+	if slices.ContainsFunc(c.Holds, func(h retention.Hold) bool { return h.ChangedMs != 0 }) {
+		n.FirstMs = firstTimestampOf(list)
+	}
+	return n, nil
+}
+
+// firstTimestampOf returns the time of the first batch, or 0 if that cannot be read.
+func firstTimestampOf(list []*segment) int64 {
+	for _, s := range list {
+		if s.size.Load() == 0 {
 			continue
 		}
-		if unknown != nil {
-			g = Grace{Leads: g.Leads}
+		if s.loadFirstTimestamp() != nil {
+			return 0
 		}
-		floor := l.Floor()
-		n, upTo, err := l.retain(m.age.Millis(), notes[i], g)
-		l.report(retentionTask, err)
-		if n > 0 {
-			m.log.Info("deleted old segments", "partition", l.tp.String(), "segments", n, "offset", l.Floor())
-		}
-		if unknown != nil && l.Floor() > floor {
-			m.keeper.Sacrificed(l.tp.Topic)
-		}
-		if g.Leads && upTo > l.LogStartOffset() {
-			expired = append(expired, Expired{l, upTo, notes[i]})
-		}
+		return s.firstTimestamp
 	}
-	if len(expired) > 0 {
-		unknown = m.keeper.Hide(ctx, expired)
-	}
-	if ctx.Err() == nil {
-		m.Failures().Note(undoTask, unknown)
-	}
-	return cmp.Or(unknown, ctx.Err())
+	return math.MaxInt64
 }
 
-// Free is Retain after a purge. The files are removed without file.delete.delay.ms.
-func (m *Manager) Free(ctx context.Context, logs []*Log) error {
-	err := m.Retain(ctx, logs)
-	freed := make(map[*Log]bool, len(logs))
-	for _, l := range logs {
-		freed[l] = true
+// judge calls act with the verdict under the log's mutex, unless the log has changed since the check began.
+func (c *retentionCheck) judge(act func(retention.Log, retention.Verdict) error) error {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if !c.isValid() {
+		return nil
 	}
-	r := &m.removal
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for x := range r.all {
-		if x.name == "" && freed[x.log] && x.tries == 0 {
-			x.purged = true
-			r.hurryLocked(x)
+	n, err := c.numbers()
+	if err == nil {
+		err = act(n, retention.Judge(n, c.holds()))
+	}
+	return c.log.ioError(err)
+}
+
+// checkAges prepares the segments that the log's retention time, or that of a hold, would delete.
+func (c *retentionCheck) checkAges() error {
+	for _, h := range append([]retention.Hold{{Retention: c.cfg.Retention()}}, c.Holds...) {
+		if r := h.Retention; r.Delete && r.Ms >= 0 {
+			if err := checkTimestamps(c.log, c.nowMs-r.Ms); err != nil {
+				return c.log.ioError(err)
+			}
 		}
 	}
-	return err
+	return nil
 }
 
-// IsFreeing reports whether files that Free has given up are still on a disk.
-func (m *Manager) IsFreeing() bool {
-	m.removal.mu.Lock()
-	defer m.removal.mu.Unlock()
-	for x := range m.removal.all {
-		if x.purged {
-			return true
+// run deletes the segments that may go, and returns the verdict. That is zero if the check could not act.
+func (c *retentionCheck) run() (verdict retention.Verdict, err error) {
+	if err := c.checkAges(); err != nil {
+		return verdict, err
+	}
+	l := c.log
+	err = c.judge(func(n retention.Log, v retention.Verdict) error {
+		l.raiseFloor(min(v.Floor, n.Start))
+		if err := l.deleteOldest(v.Segments); err != nil {
+			return err
+		}
+		verdict = v
+		if v.Start == n.End && v.Start > max(n.Start, v.Floor) { // roll, as the deletion of all segments would
+			if _, err := l.rollLocked(n.End); err != nil {
+				return err
+			}
+		}
+		n.Segments = n.Segments[v.Segments:]
+		l.retained.spare.Store(spareOf(n, v))
+		return c.noteBlock(n)
+	})
+	return verdict, err
+}
+
+// Spare is what a log only has because of an undo entry. It is immutable.
+type Spare struct {
+	Segments []retention.Candidate
+	// Uncompacted is an upper limit of the further bytes that compaction would free.
+	Uncompacted int64
+	Bytes       int64 // of both
+}
+
+func spareOf(n retention.Log, v retention.Verdict) *Spare {
+	var s Spare
+	if v.Spare > v.Floor {
+		s.Segments = n.Candidates(v.Spare, retention.Candidate{Reason: retention.Undo})
+	}
+	for _, c := range s.Segments {
+		s.Bytes += c.Bytes
+	}
+	for i := 1; v.SparesCompaction && i < len(n.Segments); i++ {
+		if n.Segments[i].Base > v.Spare {
+			s.Uncompacted += n.Segments[i-1].Bytes
 		}
 	}
-	return false
-}
-
-// awaitsUndo reports whether compaction has to wait. The caller holds mu.
-func (l *Log) awaitsUndo(g Grace) bool {
-	oldest := (*l.segments.Load())[0]
-	if g.CompactedSinceMs == 0 || oldest.size.Load() == 0 {
-		return false
+	s.Bytes += s.Uncompacted
+	if s.Bytes == 0 {
+		return nil
 	}
-	return oldest.loadFirstTimestamp() != nil || oldest.firstTimestamp <= g.CompactedSinceMs
+	return new(s)
 }
 
-// mayCompact reports whether no undo needs the records that a job removes. The job must be older than the call.
-func (l *Log) mayCompact(job cleanJob, graceOf func(*Log) Grace) bool {
-	g := graceOf(l)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.cfg.Load() == job.cfg && (job.overdue || !l.awaitsUndo(g))
+// RetentionBlock is a timestamp in the future in the oldest segment of a log. Segments expire in order, so it keeps all
+// later ones, too.
+type RetentionBlock struct {
+	TimestampMs int64
+	End         int64 // the offset after the segment
+}
+
+// noteBlock looks for a RetentionBlock among the segments that are left.
+func (c *retentionCheck) noteBlock(n retention.Log) error {
+	l, standing := c.log, retention.Empty
+	if len(n.Segments) > 0 {
+		n.Start = l.start.Load()
+		standing, _ = n.Oldest()
+	}
+	if standing != retention.FromTheFuture {
+		l.retained.block.Store(nil)
+		return nil
+	}
+	if l.VisibleSegments() == 1 && !l.kept.Load() && !l.HasLostSegments() { // new records must not be deleted with it
+		if _, err := l.rollLocked(l.LogEndOffset()); err != nil {
+			return err
+		}
+	}
+	if list := l.visibleSegments(); len(list) > 1 {
+		l.retained.block.Store(&RetentionBlock{list[0].maxTimestamp, list[1].base})
+	}
+	return nil
 }

@@ -308,3 +308,13 @@ func (l *Log) release() {
 		s.drop()
 	}
 }
+
+// maybeFlushByTime flushes a log whose oldest unflushed record has waited for flush.ms. nowMs is the time of
+// clock.Millis.
+func (l *Log) maybeFlushByTime(nowMs int64) error {
+	cfg := l.cfg.Load()
+	if l.usable() != nil || time.Duration(nowMs-l.flushedMs.Load())*time.Millisecond < cfg.FlushMs {
+		return nil
+	}
+	return l.ioError(l.flushTo(l.LogEndOffset()))
+}

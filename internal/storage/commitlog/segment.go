@@ -42,7 +42,8 @@ type segment struct {
 	maxTimestamp    int64 // largest timestamp so far; -1 if there is none
 	maxTimestampAt  int64 // last offset of the batch with that timestamp
 	firstTimestamp  int64 // of the first batch, for rolling by time; noFirstTimestamp until it is read
-	unchecked       bool  // maxTimestamp was read from the time index, see checkExpired
+	unchecked       bool  // maxTimestamp was read from the time index, see checkTimestamps
+	writtenMs       int64 // of the file of an unchecked segment; 0 until it is read
 	bytesSinceIndex int
 	synced          atomic.Bool // sealed by a roll, and durable with its indexes
 	wrongIndex      atomic.Bool // the indexes contradict the batches and will be rebuilt

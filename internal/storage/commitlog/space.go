@@ -68,7 +68,7 @@ func (m *Manager) Contents(v *volume.Volume) (c volume.Contents) {
 	for _, logs := range [][]*Log{m.sortedLogs(), m.Futures()} {
 		for _, l := range logs {
 			if l.dir.volume == v && !l.isUnavailable() {
-				spared := l.SparedBytes()
+				spared := m.retainer.Spare(l).Bytes
 				c.Logs, c.Trash = c.Logs+l.Size()-spared, c.Trash+spared
 			}
 		}
@@ -113,8 +113,7 @@ func (m *Manager) relieve(ctx context.Context, v *volume.Volume) {
 		m.removal.crowds.Set()
 	}
 	if s.Short && m.named.Load() { // before that, logs that the store does not know may lack the mark of Keep
-		isElsewhere := func(l *Log) bool { return l.dir.volume != v || l.isUnavailable() }
-		_ = m.Retain(ctx, slices.DeleteFunc(slices.Clone(m.sortedLogs()), isElsewhere)) // it has noted the failure
+		m.retainer.relieve(ctx, v)
 	}
 	if s.Shortfall > 0 || s.Room[volume.Copy] == 0 {
 		m.HurryRemovals(v)

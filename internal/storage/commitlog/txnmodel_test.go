@@ -235,8 +235,8 @@ func TestReadersGetWholeTransactions(t *testing.T) {
 				}
 			},
 			"compact": func(rt *rapid.T) {
-				if dirty, job := b.dirtiest(nil); dirty != nil {
-					if err := dirty.clean(context.Background(), job, 1<<20); err != nil {
+				if dirty, job := b.dirtiest(); dirty != nil {
+					if err := job.run(context.Background(), 1<<20); err != nil {
 						rt.Fatal(err)
 					}
 				}

@@ -1,0 +1,30 @@
+package commitlog
+
+import (
+	"slices"
+
+	"klamm/internal/storage/logfile"
+)
+
+// repair rebuilds the indexes of a segment from its batches.
+func (l *Log) repair(s *segment) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.repairLocked(s)
+}
+
+func (l *Log) repairLocked(s *segment) error {
+	if l.usable() != nil || !slices.Contains(*l.segments.Load(), s) || !s.wrongIndex.Swap(false) {
+		return nil
+	}
+	ld := &loader{l: l, files: map[string]int64{}}
+	for _, kind := range []string{logfile.IndexSuffix, logfile.TimeIndexSuffix} {
+		fi, err := l.dir.fs.Stat(s.path(kind))
+		if err == nil {
+			ld.files[logfile.Name(s.base, kind)] = fi.Size()
+		} else if !isNotExist(err) {
+			return err
+		}
+	}
+	return ld.reindex(s)
+}
