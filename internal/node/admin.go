@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"klamm/internal/broker/admin"
+	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/protocol/wire"
 )
@@ -66,6 +67,8 @@ func (b *service) adminOptions() admin.Options {
 		Writers:     func(topic string) []klammapi.Writer { return b.handlers.Writers(topic) },
 		Limits:      func() []klammapi.Limit { return b.limits.now() },
 
+		Coordinators: map[string]admin.Coordinator{cluster.GroupOffsetsTopic: b.groups,
+			cluster.TransactionStateTopic: b.txns, cluster.ShareStateTopic: b.shareCoordinator},
 		LacksOfBrokers: func() []klammapi.LackOfBrokers { return b.handlers.LacksOfBrokers() },
 	}
 }

@@ -62,6 +62,7 @@ type Options struct {
 	Deliveries  func(group, topic string) []klammapi.PartitionDeliveries
 	Limits      func() []klammapi.Limit
 
+	Coordinators   map[string]Coordinator // by their topics
 	LacksOfBrokers func() []klammapi.LackOfBrokers
 }
 

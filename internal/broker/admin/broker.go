@@ -73,6 +73,7 @@ func (s *Server) ownStatus(sees func(topic string) bool) klammapi.BrokerStatus {
 	status.Limits = slices.DeleteFunc(s.Limits(), func(l klammapi.Limit) bool { return !l.IsNear() })
 	status.Security = s.Security()
 	status.LacksOfBrokers = s.LacksOfBrokers()
+	status.ChangedInternal = s.changedInternalTopics()
 	status.Bucket = s.Bucket.Status(sees)
 	return status
 }

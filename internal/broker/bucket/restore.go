@@ -13,6 +13,7 @@ import (
 	"klamm/internal/broker/topics"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/internaltopic"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/storage/archive"
 )
@@ -63,8 +64,10 @@ func (s *Service) planRestore(ctx context.Context, q klammapi.BucketRestore) (pl
 	source := point.Topics[name]
 	plan.BucketTopic = klammapi.BucketTopic{Name: cmp.Or(q.As, name), Source: name, SourceID: source.ID.String(),
 		Point: point.Key.Time(), Partitions: len(source.Partitions), Bytes: klammapi.Bytes(source.Bytes())}
-	if cluster.IsInternalTopic(name) || cluster.IsInternalTopic(plan.Name) {
-		return plan, refuse("an internal topic only returns with its cluster, by `klamm cluster restore URL`")
+	for _, topic := range []string{name, plan.Name} {
+		if e := internaltopic.Check(topic, internaltopic.Download{}); e.Failed() {
+			return plan, refuse("%s", e.Message)
+		}
 	}
 	state, err := ReadState(ctx, s.bucket, point)
 	if err != nil {

@@ -2,6 +2,8 @@ package group
 
 import (
 	"fmt"
+	"iter"
+	"maps"
 	"math"
 	"slices"
 
@@ -262,3 +264,6 @@ func (c *Core) stats() Stats {
 	}
 	return s
 }
+
+// IDs returns the ids of the groups, in any order.
+func (c *Core) IDs() iter.Seq[string] { return maps.Keys(c.groups) }

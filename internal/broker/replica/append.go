@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/internaltopic"
 	"klamm/internal/protocol/record"
 	"klamm/internal/storage/commitlog"
 )
@@ -174,8 +175,8 @@ func (m *Manager) afterAppend(tp cluster.TopicPartition, hwMoved bool) {
 
 func (m *Manager) appendOne(req *AppendRequest, part *AppendPartition) (AppendResult, appended) {
 	m.counters.produceRequests.Add(1)
-	if !req.InternalTopicsAllowed && cluster.IsInternalTopic(part.TP.Topic) {
-		return appendFailed(cluster.InvalidTopicException, ""), appended{}
+	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: req.InternalTopicsAllowed}); e.Failed() {
+		return appendFailed(e.Code, e.Message), appended{}
 	}
 	p, code := m.lookup(part.TP)
 	if code != cluster.None {

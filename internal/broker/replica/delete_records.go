@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/internaltopic"
 	"klamm/internal/storage/commitlog"
 )
 
@@ -80,8 +81,8 @@ func (m *Manager) saveDeletes(moved []openDelete, results []DeleteRecordsResult)
 }
 
 func (m *Manager) deleteOne(part DeleteRecordsPartition, internalTopicsAllowed bool, r *DeleteRecordsResult) (*Partition, int64, cluster.ErrorCode) {
-	if !internalTopicsAllowed && cluster.IsInternalTopic(part.TP.Topic) {
-		return nil, 0, cluster.InvalidTopicException
+	if e := internaltopic.Check(part.TP.Topic, internaltopic.Records{Trusted: internalTopicsAllowed}); e.Failed() {
+		return nil, 0, e.Code
 	}
 	p, code := m.lookup(part.TP)
 	if code != cluster.None {

@@ -12,6 +12,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/internaltopic"
 )
 
 // Alteration is a change of the settings of one topic, one broker or all brokers, and the outcome.
@@ -206,10 +207,10 @@ func (m *Manager) altered(a *Alteration, n *configNode) (map[string]string, clus
 		settings, err = m.Config.AlterBroker(n.settings, a.Changes, isOne)
 	}
 	switch {
+	case err == nil && isTopic:
+		config.DropPassedProtectionEnd(settings, a.Changes, time.Now())
+		return settings, internaltopic.Check(a.Name, internaltopic.Settings{Before: n.settings, After: settings})
 	case err == nil:
-		if isTopic {
-			config.DropPassedProtectionEnd(settings, a.Changes, time.Now())
-		}
 		return settings, cluster.APIError{}
 	case isTopic && err.Code == cluster.InvalidConfig && strings.HasPrefix(err.Message, "Invalid value "):
 		// Kafka: a ConfigException gets this prefix, other exceptions do not.

@@ -162,6 +162,7 @@ func (s *Shard) loadOnce(ctx context.Context, out chan<- func()) error {
 	if err := s.machine.FinishLoad(ctx, run); err != nil {
 		return err
 	}
+	s.loaded.Store(true)
 	s.loads.finished(time.Since(start))
 	if batches > 0 {
 		s.log.Info("loaded coordinator state", "leader_epoch", epoch, "batches", batches, "duration", time.Since(start).Round(time.Millisecond))

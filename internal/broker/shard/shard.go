@@ -2,8 +2,10 @@ package shard
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"klamm/internal/base/clock"
@@ -34,6 +36,8 @@ type Machine interface {
 	// FinishLoad ends a load after the last record. It may do IO. run calls a function on the shard's goroutine and
 	// waits for it.
 	FinishLoad(ctx context.Context, run func(func()) error) error
+	// Keys returns the keys that have state, in the form for PartitionOf.
+	Keys() iter.Seq[string]
 	// RunTimers fires all timers that are due and returns the time until the next one.
 	RunTimers() time.Duration
 	// Tick is called at each Options.TickInterval.
@@ -58,6 +62,9 @@ type Shard struct {
 	loads     *loads
 	machine   Machine
 	clock     clock.Steady // monotonic, so that a change of the wall clock expires nothing
+
+	loaded      atomic.Bool
+	placedAmong atomic.Int64 // the number of partitions with which no key was misplaced; 0 if there is none
 
 	inbox struct {
 		sync.Mutex

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"strings"
 	"testing"
@@ -37,6 +38,7 @@ func (*counting) Load(record.Batch, int64) error                       { return 
 func (*counting) FinishLoad(context.Context, func(func()) error) error { return nil }
 func (*counting) RunTimers() time.Duration                             { return time.Hour }
 func (*counting) Tick()                                                {}
+func (m *counting) Keys() iter.Seq[string]                             { return nil }
 func (m *counting) Reelected(e cluster.LeaderEpoch)                    { m.epochs = append(m.epochs, e) }
 func (m *counting) End()                                               { m.ended++ }
 

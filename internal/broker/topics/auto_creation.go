@@ -2,7 +2,6 @@ package topics
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -211,16 +210,9 @@ func (a *AutoCreation) refusalDue(topic string, now time.Time) (silent int, due 
 
 // newTopic returns a topic with the broker's defaults, or an internal topic.
 func (a *AutoCreation) newTopic(name string) NewTopic {
+	if cluster.IsInternalTopic(name) {
+		return a.topics.withLayout(NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1, Essential: true})
+	}
 	b := a.topics.Config.Broker()
-	row, isInternal := internalTopics[name]
-	if !isInternal {
-		return NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor}
-	}
-	l := row.layout(b, a.topics.Cache.Image())
-	t := NewTopic{Name: name, Partitions: int32(l.partitions), ReplicationFactor: l.replicas, Essential: true}
-	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
-		value := fmt.Sprint(l.settings[key])
-		t.Settings = append(t.Settings, Setting{key, &value})
-	}
-	return t
+	return NewTopic{Name: name, Partitions: int32(b.NumPartitions), ReplicationFactor: b.DefaultReplicationFactor}
 }

@@ -10,6 +10,7 @@ import (
 	"klamm/internal/broker/metadata"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/internaltopic"
 )
 
 // creationValidator checks the topics of one request.
@@ -41,6 +42,7 @@ func (v *creationValidator) validate(ctx context.Context, c *Creation) cluster.A
 	if (c.Partitions != -1 || c.ReplicationFactor != -1) && len(c.Assignment) > 0 {
 		return cluster.Errorf(cluster.InvalidRequest, "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the same time.")
 	}
+	c.NewTopic = v.manager.withLayout(c.NewTopic)
 	if !c.charged {
 		c.charged = true
 		if e := chargeAssignment(ctx, int(c.Partitions)); e.Failed() {
@@ -166,7 +168,7 @@ func (v *creationValidator) checkSettings(c *Creation) cluster.APIError {
 		return cluster.APIError{Code: err.Code, Message: err.Message}
 	}
 	c.Own = own
-	return cluster.APIError{}
+	return internaltopic.Check(c.Name, internaltopic.Settings{After: own})
 }
 
 func checkSizes(settings []Setting, partitions int) cluster.APIError {

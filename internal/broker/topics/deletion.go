@@ -11,6 +11,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/internaltopic"
 )
 
 // Deletion is one topic to delete, and the outcome.
@@ -129,6 +130,9 @@ func (m *Manager) protected(name string, t *Stored) cluster.APIError {
 	key := m.Config.Broker().Protection(name, t.own.Value.For(t.Topic.ID), time.Now())
 	if key == "" {
 		return cluster.APIError{}
+	}
+	if e := internaltopic.Check(name, internaltopic.Deletion{}); e.Failed() {
+		return e
 	}
 	return cluster.Errorf(cluster.PolicyViolation, "Topic '%s' is protected against deletion by %s. To delete it, run \"%s\" first, or set %s=false for the topic.",
 		name, key, shell.Command("klamm topic unprotect", name, shell.Option("--for", "10m")), config.DeletionProtectionKey)

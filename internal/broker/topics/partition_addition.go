@@ -9,6 +9,7 @@ import (
 
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
+	"klamm/internal/protocol/internaltopic"
 )
 
 // Addition is one topic that needs more partitions, and the outcome.
@@ -137,6 +138,9 @@ func (m *Manager) extend(p *Addition, t *Stored, brokers *members, most int, roo
 		return coord.Topic{}, cluster.Errorf(cluster.InvalidPartitions, "Topic already has %d partitions.", old)
 	case p.Count-old > most:
 		return coord.Topic{}, tooManyInRequest
+	}
+	if e := internaltopic.Check(p.Topic, internaltopic.Growth{}); e.Failed() {
+		return coord.Topic{}, e
 	}
 	if e := room.precheck(p.Count-old, ordinary); e.Failed() {
 		return coord.Topic{}, e

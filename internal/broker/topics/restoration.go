@@ -13,6 +13,7 @@ import (
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
+	"klamm/internal/protocol/internaltopic"
 )
 
 // A creation with the setting trash.restore brings a deleted topic back under the requested name, with its id, records
@@ -145,8 +146,7 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		c.Err = cluster.Errorf(cluster.InvalidConfig, "The topic with id %s was restored already, as '%s'.", r.topic.TopicID, r.topic.RestoredAs)
 		return nil
 	}
-	if r.topic.Topic != c.Name && cluster.IsInternalTopic(c.Name) {
-		c.Err = cluster.Errorf(cluster.InvalidRequest, "Another topic cannot be restored as '%s', because only brokers write to it. Choose another name.", c.Name)
+	if c.Err = internaltopic.Check(c.Name, internaltopic.Restoration{Of: r.topic.Topic}); c.Err.Failed() {
 		return nil
 	}
 	present := v.found[c.Name]
@@ -161,6 +161,9 @@ func (m *Manager) restore(ctx context.Context, v *creationValidator, c *Creation
 		return nil
 	}
 	if c.Own, c.Err = m.restoredSettings(r.topic.Config, c.otherSettings()); c.Err.Failed() {
+		return nil
+	}
+	if c.Err = internaltopic.Check(c.Name, internaltopic.Settings{Before: r.topic.Config, After: c.Own}); c.Err.Failed() {
 		return nil
 	}
 	r.forMerge = c.ForMerge

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -252,3 +253,6 @@ func appendError(code cluster.ErrorCode) cluster.ErrorCode {
 	}
 	return cluster.CoordinatorError(code)
 }
+
+// IDs returns the transactional ids, in any order.
+func (c *Core) IDs() iter.Seq[string] { return maps.Keys(c.entries) }

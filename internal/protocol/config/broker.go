@@ -168,11 +168,12 @@ type Broker struct {
 	FollowerReplicationThrottledRate       int64         `key:"follower.replication.throttled.rate" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that this broker fetches as a follower, for throttled replicas."`
 	ReplicaAlterLogDirsIOMaxBytesPerSecond int64         `key:"replica.alter.log.dirs.io.max.bytes.per.second" default:"9223372036854775807" min:"0" is:"running" doc:"Maximum bytes per second that move between log dirs."`
 
-	explicit      map[string]string // the settings that are not defaults, as text
-	groupDefaults *Group            // of groups without settings of their own
-	defaultsHeld  bool              // see Dynamic.HoldDefaults
-	values        map[string]any    // parsed value of every key that is not null
-	topic         map[string]any    // parsed broker-wide value of every topic key
+	explicit      map[string]string     // the settings that are not defaults, as text
+	groupDefaults *Group                // of groups without settings of their own
+	internalLogs  map[string]*LogConfig // like LogDefaults, by internal topic
+	defaultsHeld  bool                  // see Dynamic.HoldDefaults
+	values        map[string]any        // parsed value of every key that is not null
+	topic         map[string]any        // parsed broker-wide value of every topic key
 }
 
 // ControllerListener returns the listener for the controller's requests to brokers.
@@ -268,7 +269,7 @@ func (b *Broker) fill() {
 	if older, ok := b.values["delegation.token.master.key"].(string); ok && b.Tokens.Secret == "" {
 		b.Tokens.Secret = older
 	}
-	b.LogDefaults = buildLogConfig(b.topic, nil)
+	b.setLogDefaults()
 }
 
 // WithID returns a copy that has a generated broker id.

@@ -50,12 +50,13 @@ func (d *Dynamic) DescribeTopic(topic string, keys []string) []Entry {
 // DescribeTopicWith describes a topic that has the given settings, as the answer to its creation does.
 func (d *Dynamic) DescribeTopicWith(topic string, overrides map[string]string, keys []string) []Entry {
 	s := d.current.Load()
-	if protectionEnded(overrides, time.Now()) && s.effective.protectsTopic(topic) { // the pattern applies again
+	if protectionEnded(overrides, time.Now()) && s.effective.Protection(topic, nil, time.Now()) != "" { // the default applies again
 		overrides = maps.Clone(overrides)
 		delete(overrides, DeletionProtectionKey)
 		delete(overrides, ProtectionEndsKey)
 	}
-	values := effectiveTopic(s.effective.topic, overrides)
+	own := internalDefaults(topic)
+	values := effectiveTopic(s.effective.defaultsOf(topic), overrides)
 	var out []Entry
 	for _, def := range topicDefinitions {
 		if _, set := overrides[def.Name]; !wanted(keys, def.Name) || def.Internal && !set {
@@ -66,7 +67,7 @@ func (d *Dynamic) DescribeTopicWith(topic string, overrides map[string]string, k
 		if _, set := overrides[def.Name]; set {
 			e.Synonyms = append(e.Synonyms, Synonym{def.Name, &value, DynamicTopic})
 		}
-		if len(def.brokerKeys) > 0 {
+		if _, set := overrides[def.Name]; len(def.brokerKeys) > 0 && (set || own[def.Name] == "") {
 			e.Synonyms = append(e.Synonyms, s.layers(def.brokerKeys[0], false)...)
 		}
 		if def.Name == DeletionProtectionKey && s.effective.protectsTopic(topic) {

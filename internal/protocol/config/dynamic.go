@@ -62,7 +62,7 @@ func (d *Dynamic) LogConfig(topic string) *LogConfig {
 	if c, ok := d.topics.Load(topic); ok {
 		return c.(*LogConfig)
 	}
-	return d.Broker().LogDefaults
+	return d.Broker().logDefaultsOf(topic)
 }
 
 // TopicOverrides returns the topic's own settings, or nil if it has none. The caller must not change them.
@@ -98,9 +98,9 @@ func (d *Dynamic) ApplyTopic(topic string, overrides map[string]string) {
 	var now *LogConfig
 	if len(overrides) == 0 {
 		d.topics.Delete(topic)
-		now = d.Broker().LogDefaults
+		now = d.Broker().logDefaultsOf(topic)
 	} else {
-		now = d.Broker().LogConfig(maps.Clone(overrides))
+		now = d.Broker().logConfigOf(topic, maps.Clone(overrides))
 		d.topics.Store(topic, now)
 	}
 	listeners := slices.Clone(d.mu.onTopic)
@@ -116,7 +116,7 @@ func (d *Dynamic) ApplyTopic(topic string, overrides map[string]string) {
 func (d *Dynamic) HoldTopic(topic string, overrides map[string]string) bool {
 	d.mu.Lock()
 	before := d.LogConfig(topic).held
-	now := held(d.Broker().LogConfig(maps.Clone(overrides)))
+	now := held(d.Broker().logConfigOf(topic, maps.Clone(overrides)))
 	d.topics.Store(topic, now)
 	listeners := slices.Clone(d.mu.onTopic)
 	d.mu.Unlock()
@@ -202,7 +202,7 @@ func (d *Dynamic) applyBroker(set func(*brokerState)) []Warning {
 	next.effective = effective
 	d.current.Store(&next)
 	d.topics.Range(func(topic, c any) bool {
-		next := effective.LogConfig(c.(*LogConfig).Overrides)
+		next := effective.logConfigOf(topic.(string), c.(*LogConfig).Overrides)
 		if c.(*LogConfig).held {
 			next = held(next)
 		}
@@ -255,7 +255,7 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	b.explicit = set
 	if s.held {
 		b.defaultsHeld, b.UncleanLeaderElectionEnable = true, false
-		b.LogDefaults = b.LogConfig(nil)
+		b.setLogDefaults()
 	}
 	return b, nil
 }

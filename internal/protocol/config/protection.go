@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"klamm/internal/base/lazy"
+	"klamm/internal/protocol/cluster"
 )
 
 // The keys that protect topics against deletion.
@@ -51,6 +52,9 @@ func (b *Broker) Protection(topic string, overrides map[string]string, now time.
 	}
 	if b.protectsTopic(topic) {
 		return ProtectedTopicsKey
+	}
+	if cluster.IsInternalTopic(topic) {
+		return DeletionProtectionKey // by its default
 	}
 	return ""
 }

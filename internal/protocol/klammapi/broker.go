@@ -36,6 +36,7 @@ type Broker struct {
 	fullest float64 // see BrokerStatus.Fullest
 	store   StoreStatus
 	lacks   []LackOfBrokers
+	changed []ChangedInternalTopic
 	bucket  *Bucket
 }
 
@@ -44,6 +45,9 @@ func (b Broker) Bucket() *Bucket { return b.bucket }
 
 // LacksOfBrokers returns the internal topics that the broker cannot create.
 func (b Broker) LacksOfBrokers() []LackOfBrokers { return b.lacks }
+
+// ChangedInternal returns the internal topics that are not as their coordinators assume.
+func (b Broker) ChangedInternal() []ChangedInternalTopic { return b.changed }
 
 // Store returns what the broker has reported about the coordination store.
 func (b Broker) Store() StoreStatus { return b.store }
@@ -87,7 +91,7 @@ func (b Broker) CopyRoom() (room Bytes) {
 func (b *Broker) SetStatus(s BrokerStatus) {
 	b.Bytes, b.Free, b.Total, b.Throttle, b.Volumes = s.Bytes, s.Free, s.Total, s.Throttle, s.Volumes
 	b.Runs, b.Started, b.In, b.Out, b.Limits = s.Runs, s.Started, s.In, s.Out, s.Limits
-	b.Security, b.bucket = s.Security, s.Bucket
+	b.Security, b.bucket, b.changed = s.Security, s.Bucket, s.ChangedInternal
 	b.Dirs, b.fullest, b.store, b.lacks = strings.Join(s.FailedDirs, ", "), s.Fullest, s.Store, s.LacksOfBrokers
 }
 
@@ -108,6 +112,8 @@ type BrokerStatus struct {
 	Store   StoreStatus `json:"store,omitzero"`
 	Limits  []Limit     `json:"limits,omitempty"` // that are near or reached
 
+	ChangedInternal []ChangedInternalTopic `json:"changedInternalTopics,omitempty"`
+
 	Volumes        []Volume        `json:"volumes,omitempty"`
 	LacksOfBrokers []LackOfBrokers `json:"lacksOfBrokers,omitempty"`
 	Bucket         *Bucket         `json:"bucket,omitempty"`
@@ -121,6 +127,13 @@ type Security struct {
 	StaleLogin string `json:"staleLogin,omitempty"`
 	// MissingChecks are the settings that ask for a security check which klamm does not make, each with the reason.
 	MissingChecks map[string]string `json:"missingChecks,omitempty"`
+}
+
+// ChangedInternalTopic is an internal topic that is not as its coordinator assumes.
+type ChangedInternalTopic struct {
+	Topic     string   `json:"topic"`
+	Lacks     []string `json:"lacks,omitempty"`     // required settings, as KEY=VALUE
+	Misplaced int      `json:"misplaced,omitempty"` // this broker's keys that belong into another partition
 }
 
 // LackOfBrokers is an internal topic that clients wait for, because it needs more brokers than are live.

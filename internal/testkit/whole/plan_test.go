@@ -48,6 +48,7 @@ var choices = []choice{
 	{name: "move-controller", operation: (*topic).moveController},
 	{name: "move-to-log-dir", operation: (*topic).moveToLogDir},
 	{name: "grow", operation: (*topic).grow},
+	{name: "internal-topics", operation: (*topic).mistreatInternalTopic},
 	{name: "decommission", operation: (*topic).replaceBroker, needsPeers: true},
 	{name: "download", operation: (*topic).purgeAndDownload},
 	{name: "download-copy", operation: (*topic).downloadCopy},

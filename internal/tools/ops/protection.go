@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"klamm/internal/base/shell"
+	"klamm/internal/protocol/internaltopic"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -164,6 +165,8 @@ func ProtectedError(topics []string) error {
 	text := is + " protected against deletion"
 	if len(topics) > 1 {
 		text += ": " + strings.Join(topics[:min(len(topics), 5)], ", ")
+	} else if state := internaltopic.Of(topics[0]).State; state != "" {
+		text += ", because it holds " + state
 	}
 	return &Error{Kind: Protected, Text: text,
 		Next: "If you are sure: " + shell.Command("klamm topic unprotect", topics[0], shell.Option("--for", "10m"))}

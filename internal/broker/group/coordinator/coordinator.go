@@ -178,3 +178,8 @@ func (c *Coordinator) List(states []string, done func(group.ListResult)) {
 		done(all)
 	})
 }
+
+// Misplaced is like shard.Manager.Misplaced.
+func (c *Coordinator) Misplaced(ctx context.Context, partitions int) int {
+	return c.shards.Misplaced(ctx, partitions)
+}

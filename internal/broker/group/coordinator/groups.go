@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"time"
 
@@ -112,6 +113,9 @@ func (s *groups) RunTimers() time.Duration {
 func (s *groups) Tick() {
 	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
 }
+
+// Keys implements shard.Machine.
+func (s *groups) Keys() iter.Seq[string] { return s.core.IDs() }
 
 // Reelected implements shard.Machine. Groups do not use leader epochs.
 func (s *groups) Reelected(cluster.LeaderEpoch) {}

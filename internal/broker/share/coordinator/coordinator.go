@@ -113,3 +113,8 @@ func (c *Coordinator) Metrics() Metrics {
 	return Metrics{LoadStats: c.shards.LoadStats(), Keys: c.keys.Load(), Writes: c.writes.Load(), WriteTime: time.Duration(c.writeNanos.Load()),
 		Records: c.appends.Records.Load(), AppendsFailed: c.appends.Failed.Load()}
 }
+
+// Misplaced is like shard.Manager.Misplaced.
+func (c *Coordinator) Misplaced(ctx context.Context, partitions int) int {
+	return c.shards.Misplaced(ctx, partitions)
+}

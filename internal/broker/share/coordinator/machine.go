@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -218,6 +219,9 @@ func (m *machine) cut() {
 		})
 	})
 }
+
+// Keys implements shard.Machine.
+func (m *machine) Keys() iter.Seq[string] { return m.core.IDs() }
 
 // Reelected implements shard.Machine.
 func (m *machine) Reelected(cluster.LeaderEpoch) {}

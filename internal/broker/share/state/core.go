@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -285,4 +286,15 @@ func (c *Core) Checkpoint(nowMs int64, added func() bool) (complete bool) {
 		}
 	}
 	return true
+}
+
+// IDs returns the keys as strings, in any order.
+func (c *Core) IDs() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for key := range c.entries {
+			if !yield(key.String()) {
+				return
+			}
+		}
+	}
 }

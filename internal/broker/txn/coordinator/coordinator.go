@@ -180,3 +180,8 @@ func (c *Coordinator) List(r txn.List, done func(txn.ListResult)) {
 func gather[R any](shards []*ids, r txn.Request, done func([]R)) {
 	shard.Gather(shards, func(s *ids, answered func(any)) { s.ask("", r, answered) }, done)
 }
+
+// Misplaced is like shard.Manager.Misplaced.
+func (c *Coordinator) Misplaced(ctx context.Context, partitions int) int {
+	return c.shards.Misplaced(ctx, partitions)
+}

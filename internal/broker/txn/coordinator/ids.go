@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -96,6 +97,9 @@ func (s *ids) RunTimers() time.Duration {
 func (s *ids) Tick() {
 	s.step(txn.Expire{Behind: txn.Time(s.BehindMs())})
 }
+
+// Keys implements shard.Machine.
+func (s *ids) Keys() iter.Seq[string] { return s.core.IDs() }
 
 // Reelected implements shard.Machine.
 func (s *ids) Reelected(epoch cluster.LeaderEpoch) {
