@@ -5,6 +5,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -45,6 +46,9 @@ func initCommand() Command {
 			plan, err := provision.NewPlan(o)
 			if err != nil {
 				return nil, usageNext("Nothing was written.", "%v", err)
+			}
+			if len(plan.Inherited) > 0 {
+				in.note("A new host gets these settings as the others have them: %s.", strings.Join(plan.Inherited, ", "))
 			}
 			for _, warning := range plan.Warnings {
 				in.note("klamm: warning: %s.", warning)

@@ -37,6 +37,9 @@ const (
 	prometheusFile = "prometheus.yml"
 )
 
+// settingsFile is in the folder of each host.
+const settingsFile = "server.properties"
+
 var ownFiles = []string{AdminFile, stateFile, caFile, keyFile, formerFile, companyFile, tokenFile, prometheusFile}
 
 // Options describe a cluster, or a change of it.
@@ -80,10 +83,13 @@ type Plan struct {
 	Warnings []string
 	Files    []File
 	IsNew    bool
+	// Inherited are the edited settings that new hosts take from the others.
+	Inherited []string
 
-	o     Options
-	state state
-	token string
+	o           Options
+	state       state
+	token       string
+	inheritance inheritance
 	authorities
 }
 
@@ -98,6 +104,9 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	if hosts, err = p.admit(hosts); err != nil {
+		return nil, err
+	}
+	if err := p.readInheritance(hosts); err != nil {
 		return nil, err
 	}
 	if err := p.addAuthorities(hosts); err != nil {
@@ -218,9 +227,9 @@ func (p *Plan) addBroker(host string) error {
 	p.add(filepath.Join(folder, tokenFile), []byte(p.token), secret)
 	p.add(filepath.Join(folder, "initial-users.properties"), []byte("admin="+p.state.Admin+"\n"), secret)
 	b := Broker{p.state.id(host), host, p.path(folder), "unchanged", expires.UTC().Format(time.DateOnly)}
-	if settings := filepath.Join(folder, "server.properties"); !exists(p.path(settings)) {
+	if settings := filepath.Join(folder, settingsFile); !exists(p.path(settings)) {
 		b.State = "new"
-		p.add(settings, p.state.serverProperties(host), secret) // the operator may add passwords
+		p.add(settings, p.inheritance.applyTo(p.state.serverProperties(host)), secret) // the operator may add passwords
 	} else if len(p.Files) > before {
 		b.State = "changed"
 	}
@@ -228,23 +237,19 @@ func (p *Plan) addBroker(host string) error {
 	return nil
 }
 
+func (p *Plan) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
 func (p *Plan) addWarnings() {
-	warn := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
 	grows := slices.ContainsFunc(p.Brokers, func(b Broker) bool { return b.State == "new" })
 	switch {
 	case len(p.Brokers) == 1:
-		warn("a single host has no replicas, and cannot survive its loss. Use three hosts for production")
+		p.warn("a single host has no replicas, and cannot survive its loss. Use three hosts for production")
 	case len(p.Brokers) == 2:
-		warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
+		p.warn("two hosts cannot survive the loss of one, because etcd needs a quorum. Use three hosts for production")
 	case p.state.Founders < 3 && grows:
-		warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
+		p.warn("the cluster began with fewer than three hosts, so it still has one etcd member and its first replication " +
 			"factors. If it has not run yet, use an empty folder. Otherwise see docs/guide/cluster.md#grow-from-one-member-to-three")
-	}
-	edited := slices.IndexFunc(p.Brokers, func(b Broker) bool {
-		text, err := textfile.Read(filepath.Join(b.Folder, "server.properties"))
-		return err == nil && text != string(p.state.serverProperties(b.Host))
-	})
-	if grows && edited >= 0 {
-		warn("server.properties in %s has other settings than a new one. Compare the two", p.Brokers[edited].Folder)
 	}
 }

@@ -203,6 +203,9 @@ func TestOnlyNewClustersTurnAutoCreationOff(t *testing.T) {
 		t.Error("a broker of a new cluster auto-creates topics")
 	}
 	p.state.NoAutoCreation = false
+	for _, b := range p.Brokers {
+		editSettings(t, dir, b.Host, func(string) string { return string(p.state.serverProperties(b.Host)) })
+	}
 	released, err := json.Marshal(p.state)
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, "cluster.json"), released, 0o600))

@@ -1,0 +1,60 @@
+package provision
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"klamm/internal/protocol/config"
+)
+
+func editSettings(t *testing.T, dir, host string, edit func(string) string) {
+	t.Helper()
+	path := filepath.Join(dir, host, settingsFile)
+	text, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.WriteFile(path, []byte(edit(string(text))), secret))
+}
+
+func TestANewHostGetsTheSettingsThatTheOthersShare(t *testing.T) {
+	dir := t.TempDir()
+	for _, b := range run(t, options(dir, "a,b,c")).Brokers {
+		editSettings(t, dir, b.Host, func(text string) string {
+			return strings.NewReplacer("auto.create.topics.enable=false\n", "", "web.access=full", "web.access=read").Replace(text) +
+				"log.retention.hours = 720\nbucket.url=s3://backup/\\\n  prod\nbucket.credentials=/etc/aws\nbroker.rack=one\n" +
+				`etcd.password=s\\é` + "\nssl.key.password=secret-" + b.Host + "\n"
+		})
+	}
+	editSettings(t, dir, "b", func(text string) string { return text + "log.retention.bytes=5\n" })
+	p := run(t, options(dir, "a,b,c,d"))
+	got, doubts, err := config.ReadProperties(filepath.Join(dir, "d", settingsFile))
+	must(t, err)
+	for key, want := range map[string]string{
+		"log.retention.hours": "720", "bucket.url": "s3://backup/prod", "web.access": "read", "etcd.password": `s\é`, "broker.id": "4",
+		"auto.create.topics.enable": "", "broker.rack": "", "ssl.key.password": "", "log.retention.bytes": "",
+	} {
+		if got[key] != want {
+			t.Errorf("%s is %q, want %q", key, got[key], want)
+		}
+	}
+	if len(doubts) > 0 || len(p.Warnings) != 2 || !strings.HasSuffix(p.Warnings[1], ": bucket.credentials") ||
+		!strings.Contains(p.Warnings[0], ": broker.rack, log.retention.bytes, ssl.key.password. ") {
+		t.Errorf("the warnings are %q and %v", p.Warnings, doubts)
+	}
+	if again := run(t, options(dir, "a,b,c,d")); len(again.Warnings)+len(again.Inherited) > 0 {
+		t.Errorf("without a new host: %q, %q", again.Warnings, again.Inherited)
+	}
+}
+
+func TestASecondHostDoesNotGetTheAddressesOfTheFirst(t *testing.T) {
+	dir := t.TempDir()
+	run(t, options(dir, "one"))
+	editSettings(t, dir, "one", strings.NewReplacer("0.0.0.0", "one", "9092", "19092").Replace)
+	if p := run(t, options(dir, "one,two")); len(p.Inherited) > 0 {
+		t.Errorf("it gets %q", p.Inherited)
+	}
+	editSettings(t, dir, "one", func(text string) string { return text + `x=\u1` })
+	run(t, options(dir, "one,two"))
+	wantRefusal(t, options(dir, "one,two,three"), "needs the settings of the others")
+}
