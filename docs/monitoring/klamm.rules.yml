@@ -172,6 +172,13 @@ groups:
         annotations:
           summary: "The newest whole restore point is {{ $value | humanizeDuration }} old"
           description: Later records have no backup. klamm bucket status names the cause.
+      - alert: KlammBrokersDiffer
+        expr: max by (job, namespace, cluster, code) (klamm_findings{code=~"defaults-.*|clocks?-.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks or defaults of the brokers do not agree: {{ $labels.code }}"
+          description: Records are kept longer meanwhile, so disks may fill. klamm doctor names the brokers and the values.
       - alert: KlammFinding
         expr: max by (job, namespace, cluster, code) (klamm_findings{severity="error"}) > 0
         for: 5m
@@ -182,7 +189,7 @@ groups:
       # All warnings but those with an alert above.
       - alert: KlammWarning
         expr: >-
-          max by (job, namespace, cluster, code) (klamm_findings{severity="warning",
+          max by (job, namespace, cluster, code) (klamm_findings{severity="warning", code!~"defaults-.*|clocks?-.*",
           code!~"broker-down|replicas-behind|disk-nearly-full|deletion-waits|task-failing|certificate-expires|backup-late"}) > 0
         for: 15m
         labels: {severity: warning}

@@ -16,7 +16,7 @@ import (
 //
 //	/klamm/brokers/N               exists if a broker with id N has run klamm (see OwnPaths); names of the last
 //	                               starts of its log dirs (KlammBroker):
-//	                               {"version":1,"log_dirs":[s],"supports":i,"forgotten":b}
+//	                               {"version":1,"log_dirs":[s],"supports":i,"forgotten":b,"shared":{s:s}}
 //	/klamm/leftovers/N/<topic id>  replicas that broker N must remove, of a topic whose deletion ended without it:
 //	                               {"version":1,"topic":s,"topic_id":"<22-char base64url>","partitions":[i],"timestamp":"ms"}
 //	/klamm/config/topics/T         settings of a topic that only klamm knows, see TopicSettings

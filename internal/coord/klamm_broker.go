@@ -27,6 +27,8 @@ type KlammBroker struct {
 	// Rack and Endpoints are those of its last start. They are empty before 0.4.0.
 	Rack      string
 	Endpoints []cluster.Endpoint
+	// Shared is config.Shared of the broker's file at its last start. It is nil before 0.5.0.
+	Shared map[string]string
 }
 
 // storedEndpoint is a cluster.Endpoint in a broker's node.
@@ -67,6 +69,10 @@ func EncodeKlammBroker(b KlammBroker) []byte {
 		list, _ := json.Marshal(stored) // strings and numbers cannot fail
 		out = append(append(out, `,"endpoints":`...), list...)
 	}
+	if b.Shared != nil {
+		shared, _ := json.Marshal(b.Shared) // strings cannot fail
+		out = append(append(out, `,"shared":`...), shared...)
+	}
 	return append(out, '}')
 }
 
@@ -76,13 +82,14 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 		return KlammBroker{}, nil
 	}
 	var j struct {
-		Version   int32            `json:"version"`
-		LogDirs   []string         `json:"log_dirs"`
-		Supports  int32            `json:"supports"`
-		Forgotten bool             `json:"forgotten"`
-		User      string           `json:"user"`
-		Rack      string           `json:"rack"`
-		Endpoints []storedEndpoint `json:"endpoints"`
+		Version   int32             `json:"version"`
+		LogDirs   []string          `json:"log_dirs"`
+		Supports  int32             `json:"supports"`
+		Forgotten bool              `json:"forgotten"`
+		User      string            `json:"user"`
+		Rack      string            `json:"rack"`
+		Endpoints []storedEndpoint  `json:"endpoints"`
+		Shared    map[string]string `json:"shared"`
 	}
 	if err := decodeJSON("klamm broker", data, &j); err != nil {
 		return KlammBroker{}, err
@@ -90,7 +97,8 @@ func DecodeKlammBroker(data []byte) (KlammBroker, error) {
 	if j.Supports == 0 {
 		j.Supports = VersionTrash // the only version that wrote the node without the field
 	}
-	b := KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User, Rack: j.Rack}
+	b := KlammBroker{LogDirs: j.LogDirs, Supports: j.Supports, Forgotten: j.Forgotten, User: j.User, Rack: j.Rack,
+		Shared: j.Shared}
 	for _, e := range j.Endpoints {
 		b.Endpoints = append(b.Endpoints, cluster.Endpoint(e))
 	}

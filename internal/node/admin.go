@@ -59,6 +59,7 @@ func (b *service) adminOptions() admin.Options {
 		Rules:       b.access.rules,
 		Quotas:      b.quotas.clients,
 		Throttle:    b.quotas.replicas,
+		Comparison:  b.peers.Report,
 		Security:    b.access.status,
 		NewGroups:   b.newGroups,
 		Held:        b.heldTopics,

@@ -22,13 +22,25 @@ func Millis() int64 { return time.Since(origin).Milliseconds() }
 
 // Steady is a clock that shows the time of day when it is made and follows the monotonic clock from then on: it does
 // not notice that somebody sets the wall clock. The zero value is not ready for use, see NewSteady.
-type Steady struct{ base time.Time }
+type Steady struct {
+	local  Local
+	base   time.Time
+	skewMs int64 // from base to the wall clock at that time
+}
 
 // NewSteady returns a clock that starts at the present time of day.
-func NewSteady() Steady { return Steady{time.Now()} }
+func NewSteady() Steady { return NewSteadyOf(nil) }
+
+// NewSteadyOf is NewSteady with another wall clock; see Local.Wall.
+func NewSteadyOf(wall func() int64) Steady {
+	local, now := Local{Wall: wall}, time.Now()
+	return Steady{local, now, local.wallAt(now) - now.UnixMilli()}
+}
 
 // Millis returns the clock's time in milliseconds since 1970.
-func (s Steady) Millis() int64 { return s.base.UnixMilli() + time.Since(s.base).Milliseconds() }
+func (s Steady) Millis() int64 {
+	return s.base.UnixMilli() + s.skewMs + time.Since(s.base).Milliseconds()
+}
 
 // Shift returns how far the wall clock was moved since the clock was made, in milliseconds. It is 0 for corrections of
 // less than a second.
@@ -42,7 +54,7 @@ func (s Steady) Shift() int64 {
 
 // Wall translates a time of this clock to the wall clock as it is now, for people and other machines.
 func (s Steady) Wall(ms int64) int64 {
-	return Add(Add(ms, -s.Millis()), time.Now().UnixMilli())
+	return Add(Add(ms, -s.Millis()), s.local.wallAt(time.Now()))
 }
 
 // Add returns the sum of times or durations. It stops at the ends of the range instead of overflowing, because settings

@@ -26,7 +26,7 @@ func TestASteadyClockStartsAtTheTimeOfDayAndCountsDurations(t *testing.T) {
 // A clock whose start was read an hour off the true time of day stands for one after which the wall clock was set.
 func TestTimesAreShownByTheWallClockOfNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := Steady{time.Now().Add(time.Hour)}
+		s := Steady{base: time.Now().Add(time.Hour)}
 		time.Sleep(2 * time.Hour)
 		tenMinutesAgo := s.Millis() - (10 * time.Minute).Milliseconds()
 		if got, want := s.Wall(tenMinutesAgo), time.Now().Add(-10*time.Minute).UnixMilli(); got != want {

@@ -23,21 +23,29 @@ const (
 type Settled struct {
 	// onStep is called when the wall clock was set forward.
 	onStep func(step time.Duration)
+	local  Local
 
-	mu    sync.Mutex
-	base  time.Time // when the wall clock showed wall; only its monotonic reading is used
-	wall  int64
-	since time.Time // of the step that does not count yet; zero if there is none
+	mu   sync.Mutex
+	base time.Time // when the wall clock showed wall; only its monotonic reading is used
+	wall int64
+	gap  time.Duration // between the last run and this one, while it does not count
+
+	jump     time.Duration // the last large step in either direction, unless it was taken back or counts
+	jumpedAt time.Time
 }
 
 // NewSettled returns a clock that begins at the present time of day. If that is long after last, the latest time that
 // the wall clock is known to have shown before, it begins at last and continues there for an hour. A zero last is
 // unknown. onStep is called after each large step forward of the wall clock since then, and must not use the clock.
 func NewSettled(last time.Time, onStep func(step time.Duration)) *Settled {
+	return newSettled(Local{}, last, onStep)
+}
+
+func newSettled(local Local, last time.Time, onStep func(step time.Duration)) *Settled {
 	now := time.Now()
-	s := &Settled{onStep: onStep, base: now, wall: now.UnixMilli()}
-	if !last.IsZero() && now.UnixMilli()-last.UnixMilli() > settledSlack.Milliseconds() {
-		s.wall, s.since = last.UnixMilli(), now.Add(settledAtStart-settledAfter)
+	s := &Settled{onStep: onStep, local: local, base: now, wall: local.wallAt(now)}
+	if !last.IsZero() && s.wall-last.UnixMilli() > settledSlack.Milliseconds() {
+		s.wall, s.gap = last.UnixMilli(), time.UnixMilli(s.wall).Sub(last)
 	}
 	return s
 }
@@ -45,7 +53,7 @@ func NewSettled(last time.Time, onStep func(step time.Duration)) *Settled {
 // Millis returns the clock's time in milliseconds since 1970. It must be called at least every few hours.
 func (s *Settled) Millis() int64 {
 	now := time.Now()
-	return s.at(now, now.UnixMilli())
+	return s.at(now, s.local.wallAt(now))
 }
 
 // at returns the time at a moment at which the wall clock shows wall.
@@ -55,14 +63,40 @@ func (s *Settled) at(now time.Time, wall int64) int64 {
 	expected := s.wall + now.Sub(s.base).Milliseconds()
 	step := time.Duration(wall-expected) * time.Millisecond
 	switch {
+	case step < -settledSlack:
+		s.jump, s.jumpedAt = step, now
 	case step <= settledSlack:
-	case s.since.IsZero():
-		s.since = now
-		s.onStep(step)
+		s.jump = min(s.jump, 0)
+	case step <= s.gap+settledSlack:
+		s.jump = 0
+		if now.Sub(s.base) < settledAtStart {
+			return expected
+		}
+	case s.jump <= 0:
+		s.jump, s.jumpedAt = step-s.gap, now
+		s.onStep(s.jump)
 		return expected
-	case now.Sub(s.since) < settledAfter:
+	case now.Sub(s.jumpedAt) < settledAfter:
 		return expected
+	default:
+		s.jump = 0
 	}
-	s.base, s.wall, s.since = now, wall, time.Time{}
+	s.base, s.wall, s.gap = now, wall, 0
 	return wall
+}
+
+// accept takes the wall clock for right.
+func (s *Settled) accept(now time.Time, wall int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.base, s.wall, s.gap, s.jump = now, wall, 0, 0
+}
+
+func (s *Settled) lastJump() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.jumpedAt) >= settledAfter {
+		return 0
+	}
+	return s.jump
 }

@@ -55,6 +55,7 @@ type Options struct {
 
 	Throttle    func() int64                       // of replicas, in bytes a second; 0 for none
 	Held        func() (unknown, earlier []string) // see settings.Follower.Held
+	Comparison  func() klammapi.Comparison
 	Security    func() klammapi.Security
 	NewGroups   func() *klammapi.NewGroups
 	Connections func() []*wire.Conn

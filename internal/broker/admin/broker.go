@@ -125,3 +125,8 @@ func (s *Server) consoleAddress(*request) (any, error) {
 }
 
 func (s *Server) etcdMembers(r *request) (any, error) { return s.Coordination.Members(r) }
+
+func (s *Server) readClock(*request) (any, error) {
+	r := s.Logs.Clock().Read()
+	return klammapi.Clock{Broker: int32(s.Broker.ID), WallMs: r.Wall, JumpMs: r.Jump.Milliseconds()}, nil
+}

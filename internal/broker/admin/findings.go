@@ -91,6 +91,9 @@ func (x *examiner) examine(ctx context.Context, in scope) []finding.Finding {
 	}
 	if in.files {
 		state.Noted = []klammapi.NotedLogs{s.noted(in.topic, in.group)}
+		if !in.whole { // the controller reports them
+			state.Noted[0].Comparison.Differences = klammapi.Differences{}
+		}
 	}
 	var silent []cluster.BrokerID
 	if x.silent != nil {

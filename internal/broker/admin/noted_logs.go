@@ -91,6 +91,7 @@ func (s *Server) notedLogs(r *request) (any, error) { return s.noted(r.Sees, r.S
 // noted is for clients that may describe the cluster.
 func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	out := s.Notes.Report(sees)
+	out.Comparison = s.Comparison()
 	out.Unread = s.Undo.Unread(func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
 	})

@@ -38,6 +38,7 @@ func TestFindingsNameALogOnlyToUsersWhoSeeItsTopicAndTheCluster(t *testing.T) {
 	check(l.Keep())
 	x := &examiner{status: func(func(string) bool) klammapi.BrokerStatus { return klammapi.UnknownStatus() },
 		server: New(Options{Broker: Broker{ID: 2}, Topics: twoTopics(),
+			Comparison: func() klammapi.Comparison { return klammapi.Comparison{} },
 			Notes: LogNotes{Broker: 2, Logs: logs, Topics: twoTopics(), OlderStore: func() (string, string) { return "secret-0 has epoch 7", "secret" },
 				Strays: func() []replica.StrayReplica {
 					return []replica.StrayReplica{{TP: l.TopicPartition(), Dir: "d"}, {TP: cluster.TopicPartition{Topic: "secret", Partition: 1}, Dir: "d"}}

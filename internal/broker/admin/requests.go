@@ -15,6 +15,7 @@ var requests = []row{
 	{kafka, "/status", describesCluster, (*Server).status, "disks, traffic and throttle of this broker"},
 	{kafka, "/standing", anyClient, (*Server).standing, "whether this broker reaches the store and the etcd members"},
 	{kafka, klammapi.ReadinessPath, anyClient, (*Server).readiness, "why this broker does not serve clients"},
+	{kafka, klammapi.ClockPath, anyClient, (*Server).readClock, "the time on this broker"},
 	{kafka, "/console", anyClient, (*Server).consoleAddress, "the HTTP listener of this broker"},
 	{kafka, "/etcd-members", describesCluster, (*Server).etcdMembers, "the members of etcd.cluster"},
 	{kafka, "/history", anyClient, (*Server).history, "the traffic of the last hour"},

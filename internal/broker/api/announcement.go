@@ -25,7 +25,7 @@ func (a *servedAPI) needsAnnouncement(r *wire.Request) bool {
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return req.ReplicaID < 0 || !r.Conn.InterBroker()
 	case *klammapi.Request:
-		return req.Path != klammapi.ReadinessPath
+		return req.Path != klammapi.ReadinessPath && req.Path != klammapi.ClockPath
 	}
 	return !a.has(local)
 }

@@ -48,7 +48,7 @@ func (s *Service) DeletedTopics(ctx context.Context, sees func(string) bool) (kl
 func (s *Service) found(name string, id cluster.TopicID, in archive.Key) klammapi.BucketFound {
 	_, taken := s.Topics.Image().Topic(name)
 	return klammapi.BucketFound{Topic: name, TopicID: id.String(), Point: in.Time(),
-		Until: in.Time().Add(s.cfg.History), NameTaken: taken}
+		Until: in.Time().Add(s.history()), NameTaken: taken}
 }
 
 // DeletedRecords returns the last restore point before a topic's log start offsets rose to their present values. It

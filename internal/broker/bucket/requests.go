@@ -40,14 +40,14 @@ func (s *Service) Status(sees func(topic string) bool) *klammapi.Bucket {
 	if n.URL != s.url && n.Rebuild == nil {
 		n = coord.Bucket{} // the points are in another bucket
 	}
-	b := &klammapi.Bucket{URL: s.url, IntervalMs: s.cfg.Interval.Milliseconds(), HistoryMs: s.cfg.History.Milliseconds(),
+	b := &klammapi.Bucket{URL: s.url, IntervalMs: s.cfg.Interval.Milliseconds(), HistoryMs: s.history().Milliseconds(),
 		Point: archive.Key(n.Whole).Time(), Bytes: klammapi.Bytes(n.Bytes), Partitions: n.Partitions, Behind: n.Behind,
 		ReadOnly: n.Rebuild != nil, Pruning: n.Prune != nil, Downloads: s.jobs.describe(sees)}
 	since := b.Point
 	if since.IsZero() {
 		since = s.started
 	}
-	b.Age = klammapi.Age(max(time.Since(since).Milliseconds(), 1))
+	b.Age = klammapi.Age(max(s.Logs.Clock().Now().Sub(since).Milliseconds(), 1))
 	if n.Behind > 0 {
 		b.Partial = archive.Key(n.Point).Time()
 	}
@@ -91,7 +91,7 @@ func (s *Service) CopyOf(ctx context.Context, topic string, sees func(string) bo
 	if !found || !sees(gone.Name) {
 		return klammapi.BucketCopy{}, notFound("no restore point has the topic %s", topic)
 	}
-	left := max(s.cfg.History-time.Since(gone.Last.Time()), 0)
+	left := max(s.history()-s.Logs.Clock().Now().Sub(gone.Last.Time()), 0)
 	return klammapi.BucketCopy{LeftMs: left.Milliseconds(), Empty: gone.Empty}, nil
 }
 

@@ -42,7 +42,7 @@ func (s *Service) Restore(ctx context.Context, q klammapi.BucketRestore, by stri
 	if err != nil {
 		return p.BucketTopic, err
 	}
-	r, now := p.record, time.Now()
+	r, now := p.record, s.Logs.Clock().Now()
 	r.TopicID, r.DeletedBy = cluster.NewTopicID(), by+" (from the bucket)"
 	r.DeletedMs, r.UntilMs = now.UnixMilli(), now.Add(jobLife).UnixMilli()
 	p.TopicID = r.TopicID.String()
@@ -151,7 +151,7 @@ func (s *Service) findTopic(ctx context.Context, q klammapi.BucketRestore) (p *a
 	}
 	if !found {
 		return nil, "", notFound("no restore point up to %s has the topic %s; the bucket keeps deleted topics for %s",
-			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.cfg.History))
+			p.Key.Time().Format(time.RFC3339), q.Topic, klammapi.Duration(s.history()))
 	}
 	if isConsistent(p, name) || p.Whole == "" {
 		return p, name, nil

@@ -92,6 +92,9 @@ func (noTopics) Names() []string                    { return nil }
 // the wall clock. Records contain times of day, because later coordinators on other machines compare them with theirs.
 func (c *Core) SetShift(by Time) { c.shift = by }
 
+// SetOffsetsRetention replaces Config.OffsetsRetentionMs, which also depends on the other brokers.
+func (c *Core) SetOffsetsRetention(ms int64) { c.cfg.OffsetsRetentionMs = ms }
+
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
 	c.now, c.effects = now, nil

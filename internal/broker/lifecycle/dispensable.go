@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"strconv"
 	"time"
 
+	"klamm/internal/broker/settings"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/config"
 	"klamm/internal/storage/commitlog"
+	"klamm/internal/storage/retention"
 )
 
 // Dispensable tells which records a broker may remove if it lacks the space to start. It knows the retention that was
@@ -40,6 +43,7 @@ func NewDispensable(file *config.Broker, files Files) *Dispensable {
 	if len(last.ApplyClusterDefault(defaults)) > 0 {
 		return d
 	}
+	last.ApplyPeers(d.known.Peers)
 	for topic, own := range d.known.Topics {
 		last.ApplyTopic(topic, own)
 	}
@@ -85,9 +89,18 @@ func (d *Dispensable) Confirm(ctx context.Context, s coord.Store) error {
 		d.protected[name] = now.Broker().Protection(name, settings[name].Value.For(id), time.Now()) != ""
 	}
 	if d.sources != nil {
+		d.sources[0].ApplyPeers(nil) // they may have got a shorter retention since, to make room
 		d.sources = append(d.sources, now)
 	}
-	return nil
+	return applyPeers(ctx, s, now)
+}
+
+// applyPeers reads the settings of the other brokers.
+func applyPeers(ctx context.Context, s coord.Store, to *config.Dynamic) error {
+	id := to.Broker().ID
+	f := settings.NewFollower(settings.FollowerOptions{Log: slog.New(slog.DiscardHandler), BrokerID: id, Store: s, Config: to})
+	_, err := f.ReadPeers(ctx)
+	return err
 }
 
 // IsDeleted reports whether a topic whose directories are in the trash has not been restored.
@@ -96,7 +109,13 @@ func (d *Dispensable) IsDeleted(id cluster.TopicID) bool { return d.live[id] == 
 // Terms returns what is known about a topic. Without Confirm, only the broker's file can protect it.
 func (d *Dispensable) Terms(topic string) commitlog.RescueTerms {
 	isProtected := d.protected[topic] || d.file.Protection(topic, nil, time.Now()) != ""
-	return commitlog.RescueTerms{Settings: d.Retention(topic), Protected: isProtected}
+	holds := []retention.Hold{{Reason: retention.Clock, AheadMs: d.known.ClockAhead.Milliseconds()}}
+	for _, source := range d.sources {
+		if r := source.LogConfig(topic).Others; r != nil {
+			holds = append(holds, retention.Hold{Reason: retention.OtherDefaults, Retention: *r})
+		}
+	}
+	return commitlog.RescueTerms{Settings: d.Retention(topic), Protected: isProtected, Holds: holds}
 }
 
 // Retention returns the longest retention of a topic that any source has, or nil if it must keep all records.

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -53,4 +54,22 @@ func TestAStartOnlyRemovesWhatAllSourcesCanSpare(t *testing.T) {
 	if d.IsDeleted(id) || !d.IsDeleted(cluster.TopicID{99}) {
 		t.Error("restored and deleted topics are mixed up")
 	}
+}
+
+func TestAStartKeepsWhatOtherBrokersKeep(t *testing.T) {
+	file, _, err := config.FromProperties(map[string]string{"broker.id": "1", "log.retention.ms": "1"})
+	files, store := Files{Dirs: []commitlog.DirSpec{{FS: vfs.NewMem()}}, ClusterID: "c"}, memstore.New().Client()
+	err = errors.Join(err, vfs.WriteFile(files.First(), retentionFile, []byte(`{"cluster_id":"c","clock_ahead_ns":60000000000,
+		"defaults":{"retention.ms":"2"},"peers":{"2":{"file":{},"stored":{"log.retention.ms":"9000"}}}}`)),
+		coord.EnsurePath(t.Context(), store, coord.ClusterIDPath, coord.EncodeClusterID("c")),
+		coord.WriteKlammBroker(t.Context(), store, 2, coord.KlammBroker{Shared: config.Shared{"log.retention.ms": "5000"}}))
+	d := NewDispensable(file, files)
+	want := func(err error, ms int64) {
+		t.Helper()
+		if h := d.Terms("t").Holds; err != nil || len(h) != 2 || h[0].AheadMs != 60000 || h[1].Retention.Ms != ms {
+			t.Errorf("the holds are %+v, want %d ms: %v", h, ms, err)
+		}
+	}
+	want(err, 9000)
+	want(d.Confirm(t.Context(), store), 5000)
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/broker/settings"
+	"klamm/internal/protocol/config"
 	"klamm/internal/storage/logfile"
 )
 
@@ -37,6 +39,17 @@ type retentionJSON struct {
 	Topics    settings.Retentions `json:"topics"`
 	Doubted   settings.Retentions `json:"doubted"`
 	Defaults  map[string]string   `json:"defaults"`
+	Peers     config.Peers        `json:"peers,omitempty"`
+	// ClockAhead is how far the clock may have been ahead of those of Peers.
+	ClockAhead time.Duration `json:"clock_ahead_ns,omitempty"`
+}
+
+// ClockDoubt returns how far the clock was ahead of the other brokers in the last run, or clock.Unknown.
+func (f Files) ClockDoubt() time.Duration {
+	if known, _ := f.lastRetention(); len(known.Peers) > 0 {
+		return known.ClockAhead
+	}
+	return clock.Unknown
 }
 
 // Compare keeps the records of topics whose retention differs from the one in the file, if the store is an older or
@@ -76,24 +89,25 @@ func (f Files) lastRetention() (known retentionJSON, found bool) {
 	return known, found
 }
 
-// Run keeps the file up to date until ctx ends.
-func (w *RetentionWitness) Run(ctx context.Context) error {
+// Run keeps the file up to date until ctx ends. clockAhead returns the next ClockDoubt.
+func (w *RetentionWitness) Run(ctx context.Context, clockAhead func() time.Duration) error {
 	tick := time.NewTicker(retentionInterval)
 	defer tick.Stop()
 	for {
-		w.note()
+		w.note(clockAhead())
 		select {
 		case <-ctx.Done():
-			w.note()
+			w.note(clockAhead())
 			return nil
 		case <-tick.C:
 		}
 	}
 }
 
-func (w *RetentionWitness) note() {
+func (w *RetentionWitness) note(clockAhead time.Duration) {
 	inForce, doubted := w.settings.Retentions()
-	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted, w.settings.DefaultRetention()})
+	data, err := json.Marshal(retentionJSON{w.files.ClusterID, inForce, doubted, w.settings.DefaultRetention(),
+		w.settings.PeersInForce(), clockAhead})
 	if err != nil || bytes.Equal(data, w.written) {
 		return
 	}

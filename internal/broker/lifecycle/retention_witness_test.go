@@ -62,7 +62,7 @@ func TestTheRetentionBeforeARestorationIsRemembered(t *testing.T) {
 		}
 		r := NewRetentionWitness(b, files, f)
 		r.Compare(w.IsOther())
-		r.note()
+		r.note(0)
 		return dynamic
 	}
 	for i, step := range []struct {

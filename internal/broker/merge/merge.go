@@ -146,6 +146,6 @@ func (s *Service) renewStandIn(ctx context.Context, id cluster.TopicID, result *
 		return nil, err
 	}
 	t := found[0]
-	t.Merged, t.UntilMs = result, max(t.UntilMs, clock.Add(time.Now().UnixMilli(), t.UntilMs-t.DeletedMs))
+	t.Merged, t.UntilMs = result, max(t.UntilMs, clock.Add(s.o.Logs.Clock().Stamp(), t.UntilMs-t.DeletedMs))
 	return []coord.Op{coord.Set(coord.TrashedTopicPath(id), coord.EncodeTrashedTopic(t.TrashedTopic), t.Version)}, nil
 }

@@ -75,7 +75,7 @@ func (s *Service) findDeleted(ctx context.Context, id cluster.TopicID) (t delete
 	if len(found) == 0 || found[0].RestoredAs != "" {
 		return t, fmt.Errorf("the topic with id %s is not in the trash", id)
 	}
-	holders, e := topics.FindHolders(ctx, s.o.Store, s.o.Topics.Image(), found[0], s.o.Logs.AgeMillis())
+	holders, e := topics.FindHolders(ctx, s.o.Store, s.o.Topics.Image(), found[0], s.o.Logs.Clock().Stamp())
 	return deletedTopic{found[0], holders}, errorOf(e)
 }
 

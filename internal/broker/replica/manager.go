@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/clock"
 	"klamm/internal/base/quota"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/metadata"
@@ -282,8 +283,8 @@ func (m *Manager) lookup(tp cluster.TopicPartition) (*Partition, cluster.ErrorCo
 	}
 }
 
-// AgeMillis returns the time of the clock for deletions by age; see commitlog.Manager.AgeMillis.
-func (m *Manager) AgeMillis() int64 { return m.logs.AgeMillis() }
+// Clock returns the broker's clock for all that expires.
+func (m *Manager) Clock() *clock.Compared { return m.logs.Clock() }
 
 // LeaderLog returns the log and the leader epoch of a partition that this broker leads. Coordinators load their state
 // from it.

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -42,14 +41,15 @@ type Follower struct {
 	o FollowerOptions
 
 	applyMu sync.Mutex
-	applied map[string]appliedNode // by path
-	applies uint64                 // counts the nodes that were applied, to order them with the reads
-	reading int                    // reads that are running
-	absent  []string               // paths in applied that may have no node
-	refused map[Entity]bool        // entities that the store refused to return at the last read
-	doubted Retentions             // see Doubt
-	brokers map[Entity]bool        // whether the settings of this broker, and of all brokers, were ever applied
-	named   []string               // see nameShortfallsLocked
+	applied map[string]appliedNode       // by path
+	applies uint64                       // counts the nodes that were applied, to order them with the reads
+	reading int                          // reads that are running
+	absent  []string                     // paths in applied that may have no node
+	refused map[Entity]bool              // entities that the store refused to return at the last read
+	doubted Retentions                   // see Doubt
+	brokers map[Entity]bool              // whether the settings of this broker, and of all brokers, were ever applied
+	others  map[Entity]map[string]string // the settings of other brokers
+	named   []string                     // see nameShortfallsLocked
 }
 
 // appliedNode is the last applied state of a node.
@@ -67,7 +67,8 @@ const refusedPause = 30 * time.Second
 
 // NewFollower returns a Follower. It has no goroutine of its own.
 func NewFollower(o FollowerOptions) *Follower {
-	return &Follower{o: o, applied: map[string]appliedNode{}, refused: map[Entity]bool{}, doubted: Retentions{}, brokers: map[Entity]bool{}}
+	return &Follower{o: o, applied: map[string]appliedNode{}, refused: map[Entity]bool{}, doubted: Retentions{},
+		brokers: map[Entity]bool{}, others: map[Entity]map[string]string{}}
 }
 
 // Run reads the settings again that the store refused to return, and those of brokers that were never applied, until
@@ -75,7 +76,7 @@ func NewFollower(o FollowerOptions) *Follower {
 func (f *Follower) Run(ctx context.Context) error {
 	for wait.Sleep(ctx, refusedPause) {
 		f.applyMu.Lock()
-		again := slices.AppendSeq(f.unknownBrokersLocked(), maps.Keys(f.refused))
+		again := slices.AppendSeq(append(f.unknownBrokersLocked(), f.unknownPeers()...), maps.Keys(f.refused))
 		f.applyMu.Unlock()
 		if len(again) == 0 {
 			continue
@@ -112,6 +113,7 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 		}
 	case kind == coord.GroupConfigs && (name == "" || strings.Contains(name, "/")):
 		return fmt.Errorf("config change of %q: not the id of a group", entityPath)
+	case f.isOtherBroker(e):
 	case kind != coord.TopicConfigs && kind != coord.GroupConfigs && e != Broker("") && e != f.thisBroker():
 		return nil
 	}
@@ -119,7 +121,7 @@ func (f *Follower) follow(ctx context.Context, entityPath string) error {
 	return errors.Join(err, unreadable)
 }
 
-func (f *Follower) thisBroker() Entity { return Broker(strconv.Itoa(int(f.o.BrokerID))) }
+func (f *Follower) thisBroker() Entity { return brokerEntity(f.o.BrokerID) }
 
 // LoadAll reads and applies the settings of all topics and groups, of this broker and of all brokers, all quotas and
 // all credentials.
@@ -163,9 +165,9 @@ func (f *Follower) unlisted(topics []string, owners []Entity) (out []Entity) {
 	return out
 }
 
-// ReadBroker reads and applies the settings of this broker and of all brokers.
+// ReadBroker reads and applies the settings of this broker, of all brokers and of its peers.
 func (f *Follower) ReadBroker(ctx context.Context) error {
-	return f.read(ctx, []Entity{Broker(""), f.thisBroker()})
+	return f.read(ctx, append([]Entity{Broker(""), f.thisBroker()}, brokerEntities(f.o.Config.Peers())...))
 }
 
 // ReadTopics reads and applies the settings of topics. It retries until the store answers, and returns an error only if
@@ -184,7 +186,7 @@ func (f *Follower) ReadTopics(ctx context.Context, names []string) error {
 // Reload reads and applies the settings of topics and brokers, without waiting for a notification.
 func (f *Follower) Reload(ctx context.Context, entities []Entity) error {
 	return f.read(ctx, slices.DeleteFunc(entities, func(e Entity) bool {
-		return e.Kind == coord.BrokerConfigs && e != Broker("") && e != f.thisBroker()
+		return e.Kind == coord.BrokerConfigs && e != Broker("") && e != f.thisBroker() && !f.isOtherBroker(e)
 	}))
 }
 
@@ -315,6 +317,10 @@ func (f *Follower) applyLocked(e Entity, node *coord.Found[map[string]string], b
 	case e.Kind == coord.TopicConfigs:
 		delete(f.doubted, e.Name)
 		f.o.Config.ApplyTopic(e.Name, settings)
+	case f.isOtherBroker(e):
+		f.others[e] = settings
+		f.applyPeersLocked(f.o.Config.Peers())
+		return
 	case e == Broker(""):
 		warnings = f.o.Config.ApplyClusterDefault(settings)
 	case e.Kind == coord.BrokerConfigs:
@@ -353,7 +359,7 @@ func (f *Follower) nameShortfallsLocked(e Entity, settings map[string]string) {
 
 // holdLocked keeps the records that depend on settings which cannot be read and were not read before.
 func (f *Follower) holdLocked(e Entity) {
-	if e.Kind == coord.BrokerConfigs {
+	if e.Kind == coord.BrokerConfigs && !f.isOtherBroker(e) {
 		f.noteBrokerLocked(e, false)
 	}
 	if e.Kind != coord.TopicConfigs || f.applied[e.path()].mzxid != 0 {

@@ -20,6 +20,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/base/wait"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
@@ -30,8 +31,9 @@ type Options struct {
 	Log            *slog.Logger
 	Topic          string // the internal topic with the records
 	Replicas       *replica.Manager
-	LoadBufferSize func() int           // number of bytes that a load reads at a time
-	TickInterval   func() time.Duration // called at the start of each shard
+	Clock          func() *clock.Compared // of the broker
+	LoadBufferSize func() int             // number of bytes that a load reads at a time
+	TickInterval   func() time.Duration   // called at the start of each shard
 }
 
 // Manager runs one shard for each partition of the topic that this broker leads. It is safe for concurrent use.

@@ -82,7 +82,8 @@ type item struct {
 }
 
 func newShard(o *Options, l *loads, partition int32, epoch cluster.LeaderEpoch, before *Shard) *Shard {
-	return &Shard{o: o, loads: l, partition: partition, epoch: epoch, before: before, clock: clock.NewSteady(),
+	return &Shard{o: o, loads: l, partition: partition, epoch: epoch, before: before,
+		clock: clock.NewSteadyOf(o.Clock().Stamp),
 		ended: make(chan struct{}), wake: wait.NewSignal(), log: o.Log.With("topic", o.Topic, "partition", partition)}
 }
 
@@ -105,7 +106,7 @@ func (s *Shard) ShiftMs() int64 { return s.clock.Shift() }
 
 // BehindMs returns NowMs minus the time of the clock for deletions by age, which takes a step of the wall clock for an
 // error at first. It is 0 if that clock is not behind.
-func (s *Shard) BehindMs() int64 { return max(s.NowMs()-s.o.Replicas.AgeMillis(), 0) }
+func (s *Shard) BehindMs() int64 { return max(s.NowMs()-s.o.Clock().Millis(), 0) }
 
 // Ask queues a request. It calls either run, on the shard's goroutine, or refuse, if the shard ends first or has too
 // many requests. The requests of one client are handled in their order, and clients take turns. The requests of

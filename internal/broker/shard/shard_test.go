@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/broker/replica"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/record"
@@ -46,6 +47,7 @@ func (m *counting) End()                                               { m.ended
 func newCounting() *Manager[*counting] {
 	m := New(Options{
 		Log: slog.New(slog.DiscardHandler), Topic: cluster.TransactionStateTopic, Replicas: &replica.Manager{},
+		Clock:          func() *clock.Compared { return clock.NewCompared(clock.Local{}, time.Time{}, nil) },
 		LoadBufferSize: func() int { return 1 << 20 }, TickInterval: func() time.Duration { return time.Hour },
 	}, func(s *Shard) *counting { return &counting{Shard: s} })
 	m.HoldLoads()

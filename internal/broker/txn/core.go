@@ -60,6 +60,9 @@ func (c *Core) Again() *Core {
 // the wall clock. Records contain times of day, because later coordinators on other machines compare them with theirs.
 func (c *Core) SetShift(by Time) { c.shift = int64(by) }
 
+// SetExpiration replaces Config.ExpirationMs, which also depends on the other brokers.
+func (c *Core) SetExpiration(ms int64) { c.cfg.ExpirationMs = ms }
+
 // Step processes one event and returns its effects, in order. The caller owns the slice.
 func (c *Core) Step(now Time, ev Event) []Effect {
 	c.now, c.effects = now, nil

@@ -25,7 +25,7 @@ func (s *Service) BeforeACLs(ctx context.Context, acls []acl.Binding) error {
 			Principal: b.Principal, Host: b.Host, Operation: int8(b.Operation), Permission: int8(b.Permission)}})
 	}
 	what := "delete ACLs of " + klammapi.Some(slices.Sorted(maps.Keys(principals)))
-	c.entry = newEntry(ctx, coord.UndoACLs, what, s.o.Retention())
+	c.entry = s.newEntry(ctx, coord.UndoACLs, what, s.o.Retention())
 	s.save(ctx, c)
 	return c.err
 }

@@ -206,5 +206,5 @@ func (s *Service) saveStarts(ctx context.Context, starts map[*subject]map[string
 func (s *Service) GaveWay(loss commitlog.Loss) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.losses[loss] = time.Now().UnixMilli()
+	s.losses[loss] = s.now().UnixMilli()
 }

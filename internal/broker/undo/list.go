@@ -82,13 +82,13 @@ func (s *Service) find(ctx context.Context, c Caller, id string) (view, entry, e
 }
 
 // checkLasts refuses an entry that has ended, or whose time is over.
-func checkLasts(e coord.UndoEntry) error {
+func checkLasts(e coord.UndoEntry, now time.Time) error {
 	end := time.UnixMilli(e.UntilMs).UTC()
 	switch {
 	case e.State == coord.UndoPurged:
 		return notFound("undo entry %s was purged at %s, so its change is final. klamm audit says by whom", e.ID,
 			end.Format(time.RFC3339))
-	case e.HasEnded() || !time.Now().Before(end):
+	case e.HasEnded() || !now.Before(end):
 		return notFound("undo entry %s expired at %s, so its change is final", e.ID, end.Format(time.RFC3339))
 	}
 	return nil
@@ -106,7 +106,7 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 			return list, err
 		}
 		list.Entries = append(list.Entries, s.describe(c, e))
-		return list, checkLasts(e.UndoEntry)
+		return list, checkLasts(e.UndoEntry, s.now())
 	case q.Topic == "":
 		v, err := s.journal.read(ctx)
 		if err == nil {
@@ -124,7 +124,7 @@ func (s *Service) List(ctx context.Context, c Caller, q klammapi.UndoRequest) (k
 		entries, list.KeptMs = found[0].entries(), s.keptFor(q.Topic, own[q.Topic]).Milliseconds()
 	}
 	for _, e := range slices.Backward(entries) {
-		if e.IsPending() && !e.Routine && checkLasts(e.UndoEntry) == nil && s.sees(c, e) {
+		if e.IsPending() && !e.Routine && checkLasts(e.UndoEntry, s.now()) == nil && s.sees(c, e) {
 			list.Entries = append(list.Entries, s.describe(c, e))
 		}
 	}

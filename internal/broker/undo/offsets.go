@@ -143,7 +143,7 @@ func (s *Service) offsetsChange(ctx context.Context, r group.Request, isShare bo
 		kind, what = coord.UndoReset, "reset offsets of group "
 	}
 	c := &change{subject: groupSubject(name), target: Target{Group: name}, items: items,
-		entry: newEntry(ctx, kind, what+name, s.o.Retention())}
+		entry: s.newEntry(ctx, kind, what+name, s.o.Retention())}
 	c.entry.Share = isShare
 	_, c.entry.Whole = r.(group.DeleteGroup)
 	return c

@@ -26,7 +26,7 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 	if q.Topic != "" {
 		e, err = s.entryForAll(ctx, c, q.Topic)
 	} else if v, e, err = s.find(ctx, c, q.ID); err == nil {
-		err = checkLasts(e.UndoEntry)
+		err = checkLasts(e.UndoEntry, s.now())
 	}
 	if err != nil {
 		return r, err
@@ -68,7 +68,7 @@ func (s *Service) Purge(ctx context.Context, c Caller, q klammapi.UndoRequest) (
 				r.Also = append(r.Also, s.describe(c, x))
 			}
 		}
-		d.purge(at, time.Now().UnixMilli())
+		d.purge(at, s.now().UnixMilli())
 		return nil
 	}
 	if q.DryRun {
@@ -96,7 +96,7 @@ func (s *Service) entryForAll(ctx context.Context, c Caller, topic string) (entr
 	if !c(acl.Delete, acl.Topic, topic) {
 		kind = coord.UndoSettings
 	}
-	e := newEntry(ctx, kind, "delete records of topic "+topic, 0)
+	e := s.newEntry(ctx, kind, "delete records of topic "+topic, 0)
 	e.Topic = topic
 	return entry{e, found[0]}, nil
 }
@@ -128,7 +128,7 @@ func (s *Service) purgeEarlier(ctx context.Context, topics map[string]cluster.To
 
 // purgeTopic ends all entries of a topic, unless an undo is still bringing records back.
 func (s *Service) purgeTopic(ctx context.Context, topic string, id cluster.TopicID, known []entry, reason string) error {
-	last := newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, 0)
+	last := s.newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, 0)
 	last.Topic = topic
 	isApplying := func(e entry) bool { return e.State == coord.UndoApplying }
 	var ended []entry

@@ -173,7 +173,7 @@ func (s *Service) settingsChange(ctx context.Context, w *settings.Write, default
 		}
 		before[key], after[key] = lookup(w.Before, key), change.Value
 	}
-	c.entry = newEntry(ctx, coord.UndoSettings, strings.Join(words, ", ")+" of "+thing, kept)
+	c.entry = s.newEntry(ctx, coord.UndoSettings, strings.Join(words, ", ")+" of "+thing, kept)
 	c.entry.Topic, c.entry.Before, c.entry.After, c.entry.Former = c.target.Topic, before, after, &former
 	return c
 }
@@ -278,7 +278,7 @@ func (s *Service) saveDeletions(ctx context.Context, losing map[string][]*commit
 			continue
 		}
 		c := &change{subject: topicSubject(ids[topic]), target: Target{Topic: topic},
-			entry: newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, kept)}
+			entry: s.newEntry(ctx, coord.UndoRecords, "delete records of topic "+topic, kept)}
 		c.entry.Topic = topic
 		for _, l := range logs {
 			c.items = append(c.items, startOf(l))

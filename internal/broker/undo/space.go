@@ -91,7 +91,7 @@ func (s *Service) candidates(v view, l *commitlog.Log) (list []retention.Candida
 	if spare.Uncompacted > 0 {
 		pieces = append(pieces, retention.Candidate{Reason: retention.Undo, Bytes: spare.Uncompacted, NewestMs: math.MaxInt64})
 	}
-	rank, nowMs := retention.Rank{Protected: s.wasProtected(l)}, s.o.Logs.AgeMillis()
+	rank, nowMs := retention.Rank{Protected: s.wasProtected(l)}, s.now().UnixMilli()
 	for _, c := range pieces {
 		keepers := t.keepers(partitionOf(l), l.Config(), claim{floor: c.End, start: l.LogStartOffset(), compaction: c.End == 0})
 		for _, e := range keepers {
@@ -185,7 +185,7 @@ func (s *Service) giveUpOf(ctx context.Context, e entry, topic string, claims ma
 		isFirst = d.Entries[at].Floors[id.String()] == nil
 		hasFloors = s.o.Versions().HasUndoFloors() && d.raiseFloors(at, claims)
 		if !hasFloors && d.Broker == "" {
-			d.purge(at, time.Now().UnixMilli())
+			d.purge(at, s.now().UnixMilli())
 		}
 		return nil
 	})

@@ -82,6 +82,9 @@ func New(o Options) *Service {
 	return s
 }
 
+// now returns the time for entries, which other brokers compare with their clocks.
+func (s *Service) now() time.Time { return s.o.Logs.Clock().Now() }
+
 func (s *Service) isOn() bool { return s.o.Versions().IsLikeKafka4() }
 
 // whyOff returns the reason why no entries are made, or "".
@@ -153,8 +156,8 @@ const textMax = 300
 func newID() string { return "u" + strings.ToLower(rand.Text()[:9]) }
 
 // newEntry returns an entry for the request of a context.
-func newEntry(ctx context.Context, kind coord.UndoKind, what string, kept time.Duration) coord.UndoEntry {
-	r, now := RequestOf(ctx), time.Now().UnixMilli()
+func (s *Service) newEntry(ctx context.Context, kind coord.UndoKind, what string, kept time.Duration) coord.UndoEntry {
+	r, now := RequestOf(ctx), s.now().UnixMilli()
 	return coord.UndoEntry{
 		ID: newID(), Kind: kind, State: coord.UndoOpen,
 		AtMs: now, LastMs: now, UntilMs: now + kept.Milliseconds(),

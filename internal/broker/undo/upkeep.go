@@ -39,7 +39,7 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		}
 		s.o.Logs.Failures().Note(upkeepTask, err)
-		next, cost := v.nextEnd(time.Now()), time.Since(began)
+		next, cost := v.nextEnd(s.now()), time.Since(began)
 		if v.stamp != seen { // the leaders may not have hidden the records yet
 			next, seen = time.Second, v.stamp
 		}

@@ -65,7 +65,9 @@ type Options struct {
 	FileMinISR int
 	// TrashRetention is how long a deleted topic can be restored, see SetTrashRetention.
 	TrashRetention time.Duration
-	Store          coord.Store
+	// Wall returns the time of day that deletions get, in milliseconds. It may be nil for that of the system.
+	Wall  func() int64
+	Store coord.Store
 	// Session is the session of the broker's registration when Run starts.
 	Session coord.Session
 	// Reregister opens a new session after the former one has expired, registers the broker under it and records the
@@ -148,7 +150,7 @@ func New(o Options) (*Driver, error) {
 		cfg: cfg, limits: limits, versions: VersionsFor(cfg.InterBrokerProtocol), store: o.Store, reregister: o.Reregister, dial: o.Dial,
 		beforeElection: o.BeforeElection, fileMinISR: o.FileMinISR,
 		log: o.Log, stateChange: newStateChangeLog(o.StateChange),
-		clock: clock.NewSteady(), queue: newEventQueue(limits.EventQueue), replies: newReplies(), status: newStatus(),
+		clock: clock.NewSteadyOf(o.Wall), queue: newEventQueue(limits.EventQueue), replies: newReplies(), status: newStatus(),
 	}
 	d.watches = newWatches(o.Store)
 	d.view.Store(newView(cluster.NoBroker))

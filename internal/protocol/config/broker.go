@@ -174,6 +174,7 @@ type Broker struct {
 	defaultsHeld  bool                  // see Dynamic.HoldDefaults
 	values        map[string]any        // parsed value of every key that is not null
 	topic         map[string]any        // parsed broker-wide value of every topic key
+	kept          keptByAll             // see Dynamic.ApplyPeers
 }
 
 // ControllerListener returns the listener for the controller's requests to brokers.
@@ -204,6 +205,7 @@ func (b *Broker) Explicit() map[string]string { return maps.Clone(b.explicit) }
 // LogConfig returns the configuration of a topic with the given settings on this broker.
 func (b *Broker) LogConfig(overrides map[string]string) *LogConfig {
 	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	b.kept.applyTo(c)
 	if b.defaultsHeld {
 		c.Delete, c.Compact, c.defaultsHeld = false, false, true
 	}

@@ -36,6 +36,7 @@ type brokerState struct {
 	all       map[string]string // cluster-wide
 	mine      map[string]string // of this broker
 	held      bool              // see HoldDefaults
+	peers     Peers
 	effective *Broker
 }
 
@@ -253,6 +254,7 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 	b.ClusterID, b.ID = s.static.ClusterID, s.static.ID
 	b.AdvertisedListeners = s.static.AdvertisedListeners
 	b.explicit = set
+	b.keepFor(s.peers, sharedIn(s.all))
 	if s.held {
 		b.defaultsHeld, b.UncleanLeaderElectionEnable = true, false
 		b.setLogDefaults()
@@ -262,7 +264,7 @@ func (s *brokerState) overlay() (*Broker, *Faults) {
 
 // differences returns the keys with different effective values.
 func differences(a, b *Broker) []string {
-	var out []string
+	out := keptDifferences(a, b)
 	for _, list := range [][]*Definition{brokerDefinitions, throttleKeys} {
 		for _, d := range list {
 			va, okA := a.Get(d.Name)
@@ -286,7 +288,7 @@ func differences(a, b *Broker) []string {
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }
 
 // synonymGroups are broker keys with the same meaning, by precedence (Kafka: DynamicBrokerConfig.brokerConfigSynonyms).

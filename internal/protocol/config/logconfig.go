@@ -48,6 +48,7 @@ type LogConfig struct {
 	DownConversion                       bool                 `key:"message.downconversion.enable" default:"true" is:"low" broker:"log.message.downconversion.enable" doc:"Whether batches are converted for consumers that do not know their format. If not, such consumers get UNSUPPORTED_VERSION."`
 	CompressionLevel                     int                  // of CompressionType, as record.Compression counts
 	Overrides                            map[string]string    // the topic's own settings as they were given
+	Others                               *Retention           // what the defaults of other brokers keep, if that is more
 	held                                 bool                 // see Dynamic.HoldTopic
 	defaultsHeld                         bool                 // see Dynamic.HoldDefaults
 }

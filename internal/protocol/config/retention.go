@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"klamm/internal/protocol/cluster"
 )
 
 // Retention has the settings of a topic that decide which records it keeps. Undo entries store it.
@@ -34,20 +36,30 @@ func (c *LogConfig) Retention() Retention {
 // IsRetentionUnknown reports whether the stored settings of the topic or of the brokers cannot be relied on.
 func (c *LogConfig) IsRetentionUnknown() bool { return c.held || c.defaultsHeld }
 
-// RetentionOf returns the retention of a topic with these settings of its own, even while the defaults are held.
+// RetentionOf returns what the cluster keeps of a topic with these settings, even while the defaults are held.
 func (b *Broker) RetentionOf(overrides map[string]string) Retention {
-	return buildLogConfig(effectiveTopic(b.topic, overrides), overrides).Retention()
+	c := buildLogConfig(effectiveTopic(b.topic, overrides), overrides)
+	if b.kept == (keptByAll{}) {
+		return c.Retention()
+	}
+	return b.kept.retention.AsDefaultOf(c)
 }
 
-// DefaultRetentionWith returns the default for topics if this broker, or all brokers, had these stored settings.
+// DefaultRetentionWith returns the default for topics if this broker, or all brokers, had these stored settings. It
+// leaves out the settings of other single brokers, because a request may shorten them all at the same time.
 func (d *Dynamic) DefaultRetentionWith(stored map[string]string, perBroker bool) Retention {
 	next, values := *d.current.Load(), maps.Clone(stored)
 	maps.DeleteFunc(values, func(key, _ string) bool { return !IsRetentionKey(key) })
 	values, _ = usable(values, perBroker)
-	if next.mine = nil; perBroker {
+	next.mine, next.peers = nil, Peers{}
+	if perBroker {
 		next.mine = values
 	} else {
 		next.all = values
+		for id, p := range d.Peers() {
+			next.peers[id] = p.WithStored(nil)
+		}
+		maps.DeleteFunc(next.peers, func(_ cluster.BrokerID, p Peer) bool { return p.File == nil })
 	}
 	effective, faults := next.overlay()
 	if faults != nil { // brokers do not apply such settings

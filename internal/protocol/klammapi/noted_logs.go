@@ -17,6 +17,8 @@ type NotedLogs struct {
 	OnlyCopy bool `json:"onlyCopy"`
 	// Tasks are the kinds of background tasks that have given up or keep failing.
 	Tasks []FailingTask `json:"tasks,omitempty"`
+	// Comparison has the clocks and defaults that differ between brokers.
+	Comparison Comparison `json:"comparison,omitzero"`
 }
 
 // FailingTask is a kind of background task, with the partitions or directories for which it fails and their errors.

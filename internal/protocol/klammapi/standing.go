@@ -14,7 +14,8 @@ type Standing struct {
 	Voters Voters `json:"voters"`
 }
 
-// ReadinessPath returns Broker, NotReady and Next of a Standing. A broker without metadata answers no other path.
+// ReadinessPath returns Broker, NotReady and Next of a Standing. A broker without metadata answers only this
+// path and ClockPath.
 const ReadinessPath = "/readiness"
 
 // CutOff reports whether the broker has lost the coordination store, so that its metadata is old.

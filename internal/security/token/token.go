@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
-	"klamm/internal/base/clock"
 	"klamm/internal/coord"
 	"klamm/internal/coord/notify"
 	"klamm/internal/security/sasl"
@@ -36,6 +35,8 @@ type Options struct {
 	CheckEvery  time.Duration // delegation.token.expiry.check.interval.ms
 	// IsController reports whether this broker is the controller, which removes expired tokens.
 	IsController func() bool
+	// AgeMillis returns the time for that removal, which a clock that is ahead must not cause.
+	AgeMillis func() int64
 	// Failures records the background tasks that fail. It may be nil.
 	Failures *background.Failures
 }
@@ -78,7 +79,6 @@ type Manager struct {
 	// refreshing is a lock that is held while nodes are read and applied, so that older content never replaces newer
 	// content. It is a channel because it is held during IO.
 	refreshing chan struct{}
-	age        *clock.Settled // for the removal of expired tokens, which a clock that is ahead must not cause
 }
 
 // entry is a token in memory, with the credentials that were computed so far.
@@ -89,7 +89,7 @@ type entry struct {
 
 // New returns a manager without tokens. Load reads them.
 func New(o Options, store coord.Store) *Manager {
-	m := &Manager{o: o, store: store, refreshing: make(chan struct{}, 1), age: clock.NewSettled(time.Time{}, func(time.Duration) {})}
+	m := &Manager{o: o, store: store, refreshing: make(chan struct{}, 1)}
 	m.mu.byID, m.mu.bySecret, m.mu.requested = map[string]*entry{}, map[[sha512.Size]byte]*entry{}, map[string]int{}
 	return m
 }
@@ -379,7 +379,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 func (m *Manager) removeExpired(ctx context.Context) {
-	now := m.age.Millis()
+	now := m.o.AgeMillis()
 	if !m.o.IsController() {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"klamm/internal/base/clock"
 	"klamm/internal/coord"
 	"klamm/internal/coord/memstore"
 	"klamm/internal/security/scram"
@@ -29,6 +30,7 @@ func inBubble(t *testing.T, test func(ctx context.Context, s coord.Store, contro
 		var running sync.WaitGroup
 		open := func(isController func() bool) *Manager {
 			m := New(Options{Log: slog.New(slog.DiscardHandler), Secret: "shared", MaxLifetime: 7 * 24 * time.Hour, RenewTime: 24 * time.Hour,
+				AgeMillis:  clock.NewSteady().Millis,
 				CheckEvery: time.Hour, IsController: isController}, engine.Client())
 			if err := errors.Join(m.EnsureRoots(ctx), m.Load(ctx)); err != nil {
 				t.Fatal(err)
@@ -92,6 +94,7 @@ func TestATokenWhoseNodeCannotBeReadIsKept(t *testing.T) {
 	var log strings.Builder
 	s := memstore.New().Client()
 	m := New(Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Secret: "shared", MaxLifetime: 7 * 24 * time.Hour, RenewTime: 24 * time.Hour,
+		AgeMillis:  clock.NewSteady().Millis,
 		CheckEvery: time.Hour, IsController: func() bool { return false }}, s)
 	if err := m.EnsureRoots(t.Context()); err != nil {
 		t.Fatal(err)

@@ -41,6 +41,7 @@ import (
 	"time"
 
 	"klamm/internal/base/background"
+	"klamm/internal/base/clock"
 	"klamm/internal/base/vfs"
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/cluster"
@@ -111,6 +112,7 @@ type Options struct {
 	FlushInterval              time.Duration
 	CheckpointInterval         time.Duration         // log.flush.offset.checkpoint.interval.ms
 	LogStartCheckpointInterval time.Duration         // log.flush.start.offset.checkpoint.interval.ms
+	Clock                      clock.Local           // of this machine
 	ProducerIDExpiration       func() time.Duration  // producer.id.expiration.ms
 	ProducerIDCheckInterval    time.Duration         // producer.id.expiration.check.interval.ms
 	CleanerEnable              bool                  // log.cleaner.enable

@@ -241,7 +241,7 @@ func (c *compaction) filter(b record.Batch) ([]byte, error) {
 	}
 	horizon := int64(-1)
 	if needsHorizon {
-		horizon = c.nowMs + c.cfg.DeleteRetention.Milliseconds()
+		horizon = c.log.m.age.Stamp() + c.cfg.DeleteRetention.Milliseconds() // nowMs may be far behind
 	}
 	return kept.build(b, horizon)
 }

@@ -44,8 +44,8 @@ type Manager struct {
 	// steady measures the inactivity of producers. With the wall clock, a jump forward would remove their state, and
 	// repeated batches would be written twice.
 	steady   clock.Steady
-	age      *clock.Settled // see AgeMillis
 	retainer Retainer
+	age      *clock.Compared // see AgeMillis
 	queue    workQueue
 	active   activeLogs
 	removal  removals
@@ -57,8 +57,11 @@ type Manager struct {
 // Millis returns the time of the clock that measures the inactivity of producers.
 func (m *Manager) Millis() int64 { return m.steady.Millis() }
 
-// AgeMillis returns the time of the clock for deletions by age; see clock.Settled.
+// AgeMillis returns the time of the clock for deletions by age; see clock.Compared.
 func (m *Manager) AgeMillis() int64 { return m.age.Millis() }
+
+// Clock returns the broker's clock for all that expires.
+func (m *Manager) Clock() *clock.Compared { return m.age }
 
 // DirStatus describes a log dir.
 type DirStatus struct {

@@ -34,7 +34,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 		o: o, log: o.Log, steady: clock.NewSteady(), topics: map[string][]*Log{}, ids: map[cluster.TopicID]int{}, withoutID: map[*Log]struct{}{},
 		logs: map[cluster.TopicPartition]*Log{}, futures: map[cluster.TopicPartition]*Log{}, preferred: map[cluster.TopicPartition]string{},
 	}
-	m.age = clock.NewSettled(lastWrite(o.Dirs), func(step time.Duration) {
+	m.age = clock.NewCompared(o.Clock, lastWrite(o.Dirs), func(step time.Duration) {
 		m.log.Warn("the clock of this machine was set forward. If it is wrong, set it back within a day: until then no records are deleted earlier because of it", "step", step)
 	})
 	m.files.max, m.files.open = o.MaxOpenFiles, map[*segmentFile]struct{}{}

@@ -20,6 +20,7 @@ import (
 type RescueTerms struct {
 	Settings  *config.LogConfig // nil if they are unknown
 	Protected bool
+	Holds     []retention.Hold
 }
 
 // rescueLog is a log that is not loaded. The age of a segment is that of its file until its turn comes.
@@ -27,6 +28,7 @@ type rescueLog struct {
 	rescueDir
 	retention.Log
 	topic string
+	holds []retention.Hold
 	done  bool // its oldest segment has to stay
 }
 
@@ -55,7 +57,7 @@ func (r *Rescue) RemoveExpired(termsOf func(topic string) RescueTerms) (topics [
 		}
 		segments, err := d.segments()
 		r.warn(err)
-		l := &rescueLog{rescueDir: d, topic: tp.Topic, Log: retention.Log{
+		l := &rescueLog{rescueDir: d, topic: tp.Topic, holds: slices.Concat(holds, terms.Holds), Log: retention.Log{
 			Segments: segments, Start: starts[d.Path][tp], HighWatermark: math.MaxInt64, End: math.MaxInt64,
 			Settings: terms.Settings.Retention(), NowMs: nowMs, Pressure: retention.Short,
 		}}
@@ -67,7 +69,7 @@ func (r *Rescue) RemoveExpired(termsOf func(topic string) RescueTerms) (topics [
 	for _, i := range retention.Choose(candidates, retention.Need{Pressure: retention.Short, Bytes: math.MaxInt64}) {
 		l := owners[i]
 		for !l.done && len(l.Segments) > 0 && l.Segments[0].Base < candidates[i].End && !r.enough() {
-			goes, err := l.judgeOldest(holds)
+			goes, err := l.judgeOldest(l.holds)
 			if goes {
 				topics = append(topics, l.topic)
 				r.log.Info("deleting an old segment, because the start needs its space", "partition", l.name,

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"klamm/internal/base/volume"
 	"klamm/internal/protocol/config"
@@ -34,7 +33,7 @@ type retained struct {
 
 func newRetentionCheck(l *Log) *retentionCheck {
 	return &retentionCheck{log: l, copied: l.hidden.copied.Load(), lowerings: l.hidden.lowerings.Load(),
-		start: l.start.Load(), cfg: l.cfg.Load(), nowMs: time.Now().UnixMilli()}
+		start: l.start.Load(), cfg: l.cfg.Load(), nowMs: l.m.age.Stamp()}
 }
 
 // isValid reports whether the check may still act. The caller holds the log's mutex.
@@ -66,6 +65,9 @@ func (c *retentionCheck) holds() []retention.Hold {
 	add(c.log.kept.Load(), retention.UnknownLog)
 	add(c.log.HasLostSegments(), retention.LostSegments)
 	add(c.cfg.IsRetentionUnknown(), retention.UnknownSettings)
+	if r := c.cfg.Others; r != nil {
+		holds = append(holds, retention.Hold{Reason: retention.OtherDefaults, Retention: *r})
+	}
 	return holds
 }
 

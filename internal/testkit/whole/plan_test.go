@@ -69,6 +69,8 @@ var choices = []choice{
 	{name: "isolation", fault: (*world).isolate, needsPeers: true},
 	{name: "cut-link", fault: (*world).cutLink, needsPeers: true},
 	{name: "lost-responses", fault: (*world).loseResponses},
+	{name: "wrong-clock", fault: (*world).missetClock, needsPeers: true},
+	{name: "other-default", fault: (*world).missetDefault, needsPeers: true},
 	{name: "store-down", fault: (*world).stopStore},
 	{name: "store-lossy", fault: (*world).loseStoreResponses},
 	{name: "bucket-down", fault: (*world).stopBucket},

@@ -181,6 +181,8 @@ type BrokerRemoval struct {
 	Trash     []TrashLoss `json:"trash"`     // deleted topics with copies on the broker
 	// HoldsVersion reports that the cluster's version waits for the broker, which last ran an older release.
 	HoldsVersion bool `json:"holdsVersion"`
+	// IsMember reports that it was not given up yet, so the others may keep records for its defaults and its clock.
+	IsMember bool `json:"isMember"`
 }
 
 // TrashLoss is a topic in the trash that will be restored without a broker.
@@ -228,10 +230,11 @@ func (c *Client) PlanBrokerRemoval(ctx context.Context, id int32) (*BrokerRemova
 		}
 	}
 	if v, err := c.ClusterVersion(ctx); err == nil { // older releases and Kafka have none
+		f.IsMember = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id })
 		f.HoldsVersion = slices.ContainsFunc(v.Brokers, func(b klammapi.BrokerVersion) bool { return b.ID == id && b.Supports < v.Newest().Supports })
 	}
 	if at < 0 {
-		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 && !f.HoldsVersion {
+		if len(f.Leftovers)+len(f.Trash)+len(f.Deletions) == 0 && !f.IsMember {
 			return nil, noBroker(id, all)
 		}
 		return f, nil
@@ -267,7 +270,7 @@ func (c *Client) Forget(ctx context.Context, f *BrokerRemoval) error {
 			return err
 		}
 	}
-	if len(f.Leftovers)+len(f.Trash) > 0 || f.HoldsVersion {
+	if len(f.Leftovers)+len(f.Trash) > 0 || f.IsMember {
 		if err := c.change(ctx, fmt.Sprintf("/brokers/%d/leftovers", f.Broker), nil); err != nil {
 			return err
 		}

@@ -112,6 +112,8 @@ tests:
     input_series:
       - {series: 'klamm_findings{cluster="a", code="broker-password-stale", severity="error"}', values: 1+0x30}
       - {series: 'klamm_findings{cluster="a", code="group-without-members", severity="warning"}', values: 1+0x30}
+      - {series: 'klamm_findings{cluster="a", code="clocks-differ", severity="warning"}', values: 1+0x30}
+      - {series: 'klamm_findings{cluster="a", code="defaults-differ", severity="warning"}', values: 1+0x30}
       - {series: 'klamm_findings{cluster="a", code="store-at-risk", severity="warning"}', values: _x25 1+0x5}
       - {series: 'klamm_findings{cluster="a", code="task-failing", severity="warning"}', values: 1+0x30}
     promql_expr_test:
@@ -119,6 +121,8 @@ tests:
         expr: *firing
         exp_samples:
           - {labels: '{alertname="KlammFinding", cluster="a", code="broker-password-stale"}', value: 1}
+          - {labels: '{alertname="KlammBrokersDiffer", cluster="a", code="clocks-differ"}', value: 1}
+          - {labels: '{alertname="KlammBrokersDiffer", cluster="a", code="defaults-differ"}', value: 1}
           - {labels: '{alertname="KlammWarning", cluster="a", code="group-without-members"}', value: 1}
 
   - name: disks

@@ -56,7 +56,7 @@ type Coordinator struct {
 func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.shards = shard.New(shard.Options{
-		Log: o.Log, Topic: cluster.GroupOffsetsTopic, Replicas: o.Replicas,
+		Log: o.Log, Topic: cluster.GroupOffsetsTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
 		LoadBufferSize: func() int { return o.Config.Broker().OffsetsLoadBufferSize },
 		TickInterval:   func() time.Duration { return o.Config.Broker().OffsetsRetentionCheckInterval },
 	}, c.newGroups)

@@ -111,6 +111,7 @@ func (s *groups) RunTimers() time.Duration {
 
 // Tick implements shard.Machine.
 func (s *groups) Tick() {
+	s.core.SetOffsetsRetention(s.c.o.Config.Broker().OffsetsRetention.Milliseconds())
 	s.step(group.ExpireOffsets{Behind: group.Time(s.BehindMs())})
 }
 

@@ -46,7 +46,7 @@ type Coordinator struct {
 func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.shards = shard.New(shard.Options{
-		Log: o.Log, Topic: cluster.ShareStateTopic, Replicas: o.Replicas,
+		Log: o.Log, Topic: cluster.ShareStateTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
 		LoadBufferSize: func() int { return o.Config.Broker().ShareState.LoadBufferSize },
 		TickInterval:   func() time.Duration { return o.Config.Broker().ShareState.PruneInterval },
 	}, func(s *shard.Shard) *machine { return &machine{Shard: s, c: c, core: state.New()} })

@@ -86,7 +86,7 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.markers = newMarkerSender(c)
 	c.shards = shard.New(shard.Options{
-		Log: o.Log, Topic: cluster.TransactionStateTopic, Replicas: o.Replicas,
+		Log: o.Log, Topic: cluster.TransactionStateTopic, Replicas: o.Replicas, Clock: o.Replicas.Clock,
 		LoadBufferSize: func() int { return o.Config.Broker().TransactionStateLogLoadBufferSize },
 		TickInterval:   func() time.Duration { return o.Config.Broker().TransactionRemoveExpiredInterval },
 	}, c.newIDs)

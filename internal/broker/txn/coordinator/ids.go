@@ -95,6 +95,7 @@ func (s *ids) RunTimers() time.Duration {
 
 // Tick implements shard.Machine.
 func (s *ids) Tick() {
+	s.core.SetExpiration(s.c.o.Config.Broker().TransactionalIDExpiration.Milliseconds())
 	s.step(txn.Expire{Behind: txn.Time(s.BehindMs())})
 }
 
