@@ -459,6 +459,9 @@ func (f *fetcher) take(part *followed, asked *FetchPartition, got *kmsg.FetchRes
 	switch {
 	case errors.Is(err, errNotFollowing):
 		return // a request of the controller is removing the partition from this fetcher
+	case errors.Is(err, errMissedCompaction):
+		f.copyAgain(part, err)
+		return
 	case errors.Is(err, errMovedOn):
 		f.catchUp(part)
 		return

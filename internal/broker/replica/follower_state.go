@@ -210,9 +210,17 @@ func (p *Partition) appendAsFollower(asked *FetchPartition, got *kmsg.FetchRespo
 		return info, errMovedOn // also without records: they would leave a hole behind a truncated log
 	}
 	if len(got.RecordBatches) > 0 {
+		if err := p.checkOriginLocked(got.RecordBatches); err != nil {
+			return info, err
+		}
 		if info, err = p.appendFetchedLocked(got.RecordBatches); err != nil {
 			return info, err
 		}
+	}
+	// A new leader's high watermark may be an old one, which counts only with all records of earlier epochs.
+	if p.origin.state != caughtUp && log.LogEndOffset() >= got.HighWatermark &&
+		(len(got.RecordBatches) == 0 || info.LastLeaderEpoch == asked.CurrentLeaderEpoch) {
+		p.origin.state = caughtUp
 	}
 	if _, err = log.SetHighWatermark(got.HighWatermark); err != nil {
 		return info, err

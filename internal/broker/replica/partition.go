@@ -59,6 +59,7 @@ type Partition struct {
 	// fetchedFor is the entry of the fetcher that has the partition now. An earlier fetcher may still wait for the
 	// offset at which to truncate the log, which may contain acknowledged records by then. Guarded by following.
 	fetchedFor *followed
+	origin     origin // guarded by following
 	// followers has one entry per other replica while this broker leads. The list is replaced while mu is held for
 	// writing. Its entries change under this lock while mu is held for reading.
 	followers struct {

@@ -49,12 +49,16 @@ func (f *fetcher) truncate(part *followed, leader EpochEndOffset) {
 		if offset < log.HighWatermark() {
 			f.m.log.Warn("truncating a log below its high watermark: its leader has other records from there on", "topic", part.tp.Topic, "partition", part.tp.Partition, "offset", offset, "high_watermark", log.HighWatermark())
 		}
-		if cut, err = log.TruncateTo(offset); err != nil {
+		if cut, err = truncateFollower(log, offset); err != nil {
 			return err
 		}
 		offset, last = log.LogEndOffset(), f.lastEpoch(log)
 		return nil
 	})
+	if errors.Is(err, errLostSuccessors) {
+		f.copyAgain(part, err)
+		return
+	}
 	if errors.Is(err, errNotFollowing) {
 		return
 	}
@@ -215,13 +219,17 @@ func (f *fetcher) restart(ctx context.Context, part *followed) {
 	err = part.p.asFollower(part, func(log *commitlog.Log) (err error) {
 		switch own := log.LogEndOffset(); {
 		case end < own:
-			_, err = log.TruncateTo(end)
+			_, err = truncateFollower(log, end)
 		case start > own:
 			err = log.TruncateFullyAndStartAt(start)
 		}
 		offset, last = log.LogEndOffset(), f.lastEpoch(log)
 		return err
 	})
+	if errors.Is(err, errLostSuccessors) {
+		f.copyAgain(part, err)
+		return
+	}
 	if errors.Is(err, errNotFollowing) {
 		return
 	}

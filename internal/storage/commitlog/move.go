@@ -72,6 +72,10 @@ func (mv *Move) align() error {
 	if start := mv.from.Floor(); mv.to.Floor() > start {
 		return mv.to.TruncateFullyAndStartAt(start) // only the copy's new start has survived the crash
 	}
+	if end := mv.to.LogEndOffset(); end > mv.to.Floor() && end < mv.from.CompactedBelow() {
+		// While the copy's dir was offline, the log may have lost tombstones for the values in the copy.
+		return mv.to.TruncateFullyAndStartAt(mv.from.Floor())
+	}
 	if end := mv.from.LogEndOffset(); mv.to.LogEndOffset() > end {
 		if _, err := mv.to.TruncateTo(end); err != nil {
 			return err

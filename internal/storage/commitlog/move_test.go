@@ -454,3 +454,25 @@ func TestCompactionWaitsForAMove(t *testing.T) {
 		t.Error("not compacted after the move")
 	}
 }
+
+func TestAMoveBeginsAgainIfItsLogWasCompactedMeanwhile(t *testing.T) {
+	b := newBroker(t, vfs.NewMem(), vfs.NewMem())
+	b.cfg.SegmentBytes, b.cfg.Compact = 500, true
+	b.open()
+	l := b.log("t", 0)
+	for range 10 {
+		mustAppend(t, l, batchOf(2, 100, nowMs))
+	}
+	l.MaybeIncrementHighWatermark(20)
+	mv := b.startMove(l)
+	if _, _, err := mv.Step(1); err != nil || mv.to.LogEndOffset() == 0 {
+		t.Fatalf("nothing was copied: %v", err)
+	}
+	job, err := newCleanJob(l, b.cfg, nowMs) // as if the copy's dir were offline
+	if err := errors.Join(err, job.run(t.Context(), 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	if end := b.startMove(l).to.LogEndOffset(); end != 0 {
+		t.Errorf("the copy continues at offset %d", end)
+	}
+}

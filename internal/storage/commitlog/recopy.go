@@ -1,0 +1,26 @@
+package commitlog
+
+// TruncateForNewCopy empties a follower's log, which compaction may have made different from its leader's. The log is
+// no longer Complete. With setAside, the records stay on the disk for a while if there is space, because the leader may
+// have lost some of them.
+func (l *Log) TruncateForNewCopy(why string, setAside bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.learn(isInDoubt)
+	if err := l.dir.enter([]*Log{l}); err != nil {
+		return err
+	}
+	floor, list := l.Floor(), *l.segments.Load()
+	if err := l.lowerRecoveryPoint(list[0].base); err != nil {
+		return l.ioError(err)
+	}
+	if setAside && l.hasSpaceForCopy(list, nil) {
+		if err := l.setAside(cutOff{why: why, offset: list[0].base, rest: list}); err != nil {
+			return l.ioError(err)
+		}
+	}
+	return l.ioError(l.restartLocked(floor))
+}
