@@ -58,6 +58,13 @@ func (n LogNotes) Report(sees func(topic string) bool) klammapi.NotedLogs {
 			out.Blocked.Add(l.TopicPartition().String(), fmt.Sprintf("a record before offset %d has the time %s",
 				b.End, time.UnixMilli(b.TimestampMs).UTC().Format(time.RFC3339)))
 		}
+		if held, tp := n.Logs.Retainer().HeldTombstones(l), l.TopicPartition(); held > 0 && sees(tp.Topic) {
+			p, _ := image.Partition(tp)
+			behind := slices.IndexFunc(p.Replicas, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) })
+			if behind >= 0 && p.Leader == n.Broker {
+				out.Tombstones.Add(tp.String(), fmt.Sprintf("%d tombstones and markers wait for broker %d", held, p.Replicas[behind]))
+			}
+		}
 	}
 	out.Tasks = failingTasks(n.Logs.Failures().Lasting(), sees)
 	evidence, topic := n.OlderStore()
@@ -92,8 +99,9 @@ func (s *Server) notedLogs(r *request) (any, error) { return s.noted(r.Sees, r.S
 func (s *Server) noted(sees, seesGroup func(string) bool) klammapi.NotedLogs {
 	out := s.Notes.Report(sees)
 	out.Comparison = s.Comparison()
-	out.Unread = s.Undo.Unread(func(_ acl.Operation, t acl.ResourceType, name string) bool {
+	caller := func(_ acl.Operation, t acl.ResourceType, name string) bool {
 		return t == acl.Cluster || t == acl.Topic && sees(name) || t == acl.Group && seesGroup(name)
-	})
+	}
+	out.Unread, out.Endangered = s.Undo.Unread(caller), s.Undo.Endangered(caller)
 	return out
 }

@@ -52,6 +52,7 @@ var requests = []row{
 	{web, "/topics", anyClient, (*Server).topics, "topics and their partitions"},
 	{web, "/topics/{topic}", anyClient, (*Server).topic, "a topic and its partitions"},
 	{kafka, "/topics/{topic}/writers", describesTopic, (*Server).writers, "the clients that have written to a topic"},
+	{kafka, "/topics/{topic}/retention", describesTopic, (*Server).retentionReasons, "why a topic still has its records"},
 	{kafka, "/partitions", anyClient, (*Server).partitions, "the numbers of partitions"},
 	{kafka, "/waiting/{broker}", anyClient, (*Server).waiting, "the partitions that wait for a broker"},
 	{kafka, "/storage", describesCluster, (*Server).storage, "log dirs and largest partitions"},

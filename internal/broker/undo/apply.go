@@ -104,7 +104,10 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 	for _, change := range back.Changes {
 		r.Effects = append(r.Effects, describe(change))
 	}
-	r.Notes = s.limitsOf(c, v, e, after)
+	r.Notes = s.limitsOf(v, e, after)
+	if len(r.Lost) > 0 {
+		r.Notes = append(r.Notes, r.LossNote())
+	}
 	for _, later := range entries[1:] {
 		r.Also = append(r.Also, s.describe(c, later))
 	}
@@ -138,7 +141,7 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 }
 
 // limitsOf says which records an undo that leads to some settings does not bring back.
-func (s *Service) limitsOf(c Caller, v view, e entry, after map[string]string) (notes []string) {
+func (s *Service) limitsOf(v view, e entry, after map[string]string) (notes []string) {
 	entity := s.entityOf(e)
 	if e.Former != nil && s.keepsLess(entity, after, *e.Former) {
 		notes = append(notes, "The brokers' default retention is shorter than it was, and still applies to these records.")
@@ -147,9 +150,6 @@ func (s *Service) limitsOf(c Caller, v view, e entry, after map[string]string) (
 	if e.Former != nil && cfg.Retention().CompactsMore(*e.Former) &&
 		cfg.MaxCompactionLag.Milliseconds() < e.UntilMs {
 		notes = append(notes, "Compaction has not waited for records older than max.compaction.lag.ms. Those do not return.")
-	}
-	if lost := s.givenUp(c, e); len(lost) > 0 {
-		notes = append(notes, "A full disk has removed the oldest hidden records, which do not return: "+klammapi.Some(lost)+".")
 	}
 	for p := range v.targets(e) {
 		if _, exists := s.o.Topics.Image().TopicName(p.topic); !exists {

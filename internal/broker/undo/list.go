@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"klamm/internal/base/volume"
 	"klamm/internal/coord"
 	"klamm/internal/protocol/cluster"
 	"klamm/internal/protocol/klammapi"
@@ -166,6 +167,10 @@ func (s *Service) describe(c Caller, e entry) klammapi.UndoEntry {
 		What: e.What, Group: e.of.Group, Until: time.UnixMilli(e.UntilMs), State: string(e.State)}
 	out.Topic, _ = s.topicOf(e)
 	out.Unread = slices.DeleteFunc(slices.Clone(e.Unread), func(g string) bool { return !c(acl.Describe, acl.Group, g) })
+	out.Lost = s.givenUp(c, e)
+	if s.isCrowded(e) {
+		out.CrowdedOn = []int32{int32(s.o.Broker)}
+	}
 	if !e.Kind.OfRecords() {
 		out.Count = int64(e.Items)
 	}
@@ -199,4 +204,52 @@ func (s *Service) givenUp(c Caller, e entry) (ranges []string) {
 	}
 	slices.Sort(ranges)
 	return ranges
+}
+
+// isCrowded reports whether a volume of this broker needs the space of an entry's records, or will soon. Until a change
+// of settings has hidden any, it may concern whole logs.
+func (s *Service) isCrowded(e entry) bool {
+	isThreatened := func(v *volume.Volume, bytes int64) bool {
+		facts := v.Status().Facts
+		facts.Trash = max(facts.Trash, bytes)
+		return bytes > 0 && volume.Threatens(facts, v.Settings())
+	}
+	isNearLimit := func(v *volume.Volume) bool { return isThreatened(v, volume.Unlimited) }
+	if e.State != coord.UndoOpen || !e.Kind.OfRecords() || !slices.ContainsFunc(s.o.Logs.Volumes(), isNearLimit) {
+		return false
+	}
+	atStake := map[*volume.Volume]int64{}
+	for p := range e.of.starts[e.ID] {
+		if l := s.logOf(p); l != nil {
+			from, _ := e.start(p)
+			atStake[l.Volume()] += max(l.SizeBelow(l.LogStartOffset())-l.SizeBelow(from), 0)
+		}
+	}
+	if e.Parts == 0 {
+		for _, l := range s.logsOf(e) {
+			atStake[l.Volume()] += l.Size()
+		}
+	}
+	for v, bytes := range atStake {
+		if isThreatened(v, bytes) {
+			return true
+		}
+	}
+	return false
+}
+
+// Endangered returns the open entries whose space this broker needs, as of the last upkeep. The controller's broker adds
+// those that have lost records. The Service may be nil.
+func (s *Service) Endangered(c Caller) (out []klammapi.UndoEntry) {
+	if s == nil {
+		return nil
+	}
+	for e := range s.journal.known().all {
+		hasLost := e.State == coord.UndoOpen && len(s.givenUp(c, e)) > 0 && s.o.IsController()
+		if (hasLost || s.isCrowded(e)) && s.sees(c, e) {
+			out = append(out, s.describe(c, e))
+		}
+	}
+	slices.SortFunc(out, func(a, b klammapi.UndoEntry) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.ID, b.ID)) })
+	return out
 }

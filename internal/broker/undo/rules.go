@@ -290,7 +290,7 @@ func (e entry) former(cfg *config.LogConfig) (r config.Retention, ok bool) {
 func (t topicState) terms(p partition, cfg *config.LogConfig) commitlog.Terms {
 	terms := commitlog.Terms{Erases: t.erases}
 	for _, e := range t.entries {
-		h := retention.Hold{Reason: retention.Undo, Detail: e.ID, From: math.MaxInt64, Retention: cfg.Retention(),
+		h := retention.Hold{Reason: retention.Undo, From: math.MaxInt64, Retention: cfg.Retention(),
 			Rank: retention.Rank{SinceMs: e.AtMs}}
 		from, hides := e.start(p)
 		if hides {

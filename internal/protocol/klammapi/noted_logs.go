@@ -9,6 +9,10 @@ type NotedLogs struct {
 	Stray  NotedDirs `json:"stray"` // other logs without an assignment
 	// Blocked are the partitions whose retention waits for a timestamp in the future.
 	Blocked NotedDirs `json:"blocked,omitzero"`
+	// Tombstones are the partitions that keep theirs for a replica outside the ISR.
+	Tombstones NotedDirs `json:"tombstones,omitzero"`
+	// Endangered are the changes whose hidden records give way to a full disk, the oldest first.
+	Endangered []UndoEntry `json:"endangered,omitempty"`
 	// Unread are the changes that have hidden records from groups. Only the controller's broker reports them.
 	Unread []UndoEntry `json:"unread,omitempty"`
 	// OlderStore is the evidence that the coordination store was older than the logs; "" for none.

@@ -1,6 +1,10 @@
 package klammapi
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // UndoEntry is a change that can be undone.
 type UndoEntry struct {
@@ -22,6 +26,27 @@ type UndoEntry struct {
 	State string `json:"state" col:"STATE,wide"`
 	// Unread has groups whose committed offsets were below hidden records.
 	Unread []string `json:"unread,omitempty"`
+	// CrowdedOn has the brokers whose disks need the space of the hidden records, or will soon.
+	CrowdedOn []int32 `json:"crowdedOn,omitempty"`
+	// Lost names the hidden records that full disks have removed.
+	Lost []string `json:"lost,omitempty"`
+}
+
+// LossNote returns a sentence about Lost, which must not be empty.
+func (e UndoEntry) LossNote() string {
+	return "A full disk has removed the oldest hidden records, which do not return: " + Some(e.Lost) + "."
+}
+
+// Warnings says why an undo may not bring back all records until the entry ends.
+func (e UndoEntry) Warnings() (sentences []string) {
+	if len(e.Lost) > 0 {
+		sentences = append(sentences, e.LossNote())
+	}
+	if len(e.CrowdedOn) > 0 {
+		sentences = append(sentences, fmt.Sprintf("The undo may not last: a disk of broker %d is almost full, and removes "+
+			"the oldest hidden records when it needs their space.", slices.Min(e.CrowdedOn)))
+	}
+	return sentences
 }
 
 // OfRecords reports whether the change hides records of a topic that still exists.

@@ -25,9 +25,12 @@ func (r *Retainer) relieve(ctx context.Context, v *volume.Volume) {
 			candidates, owners = append(candidates, candidate), append(owners, c)
 		}
 	}
-	s := v.Refresh()
+	// Without the store, the volume only takes what it needs to work, whatever the limit of the trash is.
+	settings := v.Settings()
+	settings.TrashPercent = 100
+	s := volume.Judge(v.Refresh().Facts, settings)
 	floors := map[*retentionCheck]int64{}
-	for _, i := range retention.Choose(candidates, retention.Need{Pressure: PressureOf(s.Verdict), Bytes: s.Shortfall}) {
+	for _, i := range retention.Choose(candidates, retention.Need{Pressure: PressureOf(s), Bytes: s.Shortfall}) {
 		floors[owners[i]] = candidates[i].End
 	}
 	for _, c := range yielding {

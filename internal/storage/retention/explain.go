@@ -15,12 +15,13 @@ type Explanation struct {
 	ExpiresMs int64
 }
 
-// Effect is what a hold keeps.
+// Effect is what the holds with one reason keep.
 type Effect struct {
-	Hold
-	Records    bool  // hidden or expired ones
-	Bytes      int64 // of the whole segments among them
-	Compaction bool  // it waits
+	Reason     Reason
+	Detail     string // of the first
+	Records    bool   // hidden or expired ones
+	Bytes      int64  // of the whole segments among them
+	Compaction bool   // it waits
 	Tombstones bool
 }
 
@@ -41,10 +42,14 @@ const (
 // Explain returns the reasons behind the verdict of Judge.
 func Explain(l Log, holds []Hold) (x Explanation) {
 	for i, h := range holds {
-		// Two holds can keep the same records, and a hold can need another one to keep any.
-		e := Effect{Hold: h}
-		e.add(l, nil, []Hold{h})
-		e.add(l, slices.Delete(slices.Clone(holds), i, i+1), holds)
+		isAlike := func(o Hold) bool { return o.Reason == h.Reason }
+		if slices.ContainsFunc(holds[:i], isAlike) {
+			continue
+		}
+		// Two reasons can keep the same records, and one can need another to keep any.
+		e := Effect{Reason: h.Reason, Detail: h.Detail}
+		e.add(l, nil, slices.DeleteFunc(slices.Clone(holds), func(o Hold) bool { return !isAlike(o) }))
+		e.add(l, slices.DeleteFunc(slices.Clone(holds), isAlike), holds)
 		// Without the settings, nobody knows which records they would remove.
 		e.Records = e.Records || h.Reason == UnknownSettings
 		if e.Records || e.Compaction || e.Tombstones {

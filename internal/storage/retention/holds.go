@@ -103,7 +103,7 @@ func (r Reason) Why() string { return r.rule().why }
 // Hold is a reason that applies to one log. With only a Reason, it keeps all that its row names.
 type Hold struct {
 	Reason Reason
-	Detail string // for people, such as the id of an undo entry
+	Detail string // for people, such as the broker that is behind
 
 	// From is the first hidden offset to keep.
 	From int64

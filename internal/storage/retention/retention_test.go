@@ -110,7 +110,7 @@ func TestOneEntryKeepsFromTheRetentionWhatAnotherHasHidden(t *testing.T) {
 	if v := Judge(l, holds); v.Floor != 0 {
 		t.Errorf("the floor is %d", v.Floor)
 	}
-	if x := Explain(l, holds); len(x.Holds) != 2 || x.Holds[0].Bytes != 200 || x.Holds[1].Bytes != 600 {
+	if x := Explain(l, holds); len(x.Holds) != 1 || x.Holds[0].Bytes != 600 {
 		t.Errorf("the explanation is %+v", x)
 	}
 }

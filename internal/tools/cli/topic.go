@@ -123,6 +123,15 @@ func showTopic(in *input) (*result, error) {
 	if t.Keeps != "" {
 		add("retention", t.Keeps)
 	}
+	t.Retained = in.client.RetentionReasons(in, t.Name, t.Partitions)
+	for _, reason := range t.Retained {
+		label, text := "oldest", ops.RetentionScope(reason, in.Now())
+		if reason.Held {
+			label, text = "held", text+" See: "+reason.Next
+		}
+		add(label, reason.Text)
+		add("", text)
+	}
 	if t.Protected {
 		add("protected", "nobody can delete it")
 	}

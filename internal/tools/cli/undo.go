@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -54,6 +55,12 @@ func listUndoable(in *input) (*result, error) {
 		r.tail = []string{"Only deleted topics are kept now. " + list.Off}
 	case list.KeptMs == 0:
 		r.tail = []string{"Changes are final here. To keep later ones: klamm config set brokers log.trash.retention.ms=1d"}
+	}
+	for _, e := range slices.Backward(list.Entries) { // the oldest gives way first
+		if warnings := e.Warnings(); len(warnings) > 0 {
+			r.tail = append(r.tail, e.ID+": "+strings.Join(warnings, " "))
+			break
+		}
 	}
 	return r, nil
 }
@@ -191,6 +198,7 @@ func (in *input) withUndo(r *result, e *ops.UndoEntry) *result {
 	}
 	command := in.wayBack(cmp.Or(e.Topic, e.Group), shell.Command("klamm undo apply", e.ID))
 	r.tail = append(r.tail, fmt.Sprintf("Undo within %s: %s", in.left(e.Until), command))
+	r.tail = append(r.tail, e.Warnings()...)
 	if e.OfRecords() {
 		r.tail = append(r.tail, "The space of deleted records returns then, or when a disk needs it. Free it now: "+
 			shell.Command("klamm undo purge", e.ID))

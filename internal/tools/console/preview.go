@@ -101,15 +101,17 @@ func changeSetting(r *request, form url.Values) (string, string, error) {
 	if _, err := r.client.ChangeSettings(r, t, set, unset, false); err != nil {
 		return "", "", err
 	}
+	told := []string{fmt.Sprintf("%s is %s now, it was %s.", c.Key, settingText(c.Key, c.Value), settingText(c.Key, c.Was))}
 	if e := r.client.EntrySince(r, outlook, "settings", ""); e != nil {
 		r.undo = note{Preview: entryAddress(e.ID, "apply")}
+		told = append(told, e.Warnings()...)
 	} else if c.Was != ops.HiddenValue {
 		r.undo = note{Undo: "/settings", Fields: map[string]string{"of": t.String(), "key": c.Key}}
 		if c.WasOwn {
 			r.undo.Fields["value"] = c.Was
 		}
 	}
-	return fmt.Sprintf("%s is %s now, it was %s.", c.Key, settingText(c.Key, c.Value), settingText(c.Key, c.Was)), settingsAddress(t), nil
+	return strings.Join(told, " "), settingsAddress(t), nil
 }
 
 // quotaChange is the change of one limit of a client. 0 stands for no limit.

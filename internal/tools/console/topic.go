@@ -34,9 +34,13 @@ type topicPage struct {
 	Since    time.Time     // of the first of them
 	Timeline *ops.Timeline // nil if the topic is empty
 	Undoable bool          // it has deleted records and undo entries
+	Reasons  []retentionReason
 	Problem  string
 	Command  string
 }
+
+// retentionReason says why records are still there.
+type retentionReason struct{ Text, Scope, Next string }
 
 // message is a record as shown on the page: text, shortened if it is long.
 type message struct {
@@ -142,6 +146,10 @@ func (p *topicPage) fillTab(r *request, name string) (err error) {
 	switch p.Tab {
 	case "messages":
 		err = p.readMessages(r, name)
+	case "partitions":
+		for _, reason := range r.client.RetentionReasons(r, name, p.Partitions) {
+			p.Reasons = append(p.Reasons, retentionReason{reason.Text, ops.RetentionScope(reason, r.o.Now()), reason.Next})
+		}
 	case "settings":
 		p.Command = shell.Command("klamm config describe", "topic/"+name)
 		together(func() { p.Settings, err = r.client.TopicSettings(r, name) }, func() { p.Changes, _ = r.changesOf(name) })

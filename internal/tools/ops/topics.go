@@ -202,6 +202,8 @@ type TopicReport struct {
 	Partitions []Partition       `json:"partitions"`
 	// Writers are the last clients that have written to the topic since the brokers started, the latest first.
 	Writers []klammapi.Writer `json:"writers,omitempty"`
+	// Retained says why records are still there. Only topic describe asks for it.
+	Retained klammapi.RetentionReasons `json:"retained,omitempty"`
 	// LacksReaders reports that some groups could not be read.
 	LacksReaders bool `json:"lacksReaders,omitempty"`
 

@@ -78,13 +78,14 @@ func (c *Client) countEntries(ctx context.Context, q klammapi.UndoRequest, entri
 		answers, _ := askAllUndo[klammapi.UndoList](ctx, c, "/undo", q)
 		for _, some := range answers {
 			for _, e := range some.Entries {
-				sums[e.ID] = UndoEntry{Count: sums[e.ID].Count + e.Count, Bytes: sums[e.ID].Bytes + e.Bytes}
+				sums[e.ID] = UndoEntry{Count: sums[e.ID].Count + e.Count, Bytes: sums[e.ID].Bytes + e.Bytes,
+					CrowdedOn: append(sums[e.ID].CrowdedOn, e.CrowdedOn...)}
 			}
 		}
 	}
 	for _, e := range entries {
 		if sum, ok := sums[e.ID]; ok && e.OfRecords() {
-			e.Count, e.Bytes = sum.Count, sum.Bytes
+			e.Count, e.Bytes, e.CrowdedOn = sum.Count, sum.Bytes, slices.Sorted(slices.Values(sum.CrowdedOn))
 		}
 		e.Returns = returns(*e)
 	}
@@ -168,6 +169,7 @@ func (c *Client) EntrySince(ctx context.Context, o Outlook, kind, group string) 
 		isOld := slices.ContainsFunc(o.before, func(b UndoEntry) bool { return b.ID == e.ID && b.Until.Equal(e.Until) })
 		// A deletion of records can join an entry without changing it.
 		if e.Kind == kind && e.Topic == o.topic && e.Group == group && (!isOld || kind == "records" && o.Kept > 0) {
+			c.countEntries(ctx, klammapi.UndoRequest{ID: e.ID}, []*UndoEntry{&e})
 			return &e
 		}
 	}

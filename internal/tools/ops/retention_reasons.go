@@ -1,0 +1,69 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"klamm/internal/protocol/klammapi"
+)
+
+// RetentionReasons asks the in-sync replicas of a topic why they still have its records. It leaves out brokers that
+// do not respond, as Kafka's do not.
+func (c *Client) RetentionReasons(ctx context.Context, topic string, partitions []Partition) klammapi.RetentionReasons {
+	ctx, cancel := c.soon(ctx)
+	defer cancel()
+	brokers := map[int32]bool{}
+	for _, p := range partitions {
+		for _, id := range p.InSync {
+			if p.Leader >= 0 {
+				brokers[id] = true
+			}
+		}
+	}
+	var mu sync.Mutex
+	all := klammapi.RetentionReasons{}
+	req := klammapi.Request{Path: "/topics/" + topic + "/retention"}
+	c.askConcurrently(ctx, slices.Sorted(maps.Keys(brokers)), req, func(_ int32, answer func(any) error) {
+		var some klammapi.RetentionReasons
+		if answer(&some) != nil {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, r := range some {
+			all.Add(r)
+		}
+	})
+	all.Sort()
+	return all
+}
+
+// RetentionScope says which replicas a reason concerns, with their size or their time.
+func RetentionScope(r klammapi.RetentionReason, now time.Time) string {
+	text := numbered("Partition", r.Partitions)
+	if r.Held {
+		text += " on " + numbered("broker", r.Brokers)
+	}
+	if r.Bytes > 0 {
+		text += ": " + r.Bytes.String()
+	}
+	if r.Expires.After(now) {
+		text += ": in " + Duration(r.Expires.Sub(now)) + " at the earliest"
+	}
+	return text + "."
+}
+
+func numbered(thing string, numbers []int32) string {
+	words := make([]string, len(numbers))
+	for i, n := range numbers {
+		words[i] = fmt.Sprint(n)
+	}
+	if len(numbers) > 1 {
+		thing += "s"
+	}
+	return thing + " " + klammapi.Some(words)
+}
