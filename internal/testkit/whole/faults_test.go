@@ -21,7 +21,6 @@ func (w *world) cause(name string, fault func(*world)) {
 	w.calmly(func() {
 		w.note("fault: %s", name)
 		w.faults.Add(1)
-		defer time.AfterFunc(tombstoneRetention, func() { w.hadLongFault.Store(true) }).Stop()
 		fault(w)
 		w.awaitRecovery()
 	})
@@ -241,10 +240,13 @@ func (w *world) hangDisk() {
 	m.allDisks()[i].set(diskWorks)
 }
 
-// fillDisks lets another program fill the disks of some brokers: beyond the limit of the trash, below the floor, or to
-// the last byte.
+// trashLimit is the free space below which the trash gives way with the setting strict-trash.
+const trashLimit = diskBytes * 15 / 100
+
+// fillDisks lets another program fill the disks of some brokers: just or well beyond the limit of the trash, below
+// the floor, or to the last byte.
 func (w *world) fillDisks() {
-	all, leave := w.shuffledBrokers(), oneOf([]int64{diskBytes / 10, 1 << 20, 0})
+	all, leave := w.shuffledBrokers(), oneOf([]int64{trashLimit - 1000, diskBytes / 10, 1 << 20, 0})
 	w.lastFullDisk.set(time.Now().Add(time.Hour))
 	for _, m := range all[:1+rand.N(len(all))] {
 		w.note("  the disks of broker %d have %d bytes left", m.id, leave)

@@ -13,7 +13,6 @@ var strictFlag = flag.Bool("whole.strict", false, "let the known bugs fail the t
 type bug string
 
 const (
-	missedTombstone     bug = "a replica that was away during a compaction misses tombstones and transaction markers"
 	orphanedTransaction bug = "after a power cut of all brokers, a transaction hangs or its records become committed"
 	groupBeyondEnd      bug = "after a power cut of all brokers, a group skips later records"
 	silentLoss          bug = "after a power cut of all brokers, the doctor reports no loss"
@@ -27,9 +26,6 @@ var knownBugs = []struct {
 	kinds []violationKind
 	when  func(*world) bool
 }{
-	{missedTombstone, []violationKind{revivedKey, uncommitted, unreadable, lost}, func(w *world) bool {
-		return w.plan.compacts() && w.hadLongFault.Load()
-	}},
 	{orphanedTransaction, []violationKind{unreadable, uncommitted}, afterBlackout},
 	{orphanedTransaction, []violationKind{stuck, falseFinding}, func(w *world) bool { // the backup, or a merge
 		return afterBlackout(w) && waitsForTransaction.Match(w.log.Bytes())

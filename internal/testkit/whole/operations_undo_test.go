@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"klamm/internal/coord"
 	"klamm/internal/protocol/klammapi"
 	"klamm/internal/tools/ops"
 )
@@ -60,12 +61,41 @@ func (t *topic) undoRecords(since time.Time) (undone bool) {
 	if t.w.lastFullDisk.after(since) {
 		t.w.calmly(func() {
 			t.w.command("read the audit log", func(ctx context.Context, tools *ops.Client) error {
-				undone = !t.gaveWay(ctx, tools, since)
+				undone = !t.gaveWay(ctx, tools, since) || len(t.givenUp(since)) > 0
 				return nil
 			})
 		})
 	}
 	return undone
+}
+
+// givenUp returns the floors that full disks have put into the topic's entries since a time, or nil if one is purged.
+func (t *topic) givenUp(since time.Time) map[int32]int64 {
+	node, err := t.w.store.engine.Client().Get(t.w.ctx, coord.UndoPath+"/topic-"+t.id.String())
+	if err != nil {
+		return nil
+	}
+	floors := map[int32]int64{}
+	for _, e := range must(coord.DecodeUndoSubject(node.Data)).Entries {
+		if e.HasEnded() && e.UntilMs >= since.UnixMilli() {
+			return nil
+		}
+		for p, floor := range e.Floors[t.id.String()] {
+			floors[p] = max(floors[p], floor)
+		}
+	}
+	return floors
+}
+
+// doubtGivenUp excuses the records below these floors, and no others.
+func (t *topic) doubtGivenUp(since time.Time) {
+	floors := t.givenUp(since)
+	t.ledger.each(func(e *entry) {
+		isAnywhere := e.at == nowhere || e.mayHaveMoved
+		if e.fate != deleted && (len(floors) > 0 && isAnywhere || !isAnywhere && e.at.offset < floors[e.at.partition]) {
+			e.become(doubtful)
+		}
+	})
 }
 
 // meanwhile does something else with a topic that has hidden records. It returns false if the topic has not survived.
@@ -92,6 +122,7 @@ func (t *topic) truncateAndUndo() {
 	t.check()
 	if t.meanwhile(t.downloadCopy) && t.undoRecords(began) {
 		t.unhide(gone)
+		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()
 	}
@@ -124,6 +155,7 @@ func (t *topic) misconfigureAndUndo() {
 	t.alter(oneOf(mistakes))
 	if t.meanwhile() && t.undoRecords(began) {
 		t.ledger.each(func(e *entry) { e.wasHidden = true })
+		t.doubtGivenUp(began)
 	} else {
 		t.purgeAndCreate()
 	}
