@@ -108,6 +108,9 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 	if len(r.Lost) > 0 {
 		r.Notes = append(r.Notes, r.LossNote())
 	}
+	if final := s.finalTopics(c, v, e); len(final) > 0 {
+		r.Notes = append(r.Notes, "A purge or a full disk has made the change final for "+klammapi.Some(final)+".")
+	}
 	for _, later := range entries[1:] {
 		r.Also = append(r.Also, s.describe(c, later))
 	}
@@ -138,6 +141,20 @@ func (s *Service) applyRecords(ctx context.Context, c Caller, v view, e entry, d
 		}
 		return nil
 	})
+}
+
+// finalTopics returns the topics that a purge has taken out of a change of the defaults.
+func (s *Service) finalTopics(c Caller, v view, e entry) (topics []string) {
+	for x := range v.all {
+		if e.of.Broker == "" || x.State != coord.UndoPurged || x.LastMs < e.AtMs {
+			continue
+		}
+		if topic, exists := s.topicOf(x); exists && c(acl.Describe, acl.Topic, topic) {
+			topics = append(topics, topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // limitsOf says which records an undo that leads to some settings does not bring back.

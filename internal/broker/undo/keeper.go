@@ -53,9 +53,10 @@ func (s *Service) Terms(ctx context.Context) (func(*commitlog.Log) commitlog.Ter
 			}
 			terms = commitlog.Terms{Holds: []retention.Hold{h}}
 		}
+		isProtected := len(terms.Holds) > 0 && s.wasProtected(l)
 		for i := range terms.Holds {
 			h := &terms.Holds[i]
-			h.Rank.Protected = s.wasProtected(l)
+			h.Rank.Protected = isProtected
 			if h.Reason == retention.Undo && isUnwritable {
 				h.Reason = retention.UndoUnwritable
 			}

@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,76 +134,83 @@ func (s *Service) wasProtected(l *commitlog.Log) bool {
 	return s.protected[l.TopicID()] || s.isProtected(l.TopicPartition().Topic, nil)
 }
 
+// topicClaims has the claims on one topic that concern the entries of one subject, which are stored in one write.
+type topicClaims struct {
+	of     *subject
+	topic  string
+	id     cluster.TopicID
+	claims map[string]map[partition]claim // by entry
+}
+
 // giveUp stores claims in the entries that were made until a time.
 func (s *Service) giveUp(ctx context.Context, v view, claims map[*commitlog.Log]claim, untilMs int64) error {
-	// shares has the claims by the topic and the entry that they concern.
-	type share struct {
-		topic, entry string
-	}
-	shares, entries := map[share]map[partition]claim{}, map[string]entry{}
+	writes := map[string]*topicClaims{}
 	for l, c := range claims {
-		for _, e := range v.topic(l.TopicID()).keepers(partitionOf(l), l.Config(), c) {
+		p, topic := partitionOf(l), l.TopicPartition().Topic
+		for _, e := range v.topic(p.topic).keepers(p, l.Config(), c) {
 			if e.AtMs > untilMs {
 				continue
 			}
-			key := share{l.TopicPartition().Topic, e.ID}
-			if shares[key] == nil {
-				shares[key], entries[e.ID] = map[partition]claim{}, e
+			key := topic + "/" + e.of.name
+			if writes[key] == nil {
+				writes[key] = &topicClaims{e.of, topic, p.topic, map[string]map[partition]claim{}}
 			}
-			shares[key][partitionOf(l)] = claim{floor: c.floor, compaction: c.compaction && e.holdsCompaction(l.Config())}
+			byEntry := writes[key].claims
+			if byEntry[e.ID] == nil {
+				byEntry[e.ID] = map[partition]claim{}
+			}
+			byEntry[e.ID][p] = claim{floor: c.floor, compaction: c.compaction && e.holdsCompaction(l.Config())}
 		}
 	}
-	oldestFirst := func(a, b share) int {
-		return cmp.Or(cmp.Compare(entries[a.entry].AtMs, entries[b.entry].AtMs), cmp.Compare(a.topic, b.topic))
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(shares), oldestFirst) {
-		err := s.noteWrite(s.giveUpOf(ctx, entries[key.entry], key.topic, shares[key]))
-		if err != nil && !errors.Is(err, errOvertaken) {
+	for _, key := range slices.Sorted(maps.Keys(writes)) {
+		if err := s.noteWrite(s.storeClaims(ctx, writes[key])); err != nil && !errors.Is(err, errOvertaken) {
 			return err
 		}
 	}
 	return nil
 }
 
-// giveUpOf stores the claims on one topic in an entry. If floors cannot express them, the change becomes final for
-// that topic.
-func (s *Service) giveUpOf(ctx context.Context, e entry, topic string, claims map[partition]claim) error {
+// storeClaims raises the floors of entries. If floors cannot express a claim, the change becomes final for the topic.
+func (s *Service) storeClaims(ctx context.Context, x *topicClaims) error {
 	const reason = "a disk is full"
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	var id cluster.TopicID
-	for p := range claims {
-		id = p.topic
-	}
-	var hasFloors, isFirst bool
-	err := s.journal.updateOne(ctx, e.of, func(d *draft) error {
-		at := d.index(e.ID)
-		if at < 0 || d.Entries[at].State != e.State {
-			return errOvertaken
-		}
-		isFirst = d.Entries[at].Floors[id.String()] == nil
-		hasFloors = s.o.Versions().HasUndoFloors() && d.raiseFloors(at, claims)
-		if !hasFloors && d.Broker == "" {
-			d.purge(at, s.now().UnixMilli())
+	var reduced, final []entry // reduced has those that lose their first records of the topic
+	err := s.journal.updateOne(ctx, x.of, func(d *draft) error {
+		reduced, final = nil, nil
+		for _, e := range x.of.entries() {
+			switch at := d.index(e.ID); {
+			case x.claims[e.ID] == nil:
+			case at < 0 || d.Entries[at].State != e.State:
+				return errOvertaken
+			case s.o.Versions().HasUndoFloors() && d.raiseFloors(at, x.claims[e.ID]):
+				if e.Floors[x.id.String()] == nil {
+					reduced = append(reduced, e)
+				}
+			case d.Broker == "":
+				final = append(final, d.entries()[:at+1]...)
+				d.purge(at, s.now().UnixMilli())
+			default:
+				final = append(final, e)
+			}
 		}
 		return nil
 	})
-	switch {
-	case err != nil:
-		return err
-	case !hasFloors && e.of.Broker == "":
-		s.reportFinal(e, reason)
-		return nil
-	case !hasFloors:
-		if err := s.purgeTopic(ctx, topic, id, nil, reason); err != nil {
-			return err
-		}
+	if err == nil && len(final) > 0 && x.of.Broker != "" { // the entries stay for the other topics
+		reduced, final = final, nil
+		err = s.purgeTopic(ctx, x.topic, x.id, nil, reason)
 	}
-	if e.IsPending() && (isFirst || !hasFloors) {
+	if err != nil {
+		return err
+	}
+	for _, e := range final {
+		s.reportFinal(e, reason)
+	}
+	for _, e := range slices.DeleteFunc(reduced, func(e entry) bool { return !e.IsPending() }) {
 		s.o.Log.Warn("an undo will not bring back the oldest records of a topic", "id", e.ID, "change", e.What,
-			"topic", topic, "reason", reason)
-		s.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", s.o.Broker), Topic: topic,
-			What: fmt.Sprintf("remove records of topic %s from undo entry %s, because %s", topic, e.ID, reason)})
+			"topic", x.topic, "reason", reason)
+		s.o.Audit(klammapi.Change{At: time.Now(), By: fmt.Sprint("broker ", s.o.Broker), Topic: x.topic,
+			What: fmt.Sprintf("remove records of topic %s from undo entry %s, because %s", x.topic, e.ID, reason)})
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -173,6 +174,28 @@ func TestAFinalDeletionLeavesLockedEntriesAndUnfinishedUndos(t *testing.T) {
 			b.o.Locked, b.o.Retention = isLocked, func() time.Duration { return 0 }
 			w.deleteRecords(3)
 			w.want(len(b.pending()) == 1 && b.log.LogStartOffset() == 3, "the entries are %v", b.pending())
+		})
+	}
+}
+
+func TestACompactionThatGivesWayEndsTheUndoOfOnlyItsTopic(t *testing.T) {
+	for key, left := range map[string]int{"cleanup.policy": 0, "log.cleanup.policy": 1} {
+		withHidden(t, func(w *world, b *broker, _ klammapi.UndoRequest) {
+			w.undoAll()
+			b.set(key, "compact")
+			b.notify()
+			b.retain()
+			b.retain() // the first check has read the settings again
+			candidates, _ := b.candidates(b.journal.known(), b.log)
+			w.want(len(candidates) == 1 && candidates[0].End == 0, "the candidates are %v", candidates)
+			w.must(b.giveUp(w.Context(), b.journal.known(), map[*commitlog.Log]claim{b.log: {compaction: true}}, math.MaxInt64))
+			termsOf, err := b.Terms(w.Context())
+			w.must(err)
+			w.want(len(termsOf(b.log).Holds) == 0 && len(b.pending()) == left, "%s: the entries are %v", key, b.pending())
+			for _, e := range b.pending() {
+				r, err := b.Apply(w.Context(), anybody, klammapi.UndoRequest{ID: e.ID})
+				w.want(strings.Contains(fmt.Sprint(r.Notes), "final for t."), "the notes are %v: %v", r.Notes, err)
+			}
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"klamm/internal/base/vfs"
@@ -71,4 +72,34 @@ func TestWhatARescueRemoves(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+func TestARescueTakesTheOldestSegmentsAndProtectedTopicsLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		segment := func(topic string) string { return topic + "-0/" + logfile.Name(0, logfile.LogSuffix) }
+		for _, topic := range []string{"audited", "older", "newer"} {
+			err := errors.Join(disk.MkdirAll(topic+"-0", vfs.DirPerm), vfs.WriteFile(disk, logfile.HighWatermarks, nil),
+				vfs.WriteFile(disk, segment(topic), batchOf(3, 100, 1000)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Minute)
+		}
+		enough := func() bool {
+			_, err := disk.Stat(segment("older"))
+			return isNotExist(err)
+		}
+		r, err := NewRescue([]DirSpec{{Path: "/data", FS: disk}}, enough, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		topics := r.RemoveExpired(func(topic string) RescueTerms {
+			settings := &config.LogConfig{Delete: true, RetentionMs: time.Hour, RetentionBytes: -1}
+			return RescueTerms{Settings: settings, Protected: topic == "audited"}
+		})
+		if !slices.Equal(topics, []string{"older"}) {
+			t.Errorf("%v have lost segments", topics)
+		}
+	})
 }
