@@ -51,8 +51,8 @@ func (t topicState) keepers(p partition, cfg *config.LogConfig, c claim) (list [
 	return list
 }
 
-// raiseFloors stores claims in an entry. It reports false, and changes nothing, if there would be too many floors, or if
-// a claim is for compaction, which removes records at any offset.
+// raiseFloors stores claims in an entry. It reports false, and changes nothing, if there would be too many floors, or
+// if a claim is for compaction, which removes records at any offset.
 func (d *draft) raiseFloors(at int, claims map[partition]claim) bool {
 	floors := map[string]map[int32]int64{}
 	for topic, old := range d.Entries[at].Floors {

@@ -238,8 +238,8 @@ func (s *Service) isCrowded(e entry) bool {
 	return false
 }
 
-// Endangered returns the open entries whose space this broker needs, as of the last upkeep. The controller's broker adds
-// those that have lost records. The Service may be nil.
+// Endangered returns the open entries whose space this broker needs, as of the last upkeep. The controller's broker
+// adds those that have lost records. The Service may be nil.
 func (s *Service) Endangered(c Caller) (out []klammapi.UndoEntry) {
 	if s == nil {
 		return nil

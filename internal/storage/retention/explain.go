@@ -3,7 +3,6 @@ package retention
 import (
 	"math"
 	"slices"
-	"time"
 )
 
 // Explanation says why a log still has its records.
@@ -72,6 +71,8 @@ func (e *Effect) add(l Log, fewer, more []Hold) {
 	e.Tombstones = e.Tombstones || before.RemovesTombstones && after.Allowed && !after.RemovesTombstones
 }
 
+const hourMs = 60 * 60 * 1000
+
 // Oldest returns the standing of the oldest visible segment, and the time at which it expires.
 func (l Log) Oldest() (_ Standing, expiresMs int64) {
 	i, r := l.indexOf(l.Start), l.Settings
@@ -92,7 +93,7 @@ func (l Log) Oldest() (_ Standing, expiresMs int64) {
 		return Small, 0
 	case expiresMs < l.NowMs: // the next check reads its timestamps
 		return Due, 0
-	case newest > l.NowMs+max(time.Hour.Milliseconds(), r.Ms/10): // more than a producer in the wrong time zone causes
+	case newest > l.NowMs+max(hourMs, r.Ms/10): // more than a producer in the wrong time zone causes
 		return FromTheFuture, expiresMs
 	}
 	return Young, expiresMs
